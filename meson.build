@@ -22,8 +22,14 @@ if get_option('b_sanitize') != 'none'
   add_project_arguments(cc.get_supported_arguments(['-Wno-format-truncation',
     '-Wno-format-overflow']), language: 'c')
 endif
+if get_option('b_sanitize').contains('undefined')
+  # Left alone it prints a line and goes on, and the test passes.
+  add_project_arguments('-fno-sanitize-recover=undefined', language: 'c')
+endif
 if get_option('fuzz')
-  add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
+  add_project_arguments('-fsanitize=fuzzer-no-link',
+    '-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'tests/fuzz/not-covered.txt',
+    language: 'c')
   add_project_link_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 if get_option('mutants')

@@ -11,6 +11,17 @@
 #define CHUNK_BYTES_MAX ((size_t)256 * 1024)
 #define ALIGNMENT 16
 
+/* To AddressSanitizer a chunk is one object. So that it sees a step out of an allocation, each is
+ * followed by as many poisoned bytes; limits and budgets count as they do without. */
+#ifdef KB_ADDRESS_SANITIZER
+#include <sanitizer/asan_interface.h>
+#define SPREAD 2
+#else
+#define ASAN_POISON_MEMORY_REGION(address, size) ((void)0)
+#define ASAN_UNPOISON_MEMORY_REGION(address, size) ((void)0)
+#define SPREAD 1
+#endif
+
 struct kb_arena_chunk {
     struct kb_arena_chunk *next;
     size_t capacity;
@@ -50,11 +61,12 @@ void *kb_arena_alloc(struct kb_arena *a, size_t size_bytes)
             a->failed = 1;
             return NULL;
         }
-        c = malloc(sizeof(*c) + capacity);
+        c = malloc(sizeof(*c) + SPREAD * capacity);
         if (c == NULL) {
             a->failed = 1;
             return NULL;
         }
+        ASAN_POISON_MEMORY_REGION(c->data, SPREAD * capacity);
         c->capacity = capacity;
         c->next = a->chunks;
         if (is_charged(a, c))
@@ -66,10 +78,11 @@ void *kb_arena_alloc(struct kb_arena *a, size_t size_bytes)
         a->failed = 1;
         return NULL;
     }
-    void *p = c->data + a->chunk_used;
+    void *p = c->data + SPREAD * a->chunk_used;
     a->chunk_used += size;
     a->used_bytes += size;
-    return memset(p, 0, size);
+    ASAN_UNPOISON_MEMORY_REGION(p, size_bytes);
+    return memset(p, 0, size_bytes);
 }
 
 void *kb_arena_calloc(struct kb_arena *a, size_t count, size_t size_bytes)
