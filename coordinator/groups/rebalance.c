@@ -128,11 +128,16 @@ static bool elect_leader(struct group *g)
     return m != NULL;
 }
 
+/* Never a negative one, which stands for "no member" in a commit. */
+static int32_t next_generation(const struct group *g)
+{
+    return group_generation(g) < INT32_MAX ? group_generation(g) + 1 : 1;
+}
+
 static void become_empty(struct group *g, struct group_now now, struct group_effects *fx)
 {
-    struct group_record_source source = {.assignments = GROUP_ASSIGN_NONE,
-                                         .generation = group_generation(g) + 1,
-                                         .wall_ms = now.wall_ms};
+    struct group_record_source source = {
+        .assignments = GROUP_ASSIGN_NONE, .generation = next_generation(g), .wall_ms = now.wall_ms};
     g->empty_since_ms = now.mono_ms;
     group_set_state(g, GROUP_EMPTY);
     if (g->image != NULL)
@@ -144,7 +149,7 @@ static void begin_generation(struct group *g, struct group_now now, struct group
     struct kw_str protocol = group_select_protocol(g);
     struct group_record_source source = {
         .assignments = GROUP_ASSIGN_NONE,
-        .generation = KB_MUTANT("generation-stays") ? group_generation(g) : group_generation(g) + 1,
+        .generation = KB_MUTANT("generation-stays") ? group_generation(g) : next_generation(g),
         .protocol = protocol,
         .wall_ms = now.wall_ms};
     if (protocol.data == NULL)
