@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/log.h"
 #include "replication/log/recover.h"
 
 /* ---- lists of segments ---- */
@@ -186,6 +187,12 @@ int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int
             at = offset;
         if (r == -KB_ENOENT || r == -KB_ETOOBIG)
             r = 0;
+        /* Any later one is made up for by the batches. */
+        if (r == 0 && at < 0 && offset == floor)
+            kb_log_warn("log",
+                        "event=producers_lost file=%s why=\"it is damaged; producers whose records "
+                        "are all deleted are forgotten here, no record is lost\"",
+                        path);
         kb_buf_release(&bytes);
         free(path);
     }

@@ -109,6 +109,8 @@ void sim_cluster_compare(struct sim_cluster *c);
 /* The run ends, and logs end alike: all replicas of a partition know the same producers, also of
  * records that are deleted (P11). */
 void sim_cluster_check_producers(struct sim_cluster *c);
+/* A bit has turned in a snapshot of producers in this directory of a partition. */
+void sim_cluster_snapshot_damaged(struct sim_cluster *c, const char *dir);
 struct sim_replica_check *sim_cluster_replicas(struct sim_cluster *c);
 
 /* The faults have just ended: R14 and P21 are judged from now on. */

@@ -66,7 +66,8 @@ struct sim_cluster {
     char broken[96];
     struct sim_epoch_check *epochs;
     struct sim_peer_check *peers;
-    uint8_t topic_ids[SIM_TOPICS_MAX][16]; /* as a node that holds a partition knows them */
+    uint8_t topic_ids[SIM_TOPICS_MAX][16];         /* as a node that holds a partition knows them */
+    int64_t snapshot_damaged_ms[SIM_REPLICAS_MAX]; /* by partition, wall clock; 0 never */
     struct sim_cluster_counts counts;
     struct {
         uint64_t second; /* of the world's clock */

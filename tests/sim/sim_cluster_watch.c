@@ -431,6 +431,26 @@ void sim_cluster_compare(struct sim_cluster *c)
     }
 }
 
+void sim_cluster_snapshot_damaged(struct sim_cluster *c, const char *dir)
+{
+    for (uint32_t p = 0; p < sim_cluster_partitions(c); p++) {
+        char own[128];
+        sim_cluster_dir_of(c, p, own);
+        if (strcmp(own, dir) == 0)
+            c->snapshot_damaged_ms[p] = clock_ms(c);
+    }
+}
+
+/* Who is silent since before this time may have gone with a damaged snapshot (seed 4995), or have
+ * expired everywhere but in a log that was copied since (6782). */
+static int64_t forgotten_ms(const struct sim_cluster *c, uint32_t partition)
+{
+    int64_t kept_ms = (int64_t)c->options.producers_kept_ms;
+    int64_t expired_ms = kept_ms != 0 ? clock_ms(c) - kept_ms : 0;
+    int64_t damaged_ms = c->snapshot_damaged_ms[partition];
+    return expired_ms > damaged_ms ? expired_ms : damaged_ms;
+}
+
 static void check_producers(struct sim_cluster *c, uint32_t partition, const struct member *leader,
                             const struct member *m)
 {
@@ -439,8 +459,9 @@ static void check_producers(struct sim_cluster *c, uint32_t partition, const str
     int32_t index = 0;
     size_t count = 0;
     sim_topics_split(c->options.topics, partition, &topic, &index);
-    bool differ = sim_probe_producers_differ(
-        leader->node, m->node, c->options.topics->topic[topic].name, index, &count, &pair);
+    bool differ = sim_probe_producers_differ(leader->node, m->node,
+                                             c->options.topics->topic[topic].name, index,
+                                             forgotten_ms(c, partition), &count, &pair);
     if (differ)
         sim_check(c->options.checks, SIM_CHECK_P11, false,
                   "partition %u: node %u, the leader, knows producer %lld at epoch %d sequence %d, "

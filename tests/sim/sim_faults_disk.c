@@ -182,6 +182,8 @@ static void turn_bit(struct episode *e)
         return;
     if (sim_disk_rot_bit(disk_of(e), path, position, (unsigned)sim_faults_draw(f, 0, 7)) < 0)
         return;
+    if (strstr(path, ".snapshot") != NULL)
+        sim_cluster_snapshot_damaged(f->cluster, dir);
     sim_world_note(f->world, "bit turned in %s of node %u at %llu of %llu", path, e->node + 1,
                    (unsigned long long)position, (unsigned long long)bytes.size);
     sim_faults_happened(e);

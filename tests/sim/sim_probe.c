@@ -245,7 +245,8 @@ int32_t sim_probe_epoch_at(const struct node *n, const char *topic, int32_t part
 }
 
 bool sim_probe_producers_differ(const struct node *a, const struct node *b, const char *topic,
-                                int32_t partition, size_t *ret_count, struct sim_producer_pair *ret)
+                                int32_t partition, int64_t forgotten_ms, size_t *ret_count,
+                                struct sim_producer_pair *ret)
 {
     const struct node_partition *p[2] = {find_open(a, topic, partition),
                                          find_open(b, topic, partition)};
@@ -255,6 +256,8 @@ bool sim_probe_producers_differ(const struct node *a, const struct node *b, cons
         const void *cursor = NULL;
         while (log_producers_next(log_producers(p[i]->log), &cursor, &info)) {
             bool known = log_producers_get(log_producers(p[1 - i]->log), info.producer_id, &other);
+            if (!known && info.last_timestamp < forgotten_ms)
+                continue;
             ++*ret_count;
             if (known && info.epoch == other.epoch && info.last_sequence == other.last_sequence)
                 continue;

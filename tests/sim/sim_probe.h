@@ -73,9 +73,10 @@ struct sim_producer_pair {
     int32_t epoch[2], last_sequence[2]; /* -1: not known there */
 };
 /* The first producer that two open replicas do not know alike; false: there is none. *ret_count is
- * how many were looked at. */
+ * how many were looked at. Who wrote last before forgotten_ms (wall clock) may be unknown to one.
+ */
 bool sim_probe_producers_differ(const struct node *a, const struct node *b, const char *topic,
-                                int32_t partition, size_t *ret_count,
+                                int32_t partition, int64_t forgotten_ms, size_t *ret_count,
                                 struct sim_producer_pair *ret);
 /* One number over all that the node's committed image holds, and its index; false without one. */
 bool sim_probe_image(const struct node *n, uint64_t *ret_index, uint64_t *ret_image);
