@@ -226,7 +226,8 @@ static size_t distance(const char *a, const char *b)
     return row[size_b];
 }
 
-static void consider(const char *name, const char *candidate, const char **best, size_t *best_size)
+static void keep_if_nearer(const char *name, const char *candidate, const char **best,
+                           size_t *best_size)
 {
     size_t a = strlen(name);
     size_t b = strlen(candidate);
@@ -259,8 +260,8 @@ const char *srv_key_nearest(const char *name)
     size_t n_ignored = 0;
     const struct srv_ignored_key *ignored = srv_ignored_keys(&n_ignored);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-        consider(name, keys[i].name, &best, &best_size);
+        keep_if_nearer(name, keys[i].name, &best, &best_size);
     for (size_t i = 0; i < n_ignored; i++)
-        consider(name, ignored[i].name, &best, &best_size);
+        keep_if_nearer(name, ignored[i].name, &best, &best_size);
     return best;
 }

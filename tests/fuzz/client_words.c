@@ -6,6 +6,7 @@
 #include "proto/kafka/api.h"
 #include "proto/kafka/batch.h"
 #include "proto/kafka/messages_table.h"
+#include "tests/fuzz/input.h"
 
 enum {
     ARENA_BYTES = 1 << 20,
@@ -224,10 +225,8 @@ static struct kw_bytes damaged(struct words *w, struct kw_bytes b)
     if (at == (size_t)b.size)
         return b;
     data[at] = words_byte(w->in);
-    if (kw_batch_parse(b.data, (size_t)b.size, &parsed) == KW_BATCH_WHOLE && words_flag(w)) {
-        kw_batch_set_max_timestamp(data, parsed.size, false, parsed.max_timestamp ^ 1);
-        kw_batch_set_max_timestamp(data, parsed.size, false, parsed.max_timestamp);
-    }
+    if (kw_batch_parse(b.data, (size_t)b.size, &parsed) == KW_BATCH_WHOLE && words_flag(w))
+        fuzz_seal_batches(data, parsed.size);
     return b;
 }
 

@@ -21,10 +21,9 @@
 #include "proto/kafka/messages.h"
 #include "proto/kafka/messages_table.h"
 #include "tests/fuzz/answers_world.h"
+#include "tests/fuzz/input.h"
 
 enum { ANSWERS_MAX = 300, EDITS_MAX = 8, WORDS_MAX = 12, ARENA_BYTES = 1 << 20, APIS_MAX = 64 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char *const commands[] = {
     "status",

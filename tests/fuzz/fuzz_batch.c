@@ -5,20 +5,13 @@
 
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"
+#include "tests/fuzz/input.h"
 
 #define OUTPUT_MAX (UINT64_C(256) * 1024)
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void must_be(int result, int wanted)
 {
     KB_ASSERT(result == wanted);
-}
-
-static void seal(uint8_t *data, const struct kw_batch *b)
-{
-    kw_batch_set_max_timestamp(data, b->size, false, b->max_timestamp ^ 1);
-    kw_batch_set_max_timestamp(data, b->size, false, b->max_timestamp);
 }
 
 static int read_records(const struct kw_batch *b, bool *ret_in_order)
@@ -81,14 +74,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kb_block *block = kb_block_copy(data + 1, size - 1);
     struct kw_batches it;
     struct kw_batch b;
+    if (sealed)
+        fuzz_seal_batches(block->data, block->size);
     kw_batches_init(&it, block->data, block->size);
-    while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
-        if (sealed) {
-            seal(block->data + (b.data - block->data), &b);
-            must_be(kw_batch_parse(b.data, b.size, &b), KW_BATCH_WHOLE);
-        }
+    while (kw_batches_next(&it, &b) == KW_BATCHES_ONE)
         check_one(&b);
-    }
     (void)kb_block_unref(block);
     return 0;
 }

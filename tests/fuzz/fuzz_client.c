@@ -14,12 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/log.h"
 #include "tests/fuzz/client_stage.h"
+#include "tests/fuzz/input.h"
 
 enum { STEPS_MAX = 40, EDITS_MAX = 8, BETWEEN_MS = 20, EDITED = 3 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void edit(struct words_input *in, struct kb_buf *frame)
 {
@@ -92,20 +90,11 @@ static void step(struct cstage *s, struct words_input *in)
         cstage_run(s, BETWEEN_MS);
 }
 
-static void log_nothing(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
-    (void)arg;
-    (void)level;
-    (void)component;
-    (void)text;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct words_input in = {data, size};
     struct cstage stage;
-    if (getenv("KVORUM_FUZZ_LOG") == NULL)
-        kb_log_set_sink(log_nothing, NULL, KB_LOG_ERROR);
+    fuzz_quiet_log();
     bool reopen = (words_byte(&in) & 1) != 0;
     cstage_init(&stage);
     for (int i = 0; i < STEPS_MAX && in.size > 0; i++)

@@ -6,11 +6,10 @@
 #include "proto/base/arena.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/messages_table.h"
+#include "tests/fuzz/input.h"
 
 #define ARENA_BYTES (UINT64_C(4) * 1024 * 1024)
 #define HEAD_BYTES 4
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct kw_message *find_message(int16_t key, uint8_t kind)
 {

@@ -1,6 +1,6 @@
 /* Any bytes as a file that `kvorum log dump` is given, by a person, from any broker or disk. The
  * first byte: bits 0-2 choose what the file calls itself, bit 3 = --verify, bit 4 = --deep, bit 5 =
- * CRCs of batches and frames are made right, bit 6 = an index has a segment of the same bytes
+ * CRCs are made right, bit 6 = an index has a segment of the same bytes
  * beside it. In JSON each line must be an object with a type; the words must come too. */
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,12 +11,9 @@
 
 #include "broker/cli/dump.h"
 #include "proto/base/assert.h"
-#include "proto/base/crc32c.h"
-#include "proto/kafka/batch.h"
+#include "tests/fuzz/input.h"
 
-enum { FRAME_HEAD = 8, PATH_MAX_ = 300 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+enum { PATH_MAX_ = 300 };
 
 /* The names by which the command knows what a file is, and the folders that say more. */
 static const char *const names[] = {
@@ -69,26 +66,14 @@ static void put_file(const char *path, const uint8_t *data, size_t size)
     (void)close(fd);
 }
 
-static void seal(uint8_t *data, size_t size, bool frames)
+static void seal(struct kb_buf *b, const char *name)
 {
-    struct kw_batches it;
-    struct kw_batch b;
-    if (frames) {
-        for (size_t at = 0; size - at >= FRAME_HEAD;) {
-            size_t body = kb_get_be32(data + at);
-            if (body > size - at - FRAME_HEAD)
-                return;
-            kb_put_be32(data + at + 4, kb_crc32c(0, data + at + FRAME_HEAD, body));
-            at += FRAME_HEAD + body;
-        }
-        return;
-    }
-    kw_batches_init(&it, data, size);
-    while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
-        uint8_t *at = data + (b.data - data);
-        kw_batch_set_max_timestamp(at, b.size, false, b.max_timestamp ^ 1);
-        kw_batch_set_max_timestamp(at, b.size, false, b.max_timestamp);
-    }
+    if (strstr(name, ".checkpoint") != NULL)
+        fuzz_seal_frames(b->data, b->size);
+    else if (strstr(name, ".snapshot") != NULL)
+        fuzz_seal_producers(b->data, b->size);
+    else
+        fuzz_seal_batches(b->data, b->size);
 }
 
 static void check_lines(char *text)
@@ -136,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kb_buf bytes = {0};
     kb_buf_append(&bytes, data + 1, size - 1);
     if ((mode & 32) != 0 && bytes.size > 0)
-        seal(bytes.data, bytes.size, (mode & 7) == 5);
+        seal(&bytes, names[mode & 7]);
     (void)snprintf(path, sizeof(path), "%s/%s", root, names[0]);
     if ((mode & 64) != 0)
         put_file(path, bytes.data, bytes.size);

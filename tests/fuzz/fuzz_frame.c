@@ -5,10 +5,10 @@
 #include "broker/node/frame.h"
 #include "broker/node/quorum.h"
 #include "proto/base/assert.h"
+#include "tests/fuzz/input.h"
+#include "tests/fuzz/mutate.h"
 
 enum { ARENA_BYTES = 32 << 20 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct kb_buf pack(const Kvorum__PeerMessage *m)
 {
@@ -58,4 +58,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     kb_arena_release(&arena);
     return 0;
+}
+
+static bool take_piece(struct kb_view *in, struct kb_view *ret_message)
+{
+    *ret_message = fuzz_take_bytes(in, fuzz_take_be16(in));
+    (void)fuzz_take_bytes(in, in->size); /* the payload */
+    return true;
+}
+
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed)
+{
+    static const struct fuzz_format format = {.descriptor = &kvorum__peer_message__descriptor,
+                                              .lead_bytes = 2,
+                                              .size_back = 2,
+                                              .take_piece = take_piece};
+    return fuzz_mutate(&format, data, size, size_max, seed);
 }

@@ -12,16 +12,9 @@
 #include "coordinator/groups/shard.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
-#include "proto/base/log.h"
+#include "tests/fuzz/input.h"
 
 enum { RECORDS_MAX = 64, KEY_BYTES_MAX = 64, ARENA_BYTES = 64 << 20, TOMBSTONE = 0xffff };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-struct input {
-    const uint8_t *data;
-    size_t size;
-};
 
 struct record {
     uint8_t key[KEY_BYTES_MAX];
@@ -36,23 +29,6 @@ struct log_of {
     bool raw; /* with keys as they are: two may mean the same */
 };
 
-static uint8_t take_byte(struct input *in)
-{
-    if (in->size == 0)
-        return 0;
-    in->size--;
-    return *in->data++;
-}
-
-static struct kb_view take_bytes(struct input *in, size_t size)
-{
-    size = size < in->size ? size : in->size;
-    struct kb_view v = kb_view_of(in->data, size);
-    in->data += size;
-    in->size -= size;
-    return v;
-}
-
 static void put_name(struct record *r, uint8_t choice)
 {
     static const char *const names[] = {"g", "orders", "t", "u", ""};
@@ -63,10 +39,10 @@ static void put_name(struct record *r, uint8_t choice)
     r->key_size += 2 + size;
 }
 
-static void take_key(struct input *in, struct record *r, uint8_t kind)
+static void take_key(struct kb_view *in, struct record *r, uint8_t kind)
 {
     if (kind == 2) {
-        struct kb_view key = take_bytes(in, take_byte(in) % KEY_BYTES_MAX);
+        struct kb_view key = fuzz_take_bytes(in, fuzz_take_byte(in) % KEY_BYTES_MAX);
         if (key.size > 0)
             memcpy(r->key, key.data, key.size);
         r->key_size = key.size;
@@ -74,11 +50,11 @@ static void take_key(struct input *in, struct record *r, uint8_t kind)
     }
     kb_put_be16(r->key, kind == 0 ? 1 : 2);
     r->key_size = 2;
-    put_name(r, take_byte(in));
+    put_name(r, fuzz_take_byte(in));
     if (kind == 1)
         return;
-    put_name(r, take_byte(in));
-    kb_put_be32(r->key + r->key_size, (uint32_t)(int8_t)take_byte(in));
+    put_name(r, fuzz_take_byte(in));
+    kb_put_be32(r->key + r->key_size, (uint32_t)(int8_t)fuzz_take_byte(in));
     r->key_size += 4;
 }
 
@@ -87,17 +63,16 @@ static bool same_key(const struct record *a, const struct record *b)
     return a->key_size == b->key_size && memcmp(a->key, b->key, a->key_size) == 0;
 }
 
-static void take_records(struct input *in, struct log_of *log)
+static void take_records(struct kb_view *in, struct log_of *log)
 {
     while (in->size > 0 && log->count < RECORDS_MAX) {
         struct record *r = &log->records[log->count++];
-        uint8_t kind = take_byte(in) % (log->raw ? 3 : 2);
+        uint8_t kind = fuzz_take_byte(in) % (log->raw ? 3 : 2);
         *r = (struct record){.key_size = 0};
         take_key(in, r, kind);
-        size_t size = (size_t)take_byte(in) << 8;
-        size |= take_byte(in);
+        size_t size = fuzz_take_be16(in);
         if (size != TOMBSTONE) {
-            r->value = take_bytes(in, size);
+            r->value = fuzz_take_bytes(in, size);
             if (r->value.data == NULL)
                 r->value.data = (const uint8_t *)"";
         }
@@ -233,22 +208,14 @@ static void serve(struct group_shard *s)
     group_effects_release(&fx);
 }
 
-static void log_nothing(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
-    (void)arg;
-    (void)level;
-    (void)component;
-    (void)text;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct input in = {data, size};
+    struct kb_view in = {data, size};
     struct log_of *log = calloc(1, sizeof(*log));
     if (log == NULL)
         abort();
-    kb_log_set_sink(log_nothing, NULL, KB_LOG_ERROR);
-    log->raw = (take_byte(&in) & 1) != 0;
+    fuzz_quiet_log();
+    log->raw = (fuzz_take_byte(&in) & 1) != 0;
     take_records(&in, log);
     struct group_shard *s = load(log, false, false);
     if (!log->raw) {

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/mem.h"
 #include "replication/log/epochs.h"
 #include "replication/log/index.h"
 #include "replication/log/producers.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/input.h"
 
 static void epochs(const uint8_t *data, size_t size)
 {
@@ -56,13 +56,16 @@ static void snapshot(const uint8_t *data, size_t size)
     struct log_producers_config config = {.count_max = 1000};
     struct log_producers *p = log_producers_new(&config);
     struct kb_buf bytes = {0};
-    if (log_producers_load(p, data, size, INT64_MAX / 2, 1) == 0) {
+    uint8_t *sealed = kb_memdup(data, size);
+    fuzz_seal_producers(sealed, size);
+    if (log_producers_load(p, sealed, size, INT64_MAX / 2, 1) == 0) {
         size_t count = log_producers_count(p);
         log_producers_serialize(p, &bytes);
         KB_ASSERT(log_producers_load(p, bytes.data, bytes.size, INT64_MAX / 2, 2) == 0);
         KB_ASSERT(log_producers_count(p) == count);
     }
     kb_buf_release(&bytes);
+    (void)kb_free(sealed);
     (void)log_producers_free(p);
 }
 

@@ -7,27 +7,9 @@
 
 #include "coordinator/metadata/image.h"
 #include "proto/base/assert.h"
-#include "proto/base/crc32c.h"
-
-enum { FRAME_HEAD = 8 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-/* The next frame; 0 at the end. */
-static size_t frame_next(const uint8_t *data, size_t size, size_t at)
-{
-    if (size - at < FRAME_HEAD)
-        return 0;
-    size_t body = kb_get_be32(data + at);
-    return body <= size - at - FRAME_HEAD ? FRAME_HEAD + body : 0;
-}
-
-static void seal(uint8_t *data, size_t size)
-{
-    size_t at = 0;
-    for (size_t n = 0; (n = frame_next(data, size, at)) != 0; at += n)
-        kb_put_be32(data + at + 4, kb_crc32c(0, data + at + FRAME_HEAD, n - FRAME_HEAD));
-}
+#include "proto/cluster/metadata.pb-c.h"
+#include "tests/fuzz/input.h"
+#include "tests/fuzz/mutate.h"
 
 static void check_image(const struct meta_image *image)
 {
@@ -51,10 +33,9 @@ static void replay(const uint8_t *data, size_t size)
 {
     struct meta_image *image = meta_image_new();
     struct meta_delta delta = {0};
-    size_t at = 0;
-    for (size_t n = 0; (n = frame_next(data, size, at)) != 0; at += n) {
+    struct kb_view in = kb_view_of(data, size), record;
+    while (fuzz_take_frame(&in, &record)) {
         uint64_t hash = meta_image_content_hash(image);
-        struct kb_view record = kb_view_of(data + at + FRAME_HEAD, n - FRAME_HEAD);
         int r = meta_image_apply(image, meta_image_last_index(image) + 1, 1, record, &delta);
         KB_ASSERT(r == 0 || meta_image_content_hash(image) == hash);
     }
@@ -71,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     uint8_t *copy = malloc(size);
     memcpy(copy, data + 1, size - 1);
-    seal(copy, size - 1);
+    fuzz_seal_frames(copy, size - 1);
     if (data[0] % 2 == 1) {
         replay(copy, size - 1);
     } else if (meta_snapshot_read(kb_view_of(copy, size - 1), &image) == 0) {
@@ -80,4 +61,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     free(copy);
     return 0;
+}
+
+static bool take_piece(struct kb_view *in, struct kb_view *ret_message)
+{
+    if (fuzz_take_frame(in, ret_message))
+        return true;
+    (void)fuzz_take_bytes(in, in->size);
+    return false;
+}
+
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed)
+{
+    static const struct fuzz_format format = {.descriptor = &kc__record__descriptor,
+                                              .lead_bytes = 1,
+                                              .size_back = 6,
+                                              .take_piece = take_piece};
+    return fuzz_mutate(&format, data, size, size_max, seed);
 }

@@ -16,46 +16,36 @@
 #include "coordinator/raft/raft.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
-#include "proto/base/log.h"
-#include "proto/kafka/batch.h"
 #include "tests/fuzz/peer_stage.h"
 #include "tests/sim/sim_probe.h"
+#include "tests/fuzz/input.h"
+#include "tests/fuzz/mutate.h"
 
-enum { STEPS_MAX = 24, ARENA_BYTES = 32 << 20, UUID_BYTES = 16, PRESENT = 7777 };
+enum { STEPS_MAX = 24, ARENA_BYTES = 32 << 20, UUID_BYTES = 16 };
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+enum step_kind { SAY, ANSWER, SEND_RAW, WAIT, DIAL, DIAL_MUTE, CLOSE, STEP_KINDS };
 
-struct input {
-    const uint8_t *data;
-    size_t size;
-    bool seal;
+struct step {
+    enum step_kind kind;
+    uint8_t operand; /* slot or time */
+    struct kb_view header, payload;
 };
 
-static uint8_t take_byte(struct input *in)
+static struct step take_step(struct kb_view *in)
 {
-    if (in->size == 0)
-        return 0;
-    in->size--;
-    return *in->data++;
-}
-
-static struct kb_view take_bytes(struct input *in)
-{
-    size_t size = (size_t)take_byte(in) << 8;
-    size |= take_byte(in);
-    if (size > in->size)
-        size = in->size;
-    struct kb_view v = kb_view_of(in->data, size);
-    in->data += size;
-    in->size -= size;
-    return v;
+    struct step step = {.kind = fuzz_take_byte(in) % STEP_KINDS};
+    step.operand = fuzz_take_byte(in);
+    if (step.kind <= SEND_RAW)
+        step.header = fuzz_take_bytes(in, fuzz_take_be16(in));
+    if (step.kind <= ANSWER)
+        step.payload = fuzz_take_bytes(in, fuzz_take_be16(in));
+    return step;
 }
 
 static void put_topic_id(uint8_t *data, size_t size, const struct kb_uuid *id)
 {
-    static const char mark[] = "TTTTTTTTTTTTTTTT";
     uint8_t *at = NULL;
-    while (size >= UUID_BYTES && (at = memmem(data, size, mark, UUID_BYTES)) != NULL) {
+    while (size >= UUID_BYTES && (at = memmem(data, size, FUZZ_PRESENT_ID, UUID_BYTES)) != NULL) {
         memcpy(at, id->bytes, UUID_BYTES);
         size -= (size_t)(at + UUID_BYTES - data);
         data = at + UUID_BYTES;
@@ -64,13 +54,13 @@ static void put_topic_id(uint8_t *data, size_t size, const struct kb_uuid *id)
 
 static void put_leader_epoch(const struct stage *s, int32_t partition, int32_t *epoch)
 {
-    if (*epoch == PRESENT)
+    if (*epoch == FUZZ_PRESENT_EPOCH)
         *epoch = sim_probe_leader_epoch(s->solo.node, "t", partition);
 }
 
 static void put_broker_epoch(const struct stage *s, size_t slot, uint64_t *epoch)
 {
-    if (*epoch == PRESENT)
+    if (*epoch == FUZZ_PRESENT_EPOCH)
         *epoch = s->peers[(size_t)s->slots[slot].peer - 2].broker_epoch;
 }
 
@@ -113,18 +103,6 @@ static void put_epochs(const struct stage *s, size_t slot, Kvorum__PeerMessage *
     }
 }
 
-static void make_crcs_right(uint8_t *data, size_t size)
-{
-    struct kw_batches it;
-    struct kw_batch b;
-    kw_batches_init(&it, data, size);
-    while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
-        uint8_t *at = data + (b.data - data);
-        kw_batch_set_max_timestamp(at, b.size, false, b.max_timestamp ^ 1);
-        kw_batch_set_max_timestamp(at, b.size, false, b.max_timestamp);
-    }
-}
-
 /* A second leader of a term, or one without the committed entries, breaks Raft itself: the core
  * ends the process by design (R3, R9), so no such thing is said here. */
 static bool breaks_raft(const struct stage *s, const Kvorum__PeerMessage *m)
@@ -139,11 +117,9 @@ static bool breaks_raft(const struct stage *s, const Kvorum__PeerMessage *m)
     return r->kind == RAFT_MSG_SNAPSHOT;
 }
 
-static void say(struct stage *s, struct input *in, bool answer)
+static void say(struct stage *s, size_t slot, const struct step *step, bool sealed)
 {
-    size_t slot = take_byte(in) % STAGE_SLOTS;
-    struct kb_view header = take_bytes(in);
-    struct kb_view payload = take_bytes(in);
+    struct kb_view header = step->header, payload = step->payload;
     const struct stage_slot *c = &s->slots[slot];
     struct kb_arena arena;
     Kvorum__PeerMessage *m = NULL;
@@ -159,9 +135,9 @@ static void say(struct stage *s, struct input *in, bool answer)
         !breaks_raft(s, m)) {
         struct kb_buf body = {0};
         kb_buf_append(&body, payload.data, payload.size);
-        if (in->seal)
-            make_crcs_right(body.data, body.size);
-        if (answer && c->asked_count > 0) {
+        if (sealed)
+            fuzz_seal_batches(body.data, body.size);
+        if (step->kind == ANSWER && c->asked_count > 0) {
             m->has_response_to = 1;
             m->response_to = c->asked[c->asked_count - 1];
         }
@@ -173,10 +149,8 @@ static void say(struct stage *s, struct input *in, bool answer)
     kb_buf_release(&frame);
 }
 
-static void send_raw(struct stage *s, struct input *in)
+static void send_raw(struct stage *s, size_t slot, struct kb_view frame)
 {
-    size_t slot = take_byte(in) % STAGE_SLOTS;
-    struct kb_view frame = take_bytes(in);
     struct kb_arena arena;
     Kvorum__PeerMessage *m = NULL;
     struct kb_view payload = {0};
@@ -186,53 +160,57 @@ static void send_raw(struct stage *s, struct input *in)
     kb_arena_release(&arena);
 }
 
-static void step(struct stage *s, struct input *in)
+static void play(struct stage *s, struct step step, bool sealed)
 {
-    uint8_t kind = take_byte(in) % 7;
-    uint8_t operand = 0;
-    switch (kind) {
-    case 0:
-    case 1:
-        say(s, in, kind == 1);
+    size_t slot = step.operand % STAGE_SLOTS;
+    switch (step.kind) {
+    case SAY:
+    case ANSWER:
+        say(s, slot, &step, sealed);
         break;
-    case 2:
-        send_raw(s, in);
+    case SEND_RAW:
+        send_raw(s, slot, step.header);
         break;
-    case 3:
-        stage_run(s, (uint64_t)take_byte(in) * 10);
+    case WAIT:
+        stage_run(s, (uint64_t)step.operand * 10);
         return;
-    case 4:
-    case 5:
-        operand = take_byte(in);
-        stage_dial(s, operand % STAGE_SLOTS, operand >> 7, kind == 4);
+    case DIAL:
+    case DIAL_MUTE:
+        stage_dial(s, slot, step.operand >> 7, step.kind == DIAL);
         break;
     default:
-        stage_close(s, take_byte(in) % STAGE_SLOTS);
+        stage_close(s, slot);
         break;
     }
     stage_run(s, 2);
 }
 
-static void log_nothing(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
-    (void)arg;
-    (void)level;
-    (void)component;
-    (void)text;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct input in = {data, size, false};
+    struct kb_view in = {data, size};
     struct stage stage;
-    if (getenv("KVORUM_FUZZ_LOG") == NULL)
-        kb_log_set_sink(log_nothing, NULL, KB_LOG_ERROR);
-    uint8_t mode = take_byte(&in);
-    in.seal = (mode & 2) != 0;
+    fuzz_quiet_log();
+    uint8_t mode = fuzz_take_byte(&in);
     stage_init(&stage, (mode & 1) != 0);
     for (int i = 0; i < STEPS_MAX && in.size > 0; i++)
-        step(&stage, &in);
+        play(&stage, take_step(&in), (mode & 2) != 0);
     stage_run(&stage, 300);
     stage_release(&stage);
     return 0;
+}
+
+static bool take_piece(struct kb_view *in, struct kb_view *ret_message)
+{
+    struct step step = take_step(in);
+    *ret_message = step.header;
+    return step.kind <= ANSWER;
+}
+
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed)
+{
+    static const struct fuzz_format format = {.descriptor = &kvorum__peer_message__descriptor,
+                                              .lead_bytes = 1,
+                                              .size_back = 2,
+                                              .take_piece = take_piece};
+    return fuzz_mutate(&format, data, size, size_max, seed);
 }

@@ -5,8 +5,7 @@
 
 #include "broker/server/config.h"
 #include "proto/base/assert.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/input.h"
 
 static size_t verdict(const uint8_t *data, size_t size, size_t *ret_warnings)
 {

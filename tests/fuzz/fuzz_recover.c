@@ -1,5 +1,5 @@
-/* Any bytes as the files of one log's directory: the log opens on them, is read, appended to and
- * opened again. The first byte: bit 0 = the clean marker was there, bit 1 = CRCs of batches are
+/* Any bytes as the files of one log's directory: the log opens on them, is read, appended to,
+ * opened again and shortened. The first byte: bit 0 = the clean marker was there, bit 1 = CRCs are
  * made right, bit 2 = the log is closed in between instead of losing power. Then the durable mark
  * and the start offset (a byte each) and files: kind, base offset (a byte each), size (2), bytes.
  * Whatever lies there, the log must not die; what an unclean start has made of it, the next start
@@ -9,22 +9,16 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
-#include "proto/base/log.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/log.h"
+#include "replication/log/recover.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_env.h"
+#include "tests/fuzz/input.h"
 
 #define DIR "/data/orders-0"
 
 enum { FILES_MAX = 12, WAIT_MS = 60000, READS_MAX = 64, EPOCH = 40 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-struct input {
-    const uint8_t *data;
-    size_t size;
-};
 
 struct bench {
     struct sim_world *world;
@@ -37,48 +31,28 @@ struct bench {
     bool done;
 };
 
-static uint8_t take_byte(struct input *in)
-{
-    if (in->size == 0)
-        return 0;
-    in->size--;
-    return *in->data++;
-}
-
-static void make_crcs_right(uint8_t *data, size_t size)
-{
-    struct kw_batches it;
-    struct kw_batch b;
-    kw_batches_init(&it, data, size);
-    while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
-        uint8_t *at = data + (b.data - data);
-        kw_batch_set_max_timestamp(at, b.size, false, b.max_timestamp ^ 1);
-        kw_batch_set_max_timestamp(at, b.size, false, b.max_timestamp);
-    }
-}
-
-static void put_file(struct bench *w, struct input *in, bool seal)
+static void put_file(struct bench *w, struct kb_view *in, bool seal)
 {
     static const char *const based[] = {"log",         "index",    "timeindex",     "snapshot",
                                         "log.cleaned", "log.swap", "index.cleaned", "log.deleted"};
-    static const char *const plain[] = {"leader-epoch-checkpoint", "cut-limit",
-                                        "partition.metadata", "leader-epoch-copy"};
+    static const char *const plain[] = {
+        LOG_FILE_EPOCHS,   LOG_FILE_CUT_LIMIT, LOG_FILE_METADATA,       LOG_FILE_EPOCHS_COPY,
+        LOG_FILE_CUT_TAIL, LOG_FILE_SUSPECT,   LOG_FILE_RESET_PRODUCERS};
     char path[128];
-    uint8_t kind = take_byte(in) % 12;
-    unsigned base = take_byte(in);
-    size_t size = (size_t)take_byte(in) << 8;
-    size |= take_byte(in);
-    size = size < in->size ? size : in->size;
+    uint8_t kind = fuzz_take_byte(in) % (8 + sizeof(plain) / sizeof(plain[0]));
+    unsigned base = fuzz_take_byte(in);
+    struct kb_view given = fuzz_take_bytes(in, fuzz_take_be16(in));
     struct kb_buf bytes = {0};
-    kb_buf_append(&bytes, in->data, size);
-    in->data += size;
-    in->size -= size;
+    kb_buf_append(&bytes, given.data, given.size);
     if (kind < 8)
         (void)snprintf(path, sizeof(path), DIR "/%020u.%s", base, based[kind]);
     else
         (void)snprintf(path, sizeof(path), DIR "/%s", plain[kind - 8]);
-    if (kind == 0 && seal)
-        make_crcs_right(bytes.data, bytes.size);
+    if (seal &&
+        (strstr(path, ".snapshot") != NULL || strstr(path, LOG_FILE_RESET_PRODUCERS) != NULL))
+        fuzz_seal_producers(bytes.data, bytes.size);
+    if (seal && strstr(path, ".log") != NULL)
+        fuzz_seal_batches(bytes.data, bytes.size);
     sim_disk_put(sim_host_disk(w->host), path, bytes.size > 0 ? bytes.data : (const uint8_t *)"",
                  bytes.size);
     kb_buf_release(&bytes);
@@ -106,16 +80,25 @@ static void on_done(struct log *log, void *user, int result)
 
 static void on_read(struct log_read *r, int result)
 {
-    struct bench *w = r->user;
-    w->done = true;
-    w->result = result;
+    on_done(NULL, r->user, result);
 }
 
-static bool wait_done(struct bench *w)
+static void on_time(struct log_time_query *q, int result)
 {
-    bool there = sim_world_run_until_flag(w->world, &w->done, WAIT_MS);
+    on_done(NULL, q->user, result);
+}
+
+static void on_scrubbed(struct log_scrub *s, int result)
+{
+    on_done(NULL, s->user, result);
+}
+
+static int wait_done(struct bench *w)
+{
+    bool answered = sim_world_run_until_flag(w->world, &w->done, WAIT_MS);
+    KB_ASSERT(answered);
     w->done = false;
-    return there;
+    return w->result;
 }
 
 /* True when the log is open and there. */
@@ -123,9 +106,7 @@ static bool open_log(struct bench *w, bool clean)
 {
     w->options.clean = clean;
     w->log = log_open(sim_env_kb(w->env), &w->options, on_open, w);
-    bool answered = wait_done(w);
-    KB_ASSERT(answered);
-    if (w->result < 0 || w->found.state == LOG_MISSING) {
+    if (wait_done(w) < 0 || w->found.state == LOG_MISSING) {
         w->log = log_free(w->log);
         return false;
     }
@@ -155,17 +136,47 @@ static void read_all(struct bench *w)
                              .done = on_read,
                              .user = w};
         int result = log_read(w->log, &r);
-        if (result == LOG_READ_PENDING) {
-            bool answered = wait_done(w);
-            KB_ASSERT(answered);
-            result = w->result;
-        }
+        if (result == LOG_READ_PENDING)
+            result = wait_done(w);
         int64_t next = r.next_offset;
         kb_chain_release(&r.records);
         if (result != LOG_READ_OK || next <= offset)
             return;
         offset = next;
     }
+}
+
+/* The other readers of segments and indexes. */
+static void search_and_scrub(struct bench *w)
+{
+    static const int64_t times[] = {0, 1001, INT64_MAX, LOG_TIME_MAX};
+    struct log_scrub scrub = {.max_bytes = 256, .done = on_scrubbed, .user = w};
+    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+        struct log_time_query q = {.timestamp = times[i],
+                                   .bound_offset = log_end_offset(w->log),
+                                   .done = on_time,
+                                   .user = w};
+        log_offset_for_time(w->log, &q);
+        int result = wait_done(w);
+        KB_ASSERT(result < 0 || q.found.offset < q.bound_offset);
+    }
+    for (int i = 0; i < READS_MAX && log_scrub(w->log, &scrub) == LOG_SCRUB_PENDING; i++) {
+        if (wait_done(w) != LOG_SCRUB_OK)
+            return;
+    }
+}
+
+/* As a follower whose leader has half of it; then retention takes what is old. */
+static void shorten(struct bench *w)
+{
+    int64_t start = log_start_offset(w->log);
+    int64_t middle = start + (log_end_offset(w->log) - start) / 2;
+    log_truncate_to(w->log, middle, on_done, w);
+    if (wait_done(w) < 0)
+        return;
+    KB_ASSERT(log_end_offset(w->log) <= middle);
+    (void)log_clean_by_retention(w->log, sim_world_wall_ms(w->world), log_end_offset(w->log));
+    sim_world_run_for(w->world, 1000);
 }
 
 static void append_one(struct bench *w)
@@ -194,6 +205,7 @@ static void run(struct bench *w, bool clean, bool close_between)
         return;
     struct log_found first = w->found;
     read_all(w);
+    search_and_scrub(w);
     if (clean) {
         append_one(w);
     } else {
@@ -211,37 +223,30 @@ static void run(struct bench *w, bool clean, bool close_between)
     if (close_between && log_failure(w->log) == 0) {
         w->done = false;
         log_close(w->log, on_done, w);
-        bool answered = wait_done(w);
-        KB_ASSERT(answered);
+        (void)wait_done(w);
     }
     next_life(w);
-    if (open_log(w, close_between))
-        read_all(w);
-}
-
-static void log_nothing(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
-    (void)arg;
-    (void)level;
-    (void)component;
-    (void)text;
+    if (!open_log(w, close_between))
+        return;
+    read_all(w);
+    if (w->found.state != LOG_DAMAGED && log_failure(w->log) == 0)
+        shorten(w);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct log_handler handler = {0};
-    struct input in = {data, size};
+    struct kb_view in = {data, size};
     struct bench w = {.world = sim_world_new(1)};
-    if (getenv("KVORUM_FUZZ_LOG") == NULL)
-        kb_log_set_sink(log_nothing, NULL, KB_LOG_ERROR);
-    uint8_t mode = take_byte(&in);
+    fuzz_quiet_log();
+    uint8_t mode = fuzz_take_byte(&in);
     w.host = sim_world_add_host(w.world, "node1");
     w.env = sim_host_start(w.host);
     w.options = (struct log_options){
         .dir = DIR, .lane = KB_LANE_DATA, .handler = &handler, .user = &w, .producers = true};
     log_config_init(&w.options.config);
-    w.options.durable_mark = take_byte(&in);
-    w.options.start_offset = take_byte(&in);
+    w.options.durable_mark = fuzz_take_byte(&in);
+    w.options.start_offset = fuzz_take_byte(&in);
     for (int i = 0; i < FILES_MAX && in.size > 4; i++)
         put_file(&w, &in, (mode & 2) != 0);
     run(&w, (mode & 1) != 0, (mode & 4) != 0);

@@ -14,14 +14,11 @@
 #include "broker/api/api.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
-#include "proto/base/log.h"
-#include "proto/kafka/batch.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"
+#include "tests/fuzz/input.h"
 
 enum { ORIGIN_SEED = 7, SEED = 8, START_MS = 20000, CHANGES_MAX = 8, SETTLE_MS = 3000 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define ROOT SIM_SOLO_DIR "/"
 #define META ROOT "__cluster_metadata-0/"
@@ -51,25 +48,6 @@ static const char *const paths[] = {
     ROOT "-1/partition.metadata",
 };
 #define PATHS (sizeof(paths) / sizeof(paths[0]))
-
-struct input {
-    const uint8_t *data;
-    size_t size;
-};
-
-static uint8_t take_byte(struct input *in)
-{
-    if (in->size == 0)
-        return 0;
-    in->size--;
-    return *in->data++;
-}
-
-static size_t take_size(struct input *in)
-{
-    size_t size = (size_t)take_byte(in) << 8;
-    return size | take_byte(in);
-}
 
 /* ---- the disk that every run starts from ---- */
 
@@ -136,18 +114,6 @@ static void origin_make(void)
 
 /* ---- changes ---- */
 
-static void seal_batches(struct kb_buf *b)
-{
-    struct kw_batches it;
-    struct kw_batch batch;
-    kw_batches_init(&it, b->data, b->size);
-    while (kw_batches_next(&it, &batch) == KW_BATCHES_ONE) {
-        uint8_t *at = b->data + (batch.data - b->data);
-        kw_batch_set_max_timestamp(at, batch.size, false, batch.max_timestamp ^ 1);
-        kw_batch_set_max_timestamp(at, batch.size, false, batch.max_timestamp);
-    }
-}
-
 /* The last line is "crc=", over all before it. */
 static void seal_text(struct kb_buf *b)
 {
@@ -160,34 +126,22 @@ static void seal_text(struct kb_buf *b)
     memcpy(at + strlen(mark), text, 8);
 }
 
-/* u32 size, u32 CRC, record: a snapshot. */
-static void seal_frames(struct kb_buf *b)
-{
-    for (size_t at = 0; b->size - at >= 8;) {
-        size_t size = kb_get_be32(b->data + at);
-        if (size > b->size - at - 8)
-            return;
-        kb_put_be32(b->data + at + 4, kb_crc32c(0, b->data + at + 8, size));
-        at += 8 + size;
-    }
-}
-
 static void seal(const char *path, struct kb_buf *b)
 {
     if (strstr(path, ".log") != NULL)
-        seal_batches(b);
+        fuzz_seal_batches(b->data, b->size);
     else if (strstr(path, "-0000000001.checkpoint") != NULL)
-        seal_frames(b);
+        fuzz_seal_frames(b->data, b->size);
     else
         seal_text(b);
 }
 
-static void change(struct sim_disk *disk, struct input *in, bool sealed)
+static void change(struct sim_disk *disk, struct kb_view *in, bool sealed)
 {
-    const char *path = paths[take_byte(in) % PATHS];
-    uint8_t kind = take_byte(in) % 4;
+    const char *path = paths[fuzz_take_byte(in) % PATHS];
+    uint8_t kind = fuzz_take_byte(in) % 4;
     struct kb_buf b = {0};
-    size_t at = kind < 3 ? take_size(in) : 0;
+    size_t at = kind < 3 ? fuzz_take_be16(in) : 0;
     if (kind == 1 || kind == 2)
         (void)sim_disk_read(disk, path, &b);
     if (kind == 3) {
@@ -195,12 +149,10 @@ static void change(struct sim_disk *disk, struct input *in, bool sealed)
         return;
     }
     if (kind == 0) {
-        at = at < in->size ? at : in->size;
-        kb_buf_append(&b, in->data, at);
-        in->data += at;
-        in->size -= at;
+        struct kb_view given = fuzz_take_bytes(in, at);
+        kb_buf_append(&b, given.data, given.size);
     } else if (kind == 1 && b.size > 0) {
-        b.data[at % b.size] = take_byte(in);
+        b.data[at % b.size] = fuzz_take_byte(in);
     } else if (at < b.size) {
         b.size = at;
     }
@@ -227,23 +179,14 @@ static bool live(struct sim_solo *s)
     return running;
 }
 
-static void log_nothing(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
-    (void)arg;
-    (void)level;
-    (void)component;
-    (void)text;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct input in = {data, size};
+    struct kb_view in = {data, size};
     struct sim_solo s;
-    if (getenv("KVORUM_FUZZ_LOG") == NULL)
-        kb_log_set_sink(log_nothing, NULL, KB_LOG_ERROR);
+    fuzz_quiet_log();
     if (origin.disk == NULL)
         origin_make();
-    bool sealed = (take_byte(&in) & 1) != 0;
+    bool sealed = (fuzz_take_byte(&in) & 1) != 0;
     sim_solo_init(&s, SEED, 1);
     s.apis = origin.solo.apis;
     s.apis_count = origin.solo.apis_count;

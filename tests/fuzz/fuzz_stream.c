@@ -18,8 +18,8 @@
 #include "broker/server/env.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
-#include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "tests/fuzz/input.h"
 
 enum {
     FRAME_BYTES_MAX = 2048,
@@ -29,8 +29,6 @@ enum {
     STEPS_MAX = 64,
     ROUNDS_MAX = 5000,
 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct frames {
     uint32_t crcs[FRAMES_MAX];
@@ -100,21 +98,13 @@ static void on_exit_(void *arg, int status, const char *reason)
     abort();
 }
 
-static void log_nothing(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
-    (void)arg;
-    (void)level;
-    (void)component;
-    (void)text;
-}
-
 static void bench_open(void)
 {
     const struct srv_env_options options = {.exit_fn = on_exit_};
     const struct kb_conn_options conn = {.frame_bytes_max = FRAME_BYTES_MAX,
                                          .send_high_bytes = FRAME_BYTES_MAX,
                                          .budget = &bench.budget};
-    kb_log_set_sink(log_nothing, NULL, KB_LOG_ERROR);
+    fuzz_quiet_log();
     bench.budget.limit_bytes = BUDGET_BYTES;
     int r = srv_env_new(&options, &bench.srv);
     KB_ASSERT(r == 0);
@@ -162,27 +152,14 @@ static void give_back(void)
 
 /* ---- steps ---- */
 
-struct input {
-    const uint8_t *data;
-    size_t size;
-};
-
-static uint8_t take_byte(struct input *in)
-{
-    if (in->size == 0)
-        return 0;
-    in->size--;
-    return *in->data++;
-}
-
-static void step(struct input *in, int fd)
+static void step(struct kb_view *in, int fd)
 {
     uint8_t frame[4 + FRAME_BYTES_MAX];
-    uint8_t kind = take_byte(in) % 6;
+    uint8_t kind = fuzz_take_byte(in) % 6;
     size_t size = 0;
     if (kind < 2 || kind == 5) {
-        size = (size_t)take_byte(in) << 8;
-        size |= take_byte(in);
+        size = (size_t)fuzz_take_byte(in) << 8;
+        size |= fuzz_take_byte(in);
     }
     switch (kind) {
     case 2:
@@ -198,7 +175,7 @@ static void step(struct input *in, int fd)
     case 5:
         size = size % (FRAME_BYTES_MAX + 1);
         kb_put_be32(frame, (uint32_t)size);
-        memset(frame + 4, take_byte(in), size);
+        memset(frame + 4, fuzz_take_byte(in), size);
         put(fd, frame, 4 + size);
         break;
     default:
@@ -232,10 +209,10 @@ static void settle(void)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct input in = {data, size};
+    struct kb_view in = {data, size};
     if (bench.srv == NULL)
         bench_open();
-    uint8_t mode = take_byte(&in);
+    uint8_t mode = fuzz_take_byte(&in);
     bench.pauses = (mode & 1) != 0;
     bench.holds = (mode & 2) != 0;
     bench.closed = bench.broken = false;

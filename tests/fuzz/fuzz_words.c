@@ -11,10 +11,9 @@
 #include "broker/cli/group.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"
+#include "tests/fuzz/input.h"
 
 enum { WORDS_MAX = 80, OUTPUT_MAX = 1 << 20 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void count_partition(void *arg, struct kw_str topic, int32_t partition)
 {

@@ -8,11 +8,17 @@
 
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
+#include "tests/fuzz/input.h"
+#include "tests/fuzz/mutate.h"
 
 #define INPUT_BYTES_MAX (UINT64_C(1024) * 1024)
 #define DAMAGE_MAX 8
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+/* Targets with a mutator of their own are linked against it; only libFuzzer calls those. */
+size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max)
+{
+    abort();
+}
 
 /* In a block of exactly its size, so that a sanitizer sees the first byte too far. */
 static void run_exact(const uint8_t *data, size_t size)
