@@ -24,25 +24,24 @@ static void take_set(const struct raft_voters *from, struct sim_voter_set *ret)
 
 bool sim_probe_raft(const struct node *n, struct sim_raft_view *ret)
 {
-    struct raft_status s;
     if (n->quorum == NULL || n->quorum->core == NULL)
         return false;
-    raft_core_status(n->quorum->core, &s);
-    memset(ret, 0, sizeof(*ret)); /* compared as bytes */
-    ret->leader = s.role == RAFT_LEADER;
-    ret->term = s.term;
-    ret->last_index = s.last_index;
-    ret->commit_index = s.commit_index < s.durable_index ? s.commit_index : s.durable_index;
-    ret->leader_commit = s.commit_index;
-    ret->candidacies = s.elections;
-    ret->transferred = n->quorum->core->transferred;
-    ret->asking = s.role == RAFT_CANDIDATE && n->quorum->core->candidate_asked &&
-                  !n->quorum->core->disk_stalled;
-    ret->cuts = n->quorum->core->generation;
-    ret->cut_index = n->quorum->core->cut_index;
-    ret->cut_off = n->quorum->core->cut;
-    ret->barred = n->quorum->core->hard.barred;
-    take_set(&s.voters, &ret->set);
+    const struct raft_core *core = n->quorum->core; /* after every event: no copy of its status */
+    memset(ret, 0, sizeof(*ret));                   /* compared as bytes */
+    ret->leader = core->role == RAFT_LEADER;
+    ret->term = core->hard.term;
+    ret->last_index = core->log.last_index;
+    ret->commit_index = core->commit_index < core->durable_index ? core->commit_index
+                                                                 : core->durable_index;
+    ret->leader_commit = core->commit_index;
+    ret->candidacies = core->elections;
+    ret->transferred = core->transferred;
+    ret->asking = core->role == RAFT_CANDIDATE && core->candidate_asked && !core->disk_stalled;
+    ret->cuts = core->generation;
+    ret->cut_index = core->cut_index;
+    ret->cut_off = core->cut;
+    ret->barred = core->hard.barred;
+    take_set(raft_present_set(core), &ret->set);
     if (n->image != NULL) {
         ret->applied_index = meta_image_last_index(n->image);
         ret->applied_digest = meta_image_digest(n->image);

@@ -42,8 +42,8 @@ static void heap_down(struct sim_world *w, size_t index, struct sim_event *ev)
         size_t child = 2 * index + 1;
         if (child >= w->heap_count)
             break;
-        if (child + 1 < w->heap_count && before(w->heap[child + 1], w->heap[child]))
-            child++;
+        if (child + 1 < w->heap_count) /* no branch on it: it is as likely as not */
+            child += before(w->heap[child + 1], w->heap[child]);
         if (!before(w->heap[child], ev))
             break;
         heap_place(w, index, w->heap[child]);
