@@ -42,7 +42,7 @@ static void origin_send(struct cstage *s, const void *frame, size_t size)
 /* What a script's words make: requests by API, version counted from the newest, values. */
 static void origin_say(struct cstage *s, const uint8_t *script, size_t size)
 {
-    struct words_input in = {script, size};
+    struct kb_view in = {script, size};
     struct kb_buf frame = {0};
     bool written = words_request(&in, &s->handles, ++s->correlation_id, &frame);
     KB_ASSERT(written);
@@ -176,7 +176,24 @@ void cstage_run(struct cstage *s, uint64_t duration_ms)
     KB_ASSERT(s->solo.env == NULL || !sim_env_is_down(s->solo.env));
 }
 
-void cstage_init(struct cstage *s)
+static void hurry(struct node_config *c)
+{
+    static const char *const defaults[][2] = {{"segment.ms", "1"},
+                                              {"cleanup.policy", "compact,delete"},
+                                              {"max.compaction.lag.ms", "100"},
+                                              {"delete.retention.ms", "100"},
+                                              {"file.delete.delay.ms", "100"}};
+    c->retention_check_ms = 2000;
+    c->cleaner_backoff_ms = c->offsets_retention_check_ms = 100;
+    c->scrub_interval_ms = c->offsets_retention_ms = c->producer_id_expiration_ms = 1000;
+    c->topic_defaults_count = sizeof(defaults) / sizeof(defaults[0]);
+    c->topic_defaults = kb_new_array(struct node_topic_default, c->topic_defaults_count);
+    for (size_t i = 0; i < c->topic_defaults_count; i++)
+        c->topic_defaults[i] = (struct node_topic_default){kb_strdup(defaults[i][0]),
+                                                           kb_strdup(defaults[i][1])};
+}
+
+void cstage_init(struct cstage *s, bool hurried)
 {
     if (origin.disk == NULL)
         origin_make();
@@ -185,6 +202,7 @@ void cstage_init(struct cstage *s)
     sim_solo_init(&s->solo, SEED, 1);
     s->solo.apis = origin.solo.apis;
     s->solo.apis_count = origin.solo.apis_count;
+    s->solo.adjust = hurried ? hurry : NULL;
     sim_disk_restore(sim_host_disk(s->solo.host), origin.disk);
     broker_start(&s->solo);
     slots_init(s);

@@ -50,8 +50,10 @@ struct cstage {
     int32_t correlation_id;
 };
 
-/* The broker runs and a client is connected in slot 0. */
-void cstage_init(struct cstage *s);
+/* The broker runs and a client is connected in slot 0. hurried: its logs roll at once, are
+ * compacted and scrubbed, and records, offsets and producers expire, within the seconds that an
+ * input takes. */
+void cstage_init(struct cstage *s, bool hurried);
 void cstage_open(struct cstage *s, size_t slot);
 void cstage_close(struct cstage *s, size_t slot);
 /* Bytes as they are. */

@@ -6,7 +6,6 @@
 #include "proto/kafka/api.h"
 #include "proto/kafka/batch.h"
 #include "proto/kafka/messages_table.h"
-#include "tests/fuzz/input.h"
 
 enum {
     ARENA_BYTES = 1 << 20,
@@ -16,35 +15,16 @@ enum {
     MEMBER_ID_BYTES = 38, /* "f-" and a UUID with dashes */
 };
 
-uint8_t words_byte(struct words_input *in)
-{
-    if (in->size == 0)
-        return 0;
-    in->size--;
-    return *in->data++;
-}
-
-struct kb_view words_bytes(struct words_input *in)
-{
-    size_t size = (size_t)words_byte(in) << 8;
-    size |= words_byte(in);
-    size = size < in->size ? size : in->size;
-    struct kb_view v = kb_view_of(in->data, size);
-    in->data += size;
-    in->size -= size;
-    return v;
-}
-
 /* ---- values ---- */
 
 uint8_t words_pick(struct words *w, size_t count)
 {
-    return (uint8_t)(words_byte(w->in) % count);
+    return (uint8_t)(fuzz_take_byte(w->in) % count);
 }
 
 bool words_flag(struct words *w)
 {
-    return (words_byte(w->in) & 1) != 0;
+    return (fuzz_take_byte(w->in) & 1) != 0;
 }
 
 /* Any number, small ones and the ends of the types more often than others. */
@@ -52,14 +32,14 @@ int64_t words_number(struct words *w)
 {
     static const int64_t ends[] = {-1,        INT16_MAX, INT16_MIN, INT32_MAX,     INT32_MIN,
                                    INT64_MAX, INT64_MIN, -2,        INT64_MAX - 1, 1000000};
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     int64_t v = 0;
     if (b < 0xc0)
         return b;
     if (b < 0xf0)
         return ends[b % (sizeof(ends) / sizeof(ends[0]))];
     for (int i = 0; i < 8; i++)
-        v = (int64_t)((uint64_t)v << 8 | words_byte(w->in));
+        v = (int64_t)((uint64_t)v << 8 | fuzz_take_byte(w->in));
     return v;
 }
 
@@ -72,14 +52,14 @@ int32_t words_number32(struct words *w)
 int32_t words_timeout(struct words *w)
 {
     static const int32_t usual[] = {0, 100, 500, 1000, 3000, 6000};
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     return b < 0xf0 ? usual[b % 6] : words_number32(w);
 }
 
 /* Sizes 0xf0 and up: text from the input itself. */
 struct kw_str words_text(struct words *w, const char *const *usual, size_t count)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b < 0xf0)
         return kw_str_of(usual[b % count]);
     size_t size = b < 0xff ? (size_t)(b - 0xf0) : WORD_BYTES_MAX;
@@ -103,7 +83,7 @@ struct kw_str words_group(struct words *w)
 
 struct kw_str words_member(struct words *w)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b < 0xc0)
         return kw_str_of(w->h->members[b % WORDS_MEMBERS]);
     return b < 0xe0 ? KW_STR("") : TEXT(w, "stranger", "");
@@ -117,7 +97,7 @@ struct kw_str words_instance(struct words *w)
 struct kb_uuid words_topic_id(struct words *w)
 {
     struct kb_uuid id = {{0}};
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b < 0xf0)
         return w->h->topic_ids[b % WORDS_TOPIC_IDS];
     memset(id.bytes, b & 1 ? b : 0, sizeof(id.bytes));
@@ -126,13 +106,13 @@ struct kb_uuid words_topic_id(struct words *w)
 
 int32_t words_partition(struct words *w)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     return b < 0xe0 ? b % 3 : words_number32(w);
 }
 
 int32_t words_epoch(struct words *w)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b < 0x60)
         return -1;
     return b < 0xc0 ? w->h->leader_epoch : words_number32(w);
@@ -140,7 +120,7 @@ int32_t words_epoch(struct words *w)
 
 int32_t words_generation(struct words *w)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b < 0xa0)
         return w->h->generation;
     return b < 0xc0 ? -1 : words_number32(w);
@@ -148,7 +128,7 @@ int32_t words_generation(struct words *w)
 
 int64_t words_offset(struct words *w)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b < 0x40)
         return 0;
     return b < 0x60 ? w->h->end_offset : words_number(w);
@@ -157,7 +137,7 @@ int64_t words_offset(struct words *w)
 /* count elements of an array, zeroed; -1 (null) is one of the choices when it may be. */
 void *words_array(struct words *w, size_t element_size, bool nullable, int32_t *ret_count)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     *ret_count = b < 0xff ? 1 : nullable ? -1 : 0;
     if (b == 0xff)
         return NULL;
@@ -168,7 +148,7 @@ void *words_array(struct words *w, size_t element_size, bool nullable, int32_t *
 
 struct kw_bytes words_blob(struct words *w)
 {
-    struct kb_view v = words_bytes(w->in);
+    struct kb_view v = fuzz_take_bytes(w->in, fuzz_take_be16(w->in));
     return kw_bytes_of(v.data, v.size);
 }
 
@@ -184,7 +164,7 @@ static struct kw_bytes batch(struct words *w)
 {
     struct kw_batch_builder b;
     struct kb_block *block = NULL;
-    uint8_t shape = words_byte(w->in);
+    uint8_t shape = fuzz_take_byte(w->in);
     int count = 1 + words_pick(w, RECORDS_MAX);
     kw_batch_builder_init(&b);
     b.codec = shape % KW_CODEC_COUNT;
@@ -197,13 +177,18 @@ static struct kw_bytes batch(struct words *w)
     if ((shape & 0x70) == 0x70) {
         b.base_sequence = words_number32(w);
         b.producer_epoch = (int16_t)words_number(w);
-        b.attributes = (int16_t)(words_byte(w->in) & 0xf0);
+        b.attributes = (int16_t)(fuzz_take_byte(w->in) & 0xf0);
         b.base_offset = words_number(w);
         b.leader_epoch = words_number32(w);
     }
     for (int i = 0; i < count; i++) {
         struct kw_bytes value = (shape & 0x80) != 0 ? words_blob(w) : kw_bytes_of("value", 5);
-        struct kw_bytes key = i % 2 == 0 ? kw_bytes_of(NULL, 0) : kw_bytes_of("key", 3);
+        /* An odd count suits a compacted topic: all have keys, and the fifth is a tombstone. */
+        struct kw_bytes key = kw_bytes_of("key", 3 - (size_t)i % 2);
+        if (count % 2 == 0 && i % 2 == 0)
+            key = kw_bytes_of(NULL, 0);
+        if (i == 4)
+            value = kw_bytes_of(NULL, 0);
         int64_t timestamp = (shape & 0x40) != 0 ? words_number(w) : 1000;
         if (kw_batch_builder_add(&b, timestamp, key, value) < 0)
             break;
@@ -221,10 +206,10 @@ static struct kw_bytes damaged(struct words *w, struct kw_bytes b)
 {
     uint8_t *data = (uint8_t *)(uintptr_t)b.data;
     struct kw_batch parsed;
-    size_t at = words_byte(w->in) % ((size_t)b.size + 1);
+    size_t at = fuzz_take_byte(w->in) % ((size_t)b.size + 1);
     if (at == (size_t)b.size)
         return b;
-    data[at] = words_byte(w->in);
+    data[at] = fuzz_take_byte(w->in);
     if (kw_batch_parse(b.data, (size_t)b.size, &parsed) == KW_BATCH_WHOLE && words_flag(w))
         fuzz_seal_batches(data, parsed.size);
     return b;
@@ -232,7 +217,7 @@ static struct kw_bytes damaged(struct words *w, struct kw_bytes b)
 
 static struct kw_bytes records(struct words *w)
 {
-    uint8_t b = words_byte(w->in);
+    uint8_t b = fuzz_take_byte(w->in);
     if (b >= 0xf0)
         return words_blob(w);
     struct kw_bytes one = batch(w);
@@ -410,17 +395,17 @@ static const struct kw_message *request_of(int16_t key)
     return NULL;
 }
 
-bool words_request(struct words_input *in, struct words_handles *h, int32_t correlation_id,
+bool words_request(struct kb_view *in, struct words_handles *h, int32_t correlation_id,
                    struct kb_buf *ret)
 {
     struct words w = {.in = in, .h = h};
     struct kb_chain chain = {0};
     struct kw_writer out;
-    size_t index = words_byte(in) % (sizeof(words_table) / sizeof(words_table[0]));
+    size_t index = fuzz_take_byte(in) % (sizeof(words_table) / sizeof(words_table[0]));
     const struct kw_message *type = request_of(words_table[index].key);
     KB_ASSERT(type != NULL);
     int versions = type->version_max - type->version_min + 1;
-    w.version = (int16_t)(type->version_max - words_byte(in) % versions);
+    w.version = (int16_t)(type->version_max - fuzz_take_byte(in) % versions);
     kb_arena_init(&w.arena, ARENA_BYTES);
     void *m = kb_arena_alloc(&w.arena, type->size);
     type->init(m);

@@ -5,6 +5,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/uuid.h"
 #include "proto/kafka/messages.h"
+#include "tests/fuzz/input.h"
 
 /* Requests made of an input's bytes: each byte chooses an API, a version, or a value for a field,
  * among them what the broker has handed out. So an input speaks whole sentences of the protocol and
@@ -26,18 +27,9 @@ struct words_handles {
     int32_t session_epoch;
 };
 
-/* Bytes of an input that are still there; behind the end come zeros. */
-struct words_input {
-    const uint8_t *data;
-    size_t size;
-};
-uint8_t words_byte(struct words_input *in);
-/* A size (two bytes) and that many bytes, or what is left. */
-struct kb_view words_bytes(struct words_input *in);
-
 /* The next request, header and body without its size, appended to ret. false: these values cannot
  * be written in this version. */
-bool words_request(struct words_input *in, struct words_handles *h, int32_t correlation_id,
+bool words_request(struct kb_view *in, struct words_handles *h, int32_t correlation_id,
                    struct kb_buf *ret);
 /* In bytes that came as they are: 16 times 'T' become a topic's id, 38 times 'M' a member's, eight
  * times 'P' the producer id, four times 'G' the generation, four times 'E' the leader epoch. */

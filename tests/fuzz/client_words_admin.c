@@ -1,12 +1,14 @@
 #include "tests/fuzz/client_words_private.h"
 
+#include "coordinator/metadata/topic_config.h"
+
 /* ---- groups ---- */
 
 /* What a consumer says of itself: a subscription, or anything. */
 static struct kw_bytes subscription(struct words *w)
 {
     static const uint8_t usual[] = {0, 0, 0, 0, 0, 1, 0, 1, 't', 0xff, 0xff, 0xff, 0xff};
-    return words_byte(w->in) < 0xc0 ? kw_bytes_of(usual, sizeof(usual)) : words_blob(w);
+    return fuzz_take_byte(w->in) < 0xc0 ? kw_bytes_of(usual, sizeof(usual)) : words_blob(w);
 }
 
 void words_join(struct words *w, void *message)
@@ -161,6 +163,11 @@ void words_find_coordinator(struct words *w, void *message)
 
 static struct kw_str config_name(struct words *w)
 {
+    if (w->in->size > 0 && w->in->data[0] >> 6 == 2) { /* a quarter of the time any that there is */
+        const struct meta_topic_key_info *key =
+            meta_topic_key_info(words_pick(w, META_TOPIC_KEY_COUNT_));
+        return kw_str_of(words_flag(w) ? key->broker_name : key->name);
+    }
     return TEXT(w, "cleanup.policy", "retention.ms", "segment.bytes", "max.message.bytes",
                 "min.insync.replicas", "compression.type", "message.timestamp.type",
                 "flush.messages", "retention.bytes", "delete.retention.ms", "no.such.config", "",
@@ -172,7 +179,8 @@ static struct kw_str config_value(struct words *w)
 {
     return TEXT(w, "1", "compact", "delete", "compact,delete", "-1", NULL, "", "1048576", "zstd",
                 "LogAppendTime", "gzip", "uncompressed", "9223372036854775807", "0.5", "1000",
-                "lz4", "snappy", "producer", "true", "9999999999999999999999");
+                "lz4", "snappy", "producer", "true", "9999999999999999999999", "0", "2147483647",
+                "-9223372036854775808");
 }
 
 void words_create_topics(struct words *w, void *message)
@@ -183,7 +191,7 @@ void words_create_topics(struct words *w, void *message)
     EACH(w, i, m->topics, false)
     {
         struct kw_create_topics_request_topic *t = &m->topics[i];
-        bool assigned = words_byte(w->in) >= 0xc0;
+        bool assigned = fuzz_take_byte(w->in) >= 0xc0;
         t->name = words_topic(w);
         t->num_partitions = assigned ? -1 : words_flag(w) ? 1 : words_number32(w);
         t->replication_factor = (int16_t)(assigned ? -1 : words_flag(w) ? 1 : words_number(w));

@@ -6,7 +6,7 @@
 /* Values for fields, and what fills requests with them. */
 
 struct words {
-    struct words_input *in;
+    struct kb_view *in;
     struct words_handles *h;
     struct kb_arena arena;
     int16_t version;

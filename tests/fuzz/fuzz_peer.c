@@ -2,12 +2,13 @@
  * The first byte: bit 0 = the peers have manners, bit 1 = CRCs of payloads are made right. Then one
  * step after the other, a byte that chooses and its operands:
  *   0 slot hsize(2) header psize(2) payload   a message; 16 times 'T' stand for the topic's id,
- *                                             epochs of 7777 for the present ones
+ *                                             epochs and offsets of 7777 for the present ones
  *   1 slot hsize(2) header psize(2) payload   the same as answer to the node's newest request there
  *   2 slot size(2) frame                      a frame as it is
  *   3 time                                    wait, in 10 ms
  *   4 slot                                    dial with a hello, 5 without, 6 close; slot bit 7:
  *                                             a data link
+ *   7 partition                               a client writes a record
  * The node must live, give back all it holds, and read what itself has written. */
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +24,7 @@
 
 enum { STEPS_MAX = 24, ARENA_BYTES = 32 << 20, UUID_BYTES = 16 };
 
-enum step_kind { SAY, ANSWER, SEND_RAW, WAIT, DIAL, DIAL_MUTE, CLOSE, STEP_KINDS };
+enum step_kind { SAY, ANSWER, SEND_RAW, WAIT, DIAL, DIAL_MUTE, CLOSE, PRODUCE, STEP_KINDS };
 
 struct step {
     enum step_kind kind;
@@ -54,17 +55,25 @@ static void put_topic_id(uint8_t *data, size_t size, const struct kb_uuid *id)
 
 static void put_leader_epoch(const struct stage *s, int32_t partition, int32_t *epoch)
 {
-    if (*epoch == FUZZ_PRESENT_EPOCH)
+    if (*epoch == FUZZ_PRESENT_NUMBER)
         *epoch = sim_probe_leader_epoch(s->solo.node, "t", partition);
 }
 
 static void put_broker_epoch(const struct stage *s, size_t slot, uint64_t *epoch)
 {
-    if (*epoch == FUZZ_PRESENT_EPOCH)
+    if (*epoch == FUZZ_PRESENT_NUMBER)
         *epoch = s->peers[(size_t)s->slots[slot].peer - 2].broker_epoch;
 }
 
-static void put_epochs(const struct stage *s, size_t slot, Kvorum__PeerMessage *m)
+static void put_log_end(const struct stage *s, int32_t partition, int64_t *offset)
+{
+    struct sim_audit_view view = {0};
+    sim_probe_audit(s->solo.node, &s->topic_id, partition, &view);
+    if (*offset == FUZZ_PRESENT_NUMBER)
+        *offset = view.end;
+}
+
+static void put_present(const struct stage *s, size_t slot, Kvorum__PeerMessage *m)
 {
     switch (m->body_case) {
     case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
@@ -74,9 +83,11 @@ static void put_epochs(const struct stage *s, size_t slot, Kvorum__PeerMessage *
                              &m->fetch_request->partitions[i]->leader_epoch);
         break;
     case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE:
-        for (size_t i = 0; i < m->fetch_response->n_items; i++)
-            put_leader_epoch(s, m->fetch_response->items[i]->partition,
-                             &m->fetch_response->items[i]->leader_epoch);
+        for (size_t i = 0; i < m->fetch_response->n_items; i++) {
+            Kvorum__FetchResponse__Item *item = m->fetch_response->items[i];
+            put_leader_epoch(s, item->partition, &item->leader_epoch);
+            put_log_end(s, item->partition, &item->fetch_offset);
+        }
         break;
     case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
         for (size_t i = 0; i < m->durable_report->n_items; i++)
@@ -114,7 +125,7 @@ static bool breaks_raft(const struct stage *s, const Kvorum__PeerMessage *m)
     if (r->kind == RAFT_MSG_APPEND)
         return r->term <= view.term || r->prev_index < view.last_index ||
                r->commit_index > r->prev_index;
-    return r->kind == RAFT_MSG_SNAPSHOT;
+    return r->kind == RAFT_MSG_SNAPSHOT && view.leader && r->term == view.term;
 }
 
 static void say(struct stage *s, size_t slot, const struct step *step, bool sealed)
@@ -141,7 +152,7 @@ static void say(struct stage *s, size_t slot, const struct step *step, bool seal
             m->has_response_to = 1;
             m->response_to = c->asked[c->asked_count - 1];
         }
-        put_epochs(s, slot, m);
+        put_present(s, slot, m);
         stage_send_message(s, slot, m, kb_view_of(body.data, body.size));
         kb_buf_release(&body);
     }
@@ -177,6 +188,9 @@ static void play(struct stage *s, struct step step, bool sealed)
     case DIAL:
     case DIAL_MUTE:
         stage_dial(s, slot, step.operand >> 7, step.kind == DIAL);
+        break;
+    case PRODUCE:
+        stage_produce(s, step.operand % 3);
         break;
     default:
         stage_close(s, slot);

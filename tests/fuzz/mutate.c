@@ -47,8 +47,8 @@ static void change_number(struct mutation *m, void *at, size_t size)
     uint64_t old = 0, sign = size == sizeof(uint64_t) ? UINT64_C(1) << 63 : UINT64_C(1) << 31;
     memcpy(&old, at, size);
     const uint64_t values[] = {
-        0,          1,        2,        3,    below(m, 32), old + 1,           old - 1,
-        UINT64_MAX, sign - 2, sign - 1, sign, INT32_MAX,    FUZZ_PRESENT_EPOCH};
+        0,        1,        2,    3,         below(m, 32),       old + 1, old - 1, UINT64_MAX,
+        sign - 2, sign - 1, sign, INT32_MAX, FUZZ_PRESENT_NUMBER};
     if (below(m, 5) == 0)
         (void)LLVMFuzzerMutate(at, size, size);
     else

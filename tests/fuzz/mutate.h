@@ -12,8 +12,8 @@
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max);
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed);
 
-/* What a target may replace by the present value: an epoch, and the id of its topic. */
-#define FUZZ_PRESENT_EPOCH 7777
+/* What a target may replace by the present value: an epoch or offset, and the id of its topic. */
+#define FUZZ_PRESENT_NUMBER 7777
 #define FUZZ_PRESENT_ID "TTTTTTTTTTTTTTTT"
 
 /* An input is lead_bytes and then pieces, some of which hold a message. */

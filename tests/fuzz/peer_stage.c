@@ -9,6 +9,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/kafka/batch.h"
+#include "proto/kafka/messages.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_probe.h"
 
@@ -80,24 +81,26 @@ static void ignore_open(struct kb_conn *conn, void *user)
     (void)user;
 }
 
+/* To node 1, on a connection of its own; nobody reads the answer. */
+static void send_as_client(struct kb_env *env, struct kb_chain *request)
+{
+    static const struct kb_conn_handler handler = {
+        .on_open = ignore_open, .on_frame = ignore_frame, .on_close = ignore_close};
+    struct kb_conn_options options = {.frame_bytes_max = FRAME_BYTES_MAX,
+                                      .send_high_bytes = FRAME_BYTES_MAX};
+    kb_conn_send(kb_env_connect(env, "node1", SIM_SOLO_PORT, 1000, &options, &handler, NULL),
+                 request);
+}
+
 /* CreateTopics version 2: "t", three partitions of three replicas. */
 static void create_topic(void)
 {
     static const uint8_t frame[] = {0,   0, 0, 37, 0, 19, 0, 2,   0, 0, 0,  1,  0, 1,
                                     'f', 0, 0, 0,  1, 0,  1, 't', 0, 0, 0,  3,  0, 3,
                                     0,   0, 0, 0,  0, 0,  0, 0,   0, 0, 39, 16, 0};
-    static const struct kb_conn_handler handler = {
-        .on_open = ignore_open, .on_frame = ignore_frame, .on_close = ignore_close};
-    struct kb_conn_options options = {.frame_bytes_max = FRAME_BYTES_MAX,
-                                      .send_high_bytes = FRAME_BYTES_MAX};
-    struct sim_env *client = sim_world_add_env(origin.nodes[0].world, "client");
-    struct kb_conn *conn = kb_env_connect(sim_env_kb(client), "node1", SIM_SOLO_PORT, 1000,
-                                          &options, &handler, NULL);
-    struct kb_block *block = kb_block_copy(frame, 4 + kb_get_be32(frame));
     struct kb_chain chain = {0};
-    kb_chain_add_block(&chain, block, 0, block->size);
-    kb_conn_send(conn, &chain);
-    (void)kb_block_unref(block);
+    kb_chain_add_copy(&chain, frame, 4 + kb_get_be32(frame));
+    send_as_client(sim_env_kb(sim_world_add_env(origin.nodes[0].world, "client")), &chain);
     sim_world_run_for(origin.nodes[0].world, SETTLE_MS);
 }
 
@@ -157,6 +160,39 @@ void stage_send_message(struct stage *s, size_t slot, const Kvorum__PeerMessage 
     }
     node_frame_write(&chain, m, payload.size > 0 ? &body : NULL);
     kb_conn_send(s->slots[slot].conn, &chain);
+}
+
+void stage_produce(struct stage *s, int32_t partition)
+{
+    const struct kw_request_header head = {KW_API_PRODUCE, 3, 1, KW_STR("f")};
+    struct kw_batch_builder b;
+    struct kb_block *batch = NULL;
+    struct kb_chain chain = {0};
+    struct kw_writer w;
+    kw_batch_builder_init(&b);
+    int r = kw_batch_builder_add(&b, 1000, kw_bytes_of("k", 1), kw_bytes_of("v", 1));
+    KB_ASSERT(r == 0);
+    r = kw_batch_builder_finish(&b, &batch);
+    KB_ASSERT(r == 0);
+    kw_batch_builder_release(&b);
+    struct kw_produce_request_partition p = {.index = partition,
+                                             .records = kw_bytes_of(batch->data, batch->size)};
+    struct kw_produce_request_topic t = {
+        .name = KW_STR("t"), .partition_data = &p, .partition_data_count = 1};
+    struct kw_produce_request q = {.transactional_id = kw_str_null(),
+                                   .acks = -1,
+                                   .timeout_ms = 1000,
+                                   .topic_data = &t,
+                                   .topic_data_count = 1};
+    kw_writer_init(&w, &chain);
+    kw_frame_begin(&w);
+    kw_request_header_write(&w, &head);
+    kw_produce_request_write(&w, 3, &q);
+    kw_frame_end(&w);
+    r = kw_writer_finish(&w);
+    KB_ASSERT(r == 0);
+    send_as_client(s->peers[0].env, &chain);
+    (void)kb_block_unref(batch);
 }
 
 static void send_hello(struct stage_slot *slot)
@@ -236,7 +272,6 @@ static void send_register(struct stage *s, size_t slot)
     q.boot_id = (char *)(uintptr_t) "boot";
     q.cluster_id = s->cluster_id;
     stage_send_message(s, slot, &m, (struct kb_view){0});
-    peer->registering = true;
 }
 
 static void send_heartbeat(struct stage *s, size_t slot, uint64_t applied_index)
@@ -266,12 +301,13 @@ static void be_a_broker(struct stage *s, size_t slot)
     uint64_t now_ms = sim_world_now_us(s->solo.world) / 1000;
     if (!s->slots[slot].open || !sim_probe_raft(s->solo.node, &view) || !view.leader)
         return;
-    if (peer->broker_epoch == 0 && !peer->registering) {
-        send_register(s, slot);
-    } else if (peer->broker_epoch != 0 && now_ms >= peer->heartbeat_ms + HEARTBEAT_MS) {
-        peer->heartbeat_ms = now_ms;
+    if (now_ms < peer->heartbeat_ms + HEARTBEAT_MS)
+        return;
+    peer->heartbeat_ms = now_ms;
+    if (peer->broker_epoch == 0)
+        send_register(s, slot); /* again, if the controller was not ready */
+    else
         send_heartbeat(s, slot, view.last_index);
-    }
 }
 
 /* ---- what node 1 sends ---- */
@@ -432,6 +468,8 @@ void stage_init(struct stage *s, bool manners)
     for (uint64_t ms = 0; ms < START_MS && !is_controller(s); ms += STEP_MS)
         stage_run(s, STEP_MS);
     stage_run(s, SETTLE_MS);
+    for (size_t i = 0; i < STAGE_PEERS; i++)
+        KB_ASSERT(s->peers[i].broker_epoch != 0);
 }
 
 void stage_release(struct stage *s)

@@ -33,7 +33,6 @@ struct stage_peer {
     uint64_t broker_epoch;
     uint64_t link_number;
     uint64_t heartbeat_ms;
-    bool registering;
 };
 
 struct stage {
@@ -54,6 +53,8 @@ void stage_run(struct stage *s, uint64_t duration_ms);
 /* Connect from the slot's peer, with its hello at once or without. */
 void stage_dial(struct stage *s, size_t slot, uint32_t purpose, bool hello);
 void stage_close(struct stage *s, size_t slot);
+/* A client asks node 1 to append a record to this partition, with acks=all. */
+void stage_produce(struct stage *s, int32_t partition);
 /* Send a frame without its size prefix. */
 void stage_send(struct stage *s, size_t slot, const void *frame, size_t size);
 void stage_send_message(struct stage *s, size_t slot, const Kvorum__PeerMessage *m,

@@ -85,6 +85,8 @@ void sim_solo_start(struct sim_solo *s)
     s->env = sim_host_start(s->host);
     s->result = 1;
     configure(s, &config);
+    if (s->adjust != NULL)
+        s->adjust(&config);
     s->node = node_new(sim_env_kb(s->env), &config);
     node_config_release(&config);
     node_start(s->node, on_started, s);

@@ -25,7 +25,9 @@ struct sim_solo {
     uint16_t peer_port;      /* of this node; 0 = SIM_SOLO_PEER_PORT */
     uint16_t voters_port;    /* of all voters, by its configuration; 0 = SIM_SOLO_PEER_PORT */
     const char *min_isr;     /* min.insync.replicas of its file; borrowed, NULL = not set */
-    int result;              /* of the last start; 1 = not yet known */
+    /* Changes the configuration at each start, after all of the above; may be NULL. */
+    void (*adjust)(struct node_config *c);
+    int result; /* of the last start; 1 = not yet known */
 };
 /* A world and the host of node 1; nothing runs yet. */
 void sim_solo_init(struct sim_solo *s, uint64_t seed, uint32_t voters);
