@@ -155,7 +155,7 @@ def main():
     print("load: idempotent librdkafka producer, acks=all, a record each %d ms to each of 6 partitions (12 in rows 1, 12 and 16); "
           "%d consumer groups of %d, commits each 200 ms" % (stage.INTERVAL_MS, *stage.GROUPS))
     for where, settings in (("leaders fall silent to it", stage.QUICK_CLIENT), ("brokers lose each other", stage.ATTACHED_CLIENT),
-                            ("all brokers lose power", stage.RETURNING_CLIENT)):
+                            ("all brokers go at once", stage.RETURNING_CLIENT)):
         print("client settings where %s: %s" % (where, ", ".join("%s=%s" % s for s in settings.items())))
     print("client settings elsewhere: librdkafka's own", flush=True)
     began = time.monotonic()
