@@ -75,7 +75,7 @@ class Lane:
         command += ["--times", str(args.times)] if args.times else []
         command += [word for word, wanted in (("--keep", args.keep), ("--long", args.long)) if wanted]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        self.reader = threading.Thread(target=self.pass_on)
+        self.reader = threading.Thread(target=self.pass_on, daemon=True)  # or else an exit waits for it, before end()
         self.reader.start()
         atexit.register(self.end)
 
