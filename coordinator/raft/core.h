@@ -261,6 +261,8 @@ int raft_on_append(struct raft_core *c, struct raft_peer *p, const struct raft_m
 int raft_on_snapshot(struct raft_core *c, struct raft_peer *p, const struct raft_message *m);
 void raft_follower_durable(struct raft_core *c);
 void raft_snapshot_taken(struct raft_core *c, struct raft_position position);
+/* Drop the entries behind index, which is not below the commit. Not as the leader. */
+void raft_truncate_after(struct raft_core *c, uint64_t index);
 void raft_snapshot_stored(struct raft_core *c, struct raft_position position, uint64_t offset);
 void raft_snapshot_installed(struct raft_core *c, const struct raft_input *in);
 void raft_snapshot_failed(struct raft_core *c, struct raft_position position);

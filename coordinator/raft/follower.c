@@ -125,7 +125,7 @@ void raft_follower_durable(struct raft_core *c)
 /* ---- appends ----------------------------------------------------------------------------------
  */
 
-static void truncate_after(struct raft_core *c, uint64_t index)
+void raft_truncate_after(struct raft_core *c, uint64_t index)
 {
     KB_ASSERT(c->role != RAFT_LEADER); /* R3 */
     if (!KB_MUTANT("raft-cut-below-commit"))
@@ -170,7 +170,7 @@ static int take_entries(struct raft_core *c, const struct raft_message *m)
         return r;
     if (skip < m->n_entries) {
         if (m->entries[skip].first <= c->log.last_index && !KB_MUTANT("raft-conflict-not-cut"))
-            truncate_after(c, m->entries[skip].first - 1);
+            raft_truncate_after(c, m->entries[skip].first - 1);
         for (size_t i = skip; i < m->n_entries; i++)
             raft_terms_extend(&c->log, m->entries[i].last, m->entries[i].term);
         raft_write_started(c);
@@ -210,7 +210,7 @@ int raft_on_append(struct raft_core *c, struct raft_peer *p, const struct raft_m
     }
     if (KB_MUTANT("raft-cut-below-commit") && m->n_entries == 0 && c->verified_index == 0 &&
         c->commit_index > c->log.base.index + 1)
-        truncate_after(c, c->commit_index - 1);
+        raft_truncate_after(c, c->commit_index - 1);
     if (m->prev.index > c->log.last_index || !meets(c, m->prev)) {
         struct raft_position hint = m->prev.index > c->log.last_index
                                         ? raft_terms_last(&c->log)

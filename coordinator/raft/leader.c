@@ -11,6 +11,8 @@ void raft_become_leader(struct raft_core *c)
 {
     KB_ASSERT(c->hard_durable >= c->candidate_hard);
     KB_ASSERT(raft_node_equal(c->hard.vote, c->self));
+    if (KB_MUTANT("raft-leader-cuts-its-log") && c->commit_index > c->log.base.index)
+        raft_truncate_after(c, c->commit_index);
     raft_set_role(c, RAFT_LEADER, c->self);
     c->election_at_ms = RAFT_NEVER;
     c->yielded = false;
@@ -37,8 +39,6 @@ void raft_become_leader(struct raft_core *c)
         raft_peer_restart(c, p);
         p->last_ack_ms = c->now_ms;
     }
-    if (KB_MUTANT("raft-leader-cuts-its-log"))
-        raft_terms_truncate(&c->log, c->commit_index);
     raft_round_begin(c);
     raft_leader_advance(c);
 }

@@ -5,7 +5,8 @@ usage: tests/sim/run --mutants [--seeds A..B] [--jobs N] [--json FILE] [--seeds-
 
 The mutants are named by KB_MUTANT in the sources and told in mutants_list.py, with who has to notice each: a seed of the
 simulator, or a test of `meson test`. BUILD_MUTANTS names their build folder (default: build-mutants, made when missing). Prints
-who noticed; exit status 1 when a mutant lives, 2 when list and sources differ or a test fails without any mutant.
+who noticed; exit status 1 when a mutant lives or, in a run of all, the checker of some promise never spoke;
+2 when list and sources differ or a test fails without any mutant.
 --seeds-for-all lets the simulator try those of the other tests, too; they need not die there.
 --share takes COUNT of them, spread over the list, another choice for each PLACE: what time allows on every commit."""
 import argparse
@@ -161,6 +162,29 @@ def promise(said):
     return word if re.fullmatch(r"[A-Za-z0-9_-]+", word) else "run"
 
 
+def checkers(said):
+    """All that spoke in the seed that by_seeds tells of."""
+    also = re.search(r" \[also (.*)\]$", said or "")
+    return {promise(said), *(also.group(1).split() if also else [])}
+
+
+def trip(wanted, results, seeds):
+    """The mutant that makes this promise's own checker speak, or None. Where others spoke first, later seeds are tried."""
+    for r in results:
+        if wanted in checkers(r["message"]):
+            return r["mutant"]
+    first, last = (int(n) for n in seeds.split(".."))
+    for name in (r["mutant"] for r in results if wanted in r["promises"] and r["caught_by"] == SIM):
+        seed = first
+        while seed <= last:
+            count, said = by_seeds(name, f"{seed}..{last}")
+            seed += max(count, 1)
+            if wanted in checkers(said):
+                print(f"{wanted} is tripped by {name} after {seed - first} seeds", flush=True)
+                return name
+    return None
+
+
 def main():
     parser = argparse.ArgumentParser(prog="tests/sim/run --mutants")
     parser.add_argument("--seeds", default=SEEDS)
@@ -185,16 +209,21 @@ def main():
             results.append(r)
             show(r)
     alive = sum(r["message"] is None for r in results)
+    whole = len(mutants) == len(mutants_list.MUTANTS)
+    tripped = {p: trip(p, results, args.seeds) for p in mutants_list.PROMISES} if whole else {}
+    silent = [p for p, name in tripped.items() if name is None]
+    if whole:
+        print(f"checkers tripped: {len(tripped) - len(silent)} of {len(tripped)}" + "".join(f", not {p}" for p in silent))
     if args.json:
         with open(args.json, "w", encoding="utf-8") as f:
             json.dump({"killed": len(results) - alive, "alive": alive, "seconds": round(time.monotonic() - started, 1),
-                       "mutants": results}, f, indent=1)
+                       "tripped_by": tripped, "mutants": results}, f, indent=1)
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     print(f"{round(time.monotonic() - started)} s, {round(used.ru_utime + used.ru_stime)} s of CPU")
     by_seeds_killed = sum(r["caught_by"] == SIM for r in results)
     print(f"killed by seeds: {by_seeds_killed}, by a test that tells it directly: {len(results) - alive - by_seeds_killed}")
     print(f"{len(results) - alive} killed, {alive} alive")
-    return 1 if alive else 0
+    return 1 if alive or silent else 0
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ mutant("raft-answer-before-vote-durable", "R2", "answers leave before the vote a
 mutant("raft-forget-vote", "R2", "the vote of the present term is forgotten at a start")
 mutant("raft-vote-not-written", "R2", "vote and term are called durable without being written")
 mutant("raft-vote-kept-over-terms", "R14", "the vote of one term binds in the next")
-mutant("raft-follow-old-leader", "R3 R5", "a follower takes entries from the leader of an older term")
+mutant("raft-follow-old-leader", "R5", "a follower takes entries from the leader of an older term")
 mutant("raft-leader-cuts-its-log", "R3", "a new leader drops what it has not committed")
 mutant("raft-append-without-meeting", "R4", "entries are taken without comparing what lies before them")
 mutant("raft-conflict-not-cut", "R4", "a follower appends without cutting what contradicts it")

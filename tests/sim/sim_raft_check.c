@@ -455,13 +455,20 @@ static void check_leader_commit(struct sim_raft_check *c, uint32_t voter,
         sim_voters_check_committed(c->voter_sets, voter, &view->set, b);
 }
 
-/* R9: its log may be cut, but not below what it knew to be committed. */
+/* R9: its log may be cut, but not below what it knew to be committed. R3: a leader's is not,
+ * not in the step that elects it either, nor when it has grown again by the end of the step. */
 static void check_cut(struct sim_raft_check *c, uint32_t voter, const struct sim_raft_view *before,
                       const struct sim_raft_view *view)
 {
-    if (view->cuts == before->cuts && view->last_index >= before->last_index)
-        return;
+    bool cut = view->cuts != before->cuts || view->last_index < before->last_index;
     uint64_t end = view->cut_index < view->last_index ? view->cut_index : view->last_index;
+    if (view->leader && before->term == view->term)
+        sim_check(c->options.checks, SIM_CHECK_R3, !cut || end >= before->last_index,
+                  "voter %u, leader of term %llu, cuts its log from %llu to %llu", voter + 1,
+                  (unsigned long long)view->term, (unsigned long long)before->last_index,
+                  (unsigned long long)end);
+    if (!cut)
+        return;
     sim_check(c->options.checks, SIM_CHECK_R9, end >= before->commit_index,
               "voter %u cuts its log from %llu to %llu, and knew that %llu is committed", voter + 1,
               (unsigned long long)before->last_index, (unsigned long long)end,
@@ -555,11 +562,6 @@ void sim_raft_check_step(struct sim_raft_check *c, uint32_t voter, const struct 
         check_cut(c, voter, before, view);
     if (view->leader && (before == NULL || !before->leader || before->term != view->term))
         check_leader(c, voter, view);
-    if (view->leader && before != NULL && before->leader && before->term == view->term)
-        sim_check(c->options.checks, SIM_CHECK_R3, view->last_index >= before->last_index,
-                  "voter %u, leader of term %llu, cuts its log from %llu to %llu", voter + 1,
-                  (unsigned long long)view->term, (unsigned long long)before->last_index,
-                  (unsigned long long)view->last_index);
     /* At the step of an election the commit is the former leader's. */
     if (view->leader && before != NULL && before->leader && before->term == view->term &&
         view->leader_commit != before->leader_commit)
