@@ -234,11 +234,19 @@ def amnesiac(bench, times):
 @row(8, "5x bounce of whoever leads", times=3, long=20)
 def chase(bench, times):
     stage = bench.stage(nodes=5)
+    epoch = -1
+
+    def successor():
+        """By its epoch: while the other replicas are still starting, the same broker is elected again."""
+        found = stage.metadata("load")
+        if found and found["epochs"].get(0, -1) > epoch and found["partitions"][0]["leader"] > 0:
+            return found["partitions"][0]["leader"], found["epochs"][0]
+        return None
     for _ in range(times):
         for _ in range(5):
-            leader = wait_until("load-0 has a leader", lambda: max(0, stage.leader_of("load", 0)), 30)
+            leader, epoch = wait_until("load-0 is led in a new epoch", successor, 30)
             stage.restart(stage.cluster.broker(leader))
-            wait_until("load-0 has another leader", lambda old=leader: stage.leader_of("load", 0) not in (-1, old), 30)
+        wait_until("load-0 is led in a new epoch", successor, 30)
         stage.load.wait_full()
     return "%d leaders of load-0 chased; longest pause %.0f ms; %s" % (5 * times, stage.load.gap_ms(), stage.verdict())
 

@@ -173,17 +173,19 @@ class Connection:
         return r.array(lambda: (r.string(), r.take(">h")))[0][1]
 
     def metadata(self, topic, create=True):
-        """{"controller", "partitions": {index: {"leader", "replicas", "isr", "error"}}}"""
-        r = self.call(METADATA, 4, array([string(topic)]) + struct.pack(">b", create))
+        """{"controller", "partitions": {index: {"leader", "replicas", "isr", "error"}}, "epochs": {index: leader epoch}}"""
+        r = self.call(METADATA, 7, array([string(topic)]) + struct.pack(">b", create))
         r.take(">i")
         r.array(lambda: (r.take(">i"), r.string(), r.take(">i"), r.string()))
         r.string()
-        result = {"controller": r.take(">i"), "error": NONE, "partitions": {}}
+        result = {"controller": r.take(">i"), "error": NONE, "partitions": {}, "epochs": {}}
 
         def partition():
             error, index, leader = r.take(">h"), r.take(">i"), r.take(">i")
+            result["epochs"][index] = r.take(">i")
             replicas = r.array(lambda: r.take(">i"))
             isr = r.array(lambda: r.take(">i"))
+            r.array(lambda: r.take(">i"))  # offline
             result["partitions"][index] = {"leader": leader, "replicas": replicas, "isr": isr, "error": error}
 
         def one():
