@@ -45,6 +45,12 @@ static void *array(struct status_build *b, size_t count, size_t element_size)
     return p;
 }
 
+/* For a repeated field of messages. */
+static void *pointers(struct status_build *b, size_t count)
+{
+    return array(b, count, sizeof(void *));
+}
+
 /* ---- brokers and peers ------------------------------------------------------------------------
  */
 
@@ -59,7 +65,7 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
     SET(w, stopping, from->stopping);
     SET(w, epoch, from->epoch);
     w->rack = from->rack;
-    w->endpoints = array(b, from->endpoints_count, sizeof(w->endpoints[0]));
+    w->endpoints = pointers(b, from->endpoints_count);
     for (size_t i = 0; !b->refused && i < from->endpoints_count; i++) {
         Kvorum__StatusEndpoint *e = array(b, 1, sizeof(*e));
         if (e == NULL)
@@ -76,7 +82,7 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
 static void fill_brokers(struct status_build *b)
 {
     size_t count = meta_image_brokers_count(b->n->image);
-    b->resp.brokers = array(b, count, sizeof(b->resp.brokers[0]));
+    b->resp.brokers = pointers(b, count);
     for (size_t i = 0; !b->refused && i < count; i++)
         b->resp.brokers[b->resp.n_brokers++] = make_broker(b, meta_image_broker_at(b->n->image, i));
 }
@@ -124,7 +130,7 @@ static void fill_peers(struct status_build *b)
         known_count = raft_core_peers(core, known, known_count);
     while (kb_map_next(&b->n->peers, &cursor, &key) != NULL)
         count++;
-    b->resp.peers = array(b, count, sizeof(b->resp.peers[0]));
+    b->resp.peers = pointers(b, count);
     cursor = 0;
     while (!b->refused && (p = kb_map_next(&b->n->peers, &cursor, &key)) != NULL) {
         const struct raft_peer_status *k = NULL;
@@ -176,7 +182,7 @@ static void fill_local(struct status_build *b, Kvorum__StatusPartition *w,
     SET(w, size_bytes, log_size_bytes(local->log));
     if (in.state != REP_LEADER)
         return;
-    w->peers = array(b, in.n_peers, sizeof(w->peers[0]));
+    w->peers = pointers(b, in.n_peers);
     for (size_t i = 0; !b->refused && i < in.n_peers; i++)
         w->peers[w->n_peers++] = make_replica(b, &in.peers[i]);
 }
@@ -236,7 +242,7 @@ static void fill_partitions(struct status_build *b)
     r->has_disk_bytes = true;
     if (total > STATUS_PARTITIONS_MAX)
         total = STATUS_PARTITIONS_MAX;
-    r->partitions = b->list ? array(b, total, sizeof(r->partitions[0])) : NULL;
+    r->partitions = b->list ? pointers(b, total) : NULL;
     for (size_t t = 0; !b->refused && t < meta_image_topics_count(image); t++) {
         const struct meta_topic *topic = meta_image_topic_at(image, t);
         bool wanted = b->topic == NULL || strcmp(b->topic, topic->name) == 0;
@@ -306,7 +312,7 @@ static void fill_counters(struct status_build *b)
         {"data_memory_limit_bytes", b->n->data_budget.limit_bytes},
     };
     size_t count = sizeof(all) / sizeof(all[0]);
-    b->resp.counters = array(b, count, sizeof(b->resp.counters[0]));
+    b->resp.counters = pointers(b, count);
     for (size_t i = 0; !b->refused && i < count; i++) {
         Kvorum__StatusCounter *w = array(b, 1, sizeof(*w));
         if (w == NULL)
@@ -350,7 +356,7 @@ static void fill_events(struct status_build *b)
 {
     const struct node_events *events = node_watch_events(b->n);
     size_t count = b->events ? node_events_count(events) : 0;
-    b->resp.events = array(b, count, sizeof(b->resp.events[0]));
+    b->resp.events = pointers(b, count);
     for (size_t i = 0; !b->refused && i < count; i++)
         b->resp.events[b->resp.n_events++] = make_event(b, node_events_at(events, i));
 }

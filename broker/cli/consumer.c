@@ -161,7 +161,7 @@ static void send_to(struct cli_consumer *c, int32_t broker, bool records,
 {
     struct kb_arena arena;
     struct consumer_sent *s = kb_alloc(sizeof(*s) + count * sizeof(s->items[0]));
-    qsort(list, count, sizeof(*list), by_topic);
+    qsort(list, count, sizeof(struct consumer_part *), by_topic);
     s->consumer = c;
     s->generation = c->generation;
     s->count = count;
@@ -217,7 +217,7 @@ static int32_t leader_of(struct cli_consumer *c, struct consumer_part *p, uint64
 void cli_consumer_pump(struct cli_consumer *c)
 {
     size_t n = c->parts_count;
-    struct consumer_part **list = kb_calloc(n + 1, sizeof(*list));
+    struct consumer_part **list = kb_new_array(struct consumer_part *, n + 1);
     int32_t *leaders = kb_new_array(int32_t, n + 1);
     uint64_t now_ms = cli_now_ms();
     for (size_t i = 0; i < n; i++)

@@ -153,7 +153,7 @@ static bool pick_ports(struct demo_nodes *n)
         if (base == 0 || all)
             break;
     }
-    for (uint16_t i = 0; i < DEMO_NODES; i++) {
+    for (int i = 0; i < DEMO_NODES; i++) {
         n->nodes[i].port = (uint16_t)(base + i);
         n->nodes[i].controller_port = (uint16_t)(base + DEMO_NODES + i);
     }

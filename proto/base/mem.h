@@ -24,6 +24,7 @@ void *kb_free(void *p);
 /* Make room for one more element in a growing array: doubles *capacity (elements) when count
  * has reached it. Single evaluation is the caller's duty for `array`. */
 #define kb_array_reserve(array, count, capacity)                                                   \
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): elements may be pointers */                     \
     ((array) = kb_array_grow_((array), (count), &(capacity), sizeof(*(array))))
 void *kb_array_grow_(void *array, size_t count, size_t *capacity, size_t element_size);
 

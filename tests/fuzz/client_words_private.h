@@ -35,10 +35,10 @@ struct kw_bytes words_blob(struct words *w);
                sizeof((const char *const[]){__VA_ARGS__}) / sizeof(const char *))
 
 #define ARRAY(w, field, nullable)                                                                  \
-    (field = words_array(w, sizeof(*(field)), nullable, &field##_count), field##_count)
+    ((field) = words_array(w, sizeof(*(field)), nullable, &field##_count), field##_count)
 
 #define EACH(w, i, field, nullable)                                                                \
-    for (int32_t i = 0, i##_end = ARRAY(w, field, nullable); i < i##_end; i++)
+    for (int32_t i = 0, i##_end = ARRAY(w, field, nullable); (i) < i##_end; (i)++)
 
 /* ---- client_words_admin.c: groups and administration ---- */
 

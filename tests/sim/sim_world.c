@@ -107,7 +107,7 @@ struct sim_world *sim_world_new(uint64_t seed)
     kb_prng_init(&w->prng, seed);
     kb_prng_init(&w->net_prng, seed ^ UINT64_C(0x6e6574776f726b));
     w->link_default = (struct sim_link_settings){.delay_us_min = 50, .delay_us_max = 400};
-    w->tcp_timeout_us = 15 * 1000000;
+    w->tcp_timeout_us = UINT64_C(15) * 1000000;
     LIST_INIT(&w->calls);
     return w;
 }
@@ -154,10 +154,9 @@ struct sim_world *sim_world_free(struct sim_world *w)
         (void)kb_free(h->name);
         free(h);
     }
-    while (!LIST_EMPTY(&w->calls)) {
-        struct sim_call *c = LIST_FIRST(&w->calls);
+    for (struct sim_call *c = LIST_FIRST(&w->calls), *next = NULL; c != NULL; c = next) {
+        next = LIST_NEXT(c, link);
         sim_event_cancel(w, &c->event);
-        LIST_REMOVE(c, link);
         free(c);
     }
     KB_ASSERT(w->heap_count == 0);
