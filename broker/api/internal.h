@@ -75,6 +75,10 @@ bool api_topic_name(struct kw_str name, char ret[META_TOPIC_NAME_MAX + 1]);
 /* A topic of the committed image by name or (when name is null) by id; NULL = unknown. */
 const struct meta_topic *api_topic(struct node_request *rq, struct kw_str name,
                                    const struct kb_uuid *id);
+/* The error for a partition that the image lacks. Until a broker has replayed its registration it
+ * only knows that it does not lead. Told that the partition is unknown, a reader of librdkafka
+ * gives up the offset it asked for and goes by auto.offset.reset. */
+enum kw_error api_no_partition(const struct node *n);
 /* NUL-terminated copy in the request's arena; NULL when the arena refuses. */
 char *api_text(struct node_request *rq, struct kw_str s);
 struct kw_str api_str(const char *s); /* borrows; "" for NULL */

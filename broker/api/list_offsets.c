@@ -125,7 +125,7 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
     struct kw_list_offsets_response_partition *a = it->answer;
     int64_t latest = -1;
     if (meta_topic_partition(t, q->partition_index) == NULL)
-        return KW_UNKNOWN_TOPIC_OR_PARTITION;
+        return api_no_partition(rq->node);
     if (!timestamp_known(q->timestamp, rq->header.api_version))
         return KW_UNSUPPORTED_VERSION;
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);

@@ -14,7 +14,7 @@ static void epoch_one(struct node_request *rq, const struct meta_topic *t,
     kw_offset_for_leader_epoch_response_partition_init(w);
     w->partition = q->partition;
     if (meta_topic_partition(t, q->partition) == NULL) {
-        w->error_code = KW_UNKNOWN_TOPIC_OR_PARTITION;
+        w->error_code = (int16_t)api_no_partition(rq->node);
         return;
     }
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition);
@@ -114,7 +114,7 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
     struct node_request *rq = it->op->rq;
     struct meta_log_config config;
     if (meta_topic_partition(t, q->partition_index) == NULL)
-        return KW_UNKNOWN_TOPIC_OR_PARTITION;
+        return api_no_partition(rq->node);
     if (meta_topic_name_internal(t->name))
         return KW_INVALID_TOPIC_EXCEPTION;
     node_topic_log_config(rq->node, &t->id, &config);

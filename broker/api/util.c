@@ -8,6 +8,11 @@ enum {
     CREATE_AGAIN_MS = 50,  /* its creation may have been refused: ask again */
 };
 
+enum kw_error api_no_partition(const struct node *n)
+{
+    return n->broker_epoch == 0 ? KW_NOT_LEADER_OR_FOLLOWER : KW_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
 char *api_text(struct node_request *rq, struct kw_str s)
 {
     return kb_arena_strndup(&rq->arena, s.data != NULL ? s.data : "", (size_t)s.size);

@@ -265,6 +265,45 @@ START_TEST(delete_records__of_a_topic_that_keeps_everything)
 }
 END_TEST
 
-UNIT_MAIN("node_data_answers", produce__partition_named_twice,
-          produce__unpacks_one_batch_after_the_other, fetch__does_not_wait_for_what_does_not_fit,
+/* ---- ListOffsets ---- */
+
+static void read_listed(void *arg, const void *response)
+{
+    const struct kw_list_offsets_response *r = response;
+    *(int *)arg = r->topics[0].partitions[0].error_code;
+}
+
+static int ask_earliest(struct scenario *s, int32_t broker, const char *topic)
+{
+    struct kw_list_offsets_request_partition p = {.current_leader_epoch = -1, .timestamp = -2};
+    struct kw_list_offsets_request_topic t = {
+        .name = kw_str_of(topic), .partitions = &p, .partitions_count = 1};
+    struct kw_list_offsets_request rq = {.replica_id = -1, .topics = &t, .topics_count = 1};
+    int error = -1;
+    ck_assert(scenario_call(s, broker, KW_API_LIST_OFFSETS, &rq, read_listed, &error));
+    return error;
+}
+
+/* The leader is back from a kill before a reader has heard of it, and has replayed nothing yet. */
+START_TEST(list_offsets__a_broker_that_starts_calls_no_topic_unknown)
+{
+    struct scenario s;
+    scenario_start(&s, 1);
+    int32_t leader = scenario_leader(&s);
+    uint32_t node = (uint32_t)leader - 1;
+    ck_assert_int_eq(ask_earliest(&s, leader, "nothing"), KW_UNKNOWN_TOPIC_OR_PARTITION);
+    scenario_isolate(&s, node, true);
+    sim_cluster_kill(s.cluster, node, false);
+    scenario_run_for(&s, 10);
+    sim_cluster_start(s.cluster, node);
+    scenario_run_for(&s, 300);
+    ck_assert_ptr_null(meta_image_topic(sim_cluster_node(s.cluster, node)->image, "orders"));
+    ck_assert_int_eq(ask_earliest(&s, leader, "orders"), KW_NOT_LEADER_OR_FOLLOWER);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_data_answers", list_offsets__a_broker_that_starts_calls_no_topic_unknown,
+          produce__partition_named_twice, produce__unpacks_one_batch_after_the_other,
+          fetch__does_not_wait_for_what_does_not_fit,
           delete_records__of_a_topic_that_keeps_everything)
