@@ -282,7 +282,7 @@ static enum kw_error find_partition(struct fetch_item *it)
     if (t == NULL && s->topic == NULL)
         return KW_UNKNOWN_TOPIC_ID;
     if (meta_topic_partition(t, s->index) == NULL)
-        return KW_UNKNOWN_TOPIC_OR_PARTITION;
+        return api_no_partition(n);
     it->read.partition = node_partition_find(n, &t->id, s->index);
     if (it->read.partition == NULL)
         return KW_NOT_LEADER_OR_FOLLOWER;

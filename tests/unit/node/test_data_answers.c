@@ -265,7 +265,7 @@ START_TEST(delete_records__of_a_topic_that_keeps_everything)
 }
 END_TEST
 
-/* ---- ListOffsets ---- */
+/* ---- ListOffsets and Fetch at a broker that starts ---- */
 
 static void read_listed(void *arg, const void *response)
 {
@@ -284,14 +284,37 @@ static int ask_earliest(struct scenario *s, int32_t broker, const char *topic)
     return error;
 }
 
+static void read_fetch_error(void *arg, const void *response)
+{
+    const struct kw_fetch_response *r = response;
+    *(int *)arg = r->responses[0].partitions[0].error_code;
+}
+
+static int fetch_first(struct scenario *s, int32_t broker, const char *topic)
+{
+    struct kw_fetch_request_partition p;
+    struct kw_fetch_request_topic t = {
+        .topic = kw_str_of(topic), .partitions = &p, .partitions_count = 1};
+    struct kw_fetch_request rq;
+    int error = -1;
+    kw_fetch_request_partition_init(&p);
+    kw_fetch_request_init(&rq);
+    rq.topics = &t;
+    rq.topics_count = 1;
+    sim_client_set_version(s->client, KW_API_FETCH, 12);
+    ck_assert(scenario_call(s, broker, KW_API_FETCH, &rq, read_fetch_error, &error));
+    return error;
+}
+
 /* The leader is back from a kill before a reader has heard of it, and has replayed nothing yet. */
-START_TEST(list_offsets__a_broker_that_starts_calls_no_topic_unknown)
+START_TEST(read__a_broker_that_starts_calls_no_topic_unknown)
 {
     struct scenario s;
     scenario_start(&s, 1);
     int32_t leader = scenario_leader(&s);
     uint32_t node = (uint32_t)leader - 1;
     ck_assert_int_eq(ask_earliest(&s, leader, "nothing"), KW_UNKNOWN_TOPIC_OR_PARTITION);
+    ck_assert_int_eq(fetch_first(&s, leader, "nothing"), KW_UNKNOWN_TOPIC_OR_PARTITION);
     scenario_isolate(&s, node, true);
     sim_cluster_kill(s.cluster, node, false);
     scenario_run_for(&s, 10);
@@ -299,11 +322,12 @@ START_TEST(list_offsets__a_broker_that_starts_calls_no_topic_unknown)
     scenario_run_for(&s, 300);
     ck_assert_ptr_null(meta_image_topic(sim_cluster_node(s.cluster, node)->image, "orders"));
     ck_assert_int_eq(ask_earliest(&s, leader, "orders"), KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(fetch_first(&s, leader, "orders"), KW_NOT_LEADER_OR_FOLLOWER);
     scenario_end(&s);
 }
 END_TEST
 
-UNIT_MAIN("node_data_answers", list_offsets__a_broker_that_starts_calls_no_topic_unknown,
+UNIT_MAIN("node_data_answers", read__a_broker_that_starts_calls_no_topic_unknown,
           produce__partition_named_twice, produce__unpacks_one_batch_after_the_other,
           fetch__does_not_wait_for_what_does_not_fit,
           delete_records__of_a_topic_that_keeps_everything)
