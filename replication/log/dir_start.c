@@ -181,7 +181,6 @@ static int repair_meta(struct dir_start *s, struct kb_fs *fs)
 {
     struct kb_buf text = {0};
     s->meta = s->state.meta;
-    s->repaired = true;
     dir_meta_format(&s->meta, &text);
     int r = replace_text(s, fs, DIR_FILE_META, &text);
     return r < 0 ? fail(s, r, "meta.properties cannot be repaired") : 0;
@@ -192,6 +191,12 @@ static bool meta_contradicts(const struct dir_meta *m, const struct dir_meta *co
 {
     return m->node_id != copy->node_id || !kb_uuid_equal(&m->directory_id, &copy->directory_id) ||
            (copy->cluster_id[0] != '\0' && strcmp(m->cluster_id, copy->cluster_id) != 0);
+}
+
+/* No damage: a crash came between the two writes of log_dir_set_cluster_id. */
+static bool lacks_only_cluster_id(const struct dir_meta *m, const struct dir_meta *copy)
+{
+    return m->cluster_id[0] == '\0' && !meta_contradicts(copy, m);
 }
 
 static int check_meta(struct dir_start *s)
@@ -228,8 +233,10 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
     /* Another version beside a kvorum.state of ours is a turned bit: who writes another one writes
      * that file, too. */
     if (copy && (r == -KB_ENOENT || r == -KB_ECORRUPT || r == -KB_ETOOBIG ||
-                 r == -KB_EUNSUPPORTED || (r == 0 && meta_contradicts(&s->meta, &s->state.meta))))
+                 r == -KB_EUNSUPPORTED || (r == 0 && meta_contradicts(&s->meta, &s->state.meta)))) {
+        s->repaired = r < 0 || !lacks_only_cluster_id(&s->meta, &s->state.meta);
         r = repair_meta(s, fs);
+    }
     if (s->reason != NULL)
         return r;
     if (r == -KB_ENOENT)
