@@ -37,14 +37,17 @@ void kb_buf_append_str(struct kb_buf *b, const char *s)
 void kb_buf_printf(struct kb_buf *b, const char *format, ...)
 {
     va_list args;
+    size_t room = b->capacity - b->size;
     va_start(args, format);
-    int size = vsnprintf(NULL, 0, format, args);
+    int size = vsnprintf(room > 0 ? (char *)b->data + b->size : NULL, room, format, args);
     va_end(args);
     KB_ASSERT(size >= 0);
-    kb_buf_reserve(b, (size_t)size + 1);
-    va_start(args, format);
-    (void)vsnprintf((char *)b->data + b->size, (size_t)size + 1, format, args);
-    va_end(args);
+    if ((size_t)size >= room) {
+        kb_buf_reserve(b, (size_t)size + 1);
+        va_start(args, format);
+        (void)vsnprintf((char *)b->data + b->size, (size_t)size + 1, format, args);
+        va_end(args);
+    }
     b->size += (size_t)size;
 }
 

@@ -245,39 +245,46 @@ void sim_inode_settle(struct sim_inode *i, enum sim_crash_mode mode, struct kb_p
 
 /* ---- names ---- */
 
-/* First index whose text is not below (or with past: is above) the given one. */
-static size_t names_bound(const struct sim_names *names, const char *text, bool past)
+/* Whether the text is there, and the index that it has or would have. */
+static bool names_find(const struct sim_names *names, const char *text, size_t *ret_index)
 {
     size_t low = 0, high = names->count;
     while (low < high) {
         size_t mid = (low + high) / 2;
-        int c = strcmp(names->names[mid].text, text);
-        if (c < 0 || (past && c == 0))
+        const char *there = names->names[mid].text;
+        int c = *there != *text ? (uint8_t)*there - (uint8_t)*text : strcmp(there, text);
+        if (c == 0) {
+            *ret_index = mid;
+            return true;
+        }
+        if (c < 0)
             low = mid + 1;
         else
             high = mid;
     }
-    return low;
+    *ret_index = low;
+    return false;
 }
 
 size_t sim_names_after(const struct sim_names *names, const char *text)
 {
-    return names_bound(names, text, true);
+    size_t n = 0;
+    return names_find(names, text, &n) ? n + 1 : n;
 }
 
 struct sim_inode *sim_names_get(const struct sim_names *names, const char *text)
 {
-    size_t n = names_bound(names, text, false);
-    if (n < names->count && strcmp(names->names[n].text, text) == 0)
+    size_t n = 0;
+    if (names_find(names, text, &n))
         return names->names[n].inode;
     return NULL;
 }
 
 struct sim_inode *sim_names_put(struct sim_names *names, const char *text, struct sim_inode *i)
 {
-    size_t n = names_bound(names, text, false);
+    size_t n = 0;
     names->changes++;
-    if (n < names->count && strcmp(names->names[n].text, text) == 0) {
+    if (names_find(names, text, &n)) {
         struct sim_inode *old = names->names[n].inode;
         names->names[n].inode = i;
         return old;
@@ -291,8 +298,8 @@ struct sim_inode *sim_names_put(struct sim_names *names, const char *text, struc
 
 struct sim_inode *sim_names_remove(struct sim_names *names, const char *text)
 {
-    size_t n = names_bound(names, text, false);
-    if (n >= names->count || strcmp(names->names[n].text, text) != 0)
+    size_t n = 0;
+    if (!names_find(names, text, &n))
         return NULL;
     struct sim_inode *old = names->names[n].inode;
     names->changes++;

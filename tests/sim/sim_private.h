@@ -40,12 +40,11 @@ enum sim_kind {
 /* An event lives inside its owner and is in the queue, waiting in a frozen process, or idle. */
 struct sim_event {
     uint64_t at_us;
-    uint64_t sequence;
-    size_t heap_slot; /* index + 1; 0 = not queued */
     struct sim_env *env;
     void (*fn)(void *arg);
     void *arg;
     enum sim_kind kind;
+    bool queued;
     bool frozen;
     TAILQ_ENTRY(sim_event) frozen_link;
 };
@@ -59,7 +58,7 @@ void sim_event_in(struct sim_world *w, struct sim_event *ev, uint64_t delay_us);
 void sim_event_cancel(struct sim_world *w, struct sim_event *ev);
 static inline bool sim_event_waiting(const struct sim_event *ev)
 {
-    return ev->heap_slot != 0 || ev->frozen;
+    return ev->queued || ev->frozen;
 }
 
 /* Add to the trace: what happened in which process, with a number that must repeat. */
@@ -106,11 +105,13 @@ struct sim_host {
 struct sim_world {
     uint64_t seed;
     uint64_t now_us;
-    uint64_t sequence;
     struct kb_prng prng;     /* the driver's */
     struct kb_prng net_prng; /* the network's */
-    struct sim_event **heap;
-    size_t heap_count, heap_capacity;
+    struct sim_due {
+        uint64_t at_us;
+        struct sim_event *event;
+    } * queue;
+    size_t queue_count, queue_capacity;
     struct sim_host **hosts;
     size_t host_count, host_capacity;
     struct sim_link *links; /* host_count squared, row = from */

@@ -102,8 +102,11 @@ void sim_replicas_find(struct sim_replicas *r, const struct node *n,
                        const struct sim_topics *topics)
 {
     size_t place = 0;
-    memset(r->held, 0, sizeof(r->held));
-    memset(r->led, 0, sizeof(r->led));
+    for (size_t i = 0; i < r->count; i++) { /* few of all that there is room for */
+        int32_t number = r->places[i].number;
+        if (number >= 0 && number < SIM_REPLICAS_MAX)
+            r->held[number] = r->led[number] = NULL;
+    }
     for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
         int32_t number = number_at(r, place++, p, topics);
         if (number < 0 || number >= SIM_REPLICAS_MAX || p->rep == NULL)
@@ -117,8 +120,8 @@ void sim_replicas_find(struct sim_replicas *r, const struct node *n,
 
 void sim_replicas_release(struct sim_replicas *r)
 {
-    r->places = kb_free(r->places);
-    r->count = r->capacity = 0;
+    (void)kb_free(r->places);
+    *r = (struct sim_replicas){0};
 }
 
 static bool is_damaged(const struct rep *r)

@@ -14,55 +14,34 @@ static const char *const kind_names[SIM_EV_KIND_MAX_] = {
     [SIM_EV_FAULT] = "fault",
 };
 
-/* ---- the queue: a binary heap by (time, sequence) ---- */
+/* ---- the queue: sorted by time, the next one last; of one time first come, first served ----
+ * Most events are due soon, so that few others have to make room. */
 
-static bool before(const struct sim_event *a, const struct sim_event *b)
+/* How many are due later than this time. */
+static size_t queue_later(const struct sim_world *w, uint64_t at_us)
 {
-    return a->at_us != b->at_us ? a->at_us < b->at_us : a->sequence < b->sequence;
+    size_t low = 0, count = w->queue_count;
+    for (; count > 1; count -= count / 2) /* no branch on it: it is as likely as not */
+        low += w->queue[low + count / 2 - 1].at_us > at_us ? count / 2 : 0;
+    return low + (count == 1 && w->queue[low].at_us > at_us);
 }
 
-static void heap_place(struct sim_world *w, size_t index, struct sim_event *ev)
+static void queue_add(struct sim_world *w, struct sim_event *ev)
 {
-    w->heap[index] = ev;
-    ev->heap_slot = index + 1;
+    size_t i = queue_later(w, ev->at_us);
+    kb_array_reserve(w->queue, w->queue_count, w->queue_capacity);
+    memmove(&w->queue[i + 1], &w->queue[i], (w->queue_count++ - i) * sizeof(w->queue[0]));
+    w->queue[i] = (struct sim_due){ev->at_us, ev};
+    ev->queued = true;
 }
 
-static void heap_up(struct sim_world *w, size_t index, struct sim_event *ev)
+static void queue_remove(struct sim_world *w, struct sim_event *ev)
 {
-    while (index > 0 && before(ev, w->heap[(index - 1) / 2])) {
-        heap_place(w, index, w->heap[(index - 1) / 2]);
-        index = (index - 1) / 2;
-    }
-    heap_place(w, index, ev);
-}
-
-static void heap_down(struct sim_world *w, size_t index, struct sim_event *ev)
-{
-    for (;;) {
-        size_t child = 2 * index + 1;
-        if (child >= w->heap_count)
-            break;
-        if (child + 1 < w->heap_count) /* no branch on it: it is as likely as not */
-            child += before(w->heap[child + 1], w->heap[child]);
-        if (!before(w->heap[child], ev))
-            break;
-        heap_place(w, index, w->heap[child]);
-        index = child;
-    }
-    heap_place(w, index, ev);
-}
-
-static void heap_remove(struct sim_world *w, struct sim_event *ev)
-{
-    size_t index = ev->heap_slot - 1;
-    struct sim_event *last = w->heap[--w->heap_count];
-    ev->heap_slot = 0;
-    if (last == ev)
-        return;
-    if (index > 0 && before(last, w->heap[(index - 1) / 2]))
-        heap_up(w, index, last);
-    else
-        heap_down(w, index, last);
+    size_t i = queue_later(w, ev->at_us);
+    while (w->queue[i].event != ev)
+        i++;
+    memmove(&w->queue[i], &w->queue[i + 1], (--w->queue_count - i) * sizeof(w->queue[0]));
+    ev->queued = false;
 }
 
 void sim_event_init(struct sim_event *ev, struct sim_env *env, enum sim_kind kind,
@@ -73,8 +52,8 @@ void sim_event_init(struct sim_event *ev, struct sim_env *env, enum sim_kind kin
 
 void sim_event_cancel(struct sim_world *w, struct sim_event *ev)
 {
-    if (ev->heap_slot != 0)
-        heap_remove(w, ev);
+    if (ev->queued)
+        queue_remove(w, ev);
     if (ev->frozen) {
         TAILQ_REMOVE(&ev->env->frozen_events, ev, frozen_link);
         ev->frozen = false;
@@ -87,9 +66,7 @@ void sim_event_at(struct sim_world *w, struct sim_event *ev, uint64_t at_us)
     if (ev->env != NULL && ev->env->down)
         return;
     ev->at_us = at_us < w->now_us ? w->now_us : at_us;
-    ev->sequence = ++w->sequence;
-    kb_array_reserve(w->heap, w->heap_count, w->heap_capacity);
-    heap_up(w, w->heap_count++, ev);
+    queue_add(w, ev);
 }
 
 void sim_event_in(struct sim_world *w, struct sim_event *ev, uint64_t delay_us)
@@ -159,10 +136,10 @@ struct sim_world *sim_world_free(struct sim_world *w)
         sim_event_cancel(w, &c->event);
         free(c);
     }
-    KB_ASSERT(w->heap_count == 0);
+    KB_ASSERT(w->queue_count == 0);
     free(w->hosts);
     free(w->links);
-    free(w->heap);
+    free(w->queue);
     free(w);
     return NULL;
 }
@@ -230,10 +207,10 @@ struct sim_host *sim_world_host(const struct sim_world *w, size_t index)
 
 bool sim_world_step(struct sim_world *w)
 {
-    if (w->heap_count == 0)
+    if (w->queue_count == 0)
         return false;
-    struct sim_event *ev = w->heap[0];
-    heap_remove(w, ev);
+    struct sim_event *ev = w->queue[--w->queue_count].event;
+    ev->queued = false;
     KB_ASSERT(ev->at_us >= w->now_us);
     w->standstill = ev->at_us == w->now_us ? w->standstill + 1 : 0;
     KB_ASSERT(w->standstill < SIM_STANDSTILL_MAX); /* somebody goes in circles */
@@ -257,7 +234,7 @@ bool sim_world_step(struct sim_world *w)
 
 static bool step_before(struct sim_world *w, uint64_t end_us)
 {
-    return w->heap_count > 0 && w->heap[0]->at_us <= end_us && sim_world_step(w);
+    return w->queue_count > 0 && w->queue[w->queue_count - 1].at_us <= end_us && sim_world_step(w);
 }
 
 void sim_world_run_for(struct sim_world *w, uint64_t duration_ms)
@@ -293,7 +270,7 @@ bool sim_world_run_idle(struct sim_world *w, uint64_t limit_ms)
     uint64_t end_us = w->now_us + limit_ms * 1000;
     while (step_before(w, end_us))
         ;
-    return w->heap_count == 0;
+    return w->queue_count == 0;
 }
 
 struct sim_env *sim_world_last_env(const struct sim_world *w)
