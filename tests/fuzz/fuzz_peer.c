@@ -2,7 +2,8 @@
  * The first byte: bit 0 = the peers have manners, bit 1 = CRCs of payloads are made right. Then one
  * step after the other, a byte that chooses and its operands:
  *   0 slot hsize(2) header psize(2) payload   a message; 16 times 'T' stand for the topic's id,
- *                                             epochs and offsets of 7777 for the present ones
+ *                                             epochs and offsets of 7777 for the present ones;
+ *                                             Raft of term 7777 is made to fit (peer_leader.h)
  *   1 slot hsize(2) header psize(2) payload   the same as answer to the node's newest request there
  *   2 slot size(2) frame                      a frame as it is
  *   3 time                                    wait, in 10 ms
@@ -17,7 +18,7 @@
 #include "coordinator/raft/raft.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
-#include "tests/fuzz/peer_stage.h"
+#include "tests/fuzz/peer_leader.h"
 #include "tests/sim/sim_probe.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/mutate.h"
@@ -128,6 +129,13 @@ static bool breaks_raft(const struct stage *s, const Kvorum__PeerMessage *m)
     return r->kind == RAFT_MSG_SNAPSHOT && view.leader && r->term == view.term;
 }
 
+static bool make_lawful(const struct stage *s, Kvorum__PeerMessage *m, struct kb_buf *payload)
+{
+    if (m->body_case == KVORUM__PEER_MESSAGE__BODY_RAFT && m->raft->term == FUZZ_PRESENT_NUMBER)
+        return leader_fit(s, m->raft, payload);
+    return !breaks_raft(s, m);
+}
+
 static void say(struct stage *s, size_t slot, const struct step *step, bool sealed)
 {
     struct kb_view header = step->header, payload = step->payload;
@@ -136,16 +144,16 @@ static void say(struct stage *s, size_t slot, const struct step *step, bool seal
     Kvorum__PeerMessage *m = NULL;
     struct kb_view none = {0};
     struct kb_buf frame = {0};
+    struct kb_buf body = {0};
     uint8_t head[4];
+    kb_buf_append(&body, payload.data, payload.size);
     kb_put_be32(head, (uint32_t)header.size);
     kb_buf_append(&frame, head, sizeof(head));
     kb_buf_append(&frame, header.data, header.size);
     put_topic_id(frame.data + sizeof(head), header.size, &s->topic_id);
     kb_arena_init(&arena, ARENA_BYTES);
     if (node_frame_read(kb_view_of(frame.data, frame.size), &arena, &m, &none) == 0 &&
-        !breaks_raft(s, m)) {
-        struct kb_buf body = {0};
-        kb_buf_append(&body, payload.data, payload.size);
+        make_lawful(s, m, &body)) {
         if (sealed)
             fuzz_seal_batches(body.data, body.size);
         if (step->kind == ANSWER && c->asked_count > 0) {
@@ -154,8 +162,8 @@ static void say(struct stage *s, size_t slot, const struct step *step, bool seal
         }
         put_present(s, slot, m);
         stage_send_message(s, slot, m, kb_view_of(body.data, body.size));
-        kb_buf_release(&body);
     }
+    kb_buf_release(&body);
     kb_arena_release(&arena);
     kb_buf_release(&frame);
 }

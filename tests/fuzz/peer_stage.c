@@ -474,13 +474,13 @@ void stage_init(struct stage *s, bool manners)
 
 void stage_release(struct stage *s)
 {
-    KB_ASSERT(!sim_env_is_down(s->solo.env));
     for (size_t i = 0; i < STAGE_SLOTS; i++)
         stage_close(s, i);
     for (size_t i = 0; i < STAGE_PEERS; i++)
         s->peers[i].listener = kb_listener_close(s->peers[i].listener);
     stage_run(s, STEP_MS);
-    KB_ASSERT(!sim_env_is_down(s->solo.env));
+    KB_ASSERT(!sim_env_is_down(s->solo.env) ||
+              strstr(sim_env_exit_reason(s->solo.env), "record cannot be replayed") != NULL);
     sim_env_kill(s->solo.env);
     s->solo.node = node_free(s->solo.node);
     KB_ASSERT(sim_env_leaks(s->solo.env) == 0);

@@ -46,7 +46,7 @@ struct stage {
 
 /* Node 1 runs; with manners it is the controller when this returns. */
 void stage_init(struct stage *s, bool manners);
-/* Node 1 has neither died nor left anything behind. */
+/* Node 1 has left nothing behind, and lives unless a leader has committed what is no record. */
 void stage_release(struct stage *s);
 /* Let the world run. */
 void stage_run(struct stage *s, uint64_t duration_ms);
