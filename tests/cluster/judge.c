@@ -22,6 +22,8 @@
  * {"event":"created","error":E}, E being null or the reason.
  *   gap   -> {"event":"gap","ms":M}: since the last such question the longest time in which some
  *            partition got no acknowledgement
+ *   dump  -> {"event":"dumped","silent_ms":[…]}: per partition since its last acknowledgement;
+ *            the producer's brokers and queues go to stderr
  *   halt  -> {"event":"halted","acked":N}: what was not acknowledged is given up
  *   groups N M -> {"event":"groups_started"}: N consumer groups of M members that read and commit
  *   active     -> {"event":"active","groups":N}: so many have committed something
@@ -332,6 +334,16 @@ static void do_gap(struct judge *j)
     (void)fflush(stdout);
 }
 
+static void do_dump(const struct judge *j)
+{
+    rd_kafka_dump(stderr, j->producer);
+    (void)printf("{\"event\":\"dumped\",\"silent_ms\":[");
+    for (int i = 0; i < j->partitions; i++)
+        (void)printf("%s%.0f", i > 0 ? "," : "", now_ms() - j->p[i].acked_ms);
+    (void)printf("]}\n");
+    (void)fflush(stdout);
+}
+
 static void do_halt(struct judge *j)
 {
     j->running = false;
@@ -563,6 +575,8 @@ static void command(struct judge *j, char *line)
         do_watch(j, line + 6);
     } else if (strncmp(line, "gap", 3) == 0) {
         do_gap(j);
+    } else if (strncmp(line, "dump", 4) == 0) {
+        do_dump(j);
     } else if (strncmp(line, "halt", 4) == 0) {
         do_halt(j);
     } else if (strncmp(line, "stop", 4) == 0) {

@@ -104,7 +104,13 @@ class Load:
         def probe():
             state = self.cluster()
             return state if state["isr_full"] and len(state["leaders"]) == self.partitions and state["steady"] else None
-        return wait_until("all replicas in sync and all partitions written", probe, timeout, 0.1)
+        try:
+            return wait_until("all replicas in sync and all partitions written", probe, timeout, 0.1)
+        except Failure as failure:
+            if self.process.poll() is not None:
+                raise
+            silent = self.ask("dump", "dumped", 10)["silent_ms"]
+            raise Failure("%s; %s; ms without an acknowledgement: %s" % (failure, self.cluster(), silent)) from None
 
     def gap_ms(self):
         """The longest time since the last question in which some partition was not acknowledged."""
