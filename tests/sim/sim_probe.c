@@ -177,6 +177,8 @@ int64_t sim_probe_high_watermark(const struct node *n, const char *topic, int32_
     const struct node_partition *p = find_open(n, topic, partition);
     if (p == NULL || is_damaged(p->rep))
         return -1;
+    if (p->log->cutting && rep_hw(p->rep) <= log_start_offset(p->log))
+        return -1; /* it begins anew, and its disk may still have the former log (seed 27164) */
     int64_t written = log_written_offset(p->log);
     return rep_hw(p->rep) < written ? rep_hw(p->rep) : written;
 }

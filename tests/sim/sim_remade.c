@@ -39,9 +39,10 @@ struct sim_remade {
     struct kb_timer *tick;
     enum phase phase;
     bool asking, stopped;
-    bool strict;       /* written to only while all replicas are in sync */
-    uint64_t until_ms; /* it is written */
-    uint64_t made;
+    bool strict;         /* written to only while all replicas are in sync */
+    uint64_t until_ms;   /* it is written */
+    struct kb_uuid *ids; /* of all that were made */
+    size_t made, ids_capacity;
 };
 
 static uint64_t draw(struct sim_remade *r, uint64_t low, uint64_t high)
@@ -75,7 +76,8 @@ static void begin_writing(struct sim_remade *r, const struct kb_uuid *id)
                                       .interval_ms_max = 60,
                                       .records_max = 3};
     r->id = *id;
-    r->made++;
+    kb_array_reserve(r->ids, r->made, r->ids_capacity);
+    r->ids[r->made++] = *id;
     r->phase = PHASE_WRITTEN;
     r->until_ms = kb_env_now_ms(sim_env_kb(r->env)) + draw(r, 50, draw(r, 0, 1) == 0 ? 1000 : 4000);
     r->history = sim_history_new(r->options.checks, sim_topics_partitions(&r->topics));
@@ -122,14 +124,23 @@ static void create(struct sim_remade *r)
     call(r, KW_API_CREATE_TOPICS, &rq, take_created);
 }
 
-/* A broker that is behind may still tell of the one before. */
+/* A broker that is behind may still tell of any one before (seed 20700). */
+static bool is_former(const struct sim_remade *r, const struct kb_uuid *id)
+{
+    for (size_t i = 0; i < r->made; i++) {
+        if (kb_uuid_equal(&r->ids[i], id))
+            return true;
+    }
+    return false;
+}
+
 static void take_described(void *arg, const void *response)
 {
     struct sim_remade *r = arg;
     const struct kw_metadata_response *rs = response;
     r->asking = false;
     if (rs == NULL || rs->topics_count != 1 || rs->topics[0].error_code != KW_NONE ||
-        memcmp(&rs->topics[0].topic_id, &r->id, sizeof(r->id)) == 0)
+        is_former(r, &rs->topics[0].topic_id))
         return;
     r->topics.topic[0].partitions = rs->topics[0].partitions_count;
     begin_writing(r, &rs->topics[0].topic_id);
@@ -291,6 +302,8 @@ void sim_remade_end(struct sim_remade *r)
 
 struct sim_remade *sim_remade_free(struct sim_remade *r)
 {
+    if (r != NULL)
+        free(r->ids);
     free(r);
     return NULL;
 }
