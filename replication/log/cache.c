@@ -120,6 +120,12 @@ void log_cache_cut(struct log *log, int64_t offset)
     }
 }
 
+void log_cache_trim(struct log *log, int64_t offset)
+{
+    while (log->cached_count != 0 && cached_at(log, 0)->base_offset < offset)
+        pop_first(log);
+}
+
 void log_cache_drop(struct log *log)
 {
     log_cache_cut(log, 0);

@@ -232,6 +232,8 @@ void log_cache_add(struct log *log, struct kb_block *block, size_t position,
                    const struct log_head *h);
 /* Batches that hold offset or lie behind it go. */
 void log_cache_cut(struct log *log, int64_t offset);
+/* Batches that begin below offset go. */
+void log_cache_trim(struct log *log, int64_t offset);
 /* Fill r from memory: true when its offset is cached (the answer may be empty). bound and r as in
  * log_read, bound being at most the written offset. */
 bool log_cache_read(struct log *log, struct log_read *r, int64_t bound);

@@ -3,6 +3,7 @@
  * meanwhile: it is over the list at once, its own job comes after ours. */
 #include <stdlib.h>
 
+#include "proto/base/mutant.h"
 #include "replication/log/compact.h"
 #include "replication/log/impl.h"
 
@@ -161,6 +162,11 @@ static void swap_listed(struct log *log, const struct replace *w)
     log->segments[at] = log_segment_new(log, &w->facts);
     log->layout++;
     log_hints_clear(log);
+    /* Who reads a deleted value from memory, and goes on in files that have lost its tombstone,
+     * keeps it for ever (seed 22025). */
+    if (!KB_MUTANT("cache-outlives-compaction"))
+        log_cache_trim(log,
+                       at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->end);
 }
 
 static void finish_finish(struct log *log, struct log_job *job, int result)

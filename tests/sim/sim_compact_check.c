@@ -43,6 +43,7 @@ struct sim_compact_check {
     size_t key_count, key_capacity;
     uint32_t node; /* the look under way */
     uint64_t look, life;
+    uint64_t last_look[SIM_COMPACT_NODES_MAX]; /* 0 none */
     int64_t bound, last;
     uint64_t found, found_tombstones;
     uint64_t overdue[SIM_COMPACT_NODES_MAX];
@@ -144,14 +145,26 @@ void sim_compact_check_begin(struct sim_compact_check *c, uint32_t node, int64_t
     c->found = c->found_tombstones = 0;
     for (size_t i = 0; i < c->key_count; i++)
         c->keys[i].found = -1;
-    if (node < SIM_COMPACT_NODES_MAX)
+    if (node < SIM_COMPACT_NODES_MAX) {
         c->overdue[node] = 0;
+        c->last_look[node] = c->look;
+    }
 }
 
 void sim_compact_check_life(struct sim_compact_check *c, uint64_t life)
 {
     KB_ASSERT(c->node < SIM_COMPACT_NODES_MAX);
     c->life = life;
+}
+
+/* It was on a disk, and each disk has been seen without it since. */
+static bool is_cleaned_everywhere(const struct sim_compact_check *c, const struct original *o)
+{
+    for (uint32_t n = 0; n < SIM_COMPACT_NODES_MAX; n++) {
+        if (c->last_look[n] != 0 && c->last_look[n] <= o->look)
+            return false;
+    }
+    return (o->seen & ~(UINT32_C(1) << SIM_COMPACT_READER)) != 0;
 }
 
 void sim_compact_check_record(struct sim_compact_check *c, const struct sim_compact_record *r,
@@ -166,6 +179,10 @@ void sim_compact_check_record(struct sim_compact_check *c, const struct sim_comp
     if (r->offset >= c->bound)
         return;
     struct original *o = original(c, r, who(c->node), now_ms);
+    if (c->node == SIM_COMPACT_READER)
+        sim_check(c->checks, SIM_CHECK_P17, !is_cleaned_everywhere(c, o),
+                  "a reader is given offset %lld, which all replicas have cleaned away",
+                  (long long)r->offset);
     c->found++;
     c->found_tombstones += o->tombstone;
     o->held |= UINT32_C(1) << c->node;

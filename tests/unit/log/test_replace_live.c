@@ -453,6 +453,24 @@ START_TEST(replace__survives_a_crash_at_each_file_call)
 }
 END_TEST
 
-UNIT_MAIN("replace_live", replace__log_reads_on_and_opens_again,
-          replace__readers_under_way_get_their_bytes, replace__stale_lists_change_nothing,
-          replace__cut_at_any_moment, replace__survives_a_crash_at_each_file_call)
+START_TEST(replace__the_cache_forgets_what_was_cleaned)
+{
+    struct bench b;
+    bench_init(&b, 1, 0);
+    lw_close(&b.lw);
+    b.lw.cache = log_cache_new(1 << 20);
+    lw_open(&b.lw, true, 0);
+    for (int i = 0; i < 80; i++)
+        append(&b);
+    lw_settle(&b.lw);
+    ck_assert(compact(&b));
+    check_newest(&b, b.first_dirty);
+    ck_assert_uint_gt(log_cache_bytes(b.lw.cache), 0); /* the active segment's */
+    lw_release(&b.lw);
+}
+END_TEST
+
+UNIT_MAIN("replace_live", replace__the_cache_forgets_what_was_cleaned,
+          replace__log_reads_on_and_opens_again, replace__readers_under_way_get_their_bytes,
+          replace__stale_lists_change_nothing, replace__cut_at_any_moment,
+          replace__survives_a_crash_at_each_file_call)
