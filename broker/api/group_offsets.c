@@ -41,6 +41,13 @@ void api_offset_commit(struct node_request *rq)
             fail_commit(rq, error);
         return;
     }
+    /* TCP still delivers what a client gave up during a cut, to commit further elsewhere. Nobody
+     * waits for that answer; who does mean to go back connects anew and asks again. */
+    if (node_request_note_commit(rq, node_group_partition(g)) &&
+        group_shard_rewinds(node_group_shard(g), rq->header.api_version, &req)) {
+        node_request_reject(rq, "its offsets were overtaken at another coordinator");
+        return;
+    }
     kw_offset_commit_response_init(resp);
     node_group_now(g, &now.mono_ms, &now.wall_ms);
     group_effects_init(&fx);

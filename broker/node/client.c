@@ -21,6 +21,8 @@ struct node_client {
     char host[64];
     uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
     uint64_t queued_bytes; /* at that look */
+    bool has_committed;    /* offsets: last to this partition, in this leader epoch */
+    int32_t commit_partition, commit_epoch;
     TAILQ_ENTRY(node_client) entries;
 };
 
@@ -144,6 +146,20 @@ void node_request_reject(struct node_request *rq, const char *why)
     node_request_free(rq);
     if (c != NULL && c->conn != NULL && !n->freeing)
         kb_conn_close(c->conn);
+}
+
+bool node_request_note_commit(struct node_request *rq, const struct node_partition *p)
+{
+    struct node_client *c = rq->client;
+    int32_t epoch = rep_leader_epoch(p->rep);
+    if (c == NULL)
+        return false;
+    bool missed = c->has_committed && c->commit_partition == p->index &&
+                  epoch - c->commit_epoch > 1;
+    c->has_committed = true;
+    c->commit_partition = p->index;
+    c->commit_epoch = epoch;
+    return missed;
 }
 
 static const struct node_api *find_api(const struct node *n, int16_t key)

@@ -735,6 +735,11 @@ struct group_shard *node_group_shard(struct node_group *g)
     return g->shard;
 }
 
+const struct node_partition *node_group_partition(const struct node_group *g)
+{
+    return g->partition;
+}
+
 struct group_shard *node_group_ready_shard(struct node_group *g)
 {
     return g->loading || g->failed ? NULL : g->shard;

@@ -674,6 +674,9 @@ void node_request_retry_later(struct node_request *rq);
  * (rate-limited). */
 void node_request_reject(struct node_request *rq, const char *why);
 void node_request_free(struct node_request *rq);
+/* Note that its connection commits offsets to this led partition. True when it did so last before
+ * the lead went to another broker and came back. */
+bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
 
 int node_clients_start(struct node *n, char **ret_reason);
 /* A link to this broker closed: its leaderships are in doubt (hold.c). */
@@ -716,6 +719,7 @@ struct node_group *node_group_of(struct node *n, struct kw_str group_id, enum kw
 struct node_group *node_group_to_write(struct node *n, struct kw_str group_id,
                                        enum kw_error *ret_error);
 struct group_shard *node_group_shard(struct node_group *g);
+const struct node_partition *node_group_partition(const struct node_group *g);
 /* NULL while it is loading. */
 struct group_shard *node_group_ready_shard(struct node_group *g);
 void node_group_now(struct node_group *g, uint64_t *ret_mono_ms, int64_t *ret_wall_ms);

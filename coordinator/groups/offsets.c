@@ -129,10 +129,26 @@ int group_commit_refuse(const struct kw_offset_commit_request *req, enum kw_erro
     return 0;
 }
 
+/* Of one partition of a commit; o: what the group has there, or NULL. */
+typedef bool commit_test_fn(const struct kw_offset_commit_request_partition *q,
+                            const struct group_offset *o);
+
 /* What is committed anew takes no more room: a shard that others have filled, or that came here
  * with more than there is room for, goes on with it. */
-static bool is_known(const struct group_shard *s, const struct group *g, int16_t version,
-                     const struct kw_offset_commit_request *req)
+static bool takes_room(const struct kw_offset_commit_request_partition *q,
+                       const struct group_offset *o)
+{
+    return o == NULL || q->committed_metadata.size > o->metadata.size;
+}
+
+static bool rewinds(const struct kw_offset_commit_request_partition *q,
+                    const struct group_offset *o)
+{
+    return o != NULL && q->committed_offset < o->offset;
+}
+
+static bool any_partition(const struct group_shard *s, const struct group *g, int16_t version,
+                          const struct kw_offset_commit_request *req, commit_test_fn *test)
 {
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct kw_offset_commit_request_topic *q = &req->topics[i];
@@ -144,11 +160,19 @@ static bool is_known(const struct group_shard *s, const struct group *g, int16_t
         for (int32_t k = 0; k < q->partitions_count; k++) {
             const struct group_offset *o = group_offset_find(g, name,
                                                              q->partitions[k].partition_index);
-            if (o == NULL || q->partitions[k].committed_metadata.size > o->metadata.size)
-                return false;
+            if (test(&q->partitions[k], o))
+                return true;
         }
     }
-    return true;
+    return false;
+}
+
+bool group_shard_rewinds(struct group_shard *s, int16_t version,
+                         const struct kw_offset_commit_request *req)
+{
+    const struct group *g = group_find(s, req->group_id);
+    return g != NULL && check_committer(g, version, req) == KW_NONE &&
+           any_partition(s, g, version, req, rewinds);
 }
 
 static enum kw_error check_commit(struct group_shard *s, const struct group *g, int16_t version,
@@ -164,7 +188,8 @@ static enum kw_error check_commit(struct group_shard *s, const struct group *g, 
         return KW_INVALID_COMMIT_OFFSET_SIZE;
     if (g == NULL && HASH_COUNT(s->groups) >= s->options.groups_max)
         return KW_COORDINATOR_NOT_AVAILABLE;
-    if (!group_has_room(s, g, bytes) && (g == NULL || !is_known(s, g, version, req)))
+    if (!group_has_room(s, g, bytes) &&
+        (g == NULL || any_partition(s, g, version, req, takes_room)))
         return KW_COORDINATOR_NOT_AVAILABLE;
     return KW_NONE;
 }

@@ -133,6 +133,9 @@ int group_shard_leave(struct group_shard *s, struct group_now now, int16_t versi
 int group_shard_commit(struct group_shard *s, struct group_now now, int16_t version,
                        const struct kw_offset_commit_request *req, struct kb_arena *arena,
                        struct kw_offset_commit_response *ret, struct group_effects *fx);
+/* Its sender may commit, and it would lower an offset. Changes nothing. */
+bool group_shard_rewinds(struct group_shard *s, int16_t version,
+                         const struct kw_offset_commit_request *req);
 /* The answer that gives each partition of req this error. 0 or -KB_ENOMEM. */
 int group_commit_refuse(const struct kw_offset_commit_request *req, enum kw_error error,
                         struct kb_arena *arena, struct kw_offset_commit_response *ret);

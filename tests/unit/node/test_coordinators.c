@@ -409,7 +409,46 @@ START_TEST(catching_up__broker_answers_nobody_in_the_middle)
 }
 END_TEST
 
-UNIT_MAIN("node_coordinators", catching_up__broker_answers_nobody_in_the_middle,
-          cut_off__controller_counts_one_session, cut_off__coordinator_answers_nothing,
-          replaced__coordinator_answers_nothing, successor__answers_only_what_is_committed,
-          damaged__log_is_loaded_by_another)
+/* Another broker coordinates and takes this offset; then the first one does again. The client's
+ * connection to it stays open and silent. */
+static void commit_meanwhile(struct scenario *s, int32_t first, int64_t offset)
+{
+    int32_t epoch = 0;
+    int error = -1;
+    cut_from_others(s, first, true);
+    scenario_run_for(s, 4000);
+    for (int32_t id = 1; id <= 3; id++) {
+        if (id != first && leads_offsets(s, id, &epoch))
+            ask_commit(s, id, offset, &error);
+    }
+    scenario_run_for(s, 500);
+    ck_assert_int_eq(error, KW_NONE);
+    cut_from_others(s, first, false);
+    scenario_run_for(s, 4000);
+    for (int i = 0; i < 120 && !leads_offsets(s, first, &epoch); i++)
+        scenario_run_for(s, 1000);
+    ck_assert_int_eq(coordinator(s), first);
+}
+
+/* TCP delivers what a client has given up during a cut when its coordinator is back (row 7). */
+START_TEST(returned__coordinator_takes_no_overtaken_commit)
+{
+    struct scenario s;
+    scenario_start(&s, 21);
+    scenario_until(&s, commits_five, 20000, "a commit");
+    int32_t first = coordinator(&s);
+    commit_meanwhile(&s, first, 7);
+    ck_assert_int_eq(commit(&s, 6), -2);
+    scenario_until(&s, fetches_seven, 5000, "the newer offset");
+    ck_assert_int_eq(commit(&s, 6), KW_NONE); /* who means it asks again */
+    ck_assert_int_eq(commit(&s, 2), KW_NONE);
+    commit_meanwhile(&s, first, 7);
+    ck_assert_int_eq(commit(&s, 8), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_coordinators", returned__coordinator_takes_no_overtaken_commit,
+          catching_up__broker_answers_nobody_in_the_middle, cut_off__controller_counts_one_session,
+          cut_off__coordinator_answers_nothing, replaced__coordinator_answers_nothing,
+          successor__answers_only_what_is_committed, damaged__log_is_loaded_by_another)
