@@ -140,6 +140,12 @@ static bool exists(struct life *l, const char *name)
     return st.type != KB_FS_NONE;
 }
 
+static void count_repairs(void *arg, enum kb_log_level level, const char *component,
+                          const char *text)
+{
+    *(int *)arg += strstr(text, "event=meta_repaired") != NULL;
+}
+
 START_TEST(open__formats_once_and_keeps_the_identity)
 {
     struct life l;
@@ -152,6 +158,9 @@ START_TEST(open__formats_once_and_keeps_the_identity)
     ck_assert_str_eq(l.cluster_id, "");
     struct kb_uuid id = l.found.directory_id;
     struct answer a = {0};
+    struct sim_disk *disk = sim_host_disk(l.host);
+    struct kb_buf before = {0};
+    ck_assert_int_eq(sim_disk_read(disk, ROOT "/meta.properties", &before), 0);
     log_dir_set_cluster_id(l.dir, "abcdefghijklmnopqrstuv", on_done, &a);
     ck_assert(wait_for(&l, &a));
     life_end(&l, true);
@@ -159,34 +168,13 @@ START_TEST(open__formats_once_and_keeps_the_identity)
     ck_assert(!l.found.fresh && !l.found.clean);
     ck_assert(kb_uuid_equal(&id, &l.found.directory_id));
     ck_assert_str_eq(l.cluster_id, "abcdefghijklmnopqrstuv");
-    life_release(&l);
-}
-END_TEST
-
-static void count_repairs(void *arg, enum kb_log_level level, const char *component,
-                          const char *text)
-{
-    *(int *)arg += strstr(text, "event=meta_repaired") != NULL;
-}
-
-START_TEST(open__a_cluster_id_half_written_is_no_damage)
-{
-    struct life l;
-    struct answer a = {0};
-    struct kb_buf before = {0};
-    int repairs = 0;
-    life_init(&l, 1);
-    struct sim_disk *disk = sim_host_disk(l.host);
-    ck_assert(life_open(&l));
-    ck_assert_int_eq(sim_disk_read(disk, ROOT "/meta.properties", &before), 0);
-    log_dir_set_cluster_id(l.dir, "cluster-one", on_done, &a);
-    ck_assert(wait_for(&l, &a));
+    int repairs = 0; /* a cluster id that reached only the copy is no damage */
     kb_log_set_sink(count_repairs, &repairs, KB_LOG_ERROR);
     for (int damaged = 0; damaged < 2; damaged++) {
         life_end(&l, false);
         sim_disk_put(disk, ROOT "/meta.properties", before.data, damaged ? 5 : before.size);
         ck_assert(life_open(&l));
-        ck_assert_str_eq(l.cluster_id, "cluster-one");
+        ck_assert_str_eq(l.cluster_id, "abcdefghijklmnopqrstuv");
         ck_assert_int_eq(repairs, damaged);
     }
     kb_log_set_sink(NULL, NULL, KB_LOG_ERROR);
@@ -892,11 +880,11 @@ START_TEST(life__survives_a_crash_at_each_file_call)
 END_TEST
 
 UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
-          open__formats_once_and_keeps_the_identity, open__a_cluster_id_half_written_is_no_damage,
-          close__marks_clean_once, open__boot_id_counts_from_the_broker_epoch_on,
-          open__refuses_what_is_not_its_own, open__reads_kafkas_meta_properties,
-          open__damaged_state_is_read_carefully, due__checkpoints_what_changed_each_second,
-          flush__many_share_a_write, marks_gone__of_its_own_place, forget__is_told_nothing_any_more,
+          open__formats_once_and_keeps_the_identity, close__marks_clean_once,
+          open__boot_id_counts_from_the_broker_epoch_on, open__refuses_what_is_not_its_own,
+          open__reads_kafkas_meta_properties, open__damaged_state_is_read_carefully,
+          due__checkpoints_what_changed_each_second, flush__many_share_a_write,
+          marks_gone__of_its_own_place, forget__is_told_nothing_any_more,
           open__garbled_checkpoints_count_as_none, open__lists_logs_and_sweeps_the_deleted,
           open__after_an_earlier_version_believes_no_gaps,
           open__makes_durable_what_a_killed_life_has_made, open__makes_its_own_name_durable,
