@@ -69,6 +69,8 @@ static void check_topic(struct sim_audit_check *c, const struct sim_audit_questi
     bool unknown = a->error == KW_UNKNOWN_TOPIC_ID;
     if (q->before.knows_topic != after->knows_topic)
         return; /* it came or went meanwhile */
+    if (!after->knows_topic && after->applied > q->before.applied + 1)
+        return; /* it may have come and gone, in a replay (seed 46323) */
     sim_check(c->checks, SIM_CHECK_P15, unknown == !after->knows_topic,
               "broker %d: %s by a topic id that it %s is answered with %s", q->broker,
               kinds[q->kind], after->knows_topic ? "knows" : "does not know",

@@ -15,6 +15,7 @@ struct sim_audit_view {
     bool open;     /* it has the log */
     bool leads;
     bool knows_topic;     /* by the committed records it has applied the topic id is there */
+    uint64_t applied;     /* the index of the last of them */
     int32_t leader_epoch; /* that it knows */
     int64_t start, high_watermark, end;
     int64_t epoch_start; /* of a leader */

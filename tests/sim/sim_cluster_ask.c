@@ -181,8 +181,9 @@ void sim_cluster_look(const struct sim_cluster *c, uint32_t i, const struct kb_u
     if (m->env == NULL || sim_env_is_down(m->env))
         return;
     ret->life = sim_env_life(m->env);
+    ret->applied = sim_probe_applied(m->node);
     ret->knows_topic = sim_metadata_check_has_topic(sim_raft_check_metadata(c->raft),
-                                                    topic_id->bytes, sim_probe_applied(m->node));
+                                                    topic_id->bytes, ret->applied);
     sim_probe_audit(m->node, topic_id, partition, ret);
 }
 

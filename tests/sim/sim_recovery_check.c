@@ -206,11 +206,23 @@ static void recover_twice(struct sim_checks *checks, uint32_t node, struct sim_e
     free(twice.list);
 }
 
+/* It was beginning anew, and recovery ends that, whether the note is durable or not (39203). */
+static bool is_resetting(struct sim_disk *disk, const char *dir)
+{
+    char path[256];
+    struct kb_view v;
+    (void)snprintf(path, sizeof(path), "%s/cut-limit", dir);
+    return sim_disk_view(disk, path, false, &v) == 0 && v.size > 0 &&
+           memmem(v.data, v.size, "reset", 5) != NULL;
+}
+
 int64_t sim_recovery_owed(struct sim_disk *disk, const char *dir, int64_t end)
 {
     char path[256], text[32] = {0};
     struct kb_view v;
     long long offset = -1;
+    if (is_resetting(disk, dir))
+        return 0;
     (void)snprintf(path, sizeof(path), "%s/cut-limit", dir);
     if (sim_disk_view(disk, path, true, &v) < 0)
         return end;
@@ -234,7 +246,8 @@ void sim_recovery_check(struct sim_checks *checks, uint32_t node, struct sim_dis
     struct sim_world *w = sim_world_new(1);
     struct sim_env *env = sim_world_add_env(w, "scratch");
     struct sim_log was = {0};
-    sim_log_refresh(&was, disk, dir, true);
+    if (!is_resetting(disk, dir))
+        sim_log_refresh(&was, disk, dir, true);
     sim_disk_copy_dir(sim_host_disk(sim_env_host(env)), disk, dir);
     recover_twice(checks, node, env, dir, &was, sim_recovery_owed(disk, dir, sim_log_end(&was)), fn,
                   arg);
