@@ -53,6 +53,28 @@ static int snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t off
     return r;
 }
 
+/* The cut would end below its offset. That lies inside a batch or a gap, or else damage has stopped
+ * the scan: then committed records would go, and the log would look whole. It stays for recovery to
+ * find (seed 54615). */
+static int refuse_damage(struct kb_fs *fs, struct kb_fd *fd, const struct cut_job *c)
+{
+    struct log_scan scan = {.segment_base = c->base_offset,
+                            .limit = UINT64_MAX,
+                            .next_offset = c->base_offset,
+                            .stop_offset = c->offset,
+                            .epoch = -1,
+                            .check_crc = true};
+    log_scan_trust(&scan);
+    scan.gaps_below = c->gaps_below;
+    int r = log_scan_run(fs, fd, &scan);
+    if (r < 0 || !scan.bad)
+        return r;
+    kb_log_error("log", "event=cut_meets_damage dir=%s from=%lld", c->dir,
+                 (long long)scan.next_offset);
+    r = log_suspect_save(fs, c->dir);
+    return r < 0 ? r : -KB_ECORRUPT;
+}
+
 static int cut_file(struct kb_fs *fs, struct cut_job *c)
 {
     char *path = log_segment_path(c->dir, c->base_offset, ".log");
@@ -67,6 +89,8 @@ static int cut_file(struct kb_fs *fs, struct cut_job *c)
     c->rebuild.scan.gaps_below = c->gaps_below;
     if (r == 0)
         r = log_rebuild_run(fs, fd, &c->rebuild);
+    if (r == 0 && !c->check_crc && c->rebuild.scan.next_offset < c->offset)
+        r = refuse_damage(fs, fd, c);
     /* The offset lies inside a batch: marks are void from where the log ends now. */
     if (r == 0 && c->rebuild.scan.next_offset < c->limit) {
         c->limit = c->rebuild.scan.next_offset;

@@ -278,7 +278,8 @@ int32_t log_epoch_at(const struct log *log, int64_t offset);
  * generation, end <= offset and queued file ranges void; then cut, synced, epochs and producers
  * rolled back; then fn with result 0 and log_end_offset settled (below `offset` if that lay inside
  * a batch). Meanwhile appends answer LOG_APPEND_BUSY. One truncation or reset at a time. Persisted
- * marks above the cut are harmless (see log_durable_mark). A failure is also final (on_failed). */
+ * marks above the cut are harmless (see log_durable_mark). A failure is also final (on_failed);
+ * -KB_ECORRUPT: damage not known before hides the place, and is left for the next recovery. */
 void log_truncate_to(struct log *log, int64_t offset, log_done_fn *fn, void *user);
 /* Drop everything and begin again, empty, at start_offset. producers: what is known of those whose
  * batches lie below it (log_producers_serialize_below; copied), or empty; one that is malformed is

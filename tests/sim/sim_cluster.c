@@ -155,8 +155,11 @@ static void on_down(void *arg, struct sim_env *env)
         if (sim_env_exit_status(env) >= 0) {
             c->counts.exits++;
             bool superseded = strcmp(sim_env_exit_reason(env), NODE_SUPERSEDED) == 0;
+            bool rotten = sim_disk_rotten(sim_host_disk(m->host)) != 0 && m->node != NULL &&
+                          sim_probe_cut_met_damage(m->node);
             sim_check(c->options.checks, SIM_CHECK_RUN,
-                      sim_member_failed_us(m) != 0 || m->no_space || m->stopping || superseded,
+                      sim_member_failed_us(m) != 0 || m->no_space || m->stopping || superseded ||
+                          rotten,
                       "%s exits by itself: %s", sim_host_name(m->host), sim_env_exit_reason(env));
         }
         member_free(m);

@@ -162,6 +162,15 @@ size_t sim_probe_damaged(const struct node *n)
     return count;
 }
 
+bool sim_probe_cut_met_damage(const struct node *n)
+{
+    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+        if (p->log != NULL && p->log->failure == -KB_ECORRUPT)
+            return true;
+    }
+    return n->quorum != NULL && n->quorum->log != NULL && n->quorum->log->failure == -KB_ECORRUPT;
+}
+
 bool sim_probe_is_voter(const struct node *n)
 {
     const struct raft_core *core = node_quorum_core(n);

@@ -18,6 +18,8 @@ bool sim_probe_raft(const struct node *n, struct sim_raft_view *ret);
 bool sim_probe_is_voter(const struct node *n);
 /* How many of its replicas are damaged, in their own view. */
 size_t sim_probe_damaged(const struct node *n);
+/* One of its logs has failed because it could not be cut where it was to be. */
+bool sim_probe_cut_met_damage(const struct node *n);
 /* The replica's high watermark, as far as its log is written; -1 when the node has no such open
  * replica, one being emptied, or a damaged one, which ends where its damage begins (seed 19248). */
 int64_t sim_probe_high_watermark(const struct node *n, const char *topic, int32_t partition);

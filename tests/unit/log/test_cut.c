@@ -64,6 +64,37 @@ START_TEST(truncate__is_visible_at_once_and_durable_when_done)
 }
 END_TEST
 
+/* Whichever bit of a batch's head has turned: the cut ends where it was asked to, or the next start
+ * knows of the damage (seed 54615). */
+START_TEST(truncate__never_drops_silently_what_lies_behind_damage)
+{
+    enum { HEAD_BYTES = 27 }; /* up to the last offset delta */
+    int refused = 0;
+    for (size_t bit = 0; bit < (size_t)HEAD_BYTES * 8; bit++) {
+        struct lw l;
+        start(&l, 100000);
+        fill(&l, 8, 1000);
+        lw_run(&l, 5000);
+        int64_t mark = log_durable_mark(l.log), to = l.batches[6].base_offset;
+        ck_assert_int_eq(sim_disk_flip_bit(sim_host_disk(l.host),
+                                           LW_DIR "/00000000000000000000.log",
+                                           l.batches[2].position + bit / 8, bit % 8),
+                         0);
+        if (cut(&l, to) == 0) {
+            ck_assert_msg(log_end_offset(l.log) == to, "bit %zu", bit);
+        } else {
+            refused++;
+            ck_assert_int_eq(l.failure, -KB_ECORRUPT);
+            lw_kill(&l);
+            lw_open(&l, false, mark);
+            ck_assert_int_eq(l.found.state, LOG_DAMAGED);
+        }
+        lw_release(&l);
+    }
+    ck_assert_int_gt(refused, 0);
+}
+END_TEST
+
 /* A log whose epoch file and mark know all its batches, cut to `keep` of them; then `count` of the
  * next epoch, which the file does not know yet. Returns the mark. */
 static int64_t cut_below_mark(struct lw *l, size_t keep, int count, int records)
@@ -803,6 +834,7 @@ UNIT_MAIN("log_cut", truncate__is_visible_at_once_and_durable_when_done, truncat
           truncate__again_below_former_marks_and_a_crash_at_any_call,
           truncate__waits_on_a_full_disk, truncate__that_waits_for_space_ends_with_the_log,
           truncate__a_kill_at_any_call_leaves_part_of_it, truncate__of_a_log_that_other_work_fails,
+          truncate__never_drops_silently_what_lies_behind_damage,
           truncate__inside_a_batch_drops_all_of_it, truncate__pending_writes_report_nothing,
           truncate__a_read_under_way_sees_the_new_log, close__waits_for_reads_under_way,
           reset__begins_anew, reset__producers_of_what_lies_below_are_kept,
