@@ -21,6 +21,7 @@ struct cut_job {
     uint32_t generation;
     /* out */
     struct log_rebuild rebuild; /* of the segment that holds the cut */
+    bool truncated;             /* its file ends where the rebuild does */
 };
 
 static void cut_release(struct log_work *work)
@@ -53,9 +54,9 @@ static int snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t off
     return r;
 }
 
-/* The cut would end below its offset. That lies inside a batch or a gap, or else damage has stopped
- * the scan: then committed records would go, and the log would look whole. It stays for recovery to
- * find (seed 54615). */
+/* The cut would end below its offset. That lies inside a batch or a gap, or else damage or the end
+ * of a shortened file has stopped the scan: then committed records would go, and the log would look
+ * whole. It stays for recovery to find (seed 54615). */
 static int refuse_damage(struct kb_fs *fs, struct kb_fd *fd, const struct cut_job *c)
 {
     struct log_scan scan = {.segment_base = c->base_offset,
@@ -67,7 +68,7 @@ static int refuse_damage(struct kb_fs *fs, struct kb_fd *fd, const struct cut_jo
     log_scan_trust(&scan);
     scan.gaps_below = c->gaps_below;
     int r = log_scan_run(fs, fd, &scan);
-    if (r < 0 || !scan.bad)
+    if (r < 0 || (!scan.bad && scan.position < scan.file_size))
         return r;
     kb_log_error("log", "event=cut_meets_damage dir=%s from=%lld", c->dir,
                  (long long)scan.next_offset);
@@ -98,6 +99,7 @@ static int cut_file(struct kb_fs *fs, struct cut_job *c)
     }
     if (r == 0)
         r = kb_fs_truncate(fs, fd, c->rebuild.scan.position);
+    c->truncated = r == 0;
     if (r == 0 && !KB_MUTANT("cut-not-synced"))
         r = kb_fs_sync(fs, fd);
     (void)kb_fs_close(fs, fd);
@@ -245,6 +247,8 @@ static void cut_finish(struct log *log, struct log_job *j, int result)
 {
     struct cut_job *c = (struct cut_job *)j;
     if (result == -KB_ENOSPC && log_is_open(log)) {
+        if (c->truncated) /* or the next try would take the shorter file for damage */
+            log->step->offset = c->rebuild.scan.next_offset;
         cut_later(log);
         return;
     }
