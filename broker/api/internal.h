@@ -111,8 +111,9 @@ struct api_question {
     uint64_t proof_since;
 };
 void api_question_init(struct api_question *q, struct node *n);
-/* Until when this leader must not be named yet: its link closed and nothing is decided, or nothing
- * was heard of it since the question came (50 ms at most). 0 = name it. */
+/* Until when this leader must not be named yet: the image is catching up, its link closed and
+ * nothing is decided, or nothing was heard of it since the question came (50 ms at most). 0 = name
+ * it. */
 uint64_t api_leader_until(const struct api_question *q, int32_t leader);
 /* Until when to wait for a topic that is being made on demand; asks for it. 0 = wait no longer. */
 uint64_t api_creation_until(const struct api_question *q, const char *topic);

@@ -201,9 +201,9 @@ void api_question_init(struct api_question *q, struct node *n)
 
 uint64_t api_leader_until(const struct api_question *q, int32_t leader)
 {
-    uint64_t until_ms = 0;
-    if (leader < 0)
-        return 0;
+    uint64_t until_ms = node_image_held_until(q->node, q->started_ms);
+    if (until_ms != 0 || leader < 0)
+        return until_ms;
     if (node_leader_held(q->node, leader, &until_ms))
         return until_ms;
     until_ms = q->started_ms + PROOF_WAIT_MS;

@@ -27,16 +27,36 @@ bool node_leader_dead(struct node *n, int32_t leader)
     return p != NULL && p->lost_ms != 0 && p->dead;
 }
 
-/* No controller is heard, or what it says does not reach our disk: the lead may have moved. */
+static bool is_catching_up(const struct node *n)
+{
+    const struct raft_core *core = node_quorum_core(n);
+    return n->broker_epoch == 0 || core == NULL ||
+           node_quorum_applied(n) < raft_core_missed_index(core);
+}
+
+static bool is_stalled(const struct node *n)
+{
+    return kb_lane_stall_ms(n->env, KB_LANE_RAFT) > BEHIND_MS;
+}
+
+uint64_t node_image_held_until(struct node *n, uint64_t asked_ms)
+{
+    bool waits = is_catching_up(n) && !is_stalled(n) && node_now(n) < asked_ms + HOLD_MS;
+    return waits ? asked_ms + HOLD_MS : 0;
+}
+
+/* No controller is heard, or what it says has not reached our image: the lead may have moved. */
 static bool may_be_outdated(const struct node *n)
 {
-    return node_quorum_leader_id(n) < 0 || kb_lane_stall_ms(n->env, KB_LANE_RAFT) > BEHIND_MS;
+    return node_quorum_leader_id(n) < 0 || is_stalled(n) || is_catching_up(n);
 }
 
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
 {
     if (m->leader < 0 || !may_be_outdated(n))
         return false;
+    if (n->broker_epoch == 0)
+        return true; /* the image is of a former life, of any age */
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
     if (p == NULL || p->state != NODE_PARTITION_OPEN)
         return false; /* nothing here knows better */

@@ -798,6 +798,9 @@ void node_holds_run(struct node *n); /* something they may wait for has come: th
 /* Our link to this leader closed and the controller may still replace it: do not name it before
  * *ret_until_ms. */
 bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms);
+/* Until when a question of asked_ms waits for committed records that the image is known to lack, as
+ * after a start or a cut (400 ms at most); 0 = answer. */
+uint64_t node_image_held_until(struct node *n, uint64_t asked_ms);
 /* This leader lives or lived after the node's proof_sequence was since: it answered a ping that was
  * sent later. If not, one is on its way: holds run again when it is answered. false also for
  * ourselves, and when no link to it is open (then the two others here decide). A client can hear

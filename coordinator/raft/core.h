@@ -93,6 +93,7 @@ struct raft_core { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     uint64_t generation;
     uint64_t cut_index; /* where the log was last cut or begun anew; for whoever looks on */
     uint64_t commit_index;
+    uint64_t missed_index;    /* see raft_core_missed_index() */
     uint64_t reported_commit; /* in effects so far */
 
     struct raft_voters *sets; /* index order; the last one rules */

@@ -91,6 +91,9 @@ static int follow(struct raft_core *c, struct raft_peer *p, const struct raft_me
     c->election_at_ms = c->now_ms + c->silence_ms;
     if (m->round > c->round_heard)
         c->round_heard = m->round;
+    uint64_t committed = m->kind == RAFT_MSG_SNAPSHOT ? m->snapshot.index : m->commit_index;
+    if (committed > c->verified_index && committed > c->missed_index)
+        c->missed_index = committed;
     return 1;
 }
 

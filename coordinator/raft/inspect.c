@@ -114,6 +114,11 @@ size_t raft_core_peers(const struct raft_core *c, struct raft_peer_status *ret, 
     return n;
 }
 
+uint64_t raft_core_missed_index(const struct raft_core *c)
+{
+    return c->missed_index;
+}
+
 uint64_t raft_core_term_at(const struct raft_core *c, uint64_t index)
 {
     return raft_terms_at(&c->log, index);

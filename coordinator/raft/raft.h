@@ -374,6 +374,9 @@ size_t raft_core_peers(const struct raft_core *c, struct raft_peer_status *ret, 
 /* When a leader last had the answers of a majority, its own being from now_ms; 0 without the lead.
  */
 uint64_t raft_core_majority_ms(const struct raft_core *c, uint64_t now_ms);
+/* The highest index that a leader called committed before its entry was known to be here; 0 = none.
+ * Who has applied less is out of date, and knows it. */
+uint64_t raft_core_missed_index(const struct raft_core *c);
 /* Term of an index inside the log or of the snapshot itself; 0 = unknown. */
 uint64_t raft_core_term_at(const struct raft_core *c, uint64_t index);
 

@@ -6,6 +6,7 @@
 #include "proto/kafka/messages.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_cluster.h"
+#include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/unit.h"
 
@@ -71,7 +72,7 @@ static void take_metadata(void *arg, const void *response)
 }
 
 /* Returns how long the answer took. */
-static uint64_t ask(struct stage *s, int32_t broker)
+static uint64_t ask_with(struct stage *s, int32_t broker, sim_answer_fn *take)
 {
     struct kw_metadata_request rq;
     struct kw_metadata_request_topic topic;
@@ -82,9 +83,14 @@ static uint64_t ask(struct stage *s, int32_t broker)
     rq.topics = &topic;
     rq.topics_count = 1;
     s->answered = false;
-    sim_client_call(s->client, broker, KW_API_METADATA, &rq, take_metadata, s);
+    sim_client_call(s->client, broker, KW_API_METADATA, &rq, take, s);
     ck_assert(sim_world_run_until_flag(s->world, &s->answered, 3000));
     return (sim_world_now_us(s->world) - began_us) / 1000;
+}
+
+static uint64_t ask(struct stage *s, int32_t broker)
+{
+    return ask_with(s, broker, take_metadata);
 }
 
 static bool all_run(void *arg)
@@ -218,6 +224,83 @@ START_TEST(metadata__does_not_deny_a_topic_before_it_has_caught_up)
 }
 END_TEST
 
-UNIT_MAIN("node_metadata_hold", metadata__does_not_deny_a_topic_before_it_has_caught_up,
+static void take_leaders_if_any(void *arg, const void *response)
+{
+    struct stage *s = arg;
+    const struct kw_metadata_response *rs = response;
+    for (int i = 0; i < PARTITIONS; i++)
+        s->leaders[i] = -1;
+    if (rs != NULL && rs->topics[0].partitions_count != 0)
+        take_metadata(s, rs);
+    s->answered = true;
+}
+
+/* Asked all the time, it names nobody as the leader, and in the end the successor. */
+static void expect_only_successor(struct stage *s, int32_t broker, int partition)
+{
+    uint64_t end_us = sim_world_now_us(s->world) + 10000000;
+    do {
+        ck_assert_uint_lt(sim_world_now_us(s->world), end_us);
+        sim_world_run_for(s->world, 1);
+        (void)ask_with(s, broker, take_leaders_if_any);
+        ck_assert_int_ne(s->leaders[partition], broker);
+    } while (s->leaders[partition] < 0);
+}
+
+static int partition_led_by(struct stage *s, int32_t broker)
+{
+    int partition = 0;
+    (void)ask(s, broker);
+    while (partition < PARTITIONS - 1 && s->leaders[partition] != broker)
+        partition++;
+    ck_assert_int_eq(s->leaders[partition], broker);
+    return partition;
+}
+
+/* A leader is killed and replaced. In its next life it replays what it knew before it learns more.
+ */
+START_TEST(metadata__of_a_broker_that_starts_names_no_former_leader)
+{
+    struct stage s;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        stage_init(&s, seed);
+        int partition = partition_led_by(&s, ASKED);
+        sim_cluster_kill(s.cluster, ASKED - 1, false);
+        sim_world_run_for(s.world, 1000);
+        struct sim_disk_settings *disk =
+            sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, ASKED - 1)));
+        disk->sync_us_min = disk->sync_us_max = 30000;
+        sim_cluster_start(s.cluster, ASKED - 1);
+        expect_only_successor(&s, ASKED, partition);
+        stage_release(&s);
+    }
+}
+END_TEST
+
+/* A leader is cut off and replaced. It hears the controller again before it has its records. */
+START_TEST(metadata__of_a_broker_that_returns_names_no_former_leader)
+{
+    struct stage s;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        stage_init(&s, seed);
+        int partition = partition_led_by(&s, ASKED);
+        struct sim_host *host = sim_cluster_host(s.cluster, ASKED - 1);
+        for (uint32_t i = 0; i < NODES; i++) {
+            if (i == ASKED - 1)
+                continue;
+            sim_net_cut(host, sim_cluster_host(s.cluster, i));
+            sim_net_cut(sim_cluster_host(s.cluster, i), host);
+        }
+        sim_world_run_for(s.world, 5000);
+        sim_net_heal_all(s.world);
+        expect_only_successor(&s, ASKED, partition);
+        stage_release(&s);
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_metadata_hold", metadata__of_a_broker_that_starts_names_no_former_leader,
+          metadata__of_a_broker_that_returns_names_no_former_leader,
+          metadata__does_not_deny_a_topic_before_it_has_caught_up,
           metadata__does_not_name_a_leader_that_died_before_the_question,
           metadata__waits_for_a_silent_leader_only_shortly)
