@@ -263,6 +263,8 @@ static void check_rise(struct sim_epoch_check *c, uint32_t node, uint32_t partit
         return; /* nothing lies there: it begins behind what was deleted */
     int32_t own = epoch_at(&now, hw - 1);
     int32_t others = led_epoch_at(l, view->leader_epoch, hw - 1);
+    if (deposed && others < 0 && hw <= l->start)
+        return; /* its successor had deleted that before it led (seed 9837) */
     sim_check(c->checks, SIM_CHECK_P6, own == others,
               "partition %u: node %u raises its high watermark to %lld, behind a batch of epoch %d "
               "where the leader of epoch %d has one of %d",
