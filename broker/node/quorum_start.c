@@ -20,7 +20,9 @@ static void on_durable(struct log *log, void *user, uint32_t generation, int64_t
     struct node_quorum *q = user;
     (void)generation;
     log_dir_mark_set(q->node->dir, q->dir_log, LOG_DIR_DURABLE, log_durable_mark(log));
-    if (offset <= log_start_offset(log))
+    /* What waits to be dropped was never given to the core, whatever it has at those indexes now.
+     */
+    if (offset <= log_start_offset(log) || q->damage_drops)
         return;
     struct raft_input in = {
         .kind = RAFT_IN_LOG_DURABLE,

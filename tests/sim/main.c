@@ -75,6 +75,7 @@ static void log_bugs(void *arg, enum kb_log_level level, const char *component, 
 static int run_one(const struct arguments *a)
 {
     struct sim_result result;
+    (void)setvbuf(stdout, NULL, _IOLBF, 0); /* the last lines before an abort matter most */
     run_seed(a->first, a->trace || a->log ? stdout : NULL, a->trace, &result);
     sim_report_one(stdout, &result);
     return result.ok ? 0 : 1;

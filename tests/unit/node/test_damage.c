@@ -4,7 +4,8 @@
  * lost. And a cut of the metadata log is known until it is made good. */
 #include <string.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/quorum.h"
+#include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
 
 #define RAFT_DIR "/data/__cluster_metadata-0"
@@ -159,20 +160,46 @@ START_TEST(vote__damaged_does_not_vote)
 }
 END_TEST
 
+/* It is down when this returns, and has entries behind the snapshot. */
+static void damage_snapshot(struct scenario *s)
+{
+    struct find f;
+    begin(s, 12);
+    for (int i = 0; i < 100 && !has_snapshot(s); i++) {
+        char name[32];
+        (void)snprintf(name, sizeof(name), "more-%d", i);
+        ck_assert_int_eq(scenario_create(s, name), KW_NONE);
+    }
+    ck_assert_int_eq(scenario_create(s, "behind"), KW_NONE);
+    scenario_run_for(s, 2000); /* the log's start is persisted, too */
+    end_life(s, victim, false);
+    ck_assert_int_eq(sim_disk_flip_bit(disk_of(s), file_of(s, &f, ".checkpoint"), 200, 5), 0);
+}
+
 START_TEST(snapshot__damaged_is_fetched_anew)
 {
     struct scenario s;
-    struct find f;
-    begin(&s, 12);
-    for (int i = 0; i < 100 && !has_snapshot(&s); i++) {
-        char name[32];
-        (void)snprintf(name, sizeof(name), "more-%d", i);
-        ck_assert_int_eq(scenario_create(&s, name), KW_NONE);
-    }
-    scenario_run_for(&s, 2000); /* the log's start is persisted, too */
-    end_life(&s, victim, false);
-    ck_assert_int_eq(sim_disk_flip_bit(disk_of(&s), file_of(&s, &f, ".checkpoint"), 200, 5), 0);
+    damage_snapshot(&s);
     must_not_vote_until_healed(&s);
+    scenario_end(&s);
+}
+END_TEST
+
+/* The old log stays while the bar finds no space. It repeats its durable end, as it does whenever
+ * its epoch file is written (seed 11189). */
+START_TEST(log__that_waits_to_be_dropped_makes_nothing_durable)
+{
+    struct scenario s;
+    damage_snapshot(&s);
+    sim_disk_settings(disk_of(&s))->capacity_bytes = 1;
+    sim_cluster_start(s.cluster, victim);
+    scenario_until(&s, barred, 5000, "the damaged voter is barred");
+    struct log *log = sim_cluster_node(s.cluster, victim)->quorum->log;
+    ck_assert_int_gt(log_durable_offset(log), log_start_offset(log));
+    log->handler->on_durable(log, log->user, log_generation(log), log_durable_offset(log));
+    ck_assert_uint_eq(status_of(&s).durable_index, 0);
+    sim_disk_settings(disk_of(&s))->capacity_bytes = 0;
+    scenario_until(&s, voting_again, HEAL_MS, "the damaged voter is a member again");
     scenario_end(&s);
 }
 END_TEST
@@ -245,5 +272,5 @@ START_TEST(log__a_cut_is_known_until_it_is_made_good)
 END_TEST
 
 UNIT_MAIN("node_damage", log__damage_anywhere_is_repaired, vote__damaged_does_not_vote,
-          snapshot__damaged_is_fetched_anew, meta_properties__damaged_is_repaired,
-          log__a_cut_is_known_until_it_is_made_good)
+          snapshot__damaged_is_fetched_anew, log__that_waits_to_be_dropped_makes_nothing_durable,
+          meta_properties__damaged_is_repaired, log__a_cut_is_known_until_it_is_made_good)
