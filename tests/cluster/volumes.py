@@ -7,6 +7,7 @@ import shutil
 import struct
 import subprocess
 import tempfile
+import time
 
 EXT4_IOC_SHUTDOWN = 0x8004587D  # _IOR('X', 125, __u32)
 GOING_FLAGS_NOLOGFLUSH = 2      # nothing that lies in memory reaches the disk any more, not even the journal
@@ -47,6 +48,15 @@ class Volume:
         if self.mounted:
             run("umount", self.path)
             self.mounted = False
+            self.wait_released()
+
+    def wait_released(self):
+        """A mount namespace that was made meanwhile, as by `ip -n`, keeps the file system alive: mounted again it would still be shut down."""
+        deadline = time.monotonic() + 10
+        while subprocess.check_output(["losetup", "--associated", self.image]):
+            if time.monotonic() > deadline:
+                raise RuntimeError("%s is still mounted in another mount namespace" % self.image)
+            time.sleep(0.02)
 
     def cut_power(self):
         fd = os.open(self.path, os.O_RDONLY)
