@@ -54,6 +54,14 @@ static int snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t off
     return r;
 }
 
+/* The next start reads all of the log. */
+static int report_damage(struct kb_fs *fs, const char *dir, int64_t from)
+{
+    kb_log_error("log", "event=cut_meets_damage dir=%s from=%lld", dir, (long long)from);
+    int r = log_suspect_save(fs, dir);
+    return r < 0 ? r : -KB_ECORRUPT;
+}
+
 /* The cut would end below its offset. That lies inside a batch or a gap, or else damage or the end
  * of a shortened file has stopped the scan: then committed records would go, and the log would look
  * whole. It stays for recovery to find (seed 54615). */
@@ -70,10 +78,7 @@ static int refuse_damage(struct kb_fs *fs, struct kb_fd *fd, const struct cut_jo
     int r = log_scan_run(fs, fd, &scan);
     if (r < 0 || (!scan.bad && scan.position < scan.file_size))
         return r;
-    kb_log_error("log", "event=cut_meets_damage dir=%s from=%lld", c->dir,
-                 (long long)scan.next_offset);
-    r = log_suspect_save(fs, c->dir);
-    return r < 0 ? r : -KB_ECORRUPT;
+    return report_damage(fs, c->dir, scan.next_offset);
 }
 
 static int cut_file(struct kb_fs *fs, struct cut_job *c)
@@ -146,17 +151,20 @@ static void replay_release(struct log_work *work)
     free(p);
 }
 
-static int replay_segment(struct kb_fs *fs, struct replay_job *p, int64_t base)
+static int replay_segment(struct kb_fs *fs, struct replay_job *p, int64_t base, int64_t end)
 {
     char *path = log_segment_path(p->dir, base, ".log");
     struct kb_fd *fd = NULL;
     struct log_rebuild b;
     log_rebuild_init(&b, base, p->interval_bytes);
+    b.scan.check_crc = true;
     b.producers = p->producers;
     b.now_ms = kb_fs_now_ms(fs);
     int r = kb_fs_open(fs, path, KB_FS_READ, &fd);
     if (r == 0)
         r = log_rebuild_run(fs, fd, &b);
+    if (r == 0 && b.scan.bad && b.scan.next_offset < end)
+        r = report_damage(fs, p->dir, b.scan.next_offset);
     (void)kb_fs_close(fs, fd);
     log_rebuild_release(&b);
     free(path);
@@ -175,7 +183,7 @@ static int replay_run(struct kb_job *job, struct kb_fs *fs)
     for (size_t i = 0; r == 0 && i < bases.count; i++) {
         int64_t next = i + 1 < bases.count ? bases.bases[i + 1] : INT64_MAX;
         if (next > from)
-            r = replay_segment(fs, p, bases.bases[i]);
+            r = replay_segment(fs, p, bases.bases[i], next < p->end_offset ? next : p->end_offset);
     }
     log_bases_release(&bases);
     return r;

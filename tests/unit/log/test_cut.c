@@ -116,6 +116,26 @@ START_TEST(truncate__refuses_a_segment_that_was_shortened)
 }
 END_TEST
 
+/* After a clean start a cut learns its producers from the batches (seed 59528). */
+START_TEST(truncate__takes_no_producer_from_a_damaged_batch)
+{
+    enum { PRODUCER_ID_AT = 43 };
+    struct lw l;
+    start(&l, 100000);
+    fill(&l, 8, 1000);
+    lw_close(&l);
+    lw_open(&l, true, 0);
+    ck_assert_int_eq(sim_disk_flip_bit(sim_host_disk(l.host), LW_DIR "/00000000000000000000.log",
+                                       l.batches[3].position + PRODUCER_ID_AT, 0),
+                     0);
+    ck_assert_int_eq(cut(&l, l.batches[6].base_offset), -KB_ECORRUPT);
+    lw_kill(&l);
+    lw_open(&l, false, l.batches[7].base_offset);
+    ck_assert_int_eq(l.found.state, LOG_DAMAGED);
+    lw_release(&l);
+}
+END_TEST
+
 /* A log whose epoch file and mark know all its batches, cut to `keep` of them; then `count` of the
  * next epoch, which the file does not know yet. Returns the mark. */
 static int64_t cut_below_mark(struct lw *l, size_t keep, int count, int records)
@@ -853,7 +873,8 @@ END_TEST
 UNIT_MAIN("log_cut", truncate__is_visible_at_once_and_durable_when_done, truncate__at_every_batch,
           truncate__former_marks_are_void_until_the_epoch_file_knows,
           truncate__again_below_former_marks_and_a_crash_at_any_call,
-          truncate__refuses_a_segment_that_was_shortened, truncate__waits_on_a_full_disk,
+          truncate__refuses_a_segment_that_was_shortened,
+          truncate__takes_no_producer_from_a_damaged_batch, truncate__waits_on_a_full_disk,
           truncate__that_waits_for_space_ends_with_the_log,
           truncate__a_kill_at_any_call_leaves_part_of_it, truncate__of_a_log_that_other_work_fails,
           truncate__never_drops_silently_what_lies_behind_damage,
