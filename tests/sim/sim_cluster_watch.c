@@ -85,6 +85,8 @@ static void check_replicas(struct sim_cluster *c, struct member *m)
             check_recovered(c, m, p, c->options.topics->topic[topic].name, index);
         view.member = ((now.isr | now.elr) >> (m->index + 1) & 1) != 0;
         sim_epoch_check_step(c->epochs, m->index, p, &view);
+        if (view.open && c->options.starts != NULL)
+            sim_start_check_committed(c->options.starts, p, view.high_watermark);
     }
 }
 

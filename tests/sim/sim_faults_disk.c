@@ -364,8 +364,10 @@ static void back_go_down(struct episode *e)
 
 static void back_return(struct episode *e)
 {
-    sim_faults_happened(e);
-    sim_cluster_replace_disk(e->faults->cluster, e->node, e->copy);
+    if (!is_alone(e)) { /* seed 71072 */
+        sim_faults_happened(e);
+        sim_cluster_replace_disk(e->faults->cluster, e->node, e->copy);
+    }
     sim_cluster_start(e->faults->cluster, e->node);
     e->copy = sim_disk_copy_free(e->copy);
     e->steps = STEP_CATCHING_UP;

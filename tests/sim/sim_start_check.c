@@ -181,12 +181,18 @@ static bool may_begin(struct sim_start_check *c, uint32_t partition, int64_t sta
 
 /* ---- nodes ---- */
 
+void sim_start_check_committed(struct sim_start_check *c, uint32_t partition,
+                               int64_t high_watermark)
+{
+    c->partitions[partition].highest = larger(c->partitions[partition].highest, high_watermark);
+}
+
 void sim_start_check_node(struct sim_start_check *c, uint32_t node, uint32_t partition,
                           const struct sim_start_view *v, int64_t now_ms)
 {
     struct partition *p = &c->partitions[partition];
     struct seen *s = &p->nodes[node];
-    p->highest = larger(p->highest, v->high_watermark);
+    sim_start_check_committed(c, partition, v->high_watermark);
     sim_check(c->checks, SIM_CHECK_P16, v->start <= v->high_watermark,
               "partition %u: node %u begins at %lld, above its high watermark %lld", partition,
               node + 1, (long long)v->start, (long long)v->high_watermark);

@@ -36,6 +36,9 @@ enum sim_start_answer {
 void sim_start_check_answered(struct sim_start_check *c, uint32_t partition,
                               enum sim_start_answer answer, int64_t low_watermark,
                               int32_t newest_epoch);
+/* A node has this high watermark: "delete all" may reach that far, before any sync (seed 31980). */
+void sim_start_check_committed(struct sim_start_check *c, uint32_t partition,
+                               int64_t high_watermark);
 /* Bytes of the largest log of a partition from this offset on. */
 typedef uint64_t sim_start_bytes_fn(void *arg, uint32_t partition, int64_t offset);
 void sim_start_check_bytes(struct sim_start_check *c, sim_start_bytes_fn *fn, void *arg);
