@@ -32,6 +32,7 @@ struct group {
     bool cooperative;
     struct group_partition p[PARTITIONS_MAX];
     uint64_t delivered, commits, commits_refused, rebalances;
+    int commits_open; /* sent, and librdkafka has not called back */
     uint64_t back, stale, reordered, changed;
 };
 
@@ -170,6 +171,7 @@ static void on_commit(rd_kafka_t *c, rd_kafka_resp_err_t e, rd_kafka_topic_parti
     (void)c;
     m->committing = false;
     (void)pthread_mutex_lock(&m->groups->lock);
+    m->group->commits_open--;
     if (e != RD_KAFKA_RESP_ERR_NO_ERROR)
         m->group->commits_refused++;
     else
@@ -201,8 +203,12 @@ static void commit(struct member *m)
         rd_kafka_topic_partition_list_add(list, m->groups->o.topic, i)->offset = m->committed[i];
     }
     (void)pthread_mutex_unlock(&m->groups->lock);
-    if (list->cnt > 0)
-        m->committing = rd_kafka_commit(m->consumer, list, 1) == RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (list->cnt > 0 && rd_kafka_commit(m->consumer, list, 1) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        m->committing = true;
+        (void)pthread_mutex_lock(&m->groups->lock);
+        m->group->commits_open++;
+        (void)pthread_mutex_unlock(&m->groups->lock);
+    }
     rd_kafka_topic_partition_list_destroy(list);
 }
 
@@ -387,9 +393,10 @@ void groups_tell(struct groups *g, int partition, int64_t end_offset)
         if (p->delivered_to < end_offset || p->commit_acked < end_offset)
             (void)fprintf(stderr,
                           "judge: group %s: partition %d: read to %lld, committed to %lld of %lld, "
-                          "owner %d\n",
+                          "owner %d, %d commits open\n",
                           g->group[i].id, partition, (long long)p->delivered_to,
-                          (long long)p->commit_acked, (long long)end_offset, p->owner);
+                          (long long)p->commit_acked, (long long)end_offset, p->owner,
+                          g->group[i].commits_open);
     }
     (void)pthread_mutex_unlock(&g->lock);
 }
