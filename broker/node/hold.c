@@ -4,6 +4,7 @@
 
 enum {
     HOLD_MS = 400,
+    SILENT_MS = 600, /* four pings */
     BEHIND_MS = 250, /* so old may a write of the metadata log be without its being behind */
 };
 
@@ -51,6 +52,17 @@ static bool may_be_outdated(const struct node *n)
     return node_quorum_leader_id(n) < 0 || is_stalled(n) || is_catching_up(n);
 }
 
+static bool hears_a_peer(struct node *n)
+{
+    size_t cursor = 0;
+    const struct node_peer *p = NULL;
+    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+        if (p->heard_ms != 0 && node_now(n) <= p->heard_ms + SILENT_MS)
+            return true;
+    }
+    return false;
+}
+
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
 {
     if (m->leader < 0 || !may_be_outdated(n))
@@ -59,7 +71,7 @@ bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
         return true; /* the image is of a former life, of any age */
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
     if (p == NULL || p->state != NODE_PARTITION_OPEN)
-        return false; /* nothing here knows better */
+        return !hears_a_peer(n); /* no replica here knows better */
     if (m->leader == n->config.node_id)
         return rep_is_cut_off(p->rep, node_now(n));
     return !node_fetcher_is_answered(p, m->leader);

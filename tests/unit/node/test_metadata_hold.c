@@ -33,7 +33,7 @@ static void take_created(void *arg, const void *response)
     s->created = rs != NULL && rs->topics_count == 1 && rs->topics[0].error_code == KW_NONE;
 }
 
-static void create_topic(struct stage *s)
+static void create_topic(struct stage *s, int16_t replicas)
 {
     struct kw_create_topics_request rq;
     struct kw_create_topics_request_topic topic;
@@ -41,7 +41,7 @@ static void create_topic(struct stage *s)
     kw_create_topics_request_topic_init(&topic);
     topic.name = KW_STR("orders");
     topic.num_partitions = PARTITIONS;
-    topic.replication_factor = NODES;
+    topic.replication_factor = replicas;
     rq.topics = &topic;
     rq.topics_count = 1;
     rq.timeout_ms = 2000;
@@ -103,7 +103,7 @@ static bool all_run(void *arg)
     return true;
 }
 
-static void stage_init(struct stage *s, uint64_t seed)
+static void stage_init(struct stage *s, uint64_t seed, int16_t replicas)
 {
     static const char *const hosts[] = {"node1", "node2", "node3"};
     kb_log_set_sink(NULL, NULL, KB_LOG_ERROR);
@@ -132,7 +132,7 @@ static void stage_init(struct stage *s, uint64_t seed)
         }
     }
     ck_assert(sim_world_run_until(s->world, all_run, s, 20000));
-    create_topic(s);
+    create_topic(s, replicas);
 }
 
 static void stage_release(struct stage *s)
@@ -146,7 +146,7 @@ START_TEST(metadata__does_not_name_a_leader_that_died_before_the_question)
 {
     struct stage s;
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        stage_init(&s, seed);
+        stage_init(&s, seed, NODES);
         (void)ask(&s, ASKED); /* its connection is open */
         int32_t victim = -1;
         for (int i = 0; i < PARTITIONS; i++) {
@@ -166,7 +166,7 @@ END_TEST
 START_TEST(metadata__waits_for_a_silent_leader_only_shortly)
 {
     struct stage s;
-    stage_init(&s, 7);
+    stage_init(&s, 7, NODES);
     (void)ask(&s, ASKED);
     int32_t victim = s.leaders[0] != ASKED ? s.leaders[0] : s.leaders[1];
     ck_assert_uint_le(ask(&s, ASKED), 20); /* a ping and its answer */
@@ -195,7 +195,7 @@ START_TEST(metadata__does_not_deny_a_topic_before_it_has_caught_up)
 {
     struct stage s;
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        stage_init(&s, seed);
+        stage_init(&s, seed, NODES);
         (void)ask(&s, ASKED);
         for (uint32_t i = 0; i < NODES; i++)
             sim_cluster_kill(s.cluster, i, false);
@@ -263,7 +263,7 @@ START_TEST(metadata__of_a_broker_that_starts_names_no_former_leader)
 {
     struct stage s;
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        stage_init(&s, seed);
+        stage_init(&s, seed, NODES);
         int partition = partition_led_by(&s, ASKED);
         sim_cluster_kill(s.cluster, ASKED - 1, false);
         sim_world_run_for(s.world, 1000);
@@ -277,20 +277,25 @@ START_TEST(metadata__of_a_broker_that_starts_names_no_former_leader)
 }
 END_TEST
 
+static void isolate_asked(struct stage *s)
+{
+    struct sim_host *host = sim_cluster_host(s->cluster, ASKED - 1);
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (i == ASKED - 1)
+            continue;
+        sim_net_cut(host, sim_cluster_host(s->cluster, i));
+        sim_net_cut(sim_cluster_host(s->cluster, i), host);
+    }
+}
+
 /* A leader is cut off and replaced. It hears the controller again before it has its records. */
 START_TEST(metadata__of_a_broker_that_returns_names_no_former_leader)
 {
     struct stage s;
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        stage_init(&s, seed);
+        stage_init(&s, seed, NODES);
         int partition = partition_led_by(&s, ASKED);
-        struct sim_host *host = sim_cluster_host(s.cluster, ASKED - 1);
-        for (uint32_t i = 0; i < NODES; i++) {
-            if (i == ASKED - 1)
-                continue;
-            sim_net_cut(host, sim_cluster_host(s.cluster, i));
-            sim_net_cut(sim_cluster_host(s.cluster, i), host);
-        }
+        isolate_asked(&s);
         sim_world_run_for(s.world, 5000);
         sim_net_heal_all(s.world);
         expect_only_successor(&s, ASKED, partition);
@@ -299,7 +304,22 @@ START_TEST(metadata__of_a_broker_that_returns_names_no_former_leader)
 }
 END_TEST
 
-UNIT_MAIN("node_metadata_hold", metadata__of_a_broker_that_starts_names_no_former_leader,
+/* Nor of the partition of which it has no replica. */
+START_TEST(metadata__of_a_broker_that_hears_nobody_names_no_leader)
+{
+    struct stage s;
+    stage_init(&s, 1, 2);
+    isolate_asked(&s);
+    sim_world_run_for(s.world, 5000);
+    (void)ask(&s, ASKED);
+    for (int i = 0; i < PARTITIONS; i++)
+        ck_assert_int_eq(s.leaders[i], -1);
+    stage_release(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_metadata_hold", metadata__of_a_broker_that_hears_nobody_names_no_leader,
+          metadata__of_a_broker_that_starts_names_no_former_leader,
           metadata__of_a_broker_that_returns_names_no_former_leader,
           metadata__does_not_deny_a_topic_before_it_has_caught_up,
           metadata__does_not_name_a_leader_that_died_before_the_question,
