@@ -6,6 +6,7 @@ import glob
 import json
 import os
 import re
+import select
 import signal
 import struct
 import subprocess
@@ -345,6 +346,7 @@ def no_leader(cluster, k):
     wait_for("the third not to be named as leader", lambda: k.leader("alone") < 0)
     k("consume", "alone", "-e", "--timeout", "2s", code=6)
     check("no leader: consume -e does not wait for ever", "alone-0 has no leader that can be reached. See" in k.err, k.err)
+    select.select([reader.stderr], [], [], 30)  # its two seconds began when its last fetch had ended
     cluster.broker(2).start()
     restart(cluster, k, 1)
     k("produce", "alone", stdin="y\n")
