@@ -811,8 +811,9 @@ void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 bool node_leader_dead(struct node *n, int32_t leader);
 /* This broker is out of touch, and what it sees of the partition itself does not bear out that its
  * leader still leads: cut off by rule 3.7 when that is itself, else no answers to its follower
- * here. Clients without leader epochs believe whoever they ask last: one that names a former leader
- * again and again keeps them from the present one (librdkafka 2.0.2 may even stay with it). */
+ * here; without a replica, no peer is heard; before it has registered, always. Clients without
+ * leader epochs believe whoever they ask last: one that names a former leader again and again keeps
+ * them from the present one (librdkafka 2.0.2 may even stay with it). */
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m);
 void node_holds_free(struct node *n);
 

@@ -1,6 +1,7 @@
 /* The Raft driver: inputs into the core, effects out of it, in the order raft.h demands. */
 #include "broker/node/quorum.h"
 #include "proto/base/mutant.h"
+#include "replication/log/head.h"
 
 /* ---- effects
  * ------------------------------------------------------------------------------------------ */
@@ -199,8 +200,9 @@ static int check_entries(struct kb_view payload, struct raft_entry *entries)
     int r = 0;
     kw_batches_init(&it, payload.data, payload.size);
     while ((r = kw_batches_next(&it, &b)) == KW_BATCHES_ONE) {
+        struct log_head head;
         if (count == RAFT_ENTRIES_MAX || !kw_batch_crc_ok(&b) || b.base_offset < 1 ||
-            b.leader_epoch < 1)
+            b.leader_epoch < 1 || !log_head_parse(b.data, b.size, &head))
             return -KB_EINVAL;
         entries[count++] = (struct raft_entry){
             .first = (uint64_t)b.base_offset,

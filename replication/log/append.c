@@ -150,12 +150,20 @@ static bool append_syncs(struct log *log, int64_t records)
 
 /* ---- appending ---- */
 
+/* A batch without a check digit could slip into a gap behind it unnoticed, unless it is the last of
+ * a segment. (A leader of an earlier version has no digits: no segment for each of its gaps.) */
+static bool gap_needs_segment(const struct log *log, const struct log_head *h)
+{
+    return (h->attributes & LOG_DIGIT_MASK) != 0 && h->base_offset != log->end &&
+           !log->ends_with_digit;
+}
+
 static bool must_roll(const struct log *log, const struct log_head *h, int64_t last_offset)
 {
     const struct log_segment *s = log_active(log);
     if (s->size_bytes == 0)
         return false;
-    if (s->size_bytes + h->size > log->config.segment_bytes ||
+    if (gap_needs_segment(log, h) || s->size_bytes + h->size > log->config.segment_bytes ||
         s->size_bytes + h->size > UINT32_MAX || last_offset - s->base_offset > INT32_MAX)
         return true;
     int64_t age = s->first_timestamp >= 0 && h->max_timestamp >= 0
@@ -219,6 +227,7 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
     }
     s->size_bytes += h->size;
     log->end = h->last_offset + 1;
+    log->ends_with_digit = (h->attributes & LOG_DIGIT_MASK) != 0;
     log_cache_add(log, block, position, h);
 }
 
@@ -252,7 +261,9 @@ int log_append_leader(struct log *log, struct kb_block *block, size_t position, 
         return r;
     if (size > log->config.segment_bytes || size > LOG_BATCH_BYTES_MAX)
         return LOG_APPEND_TOO_LARGE;
-    KB_ASSERT(position + size <= block->size && log_head_parse(p, size, &h) && h.size == size);
+    KB_ASSERT(position + size <= block->size && size >= LOG_HEAD_SIZE);
+    log_head_set_digit(p, size, 0); /* a mirror may pass on that of another log */
+    KB_ASSERT(log_head_parse(p, size, &h) && h.size == size);
     KB_ASSERT(leader_epoch >= log_epochs_last(&log->epochs));
     int64_t delta = h.last_offset - h.base_offset;
     bool roll = false;

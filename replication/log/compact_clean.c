@@ -65,6 +65,8 @@ static int put(struct compact_cleaner *cl, const uint8_t *data, size_t size)
     }
     g->last_offset = kw_batch_last_offset(&b);
     kb_buf_append(&cl->pending, data, size);
+    log_head_set_digit(cl->pending.data + cl->pending.size - size, size,
+                       log_head_digit(b.base_offset));
     cl->position += size;
     return cl->pending.size >= CLEAN_WRITE_BYTES ? flush(cl) : 0;
 }

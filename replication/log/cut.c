@@ -163,7 +163,7 @@ static int replay_segment(struct kb_fs *fs, struct replay_job *p, int64_t base, 
     int r = kb_fs_open(fs, path, KB_FS_READ, &fd);
     if (r == 0)
         r = log_rebuild_run(fs, fd, &b);
-    if (r == 0 && b.scan.bad && b.scan.next_offset < end)
+    if (r == 0 && b.scan.next_offset < end)
         r = report_damage(fs, p->dir, b.scan.next_offset);
     (void)kb_fs_close(fs, fd);
     log_rebuild_release(&b);
@@ -386,6 +386,7 @@ void log_truncate_to(struct log *log, int64_t offset, log_done_fn *fn, void *use
     log_index_init(&log->index, log->config.index_interval_bytes);
     log_epochs_truncate_end(&log->epochs, offset);
     log->end = offset;
+    log->ends_with_digit = false;
     if (log->written > offset)
         log->written = offset;
     if (log->durable > offset)

@@ -18,6 +18,29 @@ enum { LOG_HEAD_SIZE = 61, LOG_HEAD_BEFORE_LENGTH = 12, LOG_HEAD_CRC_FROM = 21 }
  * leaders take no larger batch. */
 #define LOG_BATCH_BYTES_MAX (128u << 20)
 
+/* The CRC does not cover the base offset, and beside a gap no neighbour proves it. So compaction
+ * gives each batch a check digit of it, 1 + offset mod 7, which any one turned bit changes. It lies
+ * under the CRC, in bits 12 to 14 of the attributes, which Kafka leaves unused; 0: there is none.
+ */
+enum { LOG_DIGIT_SHIFT = 12, LOG_DIGIT_MODULUS = 7, LOG_DIGIT_MASK = 7 << LOG_DIGIT_SHIFT };
+
+/* The bits of the attributes for this base offset. */
+static inline uint16_t log_head_digit(int64_t base_offset)
+{
+    return (uint16_t)((1 + base_offset % LOG_DIGIT_MODULUS) << LOG_DIGIT_SHIFT);
+}
+
+/* Give the sound batch of `size` bytes at p this digit, or 0 for none, and the CRC to go with it.
+ */
+static inline void log_head_set_digit(uint8_t *p, size_t size, uint16_t digit)
+{
+    uint16_t attributes = kb_get_be16(p + 21);
+    if ((attributes & LOG_DIGIT_MASK) == digit)
+        return;
+    kb_put_be16(p + 21, (uint16_t)((attributes & ~LOG_DIGIT_MASK) | digit));
+    kb_put_be32(p + 17, kb_crc32c(0, p + LOG_HEAD_CRC_FROM, size - LOG_HEAD_CRC_FROM));
+}
+
 struct log_head {
     int64_t base_offset;
     int64_t last_offset;
@@ -41,6 +64,9 @@ static inline bool log_head_parse(const uint8_t *p, size_t available, struct log
     int32_t delta = (int32_t)kb_get_be32(p + 23);
     if (base < 0 || delta < 0 || base > INT64_MAX - delta - 1 ||
         length < LOG_HEAD_SIZE - LOG_HEAD_BEFORE_LENGTH || length > LOG_BATCH_BYTES_MAX)
+        return false;
+    int digit = kb_get_be16(p + 21) & LOG_DIGIT_MASK;
+    if (digit != 0 && digit != log_head_digit(base))
         return false;
     *ret = (struct log_head){
         .base_offset = base,

@@ -97,6 +97,7 @@ struct log {
     int64_t start, end, written, durable;
     struct kb_uuid topic_id;
     int64_t gaps_below;     /* see recover.h */
+    bool ends_with_digit;   /* the last batch is known to have a check digit (head.h) */
     bool widening;          /* partition.metadata is being written: gaps reach further */
     int64_t epochs_unsaved; /* where the first epoch begins that is not in the epoch file */
     bool epochs_saving;

@@ -6,6 +6,7 @@
 
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
+#include "replication/log/head.h"
 
 struct reading {
     struct sim_log *log;
@@ -30,6 +31,21 @@ struct kb_view sim_log_bytes(const struct sim_log_batch *b, struct sim_disk *d, 
     return sim_disk_dir(d, dir, durable, &at) ? batch_bytes(b, &at) : kb_view_of(NULL, 0);
 }
 
+/* A batch that compaction has only given its check digit is still the same. */
+static uint32_t batch_crc(const uint8_t *data, size_t size)
+{
+    struct log_head h;
+    if (!log_head_parse(data, size, &h) || (h.attributes & LOG_DIGIT_MASK) == 0 || h.size != size ||
+        !log_head_crc_holds(&h, data))
+        return kb_crc32c(0, data, size);
+    struct kb_buf plain = {0};
+    kb_buf_append(&plain, data, size);
+    log_head_set_digit(plain.data, size, 0);
+    uint32_t crc = kb_crc32c(0, plain.data, size);
+    kb_buf_release(&plain);
+    return crc;
+}
+
 static void add_batch(struct sim_log *l, const struct kw_batch *b, const char *segment,
                       uint64_t position)
 {
@@ -38,7 +54,7 @@ static void add_batch(struct sim_log *l, const struct kw_batch *b, const char *s
     *e = (struct sim_log_batch){.first = b->base_offset,
                                 .last = kw_batch_last_offset(b),
                                 .epoch = b->leader_epoch,
-                                .crc = kb_crc32c(0, b->data, b->size),
+                                .crc = batch_crc(b->data, b->size),
                                 .size = (uint32_t)b->size,
                                 .producer_id = b->producer_id,
                                 .producer_epoch = b->producer_epoch,
@@ -109,7 +125,7 @@ static void read_log(struct sim_log *l, const struct sim_dir *dir)
     if (l->count > 0) {
         last = l->batches[l->count - 1];
         struct kb_view bytes = batch_bytes(&last, dir);
-        if (bytes.size > 0 && kb_crc32c(0, bytes.data, bytes.size) == last.crc) {
+        if (bytes.size > 0 && batch_crc(bytes.data, bytes.size) == last.crc) {
             drop_gone(l, dir);
             l->fresh = l->count;
             r.from_segment = last.segment;

@@ -16,7 +16,7 @@
 struct sim_log_batch {
     int64_t first, last; /* offsets */
     int32_t epoch;
-    uint32_t crc; /* over all bytes of the batch, head included */
+    uint32_t crc; /* over all bytes of the batch, head included, without its check digit */
     uint32_t size;
     int64_t producer_id;
     int16_t producer_epoch;

@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "replication/log/compact_map.h"
+#include "replication/log/head.h"
 #include "replication/log/index.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_world.h"
@@ -213,7 +214,8 @@ static void check_head(const struct kit_batch *a, const struct kit_batch *b, int
     ck_assert_int_eq(x->producer_id, y->producer_id);
     ck_assert_int_eq(x->producer_epoch, y->producer_epoch);
     ck_assert_int_eq(x->base_sequence, y->base_sequence);
-    ck_assert_int_eq(x->attributes | (horizon >= 0 ? KW_BATCH_HORIZON : 0), y->attributes);
+    ck_assert_int_eq((x->attributes ^ y->attributes) & ~LOG_DIGIT_MASK,
+                     horizon >= 0 ? KW_BATCH_HORIZON & ~x->attributes : 0);
     if (kw_batch_is(y, KW_BATCH_HORIZON))
         ck_assert_int_eq(y->base_timestamp, horizon >= 0 ? horizon : x->base_timestamp);
 }
