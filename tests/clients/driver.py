@@ -14,6 +14,7 @@ import traceback
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "lib"), os.path.join(HERE, "..", "cluster")]
 import codecs_cross  # noqa: E402
+import compacted  # noqa: E402
 import contract  # noqa: E402
 import dump  # noqa: E402
 import kill  # noqa: E402
@@ -103,6 +104,7 @@ def plain_phase(report, cluster, client, readers):
     if client.extra():
         report.test(client.name, "extra", plain.extra, cluster, client)
     report.test(client.name, "codecs", codecs_cross.cross, cluster, client, readers)
+    report.test(client.name, "a compacted topic", compacted.read, cluster, client)
 
 
 def tools_phase(report, cluster, logs):
@@ -167,6 +169,7 @@ def play(report, args, clients, readers, logs):
         cluster.start()
         contract.wait_for(START_S, lambda: (m := view.metadata(cluster)) and m.controller > 0, "no controller")
         report.log("three brokers started, %d clients" % len(clients))
+        compacted.fill(cluster)
         jobs = [lambda c=c: plain_phase(report, cluster, c, readers) for c in clients]
         if not args.only:
             jobs.insert(0, lambda: tools_phase(report, cluster, logs))
