@@ -23,6 +23,7 @@ struct numbers {
 struct group_partition {
     int owner;            /* the member that was assigned it last, or -1 */
     int64_t commit_acked; /* the largest offset whose commit was confirmed, or -1 */
+    int64_t begun_at;     /* what the coordinator last told a new owner was committed */
     int64_t delivered_to; /* one past the largest offset read */
     struct numbers seen;  /* by number: read */
 };
@@ -127,6 +128,7 @@ static void begin_partitions(struct member *m, rd_kafka_topic_partition_list_t *
             t->offset < 0)
             t->offset = RD_KAFKA_OFFSET_BEGINNING;
         m->group->p[t->partition].owner = m->index;
+        m->group->p[t->partition].begun_at = t->offset;
         m->last_offset[t->partition] = -1;
         m->committed[t->partition] = -1;
     }
@@ -372,6 +374,14 @@ struct groups *groups_start(const struct groups_options *options)
     return g;
 }
 
+/* The last commit may have been kept though its answer never came: then the next owner begins at
+ * the end, and has nothing to commit. */
+static bool is_read_and_committed(const struct group_partition *p, int64_t end_offset)
+{
+    return p->delivered_to >= end_offset &&
+           (p->commit_acked >= end_offset || p->begun_at == end_offset);
+}
+
 bool groups_reached(struct groups *g, int partition, int64_t end_offset)
 {
     if (end_offset == 0)
@@ -379,8 +389,7 @@ bool groups_reached(struct groups *g, int partition, int64_t end_offset)
     bool all = true;
     (void)pthread_mutex_lock(&g->lock);
     for (int i = 0; i < g->o.groups; i++)
-        all = all && g->group[i].p[partition].delivered_to >= end_offset &&
-              g->group[i].p[partition].commit_acked >= end_offset;
+        all = all && is_read_and_committed(&g->group[i].p[partition], end_offset);
     (void)pthread_mutex_unlock(&g->lock);
     return all;
 }
@@ -390,13 +399,13 @@ void groups_tell(struct groups *g, int partition, int64_t end_offset)
     (void)pthread_mutex_lock(&g->lock);
     for (int i = 0; i < g->o.groups; i++) {
         const struct group_partition *p = &g->group[i].p[partition];
-        if (p->delivered_to < end_offset || p->commit_acked < end_offset)
+        if (!is_read_and_committed(p, end_offset))
             (void)fprintf(stderr,
                           "judge: group %s: partition %d: read to %lld, committed to %lld of %lld, "
-                          "owner %d, %d commits open\n",
+                          "owner %d began at %lld, %d commits open\n",
                           g->group[i].id, partition, (long long)p->delivered_to,
                           (long long)p->commit_acked, (long long)end_offset, p->owner,
-                          g->group[i].commits_open);
+                          (long long)p->begun_at, g->group[i].commits_open);
     }
     (void)pthread_mutex_unlock(&g->lock);
 }
