@@ -1,4 +1,5 @@
 """What a row of the fault matrix plays on: a cluster under load with consumer groups, and the tools that hurt it."""
+import glob
 import os
 import random
 import signal
@@ -61,13 +62,25 @@ class ChaosBench(Bench):
         self.hours = args.soak
         self.figures = {}
         self.settings_used = []  # of each load
+        self.library = None  # a librdkafka instead of Debian's
 
     def stage(self, **options):
         return Stage(self, **options)
 
     def load(self, cluster, **options):
         self.settings_used.append(options.get("settings", {}))
-        return super().load(cluster, **options)
+        load = super().load(cluster, library=self.library, **options)
+        self.figures["librdkafka"] = load.version
+        return load
+
+    def use_newest_librdkafka(self):
+        """Loads get the one that comes with its makers' Python package, in the version that tests/clients has."""
+        build = os.path.abspath(self.build_dir)
+        setup = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients", "confluent-kafka", "setup")
+        subprocess.run([setup], env={**os.environ, "BUILD": build}, stdout=subprocess.DEVNULL, check=True)
+        found = glob.glob(os.path.join(glob.escape(build), "clients/confluent-kafka/lib/*/site-packages/*.libs/librdkafka*"))
+        expect(found, "the package confluent-kafka has brought no librdkafka")
+        self.library = found[0]
 
     def check_disks(self):
         """All stopped, the disks are read: for each cluster that still runs."""

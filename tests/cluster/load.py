@@ -1,5 +1,6 @@
 """Load by the independent client (judge.c) for the fault tests, and the verdict on it."""
 import json
+import os
 import queue
 import subprocess
 import threading
@@ -34,7 +35,7 @@ class Load:
     """An idempotent producer with acks=all that writes every partition of a topic steadily, and its memory."""
 
     def __init__(self, binary, bootstrap, topic="load", partitions=PARTITIONS, interval_ms=20, file=FILE,
-                 settings=None, replicas=0, groups=None):
+                 settings=None, replicas=0, groups=None, library=None):
         self.partitions = partitions
         self.groups = 0
         self.groups_wanted = groups  # (groups, members of each)
@@ -42,12 +43,13 @@ class Load:
         more += ["-c", str(replicas)] if replicas else []
         self.process = subprocess.Popen(
             [binary, "-b", bootstrap, "-t", topic, "-p", str(partitions), "-i", str(interval_ms), "-f", file] + more,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, bufsize=1)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, bufsize=1,
+            env={**os.environ, "LD_PRELOAD": library} if library else None)
         self.events = queue.Queue()
         self.errors = []
         threading.Thread(target=self.listen, daemon=True).start()
         threading.Thread(target=self.listen_errors, daemon=True).start()
-        self.hear("ready")
+        self.version = self.hear("ready")["version"]
 
     def listen(self):
         for line in self.process.stdout:
