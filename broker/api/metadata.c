@@ -41,7 +41,7 @@ static bool asks_too_much(const struct metadata_op *op)
     struct node *n = op->wait.rq->node;
     if (n->caught_up)
         return false;
-    if (op->all || meta_image_brokers_count(n->image) == 0)
+    if (op->all)
         return true;
     for (int32_t i = 0; i < op->req.topics_count; i++) {
         const struct kw_metadata_request_topic *q = &op->req.topics[i];
@@ -58,7 +58,8 @@ static uint64_t wait_until(struct api_wait *w)
     struct node *n = op->wait.rq->node;
     uint64_t now_ms = node_now(n);
     uint64_t until = 0;
-    if (asks_too_much(op) && now_ms < op->question.started_ms + IMAGE_WAIT_MS)
+    bool none_lives = api_controller_id(w->rq) < 0;
+    if ((none_lives || asks_too_much(op)) && now_ms < op->question.started_ms + IMAGE_WAIT_MS)
         return op->question.started_ms + IMAGE_WAIT_MS;
     if (meta_image_brokers_count(n->image) == 0)
         return 0;
@@ -196,7 +197,11 @@ static void answer(struct api_wait *w)
         .dead_leader = -1,
     };
     kw_metadata_response_init(&resp);
-    bool good = meta_query_metadata_brokers(&q, &resp) == 0 && fill_topics(op, &q, &resp) == 0;
+    bool good = meta_query_metadata_brokers(&q, &resp) == 0;
+    /* Told of topics and of no broker, librdkafka 2.16 drops all brokers it knows and does not
+     * always find back. Told of neither, it asks again. */
+    if (good && resp.brokers_count > 0)
+        good = fill_topics(op, &q, &resp) == 0;
     kb_map_release(&op->named);
     if (!good) {
         node_request_reject(rq, "its answer needs too much memory");

@@ -481,6 +481,12 @@ int cli_refresh_for(struct cli_client *c, const char *what, const char *const *n
         failed.result = cli_client_refresh(c, NULL, -1);
         if (failed.result < 0)
             return cli_client_fail(c, what, &failed);
+        if (c->metadata->brokers_count == 0) {
+            cli_error(
+                "%s: the node that answered knows of no broker in service. See: kvorum status",
+                what);
+            return CLI_FAILED;
+        }
         for (size_t i = 0; i < count; i++)
             missing = missing || cli_client_topic(c, kw_str_of(names[i])) == NULL;
         if (!missing || tries >= REFRESH_TRIES_MAX || !cli_client_pause(c))

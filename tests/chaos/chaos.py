@@ -135,7 +135,7 @@ def main():
     parser.add_argument("--times", type=int, help="rounds instead of the row's own number")
     parser.add_argument("--soak", type=float, metavar="HOURS", help="row 54 for so long (20 minutes with --all)")
     parser.add_argument("--old", metavar="COMMIT", default=OLD, help="row 53: the other build is of this commit")
-    parser.add_argument("--librdkafka", choices=("debian", "newest"), help="of the load (the newest in row 54, else Debian's)")
+    parser.add_argument("--librdkafka", choices=("debian", "newest"), help="of the load (the newest in row 54 and at the end of row 5, else Debian's)")
     parser.add_argument("--seed", type=int, help="for what is chosen by chance")
     parser.add_argument("--json", help="write figures to this file")
     parser.add_argument("--logs", metavar="DIR", help="copy the brokers' logs of rows that fail there")
@@ -158,7 +158,7 @@ def main():
     print("seed %d; commit %s" % (seed, git("rev-parse", "--short", "HEAD") or "unknown"))
     print("load: idempotent librdkafka producer, acks=all, a record each %d ms to each of 6 partitions (12 in rows 1, 12 and 16); "
           "%d consumer groups of %d, commits each 200 ms" % (stage.INTERVAL_MS, *stage.GROUPS))
-    print("librdkafka: %s" % (args.librdkafka or "the newest in row 54, else Debian's"))
+    print("librdkafka: %s" % (args.librdkafka or "the newest in row 54 and at the end of row 5, else Debian's"))
     for where, settings in (("leaders fall silent to it", stage.QUICK_CLIENT), ("brokers lose each other", stage.ATTACHED_CLIENT),
                             ("all brokers go at once", stage.RETURNING_CLIENT)):
         print("client settings where %s: %s" % (where, ", ".join("%s=%s" % s for s in settings.items())))

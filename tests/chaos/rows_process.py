@@ -145,7 +145,26 @@ def kill_all(bench, times):
             time.sleep(random.uniform(0, 0.4))
             b.start()
         stage.load.wait_full(90)
-    return "three brokers: %s; five brokers, %d times: %s" % (told[0], times, stage.verdict())
+    told.append(stage.verdict())
+    bench.check_disks()
+    bench.retire()
+    return "three brokers: %s; five brokers, %d times: %s; one long before the others: %s" % (
+        told[0], times, told[1], one_comes_first(bench))
+
+
+def one_comes_first(bench):
+    """It knows of no live broker for longer than it holds Metadata. The newest librdkafka drops brokers that an answer lacks;
+    here it may not go back to its bootstrap list, as it fails to at times."""
+    bench.use_newest_librdkafka()
+    stage = bench.stage(client={**RETURNING_CLIENT, "metadata.recovery.strategy": "none"})
+    for b in stage.cluster.brokers:
+        b.kill()
+    stage.cluster.brokers[0].start()
+    time.sleep(8)
+    for b in stage.cluster.brokers[1:]:
+        b.start()
+    stage.load.wait_full()
+    return stage.verdict()
 
 
 def power_rounds(stage, times):

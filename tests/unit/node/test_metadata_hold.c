@@ -84,7 +84,7 @@ static uint64_t ask_with(struct stage *s, int32_t broker, sim_answer_fn *take)
     rq.topics_count = 1;
     s->answered = false;
     sim_client_call(s->client, broker, KW_API_METADATA, &rq, take, s);
-    ck_assert(sim_world_run_until_flag(s->world, &s->answered, 3000));
+    ck_assert(sim_world_run_until_flag(s->world, &s->answered, 8000));
     return (sim_world_now_us(s->world) - began_us) / 1000;
 }
 
@@ -117,7 +117,7 @@ static void stage_init(struct stage *s, uint64_t seed, int16_t replicas)
                                          .bootstrap = hosts,
                                          .bootstrap_count = NODES,
                                          .port = SIM_CLUSTER_PORT,
-                                         .request_timeout_ms = 3000,
+                                         .request_timeout_ms = 7000,
                                          .client_id = "hold"};
     s->client = sim_client_new(sim_env_kb(env), &options);
     for (uint32_t i = 0; i < NODES; i++) {
@@ -318,7 +318,65 @@ START_TEST(metadata__of_a_broker_that_hears_nobody_names_no_leader)
 }
 END_TEST
 
-UNIT_MAIN("node_metadata_hold", metadata__of_a_broker_that_hears_nobody_names_no_leader,
+static void take_with_brokers(void *arg, const void *response)
+{
+    const struct kw_metadata_response *rs = response;
+    if (rs != NULL)
+        ck_assert_int_gt(rs->brokers_count, 0);
+    take_leaders_if_any(arg, rs);
+}
+
+static void kill_all(struct stage *s)
+{
+    for (uint32_t i = 0; i < NODES; i++)
+        sim_cluster_kill(s->cluster, i, false);
+    sim_world_run_for(s->world, 100);
+}
+
+/* When all start again, all are fenced for a moment. */
+START_TEST(metadata__waits_for_a_live_broker)
+{
+    struct stage s;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        stage_init(&s, seed, NODES);
+        kill_all(&s);
+        for (uint32_t i = 0; i < NODES; i++)
+            sim_cluster_start(s.cluster, i);
+        for (int i = 0; i < 500; i++) {
+            (void)ask_with(&s, ASKED, take_with_brokers);
+            sim_world_run_for(s.world, 1);
+        }
+        ck_assert_int_gt(s.leaders[0], 0);
+        stage_release(&s);
+    }
+}
+END_TEST
+
+static void take_empty(void *arg, const void *response)
+{
+    struct stage *s = arg;
+    const struct kw_metadata_response *rs = response;
+    ck_assert_ptr_nonnull(rs);
+    ck_assert_int_eq(rs->brokers_count, 0);
+    ck_assert_int_eq(rs->topics_count, 0);
+    s->answered = true;
+}
+
+START_TEST(metadata__without_brokers_has_no_topics)
+{
+    struct stage s;
+    stage_init(&s, 1, NODES);
+    kill_all(&s);
+    sim_cluster_start(s.cluster, ASKED - 1);
+    sim_world_run_for(s.world, 1000);
+    (void)ask_with(&s, ASKED, take_empty);
+    stage_release(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_metadata_hold", metadata__waits_for_a_live_broker,
+          metadata__without_brokers_has_no_topics,
+          metadata__of_a_broker_that_hears_nobody_names_no_leader,
           metadata__of_a_broker_that_starts_names_no_former_leader,
           metadata__of_a_broker_that_returns_names_no_former_leader,
           metadata__does_not_deny_a_topic_before_it_has_caught_up,
