@@ -9,7 +9,9 @@
  *   4     frames that are held are given back
  *   5     a frame of size(2) made of one byte */
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -119,8 +121,15 @@ static int dial(void)
                             .sin_port = htons(kb_listener_port(bench.listener)),
                             .sin_addr = {htonl(INADDR_LOOPBACK)}};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&a, sizeof(a)) < 0)
-        abort();
+    KB_ASSERT(fd >= 0);
+    /* The fuzzer's alarm may interrupt it, and all ports may be in TIME_WAIT. */
+    for (int i = 0; connect(fd, (struct sockaddr *)&a, sizeof(a)) < 0 && errno != EISCONN; i++) {
+        if (i == ROUNDS_MAX || (errno != EINTR && errno != EADDRNOTAVAIL)) {
+            perror("connect");
+            abort();
+        }
+        srv_env_round(bench.srv, 20);
+    }
     for (int i = 0; i < ROUNDS_MAX && bench.conn == NULL; i++)
         srv_env_round(bench.srv, 10);
     KB_ASSERT(bench.conn != NULL);
