@@ -41,11 +41,12 @@ void api_offset_commit(struct node_request *rq)
             fail_commit(rq, error);
         return;
     }
-    /* TCP still delivers what a client gave up during a cut, to commit further elsewhere. Nobody
-     * waits for that answer; who does mean to go back connects anew and asks again. */
+    /* TCP still delivers what a client gave up during a cut or behind a JoinGroup, to commit
+     * further elsewhere. Nobody waits for that answer; who does mean to go back connects anew and
+     * asks again. */
     if (node_request_note_commit(rq, node_group_partition(g)) &&
         group_shard_rewinds(node_group_shard(g), rq->header.api_version, &req)) {
-        node_request_reject(rq, "its offsets were overtaken at another coordinator");
+        node_request_reject(rq, "its offsets were overtaken on another connection");
         return;
     }
     kw_offset_commit_response_init(resp);

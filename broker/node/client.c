@@ -21,6 +21,7 @@ struct node_client {
     char host[64];
     uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
     uint64_t queued_bytes; /* at that look */
+    bool turned_away;      /* its last JoinGroup or SyncGroup was refused */
     bool has_committed;    /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
     TAILQ_ENTRY(node_client) entries;
@@ -148,6 +149,12 @@ void node_request_reject(struct node_request *rq, const char *why)
         kb_conn_close(c->conn);
 }
 
+void node_request_note_rebalance(struct node_request *rq, int16_t error)
+{
+    if (rq->client != NULL)
+        rq->client->turned_away = error != KW_NONE;
+}
+
 bool node_request_note_commit(struct node_request *rq, const struct node_partition *p)
 {
     struct node_client *c = rq->client;
@@ -159,7 +166,7 @@ bool node_request_note_commit(struct node_request *rq, const struct node_partiti
     c->has_committed = true;
     c->commit_partition = p->index;
     c->commit_epoch = epoch;
-    return missed;
+    return missed || c->turned_away;
 }
 
 static const struct node_api *find_api(const struct node *n, int16_t key)

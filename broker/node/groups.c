@@ -103,6 +103,10 @@ static void send_reply(struct node_group *g, struct group_reply *r)
     if (rq != NULL) {
         rq->op = NULL;
         rq->cancel = NULL;
+        if (r->kind == GROUP_REPLY_JOIN)
+            node_request_note_rebalance(rq, r->join.error_code);
+        else
+            node_request_note_rebalance(rq, r->sync.error_code);
         if (g->node->freeing)
             node_request_free(rq);
         else if (r->kind == GROUP_REPLY_JOIN)

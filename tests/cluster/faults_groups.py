@@ -1,0 +1,73 @@
+"""Members of consumer groups that give up connections with requests still in them."""
+import struct
+import time
+
+import wire
+from load import expect, wait_until
+from wire import Connection, array, string
+
+GROUP = TOPIC = "left"
+
+
+def send_join(c, member):
+    c.send(wire.JOIN_GROUP, 0, string(GROUP) + struct.pack(">i", 60000) + string(member) + string("test") +
+           array([string("any") + struct.pack(">i", 0)]))
+
+
+def receive_join(c):
+    """(generation, member id)"""
+    r = c.receive()
+    error, generation, _, _, member = r.take(">h"), r.take(">i"), r.string(), r.string(), r.string()
+    expect(error == wire.NONE, "JoinGroup: error %d", error)
+    return generation, member
+
+
+def send_commit(c, generation, member, offset):
+    c.send(wire.OFFSET_COMMIT, 2, string(GROUP) + struct.pack(">i", generation) + string(member) + struct.pack(">q", -1) +
+           array([string(TOPIC) + array([struct.pack(">iq", 0, offset) + string("")])]))
+
+
+def only_partition(r):
+    """Skips to behind its index."""
+    r.bytes(4 + len(string(TOPIC)) + 4 + 4)
+    return r
+
+
+def commit(c, generation, member, offset):
+    send_commit(c, generation, member, offset)
+    return only_partition(c.receive()).take(">h") == wire.NONE
+
+
+def committed(c):
+    """(offset, error)"""
+    r = only_partition(c.call(wire.OFFSET_FETCH, 1, string(GROUP) + array([string(TOPIC) + array([struct.pack(">i", 0)])])))
+    offset, _, error = r.take(">q"), r.string(), r.take(">h")
+    return offset, error
+
+
+def commit_behind_join(bench):
+    cluster = bench.cluster()
+    bench.start(cluster)
+    with Connection(cluster.brokers[0].port) as c:
+        expect(c.create_topic(TOPIC, 1, 3)[0] == wire.NONE, "the topic cannot be made")
+        port = cluster.broker(wait_until("a coordinator", lambda: max(0, c.find_coordinator(GROUP)[1]))).port
+    with Connection(port) as old, Connection(port) as new, Connection(port) as silent, Connection(port) as third:
+        wait_until("the coordinator serves", lambda: committed(new)[1] == wire.NONE)
+        send_join(old, "")
+        send_join(silent, "")
+        generation, member = receive_join(old)
+        receive_join(silent)
+        send_join(third, "")  # begins a rebalance, which waits for the silent one
+        wait_until("a commit", lambda: commit(old, generation, member, 1))
+        send_join(old, member)
+        send_commit(old, generation, member, 5)
+        old.close()
+        expect(commit(new, generation, member, 7), "the commit on a new connection is refused")
+        send_join(new, member)  # ends the wait of the first
+        time.sleep(1)
+        expect(committed(silent) == (7, wire.NONE), "7 was confirmed, the group is at %d", committed(silent)[0])
+        expect(commit(silent, generation, member, 2) and committed(silent)[0] == 2, "who means to go back cannot")
+    return "the newer offset stays"
+
+
+TESTS = [("commit-behind-join", commit_behind_join)]
