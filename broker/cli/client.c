@@ -378,7 +378,7 @@ static void learn_broker(struct cli_client *c, int32_t id, struct kw_str host_te
         (void)kb_free(l->host);
         l->host = kb_strdup(host);
         l->port = (uint16_t)port;
-    } else if (l == NULL && id >= 0 && at < LINKS_MAX) {
+    } else if (at >= c->links_count_ && id >= 0 && at < LINKS_MAX) {
         /* The bootstrap list often has the very address. */
         for (at = 0; at < c->links_count_; at++) {
             l = &c->links_[at];

@@ -265,6 +265,8 @@ void expect_answer(struct cstage_slot *slot, struct kb_view frame)
     KB_ASSERT(r == 0);
     KB_ASSERT(correlation_id == w.correlation_id);
     read_answer(&slot->stage->handles, &w, &rd);
+    if (w.api_key == KW_API_JOIN_GROUP || w.api_key == KW_API_SYNC_GROUP)
+        slot->joined = true;
     drop_first(slot);
 }
 
@@ -276,7 +278,8 @@ void expect_close(const struct cstage_slot *slot)
     while (i < slot->waiting_count && slot->waiting[i].silent && !slot->waiting[i].may_close)
         i++;
     KB_ASSERT(i < slot->waiting_count);
-    KB_ASSERT(slot->waiting[i].must_close || slot->waiting[i].may_close);
+    KB_ASSERT(slot->waiting[i].must_close || slot->waiting[i].may_close ||
+              (slot->joined && slot->waiting[i].api_key == KW_API_OFFSET_COMMIT));
 }
 
 bool expect_wait(const struct cstage_slot *slot, uint64_t *ret_ms)

@@ -14,6 +14,7 @@
  *     as the answer of its API and version with no byte left over; acks=0 gets none;
  *   - a frame of an impossible size, a header or body that is none, an API or version that is not
  *     offered close the connection, after all that came before was answered;
+ *   - an OffsetCommit behind a JoinGroup or SyncGroup may close it: it may have been overtaken;
  *   - no other connection is closed by the broker, and none that only waits. */
 
 enum { CSTAGE_SLOTS = 4, CSTAGE_WAITING_MAX = 64 };
@@ -38,6 +39,7 @@ struct cstage_slot {
     struct cstage_waiting waiting[CSTAGE_WAITING_MAX];
     size_t waiting_count;
     bool broken; /* what was sent last must close it: nothing after it is read */
+    bool joined; /* a JoinGroup or SyncGroup was answered */
     bool mute;   /* more requests than are followed: no longer judged */
 };
 

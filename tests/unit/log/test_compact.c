@@ -56,7 +56,7 @@ static void swap_all(struct bench *b, const struct kit_log *before,
 {
     for (size_t i = 0; i < result->group_count; i++) {
         const struct log_compact_group *g = &result->groups[i];
-        int64_t bases[100];
+        int64_t bases[100] = {0};
         for (size_t k = 0; k < g->count; k++)
             bases[k] = before->segments[g->first + k].base_offset;
         ck_assert_int_eq(log_compact_commit(b->fs, KIT_DIR, bases, g->count, 7), 0);
@@ -663,7 +663,7 @@ static int crash_run(struct kb_job *job, struct kb_fs *fs)
         return r;
     for (size_t i = 0; i < result.group_count && r == 0; i++) {
         const struct log_compact_group *g = &result.groups[i];
-        int64_t bases[100];
+        int64_t bases[100] = {0};
         for (size_t k = 0; k < g->count; k++)
             bases[k] = j->before->segments[g->first + k].base_offset;
         r = log_compact_commit(fs, KIT_DIR, bases, g->count, 7);
