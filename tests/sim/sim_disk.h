@@ -14,6 +14,9 @@
 struct sim_disk_settings {
     uint64_t capacity_bytes; /* 0 = endless */
     bool no_allocate;        /* kb_fs_allocate answers -KB_EUNSUPPORTED */
+    /* The n-th call of a job from now that changes or syncs anything answers -KB_ENOSPC: real file
+     * systems need space for names and journals, too. Counts down; 0 = none. */
+    uint32_t no_space_at;
     /* Virtual time of one call, uniform between both. */
     uint32_t write_us_min, write_us_max;
     uint32_t sync_us_min, sync_us_max;

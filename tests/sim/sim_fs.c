@@ -43,6 +43,14 @@ static int enter(struct kb_fs *kb, uint64_t us)
     return sim_fs_count_call(fs->env);
 }
 
+/* The same for one that may need space. */
+static int enter_change(struct kb_fs *kb, uint64_t us)
+{
+    uint32_t *at = &sim_disk_settings(disk_of(kb))->no_space_at;
+    int r = enter(kb, us);
+    return r == 0 && *at != 0 && --*at == 0 ? -KB_ENOSPC : r;
+}
+
 static int64_t wall_ms(struct kb_fs *kb)
 {
     struct sim_fs *fs = fs_from(kb);
@@ -58,7 +66,7 @@ static uint64_t now_ms(struct kb_fs *kb)
 static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd **ret)
 {
     struct sim_inode *inode = NULL;
-    int r = enter(fs, 5);
+    int r = (flags & KB_FS_CREATE) != 0 ? enter_change(fs, 5) : enter(fs, 5);
     if (r == 0)
         r = sim_disk_open(disk_of(fs), path, flags, wall_ms(fs), &inode);
     if (r < 0)
@@ -96,7 +104,7 @@ static int fs_pwrite(struct kb_fs *fs, struct kb_fd *fd, const void *data, size_
                      uint64_t position)
 {
     struct sim_disk *d = disk_of(fs);
-    int r = enter(fs, sim_disk_write_us(d, fs_from(fs)->elapsed_us));
+    int r = enter_change(fs, sim_disk_write_us(d, fs_from(fs)->elapsed_us));
     if (r == 0 && !fd->writable)
         r = -KB_EPERM;
     return r < 0 ? r : sim_inode_write(d, fd->inode, data, size, position, wall_ms(fs));
@@ -105,7 +113,7 @@ static int fs_pwrite(struct kb_fs *fs, struct kb_fd *fd, const void *data, size_
 static int fs_truncate(struct kb_fs *fs, struct kb_fd *fd, uint64_t size)
 {
     struct sim_disk *d = disk_of(fs);
-    int r = enter(fs, sim_disk_write_us(d, fs_from(fs)->elapsed_us));
+    int r = enter_change(fs, sim_disk_write_us(d, fs_from(fs)->elapsed_us));
     if (r == 0 && !fd->writable)
         r = -KB_EPERM;
     return r < 0 ? r : sim_inode_truncate(d, fd->inode, size, wall_ms(fs));
@@ -113,14 +121,14 @@ static int fs_truncate(struct kb_fs *fs, struct kb_fd *fd, uint64_t size)
 
 static int fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, uint64_t size)
 {
-    int r = enter(fs, 20);
+    int r = enter_change(fs, 20);
     return r < 0 ? r : sim_inode_allocate(disk_of(fs), fd->inode, position + size);
 }
 
 static int fs_sync(struct kb_fs *fs, struct kb_fd *fd)
 {
     struct sim_disk *d = disk_of(fs);
-    int r = enter(fs, sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
+    int r = enter_change(fs, sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
     return r < 0 ? r : sim_inode_sync(d, fd->inode);
 }
 
@@ -153,38 +161,38 @@ static int fs_stat(struct kb_fs *fs, const char *path, struct kb_fs_stat *ret)
 
 static int fs_rename(struct kb_fs *fs, const char *from, const char *to)
 {
-    int r = enter(fs, 20);
+    int r = enter_change(fs, 20);
     return r < 0 ? r : sim_disk_rename(disk_of(fs), from, to);
 }
 
 static int fs_link(struct kb_fs *fs, const char *from, const char *to)
 {
-    int r = enter(fs, 20);
+    int r = enter_change(fs, 20);
     return r < 0 ? r : sim_disk_link(disk_of(fs), from, to);
 }
 
 static int fs_unlink(struct kb_fs *fs, const char *path)
 {
-    int r = enter(fs, 20);
+    int r = enter_change(fs, 20);
     return r < 0 ? r : sim_disk_unlink(disk_of(fs), path);
 }
 
 static int fs_mkdir(struct kb_fs *fs, const char *path)
 {
-    int r = enter(fs, 20);
+    int r = enter_change(fs, 20);
     return r < 0 ? r : sim_disk_mkdir(disk_of(fs), path, wall_ms(fs));
 }
 
 static int fs_rmdir(struct kb_fs *fs, const char *path)
 {
-    int r = enter(fs, 20);
+    int r = enter_change(fs, 20);
     return r < 0 ? r : sim_disk_rmdir(disk_of(fs), path);
 }
 
 static int fs_sync_dir(struct kb_fs *fs, const char *path)
 {
     struct sim_disk *d = disk_of(fs);
-    int r = enter(fs, sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
+    int r = enter_change(fs, sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
     return r < 0 ? r : sim_disk_sync_dir(d, path);
 }
 

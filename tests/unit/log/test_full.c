@@ -1,0 +1,131 @@
+/* The disk becomes full in the middle of a step, at each of its file calls in turn, and stays so
+ * for a while. Then space returns, or the process or the power ends first. */
+
+#include "proto/base/err.h"
+#include "replication/log/producers.h"
+#include "tests/unit/log/log_world.h"
+#include "tests/unit/unit.h"
+
+enum ending { SPACE_RETURNS, KILL, POWER_DROPS, POWER_KEEPS, ENDING_COUNT };
+
+static struct sim_disk_settings *disk(struct lw *l)
+{
+    return sim_disk_settings(sim_host_disk(l->host));
+}
+
+static void fill(struct lw *l, int batches, int64_t timestamp)
+{
+    int32_t epoch = log_last_epoch(l->log) + 1;
+    for (int i = 0; i < batches; i++)
+        ck_assert_int_eq(lw_append(l, epoch + i / 4, 1 + i % 3, 60, timestamp + 10L * i), 0);
+    lw_settle(l);
+}
+
+/* Some segments and epochs, all below the mark, which is returned. */
+static int64_t start(struct lw *l)
+{
+    lw_init(l, 11);
+    l->options.config.segment_bytes = 900;
+    l->options.config.file_delete_delay_ms = 1000;
+    lw_create(l, 0);
+    fill(l, 14, 1000);
+    lw_run(l, 2000); /* the epoch file follows */
+    ck_assert_uint_ge(log_segment_count(l->log), 4);
+    ck_assert_int_eq(log_durable_mark(l->log), log_end_offset(l->log));
+    return log_durable_mark(l->log);
+}
+
+/* The step that was just asked for finds no space at its n-th call, nor when it tries again. False:
+ * it has fewer calls, and is done. */
+static bool full_from_call(struct lw *l, uint32_t n)
+{
+    l->done = false;
+    disk(l)->no_space_at = n;
+    lw_run(l, 200);
+    bool met = disk(l)->no_space_at == 0;
+    disk(l)->no_space_at = 0;
+    ck_assert(l->done != met);
+    if (!met)
+        return false;
+    disk(l)->capacity_bytes = 1;
+    lw_run(l, 2500);
+    ck_assert(!l->done);
+    ck_assert_uint_eq(l->failures, 0);
+    ck_assert_int_eq(lw_append_once(l, 99, 1, 10, 1), LOG_APPEND_BUSY);
+    disk(l)->capacity_bytes = 0;
+    return true;
+}
+
+static void end_and_open(struct lw *l, enum ending ending, int64_t mark)
+{
+    if (ending == KILL)
+        lw_kill(l);
+    else
+        lw_power_cut(l, ending == POWER_KEEPS ? SIM_CRASH_KEEP : SIM_CRASH_DROP);
+    lw_open(l, false, mark);
+    ck_assert_int_eq(l->open_result, 0);
+    ck_assert_int_eq(l->found.state, LOG_WHOLE);
+}
+
+/* Batches, last epoch and each producer's last sequence are the model's (see lw_make_batch). */
+static void check(struct lw *l)
+{
+    int64_t sequences[3] = {-1, -1, -1};
+    lw_check_all(l);
+    ck_assert_int_eq(log_last_epoch(l->log), l->batches[l->batch_count - 1].epoch);
+    for (size_t i = 0; i < l->batch_count; i++) {
+        const struct lw_batch *b = &l->batches[i];
+        sequences[(b->max_timestamp - (b->last_offset - b->base_offset)) % 3] = b->max_timestamp;
+    }
+    for (int k = 1; k < 3; k++) {
+        struct log_producer_info info = {.last_sequence = -1};
+        (void)log_producers_get(log_producers(l->log), 100 + k, &info);
+        ck_assert_int_eq(info.last_sequence, sequences[k]);
+    }
+}
+
+/* What is appended behind the step stays, and nothing comes back. */
+static void check_goes_on(struct lw *l, int64_t mark)
+{
+    fill(l, 6, 5000);
+    check(l);
+    end_and_open(l, POWER_DROPS, mark);
+    check(l);
+}
+
+/* inside: so many records of the first batch that goes lie below the offset. */
+static bool truncate_once(uint32_t n, enum ending ending, int64_t inside)
+{
+    struct lw l;
+    int64_t mark = start(&l), to = l.batches[2].base_offset;
+    log_truncate_to(l.log, to + inside, lw_on_done, &l);
+    bool met = full_from_call(&l, n);
+    if (ending == SPACE_RETURNS) {
+        ck_assert_int_eq(lw_wait_done(&l), 0);
+        ck_assert_int_eq(log_end_offset(l.log), to);
+    } else {
+        end_and_open(&l, ending, mark);
+        ck_assert_int_ge(l.found.end_offset, to);
+        ck_assert(met || l.found.end_offset == to);
+    }
+    lw_model_cut(&l, log_end_offset(l.log));
+    check(&l);
+    check_goes_on(&l, mark);
+    lw_release(&l);
+    return met;
+}
+
+START_TEST(truncate__full_at_any_call_waits_or_leaves_part_of_it)
+{
+    for (enum ending ending = 0; ending < ENDING_COUNT; ending++) {
+        for (int64_t inside = 0; inside < 2; inside++) {
+            uint32_t n = 1;
+            while (truncate_once(n, ending, inside))
+                n++;
+            ck_assert_uint_gt(n, 30);
+        }
+    }
+}
+END_TEST
+
+UNIT_MAIN("log_full", truncate__full_at_any_call_waits_or_leaves_part_of_it)
