@@ -225,15 +225,18 @@ static int reset_begin(struct kb_fs *fs, const char *dir, int64_t start_offset,
                        struct kb_view producers)
 {
     char *staged = kb_asprintf("%s/%s", dir, LOG_FILE_RESET_PRODUCERS);
-    int r = unlink_if_there(fs, dir, start_offset, ".snapshot");
-    if (r == 0 && producers.size != 0) {
+    int r = 0;
+    if (producers.size != 0) {
         r = kb_fs_replace(fs, staged, producers.data, producers.size);
-    } else if (r == 0) {
+    } else {
         r = kb_fs_unlink(fs, staged);
         r = r == -KB_ENOENT ? 0 : r;
-        if (r == 0)
-            r = kb_fs_sync_dir(fs, dir);
     }
+    /* Not earlier: after a try that met a full disk it may be their only copy. */
+    if (r == 0)
+        r = unlink_if_there(fs, dir, start_offset, ".snapshot");
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, dir);
     if (r == 0)
         r = log_cut_limit_save(fs, dir, LOG_CUT_RESET, start_offset);
     free(staged);

@@ -128,4 +128,45 @@ START_TEST(truncate__full_at_any_call_waits_or_leaves_part_of_it)
 }
 END_TEST
 
-UNIT_MAIN("log_full", truncate__full_at_any_call_waits_or_leaves_part_of_it)
+static bool reset_once(uint32_t n, enum ending ending)
+{
+    struct lw l;
+    struct kb_buf below = {0};
+    int64_t mark = start(&l);
+    ck_assert_uint_eq(log_producers_serialize_below(log_producers(l.log), mark, SIZE_MAX, &below),
+                      2);
+    log_reset(l.log, 500, kb_view_of(below.data, below.size), lw_on_done, &l);
+    bool met = full_from_call(&l, n);
+    if (ending == SPACE_RETURNS)
+        ck_assert_int_eq(lw_wait_done(&l), 0);
+    else
+        end_and_open(&l, ending, mark);
+    if (log_start_offset(l.log) == 0) {
+        ck_assert(met);
+        check(&l);
+    } else {
+        ck_assert_int_eq(log_start_offset(l.log), 500);
+        ck_assert_int_eq(log_end_offset(l.log), 500);
+        ck_assert_msg(log_producers_count(log_producers(l.log)) == 2, "call %u", n);
+        lw_model_cut(&l, 0);
+    }
+    check_goes_on(&l, mark);
+    kb_buf_release(&below);
+    lw_release(&l);
+    return met;
+}
+
+/* A log that forgot them would append a retry of their deleted batches again (rule 10.2). */
+START_TEST(reset__full_at_any_call_keeps_the_producers)
+{
+    for (enum ending ending = 0; ending < ENDING_COUNT; ending++) {
+        uint32_t n = 1;
+        while (reset_once(n, ending))
+            n++;
+        ck_assert_uint_gt(n, 30);
+    }
+}
+END_TEST
+
+UNIT_MAIN("log_full", truncate__full_at_any_call_waits_or_leaves_part_of_it,
+          reset__full_at_any_call_keeps_the_producers)
