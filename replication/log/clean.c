@@ -110,6 +110,8 @@ static int clean_run(struct kb_job *job, struct kb_fs *fs)
             char *from = log_segment_path(c->dir, c->bases[i], clean_suffixes[k]);
             char *to = kb_asprintf("%s.deleted", from);
             int r = kb_fs_rename(fs, from, to);
+            if (r == -KB_ENOSPC) /* for the longer name: it goes at once, readers or not */
+                r = kb_fs_unlink(fs, from);
             free(from);
             free(to);
             if (r < 0 && r != -KB_ENOENT)
@@ -133,8 +135,9 @@ static void clean_finish(struct log *log, struct log_job *j, int result)
         free(path);
         log_doom(log, c->bases[i], 0);
     }
-    /* What could not be renamed is there again after the next start. */
-    log_removed(log, result);
+    /* What stays is there again after the next start: no later pass may take what follows it. */
+    if (result < 0)
+        log_fail(log, result);
 }
 
 /* Take the first `count` segments out. They are out of reach at once. */

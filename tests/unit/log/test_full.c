@@ -168,5 +168,32 @@ START_TEST(reset__full_at_any_call_keeps_the_producers)
 }
 END_TEST
 
+/* The first segment goes with trouble, the second without. */
+START_TEST(retention__full_at_any_call_leaves_no_hole)
+{
+    enum { RENAMES = 5 }; /* the sync of the directory follows: if that fails, the log has */
+    for (uint32_t n = 1; n <= RENAMES + 1; n++) {
+        struct lw l;
+        int64_t mark = start(&l);
+        uint64_t used = sim_disk_used_bytes(sim_host_disk(l.host));
+        uint64_t first_bytes = log_segment_info(l.log, 0).size_bytes;
+        disk(&l)->no_space_at = n;
+        for (int pass = 0; pass < 2; pass++) {
+            log_set_start_offset(l.log, log_segment_info(l.log, 1).base_offset);
+            lw_run(&l, 2000);
+        }
+        bool freed = sim_disk_used_bytes(sim_host_disk(l.host)) + first_bytes <= used;
+        unsigned failures = l.failures;
+        l.options.start_offset = log_start_offset(l.log);
+        end_and_open(&l, POWER_DROPS, mark);
+        ck_assert_int_eq(l.found.end_offset, mark);
+        lw_check_all(&l);
+        ck_assert_uint_eq(failures, n > RENAMES);
+        ck_assert(freed || n > RENAMES);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 UNIT_MAIN("log_full", truncate__full_at_any_call_waits_or_leaves_part_of_it,
-          reset__full_at_any_call_keeps_the_producers)
+          reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole)
