@@ -144,7 +144,9 @@ static void epochs_begin(struct log *log, struct log_step *step)
     struct epochs_job *e = kb_new(struct epochs_job);
     e->dir = kb_strdup(log->dir);
     e->generation = log->generation;
-    e->failure = log->failure != 0 ? log->failure : log->damaged ? -KB_ENOSPC : 0;
+    /* A cut that is next has shortened the table, and not yet made the former marks void. */
+    bool later = log->damaged || log->cutting;
+    e->failure = log->failure != 0 ? log->failure : later ? -KB_ENOSPC : 0;
     log_epochs_copy(&e->epochs, &log->epochs);
     log_job_lane(log, &e->j, epochs_run, epochs_finish, epochs_release);
 }

@@ -252,9 +252,41 @@ START_TEST(cut__notices_that_an_earlier_segment_is_short)
 }
 END_TEST
 
+/* The file waits for its turn behind a roll when a cut is asked for. Former marks hold until the
+ * cut says otherwise, and so long the file has to know the epochs below them. */
+START_TEST(epoch_file__is_not_cut_before_the_log)
+{
+    bool done = false;
+    for (uint64_t n = 1; !done; n++) {
+        struct lw l;
+        lw_init(&l, 1);
+        lw_create(&l, 0);
+        copy(&l, 0, 10, 4);
+        copy(&l, 10, 10, 5);
+        lw_run(&l, 2000); /* the file follows */
+        int64_t mark = log_durable_mark(l.log);
+        ck_assert_int_eq(mark, 20);
+        copy(&l, 20, 10, 6);
+        sim_disk_stall(sim_host_disk(l.host), 1500);
+        log_roll(l.log, NULL, NULL);
+        lw_run(&l, 1200);
+        log_truncate_to(l.log, 10, lw_on_done, &l);
+        sim_env_crash_after(l.env, n, false);
+        lw_run(&l, 2000);
+        done = l.done;
+        lw_kill(&l);
+        lw_open(&l, false, mark);
+        ck_assert_msg(l.found.state == LOG_WHOLE, "call %d", (int)n);
+        ck_assert_int_ge(l.found.end_offset, 10);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 UNIT_MAIN("log_proof", base_offset__is_proved_on_both_sides_of_a_gap,
           check_digit__of_another_log_is_cleared, cut__notices_that_an_earlier_segment_is_short,
           epoch_file__has_a_copy_where_offsets_are_missing,
           epoch_file__forgets_an_epoch_that_was_led_without_a_record,
           epoch__led_without_a_record_does_not_fill_a_gap,
-          epoch__led_without_a_record_fills_no_gap_after_a_crash, epochs_told__outlive_a_crash)
+          epoch__led_without_a_record_fills_no_gap_after_a_crash, epochs_told__outlive_a_crash,
+          epoch_file__is_not_cut_before_the_log)
