@@ -271,6 +271,87 @@ START_TEST(log__a_cut_is_known_until_it_is_made_good)
 }
 END_TEST
 
+/* A bit turns on the medium, in the batch that holds this index. */
+static void rot_batch(struct scenario *s, uint64_t index, size_t byte)
+{
+    struct find f;
+    struct kb_view v;
+    struct log_head h = {0};
+    const char *path = file_of(s, &f, ".log");
+    size_t at = 0;
+    ck_assert_int_eq(sim_disk_view(disk_of(s), path, false, &v), 0);
+    do {
+        at += h.size;
+        ck_assert(log_head_parse(v.data + at, v.size - at, &h));
+    } while (h.last_offset < (int64_t)index);
+    ck_assert_int_eq(sim_disk_rot_bit(disk_of(s), path, at + byte, 2), 0);
+}
+
+static void ignore_answer(void *arg, const void *response)
+{
+}
+
+/* The controller is cut off with an entry that nobody else gets; the others go on without it. */
+static void diverge(struct scenario *s)
+{
+    struct kw_create_topics_request rq;
+    struct kw_create_topics_request_topic topic;
+    kw_create_topics_request_init(&rq);
+    kw_create_topics_request_topic_init(&topic);
+    topic.name = KW_STR("never");
+    topic.num_partitions = 1;
+    topic.replication_factor = 3;
+    rq.topics = &topic;
+    rq.topics_count = 1;
+    rq.timeout_ms = 1000;
+    victim = (uint32_t)sim_cluster_controller(s->cluster);
+    uint64_t shared = status_of(s).last_index;
+    scenario_isolate(s, victim, true);
+    scenario_ask(s, (int32_t)victim + 1, KW_API_CREATE_TOPICS, &rq, ignore_answer, NULL);
+    scenario_run_for(s, 5000);
+    ck_assert_uint_gt(status_of(s).durable_index, shared);
+}
+
+static bool is_down(struct scenario *s)
+{
+    return sim_cluster_node(s->cluster, victim) == NULL;
+}
+
+/* A former leader is to drop its last entry, and a head before it is damaged: of an entry that its
+ * snapshot holds, or of one that it needs. It must not go on with a shorter log and a vote. */
+START_TEST(log__a_cut_that_meets_damage_ends_the_voter)
+{
+    /* Base offset, length, epoch, magic, last offset delta. */
+    static const size_t bytes[] = {7, 11, 14, 16, 26};
+    for (size_t i = 0; i < 2 * sizeof(bytes) / sizeof(bytes[0]); i++) {
+        struct scenario s;
+        struct find f;
+        struct kb_view before, after;
+        begin(&s, 15);
+        for (int k = 0; k < 100 && !has_snapshot(&s); k++) {
+            char name[32];
+            (void)snprintf(name, sizeof(name), "more-%d", k);
+            ck_assert_int_eq(scenario_create(&s, name), KW_NONE);
+        }
+        ck_assert_int_eq(scenario_create(&s, "behind-1"), KW_NONE);
+        ck_assert_int_eq(scenario_create(&s, "behind-2"), KW_NONE);
+        diverge(&s);
+        uint64_t snapshot = sim_cluster_node(s.cluster, victim)->quorum->snapshot.index;
+        ck_assert_uint_gt(snapshot, 0);
+        rot_batch(&s, snapshot + i % 2, bytes[i / 2]);
+        ck_assert_int_eq(sim_disk_view(disk_of(&s), file_of(&s, &f, ".log"), false, &before), 0);
+        scenario_isolate(&s, victim, false);
+        scenario_until(&s, is_down, 10000, "the voter ends");
+        ck_assert_uint_eq(sim_cluster_counts(s.cluster).exits, 1);
+        ck_assert_int_eq(sim_disk_view(disk_of(&s), file_of(&s, &f, ".log"), false, &after), 0);
+        ck_assert_uint_eq(after.size, before.size);
+        must_not_vote_until_healed(&s);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 UNIT_MAIN("node_damage", log__damage_anywhere_is_repaired, vote__damaged_does_not_vote,
           snapshot__damaged_is_fetched_anew, log__that_waits_to_be_dropped_makes_nothing_durable,
-          meta_properties__damaged_is_repaired, log__a_cut_is_known_until_it_is_made_good)
+          meta_properties__damaged_is_repaired, log__a_cut_is_known_until_it_is_made_good,
+          log__a_cut_that_meets_damage_ends_the_voter)
