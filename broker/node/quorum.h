@@ -164,6 +164,7 @@ struct node_quorum {
     uint64_t vote_retry_ms;
     uint64_t voters_changed; /* last index of a membership change of ours, until it is applied */
     struct kb_log_rate voters_rate;
+    struct kb_log_rate unreadable_rate;
 };
 
 /* quorum.c */

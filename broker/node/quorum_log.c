@@ -130,11 +130,23 @@ void quorum_send_free(struct quorum_send *s)
     (void)kb_free(s);
 }
 
+/* Who lacks these entries would wait for ever. What was applied of them is in the image: a snapshot
+ * of it takes their place, here and for him. */
+static void send_unreadable(struct node_quorum *q, uint64_t index, int error)
+{
+    kb_log_rate_warn(&q->unreadable_rate, node_now(q->node), "quorum",
+                     "event=metadata_log_unreadable from=%llu error=%s action=\"a snapshot\"",
+                     (unsigned long long)index, kb_err_name(error));
+    q->bytes_since_snapshot = q->node->config.snapshot_bytes;
+}
+
 static void send_finish(struct quorum_send *s, int result)
 {
     struct node_quorum *q = s->quorum;
     uint64_t last = 0;
     uint64_t send_id = s->send_id;
+    if (result == -KB_ECORRUPT || result == -KB_EIO)
+        send_unreadable(q, s->from_index, result);
     /* Replaced meanwhile: what lies in these places now may be another leader's. */
     if (q->role != RAFT_LEADER || q->term != s->header.term)
         result = -KB_ENOENT;

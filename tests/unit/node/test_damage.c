@@ -351,7 +351,30 @@ START_TEST(log__a_cut_that_meets_damage_ends_the_voter)
 }
 END_TEST
 
+/* A voter returns and lacks an entry that its leader cannot read any more. */
+START_TEST(log__damage_at_the_leader_holds_no_follower_back)
+{
+    struct scenario s;
+    begin(&s, 16);
+    uint32_t away = victim;
+    uint64_t had = status_of(&s).last_index;
+    end_life(&s, away, false);
+    scenario_run_for(&s, 3000);
+    ck_assert_int_eq(scenario_create(&s, "missed"), KW_NONE);
+    victim = (uint32_t)sim_cluster_controller(s.cluster);
+    struct node_quorum *q = sim_cluster_node(s.cluster, victim)->quorum;
+    ck_assert_uint_le(q->snapshot.index, had);
+    log_cache_drop(q->log); /* as what clients write would */
+    sim_disk_settings(disk_of(&s))->cold_ppm = 1000000;
+    rot_batch(&s, had + 1, LOG_HEAD_SIZE);
+    sim_cluster_start(s.cluster, away);
+    scenario_until(&s, scenario_whole, HEAL_MS, "the voter has caught up");
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_damage", log__damage_anywhere_is_repaired, vote__damaged_does_not_vote,
           snapshot__damaged_is_fetched_anew, log__that_waits_to_be_dropped_makes_nothing_durable,
           meta_properties__damaged_is_repaired, log__a_cut_is_known_until_it_is_made_good,
-          log__a_cut_that_meets_damage_ends_the_voter)
+          log__a_cut_that_meets_damage_ends_the_voter,
+          log__damage_at_the_leader_holds_no_follower_back)
