@@ -53,7 +53,8 @@ static void queue_swap(struct srv_lane_queue *a, struct srv_lane_queue *b)
 
 void srv_lane_stage(struct srv_lane *l, void *request, bool is_job)
 {
-    queue_push(&l->staged, (struct srv_lane_entry){request, srv_now_us(), is_job});
+    bool awaited = !is_job || ((const struct kb_job *)request)->awaited;
+    queue_push(&l->staged, (struct srv_lane_entry){request, srv_now_us(), is_job, awaited});
 }
 
 void srv_lane_submit(struct srv_lane *l)
@@ -74,11 +75,11 @@ void srv_lane_submit(struct srv_lane *l)
     (void)pthread_mutex_unlock(&l->lock);
 }
 
-/* Time of the first write at or behind from; 0 when there is none. */
-static uint64_t first_write_us(const struct srv_lane_queue *q, size_t from)
+/* Time of the first awaited entry at or behind from; 0 when there is none. */
+static uint64_t first_awaited_us(const struct srv_lane_queue *q, size_t from)
 {
     for (size_t i = from; i < q->count; i++) {
-        if (!q->entries[i].is_job)
+        if (q->entries[i].awaited)
             return q->entries[i].since_us;
     }
     return 0;
@@ -87,13 +88,15 @@ static uint64_t first_write_us(const struct srv_lane_queue *q, size_t from)
 uint64_t srv_lane_stall_ms(struct srv_lane *l)
 {
     (void)pthread_mutex_lock(&l->lock);
-    uint64_t since_us = first_write_us(&l->active, l->active_done);
+    uint64_t since_us = l->ahead_us;
     if (since_us == 0)
-        since_us = first_write_us(&l->inbox, 0);
+        since_us = first_awaited_us(&l->active, l->active_done);
+    if (since_us == 0)
+        since_us = first_awaited_us(&l->inbox, 0);
     uint64_t progress_us = l->progress_us;
     (void)pthread_mutex_unlock(&l->lock);
     if (since_us == 0)
-        since_us = first_write_us(&l->staged, 0);
+        since_us = first_awaited_us(&l->staged, 0);
     if (since_us == 0)
         return 0;
     /* A lane that gets on with its work is slow, however long the queue. */
@@ -363,14 +366,22 @@ static size_t run_ahead(struct srv_lane *l)
             /* NOLINTNEXTLINE(bugprone-sizeof-expression): of pointers */
             kb_array_reserve(l->ahead, n_ahead, l->ahead_capacity);
             l->ahead[n_ahead++] = e->request;
+            if (e->awaited && l->ahead_us == 0)
+                l->ahead_us = e->since_us;
         } else {
             l->active.entries[left++] = *e;
         }
     }
     l->active.count = left;
     (void)pthread_mutex_unlock(&l->lock);
-    for (size_t i = 0; i < n_ahead; i++)
+    for (size_t i = 0; i < n_ahead; i++) {
         run_job(l, l->ahead[i]);
+        (void)pthread_mutex_lock(&l->lock);
+        l->progress_us = srv_now_us();
+        if (i + 1 == n_ahead)
+            l->ahead_us = 0;
+        (void)pthread_mutex_unlock(&l->lock);
+    }
     return left;
 }
 

@@ -16,6 +16,7 @@ struct srv_lane_entry {
     void *request; /* kb_write or kb_job */
     uint64_t since_us;
     bool is_job;
+    bool awaited; /* a write, or a job that says so: its age is a stall */
 };
 struct srv_lane_queue {
     struct srv_lane_entry *entries;
@@ -32,6 +33,7 @@ struct srv_lane {
     struct srv_lane_queue active; /* the thread's; replaced and cleared under lock */
     size_t active_done;           /* under lock: entries before this one are finished */
     uint64_t progress_us;         /* under lock: when that last moved */
+    uint64_t ahead_us;            /* under lock: oldest awaited of `ahead`; 0 none */
     bool stopping;                /* under lock */
     bool started;
     pthread_t thread;
@@ -70,7 +72,8 @@ void srv_lane_release(struct srv_lane *l);
 /* Loop: queue a request; it starts with the next srv_lane_submit. */
 void srv_lane_stage(struct srv_lane *l, void *request, bool is_job);
 void srv_lane_submit(struct srv_lane *l);
-/* How long the oldest write has been waiting without anything in this lane coming to an end. */
+/* How long the oldest write or awaited job has been waiting without anything in this lane coming to
+ * an end. */
 uint64_t srv_lane_stall_ms(struct srv_lane *l);
 void srv_lane_figures(struct srv_lane *l, uint64_t *ret_writes, uint64_t *ret_syncs);
 

@@ -176,6 +176,7 @@ struct kb_job {
     int (*run)(struct kb_job *job, struct kb_fs *fs); /* off the loop */
     void (*done)(struct kb_job *job, int result);     /* on the loop, with what run returned */
     bool any_order; /* in a lane: before or after its other requests, as suits it */
+    bool awaited;   /* in a lane: writes are held back for it, so it can stall as they do */
     struct kb_job *next_;
     struct kb_env *env_;
     void *private_[2];
@@ -186,7 +187,8 @@ void kb_lane_job(struct kb_env *env, enum kb_lane lane, struct kb_job *job);
 /* Run on a background worker, in no order with anything. For long work (compaction, recovery
  * scans). */
 void kb_env_job(struct kb_env *env, struct kb_job *job);
-/* Age in ms of the lane's oldest unfinished write or sync; 0 when idle (replication rule 9.4). */
+/* Age in ms of the lane's oldest unfinished write, sync or awaited job; 0 when there is none
+ * (replication rule 9.4). */
 uint64_t kb_lane_stall_ms(struct kb_env *env, enum kb_lane lane);
 
 /* Read what is resident, without waiting. Bytes read (short only at the end of the file),

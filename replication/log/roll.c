@@ -178,6 +178,7 @@ static void roll_begin(struct log *log, struct log_step *step)
     r->allocate_bytes = log->chunk_bytes;
     if (r->allocate_bytes > log->config.segment_bytes)
         r->allocate_bytes = log->config.segment_bytes;
+    r->j.job.awaited = true;
     log_job_lane(log, &r->j, roll_run, roll_finish, roll_release);
 }
 

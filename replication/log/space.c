@@ -107,6 +107,7 @@ static void space_start(struct log *log, uint64_t size)
     s->size = size;
     s->layout = log->layout;
     s->j.job.any_order = true; /* it reserves behind all that is written; a cut makes it stale */
+    s->j.job.awaited = true;
     if (log->space != LOG_SPACE_FULL)
         log->space = LOG_SPACE_ALLOCATING;
     log_job_lane(log, &s->j, space_run, space_finish, space_release);

@@ -266,7 +266,7 @@ uint64_t sim_lane_stall_ms(struct kb_env *env, enum kb_lane lane)
         const struct sim_item *item;
         STAILQ_FOREACH(item, queues[i], link)
         {
-            if (item->kind == ITEM_WRITE)
+            if (item->kind == ITEM_WRITE || item->job->awaited)
                 return (e->world->now_us - item->since_us) / 1000;
         }
     }

@@ -46,6 +46,33 @@ START_TEST(stalled_disk__holds_writes_for_three_seconds)
 }
 END_TEST
 
+static void ignore_answer(void *arg, const void *response)
+{
+}
+
+/* The same when the disk stops under a roll: appends wait for that, and no write is in the lane. */
+START_TEST(stalled_disk__under_a_roll_costs_the_lead)
+{
+    struct scenario s;
+    struct scenario_record record = {.value = "v", .producer_id = -1, .acks = -1};
+    scenario_start(&s, 21);
+    ck_assert(produces(&s));
+    scenario_run_for(&s, 2000);
+    int32_t leader = scenario_leader(&s);
+    uint32_t victim = (uint32_t)leader - 1;
+    sim_disk_stall(sim_host_disk(sim_cluster_host(s.cluster, victim)), 25000);
+    log_roll(
+        node_partition_find_named(sim_cluster_node(s.cluster, victim), KW_STR("orders"), 0)->log,
+        NULL, NULL);
+    scenario_send(&s, leader, &record, ignore_answer, NULL);
+    scenario_run_for(&s, 10000); /* it may be the controller, too */
+    ck_assert_int_ne(scenario_leader(&s), leader);
+    ck_assert(produces(&s));
+    scenario_until(&s, running_in_sync, 60000, "the replica is in sync again");
+    scenario_end(&s);
+}
+END_TEST
+
 static void flip(struct scenario *s, uint32_t node, uint64_t position)
 {
     struct sim_disk *d = sim_host_disk(sim_cluster_host(s->cluster, node));
@@ -736,4 +763,5 @@ UNIT_MAIN("node_replicas", slow_link__brings_a_large_batch, large_batch__is_copi
           epoch__without_records_is_known, compaction__stops_at_the_high_watermark,
           stop__before_the_registration_hides_no_power_cut,
           damage__of_the_batch_that_holds_the_start, stop__while_starting_reports_no_log_as_lost,
-          stop__with_a_failed_log_is_not_clean, damage__that_a_follower_meets)
+          stop__with_a_failed_log_is_not_clean, damage__that_a_follower_meets,
+          stalled_disk__under_a_roll_costs_the_lead)

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -136,6 +137,48 @@ START_TEST(lane__reports_written_then_durable_in_order_around_jobs)
     (void)kb_free(path_a);
     (void)kb_free(path_b);
     world_close(&w);
+}
+END_TEST
+
+struct hung_job {
+    struct job j;
+    atomic_bool begun, freed;
+};
+
+static int hung_run(struct kb_job *kj, struct kb_fs *fs)
+{
+    struct hung_job *h = (struct hung_job *)kj;
+    h->begun = true;
+    while (!h->freed)
+        (void)usleep(1000);
+    return 0;
+}
+
+/* Rule 9.4. In order or not: the ones in any order leave the queue before they run. */
+START_TEST(lane__an_awaited_job_that_hangs_is_a_stall)
+{
+    for (int kind = 0; kind < 4; kind++) {
+        struct world w;
+        struct story s = {0};
+        bool awaited = kind >= 2;
+        struct hung_job h = {.j = {.job = {.run = hung_run, .done = job_done}, .story = &s}};
+        h.j.job.any_order = kind % 2 == 1;
+        h.j.job.awaited = awaited;
+        world_open(&w, NULL);
+        kb_lane_job(w.env, KB_LANE_DATA, &h.j.job);
+        while (!h.begun)
+            srv_env_round(w.srv, 1);
+        (void)usleep(20000);
+        uint64_t stall_ms = kb_lane_stall_ms(w.env, KB_LANE_DATA);
+        h.freed = true;
+        ck_assert(awaited ? stall_ms >= 20 : stall_ms == 0);
+        ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+        for (int ms = 0; ms < 10000 && kb_lane_stall_ms(w.env, KB_LANE_DATA) != 0; ms++)
+            (void)usleep(1000); /* the thread notes the end behind its report */
+        ck_assert_uint_eq(kb_lane_stall_ms(w.env, KB_LANE_DATA), 0);
+        check_story(&s, "j0");
+        world_close(&w);
+    }
 }
 END_TEST
 
@@ -440,6 +483,7 @@ START_TEST(fs__calls_do_what_they_say)
 END_TEST
 
 UNIT_MAIN("env_lanes", lane__reports_written_then_durable_in_order_around_jobs,
+          lane__an_awaited_job_that_hangs_is_a_stall,
           lane__thousand_writes_to_many_files_with_few_descriptors,
           lane__more_files_in_a_round_than_descriptors,
           lane__failed_file_stays_failed_and_others_go_on,
