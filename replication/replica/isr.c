@@ -108,7 +108,8 @@ static void send_out(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 }
 
 /* 4.4: what the members had when the topic turned strong is on their disks; what came later is
- * synced before it counts. */
+ * synced before it counts. Not while there is an ELR: a member of it may be down with its page
+ * cache lost, and would be taken for whole when it returns. */
 static bool all_synced(const struct rep *r)
 {
     if (r->sync_mark < 0)
@@ -116,7 +117,7 @@ static bool all_synced(const struct rep *r)
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         int64_t durable = rep_peer_is_self(r, p) ? r->ends.durable : p->ends.durable;
-        if (p->meta.in_isr && durable < r->sync_mark)
+        if (p->meta.in_elr || (p->meta.in_isr && durable < r->sync_mark))
             return false;
     }
     return true;
