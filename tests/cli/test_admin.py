@@ -423,6 +423,17 @@ def without_quorum(k, cluster):
     check("all back", settled(k, 3))
 
 
+def first_one_back(k, cluster):
+    for b in cluster.brokers:
+        b.kill()
+    cluster.brokers[0].start()
+    check("it answers", until("its status", lambda: k("status").code == 0))
+    expect("no broker in service is not an empty list of topics", k("topic", "ls"), 1, "knows of no broker in service", "kvorum status")
+    for b in cluster.brokers[1:]:
+        b.start()
+    check("all back once more", settled(k, 3))
+
+
 def offline(k, cluster):
     cluster.stop()
     folders = [b.dir for b in cluster.brokers]
@@ -467,6 +478,7 @@ def main():
         one_dead(k, cluster)
         frozen(k, cluster)
         without_quorum(k, cluster)
+        first_one_back(k, cluster)
         offline(k, cluster)
     except (OSError, KeyError, IndexError, ValueError, TypeError, subprocess.SubprocessError) as e:
         import traceback
