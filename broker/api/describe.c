@@ -14,7 +14,6 @@ static struct meta_query query_of(struct node_request *rq)
         .image = rq->node->image,
         .arena = &rq->arena,
         .listener = rq->listener_name,
-        .dead_leader = -1,
     };
 }
 

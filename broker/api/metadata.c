@@ -184,6 +184,28 @@ static int fill_topics(struct metadata_op *op, const struct meta_query *q,
     return 0;
 }
 
+/* The live brokers. Who names topics, as producers and consumers do, is also told of one that was
+ * just replaced: when one answer moves a partition and drops its former leader, a thread of
+ * librdkafka 2.16 may undo the move, and the client waits for its scan of each second. Tools ask
+ * for no topics or all, and would go on to ask every broker listed. */
+static int fill_brokers(struct metadata_op *op, const struct meta_query *q,
+                        struct kw_metadata_response *resp)
+{
+    struct node *n = op->wait.rq->node;
+    bool replaced_too = op->req.topics_count > 0 && api_controller_id(op->wait.rq) >= 0;
+    int32_t kept = 0;
+    int r = meta_query_metadata_brokers(q, replaced_too, resp);
+    if (r < 0)
+        return r;
+    for (int32_t i = 0; i < resp->brokers_count; i++) {
+        int32_t id = resp->brokers[i].node_id;
+        if (!meta_image_broker(n->image, id)->fenced || node_leader_just_replaced(n, id))
+            resp->brokers[kept++] = resp->brokers[i];
+    }
+    resp->brokers_count = kept;
+    return 0;
+}
+
 static void answer(struct api_wait *w)
 {
     struct metadata_op *op = (struct metadata_op *)w;
@@ -194,10 +216,9 @@ static void answer(struct api_wait *w)
         .image = n->image,
         .arena = &rq->arena,
         .listener = rq->listener_name,
-        .dead_leader = -1,
     };
     kw_metadata_response_init(&resp);
-    bool good = meta_query_metadata_brokers(&q, &resp) == 0;
+    bool good = fill_brokers(op, &q, &resp) == 0;
     /* Told of topics and of no broker, librdkafka 2.16 drops all brokers it knows and does not
      * always find back. Told of neither, it asks again. */
     if (good && resp.brokers_count > 0)

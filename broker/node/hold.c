@@ -4,6 +4,7 @@
 
 enum {
     HOLD_MS = 400,
+    REPLACED_MS = 1000,
     SILENT_MS = 600, /* four pings */
     BEHIND_MS = 250, /* so old may a write of the metadata log be without its being behind */
 };
@@ -26,6 +27,12 @@ bool node_leader_dead(struct node *n, int32_t leader)
 {
     struct node_peer *p = node_peer_find(n, leader);
     return p != NULL && p->lost_ms != 0 && p->dead;
+}
+
+bool node_leader_just_replaced(struct node *n, int32_t leader)
+{
+    struct node_peer *p = node_peer_find(n, leader);
+    return p != NULL && p->replaced_ms != 0 && node_now(n) < p->replaced_ms + REPLACED_MS;
 }
 
 static bool is_catching_up(const struct node *n)
@@ -156,8 +163,10 @@ void node_clients_applied(struct node *n, const struct meta_delta *delta)
     struct node_peer *p = NULL;
     (void)delta;
     while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
-        if (p->lost_ms != 0 && !meta_image_broker_live(n->image, p->id))
+        if (p->lost_ms != 0 && !meta_image_broker_live(n->image, p->id)) {
             p->lost_ms = 0; /* decided: it leads nothing any more */
+            p->replaced_ms = node_now(n);
+        }
     }
     node_holds_run(n);
 }

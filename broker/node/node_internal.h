@@ -129,6 +129,7 @@ struct node_peer {
     struct kb_timer *grace;
     void *fetcher;         /* fetcher.c: what we follow there */
     uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */
+    uint64_t replaced_ms;  /* that was last decided, by fencing it; 0 = never */
     uint64_t proof_asked;  /* hold.c: the newest ping that asked for a sign of life … */
     uint64_t proof_link;   /* … and the serial of the link it went out on */
     uint64_t proof_heard;  /* the newest such ping that was answered */
@@ -812,6 +813,9 @@ bool node_leader_unproven(struct node *n, int32_t leader, uint64_t since);
 void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 /* Its link closed and its process is dead by rule 7.2: answer LEADER_NOT_AVAILABLE. */
 bool node_leader_dead(struct node *n, int32_t leader);
+/* It was fenced within the last second, after its link had closed. Not one that fell silent:
+ * clients give up what they sent to such a broker only when Metadata no longer lists it. */
+bool node_leader_just_replaced(struct node *n, int32_t leader);
 /* This broker is out of touch, and what it sees of the partition itself does not bear out that its
  * leader still leads: cut off by rule 3.7 when that is itself, else no answers to its follower
  * here; without a replica, no peer is heard; before it has registered, always. Clients without

@@ -10,7 +10,8 @@ enum { REPLICATION_DEFAULT = 3 };
 /* ---- brokers ------------------------------------------------------------------------------------
  */
 
-int meta_query_metadata_brokers(const struct meta_query *q, struct kw_metadata_response *ret)
+int meta_query_metadata_brokers(const struct meta_query *q, bool include_fenced,
+                                struct kw_metadata_response *ret)
 {
     size_t count = meta_image_brokers_count(q->image);
     ret->brokers = kb_arena_new_array(q->arena, struct kw_metadata_response_broker, count);
@@ -20,7 +21,7 @@ int meta_query_metadata_brokers(const struct meta_query *q, struct kw_metadata_r
     for (size_t i = 0; i < count; i++) {
         const struct meta_broker *b = meta_image_broker_at(q->image, i);
         const struct meta_endpoint *e = meta_broker_endpoint(b, q->listener);
-        if (b->fenced || e == NULL)
+        if ((b->fenced && !include_fenced) || e == NULL)
             continue;
         struct kw_metadata_response_broker *out = &ret->brokers[ret->brokers_count++];
         kw_metadata_response_broker_init(out);
@@ -68,7 +69,7 @@ static int16_t leader_of(const struct meta_query *q, const struct meta_partition
 {
     const struct meta_broker *b = p->leader >= 0 ? meta_image_broker(q->image, p->leader) : NULL;
     *ret_leader = -1;
-    if (b == NULL || p->leader == q->dead_leader)
+    if (b == NULL)
         return KW_LEADER_NOT_AVAILABLE;
     if (meta_broker_endpoint(b, q->listener) == NULL)
         return version >= 6 ? KW_LISTENER_NOT_FOUND : KW_LEADER_NOT_AVAILABLE;

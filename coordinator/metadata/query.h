@@ -17,18 +17,15 @@ struct meta_query {
     const struct meta_image *image;
     struct kb_arena *arena;
     const char *listener; /* the asking client's; brokers without it are left out */
-    /* Rule 10.5: a leader that is not named, -1 = none: its partitions get
-     * LEADER_NOT_AVAILABLE. */
-    int32_t dead_leader;
 };
 
 /* What everybody may do with a topic, as bits of Kafka's AclOperation: Read Write Create Delete
  * Alter Describe DescribeConfigs AlterConfigs. */
 enum { META_TOPIC_OPERATIONS = 3576 };
 
-/* Live brokers with the listener, in order of id; all registered ones when fenced ones count too.
- */
-int meta_query_metadata_brokers(const struct meta_query *q, struct kw_metadata_response *ret);
+/* Brokers with the listener, in order of id; fenced ones only if they count too. */
+int meta_query_metadata_brokers(const struct meta_query *q, bool include_fenced,
+                                struct kw_metadata_response *ret);
 /* One topic, partitions included, error NONE. version decides LISTENER_NOT_FOUND and offline ones.
  */
 int meta_query_metadata_topic(const struct meta_query *q, const struct meta_topic *topic,

@@ -7,8 +7,7 @@
 
 static struct meta_query ask(struct toy *t)
 {
-    return (struct meta_query){
-        .image = t->committed, .arena = &t->arena, .listener = "PLAINTEXT", .dead_leader = -1};
+    return (struct meta_query){.image = t->committed, .arena = &t->arena, .listener = "PLAINTEXT"};
 }
 
 START_TEST(metadata__brokers_and_leaders)
@@ -19,7 +18,7 @@ START_TEST(metadata__brokers_and_leaders)
     struct kw_metadata_response_topic topic;
     (void)toy_topic(t, "a", "3,1", "min.insync.replicas=1");
     kw_metadata_response_init(&resp);
-    ck_assert_int_eq(meta_query_metadata_brokers(&q, &resp), 0);
+    ck_assert_int_eq(meta_query_metadata_brokers(&q, false, &resp), 0);
     ck_assert_int_eq(resp.brokers_count, 3);
     ck_assert_int_eq(resp.brokers[1].port, 9094);
     ck_assert(kw_str_is(resp.cluster_id, "toy-cluster"));
@@ -29,12 +28,6 @@ START_TEST(metadata__brokers_and_leaders)
     ck_assert_int_eq(topic.partitions[0].leader_id, 3);
     ck_assert_int_eq(topic.partitions[0].isr_nodes_count, 2);
     ck_assert_int_eq(topic.partitions[0].offline_replicas_count, 0);
-    /* 10.5: a leader whose link closed is not named. */
-    q.dead_leader = 3;
-    (void)meta_query_metadata_topic(&q, meta_image_topic(t->committed, "a"), 9, &topic);
-    ck_assert_int_eq(topic.partitions[0].leader_id, -1);
-    ck_assert_int_eq(topic.partitions[0].error_code, KW_LEADER_NOT_AVAILABLE);
-    q.dead_leader = -1;
     q.listener = "OTHER";
     (void)meta_query_metadata_topic(&q, meta_image_topic(t->committed, "a"), 9, &topic);
     ck_assert_int_eq(topic.partitions[0].error_code, KW_LISTENER_NOT_FOUND);
@@ -43,8 +36,10 @@ START_TEST(metadata__brokers_and_leaders)
     q.listener = "PLAINTEXT";
     toy_kill(t, 3);
     toy_tick(t);
-    (void)meta_query_metadata_brokers(&q, &resp);
+    (void)meta_query_metadata_brokers(&q, false, &resp);
     ck_assert_int_eq(resp.brokers_count, 2);
+    (void)meta_query_metadata_brokers(&q, true, &resp);
+    ck_assert_int_eq(resp.brokers_count, 3);
     (void)meta_query_metadata_topic(&q, meta_image_topic(t->committed, "a"), 9, &topic);
     ck_assert_int_eq(topic.partitions[0].leader_id, 1);
     ck_assert_int_eq(topic.partitions[0].offline_replicas_count, 1);

@@ -10,7 +10,7 @@
 #include "tests/sim/sim_net.h"
 #include "tests/unit/unit.h"
 
-enum { NODES = 3, PARTITIONS = 3, ASKED = 2 };
+enum { NODES = 3, PARTITIONS = 3, ASKED = 2, OTHER = 1 };
 
 struct stage {
     struct sim_world *world;
@@ -56,6 +56,17 @@ static void create_topic(struct stage *s, int16_t replicas)
     sim_world_run_for(s->world, 1000);
 }
 
+static void take_brokers(void *arg, const void *response)
+{
+    struct stage *s = arg;
+    const struct kw_metadata_response *rs = response;
+    ck_assert_ptr_nonnull(rs);
+    memset(s->brokers, 0, sizeof(s->brokers));
+    for (int32_t i = 0; i < rs->brokers_count; i++)
+        s->brokers[rs->brokers[i].node_id] = true;
+    s->answered = true;
+}
+
 static void take_metadata(void *arg, const void *response)
 {
     struct stage *s = arg;
@@ -66,9 +77,7 @@ static void take_metadata(void *arg, const void *response)
     for (int32_t i = 0; i < PARTITIONS; i++)
         s->leaders[rs->topics[0].partitions[i].partition_index] =
             rs->topics[0].partitions[i].leader_id;
-    for (int32_t i = 0; i < rs->brokers_count; i++)
-        s->brokers[rs->brokers[i].node_id] = true;
-    s->answered = true;
+    take_brokers(s, rs);
 }
 
 /* Returns how long the answer took. */
@@ -318,6 +327,53 @@ START_TEST(metadata__of_a_broker_that_hears_nobody_names_no_leader)
 }
 END_TEST
 
+/* As a tool asks: for no topics (0) or all (-1). */
+static bool tool_is_told_of(struct stage *s, int32_t broker, int32_t topics_count)
+{
+    struct kw_metadata_request rq;
+    kw_metadata_request_init(&rq);
+    rq.topics_count = topics_count;
+    s->answered = false;
+    sim_client_call(s->client, OTHER, KW_API_METADATA, &rq, take_brokers, s);
+    ck_assert(sim_world_run_until_flag(s->world, &s->answered, 8000));
+    return s->brokers[broker];
+}
+
+START_TEST(metadata__lists_a_killed_leader_a_second_longer)
+{
+    struct stage s;
+    stage_init(&s, 1, NODES);
+    int partition = partition_led_by(&s, ASKED);
+    sim_cluster_kill(s.cluster, ASKED - 1, false);
+    (void)ask(&s, OTHER);
+    ck_assert_int_gt(s.leaders[partition], 0);
+    ck_assert_int_ne(s.leaders[partition], ASKED);
+    ck_assert(s.brokers[ASKED]);
+    ck_assert(!tool_is_told_of(&s, ASKED, 0));
+    ck_assert(!tool_is_told_of(&s, ASKED, -1));
+    sim_world_run_for(s.world, 1000);
+    (void)ask(&s, OTHER);
+    ck_assert(!s.brokers[ASKED]);
+    stage_release(&s);
+}
+END_TEST
+
+START_TEST(metadata__drops_a_silent_leader_with_its_partitions)
+{
+    struct stage s;
+    stage_init(&s, 1, NODES);
+    int partition = partition_led_by(&s, ASKED);
+    isolate_asked(&s);
+    for (int i = 0; i < 100 && (s.leaders[partition] == ASKED || s.leaders[partition] < 0); i++) {
+        sim_world_run_for(s.world, 50);
+        (void)ask(&s, OTHER);
+    }
+    ck_assert_int_gt(s.leaders[partition], 0);
+    ck_assert(!s.brokers[ASKED]);
+    stage_release(&s);
+}
+END_TEST
+
 static void take_with_brokers(void *arg, const void *response)
 {
     const struct kw_metadata_response *rs = response;
@@ -375,7 +431,8 @@ START_TEST(metadata__without_brokers_has_no_topics)
 END_TEST
 
 UNIT_MAIN("node_metadata_hold", metadata__waits_for_a_live_broker,
-          metadata__without_brokers_has_no_topics,
+          metadata__without_brokers_has_no_topics, metadata__lists_a_killed_leader_a_second_longer,
+          metadata__drops_a_silent_leader_with_its_partitions,
           metadata__of_a_broker_that_hears_nobody_names_no_leader,
           metadata__of_a_broker_that_starts_names_no_former_leader,
           metadata__of_a_broker_that_returns_names_no_former_leader,
