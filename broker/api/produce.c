@@ -136,8 +136,10 @@ static void on_appended(struct node_append_op *append)
 static void cancel(struct node_request *rq)
 {
     struct produce_op *op = rq->op;
-    if (op->waits && !rq->node->freeing)
-        return; /* what has come is appended, whether or not somebody waits for the answer */
+    /* What has come is appended, whether or not somebody waits for the answer. With acks=0 nobody
+     * ever did: a batch that still waits for space was sent, as its producer sees it. */
+    if ((op->waits || op->acks == 0) && !rq->node->freeing)
+        return;
     if (op->waits)
         TAILQ_REMOVE(&rq->node->produce_turns->waiting, op, turns);
     for (size_t i = 0; i < op->count; i++) {
