@@ -470,6 +470,7 @@ static bool finish_round(struct srv_env *e)
     bool moved = true;
     bool soon = srv_timers_run_soon(&e->timers);
     e->stats.rounds++;
+    srv_mailbox_next_round(&e->mailbox);
     submit(e); /* the disk starts before the sending does */
     e->slice_us = 0;
     for (int i = 0; i < STEPS_PER_ROUND && moved && !srv_env_slice_over(e); i++)

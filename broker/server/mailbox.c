@@ -9,6 +9,10 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
+/* libevent turns to clients, and ends a round, only when it finds nothing of the first priority.
+ * Results that start the next read or job may never let it, and nothing would be sent. */
+#define TURNS_PER_ROUND 2
+
 static void deliver(evutil_socket_t fd, short what, void *arg)
 {
     struct srv_mailbox *m = arg;
@@ -29,6 +33,14 @@ static void deliver(evutil_socket_t fd, short what, void *arg)
     m->taken_capacity = capacity;
     for (size_t i = 0; i < count; i++)
         posts[i].fn(m->env, posts[i].ptr, posts[i].result);
+    if (++m->turns == TURNS_PER_ROUND)
+        (void)event_del(m->event);
+}
+
+void srv_mailbox_next_round(struct srv_mailbox *m)
+{
+    if (m->turns < TURNS_PER_ROUND || event_add(m->event, NULL) == 0)
+        m->turns = 0;
 }
 
 int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop, void *env)

@@ -23,6 +23,7 @@ struct srv_mailbox {
     size_t capacity;
     struct srv_post *taken; /* the loop's */
     size_t taken_capacity;
+    unsigned turns; /* deliveries in this round */
     int event_fd;
     struct event *event;
     void *env;
@@ -30,6 +31,8 @@ struct srv_mailbox {
 /* 0 or negative; the mailbox may be released in either case. */
 int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop, void *env);
 void srv_mailbox_release(struct srv_mailbox *m);
+/* Between rounds: what has had its turns in the last one is listened to again. */
+void srv_mailbox_next_round(struct srv_mailbox *m);
 /* Hand every waiting post to fn instead of delivering it; for the end, without threads. */
 void srv_mailbox_drain(struct srv_mailbox *m, void (*fn)(const struct srv_post *post));
 /* From any thread. */

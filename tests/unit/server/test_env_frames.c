@@ -371,6 +371,78 @@ START_TEST(pause__goes_on_beside_links_that_take_all_the_time)
 }
 END_TEST
 
+/* Work in steps, each begun by the result of the last, as the loading of groups. The next result is
+ * always there before the loop looks, as it is when several such chains run side by side. */
+#define STEPS_MAX 1000
+
+struct step {
+    struct kb_job job;
+    struct steps *steps;
+    _Atomic bool ran;
+};
+struct steps {
+    struct kb_env *env;
+    struct step work[STEPS_MAX];
+    struct step behind[STEPS_MAX]; /* of one thread: when it has run, work has been reported */
+    size_t count;
+};
+
+static int step_run(struct kb_job *job, struct kb_fs *fs)
+{
+    (void)fs;
+    ((struct step *)job)->ran = true;
+    return 0;
+}
+
+static void step_ignored(struct kb_job *job, int result)
+{
+    (void)job;
+    (void)result;
+}
+
+static void step_next(struct kb_job *job, int result)
+{
+    struct steps *s = ((struct step *)job)->steps;
+    (void)result;
+    if (s->count == STEPS_MAX)
+        return;
+    struct step *work = &s->work[s->count];
+    struct step *behind = &s->behind[s->count++];
+    work->steps = s;
+    work->job = (struct kb_job){.run = step_run, .done = step_next};
+    behind->job = (struct kb_job){.run = step_run, .done = step_ignored};
+    kb_env_job(s->env, &work->job);
+    kb_env_job(s->env, &behind->job);
+    while (!behind->ran)
+        (void)usleep(100);
+}
+
+START_TEST(round__ends_beside_results_that_never_do)
+{
+    static struct steps steps;
+    struct step first = {.steps = &steps};
+    struct world w;
+    struct service s;
+    uint8_t buffer[64];
+    world_open(&w, &(struct srv_env_options){.job_threads = 1});
+    service_open(&s, &w, &plain);
+    int fd = client_open(&s);
+    while (s.last == NULL)
+        srv_env_round(w.srv, 10);
+    ck_assert_int_eq(send(fd, buffer, make_frame(buffer, "hello"), MSG_NOSIGNAL), 9);
+    steps.env = w.env;
+    step_next(&first.job, 0);
+    ck_assert_uint_eq(client_read(&s, fd, buffer, 9), 9);
+    ck_assert_uint_lt(steps.count, STEPS_MAX);
+    size_t count = steps.count;
+    while (steps.count < count + 3 && steps.count < STEPS_MAX) /* nor are they forgotten */
+        srv_env_round(w.srv, 10);
+    (void)close(fd);
+    service_close(&s);
+    world_close(&w);
+}
+END_TEST
+
 UNIT_MAIN("env_frames", frame__tells_how_much_of_it_has_come,
           frame__cut_at_every_byte_arrives_whole,
           frame__size_out_of_bounds_closes_only_that_connection,
@@ -378,4 +450,5 @@ UNIT_MAIN("env_frames", frame__tells_how_much_of_it_has_come,
           pause__delivers_one_request_at_a_time_and_keeps_order, pause__notices_a_peer_that_leaves,
           send__slow_reader_is_congested_then_drains,
           close__after_send_loses_nothing_even_with_unread_input, connections__two_hundred_at_once,
-          pause__goes_on_beside_links_that_take_all_the_time)
+          pause__goes_on_beside_links_that_take_all_the_time,
+          round__ends_beside_results_that_never_do)
