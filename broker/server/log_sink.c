@@ -1,6 +1,7 @@
 #include "broker/server/log_sink.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -174,6 +175,10 @@ static void write_out(int fd, const uint8_t *data, size_t size)
         ssize_t n = write(fd, data, size);
         if (n < 0 && errno == EINTR)
             continue;
+        if (n < 0 && errno == EAGAIN) { /* whoever shares it may have made it non-blocking */
+            (void)poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, -1);
+            continue;
+        }
         if (n <= 0)
             return; /* nobody reads: there is no better place to say so */
         data += n;

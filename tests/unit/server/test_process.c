@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -340,6 +341,30 @@ START_TEST(log__stuck_reader_does_not_hold_up_the_writer)
 }
 END_TEST
 
+/* A pipe or terminal shared with a process that has made it non-blocking, as Node.js does. */
+START_TEST(log__waits_for_a_slow_reader_also_without_blocking)
+{
+    int fds[2];
+    char text[4096] = "";
+    size_t filled = 0;
+    ck_assert_int_eq(pipe2(fds, O_NONBLOCK), 0);
+    while (write(fds[1], text, sizeof(text)) > 0)
+        filled += sizeof(text);
+    struct srv_log_options o = {.fd = fds[1], .level = KB_LOG_INFO, .node_id = 1};
+    ck_assert_int_eq(srv_log_open(&o), 0);
+    kb_log_error("test", "event=important");
+    srv_log_flush(); /* gives up */
+    for (; filled > 0; filled -= sizeof(text))
+        ck_assert_int_eq(read(fds[0], text, sizeof(text)), sizeof(text));
+    ck_assert_int_eq(poll(&(struct pollfd){.fd = fds[0], .events = POLLIN}, 1, 10000), 1);
+    ck_assert_int_gt(read(fds[0], text, sizeof(text) - 1), 0);
+    ck_assert_ptr_nonnull(strstr(text, "event=important\n"));
+    srv_log_close();
+    (void)close(fds[0]);
+    (void)close(fds[1]);
+}
+END_TEST
+
 START_TEST(log__stuck_reader_does_not_hold_up_the_end)
 {
     int fds[2];
@@ -357,4 +382,6 @@ UNIT_MAIN("process", process__starts_warns_and_stops_on_a_signal,
           process__second_signal_ends_it_also_behind_the_loop,
           process__failures_have_a_status_and_a_sentence, process__names_who_holds_its_port,
           port_holder__names_who_listens, log__lines_have_the_documented_form,
-          log__stuck_reader_does_not_hold_up_the_writer, log__stuck_reader_does_not_hold_up_the_end)
+          log__stuck_reader_does_not_hold_up_the_writer,
+          log__waits_for_a_slow_reader_also_without_blocking,
+          log__stuck_reader_does_not_hold_up_the_end)
