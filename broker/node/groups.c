@@ -503,10 +503,8 @@ static void on_bytes(struct node_load *load, int result)
     if (g->read.offset >= g->load_end) {
         g->load_complete = true;
         load_finish(g);
-    } else if (nothing) {
-        kb_timer_arm(g->timer, LOAD_AGAIN_MS);
-    } else {
-        load_more(g);
+    } else { /* an event of its own (7.7): what is in memory is read without waiting */
+        kb_timer_arm(g->timer, nothing ? LOAD_AGAIN_MS : 0);
     }
 }
 

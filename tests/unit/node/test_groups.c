@@ -255,6 +255,40 @@ static int32_t loading_node(struct scenario *s)
     return -1;
 }
 
+/* 7.7: a log that is all in memory is not loaded in one event; heartbeats would wait for it. */
+START_TEST(loading__goes_a_megabyte_at_a_time)
+{
+    enum { ID_BYTES = 32000, MEGABYTES = 4 };
+    static char id[ID_BYTES];
+    struct scenario s;
+    struct commit c;
+    int events = 0;
+    scenario_start(&s, 8);
+    scenario_until(&s, commits, 20000, "a first commit");
+    int32_t old = coordinator(&s);
+    memset(id, 'g', ID_BYTES);
+    for (int bytes = 0; bytes < MEGABYTES << 20; bytes += ID_BYTES) {
+        commit_init(&c, &s, 7);
+        c.rq.group_id = (struct kw_str){id, ID_BYTES};
+        (void)scenario_call(&s, old, KW_API_OFFSET_COMMIT, &c.rq, read_commit, &c);
+        ck_assert_int_eq(c.error, KW_NONE);
+    }
+    ck_assert_int_eq(commit(&s, 7), KW_NONE);
+    for (uint32_t i = 0; i < 3; i++)
+        sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, i)))->cold_ppm = 0;
+    scenario_run_for(&s, 500); /* followers know that all is committed */
+    sim_cluster_kill(s.cluster, (uint32_t)old - 1, false);
+    uint64_t end_us = sim_world_now_us(s.world) + 1000000;
+    while (sim_world_now_us(s.world) < end_us) {
+        ck_assert(sim_world_step(s.world));
+        events += loading_node(&s) > 0;
+    }
+    ck_assert_int_ge(events, MEGABYTES);
+    scenario_until(&s, fetches_seven, 20000, "what was committed last");
+    scenario_end(&s);
+}
+END_TEST
+
 /* A request that waits for its shard is looked at whenever something moves, and costs no more each
  * time. */
 START_TEST(loading__is_waited_for_at_no_growing_cost)
@@ -614,8 +648,8 @@ START_TEST(large_group__is_written_in_parts)
 }
 END_TEST
 
-UNIT_MAIN("node_groups", large_group__is_written_in_parts, fetch__of_many_groups,
-          takeover__after_a_clock_jump_expires_nothing,
+UNIT_MAIN("node_groups", loading__goes_a_megabyte_at_a_time, large_group__is_written_in_parts,
+          fetch__of_many_groups, takeover__after_a_clock_jump_expires_nothing,
           start__believes_no_clock_that_jumps_afterwards, commit__that_does_not_end_is_answered,
           readers__wait_for_what_they_saw, loading__is_waited_for_at_no_growing_cost,
           full_disks__cost_no_shard, topic_deleted__waits_until_it_can_be_appended,
