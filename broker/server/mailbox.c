@@ -74,9 +74,11 @@ void srv_mailbox_release(struct srv_mailbox *m)
 
 void srv_mailbox_drain(struct srv_mailbox *m, void (*fn)(const struct srv_post *post))
 {
+    (void)pthread_mutex_lock(&m->lock); /* a resolver's thread is never waited for */
     for (size_t i = 0; i < m->count; i++)
         fn(&m->posts[i]);
     m->count = 0;
+    (void)pthread_mutex_unlock(&m->lock);
 }
 
 void srv_mailbox_post(struct srv_mailbox *m, const struct srv_post *posts, size_t count)

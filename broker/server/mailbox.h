@@ -33,7 +33,7 @@ int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop, void *env);
 void srv_mailbox_release(struct srv_mailbox *m);
 /* Between rounds: what has had its turns in the last one is listened to again. */
 void srv_mailbox_next_round(struct srv_mailbox *m);
-/* Hand every waiting post to fn instead of delivering it; for the end, without threads. */
+/* Hand every waiting post to fn instead of delivering it; for the end. fn must not post. */
 void srv_mailbox_drain(struct srv_mailbox *m, void (*fn)(const struct srv_post *post));
 /* From any thread. */
 void srv_mailbox_post(struct srv_mailbox *m, const struct srv_post *posts, size_t count);
