@@ -6,6 +6,7 @@
 #include <openssl/rand.h>
 #include <signal.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -82,6 +83,13 @@ static void file_set_path(struct kb_file *kf, const char *path)
     srv_workers_close_fd(&e->readers, srv_file_set_path((struct srv_file *)kf, path));
 }
 
+/* Linux 5.9 and 5.10 may answer a read that would wait with 0 (readv(2), BUGS). */
+static bool is_end_of_file(int fd, uint64_t position)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && position >= (uint64_t)st.st_size;
+}
+
 int64_t srv_env_read_now(struct srv_env *e, struct srv_file *f, uint64_t position, void *ret,
                          size_t size)
 {
@@ -94,8 +102,10 @@ int64_t srv_env_read_now(struct srv_env *e, struct srv_file *f, uint64_t positio
     while (result >= 0 && (size_t)result < size) {
         struct iovec iov = {(uint8_t *)ret + result, size - (size_t)result};
         ssize_t n = preadv2(o->fd, &iov, 1, (off_t)(position + (uint64_t)result), RWF_NOWAIT);
-        if (n == 0)
+        if (n == 0) {
+            result = is_end_of_file(o->fd, position + (uint64_t)result) ? result : -KB_EAGAIN;
             break;
+        }
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0) {

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 
 #include "tests/unit/server/world.h"
@@ -381,6 +382,13 @@ static void on_read(struct kb_read *r, int64_t result)
     ((struct reading *)r)->done = true;
 }
 
+static bool as_linux_5_10; /* which may answer a read that would wait with 0: readv(2), BUGS */
+
+ssize_t preadv2(int fd, const struct iovec *iov, int count, off_t position, int flags)
+{
+    return as_linux_5_10 ? 0 : syscall(SYS_preadv2, fd, iov, count, position, 0L, flags);
+}
+
 /* Some file systems have no reads that never wait (overlayfs on some kernels). */
 static bool can_read_now(const char *path)
 {
@@ -414,6 +422,9 @@ START_TEST(read__by_a_reader_and_at_once)
     } else {
         ck_assert_int_eq(kb_env_read_now(w.env, f, 990, buffer, 300), -KB_EAGAIN);
     }
+    as_linux_5_10 = true;
+    ck_assert_int_eq(kb_env_read_now(w.env, f, 990, buffer, 10), -KB_EAGAIN);
+    as_linux_5_10 = false;
     (void)kb_file_unref(f);
     struct kb_file *missing = kb_file_new(w.env, "./no/such/file");
     r = (struct reading){.r = {.file = missing, .buffer = buffer, .size = 1, .done = on_read}};
