@@ -341,10 +341,15 @@ static void compact_if_due(struct node *n, int64_t wall_ms)
 /* ---- the clock
  * -------------------------------------------------------------------------------------------- */
 
-void node_retention_tick(struct node *n, uint64_t now_ms)
+/* Before the registration logs have the defaults, and the image is of a former life, of any age. */
+static bool knows_configs(const struct node *n)
 {
-    struct node_retention *t = retention_of(n);
-    struct node_partition *p = NULL;
+    return n->broker_epoch != 0;
+}
+
+static void clean_if_due(struct node *n, uint64_t now_ms)
+{
+    struct node_retention *t = n->retention;
     if (now_ms >= t->retention_ms) {
         uint64_t ticks = n->config.retention_check_ms / ROUND_TICKS_MS + 1;
         t->retention_ms = now_ms + n->config.retention_check_ms;
@@ -359,6 +364,14 @@ void node_retention_tick(struct node *n, uint64_t now_ms)
         t->compact_ms = now_ms + n->config.cleaner_backoff_ms;
         compact_if_due(n, old_wall_ms(n));
     }
+}
+
+void node_retention_tick(struct node *n, uint64_t now_ms)
+{
+    struct node_retention *t = retention_of(n);
+    struct node_partition *p = NULL;
+    if (knows_configs(n))
+        clean_if_due(n, now_ms);
     if (now_ms >= t->expire_ms) {
         t->expire_ms = now_ms + EXPIRE_CHECK_MS;
         for (p = n->partitions; p != NULL; p = p->hh.next) {
