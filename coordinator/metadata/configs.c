@@ -233,9 +233,9 @@ static struct meta_verdict finish(struct alteration *a, bool validate_only,
     return meta_fine();
 }
 
-/* What the new values mean for partitions, in the same batch: a changed minimum clears the ELRs it
- * governs (rule 3.2; with an empty ISR nothing was acknowledged meanwhile, and the ELR is all there
- * is); a topic turned strong is not yet known to have synced (4.4). */
+/* What the new values mean for partitions, in the same batch: a minimum that the ISR now meets
+ * clears the ELR (rules 3.2, 4.3; below it the high watermark goes on standing still, and the
+ * members keep all that counts); a topic turned strong is not yet known to have synced (4.4). */
 static void emit_consequences(struct meta_controller *c, struct meta_result *result)
 {
     struct meta_plan plan = meta_plan_make(c, 0, result);
@@ -254,8 +254,7 @@ static void emit_consequences(struct meta_controller *c, struct meta_result *res
             const struct meta_partition *p = t->partitions[k];
             struct meta_change ch;
             meta_change_begin(&ch, p);
-            if (meta_min_isr(c->image, p) != meta_min_isr(next, next->topics[i]->partitions[k]) &&
-                p->isr_count > 0)
+            if (p->isr_count >= (size_t)meta_min_isr(next, next->topics[i]->partitions[k]))
                 ch.elr_count = 0;
             if (was_strong != strong && p->unsynced != strong) {
                 ch.unsynced = strong;

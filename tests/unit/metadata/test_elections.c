@@ -268,7 +268,7 @@ START_TEST(elect__weak_topic_whose_last_member_lost_its_log)
 }
 END_TEST
 
-/* 3.2: a changed minimum clears the ELRs it governs in the same batch, but never the last hope. */
+/* 3.2: a changed minimum that the ISR meets clears the ELR in the same batch. */
 START_TEST(min_isr__change_clears_the_elr)
 {
     struct toy *t = toy_up(3);

@@ -1,5 +1,5 @@
 /* Configs of a topic change, or are not yet known, while brokers are away. Nothing is deleted by a
- * value that does not count. */
+ * value that does not count, and no good copy loses its right to lead. */
 #include "broker/node/node_internal.h"
 #include "tests/unit/node/scenario.h"
 
@@ -94,6 +94,75 @@ START_TEST(compaction__does_not_go_by_the_image_of_a_former_life)
 }
 END_TEST
 
+static void ignore_answer(void *arg, const void *response)
+{
+}
+
+static void ask_to_set(struct scenario *s, uint32_t node, const char *name, const char *value)
+{
+    struct kw_incremental_alter_configs_request_config config = {.name = kw_str_of(name),
+                                                                 .value = kw_str_of(value)};
+    struct kw_incremental_alter_configs_request_resource resource = {
+        .resource_type = META_RESOURCE_TOPIC, .configs = &config, .configs_count = 1};
+    struct kw_incremental_alter_configs_request rq = {.resources = &resource, .resources_count = 1};
+    resource.resource_name = kw_str_of("orders");
+    scenario_ask(s, (int32_t)node + 1, KW_API_INCREMENTAL_ALTER_CONFIGS, &rq, ignore_answer, NULL);
+}
+
+static const struct meta_partition *partition_of(const struct node *n)
+{
+    return meta_topic_partition(meta_image_topic(n->image, "orders"), 0);
+}
+
+static bool produces(struct scenario *s)
+{
+    return scenario_leader(s) > 0 && scenario_produce(s, "w") == KW_NONE;
+}
+
+/* The leader is alone in the ISR and acknowledges nothing. As soon as there is a quorum again the
+ * minimum changes, and is still not met. Then the leader's disk is lost. */
+static void lose_the_leader_after_a_change(const char *from, const char *to)
+{
+    struct scenario s;
+    scenario_start(&s, 804);
+    scenario_set_config(&s, "orders", "min.insync.replicas", from);
+    fill(&s, 0);
+    uint32_t leader = (uint32_t)scenario_leader(&s) - 1;
+    for (uint32_t i = 1; i < NODES; i++) {
+        ck_assert(sim_cluster_stop(s.cluster, (leader + i) % NODES));
+        scenario_run_for(&s, 10000);
+    }
+    ask_to_set(&s, leader, "min.insync.replicas", to);
+    sim_cluster_start(s.cluster, (leader + 1) % NODES);
+    struct node *n = sim_cluster_node(s.cluster, leader);
+    for (int ms = 0; meta_min_isr(n->image, partition_of(n)) != to[0] - '0'; ms++) {
+        ck_assert_int_lt(ms, LIMIT_MS);
+        scenario_run_for(&s, 1);
+    }
+    ck_assert_uint_eq(partition_of(n)->isr_count, 1);
+    sim_cluster_kill(s.cluster, leader, true);
+    scenario_run_for(&s, 500);
+    sim_cluster_replace_disk(s.cluster, leader, NULL);
+    for (uint32_t i = 0; i < NODES; i++)
+        sim_cluster_start(s.cluster, i);
+    scenario_until(&s, produces, LIMIT_MS, "a replica that has all leads");
+    ck_assert_int_ge(s.base_offset, RECORDS);
+    scenario_end(&s);
+}
+
+START_TEST(min_isr__raised_keeps_the_eligible)
+{
+    lose_the_leader_after_a_change("2", "3");
+}
+END_TEST
+
+START_TEST(min_isr__lowered_and_still_not_met_keeps_the_eligible)
+{
+    lose_the_leader_after_a_change("3", "2");
+}
+END_TEST
+
 UNIT_MAIN("node_configs", retention__before_registration_spares_what_is_kept_for_ever,
           retention__before_registration_spares_a_compacted_topic,
-          compaction__does_not_go_by_the_image_of_a_former_life)
+          compaction__does_not_go_by_the_image_of_a_former_life, min_isr__raised_keeps_the_eligible,
+          min_isr__lowered_and_still_not_met_keeps_the_eligible)
