@@ -53,8 +53,7 @@ uint64_t node_image_held_until(struct node *n, uint64_t asked_ms)
     return waits ? asked_ms + HOLD_MS : 0;
 }
 
-/* No controller is heard, or what it says has not reached our image: the lead may have moved. */
-static bool may_be_outdated(const struct node *n)
+bool node_image_may_be_outdated(const struct node *n)
 {
     return node_quorum_leader_id(n) < 0 || is_stalled(n) || is_catching_up(n);
 }
@@ -72,7 +71,7 @@ static bool hears_a_peer(struct node *n)
 
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
 {
-    if (m->leader < 0 || !may_be_outdated(n))
+    if (m->leader < 0 || !node_image_may_be_outdated(n))
         return false;
     if (n->broker_epoch == 0)
         return true; /* the image is of a former life, of any age */

@@ -816,6 +816,9 @@ bool node_leader_dead(struct node *n, int32_t leader);
 /* It was fenced within the last second, after its link had closed. Not one that fell silent:
  * clients give up what they sent to such a broker only when Metadata no longer lists it. */
 bool node_leader_just_replaced(struct node *n, int32_t leader);
+/* No controller is heard, or what it says has not reached our image: leads and configs may have
+ * changed. */
+bool node_image_may_be_outdated(const struct node *n);
 /* This broker is out of touch, and what it sees of the partition itself does not bear out that its
  * leader still leads: cut off by rule 3.7 when that is itself, else no answers to its follower
  * here; without a replica, no peer is heard; before it has registered, always. Clients without

@@ -341,10 +341,12 @@ static void compact_if_due(struct node *n, int64_t wall_ms)
 /* ---- the clock
  * -------------------------------------------------------------------------------------------- */
 
-/* Before the registration logs have the defaults, and the image is of a former life, of any age. */
+/* Before the registration logs have the defaults, and the image is of a former life, of any age.
+ * Out of touch it may miss that records are to be kept longer; but a full disk cannot wait, for
+ * without space there may never be a quorum again. */
 static bool knows_configs(const struct node *n)
 {
-    return n->broker_epoch != 0;
+    return n->broker_epoch != 0 && (!node_image_may_be_outdated(n) || n->disk_full);
 }
 
 static void clean_if_due(struct node *n, uint64_t now_ms)

@@ -109,6 +109,25 @@ static void ask_to_set(struct scenario *s, uint32_t node, const char *name, cons
     scenario_ask(s, (int32_t)node + 1, KW_API_INCREMENTAL_ALTER_CONFIGS, &rq, ignore_answer, NULL);
 }
 
+/* What it deleted there all would delete when it leads again. */
+START_TEST(retention__of_a_broker_that_is_cut_off_waits)
+{
+    struct scenario s;
+    scenario_start(&s, 803);
+    scenario_set_config(&s, "orders", "retention.ms", "15000");
+    fill(&s, 0);
+    uint32_t away = (uint32_t)scenario_leader(&s) - 1;
+    scenario_isolate(&s, away, true);
+    scenario_run_for(&s, 4000);
+    ask_to_set(&s, (away + 1) % NODES, "retention.ms", "-1");
+    scenario_run_for(&s, 15000);
+    ck_assert_int_eq(log_start_offset(replica_at(&s, (away + 1) % NODES)->log), 0);
+    scenario_isolate(&s, away, false);
+    expect_all_kept(&s);
+    scenario_end(&s);
+}
+END_TEST
+
 static const struct meta_partition *partition_of(const struct node *n)
 {
     return meta_topic_partition(meta_image_topic(n->image, "orders"), 0);
@@ -164,5 +183,6 @@ END_TEST
 
 UNIT_MAIN("node_configs", retention__before_registration_spares_what_is_kept_for_ever,
           retention__before_registration_spares_a_compacted_topic,
-          compaction__does_not_go_by_the_image_of_a_former_life, min_isr__raised_keeps_the_eligible,
+          compaction__does_not_go_by_the_image_of_a_former_life,
+          retention__of_a_broker_that_is_cut_off_waits, min_isr__raised_keeps_the_eligible,
           min_isr__lowered_and_still_not_met_keeps_the_eligible)
