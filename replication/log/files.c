@@ -295,6 +295,20 @@ int log_metadata_save(struct kb_fs *fs, const char *dir, const struct kb_uuid *t
     return r;
 }
 
+/* Durably or not at all: a start after a clean stop syncs no directory, and would build on a name
+ * that a power cut takes. */
+static int first_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
+                                uint64_t allocate_bytes)
+{
+    int r = log_segment_create(fs, dir, base_offset, allocate_bytes);
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, dir);
+    if (r != -KB_ENOSPC)
+        return r;
+    int undone = unlink_if_there(fs, dir, base_offset, ".log");
+    return undone < 0 ? undone : r;
+}
+
 int log_create_run(struct kb_fs *fs, const char *dir, int64_t first_offset,
                    const struct kb_uuid *topic_id, uint64_t allocate_bytes,
                    struct kb_view producers)
@@ -320,9 +334,7 @@ int log_create_run(struct kb_fs *fs, const char *dir, int64_t first_offset,
     if (r == 0 && !kb_uuid_is_zero(topic_id))
         r = log_metadata_save(fs, dir, topic_id, 0);
     if (r == 0)
-        r = log_segment_create(fs, dir, first_offset, allocate_bytes);
-    if (r == 0)
-        r = kb_fs_sync_dir(fs, dir);
+        r = first_segment_create(fs, dir, first_offset, allocate_bytes);
     log_bases_release(&bases);
     return r;
 }

@@ -64,7 +64,7 @@ int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc);
 void log_recovery_release(struct log_recovery *rc);
 
 /* An empty log in dir. producers: a snapshot of them at first_offset, or empty. -KB_EEXIST: there
- * are segments with bytes. */
+ * are segments with bytes. -KB_ENOSPC leaves no segment. */
 int log_create_run(struct kb_fs *fs, const char *dir, int64_t first_offset,
                    const struct kb_uuid *topic_id, uint64_t allocate_bytes,
                    struct kb_view producers);

@@ -155,6 +155,47 @@ START_TEST(restart__on_a_full_disk_then_space)
 }
 END_TEST
 
+static void read_acknowledged(void *arg, const void *response)
+{
+    const struct kw_produce_response *r = response;
+    ck_assert_ptr_nonnull(r);
+    ck_assert_int_eq(r->responses[0].partition_responses[0].error_code, KW_NONE);
+    *(bool *)arg = true;
+}
+
+/* A start after a stop in good order syncs no directory: it must find no segment whose name a power
+ * cut can take. */
+START_TEST(creation__without_space_leaves_no_segment_to_the_next_start)
+{
+    struct scenario s;
+    struct scenario_record record = {
+        .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = -1};
+    struct kb_view segment;
+    bool acknowledged = false;
+    scenario_begin(&s, 1, 1);
+    scenario_until(&s, scenario_all_running, 20000, "the broker runs");
+    struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, 0));
+    sim_disk_settings(d)->capacity_bytes = sim_disk_used_bytes(d) + 2000; /* for small files */
+    ck_assert_int_eq(scenario_create(&s, "orders"), KW_NONE);
+    scenario_run_for(&s, 1500);
+    ck_assert(sim_cluster_stop(s.cluster, 0));
+    scenario_run_for(&s, 5000);
+    relieve(&s, 0);
+    sim_cluster_start(s.cluster, 0);
+    scenario_until(&s, running_in_sync, 20000, "the broker leads");
+    sim_client_refresh(s.second);
+    scenario_run_for(&s, 10); /* within the first moments: the epoch file syncs the directory too */
+    scenario_send(&s, 1, &record, read_acknowledged, &acknowledged);
+    ck_assert(sim_world_run_until_flag(s.world, &acknowledged, 1000));
+    sim_disk_set_crash_mode(d, SIM_CRASH_DROP);
+    sim_cluster_kill(s.cluster, 0, true);
+    scenario_run_for(&s, 10);
+    ck_assert_int_eq(sim_disk_view(d, SCENARIO_LOG, true, &segment), 0);
+    ck_assert_uint_gt(segment.size, 0);
+    scenario_end(&s);
+}
+END_TEST
+
 static bool follower_is_out(struct scenario *s)
 {
     return !scenario_isr_full(s);
@@ -183,4 +224,5 @@ END_TEST
 
 UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back, leader__full_refuses_and_hands_over,
           controller__full_makes_way, restart__on_a_full_disk_then_space,
+          creation__without_space_leaves_no_segment_to_the_next_start,
           reset__cut_short_goes_on_with_space)
