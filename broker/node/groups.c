@@ -513,13 +513,12 @@ static void on_read(struct log_read *r, int result)
     struct node_group *g = r->user;
     g->reading = false;
     if (result != LOG_READ_OK) {
-        struct node_partition *p = g->partition;
         g->failed = true;
         kb_timer_arm(g->timer, RELOAD_MS);
-        if (result == -KB_ECORRUPT) /* ends the lead, and g with it */
-            node_partition_damaged(p, log_generation(p->log), r->offset);
+        node_scrub_read_ended(g->partition, r, result); /* may end the lead, and g with it */
         return;
     }
+    node_scrub_read_ended(g->partition, r, result);
     g->copying = true;
     g->load.done = on_bytes;
     g->load.user = g;

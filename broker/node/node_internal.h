@@ -292,7 +292,7 @@ struct node_partition {
     bool propose;                             /* rep_proposal is to be sent */
     enum rep_report report;                   /* standing report to the controller */
     uint64_t report_ms;                       /* not before */
-    bool hand_over;                           /* the disk is full: ask for another leader once */
+    bool hand_over;                           /* ask for another leader once */
     TAILQ_HEAD(, node_append_op) retry_waits; /* appends that wait for space, in order */
     TAILQ_HEAD(, node_refused) refused;       /* refused.c */
     size_t refused_count;
@@ -304,13 +304,18 @@ struct node_partition {
     TAILQ_HEAD(, node_fetch_wait) fetch_waits; /* client fetches parked on this partition */
     struct node_group *group; /* groups.c: shard, when this is a led __consumer_offsets partition */
     struct node_fetcher_entry *fetch_entry; /* fetcher.c */
-    uint32_t scrub_round;                   /* the last one that met it */
-    bool compaction_failed;                 /* the last one: others come first */
-    bool retention_goes_on;                 /* the last pass removed some segments; maybe not all */
-    uint32_t retention_round;               /* likewise */
-    struct meta_log_config config;          /* the topic's, as of configs_changed == config_seen */
-    uint64_t config_seen;                   /* 0: look it up again */
-    UT_hash_handle hh;                      /* by (topic id, index) */
+    struct {
+        int64_t offset;
+        int32_t leader_epoch;
+        uint64_t first_ms, last_ms; /* last_ms 0: none */
+    } unreadable;                   /* where the leader's reads fail (scrub.c) */
+    uint32_t scrub_round;           /* the last one that met it */
+    bool compaction_failed;         /* the last one: others come first */
+    bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
+    uint32_t retention_round;       /* likewise */
+    struct meta_log_config config;  /* the topic's, as of configs_changed == config_seen */
+    uint64_t config_seen;           /* 0: look it up again */
+    UT_hash_handle hh;              /* by (topic id, index) */
 };
 
 /* Open what the directory holds; node_recovered() runs when all of it is open. */
@@ -358,6 +363,9 @@ void node_retention_free(struct node *n);
 /* scrub.c: closed segments are read now and then, to find what has gone bad */
 void node_scrub_tick(struct node *n, uint64_t now_ms);
 void node_scrub_free(struct node *n);
+/* A read of p's log for a client, a follower or a group shard ended with this result. Damage, and
+ * errors that stay, are acted on: p may lead no more when this returns. */
+void node_scrub_read_ended(struct node_partition *p, const struct log_read *r, int result);
 
 /* One batch for one partition. done runs exactly once, maybe before node_append returns. */
 /* Which batch of an idempotent producer; producer_id -1: of another. */
@@ -636,6 +644,8 @@ void node_propose_again(struct node *n);
 void node_report(struct node_partition *p, enum rep_report report);
 /* Its log finds no space: another leader is wanted, not more often than it may be asked for. */
 void node_report_disk_full(struct node_partition *p);
+/* The same wish for another reason. The replica stays in the ISR. */
+void node_hand_over(struct node_partition *p);
 
 /* ---- client.c: Kafka connections
  * ------------------------------------------------------------------ */

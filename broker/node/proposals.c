@@ -289,6 +289,11 @@ void node_report_disk_full(struct node_partition *p)
 {
     kb_log_rate_warn(&p->node->proposals->rate, node_now(p->node), "partition",
                      "event=disk_full tp=%s-%d action=hand_over", p->topic, p->index);
+    node_hand_over(p);
+}
+
+void node_hand_over(struct node_partition *p)
+{
     if (p->hand_over || p->report_ms > node_now(p->node))
         return;
     p->hand_over = true;

@@ -39,6 +39,7 @@ static void log_result(struct node_read_op *op, int result)
         finish(op, KW_NOT_LEADER_OR_FOLLOWER);
         return;
     }
+    node_scrub_read_ended(p, &op->log_read, result);
     switch (result) {
     case LOG_READ_OK:
         op->more = op->records.size > 0 && op->log_read.next_offset < op->log_read.bound_offset;
@@ -51,10 +52,6 @@ static void log_result(struct node_read_op *op, int result)
     case -KB_ELIMIT:
         op->no_memory = true;
         finish(op, KW_NONE);
-        return;
-    case -KB_ECORRUPT:
-        node_partition_damaged(p, log_generation(p->log), op->log_read.offset);
-        finish(op, KW_KAFKA_STORAGE_ERROR);
         return;
     default:
         finish(op, KW_KAFKA_STORAGE_ERROR);

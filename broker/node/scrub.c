@@ -1,12 +1,14 @@
 /* Closed segments are read once per kvorum.scrub.interval.ms, a piece at a time, so that damage is
  * found while others still have what it took (fault row 41). Which log comes next is left to
- * chance: brokers that restart often get round, too. */
+ * chance: brokers that restart often get round, too. What readers meet is judged here as well. */
 #include "broker/node/node_internal.h"
 
 enum {
     PIECE_BYTES = 1 << 20,
-    PAUSE_MS_MAX = 1000, /* between two pieces */
-    FIRST_MS_MAX = 60000 /* a start has better things to do */
+    PAUSE_MS_MAX = 1000,  /* between two pieces */
+    FIRST_MS_MAX = 60000, /* a start has better things to do */
+    UNREADABLE_MS = 5000, /* reads that fail for so long are not the disk's bad moment */
+    UNREAD_MS = 30000,    /* a place that nobody has tried for so long is forgotten */
 };
 
 struct node_scrub {
@@ -83,18 +85,27 @@ static uint64_t pause_ms(const struct node_scrub *s)
     return ms < PAUSE_MS_MAX ? (uint64_t)ms : PAUSE_MS_MAX;
 }
 
-/* Does somebody in the ISR live who has what this replica would have to drop? */
-static bool others_have_it(const struct node_partition *p)
+/* How many in the ISR live who have what this replica would have to drop? */
+static size_t other_copies(const struct node_partition *p)
 {
+    size_t count = 0;
     struct rep_image image;
     struct rep_image_replica replicas[REP_REPLICAS_MAX];
     if (!node_image_partition(p->node, &p->topic_id, p->index, &image, replicas))
-        return false;
+        return 0;
     for (size_t i = 0; i < image.n_replicas; i++)
         if (replicas[i].node_id != p->node->config.node_id && replicas[i].in_isr &&
             !replicas[i].fenced)
-            return true;
-    return false;
+            count++;
+    return count;
+}
+
+static void tell_only_copy(const struct node_partition *p, int64_t from, int error)
+{
+    kb_log_error("scrub",
+                 "event=damaged_only_copy tp=%s-%d from=%lld error=%s action=\"no other replica is "
+                 "in sync; copy what can be read\"",
+                 p->topic, p->index, (long long)from, kb_err_name(error));
 }
 
 /* Once may be the disk's bad moment; twice is damage. A replica that nobody could make whole again
@@ -107,14 +118,10 @@ static void found(struct node_scrub *s, struct node_partition *p, int result)
         return;
     }
     s->begun = false;
-    if (others_have_it(p)) {
+    if (other_copies(p) > 0)
         node_partition_damaged(p, log_generation(p->log), from);
-        return;
-    }
-    kb_log_error("scrub",
-                 "event=damaged_only_copy tp=%s-%d from=%lld error=%s action=\"no other replica is "
-                 "in sync; copy what can be read\"",
-                 p->topic, p->index, (long long)from, kb_err_name(result));
+    else
+        tell_only_copy(p, from, result);
 }
 
 static void on_read(struct log_scrub *read, int result)
@@ -180,4 +187,55 @@ void node_scrub_free(struct node *n)
     if (n->scrub != NULL)
         log_scrub_cancel(&n->scrub->read);
     n->scrub = kb_free(n->scrub);
+}
+
+/* ---- what readers meet (fault row 34) ---- */
+
+/* Have reads from this offset failed for long, and none succeeded? One place is watched at a time:
+ * readers that are stuck at different ones must not make each other's begin anew. */
+static bool stays_unreadable(struct node_partition *p, int64_t offset)
+{
+    uint64_t now_ms = node_now(p->node);
+    int32_t epoch = rep_leader_epoch(p->rep);
+    if (p->unreadable.last_ms == 0 || p->unreadable.leader_epoch != epoch ||
+        now_ms - p->unreadable.last_ms > UNREAD_MS) {
+        p->unreadable.offset = offset;
+        p->unreadable.leader_epoch = epoch;
+        p->unreadable.first_ms = now_ms;
+    }
+    if (p->unreadable.offset != offset)
+        return false;
+    bool stays = now_ms - p->unreadable.first_ms >= UNREADABLE_MS;
+    p->unreadable.last_ms = stays ? 0 : now_ms;
+    return stays;
+}
+
+/* An error, unlike a bad CRC, does not prove that the bytes are lost, and the next leader may meet
+ * one too: they are dropped only where two copies are left. Only leaders judge, one after the
+ * other, so that no two count on each other. */
+static void unreadable(struct node_partition *p, int64_t from)
+{
+    size_t copies = other_copies(p);
+    if (copies == 0) {
+        tell_only_copy(p, from, -KB_EIO);
+        return;
+    }
+    kb_log_error("scrub", "event=unreadable tp=%s-%d from=%lld action=%s", p->topic, p->index,
+                 (long long)from, copies > 1 ? "copy_anew" : "hand_over");
+    if (copies > 1)
+        node_partition_damaged(p, log_generation(p->log), from);
+    else
+        node_hand_over(p);
+}
+
+void node_scrub_read_ended(struct node_partition *p, const struct log_read *r, int result)
+{
+    if (result == LOG_READ_OK) {
+        if (r->offset <= p->unreadable.offset && p->unreadable.offset < r->next_offset)
+            p->unreadable.last_ms = 0;
+    } else if (result == -KB_ECORRUPT) {
+        node_partition_damaged(p, log_generation(p->log), r->offset);
+    } else if (result == -KB_EIO && rep_is_leader(p->rep) && stays_unreadable(p, r->offset)) {
+        unreadable(p, r->offset);
+    }
 }

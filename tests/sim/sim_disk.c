@@ -551,6 +551,8 @@ int64_t sim_inode_read(struct sim_disk *d, struct sim_inode *i, void *ret, size_
         return 0;
     if (size > i->now.size - position)
         size = i->now.size - position;
+    if (i->rot_count > 0 && sim_inode_rot_spoilt(i, position, size))
+        return -KB_EIO; /* no failure of the disk: a broker may live with it */
     memcpy(ret, i->now.data + position, size);
     if (i->rot_count > 0)
         sim_inode_rot_read(i, ret, size, position);

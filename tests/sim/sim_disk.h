@@ -101,7 +101,12 @@ int sim_disk_flip_bit(struct sim_disk *d, const char *path, uint64_t position, u
  * this header go on showing the byte as it was written: what checkers read is what should be there.
  */
 int sim_disk_rot_bit(struct sim_disk *d, const char *path, uint64_t position, unsigned bit);
-/* How many have turned so. */
+/* Somebody has read all of the file: the bits that have turned in it are in memory. */
+void sim_disk_read_ahead(struct sim_disk *d, const char *path);
+/* A bad sector: reads that touch the page of this byte fail with -KB_EIO, until it is written
+ * again. The images of this header go on showing it. */
+int sim_disk_spoil(struct sim_disk *d, const char *path, uint64_t position);
+/* How many bits have turned at rest. */
 uint64_t sim_disk_rotten(const struct sim_disk *d);
 int sim_disk_remove(struct sim_disk *d, const char *path); /* a file */
 /* The files of a directory, as a process sees them, go to another disk, with the bits that have

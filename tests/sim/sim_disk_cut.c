@@ -215,6 +215,23 @@ int sim_disk_rot_bit(struct sim_disk *d, const char *path, uint64_t position, un
     return 0;
 }
 
+void sim_disk_read_ahead(struct sim_disk *d, const char *path)
+{
+    struct sim_inode *i = sim_disk_find(d, path);
+    KB_ASSERT(i != NULL);
+    for (size_t n = 0; n < i->rot_count; n++)
+        i->rot[n].cached = i->rot[n].mask != 0;
+}
+
+int sim_disk_spoil(struct sim_disk *d, const char *path, uint64_t position)
+{
+    struct sim_inode *i = sim_disk_find(d, path);
+    if (i == NULL || i->dir || position >= i->now.size)
+        return -KB_ENOENT;
+    sim_inode_rot_add(i, position, 0);
+    return 0;
+}
+
 uint64_t sim_disk_rotten(const struct sim_disk *d)
 {
     return d->rotten;

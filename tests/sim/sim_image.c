@@ -163,6 +163,15 @@ bool sim_inode_rot_hidden(const struct sim_inode *i, uint64_t position, size_t s
     return false;
 }
 
+bool sim_inode_rot_spoilt(const struct sim_inode *i, uint64_t position, size_t size)
+{
+    for (size_t n = 0; n < i->rot_count; n++) {
+        if (i->rot[n].mask == 0 && rot_in_pages_of(&i->rot[n], position, size))
+            return true;
+    }
+    return false;
+}
+
 void sim_inode_rot_uncache(struct sim_inode *i)
 {
     for (size_t n = 0; n < i->rot_count; n++)

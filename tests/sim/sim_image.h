@@ -31,8 +31,8 @@ struct sim_range {
 /* Bits of one byte that turned on the medium. */
 struct sim_rot {
     uint64_t position;
-    uint8_t mask;
-    bool cached; /* the page was read since: memory has it as it is */
+    uint8_t mask; /* 0: its page cannot be read at all */
+    bool cached;  /* the page was read since: memory has it as it is */
 };
 
 struct sim_inode {
@@ -74,6 +74,8 @@ void sim_inode_rot_add(struct sim_inode *i, uint64_t position, uint8_t mask);
 void sim_inode_rot_read(struct sim_inode *i, uint8_t *data, size_t size, uint64_t position);
 /* Some of that range has turned and is not in memory: only a read from the disk may show it. */
 bool sim_inode_rot_hidden(const struct sim_inode *i, uint64_t position, size_t size);
+/* Some page of that range cannot be read. */
+bool sim_inode_rot_spoilt(const struct sim_inode *i, uint64_t position, size_t size);
 /* The page cache is gone. */
 void sim_inode_rot_uncache(struct sim_inode *i);
 
