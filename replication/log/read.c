@@ -31,6 +31,18 @@ int log_heads_at(struct heads *hs, uint64_t position, struct log_head *ret)
     return log_head_parse(hs->window + at, hs->size - at, ret) ? 0 : -KB_ECORRUPT;
 }
 
+/* No CRC covers base offset and epoch, so that nobody who is given them could tell. A page may have
+ * been to the disk and back since it was written. */
+static bool head_is_due(const struct log *log, const struct log_head *h, const struct range *g)
+{
+    int32_t known = log_epochs_at(&log->epochs, h->base_offset);
+    if (known >= 0 && known != h->epoch)
+        return false;
+    if (h->base_offset > g->next_offset)
+        return h->base_offset < log->gaps_below;
+    return h->base_offset == g->next_offset || g->size == 0;
+}
+
 int log_heads_find(struct heads *hs, uint64_t position, const struct want *w, struct range *ret)
 {
     struct log_head h;
@@ -52,6 +64,8 @@ int log_heads_find(struct heads *hs, uint64_t position, const struct want *w, st
         bool fits = ret->size + h.size <= w->max_bytes || (ret->size == 0 && w->min_one);
         if (h.last_offset >= w->bound || !fits)
             return 0;
+        if (hs->log != NULL && !head_is_due(hs->log, &h, ret))
+            return -KB_EAGAIN;
         ret->size += h.size;
         ret->next_offset = h.last_offset + 1;
         if (ret->next_offset >= w->bound || ret->size >= w->max_bytes)
@@ -157,8 +171,11 @@ static int read_resident(struct log *log, struct log_read *r, size_t segment, co
                          uint64_t position)
 {
     struct log_segment *s = log->segments[segment];
-    struct heads hs = {
-        .read = heads_read_now, .env = log->env, .file = s->file, .fills_left = READ_WALK_MAX};
+    struct heads hs = {.read = heads_read_now,
+                       .env = log->env,
+                       .file = s->file,
+                       .log = log,
+                       .fills_left = READ_WALK_MAX};
     struct range g;
     int e = log_heads_find(&hs, position, w, &g);
     if (e < 0)

@@ -13,7 +13,8 @@ struct heads {
     int64_t (*read)(struct heads *hs, uint64_t position, void *ret, size_t size);
     struct kb_env *env; /* on the loop: resident pages only */
     struct kb_file *file;
-    struct kb_fs *fs; /* in a job */
+    const struct log *log; /* on the loop: heads that contradict it end the search, -KB_EAGAIN */
+    struct kb_fs *fs;      /* in a job */
     struct kb_fd *fd;
     unsigned fills_left; /* on the loop: how often it may go on */
     uint64_t start;

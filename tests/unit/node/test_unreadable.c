@@ -145,5 +145,35 @@ START_TEST(errors__that_pass_change_nothing)
 }
 END_TEST
 
+/* A bit turns in what the leader wrote in this life, and readahead brings it into memory. */
+START_TEST(rot__in_memory_is_not_copied)
+{
+    /* Base offset, length, epoch, magic, last offset delta, records. */
+    static const size_t bytes[] = {7, 11, 15, 16, 26, LOG_HEAD_SIZE};
+    for (size_t i = 0; i < 2 * sizeof(bytes) / sizeof(bytes[0]); i++) {
+        struct scenario s;
+        struct kb_view copy;
+        struct kb_buf sound = {0};
+        scenario_start(&s, 5);
+        uint32_t away = send_away(&s);
+        uint32_t leader = fill(&s);
+        struct sim_disk *d = disk_of(&s, leader);
+        ck_assert_int_eq(sim_disk_read(d, SCENARIO_LOG, &sound), 0);
+        sim_disk_settings(d)->cold_ppm = 0;
+        size_t position = sound.size / RECORDS + bytes[i / 2];
+        ck_assert_int_eq(sim_disk_rot_bit(d, SCENARIO_LOG, position, i % 2 * 2), 0);
+        sim_disk_read_ahead(d, SCENARIO_LOG);
+        sim_cluster_start(s.cluster, away);
+        scenario_until(&s, scenario_whole, HEAL_MS, "the follower has caught up");
+        ck_assert_int_eq(sim_disk_view(disk_of(&s, away), SCENARIO_LOG, false, &copy), 0);
+        ck_assert_msg(copy.size == sound.size && memcmp(copy.data, sound.data, sound.size) == 0,
+                      "case %zu", i);
+        kb_buf_release(&sound);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 UNIT_MAIN("node_unreadable", sector__that_stays_bad_is_copied_anew, sector__holds_no_follower_back,
-          sector__of_the_only_copy_is_left, errors__that_pass_change_nothing)
+          sector__of_the_only_copy_is_left, errors__that_pass_change_nothing,
+          rot__in_memory_is_not_copied)
