@@ -82,6 +82,7 @@ struct quorum_link {
     enum raft_link_state state;
     struct raft_node node;
     uint64_t incarnation;
+    uint64_t sent_term, sent_index; /* the furthest entry that it was sent as a follower of ours */
 };
 
 struct node_quorum {

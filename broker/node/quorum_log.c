@@ -140,6 +140,27 @@ static void send_unreadable(struct node_quorum *q, uint64_t index, int error)
     q->bytes_since_snapshot = q->node->config.snapshot_bytes;
 }
 
+static struct quorum_link *send_link(const struct quorum_send *s)
+{
+    return kb_map_get(&s->quorum->links, (uint64_t)(uint32_t)s->header.to.id);
+}
+
+/* A peer that finds a bad CRC closes the link, and is sent the same again. */
+static bool was_sent(const struct quorum_send *s, uint64_t index)
+{
+    const struct quorum_link *l = send_link(s);
+    return l != NULL && l->sent_term == s->header.term && index <= l->sent_index;
+}
+
+static void note_sent(const struct quorum_send *s, uint64_t last)
+{
+    struct quorum_link *l = send_link(s);
+    if (l == NULL || was_sent(s, last))
+        return;
+    l->sent_term = s->header.term;
+    l->sent_index = last;
+}
+
 static void send_finish(struct quorum_send *s, int result)
 {
     struct node_quorum *q = s->quorum;
@@ -161,6 +182,7 @@ static void send_finish(struct quorum_send *s, int result)
     }
     if (result == LOG_READ_OK && s->read.records.size > 0) {
         last = (uint64_t)s->read.next_offset - 1;
+        note_sent(s, last);
         quorum_send_message(q, &s->header, &s->read.records);
         s->read.records = (struct kb_chain){0};
     }
@@ -183,6 +205,7 @@ static void send_try(struct quorum_send *s)
         .bound_offset = (int64_t)s->last_index + 1,
         .max_bytes = NODE_RAFT_APPEND_BYTES,
         .min_one = true,
+        .doubted = was_sent(s, s->from_index),
         .done = on_send_read,
         .user = s,
     };

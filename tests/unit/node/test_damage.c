@@ -352,9 +352,10 @@ START_TEST(log__a_cut_that_meets_damage_ends_the_voter)
 END_TEST
 
 /* A voter returns and lacks an entry that its leader cannot read any more. */
-START_TEST(log__damage_at_the_leader_holds_no_follower_back)
+static void catch_up_past_damage(bool resident, size_t byte)
 {
     struct scenario s;
+    struct find f;
     begin(&s, 16);
     uint32_t away = victim;
     uint64_t had = status_of(&s).last_index;
@@ -365,11 +366,25 @@ START_TEST(log__damage_at_the_leader_holds_no_follower_back)
     struct node_quorum *q = sim_cluster_node(s.cluster, victim)->quorum;
     ck_assert_uint_le(q->snapshot.index, had);
     log_cache_drop(q->log); /* as what clients write would */
-    sim_disk_settings(disk_of(&s))->cold_ppm = 1000000;
-    rot_batch(&s, had + 1, LOG_HEAD_SIZE);
+    sim_disk_settings(disk_of(&s))->cold_ppm = resident ? 0 : 1000000;
+    rot_batch(&s, had + 1, byte);
+    if (resident)
+        sim_disk_read_ahead(disk_of(&s), file_of(&s, &f, ".log"));
     sim_cluster_start(s.cluster, away);
     scenario_until(&s, scenario_whole, HEAL_MS, "the voter has caught up");
     scenario_end(&s);
+}
+
+START_TEST(log__damage_at_the_leader_holds_no_follower_back)
+{
+    catch_up_past_damage(false, LOG_HEAD_SIZE);
+}
+END_TEST
+
+/* Pages in memory are sent without a look at their CRCs, and the voter refuses them. */
+START_TEST(log__damage_in_the_leaders_memory_holds_no_follower_back)
+{
+    catch_up_past_damage(true, LOG_HEAD_SIZE);
 }
 END_TEST
 
@@ -377,4 +392,5 @@ UNIT_MAIN("node_damage", log__damage_anywhere_is_repaired, vote__damaged_does_no
           snapshot__damaged_is_fetched_anew, log__that_waits_to_be_dropped_makes_nothing_durable,
           meta_properties__damaged_is_repaired, log__a_cut_is_known_until_it_is_made_good,
           log__a_cut_that_meets_damage_ends_the_voter,
-          log__damage_at_the_leader_holds_no_follower_back)
+          log__damage_at_the_leader_holds_no_follower_back,
+          log__damage_in_the_leaders_memory_holds_no_follower_back)
