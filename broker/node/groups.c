@@ -495,6 +495,7 @@ static void on_bytes(struct node_load *load, int result)
     if (result < 0) {
         kb_log_error("groups", "event=load_failed tp=%s-%d error=%s", g->partition->topic,
                      g->partition->index, kb_err_name(result));
+        g->read.doubted = true; /* next time the log looks at them: it tells damage (10.4) */
         g->failed = true;
         kb_timer_arm(g->timer, 0);
         return;

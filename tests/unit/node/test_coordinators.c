@@ -1,6 +1,7 @@
 /* Who may answer for a group (G1, G2): not a coordinator that is cut off or was replaced, and its
  * successor only when all that may have been acknowledged is committed and loaded. */
 #include "broker/node/node_internal.h"
+#include "replication/log/impl.h"
 #include "tests/sim/sim_probe.h"
 #include "tests/unit/node/scenario.h"
 
@@ -448,7 +449,34 @@ START_TEST(returned__coordinator_takes_no_overtaken_commit)
 }
 END_TEST
 
-UNIT_MAIN("node_coordinators", returned__coordinator_takes_no_overtaken_commit,
+/* A bit has turned in what the successor wrote in this life, and readahead has brought it into
+ * memory, where reads do not look at CRCs. Either of the other two is tried as the successor. */
+START_TEST(load__that_meets_damage_makes_way)
+{
+    static const char path[] = "/data/" NODE_OFFSETS_TOPIC "-0/00000000000000000000.log";
+    for (int32_t other = 0; other < 2; other++) {
+        struct scenario s;
+        scenario_start(&s, 29);
+        scenario_until(&s, commits_five, 20000, "a commit");
+        ck_assert_int_eq(commit(&s, 7), KW_NONE);
+        scenario_run_for(&s, 2000);
+        int32_t id = coordinator(&s);
+        int32_t next = (id + other) % 3 + 1;
+        struct sim_disk *d = sim_host_disk(host_of(&s, next));
+        struct node *n = sim_cluster_node(s.cluster, (uint32_t)next - 1);
+        log_cache_drop(node_partition_find_named(n, KW_STR(NODE_OFFSETS_TOPIC), 0)->log);
+        sim_disk_settings(d)->cold_ppm = 0;
+        ck_assert_int_eq(sim_disk_rot_bit(d, path, LOG_HEAD_SIZE + 5, 2), 0);
+        sim_disk_read_ahead(d, path);
+        sim_cluster_kill(s.cluster, (uint32_t)id - 1, false);
+        scenario_until(&s, fetches_seven, 1000, "the group is served");
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_coordinators", load__that_meets_damage_makes_way,
+          returned__coordinator_takes_no_overtaken_commit,
           catching_up__broker_answers_nobody_in_the_middle, cut_off__controller_counts_one_session,
           cut_off__coordinator_answers_nothing, replaced__coordinator_answers_nothing,
           successor__answers_only_what_is_committed, damaged__log_is_loaded_by_another)
