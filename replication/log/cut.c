@@ -106,7 +106,7 @@ static int cut_file(struct kb_fs *fs, struct cut_job *c)
         r = kb_fs_truncate(fs, fd, c->rebuild.scan.position);
     c->truncated = r == 0;
     if (r == 0 && !KB_MUTANT("cut-not-synced"))
-        r = kb_fs_sync(fs, fd);
+        r = log_segment_sync(fs, fd);
     (void)kb_fs_close(fs, fd);
     return r;
 }

@@ -95,6 +95,12 @@ int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
     return r;
 }
 
+int log_segment_sync(struct kb_fs *fs, struct kb_fd *fd)
+{
+    int r = kb_fs_sync(fs, fd);
+    return r == -KB_ENOSPC ? -KB_EIO : r;
+}
+
 static int replace_text(struct kb_fs *fs, const char *dir, const char *name,
                         const struct kb_buf *text)
 {

@@ -83,6 +83,9 @@ int log_segments_unlink_from(struct kb_fs *fs, const char *dir, int64_t from);
 /* A new empty segment file, synced; the directory is not. */
 int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
                        uint64_t allocate_bytes);
+/* Of a segment that holds records. Never -KB_ENOSPC, which would be waited for: the pages that
+ * found no space are given up, and the next sync succeeds without them (rule 9.3). */
+int log_segment_sync(struct kb_fs *fs, struct kb_fd *fd);
 /* Kafka's two lines and ours. */
 int log_metadata_save(struct kb_fs *fs, const char *dir, const struct kb_uuid *topic_id,
                       int64_t gaps_below);

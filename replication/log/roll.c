@@ -58,7 +58,7 @@ static int seal_write(struct kb_fs *fs, const struct seal *s)
     if (r == 0)
         r = kb_fs_truncate(fs, fd, s->size_bytes); /* gives back what was reserved behind it */
     if (r == 0 && s->sync)
-        r = kb_fs_sync(fs, fd);
+        r = log_segment_sync(fs, fd);
     (void)kb_fs_close(fs, fd);
     if (r == 0)
         r = log_index_save(fs, s->dir, s->base_offset, &s->offsets, &s->times);

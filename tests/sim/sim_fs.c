@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "tests/sim/sim_disk_private.h"
 #include "tests/sim/sim_private.h"
 
 /* kb_fs over a simulated disk: each call takes virtual time and may be the one the process dies
@@ -129,6 +130,8 @@ static int fs_sync(struct kb_fs *fs, struct kb_fd *fd)
 {
     struct sim_disk *d = disk_of(fs);
     int r = enter_change(fs, sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
+    if (r == -KB_ENOSPC) /* the kernel gives those pages up, whatever the error was */
+        sim_inode_sync_failed(fd->inode, &d->prng);
     return r < 0 ? r : sim_inode_sync(d, fd->inode);
 }
 

@@ -35,8 +35,8 @@ static int64_t start(struct lw *l)
     return log_durable_mark(l->log);
 }
 
-/* The step that was just asked for finds no space at its n-th call, nor when it tries again. False:
- * it has fewer calls, and is done. */
+/* The step that was just asked for finds no space at its n-th call, nor when it tries again, unless
+ * the log fails of it. False: it has fewer calls, and is done. */
 static bool full_from_call(struct lw *l, uint32_t n)
 {
     l->done = false;
@@ -44,6 +44,8 @@ static bool full_from_call(struct lw *l, uint32_t n)
     lw_run(l, 200);
     bool met = disk(l)->no_space_at == 0;
     disk(l)->no_space_at = 0;
+    if (met && l->failures != 0)
+        return true;
     ck_assert(l->done != met);
     if (!met)
         return false;
@@ -94,13 +96,14 @@ static void check_goes_on(struct lw *l, int64_t mark)
 }
 
 /* inside: so many records of the first batch that goes lie below the offset. */
-static bool truncate_once(uint32_t n, enum ending ending, int64_t inside)
+static bool truncate_once(uint32_t n, enum ending ending, int64_t inside, unsigned *failures)
 {
     struct lw l;
     int64_t mark = start(&l), to = l.batches[2].base_offset;
     log_truncate_to(l.log, to + inside, lw_on_done, &l);
     bool met = full_from_call(&l, n);
-    if (ending == SPACE_RETURNS) {
+    *failures += l.failures;
+    if (ending == SPACE_RETURNS && l.failures == 0) {
         ck_assert_int_eq(lw_wait_done(&l), 0);
         ck_assert_int_eq(log_end_offset(l.log), to);
     } else {
@@ -120,8 +123,10 @@ START_TEST(truncate__full_at_any_call_waits_or_leaves_part_of_it)
     for (enum ending ending = 0; ending < ENDING_COUNT; ending++) {
         for (int64_t inside = 0; inside < 2; inside++) {
             uint32_t n = 1;
-            while (truncate_once(n, ending, inside))
+            unsigned failures = 0;
+            while (truncate_once(n, ending, inside, &failures))
                 n++;
+            ck_assert_uint_eq(failures, 1); /* at the sync of the segment */
             ck_assert_uint_gt(n, 30);
         }
     }
@@ -195,5 +200,53 @@ START_TEST(retention__full_at_any_call_leaves_no_hole)
 }
 END_TEST
 
-UNIT_MAIN("log_full", truncate__full_at_any_call_waits_or_leaves_part_of_it,
+/* A weak log has pages that no sync has reached. One that finds no space gives them up, and the
+ * next one succeeds without them (rule 9.3). False: the step has fewer calls. */
+static bool sync_once(uint32_t n, bool cut)
+{
+    struct lw l;
+    lw_init(&l, 12);
+    l.options.config.flush_messages = LOG_FLUSH_NEVER;
+    lw_create(&l, 0);
+    for (int i = 0; i < 8; i++)
+        ck_assert_int_eq(lw_append(&l, 1, 2, 400, 1000 + 10L * i), 0);
+    lw_run(&l, 2000);
+    ck_assert_int_eq(log_durable_offset(l.log), 0);
+    disk(&l)->no_space_at = n;
+    if (cut)
+        log_truncate_to(l.log, l.batches[7].base_offset, lw_on_done, &l);
+    else
+        log_roll(l.log, lw_on_done, &l);
+    lw_run(&l, 2500);
+    bool met = disk(&l)->no_space_at == 0;
+    disk(&l)->no_space_at = 0;
+    if (!cut && l.failures == 0)
+        log_roll(l.log, lw_on_done, &l);
+    lw_run(&l, 2500);
+    int64_t durable = log_durable_offset(l.log);
+    ck_assert(l.failures == 1 || durable == log_end_offset(l.log));
+    lw_power_cut(&l, SIM_CRASH_DROP);
+    lw_open(&l, false, 0);
+    ck_assert_int_ge(l.found.end_offset, durable);
+    lw_release(&l);
+    return met;
+}
+
+START_TEST(roll__a_sync_without_space_is_the_last)
+{
+    for (uint32_t n = 1; sync_once(n, false);)
+        n++;
+}
+END_TEST
+
+START_TEST(truncate__a_sync_without_space_is_the_last)
+{
+    for (uint32_t n = 1; sync_once(n, true);)
+        n++;
+}
+END_TEST
+
+UNIT_MAIN("log_full", roll__a_sync_without_space_is_the_last,
+          truncate__a_sync_without_space_is_the_last,
+          truncate__full_at_any_call_waits_or_leaves_part_of_it,
           reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole)
