@@ -106,6 +106,7 @@ void log_compact_result_release(struct log_compact_result *r);
  * loop moves its handles (log_replace_segments does all of it):
  *   commit   NNN.log.cleaned (its indexes before it) -> .swap, directory synced: from here recovery
  *            finishes it. Then each old NNN.log gets a second name, log_compact_old_path.
+ *            -KB_ENOSPC: all of that was taken back; abandon follows.
  *   (loop)   kb_file_set_path of the old segments to that name: their readers go on undisturbed.
  *   finish   old indexes and the other old segments go, NNN.log.swap -> NNN.log, directory synced.
  *   (loop)   the new segment takes the old ones' place.

@@ -81,6 +81,24 @@ static int name_old(struct kb_fs *fs, const char *dir, int64_t base_offset, uint
     return r == -KB_EEXIST ? 0 : r; /* repeated */
 }
 
+/* No space for a name (row 31). While the old segments have their own, it can be as if the swap had
+ * never begun; a crash before that is durable finds either side of the moment of truth. */
+static int take_back(struct kb_fs *fs, const char *dir, const int64_t *old_bases, size_t count,
+                     uint32_t token)
+{
+    int r = 0;
+    for (size_t i = 0; i < count && r == 0; i++)
+        r = is_there(fs, dir, old_bases[i], "") ? log_compact_discard(fs, dir, old_bases[i], token)
+                                                : -KB_EIO;
+    if (r == 0)
+        r = compact_unlink(fs, dir, old_bases[0], ".log", ".swap");
+    for (size_t i = 0; i < INDEX_SUFFIX_COUNT && r == 0; i++)
+        r = compact_unlink(fs, dir, old_bases[0], index_suffixes[i], ".swap");
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, dir);
+    return r == 0 ? -KB_ENOSPC : r == -KB_ENOSPC ? -KB_EIO : r;
+}
+
 int log_compact_commit(struct kb_fs *fs, const char *dir, const int64_t *old_bases, size_t count,
                        uint32_t token)
 {
@@ -92,11 +110,13 @@ int log_compact_commit(struct kb_fs *fs, const char *dir, const int64_t *old_bas
         r = move(fs, dir, base, ".log", ".cleaned", ".swap");
     if (r == -KB_ENOENT && is_there(fs, dir, base, ".swap"))
         r = 0; /* repeated */
-    if (r == 0)
+    if (r == 0) {
         r = kb_fs_sync_dir(fs, dir);
+        r = r == -KB_ENOSPC ? -KB_EIO : r; /* a failed sync is final (9.3) */
+    }
     for (size_t i = 0; i < count && r == 0; i++)
         r = name_old(fs, dir, old_bases[i], token);
-    return r;
+    return r == -KB_ENOSPC ? take_back(fs, dir, old_bases, count, token) : r;
 }
 
 /* The old indexes, and all but the first of the old segments. */

@@ -15,7 +15,6 @@ struct replace {
     struct kb_uuid topic_id;
     int64_t gaps_below;       /* to be said first; -1: is said already */
     struct log_epochs epochs; /* to be copied then */
-    bool no_space;            /* ... and there was no space to say it */
     struct kb_file **files;   /* of the old ones, in step; NULL before it began */
 };
 
@@ -99,7 +98,6 @@ static int act_commit(struct kb_fs *fs, const char *dir, struct replace *w)
         r = log_epochs_copy_save(fs, dir, &w->epochs);
     if (r == 0 && w->gaps_below >= 0)
         r = log_metadata_save(fs, dir, &w->topic_id, w->gaps_below);
-    w->no_space = r == -KB_ENOSPC; /* and nothing has changed yet (row 31) */
     return r < 0 ? r : log_compact_commit(fs, dir, w->bases, w->count, w->token);
 }
 
@@ -185,7 +183,7 @@ static void finish_finish(struct log *log, struct log_job *job, int result)
 static void commit_finish(struct log *log, struct log_job *job, int result)
 {
     struct replace_job *j = (struct replace_job *)job;
-    if (result < 0 && j->what.no_space) {
+    if (result == -KB_ENOSPC) { /* the old segments are as they were (row 31) */
         replace_go_on(log, &j->what, act_abandon, abandon_finish);
         return;
     }

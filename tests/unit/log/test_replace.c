@@ -252,6 +252,63 @@ START_TEST(replace__a_crash_at_any_call_keeps_everything)
 }
 END_TEST
 
+static int refuse_litter(void *arg, const char *name, enum kb_fs_type type)
+{
+    ck_assert_msg(!strstr(name, ".swap") && !strstr(name, ".cleaned") && !strstr(name, ".deleted"),
+                  "%s is left", name);
+    return 0;
+}
+
+/* Row 31: new names need space, too. crash_at: the power ends so many file calls after the swap
+ * began; 0: afterwards. The swap's result. */
+static int swap_without_space(uint32_t n, uint64_t crash_at)
+{
+    struct lw l;
+    struct log_compact_result result;
+    int64_t bases[64] = {0};
+    start(&l);
+    struct sim_disk *d = sim_host_disk(l.host);
+    int64_t end = log_end_offset(l.log);
+    uint64_t size = log_size_bytes(l.log);
+    clean(&l, &result);
+    sim_disk_settings(d)->no_space_at = n;
+    if (crash_at != 0)
+        sim_env_crash_after(l.env, crash_at, true);
+    swap(&l, &result.groups[0], bases);
+    lw_run(&l, 1000);
+    int swapped = l.done ? l.done_result : -KB_ECRASHED;
+    if (crash_at == 0 && swapped == LOG_REPLACE_STALE) {
+        ck_assert_uint_eq(l.failures, 0);
+        ck_assert_uint_eq(log_size_bytes(l.log), size);
+        ck_assert_int_eq(sim_disk_list(d, LW_DIR, false, refuse_litter, NULL), 0);
+        check_keys(&l);
+    }
+    sim_disk_settings(d)->no_space_at = 0;
+    if (!sim_env_is_down(l.env))
+        sim_env_power_cut(l.env);
+    lw_restart(&l);
+    lw_open(&l, false, end);
+    ck_assert_int_eq(l.found.state, LOG_WHOLE);
+    ck_assert_int_eq(l.found.end_offset, end);
+    check_keys(&l);
+    log_compact_result_release(&result);
+    lw_release(&l);
+    return swapped;
+}
+
+START_TEST(replace__without_space_for_its_names_is_abandoned)
+{
+    enum { LINKS = 4 }; /* at least; they follow the one sync whose failure is final */
+    uint32_t n = 1;
+    while (swap_without_space(n, 0) == LOG_REPLACE_STALE)
+        n++;
+    for (uint32_t link = 1; link <= LINKS; link++)
+        ck_assert_int_eq(swap_without_space(n + link, 0), LOG_REPLACE_STALE);
+    for (uint64_t at = n; swap_without_space(n + LINKS, at) == -KB_ECRASHED;)
+        at++;
+}
+END_TEST
+
 START_TEST(cache__is_bounded_over_logs_and_large_frames)
 {
     struct lw l;
@@ -286,4 +343,5 @@ END_TEST
 UNIT_MAIN("log_replace", replace__keeps_the_newest_of_each_key,
           replace__is_stale_when_a_segment_is_gone, replace__then_a_cut_into_the_new_segment,
           replace__a_crash_at_any_call_keeps_everything,
+          replace__without_space_for_its_names_is_abandoned,
           cache__is_bounded_over_logs_and_large_frames)
