@@ -360,6 +360,8 @@ void node_produce_retry(struct node_partition *p);
 /* retention.c: retention, compaction, expiry */
 void node_retention_tick(struct node *n, uint64_t now_ms);
 void node_retention_free(struct node *n);
+/* p has a new log: a compaction under way is of the former one. */
+void node_retention_forget(struct node_partition *p);
 /* scrub.c: closed segments are read now and then, to find what has gone bad */
 void node_scrub_tick(struct node *n, uint64_t now_ms);
 void node_scrub_free(struct node *n);

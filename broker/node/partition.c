@@ -454,6 +454,7 @@ static void partition_create(struct node_partition *p, int64_t first_offset)
     if (p->dir_log == NULL)
         p->dir_log = log_dir_log_add(n->dir, p->topic, p->index);
     log_dir_log_renew(n->dir, p->dir_log);
+    node_retention_forget(p);
     p->first_offset = first_offset;
     p->state = NODE_PARTITION_CREATING;
     n->partitions_creating++;

@@ -18,7 +18,7 @@ struct cleaner {
     struct node *node;
     struct kb_uuid topic_id;
     int32_t index;
-    uint32_t generation;
+    uint32_t generation; /* 0, which no log has: its log is gone */
     char *dir;
     struct log_compact_segment *segments;
     struct log_producer_last *producers;
@@ -381,6 +381,14 @@ void node_retention_tick(struct node *n, uint64_t now_ms)
                 (void)log_producers_expire(log_producers(p->log), now_ms);
         }
     }
+}
+
+/* Each log counts its generations from 1. */
+void node_retention_forget(struct node_partition *p)
+{
+    struct cleaner *c = p->node->retention != NULL ? p->node->retention->cleaner : NULL;
+    if (c != NULL && node_partition_find(p->node, &c->topic_id, c->index) == p)
+        c->generation = 0;
 }
 
 void node_retention_free(struct node *n)

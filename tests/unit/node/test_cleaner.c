@@ -106,6 +106,52 @@ START_TEST(compaction__goes_on_while_logs_are_due)
 }
 END_TEST
 
+static uint32_t victim;
+
+static bool is_being_cleaned(struct scenario *s)
+{
+    struct kb_view v;
+    return sim_disk_view(sim_host_disk(sim_cluster_host(s->cluster, victim)),
+                         SCENARIO_LOG ".cleaned", false, &v) == 0;
+}
+
+/* While a slow compaction runs, its replica is found damaged and copied anew: the new log has
+ * segments of the same names, and the same generation. */
+START_TEST(compaction__of_a_log_that_was_set_aside_is_dropped)
+{
+    struct scenario s;
+    scenario_start(&s, 706);
+    victim = scenario_bystander(&s);
+    struct node *n = sim_cluster_node(s.cluster, victim);
+    struct sim_disk_settings *disk =
+        sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, victim)));
+    for (uint32_t i = 0; i < 3; i++) {
+        sim_cluster_node(s.cluster, i)->config.cleaner_enable = false;
+        sim_cluster_node(s.cluster, i)->config.scrub_interval_ms = 0;
+    }
+    scenario_set_config(&s, "orders", "segment.ms", "1");
+    scenario_set_config(&s, "orders", "cleanup.policy", "compact");
+    for (int i = 0; i < 3; i++) {
+        scenario_run_for(&s, 10);
+        ck_assert_int_eq(scenario_produce(&s, "v"), KW_NONE);
+    }
+    scenario_run_for(&s, 2000);
+    struct sim_disk_settings quick = *disk;
+    disk->read_us_min = disk->read_us_max = 3000000;
+    n->config.cleaner_enable = true;
+    scenario_until(&s, is_being_cleaned, 10000, "a compaction");
+    n->config.cleaner_enable = false;
+    *disk = quick;
+    struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
+    node_partition_damaged(p, log_generation(p->log), 2);
+    scenario_run_for(&s, 60000);
+    ck_assert_uint_eq(sim_cluster_counts(s.cluster).exits, 0);
+    ck_assert_int_le(log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), 0);
+    ck_assert(scenario_whole(&s));
+    scenario_end(&s);
+}
+END_TEST
+
 /* A pass takes some segments of a log. With small ones the next check would always come too late.
  */
 START_TEST(retention__goes_on_until_all_that_is_old_is_gone)
@@ -204,4 +250,5 @@ UNIT_MAIN("node_cleaner", segment__jitter_is_another_one_for_each_log,
           compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
           retention__forgets_a_clock_that_was_wrong_at_the_start,
+          compaction__of_a_log_that_was_set_aside_is_dropped,
           compaction__goes_on_while_logs_are_due, compaction__that_fails_holds_up_no_other_log)
