@@ -34,26 +34,6 @@ static void cut_release(struct log_work *work)
     free(c);
 }
 
-/* A snapshot of producers at a later end would be taken for good once the log has grown again. */
-static int snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset)
-{
-    struct log_bases found = {0};
-    bool changed = false;
-    int r = log_bases_list(fs, dir, ".snapshot", &found);
-    for (size_t i = 0; r == 0 && i < found.count; i++) {
-        if (found.bases[i] <= offset)
-            continue;
-        char *path = log_segment_path(dir, found.bases[i], ".snapshot");
-        r = kb_fs_unlink(fs, path);
-        free(path);
-        changed = true;
-    }
-    log_bases_release(&found);
-    if (r == 0 && changed)
-        r = kb_fs_sync_dir(fs, dir);
-    return r;
-}
-
 /* The next start reads all of the log. */
 static int report_damage(struct kb_fs *fs, const char *dir, int64_t from)
 {
@@ -121,7 +101,7 @@ static int cut_run(struct kb_job *job, struct kb_fs *fs)
                              kb_view_of(c->producers.data, c->producers.size));
     int r = log_cut_limit_save(fs, c->dir, LOG_CUT_TO, c->limit);
     if (r == 0)
-        r = snapshots_unlink_above(fs, c->dir, c->offset);
+        r = log_snapshots_unlink_above(fs, c->dir, c->offset);
     if (r == 0)
         r = log_segments_unlink_from(fs, c->dir, c->base_offset + 1);
     if (r == 0)

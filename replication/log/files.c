@@ -174,6 +174,25 @@ int log_snapshot_save(struct kb_fs *fs, const char *dir, int64_t offset, struct 
     return r;
 }
 
+int log_snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset)
+{
+    struct log_bases found = {0};
+    bool changed = false;
+    int r = log_bases_list(fs, dir, ".snapshot", &found);
+    for (size_t i = 0; r == 0 && i < found.count; i++) {
+        if (found.bases[i] <= offset)
+            continue;
+        char *path = log_segment_path(dir, found.bases[i], ".snapshot");
+        r = kb_fs_unlink(fs, path);
+        free(path);
+        changed = true;
+    }
+    log_bases_release(&found);
+    if (r == 0 && changed)
+        r = kb_fs_sync_dir(fs, dir);
+    return r;
+}
+
 #define SNAPSHOT_BYTES_MAX (256u << 20)
 
 int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,

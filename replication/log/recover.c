@@ -355,7 +355,8 @@ static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct 
         t->damaged_from = s->next_offset;
         return 0;
     }
-    if (s->position < s->file_size) {
+    r = log_snapshots_unlink_above(t->fs, t->rc->dir, s->next_offset);
+    if (r == 0 && s->position < s->file_size) {
         if (!s->bad_is_zero) {
             t->rc->found.state = LOG_CUT;
             r = note_cut(t);

@@ -108,5 +108,7 @@ int log_reset_finish(struct kb_fs *fs, const char *dir, int64_t start_offset);
 int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,
                       struct log_producers *p, int64_t *ret_offset);
 int log_snapshot_save(struct kb_fs *fs, const char *dir, int64_t offset, struct kb_view bytes);
+/* A snapshot of producers at a later end would be taken for good once the log has grown again. */
+int log_snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset);
 
 #endif

@@ -494,7 +494,36 @@ START_TEST(recover__after_a_crash_at_any_file_call)
 }
 END_TEST
 
-UNIT_MAIN("log_recover", recover__torn_at_every_byte, recover__zeros_and_garbage_behind_the_end,
+/* A stop wrote its snapshot but no checkpoint, and a bit turned in the last batch. Other records
+ * take those offsets, and a later cut replays the producers. */
+START_TEST(recover__a_cut_takes_later_snapshots_along)
+{
+    struct lw l;
+    struct log_producer_info info;
+    lw_init(&l, 9);
+    lw_create(&l, 0);
+    ck_assert_int_eq(lw_append(&l, 1, 1, 40, 3000), 0);
+    ck_assert_int_eq(lw_append(&l, 1, 1, 40, 3001), 0); /* of producer 101 */
+    lw_settle(&l);
+    lw_close(&l);
+    ck_assert_int_eq(sim_disk_flip_bit(sim_host_disk(l.host), FIRST, l.bytes.size - 5, 1), 0);
+    lw_open(&l, false, 0);
+    ck_assert_int_eq(l.found.end_offset, 1);
+    for (int64_t i = 0; i < 3; i++)
+        ck_assert_int_eq(lw_append(&l, 2, 1, 40, 3002 + 3 * i), 0); /* of producer 102 */
+    lw_settle(&l);
+    log_producers_settle(log_producers(l.log), 4); /* the journal cannot roll them back */
+    l.done = false;
+    log_truncate_to(l.log, 2, lw_on_done, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    ck_assert(!log_producers_get(log_producers(l.log), 101, &info));
+    ck_assert(log_producers_get(log_producers(l.log), 102, &info));
+    lw_release(&l);
+}
+END_TEST
+
+UNIT_MAIN("log_recover", recover__a_cut_takes_later_snapshots_along, recover__torn_at_every_byte,
+          recover__zeros_and_garbage_behind_the_end,
           recover__hole_then_valid_batches_is_cut_at_the_hole,
           recover__a_cut_is_known_until_it_is_forgotten,
           recover__bad_below_the_mark_is_damage_and_nothing_is_cut,
