@@ -139,8 +139,8 @@ static int list_logs(struct dir_start *s, struct kb_fs *fs)
         char *name = kb_asprintf("%s-%d/partition.metadata", log->topic, log->partition);
         r = read_small(s, fs, name, SMALL_FILE_MAX, &text);
         (void)kb_free(name);
-        if (r == -KB_ECRASHED)
-            return r;
+        if (r < 0 && r != -KB_ENOENT && r != -KB_ETOOBIG) /* without its id it would be set aside */
+            return fail(s, r, "a log's partition.metadata cannot be read");
         if (r == 0)
             (void)dir_partition_metadata_parse(kb_view_of(text.data, text.size), &log->topic_id);
         kb_buf_release(&text);

@@ -174,6 +174,30 @@ START_TEST(rot__in_memory_is_not_copied)
 }
 END_TEST
 
-UNIT_MAIN("node_unreadable", sector__that_stays_bad_is_copied_anew, sector__holds_no_follower_back,
-          sector__of_the_only_copy_is_left, errors__that_pass_change_nothing,
-          rot__in_memory_is_not_copied)
+/* A start's first reads are of its two logs' topic ids. A log without one would be set aside. */
+START_TEST(error__in_a_start_costs_no_log)
+{
+    struct scenario s;
+    struct kb_view v;
+    scenario_start_nodes(&s, 6, 1);
+    (void)fill(&s);
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 500);
+    sim_disk_settings(disk_of(&s, 0))->read_fail_next = 2;
+    sim_cluster_start(s.cluster, 0);
+    scenario_run_for(&s, 2500);
+    ck_assert_int_eq(sim_disk_view(disk_of(&s, 0), SCENARIO_LOG, false, &v), 0);
+    ck_assert_uint_gt(v.size, 0);
+    ck_assert_uint_eq(sim_cluster_counts(s.cluster).exits, 1);
+    sim_disk_settings(disk_of(&s, 0))->read_fail_next = 0;
+    if (sim_cluster_node(s.cluster, 0) == NULL)
+        sim_cluster_start(s.cluster, 0);
+    scenario_until(&s, scenario_whole, HEAL_MS, "the next start goes on");
+    ck_assert(is_read_within(&s, 3000));
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_unreadable", error__in_a_start_costs_no_log, sector__that_stays_bad_is_copied_anew,
+          sector__holds_no_follower_back, sector__of_the_only_copy_is_left,
+          errors__that_pass_change_nothing, rot__in_memory_is_not_copied)
