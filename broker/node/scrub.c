@@ -18,7 +18,8 @@ struct node_scrub {
     int32_t index;
     bool begun;
     bool reading;
-    int64_t suspect; /* where it was once found damaged; -1: nowhere */
+    int64_t suspect;     /* where it was once found damaged; -1: nowhere */
+    uint64_t suspect_ms; /* since when */
     uint64_t due_ms;
     uint64_t round_ms; /* when this round began; 0: none is under way */
     uint32_t round;
@@ -108,13 +109,28 @@ static void tell_only_copy(const struct node_partition *p, int64_t from, int err
                  p->topic, p->index, (long long)from, kb_err_name(error));
 }
 
-/* Once may be the disk's bad moment; twice is damage. A replica that nobody could make whole again
+/* Bad bytes, seen twice: once may be the disk's bad moment. An error only when it stays, for all
+ * disks may have it at once. Never a want of descriptors or memory. */
+static bool is_damage(const struct node_scrub *s, int result)
+{
+    if (result == -KB_ELIMIT || result == -KB_ENOMEM)
+        return false;
+    return result == -KB_ECORRUPT || node_now(s->node) >= s->suspect_ms + UNREADABLE_MS;
+}
+
+/* A replica that nobody could make whole again
  * keeps what it has: readers are told where they meet it (10.4). */
 static void found(struct node_scrub *s, struct node_partition *p, int result)
 {
     int64_t from = s->read.damaged_from;
-    if (s->suspect != from) {
-        s->suspect = from; /* the segment is read again */
+    bool first = s->suspect != from;
+    if (first) {
+        s->suspect = from;
+        s->suspect_ms = node_now(s->node);
+    }
+    if (first || !is_damage(s, result)) { /* the segment is read again */
+        if (result != -KB_ECORRUPT)
+            s->due_ms = node_now(s->node) + PAUSE_MS_MAX;
         return;
     }
     s->begun = false;

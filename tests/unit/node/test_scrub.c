@@ -70,6 +70,42 @@ START_TEST(damage__of_the_only_copy_is_left)
 }
 END_TEST
 
+/* Shared storage fails all reads for some seconds: each would count on the others' copies. */
+START_TEST(errors__that_pass_are_no_damage)
+{
+    struct scenario s;
+    begin(&s, 6, 3);
+    for (int ms = 0; ms < 24000; ms += 100) { /* some rounds, and in each some of the time */
+        for (uint32_t i = 0; i < 3; i++) {
+            struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, i));
+            sim_disk_settings(d)->read_eio_ppm = ms % 6000 < 4000 ? 1000000 : 0;
+            sim_disk_forget_failures(d); /* nobody has to leave for them */
+        }
+        scenario_run_for(&s, 100);
+    }
+    ck_assert_uint_eq(sim_cluster_counts(s.cluster).elections, 0);
+    ck_assert_int_eq(scenario_produce(&s, "after"), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(error__that_stays_is_damage)
+{
+    struct scenario s;
+    begin(&s, 7, 3);
+    victim = scenario_bystander(&s);
+    sound = byte_of(&s);
+    struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, victim));
+    ck_assert_int_eq(sim_disk_spoil(d, SCENARIO_LOG, POSITION), 0);
+    for (int ms = 0; sim_cluster_in_isr(s.cluster, 0, victim); ms++) {
+        ck_assert_int_lt(ms, 15000);
+        scenario_run_for(&s, 1);
+    }
+    scenario_until(&s, repaired, 12000, "the segment is copied anew");
+    scenario_end(&s);
+}
+END_TEST
+
 static bool is_known(struct scenario *s)
 {
     struct node *n = sim_cluster_node(s->cluster, victim);
@@ -110,4 +146,5 @@ START_TEST(damage__is_known_to_the_next_life)
 END_TEST
 
 UNIT_MAIN("node_scrub", damage__is_found_within_a_round, damage__of_the_only_copy_is_left,
-          damage__is_known_to_the_next_life)
+          damage__is_known_to_the_next_life, errors__that_pass_are_no_damage,
+          error__that_stays_is_damage)
