@@ -108,11 +108,16 @@ int32_t log_epochs_last(const struct log_epochs *e)
 
 int32_t log_epochs_at(const struct log_epochs *e, int64_t offset)
 {
-    for (size_t i = e->count; i > 0; i--) {
-        if (e->entries[i - 1].start_offset <= offset)
-            return e->entries[i - 1].epoch;
+    size_t low = 0; /* those below it begin at or before offset */
+    size_t high = e->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (e->entries[middle].start_offset <= offset)
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return -1;
+    return low > 0 ? e->entries[low - 1].epoch : -1;
 }
 
 struct log_epoch_end log_epochs_end_offset(const struct log_epochs *e, int32_t epoch,
