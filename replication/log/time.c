@@ -53,6 +53,12 @@ struct time_search {
     int error;
 };
 
+/* No later record could be a better answer. */
+static bool is_over(const struct time_search *s)
+{
+    return s->maximum ? s->found.timestamp == INT64_MAX : s->found.offset >= 0;
+}
+
 /* The first record of the batch that counts. */
 static int search_batch(struct time_search *s, const struct log_head *h, const uint8_t *bytes)
 {
@@ -70,7 +76,7 @@ static int search_batch(struct time_search *s, const struct log_head *h, const u
         if (record.offset >= s->op->bound)
             break;
         s->found = (struct log_time_offset){record.timestamp, record.offset, h->epoch};
-        if (!s->maximum)
+        if (is_over(s))
             break;
         s->at_least = record.timestamp + 1;
     }
@@ -89,7 +95,7 @@ static int search_step(void *arg, const struct log_head *h, const uint8_t *bytes
         h->record_count == 0)
         return 0;
     s->error = search_batch(s, h, bytes);
-    return s->error < 0 || (!s->maximum && s->found.offset >= 0) ? SEARCH_STOP : 0;
+    return s->error < 0 || is_over(s) ? SEARCH_STOP : 0;
 }
 
 /* Where to look from for the timestamp: as the index says (a closed segment's own files), where the
@@ -165,7 +171,7 @@ static int search_maximum(struct kb_fs *fs, struct time_search *s, const struct 
     int r = search_segment(fs, &exact, g, true);
     if (r == 0 && exact.found.offset >= 0) {
         s->found = exact.found;
-        s->at_least = exact.found.timestamp + 1;
+        s->at_least = exact.found.timestamp + (exact.found.timestamp < INT64_MAX);
     } else if (r == 0) {
         r = search_segment(fs, s, g, false);
     }
@@ -197,7 +203,7 @@ static int time_run(struct kb_job *job, struct kb_fs *fs)
         if (g->max_timestamp < s.at_least)
             continue;
         r = s.maximum ? search_maximum(fs, &s, g) : search_segment(fs, &s, g, true);
-        if (!s.maximum && s.found.offset >= 0)
+        if (is_over(&s))
             break;
     }
     op->found = s.found;

@@ -792,6 +792,10 @@ START_TEST(offset_for_time__agrees_with_a_plain_search)
         }
         log_set_start_offset(l.log, 20);
     }
+    ck_assert_int_eq(lw_append(&l, 3, 1, 50, INT64_MAX), 0); /* none is larger by one */
+    ck_assert_int_eq(lw_append(&l, 3, 1, 50, timestamp), 0);
+    lw_settle(&l);
+    check_time(&l, LOG_TIME_MAX, log_end_offset(l.log));
     lw_release(&l);
 }
 END_TEST
