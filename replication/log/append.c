@@ -322,6 +322,7 @@ int log_append_follower(struct log *log, struct kb_block *block, size_t position
         return r;
     struct log_appended done = {.first_offset = -1};
     int64_t end_before = log->end;
+    int64_t end_after = -1; /* of all these batches; looked for at the first gap */
     bool roll = false;
     while (done.size_taken < size) {
         size_t at = position + done.size_taken;
@@ -334,8 +335,9 @@ int log_append_follower(struct log *log, struct kb_block *block, size_t position
         if (log->led || (h.epoch < log_epochs_last(&log->epochs) &&
                          log_epochs_at(&log->epochs, h.base_offset) != h.epoch))
             log_proof_drop(log);
-        if (h.base_offset != log->end &&
-            !log_proof_gap(log, h.base_offset, last_offset_of(block, position, size))) {
+        if (h.base_offset != log->end && end_after < 0)
+            end_after = last_offset_of(block, position, size);
+        if (h.base_offset != log->end && !log_proof_gap(log, h.base_offset, end_after)) {
             r = LOG_APPEND_BUSY;
             break;
         }

@@ -1,0 +1,54 @@
+/* What only a large log shows: answers of many thousand batches, batches larger than a budget. */
+#include <time.h>
+
+#include "proto/base/err.h"
+#include "replication/log/head.h"
+#include "tests/unit/log/log_world.h"
+#include "tests/unit/unit.h"
+
+/* What compaction leaves of small batches: each behind a gap. */
+static struct kb_block *compacted_batches(size_t size, int64_t *ret_end)
+{
+    struct kb_block *one = lw_make_batch(1, 4, 999);
+    struct kb_block *all = kb_block_new(size);
+    int64_t base = 0;
+    for (; all->size + one->size <= size; all->size += one->size) {
+        uint8_t *p = all->data + all->size;
+        base += 3;
+        memcpy(p, one->data, one->size);
+        kb_put_be64(p, (uint64_t)base);
+        kb_put_be32(p + LOG_HEAD_BEFORE_LENGTH, 1);
+        log_head_set_digit(p, one->size, log_head_digit(base));
+    }
+    (void)kb_block_unref(one);
+    *ret_end = base + 1;
+    return all;
+}
+
+/* Each gap cost a walk through the whole answer: the state loop stood still for longer than a
+ * session while a follower copied a compacted log. */
+START_TEST(append__gaps_cost_no_walk_through_all_batches)
+{
+    struct lw f;
+    int64_t end = 0;
+    struct kb_block *block = compacted_batches(1 << 20, &end);
+    lw_init(&f, 1);
+    lw_create(&f, 0);
+    clock_t start = clock();
+    for (size_t at = 0; at < block->size;) {
+        struct log_appended a;
+        int r = log_append_follower(f.log, block, at, block->size - at, 1,
+                                    LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS, &a);
+        ck_assert(r == LOG_APPEND_BUSY || r == LOG_APPEND_OK);
+        at += r == LOG_APPEND_OK ? a.size_taken : 0;
+        lw_run(&f, 5);
+    }
+    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), 250);
+    ck_assert_int_eq(log_end_offset(f.log), end);
+    ck_assert_int_ge(log_gaps_below(f.log), end);
+    (void)kb_block_unref(block);
+    lw_release(&f);
+}
+END_TEST
+
+UNIT_MAIN("large", append__gaps_cost_no_walk_through_all_batches)
