@@ -49,8 +49,12 @@ static struct log_read *op_detach(struct log_read_op *op)
     return r;
 }
 
-static void read_again(struct log *log, struct log_read *r, unsigned tries, size_t block_bytes)
+/* The block goes first: one larger than the budget is given only when nothing else is charged. */
+static void read_again(struct log *log, struct log_read *r, struct log_read_op *op,
+                       size_t block_bytes)
 {
+    unsigned tries = op->tries;
+    op->block = kb_block_unref(op->block);
     int result = tries < READ_TRIES_MAX ? log_read_try(log, r, tries + 1, block_bytes) : -KB_EIO;
     if (result != LOG_READ_PENDING)
         r->done(r, result);
@@ -171,12 +175,12 @@ static void fetch_done(struct kb_read *fetch, int64_t n)
     if (r == NULL)
         goto out;
     if (op->generation != log->generation || (n < 0 && op->layout != log->layout)) {
-        read_again(log, r, op->tries, 0);
+        read_again(log, r, op, 0);
         goto out;
     }
     int verdict = n < 0 ? (int)n : fetch_look(op, (size_t)n, &at, &larger);
     if (verdict == FETCH_LARGER) {
-        read_again(log, r, op->tries, larger);
+        read_again(log, r, op, larger);
     } else if (verdict == FETCH_BY_JOB) {
         (void)start_job(log, r, op);
         return;
@@ -298,7 +302,7 @@ static void read_op_finish(struct log *log, struct log_job *j, int result)
                                                                         : 0;
     if (larger != 0 || op->generation != log->generation ||
         (result < 0 && op->layout != log->layout)) {
-        read_again(log, r, op->tries, larger);
+        read_again(log, r, op, larger);
         return;
     }
     if (result == 0 && op->range.size != 0)

@@ -51,4 +51,29 @@ START_TEST(append__gaps_cost_no_walk_through_all_batches)
 }
 END_TEST
 
-UNIT_MAIN("large", append__gaps_cost_no_walk_through_all_batches)
+/* The block that had shown how large the batch is was still charged when the larger one was asked
+ * for: no consumer ever got beyond such a batch, once it was not known to be sound and resident. */
+START_TEST(read__a_batch_larger_than_the_budget_comes_from_the_disk)
+{
+    struct lw l;
+    struct kb_budget budget = {.limit_bytes = 200000};
+    struct kb_pool *pool = kb_pool_new(0);
+    lw_init(&l, 2);
+    l.options.read_pool = pool;
+    l.options.read_budget = &budget;
+    l.options.config.segment_bytes = 700000;
+    lw_create(&l, 0);
+    for (int i = 0; i < 3; i++)
+        ck_assert_int_eq(lw_append(&l, 1, 1, 300000, 1000), 0);
+    lw_close(&l);
+    lw_open(&l, true, 3);
+    lw_check_read(&l, 1, 2, 1000); /* inside of a closed segment: by a job */
+    lw_check_read(&l, 2, 3, 1000); /* by a reader thread */
+    ck_assert_uint_eq(budget.used_bytes, 0);
+    lw_release(&l);
+    (void)kb_pool_free(pool);
+}
+END_TEST
+
+UNIT_MAIN("large", append__gaps_cost_no_walk_through_all_batches,
+          read__a_batch_larger_than_the_budget_comes_from_the_disk)
