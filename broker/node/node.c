@@ -165,6 +165,15 @@ int64_t node_due_ms(struct node *n)
     return wall_ms < steady_ms ? wall_ms : steady_ms;
 }
 
+/* Cached batches keep their frames charged, and leave only when others come: a frame that does not
+ * fit beside them would wait for ever. */
+static void make_room_for_frames(struct node *n, struct kb_budget *b)
+{
+    if (b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
+        log_cache_clear(n->cache);
+    b->awaited_bytes = 0;
+}
+
 static void on_tick(void *arg)
 {
     struct node *n = arg;
@@ -180,6 +189,8 @@ static void on_tick(void *arg)
                     (unsigned long long)passed_ms);
     n->tick_ms = now_ms;
     kb_timer_arm(n->tick, TICK_MS);
+    make_room_for_frames(n, &n->data_budget);
+    make_room_for_frames(n, &n->client_budget);
     node_links_tick(n, now_ms, gap_ms);
     node_quorum_tick(n, now_ms, gap_ms);
     node_controller_tick(n, now_ms, gap_ms);

@@ -118,9 +118,13 @@ static struct kb_block *frame_buffer(struct srv_conn *c)
     if (passes_uncounted(c))
         return kb_pool_take(c->env->pool, c->frame_size, NULL);
     size_t limit = frames_limit(c);
-    if (srv_conn_answers_spent(c) || budget->used_bytes > limit ||
-        kb_pool_cost(c->frame_size) > limit - budget->used_bytes)
+    size_t cost = kb_pool_cost(c->frame_size);
+    if (srv_conn_answers_spent(c))
         return NULL;
+    if (budget->used_bytes > limit || cost > limit - budget->used_bytes) {
+        kb_budget_await(budget, cost + (budget->limit_bytes - limit));
+        return NULL;
+    }
     return kb_pool_take(c->env->pool, c->frame_size, budget);
 }
 

@@ -80,8 +80,9 @@ struct kb_conn_options {
     uint32_t frame_bytes_max;  /* larger frames close the connection */
     uint32_t send_high_bytes;  /* kb_conn_congested is true above it */
     struct kb_budget *budget;  /* frames are charged to it while referenced; reading stops, in all
-                                  connections that share it, while it is exhausted. May be NULL:
-                                  never stops (control links, replication rule 9.6). */
+                                  connections that share it, while it is exhausted; awaited_bytes is
+                                  set again and again meanwhile. May be NULL: never stops (control
+                                  links, replication rule 9.6). */
     struct kb_budget *answers; /* Charged, also above its limit, for output that is in memory and
                                   waits to be sent. Above the limit no frames are taken on the
                                   connections that share it; from half of it on file ranges are

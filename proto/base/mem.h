@@ -33,6 +33,7 @@ struct kb_budget {
     size_t limit_bytes;
     size_t used_bytes;
     size_t peak_bytes;
+    size_t awaited_bytes; /* a frame waits until so much is free; the owner reads and clears it */
 };
 /* 0 and charged, or -KB_ELIMIT and nothing charged. */
 int kb_budget_take(struct kb_budget *b, size_t size_bytes);
@@ -40,6 +41,11 @@ void kb_budget_give(struct kb_budget *b, size_t size_bytes);
 /* Charged also above the limit: for what exists already. Who makes more looks at used_bytes first.
  */
 void kb_budget_charge(struct kb_budget *b, size_t size_bytes);
+static inline void kb_budget_await(struct kb_budget *b, size_t size_bytes)
+{
+    if (size_bytes > b->awaited_bytes)
+        b->awaited_bytes = size_bytes;
+}
 /* More than one part in `parts` of it is used. */
 static inline bool kb_budget_above(const struct kb_budget *b, size_t parts)
 {

@@ -60,6 +60,12 @@ static void pop_first(struct log *log)
     log->cached_count--;
 }
 
+void log_cache_clear(struct log_cache *c)
+{
+    while (!TAILQ_EMPTY(&c->ages))
+        pop_first(TAILQ_FIRST(&c->ages)->log);
+}
+
 static void push_last(struct log *log, struct log_cached *e)
 {
     if (log->cached_count == log->cached_capacity) {

@@ -368,8 +368,10 @@ static struct kb_block *frame_block(struct sim_conn *c, const uint8_t *data, uin
     if (budget == NULL)
         return b;
     if (kb_budget_take(budget, b->capacity) < 0) {
-        if (budget->used_bytes > 0)
+        if (budget->used_bytes > 0) {
+            kb_budget_await(budget, b->capacity);
             return kb_block_unref(b);
+        }
         budget->used_bytes += b->capacity;
     }
     b->budget = budget;

@@ -32,6 +32,9 @@ START_TEST(budget__stops_reading_and_goes_on_when_given_back)
     rounds(&s, 10);
     ck_assert_uint_eq(s.n_frames, 4);
     ck_assert_uint_le(budget.peak_bytes, budget.limit_bytes);
+    budget.awaited_bytes = 0;
+    rounds(&s, 2);
+    ck_assert_uint_eq(budget.awaited_bytes, sizeof(out) - 4);
     srv_env_stats(w.srv, &stats);
     ck_assert_uint_ge(stats.reading_stopped, 2);
     for (size_t i = 0; i < 12; i++) {
