@@ -24,6 +24,7 @@ struct follow {
     int64_t sent_hw; /* the follower was told these */
     int64_t sent_start;
     int64_t position; /* up to here has been sent */
+    uint32_t put_off; /* answers that had no room for it, since it was last the first of one */
     bool fresh;       /* a request that was not judged yet */
     bool refused;     /* it asks again for what was sent */
     bool ready;       /* in the ready list */
@@ -71,6 +72,31 @@ static void mark_ready(struct follow *f)
         return;
     f->ready = true;
     TAILQ_INSERT_TAIL(&f->session->ready, f, ready_entries);
+}
+
+/* No room in this answer: it is soon the first of one, where any batch fits. */
+static void put_off(struct follow *f)
+{
+    f->put_off++;
+    mark_ready(f);
+}
+
+/* The order of the list will not do: what is written all the time is ready again before a read has
+ * found that there is no room. */
+static void longest_waiting_first(struct session *s)
+{
+    struct follow *first = TAILQ_FIRST(&s->ready);
+    struct follow *f = NULL;
+    if (first == NULL)
+        return;
+    TAILQ_FOREACH(f, &s->ready, ready_entries)
+    {
+        if (f->put_off > first->put_off)
+            first = f;
+    }
+    first->put_off = 0;
+    TAILQ_REMOVE(&s->ready, first, ready_entries);
+    TAILQ_INSERT_HEAD(&s->ready, first, ready_entries);
 }
 
 static void unmark_ready(struct follow *f)
@@ -174,7 +200,7 @@ static void add_reset(struct session *s, struct follow *f, int64_t offset)
         (void)log_producers_serialize_below(log_producers(p->log), offset, PRODUCERS_BYTES_MAX,
                                             &producers);
     if (taken > 0 && taken + producers.size > s->max_bytes) {
-        mark_ready(f); /* no room in this answer: first in the next one */
+        put_off(f);
     } else {
         Kvorum__FetchResponse__Item *item = add_item(s, f);
         item->has_reset_offset = 1;
@@ -204,7 +230,7 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
                         f->fetch.last_epoch, NODE_EPOCHS_TOLD_MAX, &epochs);
     if (s->items_count > 0 && s->epochs_told + epochs.count > NODE_EPOCHS_TOLD_MAX) {
         kb_chain_release(&f->read.records);
-        mark_ready(f); /* first in the next answer */
+        put_off(f);
         log_epochs_release(&epochs);
         return;
     }
@@ -236,7 +262,7 @@ static void on_read(struct log_read *r, int result)
     struct session *s = f->session;
     read_ended(f);
     if (result == LOG_READ_OK && f->read.records.size == 0) {
-        mark_ready(f); /* its next batch is larger than what was left: first in the next answer */
+        put_off(f); /* its next batch is larger than what was left */
     } else if (result == LOG_READ_OK) {
         judge(f);
     } else {
@@ -265,7 +291,7 @@ static void read_for(struct follow *f, const struct rep_fetch_answer *a)
     size_t left = taken < s->max_bytes ? s->max_bytes - taken : 0;
     int64_t from = f->fetch.offset;
     if (left == 0 && taken > 0) {
-        mark_ready(f); /* no room in this answer: first in the next one */
+        put_off(f);
         return;
     }
     f->read = (struct log_read){
@@ -284,7 +310,7 @@ static void read_for(struct follow *f, const struct rep_fetch_answer *a)
     }
     if (r == LOG_READ_OK) {
         if (f->read.records.size == 0 && taken > 0)
-            mark_ready(f); /* its next batch is larger than what is left */
+            put_off(f); /* its next batch is larger than what is left */
         take_records(f, a);
     } else {
         read_failed(f, r);
@@ -386,6 +412,7 @@ static void session_answer(struct session *s)
         return;
     }
     s->building = true;
+    longest_waiting_first(s);
     struct ready_head batch = TAILQ_HEAD_INITIALIZER(batch);
     TAILQ_CONCAT(&batch, &s->ready, ready_entries);
     while ((f = TAILQ_FIRST(&batch)) != NULL) {

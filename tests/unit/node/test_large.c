@@ -1,5 +1,6 @@
 /* Batches of megabytes among small ones: followers get them, whatever else goes on. */
 #include "broker/node/node_internal.h"
+#include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
 
 static void produce_bytes(struct scenario *s, size_t size)
@@ -27,4 +28,76 @@ START_TEST(follower__takes_a_frame_that_needs_what_its_cache_keeps)
 }
 END_TEST
 
-UNIT_MAIN("large", follower__takes_a_frame_that_needs_what_its_cache_keeps)
+static struct node_partition *replica_of(struct scenario *s, uint32_t node, const char *topic)
+{
+    return node_partition_find_named(sim_cluster_node(s->cluster, node), kw_str_of(topic), 0);
+}
+
+static struct node_partition *another_led_by(struct scenario *s, uint32_t node)
+{
+    for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
+        ck_assert_int_eq(scenario_create(s, name), KW_NONE);
+        scenario_run_for(s, 500);
+        if (rep_is_leader(replica_of(s, node, name)->rep))
+            return replica_of(s, node, name);
+    }
+    ck_abort_msg("it leads none of them");
+}
+
+static void on_appended(struct node_append_op *op)
+{
+    ck_assert_int_eq(op->error, KW_NONE);
+    (void)kb_free(op);
+}
+
+static void append_small(struct node_partition *p)
+{
+    struct node_append_op *op = kb_new(struct node_append_op);
+    struct kw_batch_builder builder;
+    struct kb_block *block = NULL;
+    kw_batch_builder_init(&builder);
+    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(p->node->env),
+                                          kw_bytes_of(NULL, 0), kw_bytes_of("v", 1)),
+                     0);
+    ck_assert_int_eq(kw_batch_builder_finish(&builder, &block), 0);
+    kw_batch_builder_release(&builder);
+    *op = (struct node_append_op){
+        .partition = p, .block = block, .size = block->size, .internal = true, .done = on_appended};
+    node_append(op);
+    (void)kb_block_unref(block);
+}
+
+/* A batch above a partition's share of an answer goes only as its first. While the disk was asked
+ * for it, a partition that is written all the time got ahead of it again, in each answer. */
+START_TEST(follower__gets_a_large_batch_beside_a_busy_partition)
+{
+    struct scenario s;
+    scenario_start(&s, 72);
+    scenario_set_config(&s, "orders", "max.message.bytes", "2000000");
+    scenario_set_config(&s, "orders", "segment.bytes", "1500000");
+    uint32_t leader = (uint32_t)scenario_leader(&s) - 1;
+    uint32_t follower = scenario_bystander(&s);
+    struct node_partition *busy = another_led_by(&s, leader);
+    produce_bytes(&s, 1);
+    sim_cluster_kill(s.cluster, follower, false);
+    scenario_run_for(&s, 2000);
+    produce_bytes(&s, NODE_FETCH_PARTITION_BYTES + 1);
+    produce_bytes(&s, 500000); /* closes the segment */
+    log_cache_drop(replica_of(&s, leader, "orders")->log);
+    struct sim_disk_settings *disk =
+        sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, leader)));
+    disk->read_us_min = disk->read_us_max = 10000;
+    sim_cluster_start(s.cluster, follower);
+    for (int i = 0; i < 1500; i++) {
+        append_small(busy);
+        scenario_run_for(&s, 2);
+    }
+    ck_assert_int_gt(log_end_offset(replica_of(&s, follower, busy->topic)->log), 1000);
+    ck_assert_int_eq(log_end_offset(replica_of(&s, follower, "orders")->log), 3);
+    scenario_run_for(&s, 500);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("large", follower__takes_a_frame_that_needs_what_its_cache_keeps,
+          follower__gets_a_large_batch_beside_a_busy_partition)
