@@ -402,6 +402,11 @@ static void on_created(struct log *log, void *user, int result, const struct log
         node_creations_record(n);
         return;
     }
+    if (n->partitions_closed != NULL) {
+        /* It stops. A record of this creation would cover those that will never have their turn. */
+        p->state = NODE_PARTITION_CLOSING;
+        return;
+    }
     p->log_state = LOG_WHOLE;
     if (p->resetting) {
         struct rep_effects fx;

@@ -1,9 +1,9 @@
 /* Controlled stops of whole brokers: one after the other, and all at once, when the last ones have
  * nobody left to move their leaders to. */
 #include "broker/api/api.h"
+#include "broker/node/node_internal.h"
 #include "proto/base/log.h"
-#include "tests/sim/sim_cluster.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/node/scenario.h"
 
 enum { NODES = 3, STOP_TIMEOUT_MS = 30000 };
 
@@ -74,4 +74,58 @@ START_TEST(stop__of_all_at_once_does_not_wait_for_a_quorum)
 }
 END_TEST
 
-UNIT_MAIN("node_stop", stop__of_all_at_once_does_not_wait_for_a_quorum)
+static void ignore_answer(void *arg, const void *response)
+{
+}
+
+static bool is_creating(void *arg)
+{
+    const struct node *n = arg;
+    return n->partitions_creating > 0;
+}
+
+static bool is_down(struct scenario *s)
+{
+    return sim_cluster_node(s->cluster, 0) == NULL;
+}
+
+static bool wide_is_led(struct scenario *s)
+{
+    const struct meta_topic *t = meta_image_topic(sim_cluster_node(s->cluster, 0)->image, "wide");
+    bool led = scenario_all_running(s);
+    for (size_t i = 0; led && i < t->partitions_count; i++)
+        led = t->partitions[i]->leader >= 0;
+    return led;
+}
+
+/* Logs that still wait for their turn were never made (8.2). Taken for lost, they would never have
+ * a leader again. */
+static void stop_while_logs_are_made(uint32_t sync_us)
+{
+    struct scenario s;
+    struct kw_create_topics_request_topic topic = {
+        .name = KW_STR("wide"), .num_partitions = 50, .replication_factor = 1};
+    struct kw_create_topics_request rq = {.topics = &topic, .topics_count = 1, .timeout_ms = 2000};
+    scenario_start_nodes(&s, 11, 1);
+    struct sim_disk_settings *disk =
+        sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, 0)));
+    disk->sync_us_min = disk->sync_us_max = sync_us;
+    scenario_ask(&s, 1, KW_API_CREATE_TOPICS, &rq, ignore_answer, NULL);
+    ck_assert(sim_world_run_until(s.world, is_creating, sim_cluster_node(s.cluster, 0), 1000));
+    ck_assert(sim_cluster_stop(s.cluster, 0));
+    scenario_until(&s, is_down, STOP_TIMEOUT_MS, "it has stopped");
+    sim_cluster_start(s.cluster, 0);
+    scenario_until(&s, scenario_all_running, 20000, "it runs");
+    scenario_until(&s, wide_is_led, 20000, "all partitions have a leader");
+    scenario_end(&s);
+}
+
+START_TEST(stop__while_logs_are_made_loses_none)
+{
+    for (uint32_t sync_us = 1000; sync_us <= 32000; sync_us *= 2)
+        stop_while_logs_are_made(sync_us);
+}
+END_TEST
+
+UNIT_MAIN("node_stop", stop__of_all_at_once_does_not_wait_for_a_quorum,
+          stop__while_logs_are_made_loses_none)
