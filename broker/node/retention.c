@@ -341,12 +341,19 @@ static void compact_if_due(struct node *n, int64_t wall_ms)
 /* ---- the clock
  * -------------------------------------------------------------------------------------------- */
 
+/* A process that stood still believes in its controller for a while, whatever it has missed. */
+static bool is_in_touch(const struct node *n, uint64_t now_ms)
+{
+    return !node_image_may_be_outdated(n) &&
+           now_ms <= node_lifecycle_heard_ms(n) + n->config.times.broker_session;
+}
+
 /* Before the registration logs have the defaults, and the image is of a former life, of any age.
  * Out of touch it may miss that records are to be kept longer; but a full disk cannot wait, for
  * without space there may never be a quorum again. */
-static bool knows_configs(const struct node *n)
+static bool knows_configs(const struct node *n, uint64_t now_ms)
 {
-    return n->broker_epoch != 0 && (!node_image_may_be_outdated(n) || n->disk_full);
+    return n->broker_epoch != 0 && (is_in_touch(n, now_ms) || n->disk_full);
 }
 
 static void clean_if_due(struct node *n, uint64_t now_ms)
@@ -372,7 +379,7 @@ void node_retention_tick(struct node *n, uint64_t now_ms)
 {
     struct node_retention *t = retention_of(n);
     struct node_partition *p = NULL;
-    if (knows_configs(n))
+    if (knows_configs(n, now_ms))
         clean_if_due(n, now_ms);
     if (now_ms >= t->expire_ms) {
         t->expire_ms = now_ms + EXPIRE_CHECK_MS;

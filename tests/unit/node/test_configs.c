@@ -128,6 +128,30 @@ START_TEST(retention__of_a_broker_that_is_cut_off_waits)
 }
 END_TEST
 
+/* A machine that was suspended: when it wakes, it has not yet noticed that it was away. */
+static void stand_still(uint32_t away)
+{
+    struct scenario s;
+    scenario_start(&s, 805);
+    scenario_set_config(&s, "orders", "retention.ms", "15000");
+    fill(&s, 0);
+    sim_env_freeze(sim_cluster_env(s.cluster, away));
+    scenario_run_for(&s, 4000);
+    ask_to_set(&s, (away + 1) % NODES, "retention.ms", "-1");
+    scenario_run_for(&s, 15000);
+    ck_assert_int_eq(log_start_offset(replica_at(&s, (away + 1) % NODES)->log), 0);
+    sim_env_thaw(sim_cluster_env(s.cluster, away));
+    expect_all_kept(&s);
+    scenario_end(&s);
+}
+
+START_TEST(retention__of_a_broker_that_stood_still_waits)
+{
+    for (uint32_t away = 0; away < NODES; away++) /* the controller, too */
+        stand_still(away);
+}
+END_TEST
+
 static const struct meta_partition *partition_of(const struct node *n)
 {
     return meta_topic_partition(meta_image_topic(n->image, "orders"), 0);
@@ -184,5 +208,6 @@ END_TEST
 UNIT_MAIN("node_configs", retention__before_registration_spares_what_is_kept_for_ever,
           retention__before_registration_spares_a_compacted_topic,
           compaction__does_not_go_by_the_image_of_a_former_life,
-          retention__of_a_broker_that_is_cut_off_waits, min_isr__raised_keeps_the_eligible,
+          retention__of_a_broker_that_is_cut_off_waits,
+          retention__of_a_broker_that_stood_still_waits, min_isr__raised_keeps_the_eligible,
           min_isr__lowered_and_still_not_met_keeps_the_eligible)
