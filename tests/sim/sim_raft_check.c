@@ -116,7 +116,7 @@ static void know_entries(struct sim_raft_check *c, uint32_t voter, const struct 
 {
     for (size_t i = l->fresh; i < l->count; i++) {
         const struct sim_log_batch *b = &l->batches[i];
-        uint64_t key = (uint64_t)(uint32_t)b->epoch << 40 ^ (uint64_t)b->last;
+        uint64_t key = (uint64_t)(uint32_t)b->epoch << 32 ^ (uint64_t)b->last;
         uintptr_t before = (uintptr_t)kb_map_get(&c->entries, key);
         sim_check(c->options.checks, SIM_CHECK_R4, before == 0 || before == (uintptr_t)b->crc + 1,
                   "voter %u: entry %lld of term %d has other bytes than elsewhere", voter + 1,
