@@ -154,9 +154,15 @@ static void on_log_open(struct log *log, void *user, int result, const struct lo
                                                  : RAFT_LOG_WHOLE;
     if (found->state == LOG_DAMAGED)
         q->damaged_from = found->damaged_from;
+    /* The cluster id came from an entry: this log was removed, and with it what it acknowledged. */
+    if (!q->node->blank && log_end_offset(log) <= 1) {
+        q->log_state = RAFT_LOG_DAMAGED;
+        q->damaged_from = 1;
+    }
     if (q->log_state != RAFT_LOG_WHOLE)
         kb_log_error("quorum", "event=metadata_log_not_whole state=%s end=%lld",
-                     log_state_name(found->state), (long long)found->end_offset);
+                     log_state_name(found->state == LOG_WHOLE ? LOG_MISSING : found->state),
+                     (long long)found->end_offset);
     quorum_load(q);
 }
 
