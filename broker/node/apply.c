@@ -185,6 +185,7 @@ void node_founding_records(struct node *n, struct meta_records *ret)
     }
     struct meta_founding f = {
         .cluster_id = n->config.cluster_id != NULL ? n->config.cluster_id : made,
+        .founding_id = n->incarnation,
         .voters = voters,
         .voters_count = count,
         .topic_configs = n->static_configs,

@@ -203,6 +203,8 @@ static void hello_fill(struct hello *h, const struct node_link *l)
     h->body.has_protocol = 1;
     h->body.protocol = PEER_PROTOCOL;
     h->body.cluster_id = n->cluster_id;
+    h->body.founding_id = node_quorum_founding_id(n);
+    h->body.has_founding_id = h->body.founding_id != 0;
     h->body.has_node_id = 1;
     h->body.node_id = n->config.node_id;
     h->body.has_directory_id = 1;
@@ -253,6 +255,9 @@ static const char *hello_refusal(struct node *n, const Kvorum__PeerHello *h)
         return "another node is meant"; /* its links must not take the place of those to us */
     if (own != NULL && h->cluster_id != NULL && strcmp(own, h->cluster_id) != 0)
         return "another cluster id";
+    uint64_t founding_id = node_quorum_founding_id(n);
+    if (founding_id != 0 && h->founding_id != 0 && founding_id != h->founding_id)
+        return "another cluster of the same id, founded on other data directories";
     return NULL;
 }
 

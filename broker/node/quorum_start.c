@@ -187,6 +187,28 @@ static void voters_add(struct node_quorum *q, const struct raft_voters *v)
         q->voters_index = v->index;
 }
 
+static uint64_t founding_id_of(const struct kw_batch *first)
+{
+    struct kw_records *it = NULL;
+    struct kw_record record;
+    struct meta_image *image = meta_image_new();
+    if (kw_batch_crc_ok(first) && kw_records_open(first, META_RECORD_BYTES_MAX, &it) == 0) {
+        if (kw_records_next(it, &record) == 1)
+            (void)meta_image_apply(image, 1, (uint64_t)first->leader_epoch,
+                                   kw_bytes_view(record.value), NULL);
+        (void)kw_records_close(it);
+    }
+    uint64_t id = meta_image_founding_id(image);
+    (void)meta_image_free(image);
+    return id;
+}
+
+uint64_t node_quorum_founding_id(const struct node *n)
+{
+    uint64_t id = meta_image_founding_id(n->image);
+    return id != 0 ? id : n->quorum->founding_id;
+}
+
 static void scan_bytes(struct node_quorum *q, const uint8_t *data, size_t size)
 {
     struct kw_batches it;
@@ -194,6 +216,8 @@ static void scan_bytes(struct node_quorum *q, const uint8_t *data, size_t size)
     kw_batches_init(&it, data, size);
     while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
         struct raft_voters v;
+        if (b.base_offset == 1 && !q->node->blank) /* else it may never be committed */
+            q->founding_id = founding_id_of(&b);
         if (quorum_find_voters(&b, &v))
             voters_add(q, &v);
     }

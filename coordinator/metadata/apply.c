@@ -31,6 +31,7 @@ static int apply_cluster(struct meta_image *image, const Kc__ClusterRecord *r,
     if (image->cluster_id != NULL)
         return strcmp(image->cluster_id, r->cluster_id) == 0 ? 0 : -KB_ECORRUPT;
     image->cluster_id = kb_strdup(r->cluster_id);
+    image->founding_id = r->founding_id;
     if (delta != NULL)
         delta->cluster = true;
     return 0;

@@ -213,6 +213,7 @@ struct meta_image *meta_image_clone(const struct meta_image *image)
 {
     struct meta_image *to = kb_memdup(image, sizeof(*image));
     to->cluster_id = image->cluster_id != NULL ? kb_strdup(image->cluster_id) : NULL;
+    to->founding_id = image->founding_id;
     to->voters = kb_new_array(struct meta_voter, image->voters_count);
     for (size_t i = 0; i < image->voters_count; i++) {
         to->voters[i] = image->voters[i];

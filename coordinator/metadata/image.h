@@ -194,6 +194,8 @@ int meta_snapshot_read(struct kb_view bytes, struct meta_image **ret);
  */
 
 const char *meta_image_cluster_id(const struct meta_image *image); /* NULL before founding */
+/* Tells two foundings of one cluster id apart; 0 = none is on record. */
+uint64_t meta_image_founding_id(const struct meta_image *image);
 size_t meta_image_voters(const struct meta_image *image, const struct meta_voter **ret);
 /* Directories that were voters and were replaced (rule 11.3), oldest first. */
 size_t meta_image_retired(const struct meta_image *image, const struct meta_voter **ret);

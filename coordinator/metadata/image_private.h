@@ -22,6 +22,7 @@ struct meta_image {
     uint64_t last_term;
     uint64_t digest;
     char *cluster_id; /* NULL before founding */
+    uint64_t founding_id;
     struct meta_voter *voters;
     size_t voters_count;
     struct meta_voter *retired;

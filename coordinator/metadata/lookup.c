@@ -26,6 +26,11 @@ const char *meta_image_cluster_id(const struct meta_image *image)
     return image->cluster_id;
 }
 
+uint64_t meta_image_founding_id(const struct meta_image *image)
+{
+    return image->founding_id;
+}
+
 size_t meta_image_voters(const struct meta_image *image, const struct meta_voter **ret)
 {
     *ret = image->voters;

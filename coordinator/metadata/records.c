@@ -122,6 +122,8 @@ void meta_records_add_founding(struct meta_records *r, const struct meta_foundin
 {
     Kc__ClusterRecord cluster = KC__CLUSTER_RECORD__INIT;
     cluster.cluster_id = kc_str(f->cluster_id);
+    cluster.has_founding_id = f->founding_id != 0;
+    cluster.founding_id = f->founding_id;
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_CLUSTER;
     record.cluster = &cluster;

@@ -41,6 +41,7 @@ void meta_records_add_voters(struct meta_records *r, const struct meta_voter *vo
 /* What a cluster is founded with (rule 11.2). */
 struct meta_founding {
     const char *cluster_id;
+    uint64_t founding_id; /* random; 0 = none */
     const struct meta_voter *voters;
     size_t voters_count;
     /* Explicitly configured topic defaults, topic-level names; unknown names are left out. */

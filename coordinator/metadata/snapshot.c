@@ -135,6 +135,8 @@ static void emit_cluster(const struct meta_image *image, struct kb_arena *arena,
     if (image->cluster_id != NULL) {
         Kc__ClusterRecord cluster = KC__CLUSTER_RECORD__INIT;
         cluster.cluster_id = image->cluster_id;
+        cluster.has_founding_id = image->founding_id != 0;
+        cluster.founding_id = image->founding_id;
         record.kind_case = KC__RECORD__KIND_CLUSTER;
         record.cluster = &cluster;
         emit(arg, &record);

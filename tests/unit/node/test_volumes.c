@@ -161,5 +161,46 @@ START_TEST(metadata_log__removed_from_the_only_voter_founds_nothing)
 }
 END_TEST
 
+/* All start before their volumes are there, and found a cluster of the configured id. Then the
+ * volumes are mounted, node by node. Both logs have entries of the same indexes and terms. */
+static void mount_late(uint64_t seed, uint64_t snapshot_bytes)
+{
+    struct sim_disk_copy *volumes[NODES];
+    found(seed, NODES, snapshot_bytes);
+    create_orders(NODES);
+    kill_all();
+    for (uint32_t i = 0; i < NODES; i++) {
+        volumes[i] = sim_disk_copy_new(disk_of(i));
+        sim_disk_wipe(disk_of(i));
+    }
+    start_all();
+    for (uint32_t i = 0; i < NODES; i++) {
+        sim_solo_kill(&nodes[i]);
+        sim_disk_restore(disk_of(i), volumes[i]);
+        (void)sim_disk_copy_free(volumes[i]);
+        sim_solo_start(&nodes[i]);
+        run_for(5000);
+    }
+    start_all();
+    expect_orders();
+    for (uint32_t i = 0; i < NODES; i++)
+        ck_assert_uint_eq(HASH_COUNT(nodes[i].node->partitions), NODES);
+    release();
+}
+
+START_TEST(volumes__mounted_late_are_not_mixed_with_a_second_founding)
+{
+    mount_late(3, 0);
+}
+END_TEST
+
+START_TEST(volumes__mounted_late_know_their_founding_from_a_snapshot)
+{
+    mount_late(4, 1);
+}
+END_TEST
+
 UNIT_MAIN("node_volumes", metadata_log__removed_by_hand_has_no_vote,
-          metadata_log__removed_from_the_only_voter_founds_nothing)
+          metadata_log__removed_from_the_only_voter_founds_nothing,
+          volumes__mounted_late_are_not_mixed_with_a_second_founding,
+          volumes__mounted_late_know_their_founding_from_a_snapshot)
