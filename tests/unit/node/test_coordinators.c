@@ -348,6 +348,55 @@ START_TEST(damaged__log_is_loaded_by_another)
 }
 END_TEST
 
+/* The victim is next to coordinate, and must load from its file, which it has written in this life.
+ * Returns its disk. */
+static struct sim_disk *choose_successor(struct scenario *s)
+{
+    enum { VALUE_BYTES = 500000, TAIL_CACHE_BYTES = 6000000 };
+    static char value[VALUE_BYTES + 1];
+    scenario_start(s, 23);
+    scenario_until(s, commits_seven, 20000, "a commit");
+    memset(value, 'v', VALUE_BYTES);
+    for (int sent = 0; sent < TAIL_CACHE_BYTES; sent += VALUE_BYTES)
+        ck_assert_int_eq(scenario_produce(s, value), KW_NONE);
+    const struct meta_image *image = sim_cluster_node(s->cluster, 0)->image;
+    victim = meta_image_topic(image, NODE_OFFSETS_TOPIC)->partitions[0]->replicas[1];
+    return sim_host_disk(host_of(s, victim));
+}
+
+static void fail_over_to_victim(struct scenario *s)
+{
+    sim_cluster_kill(s->cluster, (uint32_t)coordinator(s) - 1, false);
+    scenario_until(s, victim_leads, 20000, "it leads");
+    scenario_until(s, fetches_seven, 20000, "somebody who has it whole tells the offset");
+}
+
+/* Such bytes the log gives out without a look when they are in the page cache. */
+START_TEST(damaged__resident_log_is_loaded_by_another)
+{
+    struct scenario s;
+    struct kb_view bytes;
+    struct sim_disk *disk = choose_successor(&s);
+    struct segments l = segments_of(&s, victim);
+    sim_disk_settings(disk)->cold_ppm = 0;
+    ck_assert_int_eq(sim_disk_view(disk, l.first, true, &bytes), 0);
+    ck_assert_int_eq(sim_disk_flip_bit(disk, l.first, bytes.size - 1, 3), 0);
+    fail_over_to_victim(&s);
+    scenario_end(&s);
+}
+END_TEST
+
+/* Row 34: its disk takes what is written, and does not give back what the load needs. */
+START_TEST(unreadable__log_is_loaded_by_another)
+{
+    struct scenario s;
+    struct sim_disk *disk = choose_successor(&s);
+    ck_assert_int_eq(sim_disk_spoil(disk, segments_of(&s, victim).first, 0), 0);
+    fail_over_to_victim(&s);
+    scenario_end(&s);
+}
+END_TEST
+
 /* Waits for whatever moves on a broker, as a request for a shard that is being loaded does. */
 struct waiting {
     struct node_hold hold;
@@ -479,4 +528,5 @@ UNIT_MAIN("node_coordinators", load__that_meets_damage_makes_way,
           returned__coordinator_takes_no_overtaken_commit,
           catching_up__broker_answers_nobody_in_the_middle, cut_off__controller_counts_one_session,
           cut_off__coordinator_answers_nothing, replaced__coordinator_answers_nothing,
-          successor__answers_only_what_is_committed, damaged__log_is_loaded_by_another)
+          successor__answers_only_what_is_committed, damaged__log_is_loaded_by_another,
+          damaged__resident_log_is_loaded_by_another, unreadable__log_is_loaded_by_another)
