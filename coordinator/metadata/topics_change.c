@@ -164,6 +164,11 @@ struct growth {
 static struct meta_verdict check_growth(struct growth *g)
 {
     const struct meta_topic *t = g->topic;
+    if (meta_topic_name_internal(t->name))
+        return meta_refuse(g->arena, KW_INVALID_TOPIC_EXCEPTION,
+                           "topic \"%s\" cannot grow: what it holds is found by the number of its "
+                           "partitions, and would be lost",
+                           t->name);
     if (g->req->count <= (int32_t)t->partitions_count)
         return meta_refuse(g->arena, KW_INVALID_PARTITIONS,
                            "topic \"%s\" has %zu partitions already; the number can only grow",

@@ -648,7 +648,58 @@ START_TEST(large_group__is_written_in_parts)
 }
 END_TEST
 
-UNIT_MAIN("node_groups", loading__goes_a_megabyte_at_a_time, large_group__is_written_in_parts,
+/* ---- what administrators do to the topic ---- */
+
+static void read_grown(void *arg, const void *response)
+{
+    const struct kw_create_partitions_response *r = response;
+    *(int *)arg = r->results[0].error_code;
+}
+
+/* With another number of partitions a group would be looked for where its offsets are not. */
+START_TEST(offsets_topic__does_not_grow)
+{
+    struct scenario s;
+    struct kw_create_partitions_request rq;
+    struct kw_create_partitions_request_topic topic;
+    int error = -1;
+    scenario_start(&s, 14);
+    scenario_until(&s, commits, 20000, "a first commit");
+    kw_create_partitions_request_init(&rq);
+    kw_create_partitions_request_topic_init(&topic);
+    topic.name = KW_STR(NODE_OFFSETS_TOPIC);
+    topic.count = 2;
+    topic.assignments_count = -1;
+    rq.topics = &topic;
+    rq.topics_count = 1;
+    rq.timeout_ms = 5000;
+    ck_assert_int_eq(group_partition_for(KW_STR("g"), topic.count), 1);
+    ck_assert(scenario_call(&s, sim_cluster_controller(s.cluster) + 1, KW_API_CREATE_PARTITIONS,
+                            &rq, read_grown, &error));
+    scenario_run_for(&s, 1000);
+    ck_assert_int_eq(committed(&s), 5);
+    ck_assert_int_eq(error, KW_INVALID_TOPIC_EXCEPTION);
+    scenario_end(&s);
+}
+END_TEST
+
+/* As in Apache Kafka: all offsets go with it, and it is made anew. */
+START_TEST(offsets_topic__is_made_anew_when_deleted)
+{
+    struct scenario s;
+    scenario_start(&s, 14);
+    scenario_until(&s, commits, 20000, "a first commit");
+    ck_assert_int_eq(delete_topic(&s, KW_STR(NODE_OFFSETS_TOPIC)), KW_NONE);
+    scenario_run_for(&s, 3000);
+    ck_assert_int_eq(committed(&s), -1);
+    scenario_until(&s, commits, 20000, "a commit again");
+    ck_assert_int_eq(committed(&s), 5);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_groups", offsets_topic__is_made_anew_when_deleted, offsets_topic__does_not_grow,
+          loading__goes_a_megabyte_at_a_time, large_group__is_written_in_parts,
           fetch__of_many_groups, takeover__after_a_clock_jump_expires_nothing,
           start__believes_no_clock_that_jumps_afterwards, commit__that_does_not_end_is_answered,
           readers__wait_for_what_they_saw, loading__is_waited_for_at_no_growing_cost,
