@@ -33,8 +33,9 @@
  * opaque and handed on as they came. */
 struct group_shard;
 
-/* Both clocks; wall_ms is free of jumps (clock.h). Of group_shard_tick also the time by which
- * offsets are old: no later than wall_ms, and earlier where that is in doubt. */
+/* Both clocks; wall_ms goes into records. Of group_shard_tick also the time by which offsets are
+ * old, which takes no jumps ahead (clock.h). Where the time is in doubt, wall_ms is the latest it
+ * may be and due_ms the earliest. */
 struct group_now {
     uint64_t mono_ms;
     int64_t wall_ms;

@@ -14,6 +14,7 @@
 #define NODES_MAX 8
 /* A broker's clock may run apart by a thousandth while it comes back from a jump. */
 #define EARLY_MS 200
+#define LATE_MS 2500 /* a coordinator has looked at its offsets by then */
 
 struct commit {
     uint32_t group, partition;
@@ -22,6 +23,7 @@ struct commit {
     enum sim_commit_outcome outcome;
     uint64_t asked_us, done_us;
     int64_t position; /* in the coordinator's log; -1 not seen there */
+    int64_t stamp_ms; /* ... and the time that it has there */
 };
 
 struct fetch {
@@ -246,6 +248,8 @@ static void read_offset(struct sim_group_offsets *o, struct kw_reader *key, stru
     int16_t version = kw_get_int16(&rd);
     if (kw_offset_commit_value_read(&rd, version, arena, &v) == 0)
         e->commit = parse_text(o, kw_str_view(v.metadata));
+    if (e->commit != NONE)
+        o->commits[e->commit].stamp_ms = v.commit_timestamp;
     sim_check(o->options.checks, SIM_CHECK_G1,
               e->commit != NONE && o->commits[e->commit].group == e->group &&
                   o->commits[e->commit].partition == e->partition &&
@@ -541,12 +545,20 @@ void sim_group_offsets_judge(struct sim_group_offsets *o, const int64_t *ends)
     judge_delivered(o, ends);
 }
 
+/* What was committed while its coordinator's clock was ahead stays longer by that. */
+static bool is_young(const struct sim_group_offsets *o, const struct fetch *f)
+{
+    int64_t asked_ms = o->wall_ms + ((int64_t)f->asked_us - (int64_t)o->now_us) / 1000;
+    return f->commit != NONE && o->commits[f->commit].position >= 0 &&
+           asked_ms < o->commits[f->commit].stamp_ms + (int64_t)o->options.retention_ms + LATE_MS;
+}
+
 void sim_group_offsets_gone(struct sim_group_offsets *o, uint32_t group, uint64_t since_us)
 {
     for (size_t i = 0; i < o->fetch_count; i++) {
         const struct fetch *f = &o->fetches[i];
         if (f->group == group && f->asked_us >= since_us)
-            sim_check(o->options.checks, SIM_CHECK_G8, f->offset < 0,
+            sim_check(o->options.checks, SIM_CHECK_G8, f->offset < 0 || is_young(o, f),
                       "group %u partition %u: offset %lld stays though nobody uses it", group,
                       f->partition, (long long)f->offset);
     }

@@ -534,6 +534,30 @@ START_TEST(start__with_a_clock_that_is_set_right_expires_nothing)
 }
 END_TEST
 
+/* A clock that is behind when a machine starts is set right seconds later. What is committed then
+ * is not old to a coordinator that starts with the right time. */
+START_TEST(start__with_a_clock_that_is_behind_makes_no_commit_old)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 10, 1);
+    struct sim_host *host = sim_cluster_host(s.cluster, 0);
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 500);
+    sim_host_set_clock_skew(host, INT64_C(-30) * 86400000);
+    sim_cluster_start(s.cluster, 0);
+    scenario_run_for(&s, 5000);
+    sim_host_set_clock_skew(host, 0);
+    scenario_until(&s, commits, 20000, "a first commit");
+    ck_assert_int_eq(commit(&s, 7), KW_NONE);
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 500);
+    sim_cluster_start(s.cluster, 0);
+    scenario_run_for(&s, 5000);
+    scenario_until(&s, fetches_seven, 10000, "its next life tells the offset");
+    scenario_end(&s);
+}
+END_TEST
+
 static void read_many(void *arg, const void *response)
 {
     const struct kw_offset_fetch_response *r = response;
@@ -699,6 +723,7 @@ START_TEST(offsets_topic__is_made_anew_when_deleted)
 END_TEST
 
 UNIT_MAIN("node_groups", offsets_topic__is_made_anew_when_deleted, offsets_topic__does_not_grow,
+          start__with_a_clock_that_is_behind_makes_no_commit_old,
           loading__goes_a_megabyte_at_a_time, large_group__is_written_in_parts,
           fetch__of_many_groups, takeover__after_a_clock_jump_expires_nothing,
           start__believes_no_clock_that_jumps_afterwards, commit__that_does_not_end_is_answered,
