@@ -172,6 +172,9 @@ void group_handler_begin(struct group_shard *s);
 /* Is there room for this many bytes more of g (NULL: a new group)? The last eighth is for groups
  * that are in the log: who comes with a new one stops no other. */
 bool group_has_room(struct group_shard *s, const struct group *g, size_t bytes);
+/* The same for members and assignments. Loads are never refused and may have taken that eighth:
+ * then they have one above what was loaded, or no group could end a rebalance. */
+bool group_has_room_for_members(struct group_shard *s, const struct group *g, size_t bytes);
 /* Bring the memory that all shards share up to date with this one. */
 void group_charge(struct group_shard *s);
 struct kw_str group_str_dup(struct kw_str s);

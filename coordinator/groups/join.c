@@ -75,7 +75,7 @@ static enum kw_error check_room(const struct join *j)
         others > s->options.group_bytes_max - bytes)
         return KW_GROUP_MAX_SIZE_REACHED;
     /* Protocols are kept twice: of the live member and of the image. */
-    if (!group_has_room(s, j->group, 2 * bytes + 1024) ||
+    if (!group_has_room_for_members(s, j->group, 2 * bytes + 1024) ||
         s->parked.count + s->pending_count >= s->options.parked_max)
         return KW_COORDINATOR_NOT_AVAILABLE;
     return KW_NONE;

@@ -142,6 +142,8 @@ void group_charge(struct group_shard *s)
     KB_ASSERT(m->used_bytes >= s->charged_bytes);
     m->used_bytes = m->used_bytes - s->charged_bytes + s->bytes;
     s->charged_bytes = s->bytes;
+    if (m->used_bytes < m->floor_bytes)
+        m->floor_bytes = m->used_bytes;
 }
 
 static bool fits(size_t used, size_t bytes, size_t limit, bool known)
@@ -151,13 +153,27 @@ static bool fits(size_t used, size_t bytes, size_t limit, bool known)
     return used < limit && bytes < limit - used;
 }
 
+static bool is_known(const struct group *g)
+{
+    return g != NULL && (g->image != NULL || g->offsets_count > 0);
+}
+
 bool group_has_room(struct group_shard *s, const struct group *g, size_t bytes)
 {
     const struct group_memory *m = s->options.memory;
-    bool known = g != NULL && (g->image != NULL || g->offsets_count > 0);
+    bool known = is_known(g);
     group_charge(s);
     return fits(s->bytes, bytes, s->options.shard_bytes_max, known) &&
            (m == NULL || fits(m->used_bytes, bytes, m->limit_bytes, known));
+}
+
+bool group_has_room_for_members(struct group_shard *s, const struct group *g, size_t bytes)
+{
+    const struct group_memory *m = s->options.memory;
+    if (group_has_room(s, g, bytes))
+        return true;
+    return m != NULL && is_known(g) &&
+           fits(m->used_bytes, bytes, m->floor_bytes + m->limit_bytes / 8, true);
 }
 
 /* ---- time
@@ -178,6 +194,8 @@ void group_shard_loaded(struct group_shard *s, struct group_now now, struct grou
         group_start(g, now, fx);
     }
     group_charge(s);
+    if (s->options.memory != NULL)
+        s->options.memory->floor_bytes = s->options.memory->used_bytes;
 }
 
 void group_shard_tick(struct group_shard *s, struct group_now now, struct group_effects *fx)

@@ -51,6 +51,7 @@ typedef bool group_topic_fn(void *arg, struct kw_str *name, struct kb_uuid *id,
 struct group_memory {
     size_t used_bytes;
     size_t limit_bytes;
+    size_t floor_bytes; /* the least that was used since a shard was last loaded */
 };
 
 struct group_options {

@@ -75,8 +75,8 @@ static void sync_completing(struct group_member *m, struct group_now now, uint64
     struct group *g = m->group;
     size_t bytes = assignments_bytes(req);
     group_sync_received(m);
-    if (g->leader == m &&
-        (bytes > g->shard->options.group_bytes_max || !group_has_room(g->shard, g, bytes))) {
+    if (g->leader == m && (bytes > g->shard->options.group_bytes_max ||
+                           !group_has_room_for_members(g->shard, g, bytes))) {
         /* As Kafka when the record is too large: everybody starts over. */
         group_reply_sync_error(fx, token, KW_UNKNOWN_SERVER_ERROR);
         group_member_session_restart(m, now);

@@ -208,6 +208,62 @@ START_TEST(memory__full_of_new_groups_is_none_to_others)
 }
 END_TEST
 
+static void fill_with_groups(struct toy *t)
+{
+    struct toy_client *c = toy_client(t, "other");
+    enum kw_error error = KW_NONE;
+    for (int i = 0; i < 1000 && error == KW_NONE; i++) {
+        (void)snprintf(c->group, sizeof(c->group), "other%d", i);
+        error = toy_commit(t, c, "t", 0, 5, "");
+    }
+    ck_assert_int_eq(error, KW_COORDINATOR_NOT_AVAILABLE);
+}
+
+/* A broker dies, and its shard comes to one that has no room for it. Groups still share their
+ * partitions anew and take members, within an eighth of the limit. */
+START_TEST(memory__overdrawn_by_a_load_stops_no_rebalance)
+{
+    struct group_memory here = {.limit_bytes = 40000};
+    struct group_memory there = here;
+    struct toy a;
+    struct toy b;
+    toy_init(&a);
+    toy_init(&b);
+    a.options.memory = &here;
+    b.options.memory = &there;
+    toy_take_over(&a);
+    toy_take_over(&b);
+    struct toy_client *c = toy_client(&a, "c");
+    toy_join(&a, c);
+    toy_join(&a, c); /* with the id it was given */
+    toy_wait(&a, 200);
+    toy_sync(&a, c, NULL);
+    fill_with_groups(&a);
+    fill_with_groups(&b);
+    b.options.memory = &here;
+    toy_take_over(&b);
+    size_t loaded_bytes = here.used_bytes;
+    ck_assert_uint_gt(loaded_bytes, here.limit_bytes);
+    toy_join(&a, c); /* it leads: a rebalance */
+    ck_assert_int_eq(c->error, KW_NONE);
+    toy_sync(&a, c, NULL);
+    ck_assert_int_eq(c->error, KW_NONE);
+    ck_assert_int_eq(toy_commit(&a, c, "t", 0, 5, ""), KW_COORDINATOR_NOT_AVAILABLE);
+    struct toy_client *more = toy_client(&a, "more");
+    int count = 0;
+    do {
+        ck_assert_int_lt(++count, 100);
+        more->member[0] = '\0';
+        toy_join(&a, more);
+    } while (more->error == KW_MEMBER_ID_REQUIRED);
+    ck_assert_int_gt(count, 3);
+    ck_assert_int_eq(more->error, KW_COORDINATOR_NOT_AVAILABLE);
+    ck_assert_uint_le(here.used_bytes, loaded_bytes + here.limit_bytes / 8);
+    toy_release(&a);
+    toy_release(&b);
+}
+END_TEST
+
 /* Old versions say how long an offset is to be kept; some say for ever. */
 START_TEST(commit__kept_for_ever)
 {
@@ -350,5 +406,6 @@ UNIT_MAIN("groups_rules", group_partition_for__is_javas_hash, group_clock_read__
           replay__ignores_what_is_not_ours, records__have_kafkas_bytes, prove__changes_nothing,
           fetch__leaves_out_offsets_of_a_former_topic,
           loaded__drops_offsets_of_topics_that_are_gone, memory__is_bounded_over_all_shards,
-          memory__full_of_new_groups_is_none_to_others, free__answers_what_is_parked,
+          memory__full_of_new_groups_is_none_to_others,
+          memory__overdrawn_by_a_load_stops_no_rebalance, free__answers_what_is_parked,
           commit__kept_for_ever, list__of_many_shards, subscription__later_fields_do_not_matter)
