@@ -192,8 +192,10 @@ int kw_batch_builder_finish(struct kw_batch_builder *b, struct kb_block **ret)
         return -KB_EINVAL;
     struct kb_buf packed = {0};
     const struct kb_buf *payload = &b->records_;
-    if (b->codec != KW_CODEC_NONE && b->record_count_ > 0) {
-        int r = kw_compress(b->codec, b->records_.data, b->records_.size, &packed);
+    /* Consumers unpack what names a codec before they count its records; no bytes are no stream. */
+    int codec = b->record_count_ > 0 ? b->codec : KW_CODEC_NONE;
+    if (codec != KW_CODEC_NONE) {
+        int r = kw_compress(codec, b->records_.data, b->records_.size, &packed);
         if (r < 0)
             return r;
         payload = &packed;
@@ -207,7 +209,7 @@ int kw_batch_builder_finish(struct kw_batch_builder *b, struct kb_block **ret)
         .size = size,
         .base_offset = b->base_offset,
         .leader_epoch = b->leader_epoch,
-        .attributes = (int16_t)(b->attributes | b->codec),
+        .attributes = (int16_t)(b->attributes | codec),
         .last_offset_delta = b->last_offset_delta_,
         .base_timestamp = b->base_timestamp_,
         .max_timestamp = b->max_timestamp_,

@@ -127,7 +127,7 @@ static int put_empty(struct compact_cleaner *cl, const struct kw_batch *b, bool 
         cl->changed = true;
         return 0;
     }
-    if (b->record_count == 0)
+    if (b->record_count == 0 && kw_batch_codec(b) == KW_CODEC_NONE) /* earlier versions left it */
         return put(cl, b->data, b->size);
     struct kw_batch_builder builder;
     kw_batch_builder_init_like(&builder, b, -1);

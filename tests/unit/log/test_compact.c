@@ -214,7 +214,8 @@ static void check_head(const struct kit_batch *a, const struct kit_batch *b, int
     ck_assert_int_eq(x->producer_id, y->producer_id);
     ck_assert_int_eq(x->producer_epoch, y->producer_epoch);
     ck_assert_int_eq(x->base_sequence, y->base_sequence);
-    ck_assert_int_eq((x->attributes ^ y->attributes) & ~LOG_DIGIT_MASK,
+    ck_assert_int_eq(kw_batch_codec(y), y->record_count != 0 ? kw_batch_codec(x) : KW_CODEC_NONE);
+    ck_assert_int_eq((x->attributes ^ y->attributes) & ~(LOG_DIGIT_MASK | KW_BATCH_CODEC_MASK),
                      horizon >= 0 ? KW_BATCH_HORIZON & ~x->attributes : 0);
     if (kw_batch_is(y, KW_BATCH_HORIZON))
         ck_assert_int_eq(y->base_timestamp, horizon >= 0 ? horizon : x->base_timestamp);
@@ -422,6 +423,28 @@ START_TEST(run__nothing_to_do_leaves_nothing)
     kit_release(&before);
     kit_release(&after);
     log_compact_result_release(&result);
+    bench_release(&b);
+}
+END_TEST
+
+/* Earlier versions left a codec in the heads of batches they had emptied. */
+START_TEST(run__an_empty_batch_loses_its_codec)
+{
+    struct bench b;
+    struct kit_log l;
+    bench_init(&b, 30);
+    kit_write_record(&b.writer, "a", "1");
+    uint8_t *head = b.writer.segment.data;
+    b.writer.segment.size = KW_BATCH_HEAD_BYTES;
+    kb_put_be32(head + 8, KW_BATCH_HEAD_BYTES - KW_BATCH_FRAME_BYTES);
+    kb_put_be16(head + 21, KW_CODEC_GZIP);
+    kb_put_be32(head + 57, 0); /* records */
+    log_head_set_digit(head, KW_BATCH_HEAD_BYTES, log_head_digit(0));
+    kit_roll(&b.writer);
+    compact_after(&b, &l);
+    ck_assert_uint_eq(l.count, 1);
+    ck_assert_int_eq(kw_batch_codec(&l.batches[0].head), KW_CODEC_NONE);
+    kit_release(&l);
     bench_release(&b);
 }
 END_TEST
@@ -836,9 +859,9 @@ START_TEST(recover__damaged_swap_is_dropped_while_the_old_are_whole)
 END_TEST
 
 UNIT_MAIN("compact", run__equals_naive_pass, run__small_map_goes_on_where_it_stopped,
-          run__nothing_to_do_leaves_nothing, run__tombstone_lives_until_its_horizon,
-          run__aborted_data_goes_before_its_marker, run__damage_is_refused_and_nothing_changes,
-          run__full_disk_leaves_the_log_as_it_was,
+          run__an_empty_batch_loses_its_codec, run__nothing_to_do_leaves_nothing,
+          run__tombstone_lives_until_its_horizon, run__aborted_data_goes_before_its_marker,
+          run__damage_is_refused_and_nothing_changes, run__full_disk_leaves_the_log_as_it_was,
           run__a_failed_write_or_sync_is_told_apart_from_a_failed_read,
           swap__survives_a_crash_at_each_file_call,
           recover__damaged_swap_is_dropped_while_the_old_are_whole)
