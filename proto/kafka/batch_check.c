@@ -7,6 +7,8 @@
 #define DEFAULT_OUTPUT_BYTES_MAX (UINT64_C(100) * 1024 * 1024)
 #define NO_TIMESTAMP (-1)
 
+enum { LZ4_FLAGS_AT = 4, LZ4_FLAG_DICTIONARY = 1, LZ4_FLAG_INDEPENDENT = 32 }; /* of a frame */
+
 void kw_batch_rules_init(struct kw_batch_rules *rules)
 {
     *rules = (struct kw_batch_rules){
@@ -165,6 +167,15 @@ static int check_shape(const void *data, size_t size, const struct kw_batch_rule
     return 0;
 }
 
+/* liblz4 reads frames that Kafka's Lz4BlockInputStream does not: a Java consumer would never get
+ * past them. */
+static bool is_foreign_lz4(const struct kw_batch *b)
+{
+    const size_t at = KW_BATCH_HEAD_BYTES + LZ4_FLAGS_AT;
+    return kw_batch_codec(b) == KW_CODEC_LZ4 && b->size > at &&
+           (b->data[at] & (LZ4_FLAG_INDEPENDENT | LZ4_FLAG_DICTIONARY)) != LZ4_FLAG_INDEPENDENT;
+}
+
 /* UnifiedLog.analyzeAndValidateRecords and LogValidator.validateBatch. */
 static int check_head(const struct kw_batch_rules *rules, struct kw_batch_verdict *v)
 {
@@ -187,6 +198,9 @@ static int check_head(const struct kw_batch_rules *rules, struct kw_batch_verdic
     if (kw_batch_is(b, KW_BATCH_APPEND_TIME))
         return refuse(v, KW_INVALID_TIMESTAMP, -1,
                       "Producers must not set the timestamp type to LogAppendTime");
+    if (is_foreign_lz4(b))
+        return refuse(v, KW_INVALID_RECORD, -1,
+                      "An lz4 frame must have independent blocks and no dictionary");
     return 0;
 }
 

@@ -2,6 +2,7 @@
  * record by record, checked by the rules of a topic, and damaged in every way a wire can. */
 #include "proto/kafka/batch.h"
 
+#include <lz4frame.h>
 #include <stdio.h>
 
 #include "proto/base/prng.h"
@@ -379,6 +380,39 @@ START_TEST(batch_check__odd_record_offsets_are_written_anew)
 }
 END_TEST
 
+/* Linked blocks are liblz4's default. A Java consumer would never get past such a batch. */
+START_TEST(batch_check__refuses_lz4_that_java_cannot_read)
+{
+    static const LZ4F_frameInfo_t frames[] = {
+        {.blockMode = LZ4F_blockIndependent,
+         .contentChecksumFlag = LZ4F_contentChecksumEnabled,
+         .blockChecksumFlag = LZ4F_blockChecksumEnabled,
+         .contentSize = 1},
+        {.blockMode = LZ4F_blockLinked},
+        {.blockMode = LZ4F_blockIndependent, .dictID = 1},
+    };
+    struct kw_batch_rules rules = rules_now();
+    struct kb_block *plain = make_batch(KW_CODEC_NONE, 500); /* more than one block */
+    size_t size = plain->size - KW_BATCH_HEAD_BYTES;
+    for (int i = 0; i < 3; i++) {
+        const LZ4F_preferences_t preferences = {.frameInfo = frames[i]};
+        size_t bound = LZ4F_compressFrameBound(size, &preferences);
+        struct kb_block *block = kb_block_new(KW_BATCH_HEAD_BYTES + bound);
+        size_t packed = LZ4F_compressFrame(block->data + KW_BATCH_HEAD_BYTES, bound,
+                                           plain->data + KW_BATCH_HEAD_BYTES, size, &preferences);
+        ck_assert(!LZ4F_isError(packed));
+        memcpy(block->data, plain->data, KW_BATCH_HEAD_BYTES);
+        block->size = (uint32_t)(KW_BATCH_HEAD_BYTES + packed);
+        kb_put_be32(block->data + 8, block->size - KW_BATCH_FRAME_BYTES);
+        block->data[22] = KW_CODEC_LZ4;
+        reseal(block);
+        expect(block, &rules, i == 0 ? KW_NONE : KW_INVALID_RECORD, -1);
+        (void)kb_block_unref(block);
+    }
+    (void)kb_block_unref(plain);
+}
+END_TEST
+
 START_TEST(batch_check__bounds_the_output)
 {
     for (int codec = KW_CODEC_GZIP; codec < KW_CODEC_COUNT; codec++) {
@@ -557,6 +591,7 @@ UNIT_MAIN("batch", batch__every_codec_gives_the_records_back,
           batch_check__names_the_bad_record, batch_check__names_all_bad_records_up_to_a_bound,
           batch_check__odd_record_offsets_are_written_anew, batch_check__bounds_the_output,
           batch_check__a_payload_cut_anywhere_is_refused,
+          batch_check__refuses_lz4_that_java_cannot_read,
           batch_check__agrees_with_the_iterator_on_damage,
           batch_builder__keeps_some_records_of_another_batch, batch_recode__changes_only_the_codec,
           batch_marker__is_a_control_batch, batch_builder__refuses_an_empty_batch)
