@@ -280,6 +280,8 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     /* Rule 3.5: a duplicate waits exactly as its original would. */
     op->base_offset = original.base_offset;
     op->last_offset = original.last_offset;
+    if (op->log_append_time_ms >= 0)
+        op->log_append_time_ms = original.max_timestamp;
     op->leader_epoch_ = rep_leader_epoch(p->rep);
     op->log_start_offset = log_start_offset(p->log);
     if (KB_MUTANT("duplicate-answered-at-once"))

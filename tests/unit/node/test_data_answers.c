@@ -169,6 +169,32 @@ START_TEST(produce__unpacks_one_batch_after_the_other)
 }
 END_TEST
 
+static void read_append_time(void *arg, const void *response)
+{
+    const struct kw_produce_response *r = response;
+    *(int64_t *)arg = r->responses[0].partition_responses[0].log_append_time_ms;
+}
+
+/* The producer is told the time that consumers see. */
+START_TEST(produce__a_duplicate_has_the_append_time_of_its_original)
+{
+    const struct scenario_record record = {.value = "v", .producer_id = 7, .acks = -1};
+    struct scenario s;
+    int64_t times[2] = {-1, -1};
+    scenario_start_nodes(&s, 25, 1);
+    scenario_set_config(&s, "orders", "message.timestamp.type", "LogAppendTime");
+    scenario_set_config(&s, "orders", "compression.type", "gzip");
+    for (int i = 0; i < 2; i++) {
+        scenario_send(&s, 1, &record, read_append_time, &times[i]);
+        scenario_run_for(&s, 1000);
+    }
+    ck_assert_int_eq(end_of(sim_cluster_node(s.cluster, 0), "orders"), 1);
+    ck_assert_int_gt(times[0], 0);
+    ck_assert_int_eq(times[1], times[0]);
+    scenario_end(&s);
+}
+END_TEST
+
 /* ---- Fetch: fetch.min.bytes is waited for only where there is no more ---- */
 
 static void read_size(void *arg, const void *response)
@@ -329,5 +355,6 @@ END_TEST
 
 UNIT_MAIN("node_data_answers", read__a_broker_that_starts_calls_no_topic_unknown,
           produce__partition_named_twice, produce__unpacks_one_batch_after_the_other,
+          produce__a_duplicate_has_the_append_time_of_its_original,
           fetch__does_not_wait_for_what_does_not_fit,
           delete_records__of_a_topic_that_keeps_everything)
