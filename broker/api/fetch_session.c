@@ -1,6 +1,6 @@
 #include "broker/api/fetch_session.h"
 
-#include "proto/base/crc32c.h"
+#include "replication/log/compact_map.h"
 
 struct api_fetch_sessions {
     struct fetch_session *by_id;
@@ -21,19 +21,18 @@ static size_t kept_bytes_max(const struct node *n)
     return (size_t)(n->config.memory_max_bytes / 100 * FETCH_SESSIONS_SHARE_PERCENT);
 }
 
-/* Ids are part of the key where the session speaks ids; names are hashed and compared. */
+/* Ids are part of the key where the session speaks ids; of names a hash stands in, so long that no
+ * two share it. */
 static void make_key(uint8_t key[20], const struct kb_uuid *id, const char *topic, int32_t index)
 {
     memset(key, 0, 20);
     if (topic == NULL) {
         memcpy(key, id->bytes, 16);
     } else {
-        size_t size = strlen(topic);
-        uint32_t a = kb_crc32c(0, topic, size);
-        uint32_t b = kb_crc32c(a ^ 0x9e3779b9U, topic, size);
-        memcpy(key, &a, 4);
-        memcpy(key + 4, &b, 4);
-        memcpy(key + 8, &size, sizeof(size));
+        static const uint64_t seed[2] = {0}; /* no secret: the names are all of one client */
+        uint64_t hash[2];
+        compact_hash(seed, kb_view_str(topic), hash);
+        memcpy(key, hash, 16);
     }
     memcpy(key + 16, &index, 4);
 }

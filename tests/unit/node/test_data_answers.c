@@ -248,6 +248,37 @@ START_TEST(fetch__does_not_wait_for_what_does_not_fit)
 }
 END_TEST
 
+static void read_topic_count(void *arg, const void *response)
+{
+    *(int32_t *)arg = ((const struct kw_fetch_response *)response)->responses_count;
+}
+
+/* They were taken for one: the first was read at the second's offset, the second never. */
+START_TEST(fetch__topics_whose_names_have_one_crc)
+{
+    static const char *const names[2] = {"orders-bb933bf21b74", "orders-c6844c95a1a6"};
+    struct scenario s;
+    struct kw_fetch_request rq;
+    struct kw_fetch_request_topic topics[2];
+    struct kw_fetch_request_partition partition;
+    int32_t count = 0;
+    scenario_start_nodes(&s, 26, 1);
+    kw_fetch_request_init(&rq);
+    kw_fetch_request_partition_init(&partition);
+    for (int i = 0; i < 2; i++) {
+        ck_assert_int_eq(scenario_create(&s, names[i]), KW_NONE);
+        topics[i] = (struct kw_fetch_request_topic){
+            .topic = kw_str_of(names[i]), .partitions = &partition, .partitions_count = 1};
+    }
+    rq.topics = topics;
+    rq.topics_count = 2;
+    sim_client_set_version(s.client, KW_API_FETCH, 12);
+    ck_assert(scenario_call(&s, 1, KW_API_FETCH, &rq, read_topic_count, &count));
+    ck_assert_int_eq(count, 2);
+    scenario_end(&s);
+}
+END_TEST
+
 /* ---- DeleteRecords: refused where compaction alone decides what goes ---- */
 
 static void read_records_deleted(void *arg, const void *response)
@@ -356,5 +387,5 @@ END_TEST
 UNIT_MAIN("node_data_answers", read__a_broker_that_starts_calls_no_topic_unknown,
           produce__partition_named_twice, produce__unpacks_one_batch_after_the_other,
           produce__a_duplicate_has_the_append_time_of_its_original,
-          fetch__does_not_wait_for_what_does_not_fit,
+          fetch__does_not_wait_for_what_does_not_fit, fetch__topics_whose_names_have_one_crc,
           delete_records__of_a_topic_that_keeps_everything)
