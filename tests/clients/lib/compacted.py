@@ -8,7 +8,7 @@ from wire import Connection
 
 TOPIC = "compacted"
 RECORDS = 60  # of each codec
-CODECS = ("none", "gzip")  # what all clients have
+CODECS = ("gzip", "none")  # what all clients have; the last compressed batch is emptied, and stays for its producer
 KEPT_EVERY = 5  # these have keys of their own, the others share one
 WAIT_S = 90
 
