@@ -328,6 +328,8 @@ static size_t dead_links(struct node *n, int32_t *ids, uint64_t now_ms)
 static bool disk_is_full(const struct node *n)
 {
     const struct node_partition *p = NULL;
+    if (!n->lifecycle->epoch_durable && n->lifecycle->epoch_retry_ms != 0)
+        return true; /* it stays fenced, so that no log may ever ask for space */
     for (p = n->partitions; p != NULL; p = p->hh.next) {
         if (p->no_space || (p->log != NULL && log_is_full(p->log)))
             return true;

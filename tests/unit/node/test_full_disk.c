@@ -3,6 +3,7 @@
  * returns. scenario_end requires that nothing acknowledged was lost. */
 #include <string.h>
 
+#include "broker/node/quorum.h"
 #include "tests/unit/node/scenario.h"
 
 enum { SEEDS = 5, VALUE_BYTES = 2000, NO_STALL_MS = 12000 };
@@ -222,7 +223,42 @@ START_TEST(reset__cut_short_goes_on_with_space)
 }
 END_TEST
 
+static int64_t metadata_end(struct scenario *s)
+{
+    const struct node *n = sim_cluster_node(s->cluster, 0);
+    return n->state != NODE_STARTING ? log_end_offset(n->quorum->log) : -1;
+}
+
+/* The metadata log has had the last space. The broker registers, cannot write its epoch and stays
+ * fenced (8.4). Nothing but its own retention can make room. */
+START_TEST(restart__on_a_full_disk_gets_space_from_retention)
+{
+    struct scenario s;
+    memset(value, 'v', VALUE_BYTES);
+    scenario_start_nodes(&s, 1, 1);
+    scenario_set_config(&s, "orders", "segment.ms", "1");
+    scenario_set_config(&s, "orders", "file.delete.delay.ms", "100");
+    scenario_set_config(&s, "orders", "retention.ms", "10000");
+    for (int i = 0; i < 10; i++)
+        ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    scenario_run_for(&s, 2500);
+    int64_t end = metadata_end(&s);
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 500);
+    struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, 0));
+    sim_disk_settings(d)->sync_us_min = sim_disk_settings(d)->sync_us_max = 5000;
+    sim_cluster_start(s.cluster, 0);
+    while (metadata_end(&s) <= end)
+        scenario_run_for(&s, 1);
+    fill(&s, 0);
+    scenario_run_for(&s, 3000);
+    ck_assert(sim_cluster_is_registered(s.cluster, 0) && !scenario_all_running(&s));
+    scenario_until(&s, running_in_sync, 20000, "the broker is unfenced and leads");
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back, leader__full_refuses_and_hands_over,
           controller__full_makes_way, restart__on_a_full_disk_then_space,
           creation__without_space_leaves_no_segment_to_the_next_start,
-          reset__cut_short_goes_on_with_space)
+          reset__cut_short_goes_on_with_space, restart__on_a_full_disk_gets_space_from_retention)
