@@ -76,14 +76,9 @@ static struct node_group_table *table_of(struct node *n)
     return n->groups;
 }
 
-/* Records get the later of both wall times: a clock that was behind when the node started is set
- * right later, and to whoever loads them then they must not look old. */
 static struct group_now now_of(struct node_group *g)
 {
-    int64_t steady_ms = node_wall_ms(g->node);
-    int64_t wall_ms = kb_env_wall_ms(g->node->env);
-    return (struct group_now){.mono_ms = node_now(g->node),
-                              .wall_ms = wall_ms > steady_ms ? wall_ms : steady_ms};
+    return (struct group_now){.mono_ms = node_now(g->node), .wall_ms = node_latest_ms(g->node)};
 }
 
 /* ---- answering

@@ -165,6 +165,13 @@ int64_t node_due_ms(struct node *n)
     return wall_ms < steady_ms ? wall_ms : steady_ms;
 }
 
+int64_t node_latest_ms(struct node *n)
+{
+    int64_t steady_ms = node_wall_ms(n);
+    int64_t wall_ms = kb_env_wall_ms(n->env);
+    return wall_ms > steady_ms ? wall_ms : steady_ms;
+}
+
 /* Cached batches keep their frames charged, and leave only when others come: a frame that does not
  * fit beside them would wait for ever. */
 static void make_room_for_frames(struct node *n, struct kb_budget *b)

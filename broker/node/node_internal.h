@@ -1012,5 +1012,8 @@ int64_t node_wall_ms(struct node *n);
 /* What is deleted for its age must be old by this: the same, or what the wall clock says now if
  * that is earlier. One that was ahead when the node started is set right later. */
 int64_t node_due_ms(struct node *n);
+/* What is written down to count an age from: the later of both. A clock that was behind when the
+ * node started is set right later, and to whoever reads it then it must not look old. */
+int64_t node_latest_ms(struct node *n);
 
 #endif

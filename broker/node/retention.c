@@ -313,7 +313,7 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
         .end_offset = best->plan.end_offset,
         .config = best->config,
         .now_wall_ms = wall_ms,
-        .horizon_from_ms = node_wall_ms(n),
+        .horizon_from_ms = node_latest_ms(n),
         .producers = c->producers,
         .producer_count = producers,
         .hash_seed = {kb_env_random_u64(n->env), kb_env_random_u64(n->env)},

@@ -11,7 +11,7 @@ static void read_produced(void *arg, const void *response)
     *(int *)arg = r != NULL ? r->responses[0].partition_responses[0].error_code : -1;
 }
 
-static int produce(struct scenario *s, const char *topic)
+static int produce_value(struct scenario *s, const char *topic, struct kw_bytes value)
 {
     struct kw_produce_request rq;
     struct kw_produce_request_topic t;
@@ -21,7 +21,7 @@ static int produce(struct scenario *s, const char *topic)
     int error = -1;
     kw_batch_builder_init(&builder);
     ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(sim_env_kb(s->client_env)),
-                                          kw_bytes_of("k", 1), kw_bytes_of("v", 1)),
+                                          kw_bytes_of("k", 1), value),
                      0);
     ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
     kw_batch_builder_release(&builder);
@@ -39,6 +39,11 @@ static int produce(struct scenario *s, const char *topic)
     (void)scenario_call(s, 1, KW_API_PRODUCE, &rq, read_produced, &error);
     (void)kb_block_unref(batch);
     return error;
+}
+
+static int produce(struct scenario *s, const char *topic)
+{
+    return produce_value(s, topic, kw_bytes_of("v", 1));
 }
 
 static void make_compacted(struct scenario *s, const char *name)
@@ -246,9 +251,42 @@ START_TEST(segment__jitter_is_another_one_for_each_log)
 }
 END_TEST
 
+/* The clock of a machine is a month behind when it starts, and is set right. The next life, and any
+ * broker that copies the log, judges the horizon by the right time. */
+START_TEST(compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstones)
+{
+    struct scenario s;
+    struct kb_view segment;
+    struct kw_batches it;
+    struct kw_batch b;
+    scenario_start_nodes(&s, 707, 1);
+    struct sim_host *host = sim_cluster_host(s.cluster, 0);
+    make_compacted(&s, "keys");
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 500);
+    sim_host_set_clock_skew(host, INT64_C(-30) * 86400000);
+    sim_cluster_start(s.cluster, 0);
+    scenario_run_for(&s, 5000);
+    sim_host_set_clock_skew(host, 0);
+    ck_assert_int_eq(produce_value(&s, "keys", kw_bytes_of(NULL, 0)), KW_NONE);
+    scenario_run_for(&s, 10);
+    ck_assert_int_eq(produce(&s, "keys"), KW_NONE);
+    scenario_run_for(&s, 3000);
+    ck_assert_int_eq(sim_disk_view(sim_host_disk(host), "/data/keys-0/00000000000000000000.log",
+                                   false, &segment),
+                     0);
+    kw_batches_init(&it, segment.data, segment.size);
+    ck_assert_int_eq(kw_batches_next(&it, &b), KW_BATCHES_ONE);
+    ck_assert(kw_batch_is(&b, KW_BATCH_HORIZON));
+    ck_assert_int_gt(b.base_timestamp, kb_env_wall_ms(sim_env_kb(s.client_env)));
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_cleaner", segment__jitter_is_another_one_for_each_log,
           compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
           retention__forgets_a_clock_that_was_wrong_at_the_start,
           compaction__of_a_log_that_was_set_aside_is_dropped,
-          compaction__goes_on_while_logs_are_due, compaction__that_fails_holds_up_no_other_log)
+          compaction__goes_on_while_logs_are_due, compaction__that_fails_holds_up_no_other_log,
+          compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstones)
