@@ -519,14 +519,33 @@ static int remove_run(struct dir_op *op, struct kb_fs *fs)
     return r == -KB_ENOENT ? 0 : r;
 }
 
-/* The rename is durable: the bytes may go in their own time, off the Raft lane. */
+/* The rename or its sync found no space: under either name. */
+static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = kb_fs_remove_tree(fs, op->path);
+    if (r == -KB_ENOENT)
+        r = kb_fs_remove_tree(fs, op->to);
+    return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
+}
+
+/* The rename is durable: the bytes may go in their own time, off the Raft lane. Without space for
+ * it they go where they are, and the log is leaving until then. */
 static void delete_settle(struct dir_op *op, int result)
 {
     struct log_dir *dir = op->dir;
-    if (result < 0)
+    if (result < 0 && result != -KB_ENOSPC)
         return;
     struct dir_op *sweep = op_new(dir, "removal of a log", remove_run, NULL, NULL);
-    sweep->path = kb_strdup(op->to);
+    sweep->path = kb_strdup(result == 0 ? op->to : op->path);
+    if (result < 0) {
+        sweep->work = remove_in_place_run;
+        sweep->moves = true;
+        sweep->to = kb_strdup(op->to);
+        sweep->parent = kb_strdup(op->parent);
+        sweep->fn = op->fn;
+        sweep->arg = op->arg;
+        op->fn = NULL;
+    }
     sweep->job.run = op_run;
     sweep->job.done = op_done;
     TAILQ_INSERT_TAIL(&dir->ops, sweep, link);

@@ -2,6 +2,7 @@
  * for a while. Then space returns, or the process or the power ends first. */
 
 #include "proto/base/err.h"
+#include "replication/log/dir.h"
 #include "replication/log/producers.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
@@ -246,7 +247,52 @@ START_TEST(truncate__a_sync_without_space_is_the_last)
 }
 END_TEST
 
+static void on_dir_open(void *arg, struct log_dir *dir, int result, const char *reason,
+                        const struct log_dir_found *found)
+{
+    lw_on_done(NULL, arg, result);
+}
+
+static void on_deleted(void *arg, int result)
+{
+    lw_on_done(NULL, arg, result);
+}
+
+static int refuse_orders(void *arg, const char *name, enum kb_fs_type type)
+{
+    ck_assert_msg(strstr(name, "orders") == NULL, "%s is still there", name);
+    return 0;
+}
+
+/* The rename needs space for the longer name, or the sync behind it does. A log is often deleted to
+ * make room; and the next topic of its name must find the place empty. */
+START_TEST(delete__without_space_removes_all_the_same)
+{
+    for (uint32_t call = 1; call <= 2; call++) {
+        struct lw l;
+        struct log_dir_options options = {.path = "/data", .node_id = 1};
+        lw_init(&l, 15);
+        struct sim_disk *d = sim_host_disk(l.host);
+        struct log_dir *dir = log_dir_open(sim_env_kb(l.env), &options, on_dir_open, &l);
+        ck_assert_int_eq(lw_wait_done(&l), 0);
+        sim_disk_put(d, LW_DIR "/00000000000000000000.log", "old", 3);
+        sim_disk_settings(d)->no_space_at = call;
+        l.done = false;
+        log_dir_delete(dir, log_dir_log_add(dir, "orders", 0), on_deleted, &l);
+        while (!l.done) {
+            ck_assert(log_dir_is_leaving(dir, "orders", 0));
+            lw_run(&l, 1);
+        }
+        ck_assert_int_eq(sim_disk_list(d, "/data", true, refuse_orders, NULL), 0);
+        ck_assert_int_eq(l.done_result, 0);
+        (void)log_dir_free(dir);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 UNIT_MAIN("log_full", roll__a_sync_without_space_is_the_last,
           truncate__a_sync_without_space_is_the_last,
           truncate__full_at_any_call_waits_or_leaves_part_of_it,
-          reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole)
+          reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole,
+          delete__without_space_removes_all_the_same)
