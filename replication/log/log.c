@@ -372,8 +372,10 @@ struct log *log_free(struct log *log)
     }
     log_proof_end(log);
     log_cache_drop(log);
-    for (size_t i = 0; i < log->segment_count; i++)
+    for (size_t i = 0; i < log->segment_count; i++) {
+        kb_file_bump(log->segments[i]->file); /* its path may be another log's next */
         (void)log_segment_free(log->segments[i]);
+    }
     free(log->segments);
     log_index_release(&log->index);
     log_epochs_release(&log->epochs);

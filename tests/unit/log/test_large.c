@@ -75,5 +75,30 @@ START_TEST(read__a_batch_larger_than_the_budget_comes_from_the_disk)
 }
 END_TEST
 
+/* A range waits for a slow reader while its topic is deleted. It knows its file by the path, where
+ * the next topic of that name has other records. */
+START_TEST(free__makes_ranges_void)
+{
+    struct lw l;
+    struct log_read r;
+    lw_init(&l, 5);
+    l.options.cache = NULL;
+    lw_create(&l, 0);
+    for (int i = 0; i < 20; i++)
+        ck_assert_int_eq(lw_append(&l, 1, 1, 100000, 1000), LOG_APPEND_OK);
+    lw_settle(&l);
+    ck_assert_int_eq(lw_read(&l, &r, 0, 20, 4 << 20, true), LOG_READ_OK);
+    const struct kb_slice *range = &r.records.slices[0];
+    ck_assert_ptr_nonnull(range->file);
+    log_close(l.log, lw_on_done, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    ck_assert_uint_eq(kb_file_generation(range->file), range->file_generation); /* a stop */
+    l.log = log_free(l.log);
+    ck_assert_uint_ne(kb_file_generation(range->file), range->file_generation);
+    kb_chain_release(&r.records);
+    lw_release(&l);
+}
+END_TEST
+
 UNIT_MAIN("large", append__gaps_cost_no_walk_through_all_batches,
-          read__a_batch_larger_than_the_budget_comes_from_the_disk)
+          read__a_batch_larger_than_the_budget_comes_from_the_disk, free__makes_ranges_void)
