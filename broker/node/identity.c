@@ -177,6 +177,7 @@ void node_identity_adopt(struct node *n, const char *cluster_id)
     n->blank = false;
     n->identity->joined = true;
     log_dir_set_cluster_id(n->dir, cluster_id, adopted, n);
+    node_links_adopted(n);
     kb_log_info("identity", "event=cluster cluster=%s", cluster_id);
 }
 

@@ -238,6 +238,12 @@ static void hello_fill(struct hello *h, const struct node_link *l)
     h->body.voters = h->voter_list;
 }
 
+static bool is_other_founding(const struct node *n, uint64_t id)
+{
+    uint64_t own = node_quorum_founding_id(n);
+    return own != 0 && id != 0 && own != id;
+}
+
 /* A sentence why this hello is not taken, or NULL. */
 static const char *hello_refusal(struct node *n, const Kvorum__PeerHello *h)
 {
@@ -255,8 +261,7 @@ static const char *hello_refusal(struct node *n, const Kvorum__PeerHello *h)
         return "another node is meant"; /* its links must not take the place of those to us */
     if (own != NULL && h->cluster_id != NULL && strcmp(own, h->cluster_id) != 0)
         return "another cluster id";
-    uint64_t founding_id = node_quorum_founding_id(n);
-    if (founding_id != 0 && h->founding_id != 0 && founding_id != h->founding_id)
+    if (is_other_founding(n, h->founding_id))
         return "another cluster of the same id, founded on other data directories";
     return NULL;
 }
@@ -268,6 +273,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     l->peer_id = p->id;
     l->peer_incarnation = h->incarnation;
     l->peer_broker_epoch = h->broker_epoch;
+    l->peer_founding_id = h->founding_id;
     memcpy(l->peer_directory.bytes, h->directory_id.data, sizeof(l->peer_directory.bytes));
     l->state = NODE_LINK_OPEN;
     l->heard_ms = node_now(l->node);
@@ -725,6 +731,21 @@ int node_links_start(struct node *n, char **ret_reason)
             (void)node_peer_get(n, v->id, v->host, v->port);
     }
     return 0;
+}
+
+void node_links_adopted(struct node *n)
+{
+    size_t cursor = 0;
+    struct node_peer *p = NULL;
+    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+        for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
+            struct node_link *both[] = {p->dialled[purpose], p->accepted[purpose]};
+            for (size_t i = 0; i < 2; i++) {
+                if (both[i] != NULL && is_other_founding(n, both[i]->peer_founding_id))
+                    link_close(both[i]);
+            }
+        }
+    }
 }
 
 void node_links_stop(struct node *n)

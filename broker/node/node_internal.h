@@ -79,6 +79,7 @@ struct node_link {
     int32_t peer_id; /* -1 until the hello */
     uint64_t peer_incarnation;
     uint64_t peer_broker_epoch;
+    uint64_t peer_founding_id; /* 0: its hello knew none */
     struct kb_uuid peer_directory;
     uint64_t number;
     uint64_t serial; /* never used twice in this process life */
@@ -141,6 +142,8 @@ struct node_peer {
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */
 int node_links_start(struct node *n, char **ret_reason);
 void node_links_stop(struct node *n); /* closes all */
+/* This node was blank and has a cluster now: links to those of another founding close. */
+void node_links_adopted(struct node *n);
 void node_links_free(struct node *n);
 void node_links_fail_calls(struct node *n);
 /* The peer with this id, made when host is given and it is new; NULL otherwise. Addresses are

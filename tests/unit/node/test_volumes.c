@@ -200,7 +200,53 @@ START_TEST(volumes__mounted_late_know_their_founding_from_a_snapshot)
 }
 END_TEST
 
+static void observe(struct node_config *c)
+{
+    name_the_cluster(c);
+    c->observer = true;
+}
+
+/* A new broker is let in by both foundings, and joins the second, which has the majority. Then the
+ * first has a leader again, whose entries do not go on from what that broker has. */
+START_TEST(blank_broker__between_two_foundings_stays_with_one)
+{
+    struct sim_disk_copy *volumes[2];
+    struct sim_solo late;
+    found(5, NODES, 0);
+    create_orders(NODES);
+    kill_all();
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (i < 2)
+            volumes[i] = sim_disk_copy_new(disk_of(i));
+        sim_disk_wipe(disk_of(i));
+    }
+    start_all();
+    sim_solo_join(&late, &nodes[0], NODES + 1);
+    late.adjust = observe;
+    for (uint32_t i = 0; i < 2; i++) {
+        sim_solo_kill(&nodes[i]);
+        sim_disk_restore(disk_of(i), volumes[i]);
+        (void)sim_disk_copy_free(volumes[i]);
+        sim_solo_start(&nodes[i]);
+        run_for(3000);
+        if (i == 0)
+            sim_solo_start(&late);
+        run_for(3000);
+    }
+    if (node_quorum_is_leader(nodes[1].node))
+        node_quorum_transfer(nodes[1].node);
+    run_for(3000);
+    ck_assert(node_quorum_is_leader(nodes[0].node));
+    ck_assert_msg(!sim_env_is_down(late.env), "the new broker has ended");
+    ck_assert_msg(node_quorum_leader_id(late.node) < 0, "it follows the first founding");
+    ck_assert_uint_eq(node_quorum_founding_id(late.node), node_quorum_founding_id(nodes[2].node));
+    sim_solo_kill(&late);
+    release();
+}
+END_TEST
+
 UNIT_MAIN("node_volumes", metadata_log__removed_by_hand_has_no_vote,
           metadata_log__removed_from_the_only_voter_founds_nothing,
           volumes__mounted_late_are_not_mixed_with_a_second_founding,
-          volumes__mounted_late_know_their_founding_from_a_snapshot)
+          volumes__mounted_late_know_their_founding_from_a_snapshot,
+          blank_broker__between_two_foundings_stays_with_one)
