@@ -118,8 +118,8 @@ static bool is_damage(const struct node_scrub *s, int result)
     return result == -KB_ECORRUPT || node_now(s->node) >= s->suspect_ms + UNREADABLE_MS;
 }
 
-/* A replica that nobody could make whole again
- * keeps what it has: readers are told where they meet it (10.4). */
+/* A replica that nobody could make whole again keeps what it has: readers are told where they meet
+ * it (10.4). */
 static void found(struct node_scrub *s, struct node_partition *p, int result)
 {
     int64_t from = s->read.damaged_from;
@@ -151,6 +151,8 @@ static void on_read(struct log_scrub *read, int result)
         s->begun = false;
     else if (result < 0)
         found(s, p, result);
+    else if (read->offset > s->suspect)
+        s->suspect = -1; /* it was read after all */
     if (s->due_ms <= node_now(s->node))
         node_scrub_tick(s->node, node_now(s->node));
 }
