@@ -160,7 +160,7 @@ def main():
           "%d consumer groups of %d, commits each 200 ms" % (stage.INTERVAL_MS, *stage.GROUPS))
     print("librdkafka: %s" % (args.librdkafka or "the newest in row 54 and at the end of row 5, else Debian's"))
     for where, settings in (("leaders fall silent to it", stage.QUICK_CLIENT), ("brokers lose each other", stage.ATTACHED_CLIENT),
-                            ("all brokers go at once", stage.RETURNING_CLIENT)):
+                            ("all brokers go at once or in a row", stage.RETURNING_CLIENT)):
         print("client settings where %s: %s" % (where, ", ".join("%s=%s" % s for s in settings.items())))
     print("client settings elsewhere: librdkafka's own", flush=True)
     began = time.monotonic()

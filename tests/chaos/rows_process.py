@@ -252,7 +252,7 @@ def amnesiac(bench, times):
 
 @row(8, "5x bounce of whoever leads", times=3, long=20)
 def chase(bench, times):
-    stage = bench.stage(nodes=5)
+    stage = bench.stage(nodes=5, client=RETURNING_CLIENT)
     epoch = -1
 
     def successor():
@@ -267,7 +267,9 @@ def chase(bench, times):
             stage.restart(stage.cluster.broker(leader))
         wait_until("load-0 is led in a new epoch", successor, 30)
         stage.load.wait_full()
-    return "%d leaders of load-0 chased; longest pause %.0f ms; %s" % (5 * times, stage.load.gap_ms(), stage.verdict())
+    pause = stage.load.gap_ms()
+    expect(pause < 5000, "writing paused for %.0f ms", pause)
+    return "%d leaders of load-0 chased; longest pause %.0f ms; %s" % (5 * times, pause, stage.verdict())
 
 
 @row(9, "SIGTERM rolling restart", times=1, long=5)
