@@ -127,10 +127,14 @@ def promise_problems(src, rows):
     return found
 
 
+def story_problems(src, rows):
+    return [p for row in rows for p in check_names(src, f"evidence.md, {row[0]}", row[1:2])]
+
+
 def problems(src, bugs, evidence):
     found = bug_problems(src, bugs)
     by_header = {header[0]: (header, rows) for header, rows in tables(evidence)}
-    for name, check, width in (("row", fault_problems, 6), ("promise", promise_problems, 5)):
+    for name, check, width in (("row", fault_problems, 6), ("promise", promise_problems, 5), ("situation", story_problems, 3)):
         header, rows = by_header.get(name, ([], []))
         bad = [r for r in rows if len(r) != width]
         found += [f"evidence.md, {r[0]}: {len(r)} cells instead of {width}" for r in bad]
@@ -146,7 +150,7 @@ def check_refusals(src, bugs, evidence):
         (re.sub(r"^\| NATS.*\n", "", bugs, flags=re.M), evidence), (bugs, evidence.replace("`disk_death`", "`disk_deaf`")),
         (bugs, evidence.replace("`disk_death`", "")), (bugs, evidence.replace("`cluster kill-all`", "`cluster kill-some`")),
         (bugs, re.sub(r"^\| 31 .*\n", "", evidence, flags=re.M)), (bugs, evidence.replace("`raft-vote-twice`", "")),
-        (bugs, evidence.replace("`chaos 7`", "")),
+        (bugs, evidence.replace("`chaos 7`", "")), (bugs, evidence.replace("node/volumes", "node/values")),
     ]
     return [f"evidence.py does not notice spoiling {n}" for n, s in enumerate(spoiled) if not problems(src, *s)]
 
