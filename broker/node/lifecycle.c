@@ -621,7 +621,8 @@ void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struc
     y->stopped = done;
     y->stop_deadline_ms = node_now(n) + timeout_ms;
     y->want_stop = true;
-    if (n->broker_epoch == 0 || !y->registered) {
+    /* Between two controllers it is worth waiting for the next, if there can be one. */
+    if (n->broker_epoch == 0 || (!y->registered && (!leads_any(n) || !majority_linked(n)))) {
         stop_finish(n);
         return;
     }

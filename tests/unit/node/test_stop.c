@@ -74,6 +74,34 @@ START_TEST(stop__of_all_at_once_does_not_wait_for_a_quorum)
 }
 END_TEST
 
+static bool is_leaderless(void *arg)
+{
+    return node_quorum_leader_id(arg) < 0;
+}
+
+/* As in a rolling restart: the controller has just gone, and its successor has not heard of us. */
+START_TEST(stop__between_two_controllers_moves_leaders_first)
+{
+    struct scenario s;
+    bool stopped = false;
+    for (uint64_t seed = 1;; seed++) {
+        scenario_start(&s, seed);
+        if (scenario_leader(&s) - 1 != sim_cluster_controller(s.cluster))
+            break;
+        scenario_end(&s);
+    }
+    struct node *n = sim_cluster_node(s.cluster, (uint32_t)scenario_leader(&s) - 1);
+    sim_cluster_kill(s.cluster, (uint32_t)sim_cluster_controller(s.cluster), false);
+    ck_assert(sim_world_run_until(s.world, is_leaderless, n, 1000));
+    node_stop(n, STOP_TIMEOUT_MS, on_stopped, &stopped);
+    ck_assert(sim_world_run_until_flag(s.world, &stopped, 2000));
+    int32_t leader = meta_image_topic(n->image, "orders")->partitions[0]->leader;
+    ck_assert_int_gt(leader, 0);
+    ck_assert_int_ne(leader, n->config.node_id);
+    scenario_end(&s);
+}
+END_TEST
+
 static void ignore_answer(void *arg, const void *response)
 {
 }
@@ -127,5 +155,5 @@ START_TEST(stop__while_logs_are_made_loses_none)
 }
 END_TEST
 
-UNIT_MAIN("node_stop", stop__of_all_at_once_does_not_wait_for_a_quorum,
-          stop__while_logs_are_made_loses_none)
+UNIT_MAIN("node_stop", stop__between_two_controllers_moves_leaders_first,
+          stop__of_all_at_once_does_not_wait_for_a_quorum, stop__while_logs_are_made_loses_none)
