@@ -428,7 +428,8 @@ def first_one_back(k, cluster):
         b.kill()
     cluster.brokers[0].start()
     check("it answers", until("its status", lambda: k("status").code == 0))
-    expect("no broker in service is not an empty list of topics", k("topic", "ls"), 1, "knows of no broker in service", "kvorum status")
+    expect("no broker in service is not an empty list of topics", k("topic", "ls", "--timeout", "20s"), 1,
+           "knows of no broker in service", "kvorum status")
     for b in cluster.brokers[1:]:
         b.start()
     check("all back once more", settled(k, 3))

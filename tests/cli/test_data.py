@@ -324,7 +324,10 @@ def too_few_replicas(cluster, k):
     cluster.broker(victim).kill()
     wait_for("the ISR to shrink", lambda: len(json.loads(
         k("topic", "describe", "strict", "-o", "json"))["topics"][0]["partitions"][0]["isr"]) == 2)
-    k("produce", "strict", "--timeout", "2s", stdin="y\n", code=1)
+    for _ in range(3):  # when time is up while a try is under way, it rightly says that it cannot know
+        k("produce", "strict", "--timeout", "2s", stdin="y\n", code=1)
+        if "It may have been written" not in k.err:
+            break
     wanted = (r"write to strict-0 not acknowledged: 2 in-sync replicas, 3 required \(NOT_ENOUGH_REPLICAS\)\. "
               r"Node %d left the ISR \d+\.\d s ago \(\w+\)\. The record is not committed; it is safe to retry\." % victim)
     check("too few replicas: the sentence", re.search(wanted, k.err) is not None, k.err)

@@ -397,6 +397,7 @@ static void judge_fetch(struct sim_group_offsets *o, const struct fetch *f)
 {
     const struct commit *given = f->commit != NONE ? &o->commits[f->commit] : NULL;
     int64_t expired = expiry_of(o, f->group, f->partition, UINT64_MAX);
+    KB_ASSERT(o->commits != NULL || o->commit_count == 0);
     if (given != NULL && given->position >= 0)
         sim_check(o->options.checks, SIM_CHECK_G11,
                   given->position > expiry_of(o, f->group, f->partition, f->asked_us),

@@ -315,7 +315,7 @@ START_TEST(list__of_many_shards)
     kw_list_groups_request_init(&req);
     for (int i = 0; i < SHARDS; i++)
         ck_assert_int_eq(group_shard_list(t.shard, &req, &arena, &groups, &count), 0);
-    ck_assert_int_eq(count, GROUPS * SHARDS);
+    ck_assert_int_eq(count, (intmax_t)GROUPS * SHARDS);
     for (int i = 0; i < count; i++)
         ck_assert(kw_str_equal(groups[i].group_id, groups[i % GROUPS].group_id));
     kb_arena_release(&arena);

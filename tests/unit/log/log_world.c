@@ -186,7 +186,7 @@ int lw_append_once(struct lw *l, int32_t epoch, int records, size_t value_size, 
     struct log_appended a;
     int r = log_append_leader(l->log, block, 0, block->size, epoch, &a);
     if (r == 0)
-        model_add(l, block, &a, epoch, timestamp + records - 1);
+        model_add(l, block, &a, epoch, timestamp + (records - 1));
     (void)kb_block_unref(block);
     return r;
 }

@@ -384,6 +384,7 @@ static void on_read(struct kb_read *r, int64_t result)
 
 static bool as_linux_5_10; /* which may answer a read that would wait with 0: readv(2), BUGS */
 
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc has its own */
 ssize_t preadv2(int fd, const struct iovec *iov, int count, off_t position, int flags)
 {
     return as_linux_5_10 ? 0 : syscall(SYS_preadv2, fd, iov, count, position, 0L, flags);

@@ -299,6 +299,7 @@ END_TEST
 
 /* In place of libc's: time passes when a test says so. */
 static time_t skipped_s;
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc has its own */
 int clock_gettime(clockid_t clock, struct timespec *ret)
 {
     int r = (int)syscall(SYS_clock_gettime, clock, ret);
