@@ -80,7 +80,13 @@ class Volume:
                     piece //= 2
 
     def relieve(self):
+        """Durably: a power cut would bring the ballast back."""
         os.unlink(self.ballast)
+        fd = os.open(self.path, os.O_RDONLY)
+        try:
+            os.fsync(fd)
+        finally:
+            os.close(fd)
 
     def remove(self):
         if self.mounted:
