@@ -56,10 +56,11 @@ struct sim_raft_check {
     struct voter voters[VOTERS_MAX];
     struct committed *committed; /* in index order */
     size_t committed_count, committed_capacity;
-    struct kb_map leaders; /* term -> struct leader */
-    struct kb_map entries; /* (index, term) -> crc + 1 */
-    struct kb_map digests; /* applied index -> digest | 1 */
-    struct kb_map images;  /* applied index -> image | 1 */
+    struct kb_map leaders;      /* term -> struct leader */
+    struct kb_map entries;      /* (index, term) -> crc + 1 */
+    struct kb_map predecessors; /* by the same key: the term before it, plus 1 */
+    struct kb_map digests;      /* applied index -> digest | 1 */
+    struct kb_map images;       /* applied index -> image | 1 */
     struct sim_metadata_check *metadata;
     struct sim_voters_check *voter_sets; /* NULL: R15 is not judged */
     uint64_t leader_terms;
@@ -102,6 +103,7 @@ struct sim_raft_check *sim_raft_check_free(struct sim_raft_check *c)
     }
     kb_map_release(&c->leaders);
     kb_map_release(&c->entries);
+    kb_map_release(&c->predecessors);
     kb_map_release(&c->digests);
     kb_map_release(&c->images);
     c->metadata = sim_metadata_check_free(c->metadata);
@@ -109,6 +111,17 @@ struct sim_raft_check *sim_raft_check_free(struct sim_raft_check *c)
     free(c->committed);
     free(c);
     return NULL;
+}
+
+/* The same term before an entry everywhere: by induction all before it is the same. */
+static void know_predecessor(struct sim_raft_check *c, uint32_t voter, uint64_t key,
+                             const struct sim_log_batch *prev, const struct sim_log_batch *b)
+{
+    uintptr_t term = (uintptr_t)(uint32_t)prev->epoch + 1;
+    uintptr_t before = (uintptr_t)kb_map_put(&c->predecessors, key, (void *)term);
+    sim_check(c->options.checks, SIM_CHECK_R4, before == 0 || before == term,
+              "voter %u: entry %lld of term %d follows one of term %d, and another elsewhere",
+              voter + 1, (long long)b->last, b->epoch, prev->epoch);
 }
 
 /* R4: remember what each (index, term) was when it was first seen on any disk. */
@@ -122,6 +135,8 @@ static void know_entries(struct sim_raft_check *c, uint32_t voter, const struct 
                   "voter %u: entry %lld of term %d has other bytes than elsewhere", voter + 1,
                   (long long)b->last, b->epoch);
         (void)kb_map_put(&c->entries, key, (void *)((uintptr_t)b->crc + 1));
+        if (i > 0 && b[-1].last + 1 == b->first)
+            know_predecessor(c, voter, key, &b[-1], b);
     }
 }
 

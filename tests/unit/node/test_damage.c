@@ -141,7 +141,7 @@ START_TEST(log__damage_anywhere_is_repaired)
         const char *path = file_of(&s, &f, ".log");
         ck_assert_int_eq(sim_disk_view(disk_of(&s), path, false, &v), 0);
         ck_assert_uint_gt(v.size, 1000);
-        ck_assert_int_eq(sim_disk_flip_bit(disk_of(&s), path, v.size * (2 + seed) / 9, 3), 0);
+        ck_assert_int_eq(sim_disk_rot_bit(disk_of(&s), path, v.size * (2 + seed) / 9, 3), 0);
         must_not_vote_until_healed(&s);
         scenario_end(&s);
     }
