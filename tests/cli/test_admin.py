@@ -152,6 +152,14 @@ def words_without_cluster(k):
     expect("help of one command", none("topic", "rm", "--help"), 0, "usage: kvorum topic rm", "--yes")
 
 
+def before_the_founding(k, cluster):
+    cluster.brokers[0].start()
+    check("one alone answers", until("its status", lambda: k("status").code == 0))
+    expect("no broker in service is not an empty list of topics", k("topic", "ls", "--timeout", "20s"), 1,
+           "knows of no broker in service", "kvorum status")
+    cluster.brokers[0].kill()
+
+
 def views(k):
     r = k("status", "-o", "json")
     s = r.json()
@@ -423,18 +431,6 @@ def without_quorum(k, cluster):
     check("all back", settled(k, 3))
 
 
-def first_one_back(k, cluster):
-    for b in cluster.brokers:
-        b.kill()
-    cluster.brokers[0].start()
-    check("it answers", until("its status", lambda: k("status").code == 0))
-    expect("no broker in service is not an empty list of topics", k("topic", "ls", "--timeout", "20s"), 1,
-           "knows of no broker in service", "kvorum status")
-    for b in cluster.brokers[1:]:
-        b.start()
-    check("all back once more", settled(k, 3))
-
-
 def offline(k, cluster):
     cluster.stop()
     folders = [b.dir for b in cluster.brokers]
@@ -469,6 +465,7 @@ def main():
     k = Admin(binary, cluster.bootstrap())
     begin = time.monotonic()
     try:
+        before_the_founding(k, cluster)
         cluster.start()
         words_without_cluster(k)
         expect("start", k("health", "--wait", "--timeout", "60s"), 0, "healthy")
@@ -479,7 +476,6 @@ def main():
         one_dead(k, cluster)
         frozen(k, cluster)
         without_quorum(k, cluster)
-        first_one_back(k, cluster)
         offline(k, cluster)
     except (OSError, KeyError, IndexError, ValueError, TypeError, subprocess.SubprocessError) as e:
         import traceback
