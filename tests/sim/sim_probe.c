@@ -294,6 +294,8 @@ bool sim_probe_image(const struct node *n, uint64_t *ret_index, uint64_t *ret_im
     *ret_index = meta_image_last_index(n->image);
     *ret_image = (uint64_t)kb_crc32c(1, bytes.data, bytes.size) << 32 |
                  kb_crc32c(2, bytes.data, bytes.size);
+    /* What a snapshot forgets is not in those bytes, and this nothing else would show. */
+    *ret_image ^= (uint64_t)meta_image_next_producer_id(n->image) << 1;
     kb_buf_release(&bytes);
     return true;
 }
