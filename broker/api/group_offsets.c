@@ -22,6 +22,18 @@ static void fail_commit(struct node_request *rq, enum kw_error error)
         node_request_reply(rq, write_commit, &resp);
 }
 
+/* TCP still delivers what a client gave up during a cut or behind a JoinGroup, to commit further
+ * on another connection. Nobody waits for that answer; who does mean to go back connects anew and
+ * asks again. */
+static bool is_overtaken(struct node_request *rq, struct node_group *g,
+                         const struct kw_offset_commit_request *req)
+{
+    struct group_shard *s = node_group_shard(g);
+    bool was_away = node_request_note_commit(rq, node_group_partition(g));
+    return (was_away || group_shard_has_moved_on(s, req, node_request_connection(rq))) &&
+           group_shard_rewinds(s, rq->header.api_version, req);
+}
+
 void api_offset_commit(struct node_request *rq)
 {
     struct kw_offset_commit_request req;
@@ -41,14 +53,11 @@ void api_offset_commit(struct node_request *rq)
             fail_commit(rq, error);
         return;
     }
-    /* TCP still delivers what a client gave up during a cut or behind a JoinGroup, to commit
-     * further elsewhere. Nobody waits for that answer; who does mean to go back connects anew and
-     * asks again. */
-    if (node_request_note_commit(rq, node_group_partition(g)) &&
-        group_shard_rewinds(node_group_shard(g), rq->header.api_version, &req)) {
+    if (is_overtaken(rq, g, &req)) {
         node_request_reject(rq, "its offsets were overtaken on another connection");
         return;
     }
+    group_shard_note_connection(node_group_shard(g), &req, node_request_connection(rq));
     kw_offset_commit_response_init(resp);
     node_group_now(g, &now.mono_ms, &now.wall_ms);
     group_effects_init(&fx);

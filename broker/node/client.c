@@ -21,7 +21,7 @@ struct node_client {
     char host[64];
     uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
     uint64_t queued_bytes; /* at that look */
-    bool turned_away;      /* its last JoinGroup or SyncGroup was refused */
+    uint64_t number;       /* from 1, in the order of arrival */
     bool has_committed;    /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
     TAILQ_ENTRY(node_client) entries;
@@ -45,6 +45,7 @@ struct node_client_table {
     size_t listeners_count;
     TAILQ_HEAD(, node_client) clients; /* longest idle first */
     size_t clients_count;
+    uint64_t accepted; /* ever */
     TAILQ_HEAD(, forward) forwards;
     size_t forwards_count;
     struct kb_timer *forward_timer;
@@ -149,10 +150,14 @@ void node_request_reject(struct node_request *rq, const char *why)
         kb_conn_close(c->conn);
 }
 
-void node_request_note_rebalance(struct node_request *rq, int16_t error)
+uint64_t node_clients_accepted(const struct node *n)
 {
-    if (rq->client != NULL)
-        rq->client->turned_away = error != KW_NONE;
+    return n->clients != NULL ? n->clients->accepted : 0;
+}
+
+uint64_t node_request_connection(const struct node_request *rq)
+{
+    return rq->client != NULL ? rq->client->number : 0;
 }
 
 bool node_request_note_commit(struct node_request *rq, const struct node_partition *p)
@@ -166,7 +171,7 @@ bool node_request_note_commit(struct node_request *rq, const struct node_partiti
     c->has_committed = true;
     c->commit_partition = p->index;
     c->commit_epoch = epoch;
-    return missed || c->turned_away;
+    return missed;
 }
 
 static const struct node_api *find_api(const struct node *n, int16_t key)
@@ -506,6 +511,7 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     c->node = l->node;
     c->listener = l;
     c->conn = conn;
+    c->number = ++t->accepted;
     (void)snprintf(c->host, sizeof(c->host), "%s", peer_host);
     c->active_ms = node_now(l->node);
     TAILQ_INSERT_TAIL(&t->clients, c, entries);

@@ -103,10 +103,6 @@ static void send_reply(struct node_group *g, struct group_reply *r)
     if (rq != NULL) {
         rq->op = NULL;
         rq->cancel = NULL;
-        if (r->kind == GROUP_REPLY_JOIN)
-            node_request_note_rebalance(rq, r->join.error_code);
-        else
-            node_request_note_rebalance(rq, r->sync.error_code);
         if (g->node->freeing)
             node_request_free(rq);
         else if (r->kind == GROUP_REPLY_JOIN)
@@ -577,6 +573,7 @@ static void start_loading(struct node_group *g)
     o.seed = kb_env_random_u64(n->env);
     o.topic = find_topic;
     o.topic_arg = n;
+    o.first_connection = node_clients_accepted(n) + 1;
     g->shard = group_shard_new(&o);
     g->loading = true;
     g->load_complete = false;

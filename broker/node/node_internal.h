@@ -692,11 +692,12 @@ void node_request_retry_later(struct node_request *rq);
  * (rate-limited). */
 void node_request_reject(struct node_request *rq, const char *why);
 void node_request_free(struct node_request *rq);
-/* Note how this JoinGroup or SyncGroup ends. */
-void node_request_note_rebalance(struct node_request *rq, int16_t error);
+/* Connections of clients are numbered from 1 as they arrive: the last number given, and that of
+ * the one that brought rq (0: it is gone, or rq was forwarded). */
+uint64_t node_clients_accepted(const struct node *n);
+uint64_t node_request_connection(const struct node_request *rq);
 /* Note that its connection commits offsets to this led partition. True when it did so last before
- * the lead went to another broker and came back, or when its last JoinGroup or SyncGroup was
- * refused, as one is that was sent again on another connection. */
+ * the lead went to another broker and came back. */
 bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
 
 int node_clients_start(struct node *n, char **ret_reason);

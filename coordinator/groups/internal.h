@@ -85,11 +85,13 @@ struct group_member {
     struct group_protocol *protocols; /* in order of preference */
     size_t protocols_count;
     size_t protocols_bytes;
-    uint64_t join_token; /* parked JoinGroup; 0 = none */
-    bool joining;        /* rejoined in this rebalance and waits for its end */
-    uint64_t sync_token; /* parked SyncGroup; 0 = none */
-    bool is_new;         /* has not been told its generation yet: cannot send heartbeats */
-    bool pending_sync;   /* got its JoinGroup answer, has not sent SyncGroup */
+    uint64_t join_token;        /* parked JoinGroup; 0 = none */
+    bool joining;               /* rejoined in this rebalance and waits for its end */
+    uint64_t sync_token;        /* parked SyncGroup; 0 = none */
+    bool is_new;                /* has not been told its generation yet: cannot send heartbeats */
+    bool pending_sync;          /* got its JoinGroup answer, has not sent SyncGroup */
+    bool is_loaded;             /* joined at an earlier coordinator */
+    uint64_t commit_connection; /* the latest on which it has committed here; 0 = none */
     uint64_t session_deadline_ms;
     struct kw_bytes fresh_assignment; /* borrowed, during the leader's SyncGroup only */
 };

@@ -175,6 +175,32 @@ bool group_shard_rewinds(struct group_shard *s, int16_t version,
            any_partition(s, g, version, req, rewinds);
 }
 
+static struct group_member *find_committer(struct group_shard *s,
+                                           const struct kw_offset_commit_request *req)
+{
+    const struct group *g = group_find(s, req->group_id);
+    return g != NULL ? group_member_find(g, req->member_id) : NULL;
+}
+
+bool group_shard_has_moved_on(struct group_shard *s, const struct kw_offset_commit_request *req,
+                              uint64_t connection)
+{
+    const struct group_member *m = find_committer(s, req);
+    if (m == NULL)
+        return false;
+    if (m->commit_connection == 0)
+        return m->is_loaded && connection < s->options.first_connection;
+    return connection < m->commit_connection;
+}
+
+void group_shard_note_connection(struct group_shard *s, const struct kw_offset_commit_request *req,
+                                 uint64_t connection)
+{
+    struct group_member *m = find_committer(s, req);
+    if (m != NULL && connection > m->commit_connection)
+        m->commit_connection = connection;
+}
+
 static enum kw_error check_commit(struct group_shard *s, const struct group *g, int16_t version,
                                   const struct kw_offset_commit_request *req)
 {

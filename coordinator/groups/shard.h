@@ -66,6 +66,7 @@ struct group_options {
     uint64_t seed;                /* for member ids: random for each shard */
     group_topic_fn *topic;        /* NULL: every topic exists */
     void *topic_arg;
+    uint64_t first_connection; /* those of lower numbers are older than the shard */
     /* Limits on what clients can make us keep. */
     size_t group_bytes_max;      /* protocols or assignments of one group: GROUP_MAX_SIZE_REACHED */
     size_t shard_bytes_max;      /* of all groups and offsets: COORDINATOR_NOT_AVAILABLE */
@@ -135,6 +136,14 @@ int group_shard_leave(struct group_shard *s, struct group_now now, int16_t versi
 int group_shard_commit(struct group_shard *s, struct group_now now, int16_t version,
                        const struct kw_offset_commit_request *req, struct kb_arena *arena,
                        struct kw_offset_commit_response *ret, struct group_effects *fx);
+/* Connections are numbered in the order of their opening. True when the member that sent req may
+ * have given this one up: it has committed on a later one, or it came with the load, as this one is
+ * from before, and has not committed since. False for who is no member. Changes nothing. */
+bool group_shard_has_moved_on(struct group_shard *s, const struct kw_offset_commit_request *req,
+                              uint64_t connection);
+/* Note that req came on this connection, and is heard. */
+void group_shard_note_connection(struct group_shard *s, const struct kw_offset_commit_request *req,
+                                 uint64_t connection);
 /* Its sender may commit, and it would lower an offset. Changes nothing. */
 bool group_shard_rewinds(struct group_shard *s, int16_t version,
                          const struct kw_offset_commit_request *req);

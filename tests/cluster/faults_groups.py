@@ -1,4 +1,5 @@
 """Members of consumer groups that give up connections with requests still in them."""
+import contextlib
 import struct
 import time
 
@@ -45,12 +46,62 @@ def committed(c):
     return offset, error
 
 
-def commit_behind_join(bench):
+def start_with_coordinator(bench):
+    """(cluster, the broker that coordinates the group)"""
     cluster = bench.cluster()
     bench.start(cluster)
     with Connection(cluster.brokers[0].port) as c:
         expect(c.create_topic(TOPIC, 1, 3)[0] == wire.NONE, "the topic cannot be made")
-        port = cluster.broker(wait_until("a coordinator", lambda: max(0, c.find_coordinator(GROUP)[1]))).port
+        return cluster, cluster.broker(wait_until("a coordinator", lambda: max(0, c.find_coordinator(GROUP)[1])))
+
+
+def join_alone(c):
+    """(generation, member id) in a stable group of one."""
+    wait_until("the coordinator serves", lambda: committed(c)[1] == wire.NONE)
+    send_join(c, "")
+    generation, member = receive_join(c)
+    r = c.call(wire.SYNC_GROUP, 0, string(GROUP) + struct.pack(">i", generation) + string(member) +
+               array([string(member) + struct.pack(">i", 0)]))
+    expect(r.take(">h") == wire.NONE, "SyncGroup is refused")
+    return generation, member
+
+
+def expect_overtaken(old, new, who):
+    """7 is confirmed, and 5 arrives on the connection that was given up."""
+    with contextlib.suppress(OSError, wire.Closed):
+        commit(old, *who, 5)
+    expect(committed(new) == (7, wire.NONE), "7 was confirmed, the group is at %d", committed(new)[0])
+    expect(commit(new, *who, 2) and committed(new)[0] == 2, "who means to go back cannot")
+
+
+def commit_delivered_late(bench):
+    """As TCP does after a cut that was too short to move the group (row 54 of tests/chaos)."""
+    port = start_with_coordinator(bench)[1].port
+    with Connection(port) as old, Connection(port) as new:
+        who = join_alone(old)
+        expect(commit(old, *who, 3) and commit(old, *who, 1), "a member cannot go back on its only connection")
+        expect(commit(new, *who, 7), "the commit on a new connection is refused")
+        expect_overtaken(old, new, who)
+    return "the newer offset stays"
+
+
+def commit_late_at_successor(bench):
+    """The member has not spoken to the coordinator that the late commit reaches."""
+    cluster, first = start_with_coordinator(bench)
+    others = [b for b in cluster.brokers if b is not first]
+    with Connection(others[0].port) as a, Connection(others[1].port) as b, Connection(first.port) as c:
+        who = join_alone(c)
+        expect(commit(c, *who, 7), "the commit is refused")
+        first.kill()
+        old, successor = wait_until("a successor", lambda: next(
+            (pair for pair in zip((a, b), others) if committed(pair[0])[1] == wire.NONE), None))
+        with Connection(successor.port) as new:
+            expect_overtaken(old, new, who)
+    return "the newer offset stays"
+
+
+def commit_behind_join(bench):
+    port = start_with_coordinator(bench)[1].port
     with Connection(port) as old, Connection(port) as new, Connection(port) as silent, Connection(port) as third:
         wait_until("the coordinator serves", lambda: committed(new)[1] == wire.NONE)
         send_join(old, "")
@@ -70,4 +121,8 @@ def commit_behind_join(bench):
     return "the newer offset stays"
 
 
-TESTS = [("commit-behind-join", commit_behind_join)]
+TESTS = [
+    ("commit-behind-join", commit_behind_join),
+    ("commit-delivered-late", commit_delivered_late),
+    ("commit-late-at-successor", commit_late_at_successor),
+]

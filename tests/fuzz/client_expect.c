@@ -107,6 +107,7 @@ static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t siz
     struct kw_reader rd;
     if (slot->waiting_count == CSTAGE_WAITING_MAX) {
         slot->mute = true;
+        slot->stage->commits++; /* for all we know */
         return;
     }
     struct cstage_waiting *w = &slot->waiting[slot->waiting_count++];
@@ -119,6 +120,8 @@ static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t siz
         judge_body(slot->stage, &rd, w);
     }
     slot->broken = w->must_close;
+    slot->commits += w->api_key == KW_API_OFFSET_COMMIT;
+    slot->stage->commits += w->api_key == KW_API_OFFSET_COMMIT;
 }
 
 void expect_sent(struct cstage_slot *slot, const uint8_t *data, size_t size)
@@ -265,8 +268,6 @@ void expect_answer(struct cstage_slot *slot, struct kb_view frame)
     KB_ASSERT(r == 0);
     KB_ASSERT(correlation_id == w.correlation_id);
     read_answer(&slot->stage->handles, &w, &rd);
-    if (w.api_key == KW_API_JOIN_GROUP || w.api_key == KW_API_SYNC_GROUP)
-        slot->joined = true;
     drop_first(slot);
 }
 
@@ -278,8 +279,9 @@ void expect_close(const struct cstage_slot *slot)
     while (i < slot->waiting_count && slot->waiting[i].silent && !slot->waiting[i].may_close)
         i++;
     KB_ASSERT(i < slot->waiting_count);
-    KB_ASSERT(slot->waiting[i].must_close || slot->waiting[i].may_close ||
-              (slot->joined && slot->waiting[i].api_key == KW_API_OFFSET_COMMIT));
+    bool overtaken = slot->waiting[i].api_key == KW_API_OFFSET_COMMIT &&
+                     slot->stage->commits > slot->commits;
+    KB_ASSERT(slot->waiting[i].must_close || slot->waiting[i].may_close || overtaken);
 }
 
 bool expect_wait(const struct cstage_slot *slot, uint64_t *ret_ms)

@@ -38,9 +38,9 @@ struct cstage_slot {
     struct kb_buf pending; /* bytes of a frame that is not whole yet */
     struct cstage_waiting waiting[CSTAGE_WAITING_MAX];
     size_t waiting_count;
-    bool broken; /* what was sent last must close it: nothing after it is read */
-    bool joined; /* a JoinGroup or SyncGroup was answered */
-    bool mute;   /* more requests than are followed: no longer judged */
+    size_t commits; /* OffsetCommits sent */
+    bool broken;    /* what was sent last must close it: nothing after it is read */
+    bool mute;      /* more requests than are followed: no longer judged */
 };
 
 struct cstage {
@@ -50,6 +50,7 @@ struct cstage {
     struct words_handles handles;
     uint32_t group_wait_ms; /* the longest session or rebalance timeout that was asked for */
     int32_t correlation_id;
+    size_t commits; /* on all connections, those of the past too */
 };
 
 /* The broker runs and a client is connected in slot 0. hurried: its logs roll at once, are
