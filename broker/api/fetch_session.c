@@ -1,6 +1,6 @@
 #include "broker/api/fetch_session.h"
 
-#include "replication/log/compact_map.h"
+#include "proto/base/siphash.h"
 
 struct api_fetch_sessions {
     struct fetch_session *by_id;
@@ -31,7 +31,7 @@ static void make_key(uint8_t key[20], const struct kb_uuid *id, const char *topi
     } else {
         static const uint64_t seed[2] = {0}; /* no secret: the names are all of one client */
         uint64_t hash[2];
-        compact_hash(seed, kb_view_str(topic), hash);
+        kb_siphash(seed, kb_view_str(topic), hash);
         memcpy(key, hash, 16);
     }
     memcpy(key + 16, &index, 4);

@@ -28,7 +28,4 @@ bool compact_map_put(struct compact_map *m, struct kb_view key, int64_t offset);
 /* -1 when the key is unknown. */
 int64_t compact_map_get(const struct compact_map *m, struct kb_view key);
 
-/* SipHash-2-4 with 128 bits of output. */
-void compact_hash(const uint64_t seed[2], struct kb_view key, uint64_t ret[2]);
-
 #endif
