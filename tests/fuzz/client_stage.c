@@ -317,9 +317,23 @@ static void end_life(struct cstage *s)
     s->solo.env = sim_env_free(s->solo.env);
 }
 
+/* A connection that was closed behind a request that waits is read to its end when that is over:
+ * the offsets count only if the broker heard nothing but our two questions meanwhile. */
+static struct offsets ask_offsets_undisturbed(struct cstage *s)
+{
+    struct offsets ret;
+    uint64_t heard = 0;
+    do {
+        heard = sim_probe_requests(s->solo.node);
+        cstage_run(s, STEP_MS);
+        ret = ask_offsets(s);
+    } while (sim_probe_requests(s->solo.node) != heard + 2);
+    return ret;
+}
+
 static void check_reopen(struct cstage *s)
 {
-    struct offsets before = ask_offsets(s);
+    struct offsets before = ask_offsets_undisturbed(s);
     end_life(s);
     broker_start(&s->solo);
     struct offsets after = ask_offsets(s);

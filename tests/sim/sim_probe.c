@@ -500,6 +500,11 @@ size_t sim_probe_client_bytes(const struct node *n)
     return used > cached ? used - cached : 0;
 }
 
+uint64_t sim_probe_requests(const struct node *n)
+{
+    return n->counters.requests;
+}
+
 bool sim_probe_events(struct node *n, char reason[160])
 {
     const struct node_events *e = node_watch_events(n);

@@ -113,6 +113,8 @@ bool sim_probe_coordinates(const struct node *n, int32_t partition);
 bool sim_probe_may_coordinate(const struct node *n, int32_t partition);
 /* What frames of clients hold of the node's memory, beyond what the cache of the logs counts. */
 size_t sim_probe_client_bytes(const struct node *n);
+/* How many requests of clients it has taken. */
+uint64_t sim_probe_requests(const struct node *n);
 /* The ring of recent events is in order and agrees with what the node believes at its end: who is
  * the controller, which brokers are fenced, whose link is open. Otherwise false and the reason. */
 bool sim_probe_events(struct node *n, char reason[160]);
