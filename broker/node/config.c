@@ -34,6 +34,7 @@ void node_config_init(struct node_config *c)
         .connections_idle_ms = 600000,
         .reserve_bytes = 64U << 20,
         .snapshot_bytes = 20U << 20,
+        .snapshot_bytes_max = 256U << 20,
         .num_partitions = 1,
         .auto_create_topics = true,
         .delete_topic_enable = true,

@@ -101,6 +101,7 @@ struct node_config {
     uint64_t connections_idle_ms; /* connections.max.idle.ms; 0 = they may be idle for ever */
     uint32_t reserve_bytes;       /* of the reserve file for Raft on a full disk */
     uint64_t snapshot_bytes;      /* metadata.log.max.record.bytes.between.snapshots */
+    uint32_t snapshot_bytes_max; /* of a metadata snapshot: none larger is written, read or taken */
 
     /* Founding defaults and cluster behaviour (Kafka's names in srv_config). */
     int32_t num_partitions;

@@ -8,7 +8,6 @@
 
 enum {
     QUORUM_VOTE_BYTES_MAX = 512,
-    QUORUM_SNAPSHOT_BYTES_MAX = 256 << 20,
     QUORUM_APPLY_BYTES = 1 << 20,
 };
 
@@ -67,6 +66,7 @@ struct quorum_job {
     uint64_t sequence, term;       /* of a vote */
     struct raft_position position; /* of a snapshot */
     bool installing;
+    size_t snapshot_bytes_max; /* for the start job */
     /* Found by the start job. */
     struct kb_buf vote;
     struct kb_buf snapshot, older;

@@ -216,12 +216,13 @@ static int find_snapshot(void *arg, const char *name, enum kb_fs_type type)
     return 0;
 }
 
-static int read_snapshot(struct kb_fs *fs, const char *dir, const char *name, struct kb_buf *ret)
+static int read_snapshot(struct kb_fs *fs, const struct quorum_job *j, const char *name,
+                         struct kb_buf *ret)
 {
     if (name == NULL)
         return 0;
-    char *path = kb_asprintf("%s/%s", dir, name);
-    int r = kb_fs_read_all(fs, path, QUORUM_SNAPSHOT_BYTES_MAX, ret);
+    char *path = kb_asprintf("%s/%s", j->path, name);
+    int r = kb_fs_read_all(fs, path, j->snapshot_bytes_max, ret);
     (void)kb_free(path);
     return r;
 }
@@ -235,9 +236,9 @@ static int load_run(struct kb_job *job, struct kb_fs *fs)
     (void)kb_free(vote);
     int r = kb_fs_list(fs, j->path, find_snapshot, j);
     if (r == 0)
-        r = read_snapshot(fs, j->path, j->snapshot_name, &j->snapshot);
+        r = read_snapshot(fs, j, j->snapshot_name, &j->snapshot);
     if (r == 0)
-        r = read_snapshot(fs, j->path, j->older_name, &j->older);
+        r = read_snapshot(fs, j, j->older_name, &j->older);
     return r;
 }
 
@@ -294,6 +295,7 @@ void quorum_load(struct node_quorum *q)
 {
     struct quorum_job *j = job_new(q, load_run, load_done);
     j->path = kb_strdup(log_dir_log_path(q->dir_log));
+    j->snapshot_bytes_max = q->node->config.snapshot_bytes_max;
     kb_lane_job(q->node->env, KB_LANE_RAFT, &j->job);
 }
 
@@ -434,6 +436,14 @@ void quorum_snapshot_if_due(struct node_quorum *q)
         return;
     q->bytes_since_snapshot = 0;
     meta_snapshot_write(q->node->image, &bytes);
+    if (bytes.size > q->node->config.snapshot_bytes_max) { /* nobody could read it: keep the log */
+        kb_log_error("quorum",
+                     "event=snapshot_too_large bytes=%zu max=%u action=\"the metadata log grows; "
+                     "delete topics or long config values\"",
+                     bytes.size, (unsigned)q->node->config.snapshot_bytes_max);
+        kb_buf_release(&bytes);
+        return;
+    }
     snapshot_write(q,
                    (struct raft_position){.index = meta_image_last_index(q->node->image),
                                           .term = meta_image_last_term(q->node->image)},
@@ -457,7 +467,7 @@ void quorum_take_chunk(struct node_quorum *q, const struct raft_message *m, stru
         q->incoming_position = m->snapshot;
     }
     if (m->position != q->incoming.size ||
-        q->incoming.size + chunk.size > QUORUM_SNAPSHOT_BYTES_MAX || q->snapshotting ||
+        q->incoming.size + chunk.size > q->node->config.snapshot_bytes_max || q->snapshotting ||
         q->term_saved < q->hard_term) {
         chunk_failed(q, m->snapshot);
         return;

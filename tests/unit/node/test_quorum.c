@@ -243,8 +243,39 @@ START_TEST(snapshot__left_by_crashes_goes_with_the_next)
 }
 END_TEST
 
+enum { SMALL_SNAPSHOT_BYTES = 1000 };
+
+static void start_with_small_snapshots(struct scenario *s)
+{
+    sim_cluster_kill(s->cluster, 0, false);
+    scenario_run_for(s, 10);
+    sim_cluster_start(s->cluster, 0);
+    while (sim_cluster_node(s->cluster, 0) == NULL)
+        ck_assert(sim_world_step(s->world));
+    sim_cluster_node(s->cluster, 0)->config.snapshot_bytes_max = SMALL_SNAPSHOT_BYTES;
+    scenario_until(s, scenario_whole, 20000, "it has started");
+}
+
+/* The image has outgrown the snapshots that a start reads. None is written, and the log is kept. */
+START_TEST(snapshot__too_large_to_be_read_is_not_written)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 506, 1);
+    start_with_small_snapshots(&s);
+    create_topics(&s, 0, 20);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    n->quorum->bytes_since_snapshot = n->config.snapshot_bytes;
+    create_topics(&s, 20, 1);
+    scenario_run_for(&s, 3000);
+    start_with_small_snapshots(&s);
+    ck_assert_ptr_nonnull(meta_image_topic(sim_cluster_node(s.cluster, 0)->image, "topic-20"));
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_quorum", founding__records_of_a_dead_first_leader_are_replaced,
           snapshot__an_older_one_takes_the_place_of_a_damaged_one,
           snapshot__arrives_while_older_entries_are_read,
           snapshot__without_space_is_asked_for_again_later,
-          snapshot__left_by_crashes_goes_with_the_next)
+          snapshot__left_by_crashes_goes_with_the_next,
+          snapshot__too_large_to_be_read_is_not_written)
