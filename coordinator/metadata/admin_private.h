@@ -54,6 +54,11 @@ struct meta_placer *meta_placer_free(struct meta_placer *p);
 /* Choose replicas for new partitions, rf ids each, the preferred leader (a live broker) first.
  * 0, or -KB_ELIMIT: fewer than rf brokers, or none is live. */
 int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret);
+/* Count new partitions, chosen or given, against META_BROKER_REPLICAS_MAX: all or, refused, none.
+ * Each has rf ids of registered brokers, and begins stride ids behind the one before it. */
+struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *arena,
+                                     const int32_t *replicas, size_t partitions, size_t rf,
+                                     size_t stride);
 
 /* ---- partitions of new topics
  * -------------------------------------------------------------------- */

@@ -23,7 +23,8 @@
 
 enum {
     META_REPLICAS_MAX = 64,
-    META_PARTITIONS_MAX = 10000, /* of one topic */
+    META_PARTITIONS_MAX = 10000,      /* of one topic */
+    META_BROKER_REPLICAS_MAX = 80000, /* its registration tells of each, in one frame */
     META_TOPIC_NAME_MAX = 249,
     META_TEXT_MAX = 32767, /* Kafka's longest string */
     META_LIST_MAX = 1024,  /* endpoints, features, voters, directories */

@@ -13,6 +13,7 @@ struct candidate {
     size_t rack; /* number of its rack; brokers without one share a rack of their own */
     size_t leaders;
     size_t replicas;
+    size_t admitted;    /* replicas that exist or will: not those of topics that were refused */
     size_t own_leaders; /* of the topic being placed */
     size_t own_replicas;
     bool live;
@@ -62,6 +63,7 @@ static void count_existing(struct meta_placer *p, const struct meta_image *image
                 if (c == NULL)
                     continue;
                 c->replicas++;
+                c->admitted++;
                 c->leaders += r == 0;
             }
         }
@@ -160,4 +162,24 @@ int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret
             ret[i * rf + r] = pick(p, r == 0)->broker->id;
     }
     return 0;
+}
+
+struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *arena,
+                                     const int32_t *replicas, size_t partitions, size_t rf,
+                                     size_t stride)
+{
+    const struct candidate *full = NULL;
+    for (size_t i = 0; i < partitions * rf; i++) {
+        struct candidate *c = candidate_of(p, replicas[i / rf * stride + i % rf]);
+        if (++c->admitted > META_BROKER_REPLICAS_MAX)
+            full = c;
+    }
+    if (full == NULL)
+        return meta_fine();
+    for (size_t i = 0; i < partitions * rf; i++)
+        candidate_of(p, replicas[i / rf * stride + i % rf])->admitted--;
+    return meta_refuse(arena, KW_POLICY_VIOLATION,
+                       "broker %d would have more than %d replicas; delete topics, or assign the "
+                       "partitions to other brokers",
+                       full->broker->id, META_BROKER_REPLICAS_MAX);
 }

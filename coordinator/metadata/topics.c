@@ -335,6 +335,9 @@ static struct meta_verdict prepare(struct creation *cr, size_t partitions_before
         v = meta_refuse(cr->arena, KW_POLICY_VIOLATION,
                         "one request can create %d partitions; send several",
                         META_REQUEST_PARTITIONS_MAX);
+    if (v.error == KW_NONE)
+        v = meta_place_admit(cr->placer, cr->arena, cr->replicas, cr->partitions, cr->rf,
+                             META_REPLICAS_MAX);
     return v;
 }
 

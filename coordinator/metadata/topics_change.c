@@ -236,6 +236,8 @@ static size_t create_partitions_of(struct growth *g, enum meta_mention mention, 
         v = meta_unknown_topic(g->arena, g->req->name);
     else
         v = grow_one(g, made_before);
+    if (v.error == KW_NONE)
+        v = meta_place_admit(g->placer, g->arena, g->replicas, g->more, g->rf, g->rf);
     ret->name = g->req->name;
     if (v.error == KW_NONE && !validate_only) {
         size_t before = result->records.count;

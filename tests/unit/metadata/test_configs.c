@@ -414,7 +414,7 @@ static int16_t alter_default(struct toy *t, const char *value)
  * is too large for the metadata log, the client hears it, and nothing is changed. */
 START_TEST(cluster_default__for_too_many_partitions)
 {
-    struct toy *t = toy_up(3);
+    struct toy *t = toy_up(5); /* three cannot hold so many */
     char name[8];
     ck_assert_int_eq(alter_default(t, "1000"), KW_NONE);
     replay(t);

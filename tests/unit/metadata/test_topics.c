@@ -537,9 +537,66 @@ START_TEST(elect_leaders__unclean_by_name_only)
 }
 END_TEST
 
+/* Topics of one replica, all on broker 1, in one request. Only the controller replays them: the
+ * toy's comparisons would take long. Returns how many were made. */
+static size_t create_on_one(struct toy *t, const int32_t *sizes, int32_t count)
+{
+    int32_t one = 1;
+    size_t made = 0;
+    struct kw_create_topics_request_topic topics[3];
+    struct kw_create_topics_request req = {.topics = topics, .topics_count = count};
+    struct kw_create_topics_response resp;
+    uint64_t next = meta_image_last_index(meta_controller_image(t->c)) + 1;
+    for (int32_t i = 0; i < count; i++) {
+        struct kw_create_topics_request_assignment *a = kb_arena_new_array(
+            &t->arena, struct kw_create_topics_request_assignment, (size_t)sizes[i]);
+        for (int32_t k = 0; k < sizes[i]; k++)
+            a[k] = (struct kw_create_topics_request_assignment){
+                .partition_index = k, .broker_ids = &one, .broker_ids_count = 1};
+        topics[i] = (struct kw_create_topics_request_topic){
+            .name = kw_str_of(kb_arena_printf(&t->arena, "t%d-%d", (int)next, i)),
+            .num_partitions = -1,
+            .replication_factor = -1,
+            .assignments = a,
+            .assignments_count = sizes[i]};
+    }
+    ck_assert_int_eq(meta_controller_create_topics(t->c, &req, &t->arena, &t->result, &resp), 0);
+    for (int32_t i = 0; i < count; i++)
+        made += resp.topics[i].error_code == KW_NONE;
+    meta_controller_replay(t->c, &t->result.records, next, t->term);
+    meta_result_clear(&t->result);
+    kb_arena_reset(&t->arena);
+    return made;
+}
+
+/* A broker with more replicas than its registration can tell of would never register again. */
+START_TEST(create__no_more_replicas_than_a_broker_can_report)
+{
+    struct toy *t = toy_up(3);
+    (void)toy_topic(t, "small", "1,2,3", NULL);
+    for (int32_t room = META_BROKER_REPLICAS_MAX - 1 - 5; room > 0; room -= META_PARTITIONS_MAX) {
+        int32_t size = room < META_PARTITIONS_MAX ? room : META_PARTITIONS_MAX;
+        ck_assert_uint_eq(create_on_one(t, &size, 1), 1);
+    }
+    /* There is room for 5. What is refused takes none; what the same request has made does. */
+    ck_assert_uint_eq(create_on_one(t, (const int32_t[]){6, 5, 1}, 3), 1);
+    ck_assert_uint_eq(meta_image_partitions_count(meta_controller_image(t->c)),
+                      META_BROKER_REPLICAS_MAX);
+    ck_assert_uint_eq(create_on_one(t, (const int32_t[]){1}, 1), 0);
+    const struct meta_image *image = meta_controller_image(t->c);
+    (void)meta_image_free(t->committed);
+    t->committed = meta_image_clone(image);
+    ck_assert_int_eq(create(t, (struct ask){.name = "x", .partitions = 1, .rf = 3})->error_code,
+                     KW_POLICY_VIOLATION);
+    ck_assert_int_eq(grow(t, "small", 2), KW_POLICY_VIOLATION);
+    (void)toy_free(t);
+}
+END_TEST
+
 UNIT_MAIN("topics", create__spreads_leaders_and_replicas, create__replicas_go_to_different_racks,
           create__same_seed_same_places, create__defaults, create__refusals,
           create__validate_only_changes_nothing, create__several_in_one_request,
           create__manual_assignments_are_checked, create_partitions__only_grows,
           create_partitions__repeated, delete__by_name_or_id, delete__repeated, delete__disabled,
-          elect_leaders__preferred, elect_leaders__repeated, elect_leaders__unclean_by_name_only)
+          elect_leaders__preferred, elect_leaders__repeated, elect_leaders__unclean_by_name_only,
+          create__no_more_replicas_than_a_broker_can_report)
