@@ -173,7 +173,8 @@ struct kw_batch_verdict {
  * refused; -KB_ENOMEM when a decoder could not be made. */
 int kw_batch_check(const void *data, size_t size, const struct kw_batch_rules *rules,
                    struct kw_batch_verdict *ret);
-/* Bring an accepted batch into the form that is stored: timestamp type and max timestamp. */
+/* Bring an accepted batch into the form that is stored: timestamp type and max timestamp, no
+ * delete horizon. */
 void kw_batch_settle(uint8_t *data, size_t size, const struct kw_batch_rules *rules,
                      const struct kw_batch_verdict *verdict);
 /* The same batch with this codec (compression.type of a topic) and its records numbered 0, 1, 2, …

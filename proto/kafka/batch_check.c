@@ -234,5 +234,10 @@ void kw_batch_settle(uint8_t *data, size_t size, const struct kw_batch_rules *ru
                      const struct kw_batch_verdict *verdict)
 {
     KB_ASSERT(verdict->error == KW_NONE);
+    if (kw_batch_is(&verdict->batch, KW_BATCH_HORIZON)) { /* only compaction here sets one */
+        struct kw_batch head = verdict->batch;
+        head.attributes &= ~KW_BATCH_HORIZON;
+        kw_batch_write_head(data, &head);
+    }
     kw_batch_set_max_timestamp(data, size, rules->append_time, verdict->max_timestamp);
 }

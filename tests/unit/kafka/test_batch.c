@@ -584,6 +584,25 @@ START_TEST(batch_builder__refuses_an_empty_batch)
 }
 END_TEST
 
+/* Only compaction sets a horizon. With the producer's, which has passed, its tombstones would go at
+ * the first compaction, whatever delete.retention.ms promises to consumers. */
+START_TEST(batch_settle__takes_a_producers_horizon_away)
+{
+    struct kb_block *plain = make_batch(KW_CODEC_NONE, 3);
+    struct kb_block *block = make_batch(KW_CODEC_NONE, 3);
+    struct kw_batch_rules rules = rules_now();
+    struct kw_batch_verdict v;
+    block->data[22] |= KW_BATCH_HORIZON;
+    reseal(block);
+    ck_assert_int_eq(kw_batch_check(block->data, block->size, &rules, &v), 0);
+    ck_assert_int_eq(v.error, KW_NONE);
+    kw_batch_settle(block->data, block->size, &rules, &v);
+    ck_assert_mem_eq(block->data, plain->data, plain->size);
+    (void)kb_block_unref(plain);
+    (void)kb_block_unref(block);
+}
+END_TEST
+
 UNIT_MAIN("batch", batch__every_codec_gives_the_records_back,
           batch__raw_snappy_of_librdkafka_is_read, batch_parse__tells_partial_from_broken,
           batches__walks_to_the_cut, batch_check__accepts_each_codec,
@@ -594,4 +613,5 @@ UNIT_MAIN("batch", batch__every_codec_gives_the_records_back,
           batch_check__refuses_lz4_that_java_cannot_read,
           batch_check__agrees_with_the_iterator_on_damage,
           batch_builder__keeps_some_records_of_another_batch, batch_recode__changes_only_the_codec,
-          batch_marker__is_a_control_batch, batch_builder__refuses_an_empty_batch)
+          batch_marker__is_a_control_batch, batch_builder__refuses_an_empty_batch,
+          batch_settle__takes_a_producers_horizon_away)
