@@ -22,7 +22,8 @@ struct log_segment {
     int64_t made_wall_ms;    /* when this life first saw it */
     /* Bytes below sound_to and from sound_from on were written or checked in this life. All others
      * are checked before they are given out, resident or not (rule 10.4): a read that found damage
-     * further on, and readahead, make pages resident that nobody has looked at. */
+     * further on, and readahead, make pages resident that nobody has looked at. A read that meets
+     * a wrong CRC makes such others of all bytes from there on. */
     uint64_t sound_to, sound_from;
 };
 

@@ -23,7 +23,9 @@ struct log_read_op {
     unsigned tries;
     struct kb_block *block; /* the loop's; others only fill its bytes */
     struct range range;
-    size_t available; /* bytes of the block from the range's first on */
+    size_t available;         /* bytes of the block from the range's first on */
+    bool met_damage;          /* a batch's CRC was wrong ... */
+    uint64_t damage_position; /* ... there */
 };
 #define OP_OF_FETCH(ptr) ((struct log_read_op *)((char *)(ptr)-offsetof(struct log_read_op, fetch)))
 
@@ -61,12 +63,25 @@ static void read_again(struct log *log, struct log_read *r, struct log_read_op *
 }
 
 /* The segment that was read; NULL: its files were replaced meanwhile. */
-static const struct log_segment *segment_of(const struct log *log, const struct log_read_op *op)
+static struct log_segment *segment_of(const struct log *log, const struct log_read_op *op)
 {
     for (size_t i = 0; i < log->segment_count && op->layout == log->layout; i++)
         if (log->segments[i]->base_offset == op->segment_base)
             return log->segments[i];
     return NULL;
+}
+
+/* The damage is resident now, and the next read would take it for what was written in this life.
+ * From there on nothing of the segment counts as checked. */
+static void doubt_if_damaged(struct log *log, const struct log_read_op *op)
+{
+    struct log_segment *s = op->met_damage ? segment_of(log, op) : NULL;
+    if (s == NULL)
+        return;
+    bool all_sound = s->sound_from == 0;
+    if (all_sound || s->sound_to > op->damage_position)
+        s->sound_to = op->damage_position;
+    s->sound_from = s->size_bytes;
 }
 
 /* Give out `size` bytes of the block from `at`, which are the range. -KB_ECORRUPT when its first
@@ -114,8 +129,11 @@ static int take_sound(struct log_read_op *op, const uint8_t *p, size_t size)
             return 0;
         if (g->size + h.size > w->max_bytes && (g->size != 0 || !w->min_one))
             return 0;
-        if (!log_head_crc_holds(&h, p + g->size))
+        if (!log_head_crc_holds(&h, p + g->size)) {
+            op->met_damage = true;
+            op->damage_position = g->position + g->size;
             return g->size == 0 ? -KB_ECORRUPT : 0;
+        }
         if (g->size == 0)
             g->first_offset = h.base_offset;
         g->size += h.size;
@@ -153,10 +171,10 @@ static int fetch_look(struct log_read_op *op, size_t size, size_t *ret_at, size_
         *ret_larger = at + h.size;
         return h.size <= op->block->capacity ? FETCH_BY_JOB : FETCH_LARGER;
     }
+    op->range.position = op->position + at;
     int r = take_sound(op, p + at, size - at);
     if (r < 0)
         return r;
-    op->range.position = op->position + at;
     op->available = size - at;
     *ret_at = at;
     return op->range.size != 0 ? FETCH_ANSWER : FETCH_EMPTY;
@@ -179,6 +197,7 @@ static void fetch_done(struct kb_read *fetch, int64_t n)
         goto out;
     }
     int verdict = n < 0 ? (int)n : fetch_look(op, (size_t)n, &at, &larger);
+    doubt_if_damaged(log, op);
     if (verdict == FETCH_LARGER) {
         read_again(log, r, op, larger);
     } else if (verdict == FETCH_BY_JOB) {
@@ -296,6 +315,7 @@ static void read_op_finish(struct log *log, struct log_job *j, int result)
 {
     struct log_read_op *op = (struct log_read_op *)j;
     struct log_read *r = op_detach(op);
+    doubt_if_damaged(log, op);
     if (r == NULL)
         return;
     size_t larger = result == 0 && op->range.size > op->block->capacity ? (size_t)op->range.size

@@ -545,6 +545,35 @@ START_TEST(append__a_failed_write_or_sync_is_final)
 }
 END_TEST
 
+/* The same of bytes that were written in this life and have been to the disk: the read that ends at
+ * the damage leaves it in memory, for the next one. In a closed segment and in the active one. */
+START_TEST(read__damage_that_was_seen_is_not_served_from_memory)
+{
+    for (int closed = 0; closed < 2; closed++) {
+        struct lw l;
+        struct log_read r;
+        lw_init(&l, 4);
+        l.options.config.segment_bytes = closed ? 4000 : 1 << 20;
+        lw_create(&l, 0);
+        fill(&l, 40, 1000);
+        struct sim_disk *disk = sim_host_disk(l.host);
+        const char *path = LW_DIR "/00000000000000000000.log";
+        int64_t end = log_end_offset(l.log);
+        int64_t bad = l.batches[2].base_offset;
+        ck_assert_int_eq(sim_disk_flip_bit(disk, path, l.batches[2].position + 70, 3), 0);
+        sim_disk_settings(disk)->cold_ppm = 1000000;
+        ck_assert_int_eq(lw_read(&l, &r, 0, end, 100000, true), LOG_READ_OK);
+        ck_assert_int_eq(r.next_offset, bad);
+        kb_chain_release(&r.records);
+        sim_disk_settings(disk)->cold_ppm = 0;
+        sim_disk_read_ahead(disk, path);
+        for (int i = 0; i < 2; i++)
+            ck_assert_int_eq(lw_read(&l, &r, bad, end, 100000, true), -KB_ECORRUPT);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 UNIT_MAIN("log", create__is_durable_and_empty, create__refuses_a_log_with_bytes,
           open__without_directory_is_missing, append__is_written_then_durable,
           append__refuses_the_largest_requests, read__cache_and_files_agree,
@@ -558,4 +587,5 @@ UNIT_MAIN("log", create__is_durable_and_empty, create__refuses_a_log_with_bytes,
           close__reopens_with_the_same_answers, weak__flushes_by_count_and_time,
           weak__a_flush_that_finds_another_under_way_follows_it,
           append__full_disk_is_a_state_not_a_failure, append__who_waits_hears_that_the_disk_is_full,
-          roll__full_disk_leaves_the_old_segment_in_use, append__a_failed_write_or_sync_is_final)
+          roll__full_disk_leaves_the_old_segment_in_use, append__a_failed_write_or_sync_is_final,
+          read__damage_that_was_seen_is_not_served_from_memory)
