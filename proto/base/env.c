@@ -313,7 +313,8 @@ int kb_fs_rmdir(struct kb_fs *fs, const char *path)
 
 int kb_fs_sync_dir(struct kb_fs *fs, const char *path)
 {
-    return fs->ops->sync_dir(fs, path);
+    int r = fs->ops->sync_dir(fs, path);
+    return r == -KB_ENOSPC ? -KB_EIO : r;
 }
 
 int kb_fs_list(struct kb_fs *fs, const char *path, kb_fs_list_fn *fn, void *arg)

@@ -257,7 +257,8 @@ int kb_fs_link(struct kb_fs *fs, const char *from, const char *to);
 int kb_fs_unlink(struct kb_fs *fs, const char *path); /* a file */
 int kb_fs_mkdir(struct kb_fs *fs, const char *path);  /* one level; -KB_EEXIST */
 int kb_fs_rmdir(struct kb_fs *fs, const char *path);
-/* Make creations, renames and removals in this directory durable. */
+/* Make creations, renames and removals in this directory durable. Never -KB_ENOSPC, which would be
+ * waited for: a failed sync is final (rule 9.3), so that is -KB_EIO. */
 int kb_fs_sync_dir(struct kb_fs *fs, const char *path);
 /* Call fn for each entry, "." and ".." left out, in name order; a non-zero answer stops and is
  * returned. */

@@ -110,10 +110,8 @@ int log_compact_commit(struct kb_fs *fs, const char *dir, const int64_t *old_bas
         r = move(fs, dir, base, ".log", ".cleaned", ".swap");
     if (r == -KB_ENOENT && is_there(fs, dir, base, ".swap"))
         r = 0; /* repeated */
-    if (r == 0) {
+    if (r == 0)
         r = kb_fs_sync_dir(fs, dir);
-        r = r == -KB_ENOSPC ? -KB_EIO : r; /* a failed sync is final (9.3) */
-    }
     for (size_t i = 0; i < count && r == 0; i++)
         r = name_old(fs, dir, old_bases[i], token);
     return r == -KB_ENOSPC ? take_back(fs, dir, old_bases, count, token) : r;

@@ -519,12 +519,10 @@ static int remove_run(struct dir_op *op, struct kb_fs *fs)
     return r == -KB_ENOENT ? 0 : r;
 }
 
-/* The rename or its sync found no space: under either name. */
+/* The rename found no space. */
 static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
 {
     int r = kb_fs_remove_tree(fs, op->path);
-    if (r == -KB_ENOENT)
-        r = kb_fs_remove_tree(fs, op->to);
     return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
 }
 
@@ -540,7 +538,6 @@ static void delete_settle(struct dir_op *op, int result)
     if (result < 0) {
         sweep->work = remove_in_place_run;
         sweep->moves = true;
-        sweep->to = kb_strdup(op->to);
         sweep->parent = kb_strdup(op->parent);
         sweep->fn = op->fn;
         sweep->arg = op->arg;

@@ -127,7 +127,7 @@ START_TEST(truncate__full_at_any_call_waits_or_leaves_part_of_it)
             unsigned failures = 0;
             while (truncate_once(n, ending, inside, &failures))
                 n++;
-            ck_assert_uint_eq(failures, 1); /* at the sync of the segment */
+            ck_assert_uint_eq(failures, 7 + inside); /* at the syncs: segment, directory */
             ck_assert_uint_gt(n, 30);
         }
     }
@@ -143,7 +143,7 @@ static bool reset_once(uint32_t n, enum ending ending)
                       2);
     log_reset(l.log, 500, kb_view_of(below.data, below.size), lw_on_done, &l);
     bool met = full_from_call(&l, n);
-    if (ending == SPACE_RETURNS)
+    if (ending == SPACE_RETURNS && l.failures == 0)
         ck_assert_int_eq(lw_wait_done(&l), 0);
     else
         end_and_open(&l, ending, mark);
@@ -247,6 +247,29 @@ START_TEST(truncate__a_sync_without_space_is_the_last)
 }
 END_TEST
 
+/* Who tries again finds the log's directory there, and does not sync its name: a sync that found no
+ * space must not look like a full disk. */
+START_TEST(create__a_sync_without_space_is_the_last)
+{
+    for (uint32_t n = 1, met = 1; met; n++) {
+        struct lw l;
+        lw_init(&l, 13);
+        disk(&l)->no_space_at = n;
+        lw_create(&l, 0);
+        met = disk(&l)->no_space_at == 0;
+        disk(&l)->no_space_at = 0;
+        if (l.open_result == -KB_ENOSPC) {
+            l.log = log_free(l.log);
+            lw_create(&l, 0);
+            fill(&l, 1, 1000);
+            end_and_open(&l, POWER_DROPS, 0);
+            check(&l);
+        }
+        lw_release(&l);
+    }
+}
+END_TEST
+
 static void on_dir_open(void *arg, struct log_dir *dir, int result, const char *reason,
                         const struct log_dir_found *found)
 {
@@ -264,30 +287,28 @@ static int refuse_orders(void *arg, const char *name, enum kb_fs_type type)
     return 0;
 }
 
-/* The rename needs space for the longer name, or the sync behind it does. A log is often deleted to
+/* The rename needs space for the longer name. A log is often deleted to
  * make room; and the next topic of its name must find the place empty. */
 START_TEST(delete__without_space_removes_all_the_same)
 {
-    for (uint32_t call = 1; call <= 2; call++) {
-        struct lw l;
-        struct log_dir_options options = {.path = "/data", .node_id = 1};
-        lw_init(&l, 15);
-        struct sim_disk *d = sim_host_disk(l.host);
-        struct log_dir *dir = log_dir_open(sim_env_kb(l.env), &options, on_dir_open, &l);
-        ck_assert_int_eq(lw_wait_done(&l), 0);
-        sim_disk_put(d, LW_DIR "/00000000000000000000.log", "old", 3);
-        sim_disk_settings(d)->no_space_at = call;
-        l.done = false;
-        log_dir_delete(dir, log_dir_log_add(dir, "orders", 0), on_deleted, &l);
-        while (!l.done) {
-            ck_assert(log_dir_is_leaving(dir, "orders", 0));
-            lw_run(&l, 1);
-        }
-        ck_assert_int_eq(sim_disk_list(d, "/data", true, refuse_orders, NULL), 0);
-        ck_assert_int_eq(l.done_result, 0);
-        (void)log_dir_free(dir);
-        lw_release(&l);
+    struct lw l;
+    struct log_dir_options options = {.path = "/data", .node_id = 1};
+    lw_init(&l, 15);
+    struct sim_disk *d = sim_host_disk(l.host);
+    struct log_dir *dir = log_dir_open(sim_env_kb(l.env), &options, on_dir_open, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    sim_disk_put(d, LW_DIR "/00000000000000000000.log", "old", 3);
+    sim_disk_settings(d)->no_space_at = 1;
+    l.done = false;
+    log_dir_delete(dir, log_dir_log_add(dir, "orders", 0), on_deleted, &l);
+    while (!l.done) {
+        ck_assert(log_dir_is_leaving(dir, "orders", 0));
+        lw_run(&l, 1);
     }
+    ck_assert_int_eq(sim_disk_list(d, "/data", true, refuse_orders, NULL), 0);
+    ck_assert_int_eq(l.done_result, 0);
+    (void)log_dir_free(dir);
+    lw_release(&l);
 }
 END_TEST
 
@@ -295,4 +316,4 @@ UNIT_MAIN("log_full", roll__a_sync_without_space_is_the_last,
           truncate__a_sync_without_space_is_the_last,
           truncate__full_at_any_call_waits_or_leaves_part_of_it,
           reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole,
-          delete__without_space_removes_all_the_same)
+          delete__without_space_removes_all_the_same, create__a_sync_without_space_is_the_last)
