@@ -297,7 +297,7 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
         register_if_due(n);
         return;
     }
-    if (!r->fenced)
+    if (!r->fenced && !node_quorum_is_full(n)) /* else it would not learn that it was replaced */
         note_heard(n, sent_ms);
     if (y->want_stop && r->may_stop && y->may_stop_ms == 0) {
         y->may_stop_ms = node_now(n);
@@ -330,6 +330,8 @@ static bool disk_is_full(const struct node *n)
     const struct node_partition *p = NULL;
     if (!n->lifecycle->epoch_durable && n->lifecycle->epoch_retry_ms != 0)
         return true; /* it stays fenced, so that no log may ever ask for space */
+    if (node_quorum_is_full(n))
+        return true;
     for (p = n->partitions; p != NULL; p = p->hh.next) {
         if (p->no_space || (p->log != NULL && log_is_full(p->log)))
             return true;

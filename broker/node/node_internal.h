@@ -574,6 +574,8 @@ void node_quorum_fail_waits(struct node *n); /* node_free: everybody who waits h
 void node_quorum_transfer(struct node *n);   /* hand Raft leadership to any voter; best effort */
 const struct raft_core *node_quorum_core(const struct node *n); /* NULL before it takes part */
 uint64_t node_quorum_term(const struct node *n);
+/* A vote, entries or a leader's snapshot wait for space: the image stands still meanwhile. */
+bool node_quorum_is_full(const struct node *n);
 /* Of the founding that this directory's metadata go back to, also before replay; 0 = not known. */
 uint64_t node_quorum_founding_id(const struct node *n);
 void node_quorum_peer_accepting(struct node *n, struct node_peer *peer);

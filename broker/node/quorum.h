@@ -164,6 +164,7 @@ struct node_quorum {
     uint64_t hard_term, term_saved;  /* of the newest vote, and of the file */
     struct quorum_job *vote_waiting; /* met a full disk: again at vote_retry_ms */
     uint64_t vote_retry_ms;
+    bool vote_full;          /* one had to wait, and none was written since */
     uint64_t voters_changed; /* last index of a membership change of ours, until it is applied */
     struct kb_log_rate voters_rate;
     struct kb_log_rate unreadable_rate;

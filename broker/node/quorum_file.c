@@ -100,6 +100,7 @@ static void vote_without_space(struct quorum_job *j)
         log_dir_reserve_release(q->node->dir, reserve_released, j);
     } else {
         q->vote_waiting = j;
+        q->vote_full = true;
         q->vote_retry_ms = node_now(q->node) + NODE_DISK_RETRY_MS;
     }
 }
@@ -117,6 +118,7 @@ static void vote_done(struct kb_job *job, int result)
         return;
     }
     struct raft_input in = {.kind = RAFT_IN_HARD_PERSISTED, .sequence = j->sequence};
+    q->vote_full = false;
     if (j->term > q->term_saved)
         q->term_saved = j->term;
     if (q->bar_sequence != 0 && j->sequence >= q->bar_sequence)
@@ -141,6 +143,14 @@ void quorum_no_space(struct node_quorum *q, const char *what)
     q->reserve_check_ms = node_now(q->node) + RESERVE_CHECK_MS;
     kb_log_error("quorum", "event=no_space what=%s action=%s", what,
                  q->node->config.reserve_bytes != 0 ? "reserve_released" : "wait");
+}
+
+bool node_quorum_is_full(const struct node *n)
+{
+    const struct node_quorum *q = n->quorum;
+    if (q == NULL)
+        return false;
+    return q->vote_full || q->unplaced_ms != 0 || (!TAILQ_EMPTY(&q->ops) && log_is_full(q->log));
 }
 
 static void reserve_restored(void *arg, int result)

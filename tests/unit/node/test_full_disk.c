@@ -258,7 +258,100 @@ START_TEST(restart__on_a_full_disk_gets_space_from_retention)
 }
 END_TEST
 
+static struct sim_disk *disk_of(struct scenario *s, uint32_t i)
+{
+    return sim_host_disk(sim_cluster_host(s->cluster, i));
+}
+
+static void read_error(void *arg, const void *response)
+{
+    const struct kw_produce_response *r = response;
+    ck_assert_ptr_nonnull(r);
+    *(int *)arg = r->responses[0].partition_responses[0].error_code;
+}
+
+/* The leader is not the controller, and nothing fits on its disk, reserve or not; but its data log
+ * has space set by. */
+static void setup_full_leader(struct scenario *s)
+{
+    for (uint64_t seed = 1;; seed++) {
+        setup(s, seed);
+        old_leader = leader_index(s);
+        if ((int32_t)old_leader != sim_cluster_controller(s->cluster))
+            break;
+        scenario_end(s);
+    }
+    ck_assert_int_eq(scenario_produce(s, "before"), KW_NONE);
+    scenario_run_for(s, 2500);
+    sim_disk_settings(disk_of(s, old_leader))->capacity_bytes = 1;
+}
+
+/* It replays nothing any more: no change of its ISR, nor that it leads no longer. */
+static void must_make_way(struct scenario *s)
+{
+    struct scenario_record record = {
+        .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = 1};
+    int error = -1;
+    scenario_until(s, led_by_another, 10000, "another broker leads");
+    scenario_run_for(s, 2000);
+    scenario_send(s, (int32_t)old_leader + 1, &record, read_error, &error);
+    scenario_run_for(s, 500);
+    ck_assert_int_eq(error, KW_NOT_LEADER_OR_FOLLOWER);
+    for (int i = 0; i < 10; i++)
+        ck_assert_int_ne(scenario_leader(s), (int32_t)old_leader + 1);
+    scenario_until(s, led_by_another, 10000, "another broker still leads");
+    ck_assert_int_eq(scenario_produce(s, "after"), KW_NONE);
+    relieve(s, old_leader);
+    scenario_until(s, running_in_sync, 30000, "all replicas are in sync again");
+    scenario_end(s);
+}
+
+START_TEST(leader__without_space_for_its_vote_makes_way)
+{
+    struct scenario s;
+    setup_full_leader(&s);
+    uint32_t controller = (uint32_t)sim_cluster_controller(s.cluster);
+    sim_cluster_kill(s.cluster, controller, false);
+    scenario_run_for(&s, 10);
+    sim_cluster_start(s.cluster, controller);
+    must_make_way(&s);
+}
+END_TEST
+
+/* A record that asks nothing of data logs. Not through the full broker: it would wait to replay it.
+ */
+static void add_metadata(struct scenario *s, int number)
+{
+    struct kw_incremental_alter_configs_request_config config = {
+        .name = kw_str_of("retention.ms"),
+        .value = kw_str_of(number % 2 == 0 ? "-1" : "999999999")};
+    struct kw_incremental_alter_configs_request_resource resource = {
+        .resource_type = 2,
+        .resource_name = kw_str_of("orders"),
+        .configs = &config,
+        .configs_count = 1};
+    struct kw_incremental_alter_configs_request rq = {.resources = &resource, .resources_count = 1};
+    ck_assert(scenario_call(s, sim_cluster_controller(s->cluster) + 1,
+                            KW_API_INCREMENTAL_ALTER_CONFIGS, &rq, NULL, NULL));
+    scenario_run_for(s, 20);
+}
+
+START_TEST(leader__without_space_for_metadata_makes_way)
+{
+    struct scenario s;
+    setup_full_leader(&s);
+    const struct node_quorum *q = sim_cluster_node(s.cluster, old_leader)->quorum;
+    for (int i = 0; TAILQ_EMPTY(&q->ops); i++) {
+        ck_assert_int_lt(i, 2000);
+        add_metadata(&s, i);
+    }
+    must_make_way(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back, leader__full_refuses_and_hands_over,
           controller__full_makes_way, restart__on_a_full_disk_then_space,
           creation__without_space_leaves_no_segment_to_the_next_start,
-          reset__cut_short_goes_on_with_space, restart__on_a_full_disk_gets_space_from_retention)
+          reset__cut_short_goes_on_with_space, restart__on_a_full_disk_gets_space_from_retention,
+          leader__without_space_for_its_vote_makes_way,
+          leader__without_space_for_metadata_makes_way)
