@@ -51,23 +51,12 @@ static void on_reset(struct log *log, void *user, int result)
     node_partition_run(p, &fx);
 }
 
-static void on_set_aside(void *arg, int result)
-{
-    struct node_partition *p = arg;
-    if (result < 0) {
-        node_panic_disk(p->node, "cannot set a damaged log aside", result);
-        return;
-    }
-    p->dir_log = NULL;
-    node_partition_create_again(p, p->cut_to);
-}
-
 static void on_closed_to_reset(struct log *log, void *user, int result)
 {
     struct node_partition *p = user;
     (void)result;
     p->log = log_free(log);
-    log_dir_set_aside(p->node->dir, p->dir_log, on_set_aside, p);
+    node_partition_set_aside(p);
 }
 
 /* Damaged files are evidence: they are renamed, and the log begins again beside them. */
@@ -388,9 +377,10 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
         node_partition_create_again(p, 0);
         return;
     }
-    if (p->state == NODE_PARTITION_FAILED && p->retry_ms != 0 && now_ms >= p->retry_ms) {
+    if ((p->state == NODE_PARTITION_FAILED || p->leaving) && p->retry_ms != 0 &&
+        now_ms >= p->retry_ms) {
         p->retry_ms = 0;
-        node_partition_recover_again(p);
+        node_partition_try_again(p);
         return;
     }
     if (p->state != NODE_PARTITION_OPEN)

@@ -267,7 +267,7 @@ struct node_partition {
     bool in_line;         /* its log is to be made, or to go, when its turn comes */
     int64_t first_offset; /* of the log to be made */
     TAILQ_ENTRY(node_partition) line_entries;
-    uint64_t retry_ms; /* a creation or recovery that failed: again then */
+    uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
     bool no_space;     /* it failed on a full disk */
     uint64_t rep_deadline_ms;
     struct kb_view told_producers; /* by the answer being taken: what a reset begins with */
@@ -330,8 +330,10 @@ void node_partition_refresh(struct node_partition *p);
 /* New in the image. */
 void node_partitions_adopt(struct node *n, const struct kb_uuid *topic_id, int32_t index);
 void node_partition_create_again(struct node_partition *p, int64_t first_offset);
-/* Recovery found no space. */
-void node_partition_recover_again(struct node_partition *p);
+/* Its log is damaged and closed: rename it, then make another one that begins at cut_to. */
+void node_partition_set_aside(struct node_partition *p);
+/* Its log found no space to be recovered or set aside. */
+void node_partition_try_again(struct node_partition *p);
 void node_partition_start_moved(struct node_partition *p);
 void node_partition_start_forget(struct node_partition *p); /* its log was reset */
 void node_pending_fx_free(struct node_partition *p);

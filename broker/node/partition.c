@@ -294,11 +294,20 @@ static void recover(struct node_partition *p, const struct log_config *config)
     p->log = log_open(p->node->env, &options, on_recovered, p);
 }
 
-void node_partition_recover_again(struct node_partition *p)
+void node_partition_try_again(struct node_partition *p)
 {
     struct log_config config;
-    node_default_log_config(p->node, &config);
-    recover(p, &config);
+    if (p->node->partitions_closed != NULL)
+        return; /* the broker stops */
+    if (p->leaving) {
+        line_join(p);
+    } else if (p->resetting) {
+        p->state = NODE_PARTITION_OPENING;
+        node_partition_set_aside(p);
+    } else {
+        node_default_log_config(p->node, &config);
+        recover(p, &config);
+    }
 }
 
 void node_partitions_start(struct node *n, const struct log_dir_found *found)
@@ -487,17 +496,70 @@ static void on_gone(void *arg, int result)
     line_done(n);
 }
 
+/* The longer name needs space. Without it the log keeps its place, and is tried again. */
+static bool aside_must_wait(struct node_partition *p, int result)
+{
+    if (result == -KB_ENOSPC && !p->no_space)
+        kb_log_warn("partition",
+                    "event=set_aside_failed tp=%s-%d error=%s action=\"again each second\"",
+                    p->topic, p->index, kb_err_name(result));
+    p->no_space = result == -KB_ENOSPC;
+    if (p->no_space)
+        p->retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
+    else
+        p->dir_log = NULL;
+    return p->no_space;
+}
+
+static void on_damaged_aside(void *arg, int result)
+{
+    struct node_partition *p = arg;
+    if (aside_must_wait(p, result)) {
+        if (p->state == NODE_PARTITION_CLOSING)
+            return; /* the broker stops */
+        p->state = NODE_PARTITION_FAILED;
+        settle(p);
+    } else if (result < 0) {
+        node_panic_disk(p->node, "cannot set a damaged log aside", result);
+    } else {
+        partition_create(p, p->cut_to);
+    }
+}
+
+void node_partition_set_aside(struct node_partition *p)
+{
+    log_dir_set_aside(p->node->dir, p->dir_log, on_damaged_aside, p);
+}
+
+static void on_stray_aside(void *arg, int result)
+{
+    struct node_partition *p = arg;
+    struct node *n = p->node;
+    if (aside_must_wait(p, result)) {
+        line_done(n); /* those behind it may make room */
+        return;
+    }
+    partition_free(p);
+    on_gone(n, result);
+}
+
+static void leave_closed(struct node_partition *p)
+{
+    struct node *n = p->node;
+    if (p->set_aside) {
+        log_dir_set_aside(n->dir, p->dir_log, on_stray_aside, p);
+        return;
+    }
+    log_dir_delete(n->dir, p->dir_log, on_gone, n);
+    partition_free(p);
+}
+
 static void on_closed_to_leave(struct log *log, void *user, int result)
 {
     struct node_partition *p = user;
-    struct node *n = p->node;
-    disk_result(n, result);
+    disk_result(p->node, result);
     p->log = log_free(log);
-    if (p->set_aside)
-        log_dir_set_aside(n->dir, p->dir_log, on_gone, n);
-    else
-        log_dir_delete(n->dir, p->dir_log, on_gone, n);
-    partition_free(p);
+    leave_closed(p);
 }
 
 /* The topic is gone (delete), or the directory holds a log that no known topic owns (set
@@ -516,6 +578,7 @@ static void partition_leave(struct node_partition *p, bool set_aside)
     p->assigned = false;
     p->set_aside = set_aside;
     p->leaving = true;
+    p->retry_ms = 0;
     node_partition_run(p, &fx);
     p->state = NODE_PARTITION_CLOSING;
     n->partitions_leaving++;
@@ -529,16 +592,10 @@ static void partition_leave(struct node_partition *p, bool set_aside)
 
 static void leave_now(struct node_partition *p)
 {
-    struct node *n = p->node;
-    if (p->log != NULL) {
+    if (p->log != NULL)
         log_close(p->log, on_closed_to_leave, p);
-        return;
-    }
-    if (p->set_aside)
-        log_dir_set_aside(n->dir, p->dir_log, on_gone, n);
     else
-        log_dir_delete(n->dir, p->dir_log, on_gone, n);
-    partition_free(p);
+        leave_closed(p);
 }
 
 /* ---- one after the other

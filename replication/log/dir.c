@@ -25,6 +25,7 @@ struct dir_op {
     int result; /* what refuse_run answers; farewell_run: the error that forbids the marker */
     bool sole;  /* the end of log_dir_close: runs though the directory has failed */
     bool moves; /* renames the directory of a log */
+    struct log_dir_log *log; /* being set aside */
     enum log_dir_mark mark;
     uint64_t version; /* of the mark */
     log_dir_done_fn *fn;
@@ -492,10 +493,19 @@ static struct dir_op *move_new(struct log_dir *dir, struct log_dir_log *log, con
     return op;
 }
 
+/* Its marks stay while it has its name: without them a start would take damage for a torn tail. */
+static void aside_settle(struct dir_op *op, int result)
+{
+    if (result != -KB_ENOSPC)
+        (void)log_dir_log_remove(op->dir, op->log);
+}
+
 void log_dir_set_aside(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
 {
-    op_submit(move_new(dir, log, DIR_SUFFIX_STRAY, fn, arg));
-    (void)log_dir_log_remove(dir, log);
+    struct dir_op *op = move_new(dir, log, DIR_SUFFIX_STRAY, fn, arg);
+    op->log = log;
+    op->settle = aside_settle;
+    op_submit(op);
 }
 
 bool log_dir_is_leaving(const struct log_dir *dir, const char *topic, int32_t partition)

@@ -155,8 +155,9 @@ bool log_dir_reserve_present(const struct log_dir *dir);
 
 /* ---- logs leave ---- */
 
-/* Rename a closed log's directory aside: unknown topic id, kept for people (8.5). The handle dies
- * at once; its path is free for a new log when fn runs. */
+/* Rename a closed log's directory aside: unknown topic id, kept for people (8.5). When fn runs the
+ * handle is dead and its path free for a new log; but with -KB_ENOSPC all is as it was: ask again.
+ */
 void log_dir_set_aside(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn,
                        void *arg);
 /* Rename a closed log's directory to -delete, durably, then fn; its files go in the background.

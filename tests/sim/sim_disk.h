@@ -17,6 +17,7 @@ struct sim_disk_settings {
     /* The n-th call of a job from now that changes or syncs anything answers -KB_ENOSPC: real file
      * systems need space for names and journals, too. Counts down; 0 = none. */
     uint32_t no_space_at;
+    bool no_space_to_move; /* so does each rename of a directory */
     /* Virtual time of one call, uniform between both. */
     uint32_t write_us_min, write_us_max;
     uint32_t sync_us_min, sync_us_max;

@@ -165,6 +165,10 @@ static int fs_stat(struct kb_fs *fs, const char *path, struct kb_fs_stat *ret)
 static int fs_rename(struct kb_fs *fs, const char *from, const char *to)
 {
     int r = enter_change(fs, 20);
+    if (r == 0 && sim_disk_settings(disk_of(fs))->no_space_to_move) {
+        const struct sim_inode *i = sim_disk_find(disk_of(fs), from);
+        r = i != NULL && sim_inode_is_dir(i) ? -KB_ENOSPC : 0;
+    }
     return r < 0 ? r : sim_disk_rename(disk_of(fs), from, to);
 }
 

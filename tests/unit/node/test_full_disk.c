@@ -349,9 +349,73 @@ START_TEST(leader__without_space_for_metadata_makes_way)
 }
 END_TEST
 
+/* A bystander that is down, and on whose disk no directory gets a longer name. */
+static uint32_t setup_unmovable(struct scenario *s)
+{
+    setup(s, 3);
+    for (int i = 0; i < 3; i++)
+        ck_assert_int_eq(scenario_produce(s, value), KW_NONE);
+    scenario_run_for(s, 3000); /* marks are persisted */
+    uint32_t full = scenario_bystander(s);
+    sim_cluster_kill(s->cluster, full, false);
+    scenario_until(s, follower_is_out, 10000, "the follower is out of the ISR");
+    sim_disk_settings(disk_of(s, full))->no_space_to_move = true;
+    return full;
+}
+
+/* Its durable mark stays as long as the log does: without it a start takes damage for a torn tail.
+ */
+START_TEST(damage__waits_for_space_to_be_set_aside)
+{
+    struct scenario s;
+    struct kb_view marks;
+    uint32_t full = setup_unmovable(&s);
+    struct sim_disk *d = disk_of(&s, full);
+    ck_assert_int_eq(sim_disk_rot_bit(d, SCENARIO_LOG, VALUE_BYTES / 2, 3), 0);
+    sim_cluster_start(s.cluster, full);
+    scenario_run_for(&s, 5000);
+    ck_assert(scenario_all_running(&s));
+    ck_assert(sim_cluster_node(s.cluster, full)->disk_full);
+    ck_assert_int_eq(sim_disk_view(d, "/data/recovery-point-offset-checkpoint", true, &marks), 0);
+    ck_assert_ptr_nonnull(memmem(marks.data, marks.size, "orders 0 3\n", 11));
+    sim_disk_settings(d)->no_space_to_move = false;
+    scenario_until(&s, running_in_sync, 30000, "the follower is back in the ISR");
+    scenario_end(&s);
+}
+END_TEST
+
+/* A log of no known topic lies where one of a new topic is to be made. */
+START_TEST(stray__keeps_its_place_until_there_is_space)
+{
+    static const char metadata[] = "version: 0\ntopic_id: AAAAAAAAQACAAAAAAAAAAQ\n";
+    static const char path[] = "/data/later-0/00000000000000000000.log";
+    struct scenario s;
+    struct kb_buf records = {0};
+    struct kb_view segment;
+    uint32_t full = setup_unmovable(&s);
+    struct sim_disk *d = disk_of(&s, full);
+    ck_assert_int_eq(sim_disk_read(d, SCENARIO_LOG, &records), 0);
+    sim_disk_put(d, path, records.data, records.size);
+    sim_disk_put(d, "/data/later-0/partition.metadata", metadata, sizeof(metadata) - 1);
+    kb_buf_release(&records);
+    sim_cluster_start(s.cluster, full);
+    scenario_run_for(&s, 3000);
+    ck_assert_int_eq(scenario_create(&s, "later"), KW_NONE);
+    scenario_run_for(&s, 3000);
+    ck_assert(scenario_all_running(&s));
+    sim_disk_settings(d)->no_space_to_move = false;
+    scenario_run_for(&s, 3000);
+    ck_assert_int_eq(sim_disk_view(d, path, true, &segment), 0);
+    ck_assert_uint_eq(segment.size, 0);
+    scenario_until(&s, running_in_sync, 30000, "the follower is back in the ISR");
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back, leader__full_refuses_and_hands_over,
           controller__full_makes_way, restart__on_a_full_disk_then_space,
           creation__without_space_leaves_no_segment_to_the_next_start,
           reset__cut_short_goes_on_with_space, restart__on_a_full_disk_gets_space_from_retention,
           leader__without_space_for_its_vote_makes_way,
-          leader__without_space_for_metadata_makes_way)
+          leader__without_space_for_metadata_makes_way, damage__waits_for_space_to_be_set_aside,
+          stray__keeps_its_place_until_there_is_space)
