@@ -493,6 +493,16 @@ static struct dir_op *move_new(struct log_dir *dir, struct log_dir_log *log, con
     return op;
 }
 
+static int aside_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = move_run(op, fs);
+    uint64_t size_bytes = r == 0 ? dir_log_bytes(fs, op->to) : 0;
+    if (size_bytes != 0)
+        kb_log_warn("dir", "event=set_aside dir=%s bytes=%" PRIu64 " hint=\"%s\"", op->to,
+                    size_bytes, DIR_STRAY_HINT);
+    return r;
+}
+
 /* Its marks stay while it has its name: without them a start would take damage for a torn tail. */
 static void aside_settle(struct dir_op *op, int result)
 {
@@ -503,6 +513,7 @@ static void aside_settle(struct dir_op *op, int result)
 void log_dir_set_aside(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
 {
     struct dir_op *op = move_new(dir, log, DIR_SUFFIX_STRAY, fn, arg);
+    op->work = aside_run;
     op->log = log;
     op->settle = aside_settle;
     op_submit(op);

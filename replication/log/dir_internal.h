@@ -15,6 +15,9 @@
 #define DIR_FILE_MARKER ".kafka_cleanshutdown"
 #define DIR_FILE_RESERVE "kvorum.reserve"
 #define DIR_SUFFIX_STRAY "-stray"
+#define DIR_STRAY_HINT                                                                             \
+    "kept until you remove it, which you may while the broker runs; it may be the last copy of "   \
+    "records"
 #define DIR_SUFFIX_DELETE "-delete"
 const char *dir_mark_file(enum log_dir_mark mark);
 /* dir/name, a new string. */
@@ -61,9 +64,14 @@ struct dir_start {
     size_t mark_count, mark_capacity;
     char **leftovers; /* names of deleted logs */
     size_t leftover_count, leftover_capacity;
+    char **strays; /* paths of logs that were set aside */
+    size_t stray_count, stray_capacity;
 };
 int dir_start_run(struct dir_start *s, struct kb_fs *fs);
 void dir_start_release(struct dir_start *s);
+
+/* Of the files in a log's directory; for people, so what cannot be looked at counts as nothing. */
+uint64_t dir_log_bytes(struct kb_fs *fs, const char *path);
 
 /* 0, -KB_ENOSPC, … ; whole or not there. */
 int dir_reserve_make(struct kb_fs *fs, const char *path, uint64_t size_bytes);

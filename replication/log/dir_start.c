@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/log.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir_internal.h"
 
@@ -118,6 +119,9 @@ static int list_entry(void *arg, const char *name, enum kb_fs_type type)
     if (ends_with(name, DIR_SUFFIX_DELETE)) {
         kb_array_reserve(s->leftovers, s->leftover_count, s->leftover_capacity);
         s->leftovers[s->leftover_count++] = kb_strdup(name);
+    } else if (ends_with(name, DIR_SUFFIX_STRAY)) {
+        kb_array_reserve(s->strays, s->stray_count, s->stray_capacity);
+        s->strays[s->stray_count++] = dir_join(s->path, name);
     } else if (dir_log_name_parse(name, &topic_size, &partition)) {
         kb_array_reserve(s->logs, s->log_count, s->log_capacity);
         s->logs[s->log_count++] = (struct dir_start_log){
@@ -336,6 +340,44 @@ static int sweep(struct dir_start *s, struct kb_fs *fs)
     return 0;
 }
 
+/* ---- logs that were set aside ---- */
+
+struct size_walk {
+    struct kb_fs *fs;
+    const char *path;
+    uint64_t size_bytes;
+};
+
+static int add_file(void *arg, const char *name, enum kb_fs_type type)
+{
+    struct size_walk *w = arg;
+    struct kb_fs_stat st;
+    char *path = dir_join(w->path, name);
+    if (type == KB_FS_FILE && kb_fs_stat(w->fs, path, &st) == 0)
+        w->size_bytes += st.size;
+    (void)kb_free(path);
+    return 0;
+}
+
+uint64_t dir_log_bytes(struct kb_fs *fs, const char *path)
+{
+    struct size_walk w = {.fs = fs, .path = path};
+    (void)kb_fs_list(fs, path, add_file, &w);
+    return w.size_bytes;
+}
+
+static void tell_strays(const struct dir_start *s, struct kb_fs *fs)
+{
+    uint64_t size_bytes = 0;
+    for (size_t i = 0; i < s->stray_count; i++)
+        size_bytes += dir_log_bytes(fs, s->strays[i]);
+    if (s->stray_count != 0)
+        kb_log_warn("dir",
+                    "event=logs_aside dirs=%s/*" DIR_SUFFIX_STRAY
+                    " count=%zu bytes=%llu hint=\"%s\"",
+                    s->path, s->stray_count, (unsigned long long)size_bytes, DIR_STRAY_HINT);
+}
+
 /* ---- the reserve ---- */
 
 static int fill_zeros(struct kb_fs *fs, struct kb_fd *fd, uint64_t size_bytes)
@@ -395,8 +437,10 @@ int dir_start_run(struct dir_start *s, struct kb_fs *fs)
     int r = lock(s, fs);
     if (r == 0)
         r = list_logs(s, fs);
-    if (r == 0)
+    if (r == 0) { /* early: they may be why the rest finds no space */
+        tell_strays(s, fs);
         r = load_state(s, fs);
+    }
     if (r == 0)
         r = load_meta(s, fs);
     if (r == 0) /* a refused start leaves what it refused as it was */
@@ -427,6 +471,9 @@ void dir_start_release(struct dir_start *s)
         (void)kb_free(s->marks[i].topic);
     for (size_t i = 0; i < s->leftover_count; i++)
         (void)kb_free(s->leftovers[i]);
+    for (size_t i = 0; i < s->stray_count; i++)
+        (void)kb_free(s->strays[i]);
+    (void)kb_free(s->strays);
     (void)kb_free(s->logs);
     (void)kb_free(s->marks);
     (void)kb_free(s->leftovers);

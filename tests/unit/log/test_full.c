@@ -2,6 +2,7 @@
  * for a while. Then space returns, or the process or the power ends first. */
 
 #include "proto/base/err.h"
+#include "proto/base/log.h"
 #include "replication/log/dir.h"
 #include "replication/log/producers.h"
 #include "tests/unit/log/log_world.h"
@@ -312,8 +313,53 @@ START_TEST(delete__without_space_removes_all_the_same)
 }
 END_TEST
 
+static void keep_warning(void *arg, enum kb_log_level level, const char *component,
+                         const char *text)
+{
+    kb_buf_printf(arg, "%s\n", text);
+}
+
+static void must_tell(struct kb_buf *lines, const char *what)
+{
+    ck_assert_msg(lines->size > 0 && memmem(lines->data, lines->size, what, strlen(what)) != NULL,
+                  "no warning says %s", what);
+}
+
+/* Nothing but a person frees their space. */
+START_TEST(set_aside__is_told_with_its_size_and_at_each_start)
+{
+    struct lw l;
+    struct kb_buf lines = {0};
+    struct log_dir_options options = {.path = "/data", .node_id = 1};
+    lw_init(&l, 16);
+    kb_log_set_sink(keep_warning, &lines, KB_LOG_WARN);
+    struct sim_disk *d = sim_host_disk(l.host);
+    struct log_dir *dir = log_dir_open(sim_env_kb(l.env), &options, on_dir_open, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    ck_assert_uint_eq(lines.size, 0);
+    sim_disk_put(d, LW_DIR "/00000000000000000000.log", "old", 3);
+    sim_disk_put(d, LW_DIR "/00000000000000000007.log", "newer", 5);
+    log_dir_set_aside(dir, log_dir_log_add(dir, "orders", 0), on_deleted, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    must_tell(&lines, "event=set_aside dir=/data/orders-0.");
+    must_tell(&lines, "-stray bytes=8 ");
+    sim_env_kill(l.env);
+    (void)log_dir_free(dir);
+    lw_restart(&l);
+    sim_disk_put(d, "/data/other-1.0123-stray/00000000000000000000.log", "more", 4);
+    dir = log_dir_open(sim_env_kb(l.env), &options, on_dir_open, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    must_tell(&lines, "event=logs_aside dirs=/data/*-stray count=2 bytes=12 ");
+    kb_log_set_sink(NULL, NULL, KB_LOG_WARN);
+    kb_buf_release(&lines);
+    (void)log_dir_free(dir);
+    lw_release(&l);
+}
+END_TEST
+
 UNIT_MAIN("log_full", roll__a_sync_without_space_is_the_last,
           truncate__a_sync_without_space_is_the_last,
           truncate__full_at_any_call_waits_or_leaves_part_of_it,
           reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole,
-          delete__without_space_removes_all_the_same, create__a_sync_without_space_is_the_last)
+          delete__without_space_removes_all_the_same, create__a_sync_without_space_is_the_last,
+          set_aside__is_told_with_its_size_and_at_each_start)
