@@ -149,7 +149,7 @@ def headers(build):
 
 def sizes():
     """Functions and files stay readable."""
-    for path in files(".c"):
+    for path in files(".c", ".h"):
         lines = code_of(path).split("\n")
         if len(lines) > FILE_LINES_MAX:
             yield "%s: %d lines" % (path, len(lines))

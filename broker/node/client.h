@@ -1,0 +1,80 @@
+#ifndef NODE_CLIENT_H
+#define NODE_CLIENT_H
+
+/* client.c: Kafka connections and their requests. Part of node_internal.h. */
+
+#include "broker/node/node.h"
+#include "coordinator/metadata/image.h"
+#include "proto/base/arena.h"
+#include "proto/kafka/api.h"
+#include "proto/kafka/messages.h"
+
+struct node_client;
+struct node_partition;
+
+struct node_client; /* a connection */
+
+struct node_request {
+    struct node *node;
+    struct node_client
+        *client; /* NULL: the connection is gone, or the request was forwarded to us */
+    struct node_listener *listener; /* it came in on; NULL when forwarded: see listener_name */
+    const char *listener_name;
+    char client_host[64];
+    struct kw_request_header header;
+    struct kb_block *frame; /* the whole frame; owned reference */
+    struct kb_view body;    /* behind the header */
+    struct kb_arena arena;  /* decoded request, continuation */
+    uint64_t received_us;
+    void *op; /* the API's continuation */
+    void (*cancel)(struct node_request
+                       *rq); /* the connection closed: drop what waits, then node_request_free */
+    void *forward_;          /* where a forwarded request is answered */
+    uint64_t commit_index;   /* set by admin handlers: the answer rests on it (6.11) */
+};
+/* Send the answer and free the request. The response body is written by encode(writer, version,
+ * body); header and size are added here. */
+typedef void node_body_write_fn(struct kw_writer *w, int16_t version, const void *body);
+void node_request_reply(struct node_request *rq, node_body_write_fn *encode, const void *body);
+/* No answer (acks=0), next request may come. */
+void node_request_done(struct node_request *rq);
+/* Look the API up and run it (client.c). */
+void node_request_dispatch(struct node_request *rq);
+/* The active controller cannot take it now, or lost its office: send it on, or back to where it
+ * came from. */
+void node_request_retry_later(struct node_request *rq);
+/* Malformed or not allowed: close the connection, free the request; counted and logged
+ * (rate-limited). */
+void node_request_reject(struct node_request *rq, const char *why);
+void node_request_free(struct node_request *rq);
+/* Connections of clients are numbered from 1 as they arrive: the last number given, and that of
+ * the one that brought rq (0: it is gone, or rq was forwarded). */
+uint64_t node_clients_accepted(const struct node *n);
+uint64_t node_request_connection(const struct node_request *rq);
+/* Note that its connection commits offsets to this led partition. True when it did so last before
+ * the lead went to another broker and came back. */
+bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
+
+int node_clients_start(struct node *n, char **ret_reason);
+/* A link to this broker closed: its leaderships are in doubt (hold.c). */
+void node_clients_peer_dead(struct node *n, int32_t id);
+void node_clients_applied(struct node *n, const struct meta_delta *delta);
+void node_clients_tick(struct node *n, uint64_t now_ms);
+void node_clients_expire(struct node *n, uint64_t now_ms);
+void node_clients_stop(struct node *n);
+void node_clients_free(struct node *n);
+/* Handle a Kafka frame that another broker forwarded; answer goes to fn as a whole response frame.
+ * frame NULL: there is none; rejected: nor will another controller have one. */
+typedef void node_forwarded_fn(void *arg, struct kb_chain *frame, bool rejected,
+                               uint64_t commit_index);
+void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_view body,
+                            const char *client_host, const char *listener, node_forwarded_fn *fn,
+                            void *arg);
+
+struct node_listener {
+    struct node *node;
+    const struct node_listener_config *config;
+    struct kb_listener *listener;
+};
+
+#endif
