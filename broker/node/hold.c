@@ -58,15 +58,11 @@ bool node_image_may_be_outdated(const struct node *n)
     return node_quorum_leader_id(n) < 0 || is_stalled(n) || is_catching_up(n);
 }
 
-static bool hears_a_peer(struct node *n)
+/* Some peer is heard, and none has replayed more than this broker. */
+static bool is_level_with_peers(struct node *n)
 {
-    size_t cursor = 0;
-    const struct node_peer *p = NULL;
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
-        if (p->heard_ms != 0 && node_now(n) <= p->heard_ms + SILENT_MS)
-            return true;
-    }
-    return false;
+    return n->ping_heard_ms != 0 && node_now(n) <= n->ping_heard_ms + SILENT_MS &&
+           n->peers_index <= meta_image_last_index(n->image);
 }
 
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
@@ -77,7 +73,7 @@ bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
         return true; /* the image is of a former life, of any age */
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
     if (p == NULL || p->state != NODE_PARTITION_OPEN)
-        return !hears_a_peer(n); /* no replica here knows better */
+        return !is_level_with_peers(n); /* no replica here knows better */
     if (m->leader == n->config.node_id)
         return rep_is_cut_off(p->rep, node_now(n));
     return !node_fetcher_is_answered(p, m->leader);

@@ -622,37 +622,37 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
 /* ---- the clock
  * ------------------------------------------------------------------------------------- */
 
-void node_link_ping(struct node_link *l, uint64_t sequence)
+static void send_ping(struct node_link *l, uint64_t sequence, bool answer)
 {
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__Ping body = KVORUM__PING__INIT;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
     m.ping = &body;
+    body.has_answer = body.answer = answer;
     body.has_sequence = sequence != 0;
     body.sequence = sequence;
     body.has_leader_id = 1;
     body.leader_id = node_quorum_leader_id(l->node);
+    body.has_commit_index = 1;
+    body.commit_index = meta_image_last_index(l->node->image);
     node_link_send(l, &m, NULL);
+}
+
+void node_link_ping(struct node_link *l, uint64_t sequence)
+{
+    send_ping(l, sequence, false);
 }
 
 void node_links_take_ping(struct node *n, const struct node_message *msg)
 {
-    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-    Kvorum__Ping body = KVORUM__PING__INIT;
-    if (msg->m->ping->answer) {
-        if (msg->m->ping->has_sequence)
-            node_leader_proven(n, msg->peer, msg->m->ping->sequence);
-        return;
-    }
-    m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
-    m.ping = &body;
-    body.has_answer = 1;
-    body.answer = 1;
-    body.has_sequence = msg->m->ping->has_sequence;
-    body.sequence = msg->m->ping->sequence;
-    body.has_leader_id = 1;
-    body.leader_id = node_quorum_leader_id(n);
-    node_link_send(msg->link, &m, NULL);
+    const Kvorum__Ping *ping = msg->m->ping;
+    n->ping_heard_ms = node_now(n);
+    if (ping->commit_index > n->peers_index)
+        n->peers_index = ping->commit_index;
+    if (!ping->answer)
+        send_ping(msg->link, ping->sequence, true);
+    else if (ping->has_sequence)
+        node_leader_proven(n, msg->peer, ping->sequence);
 }
 
 static void link_check(struct node_link *l, uint64_t now_ms)

@@ -320,9 +320,10 @@ bool node_leader_just_replaced(struct node *n, int32_t leader);
 bool node_image_may_be_outdated(const struct node *n);
 /* This broker is out of touch, and what it sees of the partition itself does not bear out that its
  * leader still leads: cut off by rule 3.7 when that is itself, else no answers to its follower
- * here; without a replica, no peer is heard; before it has registered, always. Clients without
- * leader epochs believe whoever they ask last: one that names a former leader again and again keeps
- * them from the present one (librdkafka 2.0.2 may even stay with it). */
+ * here; without a replica, no peer is heard or one has a newer image; before it has registered,
+ * always. Clients without leader epochs believe whoever they ask last: one that names a former
+ * leader again and again keeps them from the present one (librdkafka 2.0.2 may even stay with it).
+ */
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m);
 void node_holds_free(struct node *n);
 
@@ -411,6 +412,8 @@ struct node {
     struct kb_listener *peer_listener;
     bool links_stopped;
     uint64_t pinged_ms;
+    uint64_t ping_heard_ms; /* of any peer; 0 = never */
+    uint64_t peers_index;   /* the furthest that the image of any has got, by their pings */
     struct kb_log_rate link_rate;
     struct node_identity *identity;
     const struct node_listener_config *controller_listener;

@@ -2,18 +2,21 @@
  * the client a tenth of one. A leader is killed, and the client, which heard of it first, asks
  * another broker at once, before that broker can know: the answer must not name the dead leader. */
 #include "broker/api/api.h"
+#include "broker/node/node_internal.h"
 #include "proto/base/log.h"
 #include "proto/kafka/messages.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_cluster.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_net.h"
+#include "tests/sim/sim_probe.h"
 #include "tests/unit/unit.h"
 
-enum { NODES = 3, PARTITIONS = 3, ASKED = 2, OTHER = 1 };
+enum { NODES = 3, NODES_MAX = 5, PARTITIONS = 3, ASKED = 2, OTHER = 1 };
 
 struct stage {
     struct sim_world *world;
+    uint32_t nodes;
     struct sim_checks checks;
     struct sim_topics topics;
     struct sim_cluster *cluster;
@@ -22,7 +25,7 @@ struct stage {
     bool answered;
     bool denied;
     int32_t leaders[PARTITIONS];
-    bool brokers[NODES + 1];
+    bool brokers[NODES_MAX + 1];
 };
 
 static void take_created(void *arg, const void *response)
@@ -105,20 +108,21 @@ static uint64_t ask(struct stage *s, int32_t broker)
 static bool all_run(void *arg)
 {
     struct stage *s = arg;
-    for (uint32_t i = 0; i < NODES; i++) {
+    for (uint32_t i = 0; i < s->nodes; i++) {
         if (!sim_cluster_is_running(s->cluster, i))
             return false;
     }
     return true;
 }
 
-static void stage_init(struct stage *s, uint64_t seed, int16_t replicas)
+static void stage_init_nodes(struct stage *s, uint64_t seed, uint32_t nodes, int16_t replicas)
 {
     static const char *const hosts[] = {"node1", "node2", "node3"};
     kb_log_set_sink(NULL, NULL, KB_LOG_ERROR);
     *s = (struct stage){.world = sim_world_new(seed),
+                        .nodes = nodes,
                         .topics = {.topic = {{"orders", PARTITIONS}}, .count = 1}};
-    struct sim_cluster_options co = {.checks = &s->checks, .topics = &s->topics, .nodes = NODES};
+    struct sim_cluster_options co = {.checks = &s->checks, .topics = &s->topics, .nodes = nodes};
     co.apis = api_table(&co.apis_count);
     s->cluster = sim_cluster_new(s->world, &co);
     struct sim_env *env = sim_world_add_env(s->world, "client");
@@ -129,19 +133,24 @@ static void stage_init(struct stage *s, uint64_t seed, int16_t replicas)
                                          .request_timeout_ms = 7000,
                                          .client_id = "hold"};
     s->client = sim_client_new(sim_env_kb(env), &options);
-    for (uint32_t i = 0; i < NODES; i++) {
+    for (uint32_t i = 0; i < nodes; i++) {
         struct sim_host *host = sim_cluster_host(s->cluster, i);
         struct sim_link_settings quick = {.delay_us_min = 100, .delay_us_max = 100};
         struct sim_link_settings slow = {.delay_us_min = 5000, .delay_us_max = 5000};
         *sim_net_link(sim_env_host(env), host) = quick;
         *sim_net_link(host, sim_env_host(env)) = quick;
-        for (uint32_t k = 0; k < NODES; k++) {
+        for (uint32_t k = 0; k < nodes; k++) {
             if (k != i)
                 *sim_net_link(host, sim_cluster_host(s->cluster, k)) = slow;
         }
     }
     ck_assert(sim_world_run_until(s->world, all_run, s, 20000));
     create_topic(s, replicas);
+}
+
+static void stage_init(struct stage *s, uint64_t seed, int16_t replicas)
+{
+    stage_init_nodes(s, seed, NODES, replicas);
 }
 
 static void stage_release(struct stage *s)
@@ -327,6 +336,48 @@ START_TEST(metadata__of_a_broker_that_hears_nobody_names_no_leader)
 }
 END_TEST
 
+/* After a cut TCP brings the links back one by one. A peer that is heard before the controller
+ * knows what was decided meanwhile: the image is old, though not all are silent (chaos row 7). */
+START_TEST(metadata__of_a_broker_behind_its_peer_names_no_leader)
+{
+    struct stage s;
+    stage_init(&s, 1, 2);
+    isolate_asked(&s);
+    sim_world_run_for(s.world, 5000);
+    uint32_t peer = node_quorum_is_leader(sim_cluster_node(s.cluster, 0)) ? 2 : 0;
+    sim_net_heal(sim_cluster_host(s.cluster, peer), sim_cluster_host(s.cluster, ASKED - 1));
+    sim_net_heal(sim_cluster_host(s.cluster, ASKED - 1), sim_cluster_host(s.cluster, peer));
+    for (int round = 0; round < 300; round++) {
+        sim_world_run_for(s.world, 10);
+        (void)ask(&s, ASKED);
+        for (int i = 0; i < PARTITIONS; i++) {
+            if (sim_probe_leader_epoch(sim_cluster_node(s.cluster, ASKED - 1), "orders", i) < 0)
+                ck_assert_int_eq(s.leaders[i], -1);
+        }
+    }
+    stage_release(&s);
+}
+END_TEST
+
+/* Without a quorum nothing is decided: an image that no peer has overtaken holds. */
+START_TEST(metadata__without_a_quorum_names_leaders_of_others)
+{
+    struct stage s;
+    stage_init_nodes(&s, 1, NODES_MAX, 1);
+    (void)ask(&s, OTHER);
+    int32_t leader = s.leaders[0];
+    int32_t asked = leader % NODES_MAX + 1;
+    for (int32_t id = 1; id <= NODES_MAX; id++) {
+        if (id != leader && id != asked)
+            sim_cluster_kill(s.cluster, (uint32_t)id - 1, false);
+    }
+    sim_world_run_for(s.world, 5000);
+    (void)ask(&s, asked);
+    ck_assert_int_eq(s.leaders[0], leader);
+    stage_release(&s);
+}
+END_TEST
+
 /* As a tool asks: for no topics (0) or all (-1). */
 static bool tool_is_told_of(struct stage *s, int32_t broker, int32_t topics_count)
 {
@@ -434,6 +485,8 @@ UNIT_MAIN("node_metadata_hold", metadata__waits_for_a_live_broker,
           metadata__without_brokers_has_no_topics, metadata__lists_a_killed_leader_a_second_longer,
           metadata__drops_a_silent_leader_with_its_partitions,
           metadata__of_a_broker_that_hears_nobody_names_no_leader,
+          metadata__of_a_broker_behind_its_peer_names_no_leader,
+          metadata__without_a_quorum_names_leaders_of_others,
           metadata__of_a_broker_that_starts_names_no_former_leader,
           metadata__of_a_broker_that_returns_names_no_former_leader,
           metadata__does_not_deny_a_topic_before_it_has_caught_up,
