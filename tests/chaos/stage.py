@@ -251,7 +251,7 @@ class Stage:
     def progress(self, what, timeout=30):
         """Every partition is acknowledged, if not steadily: a broker that is cut off may still tell clients who led once."""
         self.load.gap_ms()
-        wait_until(what, lambda: self.load.gap_ms() < 2500, timeout, 2)
+        self.load.wait(what, lambda: self.load.gap_ms() < 2500, timeout, 2)
 
     # ---- hurting
 

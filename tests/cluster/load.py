@@ -106,8 +106,12 @@ class Load:
         def probe():
             state = self.cluster()
             return state if state["isr_full"] and len(state["leaders"]) == self.partitions and state["steady"] else None
+        return self.wait("all replicas in sync and all partitions written", probe, timeout, 0.1)
+
+    def wait(self, what, probe, timeout, pause):
+        """If it does not come, the producer's log gets a dump of its state, and the failure what it knows."""
         try:
-            return wait_until("all replicas in sync and all partitions written", probe, timeout, 0.1)
+            return wait_until(what, probe, timeout, pause)
         except Failure as failure:
             if self.process.poll() is not None:
                 raise
