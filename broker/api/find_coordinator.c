@@ -62,8 +62,10 @@ static enum kw_error find_one(struct find_op *op, struct kw_str key,
     }
     const struct meta_partition *p = partition_of(op, key);
     if (p == NULL || p->leader < 0 || node_leader_dead(rq->node, p->leader) ||
-        node_leader_doubtful(rq->node, p))
+        node_leader_doubtful(rq->node, p)) {
+        node_request_note_no_leader(rq);
         return KW_COORDINATOR_NOT_AVAILABLE;
+    }
     const struct meta_endpoint *e = api_broker_endpoint(rq, p->leader);
     if (e == NULL)
         return KW_COORDINATOR_NOT_AVAILABLE;

@@ -85,17 +85,19 @@ static uint64_t wait_until(struct api_wait *w)
 }
 
 /* Rule 10.5: a dead leader is -1 with LEADER_NOT_AVAILABLE. So is one that may lead no more. */
-static void hide_leaders(struct node *n, const struct meta_topic *topic,
+static void hide_leaders(struct node_request *rq, const struct meta_topic *topic,
                          struct kw_metadata_response_topic *t)
 {
     for (int32_t i = 0; i < t->partitions_count; i++) {
         struct kw_metadata_response_partition *p = &t->partitions[i];
-        if (p->leader_id < 0 ||
-            (!node_leader_dead(n, p->leader_id) &&
-             !node_leader_doubtful(n, meta_topic_partition(topic, p->partition_index))))
-            continue;
-        p->leader_id = -1;
-        p->error_code = KW_LEADER_NOT_AVAILABLE;
+        if (p->leader_id >= 0 &&
+            (node_leader_dead(rq->node, p->leader_id) ||
+             node_leader_doubtful(rq->node, meta_topic_partition(topic, p->partition_index)))) {
+            p->leader_id = -1;
+            p->error_code = KW_LEADER_NOT_AVAILABLE;
+        }
+        if (p->leader_id < 0)
+            node_request_note_no_leader(rq);
     }
 }
 
@@ -105,7 +107,7 @@ static int fill_topic(struct metadata_op *op, const struct meta_query *q,
     kw_metadata_response_topic_init(ret);
     int r = meta_query_metadata_topic(q, topic, op->wait.rq->header.api_version, ret);
     if (r == 0)
-        hide_leaders(op->wait.rq->node, topic, ret);
+        hide_leaders(op->wait.rq, topic, ret);
     return r;
 }
 

@@ -24,6 +24,9 @@ struct node_client {
     uint64_t number;       /* from 1, in the order of arrival */
     bool has_committed;    /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
+    uint64_t leaderless_ms;    /* has only asked for leaders since, in vain; 0 = no ... */
+    uint64_t leaderless_index; /* ... and of this image */
+    bool send_away;            /* after the answer that is being made */
     TAILQ_ENTRY(node_client) entries;
 };
 
@@ -96,8 +99,12 @@ static void request_end(struct node_request *rq)
     node_request_free(rq);
     if (c != NULL)
         client_active(c);
+    if (c == NULL || c->conn == NULL || c->node->freeing)
+        return;
     /* Who does not read the answers is not asked for more questions: on_drain goes on. */
-    if (c != NULL && c->conn != NULL && !c->node->freeing && !kb_conn_congested(c->conn))
+    if (c->send_away)
+        kb_conn_close_after_send(c->conn);
+    else if (!kb_conn_congested(c->conn))
         kb_conn_resume(c->conn);
 }
 
@@ -148,6 +155,25 @@ void node_request_reject(struct node_request *rq, const char *why)
     node_request_free(rq);
     if (c != NULL && c->conn != NULL && !n->freeing)
         kb_conn_close(c->conn);
+}
+
+void node_request_note_no_leader(struct node_request *rq)
+{
+    struct node *n = rq->node;
+    struct node_client *c = rq->client;
+    uint64_t index = meta_image_last_index(n->image);
+    if (c == NULL || c->send_away || !node_image_may_be_outdated(n))
+        return;
+    if (c->leaderless_ms == 0 || c->leaderless_index != index) {
+        c->leaderless_ms = node_now(n);
+        c->leaderless_index = index;
+    } else if (node_now(n) >= c->leaderless_ms + n->config.times.broker_session) {
+        c->send_away = true;
+        kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
+                         "event=sent_away host=%s why=\"this broker is out of touch and knows no "
+                         "leader; others may\"",
+                         c->host);
+    }
 }
 
 uint64_t node_clients_accepted(const struct node *n)
@@ -423,6 +449,8 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     rq->listener = c->listener;
     c->request = rq;
     kb_conn_pause(conn);
+    if (rq->header.api_key != KW_API_METADATA && rq->header.api_key != KW_API_FIND_COORDINATOR)
+        c->leaderless_ms = 0;
     if (rq->header.api_key < 0)
         node_request_reject(rq, "malformed request header");
     else

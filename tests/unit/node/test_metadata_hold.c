@@ -378,6 +378,51 @@ START_TEST(metadata__without_a_quorum_names_leaders_of_others)
 }
 END_TEST
 
+static void take_nothing(void *arg, const void *response)
+{
+    ck_assert_ptr_nonnull(response);
+    ((struct stage *)arg)->answered = true;
+}
+
+static void list_offsets(struct stage *s)
+{
+    struct kw_list_offsets_request rq;
+    kw_list_offsets_request_init(&rq);
+    s->answered = false;
+    sim_client_call(s->client, ASKED, KW_API_LIST_OFFSETS, &rq, take_nothing, s);
+    ck_assert(sim_world_run_until_flag(s->world, &s->answered, 8000));
+}
+
+/* How often the client has to connect anew while it asks for leaders forty times. */
+static uint64_t reconnects(struct stage *s, bool works_too)
+{
+    const struct node *n = sim_cluster_node(s->cluster, ASKED - 1);
+    list_offsets(s);
+    uint64_t before = node_clients_accepted(n);
+    for (int round = 0; round < 40; round++) {
+        (void)ask(s, ASKED);
+        sim_world_run_for(s->world, 100);
+        if (works_too)
+            list_offsets(s);
+    }
+    return node_clients_accepted(n) - before;
+}
+
+/* librdkafka asks the broker that it has used last. Told of no leader, it uses no other: it stayed
+ * with one that was cut off for as long as the cut lasted (chaos row 19). */
+START_TEST(metadata__of_a_broker_out_of_touch_sends_away_who_only_asks)
+{
+    struct stage s;
+    stage_init(&s, 1, NODES);
+    ck_assert_uint_eq(reconnects(&s, false), 0);
+    isolate_asked(&s);
+    sim_world_run_for(s.world, 5000);
+    ck_assert_uint_ge(reconnects(&s, false), 2);
+    ck_assert_uint_eq(reconnects(&s, true), 0);
+    stage_release(&s);
+}
+END_TEST
+
 /* As a tool asks: for no topics (0) or all (-1). */
 static bool tool_is_told_of(struct stage *s, int32_t broker, int32_t topics_count)
 {
@@ -486,6 +531,7 @@ UNIT_MAIN("node_metadata_hold", metadata__waits_for_a_live_broker,
           metadata__drops_a_silent_leader_with_its_partitions,
           metadata__of_a_broker_that_hears_nobody_names_no_leader,
           metadata__of_a_broker_behind_its_peer_names_no_leader,
+          metadata__of_a_broker_out_of_touch_sends_away_who_only_asks,
           metadata__without_a_quorum_names_leaders_of_others,
           metadata__of_a_broker_that_starts_names_no_former_leader,
           metadata__of_a_broker_that_returns_names_no_former_leader,
