@@ -127,6 +127,8 @@ static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t siz
 void expect_sent(struct cstage_slot *slot, const uint8_t *data, size_t size)
 {
     size_t at = 0;
+    for (size_t i = 0; i < slot->waiting_count; i++)
+        slot->waiting[i].followed = true;
     kb_buf_append(&slot->pending, data, size);
     while (!slot->broken && !slot->mute && slot->pending.size - at >= 4) {
         const uint8_t *frame = slot->pending.data + at;
@@ -271,6 +273,12 @@ void expect_answer(struct cstage_slot *slot, struct kb_view frame)
     drop_first(slot);
 }
 
+static bool ends_it(const struct cstage_slot *slot, const struct cstage_waiting *w)
+{
+    bool overtaken = w->api_key == KW_API_OFFSET_COMMIT && slot->stage->commits > slot->commits;
+    return w->must_close || w->may_close || overtaken;
+}
+
 void expect_close(const struct cstage_slot *slot)
 {
     size_t i = 0;
@@ -279,9 +287,11 @@ void expect_close(const struct cstage_slot *slot)
     while (i < slot->waiting_count && slot->waiting[i].silent && !slot->waiting[i].may_close)
         i++;
     KB_ASSERT(i < slot->waiting_count);
-    bool overtaken = slot->waiting[i].api_key == KW_API_OFFSET_COMMIT &&
-                     slot->stage->commits > slot->commits;
-    KB_ASSERT(slot->waiting[i].must_close || slot->waiting[i].may_close || overtaken);
+    /* What is written to a closed connection brings a reset, which may overtake answers. */
+    bool explained = ends_it(slot, &slot->waiting[i]);
+    while (++i < slot->waiting_count)
+        explained = explained || (slot->waiting[i].followed && ends_it(slot, &slot->waiting[i]));
+    KB_ASSERT(explained);
 }
 
 bool expect_wait(const struct cstage_slot *slot, uint64_t *ret_ms)

@@ -30,6 +30,7 @@ struct cstage_waiting {
     bool silent;      /* acks=0: no answer */
     bool may_close;   /* the broker may close instead of answering */
     bool must_close;
+    bool followed; /* by another write */
 };
 
 struct cstage_slot {
