@@ -9,7 +9,7 @@ import subprocess
 import time
 
 import wire
-from load import PARTITIONS, expect, wait_until
+from load import PARTITIONS, Load, expect, wait_until
 from wire import Connection
 
 
@@ -128,6 +128,30 @@ def freeze_leader(bench):
         said = "leaders moved after %.1f s" % moved if moved is not None else "leaders stayed"
         story.append("%.1f s: %s, its waiting write %s" % (seconds, said, fate))
     return "; ".join(story) + "; " + load.verdict()
+
+
+def read_back_moved(bench):
+    """The judge itself: a leadership moves for good between its Metadata and its ListOffsets, as when it goes back to
+    the preferred replica after a restart."""
+    cluster = bench.cluster(settings={"auto.leader.rebalance.enable": "false"})
+    bench.start(cluster)
+    victim, other, _ = cluster.brokers
+    load = Load(bench.judge, "127.0.0.1:%d" % other.port)  # so that it does not wait for the victim's Metadata
+    bench.loads.append(load)
+    load.start()
+    expect(victim.id in load.wait_full()["leaders"], "node %d leads nothing", victim.id)
+    acked = load.ask("stop", "stopped")["acked"]
+    with Connection(other.port) as observer:
+        victim.process.send_signal(signal.SIGSTOP)
+        try:
+            load.say("verify")
+            moved = watch_move(observer, victim, time.monotonic(), 4)
+        finally:
+            victim.process.send_signal(signal.SIGCONT)
+    expect(moved is not None, "the frozen node kept its leaderships")
+    verified = load.hear("verified")
+    expect(verified["complete"] and verified["lost"] == 0 and verified["read"] == acked, "of %d: %s", acked, verified)
+    return "moved after %.1f s; %d acknowledged and read" % (moved, acked)
 
 
 # ---- one after the other, as an upgrade does it
@@ -313,6 +337,7 @@ def no_quorum(bench):
 TESTS = [
     ("kill-all", kill_all),
     ("freeze-leader", freeze_leader),
+    ("read-back-moved", read_back_moved),
     ("rolling-restart", rolling_restart),
     ("power-cut", power_cut),
     ("power-cut-control", power_cut_control),

@@ -6,20 +6,14 @@
  * and starts brokers and talks to the judge over stdin, one command a line; answers are JSON
  * objects, one a line, on stdout:
  *
- *   cluster                    ->
- * {"event":"cluster","controller":C,"isr_full":B,"steady":B,"leaders":[…]} start ->
- * {"event":"started"} and, with the first acknowledgement,
- * {"event":"first_ack","ms":M} kill PID BROKER P,P,…      -> kill -9;
- * {"event":"recovered","ms":[…]}: per partition from the kill to the next acknowledgement that
- * another broker than BROKER gave stop                       -> flush;
- * {"event":"stopped","acked":N,"failed":N} verify                     ->
- * {"event":"verified","read":N,"lost":N,"duplicated":N,"reordered":N}
- *
- *   watch BROKER P,P…         -> {"event":"watching","at":T}; then "recovered" as after a kill, but
- * somebody else stops BROKER
- *
- * With -c REPLICAS it first makes the topic by the admin API, and says so:
- * {"event":"created","error":E}, E being null or the reason.
+ *   cluster -> {"event":"cluster","controller":C,"isr_full":B,"steady":B,"leaders":[…]}
+ *   start -> {"event":"started"} and, with the first acknowledgement, {"event":"first_ack","ms":M}
+ *   kill PID BROKER P,P… -> kill -9; {"event":"recovered","ms":[…]}: per partition from the kill
+ *            to the next acknowledgement that another broker than BROKER gave
+ *   watch BROKER P,P… -> {"event":"watching","at":T}; then "recovered" as after a kill, but
+ *            somebody else stops BROKER
+ *   stop  -> flush; {"event":"stopped","acked":N,"failed":N}
+ *   verify -> {"event":"verified","read":N,"lost":N,"duplicated":N,"reordered":N}
  *   gap   -> {"event":"gap","ms":M}: since the last such question the longest time in which some
  *            partition got no acknowledgement
  *   dump  -> {"event":"dumped","silent_ms":[…]}: per partition since its last acknowledgement;
@@ -30,6 +24,8 @@
  *   rejoin     -> {"event":"rejoining"}: a rebalance in each group
  *   history    -> after verify: {"event":"history","complete":B,"groups":[…]}, see judge_groups.h
  *
+ * With -c REPLICAS it first makes the topic by the admin API, and says so:
+ * {"event":"created","error":E}, E being null or the reason.
  * -X key=value sets a setting of librdkafka for the producer and all consumers.
  *
  * Every record carries its partition's running number; acknowledged numbers are kept in memory.
@@ -433,16 +429,22 @@ static bool all_done(const struct judge *j)
     return true;
 }
 
-/* Where a partition ends. Its leader may just be moving: librdkafka does not ask the next one. */
+/* Where a partition ends. Its leader may just be moving: librdkafka does not ask the next one, and
+ * it looks for a new leader only of topics that somebody holds a handle of. */
 static int64_t ask_end(const struct judge *j, rd_kafka_t *c, int partition)
 {
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(c, j->topic, NULL);
+    if (handle == NULL)
+        die("topic", rd_kafka_err2str(rd_kafka_last_error()));
     double until = now_ms() + 10000;
     for (;;) {
         int64_t low = 0, end = 0;
         rd_kafka_resp_err_t e = rd_kafka_query_watermark_offsets(c, j->topic, partition, &low, &end,
                                                                  10000);
-        if (e == RD_KAFKA_RESP_ERR_NO_ERROR)
+        if (e == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            rd_kafka_topic_destroy(handle);
             return end;
+        }
         if (now_ms() > until)
             die("watermarks", rd_kafka_err2str(e));
         (void)usleep(100000);
