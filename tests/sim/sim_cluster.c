@@ -261,6 +261,11 @@ const struct sim_metadata_check *sim_cluster_metadata(const struct sim_cluster *
     return sim_raft_check_metadata(c->raft);
 }
 
+bool sim_cluster_is_alone(const struct sim_cluster *c, uint32_t i)
+{
+    return sim_raft_check_alone(c->raft, (int32_t)i + 1);
+}
+
 /* ---- life ---- */
 
 static uint64_t now_us(void *arg)

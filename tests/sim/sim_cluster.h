@@ -120,6 +120,8 @@ const struct sim_heal_check *sim_cluster_heal(const struct sim_cluster *c);
 void sim_cluster_check_whole(struct sim_cluster *c);
 /* What the quorum has committed. */
 const struct sim_metadata_check *sim_cluster_metadata(const struct sim_cluster *c);
+/* A partition, committed or on its way, has never had an eligible replica but this node's. */
+bool sim_cluster_is_alone(const struct sim_cluster *c, uint32_t i);
 
 struct sim_cluster_counts {
     uint64_t starts, kills, power_cuts;

@@ -95,11 +95,12 @@ static void start_all(struct episode *e)
 /* ---- another disk ---- */
 
 /* A topic that was made while this broker alone was unfenced lies on one disk; nothing was
- * acknowledged there, and with the disk it is offline for good (4.4, 4.5; seed 4508).
+ * acknowledged there, and with the disk it is offline for good (4.4, 4.5; seed 4508), also
+ * when its record is committed only afterwards.
  * One that ever lay on two must be on another disk still. */
 static bool is_alone(const struct episode *e)
 {
-    return sim_metadata_check_alone(sim_cluster_metadata(e->faults->cluster), (int32_t)e->node + 1);
+    return sim_cluster_is_alone(e->faults->cluster, e->node);
 }
 
 static void replace(struct episode *e)

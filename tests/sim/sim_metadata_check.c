@@ -406,7 +406,9 @@ static void take_record(struct sim_metadata_check *c, int64_t index, const Kc__R
     }
 }
 
-void sim_metadata_check_batch(struct sim_metadata_check *c, struct kb_view batch)
+/* False: it is no batch. A record that cannot be read comes as NULL. */
+static bool each_record(struct kb_view batch,
+                        void (*visit)(void *arg, int64_t index, const Kc__Record *r), void *arg)
 {
     struct kw_batch b;
     struct kw_records *it = NULL;
@@ -414,19 +416,59 @@ void sim_metadata_check_batch(struct sim_metadata_check *c, struct kb_view batch
     struct kb_arena arena;
     if (kw_batch_parse(batch.data, batch.size, &b) != KW_BATCH_WHOLE ||
         kw_records_open(&b, 64 << 20, &it) < 0)
-        return;
+        return false;
     kb_arena_init(&arena, 16 << 20);
     while (kw_records_next(it, &record) == 1) {
         ProtobufCMessage *m = NULL;
         int r = kc_unpack(&kc__record__descriptor, &arena, kw_bytes_view(record.value), 8 << 20,
                           &m);
-        const Kc__Record *rec = (const Kc__Record *)m;
-        if (sim_check(c->checks, SIM_CHECK_R16, r == 0, "metadata record %lld cannot be read",
-                      (long long)record.offset))
-            take_record(c, record.offset, rec);
+        visit(arg, record.offset, r == 0 ? (const Kc__Record *)m : NULL);
     }
-    check_members(c);
-    check_returns(c);
     kb_arena_release(&arena);
     (void)kw_records_close(it);
+    return true;
+}
+
+static void visit_committed(void *arg, int64_t index, const Kc__Record *r)
+{
+    struct sim_metadata_check *c = arg;
+    if (sim_check(c->checks, SIM_CHECK_R16, r != NULL, "metadata record %lld cannot be read",
+                  (long long)index) &&
+        r != NULL)
+        take_record(c, index, r);
+}
+
+void sim_metadata_check_batch(struct sim_metadata_check *c, struct kb_view batch)
+{
+    if (!each_record(batch, visit_committed, c))
+        return;
+    check_members(c);
+    check_returns(c);
+}
+
+struct alone_search {
+    const struct sim_metadata_check *check;
+    int32_t id;
+    bool found;
+};
+
+static void visit_uncommitted(void *arg, int64_t index, const Kc__Record *r)
+{
+    (void)index;
+    struct alone_search *s = arg;
+    if (r == NULL || r->kind_case != KC__RECORD__KIND_PARTITION)
+        return;
+    const Kc__PartitionRecord *p = r->partition;
+    struct sim_metadata_partition known;
+    if (p->topic_id.len == 16 &&
+        !sim_metadata_check_find(s->check, p->topic_id.data, p->partition, &known) &&
+        (mask_of(p->isr, p->n_isr) | mask_of(p->elr, p->n_elr)) == bit_of(s->id))
+        s->found = true;
+}
+
+bool sim_metadata_check_makes_alone(const struct sim_metadata_check *c, struct kb_view batch,
+                                    int32_t id)
+{
+    struct alone_search s = {.check = c, .id = id};
+    return each_record(batch, visit_uncommitted, &s) && s.found;
 }

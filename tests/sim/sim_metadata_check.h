@@ -42,6 +42,9 @@ uint64_t sim_metadata_check_broker_epoch(const struct sim_metadata_check *c, int
 bool sim_metadata_check_whole(const struct sim_metadata_check *c, char text[96]);
 /* Some partition has had no eligible replica but this node's since it was made. */
 bool sim_metadata_check_alone(const struct sim_metadata_check *c, int32_t id);
+/* This batch, which is not committed yet, would make such a partition. */
+bool sim_metadata_check_makes_alone(const struct sim_metadata_check *c, struct kb_view batch,
+                                    int32_t id);
 
 /* Changes of leader so far. */
 uint64_t sim_metadata_check_elections(const struct sim_metadata_check *c);

@@ -619,3 +619,22 @@ uint64_t sim_raft_check_elections(const struct sim_raft_check *c)
 {
     return sim_metadata_check_elections(c->metadata);
 }
+
+bool sim_raft_check_alone(const struct sim_raft_check *c, int32_t id)
+{
+    const struct sim_raft_options *o = &c->options;
+    uint32_t disks = o->disk_count != 0 ? o->disk_count : o->voter_count;
+    bool alone = sim_metadata_check_alone(c->metadata, id);
+    for (uint32_t d = 0; d < disks && !alone; d++) {
+        struct sim_log l = {0};
+        sim_log_refresh(&l, o->disks[d], o->log_dir, false);
+        for (size_t i = 0; i < l.count && !alone; i++) {
+            const struct sim_log_batch *b = &l.batches[i];
+            alone = (uint64_t)b->last > sim_raft_check_committed(c) &&
+                    sim_metadata_check_makes_alone(
+                        c->metadata, sim_log_bytes(b, o->disks[d], o->log_dir, false), id);
+        }
+        sim_log_release(&l);
+    }
+    return alone;
+}

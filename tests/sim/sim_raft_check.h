@@ -67,6 +67,8 @@ void sim_raft_check_image(struct sim_raft_check *c, uint32_t voter, uint64_t app
                           uint64_t image);
 /* The committed partition records. */
 struct sim_metadata_check *sim_raft_check_metadata(const struct sim_raft_check *c);
+/* sim_metadata_check_alone holds of this node id, or will if an entry of some log is committed. */
+bool sim_raft_check_alone(const struct sim_raft_check *c, int32_t id);
 /* Another directory is this voter's now: what its former one had promised does not bind it, and it
  * counts as a copy of every entry, since a leader may count what the former one had reported. */
 void sim_raft_check_replaced(struct sim_raft_check *c, uint32_t voter);
