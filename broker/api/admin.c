@@ -80,10 +80,20 @@ static bool out_of_time(struct node_request *rq, int32_t timeout_ms)
     return true;
 }
 
+/* Rule 7.4: a new controller's image still calls those live that went down with its predecessor. A
+ * partition given to them alone would wait for brokers that never had it. */
+static bool waits_for_scan(struct node_request *rq, const struct meta_controller *c)
+{
+    if (!meta_controller_scanning(c))
+        return false;
+    node_request_retry_later(rq);
+    return true;
+}
+
 void api_create_topics(struct node_request *rq)
 {
     BEGIN(create_topics)
-    if (out_of_time(rq, req->timeout_ms))
+    if (out_of_time(rq, req->timeout_ms) || waits_for_scan(rq, c))
         return;
     int r = meta_controller_create_topics(c, req, &rq->arena, &result, resp);
     submit(rq, r, &result, write_create_topics, resp);
@@ -102,7 +112,7 @@ void api_delete_topics(struct node_request *rq)
 void api_create_partitions(struct node_request *rq)
 {
     BEGIN(create_partitions)
-    if (out_of_time(rq, req->timeout_ms))
+    if (out_of_time(rq, req->timeout_ms) || waits_for_scan(rq, c))
         return;
     int r = meta_controller_create_partitions(c, req, &rq->arena, &result, resp);
     submit(rq, r, &result, write_create_partitions, resp);

@@ -22,8 +22,9 @@
  * On losing leadership it frees the controller; committed state was never touched.
  *
  * While the take-over scan runs (rule 7.4, meta_controller_scanning) registrations are answered
- * with KW_NOT_CONTROLLER: retry. Errors are Kafka codes (proto/kafka/error.h); messages are
- * sentences for people and live in the arena, the request or static storage; NULL = none. */
+ * with KW_NOT_CONTROLLER: retry; the node keeps back commands that make partitions. Errors are
+ * Kafka codes (proto/kafka/error.h); messages are sentences for people and live in the arena, the
+ * request or static storage; NULL = none. */
 
 struct meta_controller;
 
