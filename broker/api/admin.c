@@ -80,11 +80,22 @@ static bool out_of_time(struct node_request *rq, int32_t timeout_ms)
     return true;
 }
 
-/* Rule 7.4: a new controller's image still calls those live that went down with its predecessor. A
- * partition given to them alone would wait for brokers that never had it. */
-static bool waits_for_scan(struct node_request *rq, const struct meta_controller *c)
+static bool has_live_broker(const struct meta_image *image)
 {
-    if (!meta_controller_scanning(c))
+    for (size_t i = 0; i < meta_image_brokers_count(image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(image, i);
+        if (!b->fenced && !b->stopping)
+            return true;
+    }
+    return false;
+}
+
+/* Rule 7.4: a new controller's image still calls those live that went down with its predecessor. A
+ * partition given to them alone would wait for brokers that never had it. When they are fenced none
+ * may be left for a moment, and clients would take the refusal for final. */
+static bool waits_for_brokers(struct node_request *rq, const struct meta_controller *c)
+{
+    if (!meta_controller_scanning(c) && has_live_broker(meta_controller_image(c)))
         return false;
     node_request_retry_later(rq);
     return true;
@@ -93,7 +104,7 @@ static bool waits_for_scan(struct node_request *rq, const struct meta_controller
 void api_create_topics(struct node_request *rq)
 {
     BEGIN(create_topics)
-    if (out_of_time(rq, req->timeout_ms) || waits_for_scan(rq, c))
+    if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
         return;
     int r = meta_controller_create_topics(c, req, &rq->arena, &result, resp);
     submit(rq, r, &result, write_create_topics, resp);
@@ -112,7 +123,7 @@ void api_delete_topics(struct node_request *rq)
 void api_create_partitions(struct node_request *rq)
 {
     BEGIN(create_partitions)
-    if (out_of_time(rq, req->timeout_ms) || waits_for_scan(rq, c))
+    if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
         return;
     int r = meta_controller_create_partitions(c, req, &rq->arena, &result, resp);
     submit(rq, r, &result, write_create_partitions, resp);
