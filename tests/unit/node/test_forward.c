@@ -28,7 +28,7 @@ static void on_answer(void *arg, const void *response)
     *(bool *)arg = true;
 }
 
-static void ask_for_topic(struct scenario *s, int32_t broker, bool *answered)
+static void ask_for_topic_with(struct scenario *s, int32_t broker, sim_answer_fn *read, void *arg)
 {
     static struct kw_create_topics_request rq;
     static struct kw_create_topics_request_topic topic;
@@ -40,7 +40,12 @@ static void ask_for_topic(struct scenario *s, int32_t broker, bool *answered)
     topic.name = KW_STR("late");
     topic.num_partitions = 1;
     topic.replication_factor = 3;
-    scenario_ask(s, broker, KW_API_CREATE_TOPICS, &rq, on_answer, answered);
+    scenario_ask(s, broker, KW_API_CREATE_TOPICS, &rq, read, arg);
+}
+
+static void ask_for_topic(struct scenario *s, int32_t broker, bool *answered)
+{
+    ask_for_topic_with(s, broker, on_answer, answered);
 }
 
 START_TEST(forward__a_controller_in_transfer_does_not_ask_itself_for_ever)
@@ -289,7 +294,49 @@ START_TEST(forward__rejected_requests_are_not_repeated)
 }
 END_TEST
 
-UNIT_MAIN("node_forward", forward__a_controller_in_transfer_does_not_ask_itself_for_ever,
+static bool has_controller(struct scenario *s)
+{
+    int32_t i = sim_cluster_controller(s->cluster);
+    return i >= 0 && in_office(s, i);
+}
+
+/* Seed 6491: all were down, and the first controller gave a new topic to brokers of its old image.
+ * Asked at any moment of its scan or just after, it now gives it to some that are there. */
+START_TEST(forward__a_new_controller_gives_no_partition_to_the_absent)
+{
+    for (uint64_t after_ms = 0; after_ms < 350; after_ms += after_ms < 280 ? 70 : 3) {
+        struct scenario s;
+        scenario_start(&s, 9);
+        for (uint32_t i = 0; i < 3; i++)
+            sim_cluster_kill(s.cluster, i, true);
+        links_of(&s, 2, true); /* silent: the scan takes all its time */
+        scenario_run_for(&s, 100);
+        sim_cluster_start(s.cluster, 0);
+        sim_cluster_start(s.cluster, 1);
+        for (int ms = 0; ms < 10000 && !has_controller(&s); ms++)
+            scenario_run_for(&s, 1);
+        ck_assert(has_controller(&s));
+        int32_t controller = sim_cluster_controller(s.cluster);
+        int error = -1;
+        scenario_run_for(&s, after_ms);
+        ask_for_topic_with(&s, controller + 1, on_many, &error);
+        for (int ms = 0; ms < 10000 && error == -1; ms++)
+            scenario_run_for(&s, 1);
+        ck_assert_int_eq(error, KW_NONE);
+        const struct meta_image *image = sim_cluster_node(s.cluster, (uint32_t)controller)->image;
+        const struct meta_partition *p = meta_topic_partition(meta_image_topic(image, "late"), 0);
+        ck_assert_int_eq(p->partition_epoch, 0);
+        ck_assert(!meta_partition_in_isr(p, 3));
+        links_of(&s, 2, false);
+        sim_cluster_start(s.cluster, 2);
+        scenario_until(&s, scenario_whole, 20000, "all are back");
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_forward", forward__a_new_controller_gives_no_partition_to_the_absent,
+          forward__a_controller_in_transfer_does_not_ask_itself_for_ever,
           forward__newcomers_do_not_put_off_who_waits,
           forward__a_controller_that_is_cut_off_refuses_nothing,
           forward__large_requests_close_no_link, forward__rejected_requests_are_not_repeated,

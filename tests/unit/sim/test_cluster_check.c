@@ -513,9 +513,24 @@ static void metadata_end(int only)
     expect(&m.checks, only);
 }
 
+static bool would_be_alone(int32_t id)
+{
+    Kc__PartitionRecord p;
+    int32_t isr[] = {1};
+    Kc__Record r = partition(&p, 0, isr, 1);
+    struct kb_block *b = entry(m.index, 1, &r, 1);
+    bool alone = sim_metadata_check_makes_alone(m.check, kb_view_of(b->data, b->size), id);
+    (void)kb_block_unref(b);
+    return alone;
+}
+
 START_TEST(metadata_check__knows_who_was_always_alone)
 {
     metadata_begin();
+    ck_assert(!would_be_alone(1));
+    topic_id[0]++;
+    ck_assert(would_be_alone(1) && !would_be_alone(2));
+    topic_id[0]--;
     put_isr(1, 1, -1); /* it was not */
     ck_assert(!sim_metadata_check_alone(m.check, 1));
     topic_id[0]++;
