@@ -7,7 +7,7 @@
 #include "tests/sim/sim_replica_check.h"
 #include "tests/sim/sim_metadata_check.h"
 #include "tests/sim/sim_env.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 #define LOG_PATH "data/__cluster_metadata-0/00000000000000000001.log"
 
@@ -102,13 +102,7 @@ static void end(struct fixture *f)
 
 static void expect(struct fixture *f, int only)
 {
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_msg(f->checks.check[i].failures > 0, "%s not noticed", sim_check_name(i));
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     end(f);
 }
 

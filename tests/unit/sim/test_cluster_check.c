@@ -10,21 +10,10 @@
 #include "tests/sim/sim_raft_check.h"
 #include "tests/sim/sim_return_check.h"
 #include "tests/sim/sim_voters_check.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 #define LOG_DIR "data/__cluster_metadata-0"
 #define LOG_PATH LOG_DIR "/00000000000000000001.log"
-
-static void expect(const struct sim_checks *checks, int only)
-{
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_msg(checks->check[i].failures > 0, "%s not noticed", sim_check_name(i));
-        else
-            ck_assert_msg(checks->check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          checks->check[i].first);
-    }
-}
 
 /* ---- batches ---- */
 
@@ -141,7 +130,7 @@ static void voters_end(int only)
     for (int i = 0; i < 4; i++)
         kb_buf_release(&v.logs[i]);
     v.world = sim_world_free(v.world);
-    expect(&v.checks, only);
+    expect_only(&v.checks, only);
 }
 
 static void vote(uint32_t disk, uint64_t term, int32_t voted_for)
@@ -374,7 +363,7 @@ START_TEST(raft_check__names_cuts_below_commit)
         sim_raft_check_step(c, 0, &view);
         (void)sim_raft_check_free(c);
         (void)sim_world_free(w);
-        expect(&checks, bad > 0 ? SIM_CHECK_R9 : -1);
+        expect_only(&checks, bad > 0 ? SIM_CHECK_R9 : -1);
     }
 }
 END_TEST
@@ -401,7 +390,7 @@ START_TEST(raft_check__names_a_cut_that_the_next_life_forgets)
         sim_raft_check_step(c, 0, &view);
         (void)sim_raft_check_free(c);
         (void)sim_world_free(w);
-        expect(&checks, which == FORGOTTEN ? SIM_CHECK_R5 : -1);
+        expect_only(&checks, which == FORGOTTEN ? SIM_CHECK_R5 : -1);
     }
 }
 END_TEST
@@ -510,7 +499,7 @@ static void metadata_begin(void)
 static void metadata_end(int only)
 {
     m.check = sim_metadata_check_free(m.check);
-    expect(&m.checks, only);
+    expect_only(&m.checks, only);
 }
 
 static bool would_be_alone(int32_t id)
@@ -836,7 +825,7 @@ START_TEST(heal_check__names_a_quorum_that_is_late)
         sim_heal_check_step(&h, late + MS, true, 9, NULL);
         ck_assert_uint_eq(checks.check[SIM_CHECK_R14].checks, 1);
         ck_assert_uint_eq(h.quorum_us, bad == 0 ? 30 * MS : SIM_HEAL_QUORUM_MS * MS + 1 + MS);
-        expect(&checks, bad > 0 ? SIM_CHECK_R14 : -1);
+        expect_only(&checks, bad > 0 ? SIM_CHECK_R14 : -1);
     }
 }
 END_TEST
@@ -859,7 +848,7 @@ START_TEST(heal_check__names_partitions_that_are_not_whole)
         sim_heal_check_end(&h, bad == 3 ? "p-0" : NULL);
         ck_assert_uint_eq(h.whole_us, bad == 1 ? 0 : 40 * MS);
         ck_assert_uint_gt(checks.check[SIM_CHECK_P21].checks, 0);
-        expect(&checks, bad > 0 ? SIM_CHECK_P21 : -1);
+        expect_only(&checks, bad > 0 ? SIM_CHECK_P21 : -1);
     }
 }
 END_TEST
@@ -879,7 +868,7 @@ START_TEST(heal_check__counts_from_a_turned_bit_that_is_found)
         sim_heal_check_step(&h, found + MS, true, 8, "p-0");
         sim_heal_check_step(&h, bad == 3 ? late : late - 1, true, 8, bad == 3 ? "p-0" : NULL);
         sim_heal_check_end(&h, NULL);
-        expect(&checks, bad > 0 ? SIM_CHECK_P21 : -1);
+        expect_only(&checks, bad > 0 ? SIM_CHECK_P21 : -1);
     }
 }
 END_TEST

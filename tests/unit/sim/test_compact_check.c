@@ -1,7 +1,7 @@
 /* A compacted partition: each promise broken once, which the checker must name alone. */
 #include "tests/sim/sim_compact_check.h"
 
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 #define RETENTION_MS INT64_C(1000)
 
@@ -20,13 +20,7 @@ static void setup(struct fixture *f)
 
 static void expect(struct fixture *f, int only)
 {
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_msg(f->checks.check[i].failures > 0, "%s not noticed", sim_check_name(i));
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     f->c = sim_compact_check_free(f->c);
 }
 

@@ -2,7 +2,7 @@
  * what it may not, or appends in another's epoch, must be named; whoever does right must not. */
 #include "tests/sim/sim_epoch_check.h"
 
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 #define ENTRIES_MAX 8
 
@@ -27,13 +27,7 @@ static void setup(struct fixture *f)
 
 static void expect(struct fixture *f, int only)
 {
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_msg(f->checks.check[i].failures > 0, "%s not noticed", sim_check_name(i));
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     f->c = sim_epoch_check_free(f->c);
 }
 

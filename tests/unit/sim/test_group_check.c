@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "proto/kafka/error.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 struct fixture {
     struct sim_checks checks;
@@ -24,13 +24,7 @@ static void setup(struct fixture *f)
 
 static void expect(struct fixture *f, int only)
 {
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_uint_gt(f->checks.check[i].failures, 0);
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     f->c = sim_group_check_free(f->c);
 }
 

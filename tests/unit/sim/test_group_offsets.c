@@ -3,7 +3,7 @@
 #include "tests/sim/sim_group_offsets.h"
 
 #include "proto/kafka/messages.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 static const struct sim_topics topics = {.topic = {{"t", 2}}, .count = 1};
 static const char *const groups[] = {"g", "h"};
@@ -36,13 +36,7 @@ static void setup(struct fixture *f)
 static void expect(struct fixture *f, int only)
 {
     sim_group_offsets_judge(f->o, f->ends);
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_uint_gt(f->checks.check[i].failures, 0);
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     f->o = sim_group_offsets_free(f->o);
 }
 

@@ -2,7 +2,7 @@
  * must name it. */
 #include "tests/sim/sim_history.h"
 
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 struct fixture {
     struct sim_checks checks;
@@ -47,13 +47,7 @@ static void read_one(struct fixture *f, int64_t offset, uint64_t id)
 
 static void expect(struct fixture *f, int only)
 {
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_uint_gt(f->checks.check[i].failures, 0);
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     f->h = sim_history_free(f->h);
 }
 

@@ -4,7 +4,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/cluster/peer.pb-c.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/sim/expect.h"
 
 #define CONN 7
 
@@ -75,13 +75,7 @@ static void setup(struct fixture *f)
 
 static void expect(struct fixture *f, int only)
 {
-    for (int i = 0; i < SIM_CHECK_MAX_; i++) {
-        if (i == only)
-            ck_assert_msg(f->checks.check[i].failures > 0, "%s not noticed", sim_check_name(i));
-        else
-            ck_assert_msg(f->checks.check[i].failures == 0, "%s: %s", sim_check_name(i),
-                          f->checks.check[i].first);
-    }
+    expect_only(&f->checks, only);
     f->c = sim_peer_check_free(f->c);
 }
 
