@@ -325,7 +325,7 @@ START_TEST(log__an_empty_group_without_offsets_may_go_and_begin_anew)
 }
 END_TEST
 
-#define KEPT_MS 1000
+#define KEPT_MS UINT64_C(1000)
 
 /* The tombstone of the offset, seen when so much time has passed. */
 static void expire_after(struct fixture *f, int64_t at, uint64_t ms)
