@@ -283,13 +283,11 @@ static bool may_be_new(const struct sim_group_check *c, uint32_t group, uint64_t
     return !c->commits[group].any || now_us - c->commits[group].asked_us >= c->retention_us;
 }
 
-/* An instance that got a share, but was killed before any answer told it so (seed 44002). */
-static bool joined_unawares(const struct sim_group_check *c, const struct sim_group_asker *a)
+/* An instance may seem a stranger and still have its share: it was killed before any answer told it
+ * so (seed 44002), or the coordinator that expelled it ended before the next generation was written
+ * (seed 61534). */
+static bool has_share(const struct sim_group_check *c, const struct sim_group_asker *a)
 {
-    for (size_t i = 0; i < c->join_count; i++) {
-        if (c->joins[i].group == a->group && strcmp(c->joins[i].instance, a->instance) == 0)
-            return false;
-    }
     for (size_t i = 0; i < c->sent_count; i++) {
         for (size_t k = 0; c->sents[i].group == a->group && k < c->sents[i].count; k++) {
             if (strcmp(c->sents[i].shares[k].instance, a->instance) == 0)
@@ -356,7 +354,7 @@ void sim_group_check_joined(struct sim_group_check *c, const struct sim_group_as
     int32_t newest = generation_before(c, a->group, a->asked_us, NULL);
     if (generation == 1 && may_be_new(c, a->group, now_us) &&
         (newest > 1 || (newest == 1 && is_stranger(c, a, member)))) {
-        bool may_be_old = newest == 1 && a->instance[0] != '\0' && joined_unawares(c, a);
+        bool may_be_old = newest == 1 && a->instance[0] != '\0' && has_share(c, a);
         if (!may_be_old)
             forget_shares(c, a->group);
         forget_group(c, a->group, now_us);

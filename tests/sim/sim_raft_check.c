@@ -560,7 +560,7 @@ static bool same_view(const struct sim_raft_view *a, const struct sim_raft_view 
            a->leader_commit == b->leader_commit && a->applied_index == b->applied_index &&
            a->applied_digest == b->applied_digest && a->candidacies == b->candidacies &&
            a->transferred == b->transferred && a->asking == b->asking && a->cuts == b->cuts &&
-           same_set(&a->set, &b->set);
+           a->barred == b->barred && same_set(&a->set, &b->set);
 }
 
 void sim_raft_check_step(struct sim_raft_check *c, uint32_t voter, const struct sim_raft_view *view)
@@ -572,6 +572,10 @@ void sim_raft_check_step(struct sim_raft_check *c, uint32_t voter, const struct 
     check_cut_off(c, voter, view);
     if (before != NULL && same_view(before, view))
         return;
+    if (before != NULL && before->barred && !view->barred && c->voter_sets != NULL) {
+        v->was_barred = true;
+        sim_voters_check_unbarred(c->voter_sets, voter, view->term);
+    }
     check_set(c, voter, before, view);
     if (before != NULL)
         check_cut(c, voter, before, view);

@@ -14,10 +14,11 @@ struct directory {
     int32_t voted_for;
     uint64_t lost_term; /* the same, when it was damaged */
     int32_t lost_for;
-    int64_t kept_end; /* what it held when it was lost or went back in time; 0 = never */
-    bool damaged;     /* and no leader has brought it up since */
-    bool was_barred;  /* since then: its process has noticed */
-    bool barred;      /* durably; followed while no set has it */
+    int64_t kept_end;       /* what it held when it was lost or went back in time; 0 = never */
+    uint64_t unbarred_term; /* since then, as its process knows; 0 = not */
+    bool damaged;           /* and no leader has brought it up since */
+    bool was_barred;        /* since then: its process has noticed */
+    bool barred;            /* durably; followed while no set has it */
 };
 
 struct sim_voters_check {
@@ -182,7 +183,9 @@ void sim_voters_check_disk(struct sim_voters_check *c, uint32_t disk,
                   "node %d votes for %d in term %llu with a directory that no voter set has", id,
                   voted_for, (unsigned long long)term);
     if (d->damaged && c->options.barred_of(c->options.disks[disk], &barred) == 1) {
-        bool brought_up = !barred && d->was_barred && leader_of(arg, term) >= 0;
+        bool unwritten = d->unbarred_term != 0 && d->unbarred_term <= term &&
+                         leader_of(arg, d->unbarred_term) >= 0;
+        bool brought_up = !barred && (unwritten || (d->was_barred && leader_of(arg, term) >= 0));
         d->was_barred = d->was_barred || barred;
         sim_check(c->options.checks, SIM_CHECK_R15, brought_up || !votes,
                   "node %d votes for %d in term %llu and has not been brought up since it was "
@@ -212,8 +215,16 @@ void sim_voters_check_damaged(struct sim_voters_check *c, uint32_t disk)
         return;
     d->damaged = true;
     d->was_barred = false;
+    d->unbarred_term = 0;
     d->lost_term = d->term;
     d->lost_for = d->voted_for;
+}
+
+void sim_voters_check_unbarred(struct sim_voters_check *c, uint32_t disk, uint64_t term)
+{
+    struct directory *d = on_disk(c, disk);
+    if (d != NULL)
+        d->unbarred_term = term;
 }
 
 /* ---- majorities ---- */

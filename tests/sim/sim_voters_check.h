@@ -47,6 +47,9 @@ void sim_voters_check_disk(struct sim_voters_check *c, uint32_t disk,
 void sim_voters_check_leaves(struct sim_voters_check *c, uint32_t disk);
 /* Its vote or its metadata log was damaged while the node was down. */
 void sim_voters_check_damaged(struct sim_voters_check *c, uint32_t disk);
+/* Its process was barred and is so no more, in this term; a full disk may have shown neither (seed
+ * 71472). */
+void sim_voters_check_unbarred(struct sim_voters_check *c, uint32_t disk, uint64_t term);
 
 /* This disk's node leads this term, by this set. */
 void sim_voters_check_elected(struct sim_voters_check *c, uint32_t disk, uint64_t term,

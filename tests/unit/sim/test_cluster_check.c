@@ -246,6 +246,10 @@ START_TEST(voters_check__names_a_damaged_directory_that_votes)
     v.on[1].barred = false;
     vote(1, 4, 3); /* a leader has brought it up */
     vote(1, 5, 1);
+    sim_voters_check_damaged(v.check, 1);
+    sim_voters_check_unbarred(v.check, 1, 6); /* nothing of it found space */
+    v.led = 6;
+    vote(1, 7, 3);
     voters_end(-1);
     voters_begin();
     vote(1, 3, 1);
