@@ -83,8 +83,7 @@ static bool out_of_time(struct node_request *rq, int32_t timeout_ms)
 static bool has_live_broker(const struct meta_image *image)
 {
     for (size_t i = 0; i < meta_image_brokers_count(image); i++) {
-        const struct meta_broker *b = meta_image_broker_at(image, i);
-        if (!b->fenced && !b->stopping)
+        if (meta_broker_active(meta_image_broker_at(image, i)))
             return true;
     }
     return false;

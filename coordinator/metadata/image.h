@@ -247,6 +247,11 @@ static inline bool meta_partition_in_elr(const struct meta_partition *p, int32_t
 {
     return meta_ids_contain(p->elr, p->elr_count, broker_id);
 }
+/* Neither fenced nor stopping: it may be given a new replica or a leadership. */
+static inline bool meta_broker_active(const struct meta_broker *b)
+{
+    return !b->fenced && !b->stopping;
+}
 /* The broker is registered and not fenced. */
 bool meta_image_broker_live(const struct meta_image *image, int32_t id);
 /* The client endpoint with this listener name, NULL = none. */

@@ -80,7 +80,7 @@ struct meta_placer *meta_placer_new(struct meta_controller *c)
     for (size_t i = 0; i < p->count; i++) {
         struct candidate *k = &p->candidates[i];
         k->broker = image->brokers[i];
-        k->live = !k->broker->fenced && !k->broker->stopping;
+        k->live = meta_broker_active(k->broker);
         p->live_count += k->live;
         while (k->rack < i && !same_rack(image->brokers[k->rack], k->broker))
             k->rack++;

@@ -49,7 +49,7 @@ struct meta_verdict meta_check_assignment(const struct meta_controller *c, struc
         if (meta_ids_contain(ids, (size_t)i, ids[i]))
             return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
                                "partition %d names broker %d twice", partition, ids[i]);
-        live |= !b->fenced && !b->stopping;
+        live |= meta_broker_active(b);
     }
     if (!live)
         return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
@@ -75,7 +75,7 @@ void meta_emit_new_partition(struct meta_controller *c, struct meta_result *resu
     for (size_t i = 0; i < count; i++) {
         const struct meta_broker *b = meta_image_broker(c->image, replicas[i]);
         directories[i] = b->directories[0];
-        if (b->fenced || b->stopping)
+        if (!meta_broker_active(b))
             continue;
         isr[p.isr_count++] = b->id;
         if (p.leader < 0) {

@@ -15,9 +15,9 @@ struct directory {
     uint64_t lost_term; /* the same, when it was damaged */
     int32_t lost_for;
     int64_t kept_end;       /* what it held when it was lost or went back in time; 0 = never */
-    uint64_t unbarred_term; /* since then, as its process knows; 0 = not */
     bool damaged;           /* and no leader has brought it up since */
     bool was_barred;        /* since then: its process has noticed */
+    uint64_t unbarred_term; /* since then, as its process knows; 0 = not */
     bool barred;            /* durably; followed while no set has it */
 };
 
