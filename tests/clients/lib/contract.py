@@ -44,15 +44,15 @@ class Client:
         self.version = "-"
         self.idempotent = not os.path.exists(os.path.join(self.dir, "not-idempotent"))
         self.may_give_up = os.path.exists(os.path.join(self.dir, "may-give-up"))
-        self.coordinator_resume_s = self.slowness()
 
-    def slowness(self):
-        """Seconds in which its group must read again after its coordinator was killed."""
+    def resume_s(self, coordinated):
+        """Seconds in which its group must read again after a leader was killed, which may have been its coordinator, too."""
         path = os.path.join(self.dir, "slow-to-resume")
         if not os.path.exists(path):
             return RESUME_S
         with open(path, encoding="utf-8") as f:
-            return int(f.read().split()[0])
+            seconds = {line.split()[0]: int(line.split()[1]) for line in f}
+        return seconds["coordinator" if coordinated else "leader"]
 
     def setup(self):
         log = os.path.join(self.logs, self.name + "-setup.log")

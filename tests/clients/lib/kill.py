@@ -108,8 +108,8 @@ class Load:
                 p.kill()
         read = view.check_log(self.cluster, self.client, self.topic, acks)
         for kind in ("produce", "consume"):
-            self.judge_speed(kind, False, RESUME_S)
-            self.judge_speed(kind, True, self.client.coordinator_resume_s if kind == "consume" else RESUME_S)
+            for coordinated in (False, True):
+                self.judge_speed(kind, coordinated, self.client.resume_s(coordinated) if kind == "consume" else RESUME_S)
         given_up = len(self.producer.errors)
         return "%d acknowledged, %d in the log, %sresumed within %.1f s (produce) and %.1f s (consume)" % (
             len(acks), read, "%d given up, " % given_up if given_up else "", self.slowest("produce"), self.slowest("consume"))
@@ -169,7 +169,7 @@ class Rounds:
             return all(min([load.last_heard(kind).get(p, 0) for p in led[load]] or [now_ms()]) > killed_ms + 1000
                        for load in self.living() for kind in ("produce", "consume"))
         try:
-            allowed = max([load.client.coordinator_resume_s for load in coordinated] + [RESUME_S])
+            allowed = max([load.client.resume_s(load in coordinated) for load in self.loads] + [RESUME_S])
             wait_for(allowed + RESUME_LATE_S, resumed, "")
         except Failed:
             pass  # the verdicts tell who did not

@@ -126,33 +126,34 @@ def kill(pair, cluster, victim, allowed_s):
     return resumed
 
 
-def leaders_die(client, cluster, prefix, tuned, allowed_s):
+def leaders_die(client, cluster, prefix, tuned):
+    resume_s = (lambda _: RESUME_S) if tuned else client.resume_s
     pair = Pair(client, cluster, prefix, 1600, workers=2, tuned=tuned)
     pair.wait_under_way()
     reply_leader, _ = leaders(cluster, prefix)
-    texts = [kill_text(pair, cluster, reply_leader, "replies", allowed_s)]
+    texts = [kill_text(pair, cluster, reply_leader, "replies", resume_s)]
     _, led = leaders(cluster, prefix)
     request_leader = max((b for b in led if b != reply_leader), key=lambda b: len(led[b]))
-    texts.append(kill_text(pair, cluster, request_leader, "requests", allowed_s))
+    texts.append(kill_text(pair, cluster, request_leader, "requests", resume_s))
     texts.append(pair.verdict())
     require(not tuned or pair.again == 0, "%d requests were not answered in time", pair.again)
     return "; ".join(texts)
 
 
-def kill_text(pair, cluster, victim, what, allowed_s):
+def kill_text(pair, cluster, victim, what, resume_s):
     coordinates = victim in coordinators(cluster, pair.prefix)
-    ms = kill(pair, cluster, victim, allowed_s if coordinates else RESUME_S)
+    ms = kill(pair, cluster, victim, resume_s(coordinates))
     return "leader of %s%s: resumed in %.1f s" % (what, ", a coordinator" if coordinates else "", ms / 1000)
 
 
 def leaders_die_at_defaults(client, cluster, tag):
     """leaders of requests and replies killed with -9, kafkajs's defaults"""
-    return leaders_die(client, cluster, "nestjs-%s-leaders-die" % tag, False, client.coordinator_resume_s)
+    return leaders_die(client, cluster, "nestjs-%s-leaders-die" % tag, False)
 
 
 def leaders_die_tuned(client, cluster, tag):
     """leaders of requests and replies killed with -9, settings of kafkajs-tuned"""
-    return leaders_die(client, cluster, "nestjs-%s-tuned" % tag, True, RESUME_S)
+    return leaders_die(client, cluster, "nestjs-%s-tuned" % tag, True)
 
 
 ALL = (any_order, worker_dies, leaders_die_tuned, leaders_die_at_defaults)
