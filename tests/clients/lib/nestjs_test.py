@@ -14,7 +14,8 @@ DOWN_S = 3
 
 
 class Pair(Program):
-    """`client pair`: its services, and when each request was sent and answered, each event taken."""
+    """`client pair`: its services, and when each request was sent and answered, each event taken. As a context
+    it ends them, so that a story that fails leaves none running beside the next."""
 
     def __init__(self, client, cluster, prefix, count, workers=1, first="gateway", tuned=False):
         self.prefix, self.count = prefix, count
@@ -23,6 +24,12 @@ class Pair(Program):
         self.pids, self.ready, self.ended, self.errors, self.done = {}, {}, [], [], None
         super().__init__(client, "pair-" + prefix, [cluster.bootstrap(), prefix, str(count), str(INTERVAL_MS),
                                                     str(workers), first], {"KAFKAJS_TUNED": "1"} if tuned else {})
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.kill()
 
     def hear(self, words, line):
         kind = words[0]
@@ -80,19 +87,19 @@ def any_order(client, cluster, tag):
     """services start in any order without topics"""
     texts = []
     for first in ("gateway", "worker"):
-        pair = Pair(client, cluster, "nestjs-%s-%s-first" % (tag, first), 60, first=first)
-        texts.append("%s first: %s" % (first, pair.verdict()))
+        with Pair(client, cluster, "nestjs-%s-%s-first" % (tag, first), 60, first=first) as pair:
+            texts.append("%s first: %s" % (first, pair.verdict()))
     return "; ".join(texts)
 
 
 def worker_dies(client, cluster, tag):
     """two workers, one killed with -9"""
-    pair = Pair(client, cluster, "nestjs-%s-worker-dies" % tag, 600, workers=2, tuned=True)
-    pair.wait_under_way()
-    wait_for(START_S, lambda: {"worker-1", "worker-2"} <= set(pair.ready), "both workers have joined")
-    os.kill(pair.pids["worker-1"], 9)
-    # Its share is taken over when its session is over: 6 s, 30 s by default.
-    return pair.verdict(ended=["worker-1"])
+    with Pair(client, cluster, "nestjs-%s-worker-dies" % tag, 600, workers=2, tuned=True) as pair:
+        pair.wait_under_way()
+        wait_for(START_S, lambda: {"worker-1", "worker-2"} <= set(pair.ready), "both workers have joined")
+        os.kill(pair.pids["worker-1"], 9)
+        # Its share is taken over when its session is over: 6 s, 30 s by default.
+        return pair.verdict(ended=["worker-1"])
 
 
 def leaders(cluster, prefix):
@@ -128,16 +135,16 @@ def kill(pair, cluster, victim, allowed_s):
 
 def leaders_die(client, cluster, prefix, tuned):
     resume_s = (lambda _: RESUME_S) if tuned else client.resume_s
-    pair = Pair(client, cluster, prefix, 1600, workers=2, tuned=tuned)
-    pair.wait_under_way()
-    reply_leader, _ = leaders(cluster, prefix)
-    texts = [kill_text(pair, cluster, reply_leader, "replies", resume_s)]
-    _, led = leaders(cluster, prefix)
-    request_leader = max((b for b in led if b != reply_leader), key=lambda b: len(led[b]))
-    texts.append(kill_text(pair, cluster, request_leader, "requests", resume_s))
-    texts.append(pair.verdict())
-    require(not tuned or pair.again == 0, "%d requests were not answered in time", pair.again)
-    return "; ".join(texts)
+    with Pair(client, cluster, prefix, 1600, workers=2, tuned=tuned) as pair:
+        pair.wait_under_way()
+        reply_leader, _ = leaders(cluster, prefix)
+        texts = [kill_text(pair, cluster, reply_leader, "replies", resume_s)]
+        _, led = leaders(cluster, prefix)
+        request_leader = max((b for b in led if b != reply_leader), key=lambda b: len(led[b]))
+        texts.append(kill_text(pair, cluster, request_leader, "requests", resume_s))
+        texts.append(pair.verdict())
+        require(not tuned or pair.again == 0, "%d requests were not answered in time", pair.again)
+        return "; ".join(texts)
 
 
 def kill_text(pair, cluster, victim, what, resume_s):
