@@ -27,7 +27,7 @@ static const char *const names[] = {
     "__consumer_offsets-0/00000000000000000003.log",
 };
 
-static char root[] = "/tmp/kvorum-fuzz-XXXXXX";
+static char root[PATH_MAX_ / 2];
 static bool rooted;
 
 static void remove_root(void)
@@ -47,6 +47,8 @@ static void make_root(void)
     static const char *const folders[] = {"orders-0", "__cluster_metadata-0",
                                           "__consumer_offsets-0"};
     char path[PATH_MAX_];
+    const char *tmp = getenv("TMPDIR");
+    (void)snprintf(root, sizeof(root), "%s/kvorum-fuzz-XXXXXX", tmp != NULL ? tmp : "/tmp");
     if (mkdtemp(root) == NULL)
         abort();
     for (size_t i = 0; i < 3; i++) {
