@@ -85,7 +85,7 @@ class Lane:
     def pass_on(self):
         """What it prints, but for its settings and its own count."""
         for line in self.process.stdout:
-            if not line.startswith(("seed ", "load: ", "client settings")) and " passed, " not in line and not line.endswith(" minutes\n"):
+            if not line.startswith(("seed ", "load: ", "librdkafka: ", "client settings")) and " passed, " not in line and not line.endswith(" minutes\n"):
                 print(line, end="", flush=True)
 
     def results(self):
@@ -159,7 +159,8 @@ def main():
     print("load: idempotent librdkafka producer, acks=all, a record each %d ms to each of 6 partitions (12 in rows 1, 12 and 16); "
           "%d consumer groups of %d, commits each 200 ms" % (stage.INTERVAL_MS, *stage.GROUPS))
     print("librdkafka: %s" % (args.librdkafka or "the newest in row 54 and at the end of row 5, else Debian's"))
-    for where, settings in (("leaders fall silent to it", stage.QUICK_CLIENT), ("brokers lose each other", stage.ATTACHED_CLIENT),
+    for where, settings in (("leaders fall silent to it", stage.QUICK_CLIENT), ("that is timed (rows 12, 16)", stage.TIMED_CLIENT),
+                            ("brokers lose each other", stage.ATTACHED_CLIENT),
                             ("all brokers go at once or in a row", stage.RETURNING_CLIENT)):
         print("client settings where %s: %s" % (where, ", ".join("%s=%s" % s for s in settings.items())))
     print("client settings elsewhere: librdkafka's own", flush=True)
@@ -170,7 +171,8 @@ def main():
     if args.json:
         with open(args.json, "w") as f:
             json.dump({"seed": seed, "commit": git("rev-parse", "HEAD"), "long": args.long, "quick_client": stage.QUICK_CLIENT,
-                       "attached_client": stage.ATTACHED_CLIENT, "groups": stage.GROUPS, "interval_ms": stage.INTERVAL_MS, "rows": results,
+                       "timed_client": stage.TIMED_CLIENT, "attached_client": stage.ATTACHED_CLIENT, "groups": stage.GROUPS,
+                       "interval_ms": stage.INTERVAL_MS, "rows": results,
                        "minutes": round(minutes, 1), "passed": passed, "failed": len(results) - passed}, f, indent=1)
             f.write("\n")
     print("%.1f minutes" % minutes)

@@ -3,8 +3,8 @@ import itertools
 import random
 import time
 
-from rows_process import ROUND_S, judged, leader_rounds
-from stage import ATTACHED_CLIENT, QUICK_CLIENT, Rows, expect, wait_until, wire
+from rows_process import SILENT_MS, judged, leader_rounds
+from stage import ATTACHED_CLIENT, QUICK_CLIENT, TIMED_CLIENT, Rows, expect, wait_until, wire
 
 rows = Rows()
 row = rows.row
@@ -30,12 +30,12 @@ def isolate_leaders(bench, times):
             return stage.recovered()
         finally:
             stage.network.heal(victim.id)
-    samples, told = leader_rounds(bench, times, ROUND_S, from_peers, network_cuts=True, client=ATTACHED_CLIENT)
+    samples, told = leader_rounds(bench, times, SILENT_MS, from_peers, network_cuts=True, client=ATTACHED_CLIENT)
     rounds = max(6, times // 5)
-    wholly, more = leader_rounds(bench, rounds, ROUND_S, from_all, network_cuts=True, client=QUICK_CLIENT)
+    wholly, more = leader_rounds(bench, rounds, SILENT_MS, from_all, network_cuts=True, client=TIMED_CLIENT)
     minority = isolated_with_clients(bench, max(3, times // 10))
     return "from peers: %s; %s; from clients, too: %s; %s; acks=all asked for in the minority: %s" % (
-        judged(bench, samples, 2500, times), told, judged(bench, wholly, 2500, rounds, "failover_wholly_ms"), more, minority)
+        judged(bench, samples, SILENT_MS, times), told, judged(bench, wholly, SILENT_MS, rounds, "failover_wholly_ms"), more, minority)
 
 
 def isolated_with_clients(bench, times):

@@ -7,13 +7,14 @@ import time
 import faults_crash
 import faults_disk
 from quickstart import summary
-from stage import QUICK_CLIENT, RETURNING_CLIENT, Failure, Rows, alternate, disk, expect, logs, wait_until, wire
+from stage import QUICK_CLIENT, RETURNING_CLIENT, TIMED_CLIENT, Failure, Rows, alternate, disk, expect, logs, wait_until, wire
 
 rows = Rows()
 row = rows.row
 ROUND_S = 4.0  # librdkafka's pause before it connects again to a broker that it lost shortly before is not measured (quickstart.py)
 FOLLOWER_ONLY = [[1, 2, 3], [2, 1, 3]] * 3  # node 3 leads nothing
 ELECTION_S = 1.3
+KILLED_MS, SILENT_MS = 500, 2500  # limits of a fail-over's p99
 
 
 def sizes(times):
@@ -30,8 +31,9 @@ def judged(bench, samples, limit_ms, rounds, name="failover_ms"):
     return text
 
 
-def leader_rounds(bench, times, round_s, play, **options):
-    """times rounds over both sizes; play(stage, victim, leaders) gives the samples of one."""
+def leader_rounds(bench, times, limit_ms, play, **options):
+    """times rounds over both sizes; play(stage, victim, leaders) gives the samples of one. From a sample at limit_ms on
+    the logs are kept: whether the row fails is known only when these brokers are gone."""
     samples, told = [], []
     for nodes, rounds in sizes(times):
         if rounds == 0:
@@ -40,11 +42,13 @@ def leader_rounds(bench, times, round_s, play, **options):
         last = {}
         state = stage.ready(time.monotonic() + 1)
         for number in range(1, rounds + 1):
-            ends = time.monotonic() + round_s
+            ends = time.monotonic() + ROUND_S
             victim = alternate(state["leaders"], last, number)
             samples += play(stage, stage.cluster.broker(victim), state["leaders"])
             state = stage.ready(ends)
         told.append("%d brokers: %s" % (nodes, stage.verdict(1000)))
+        if max(samples) >= limit_ms:
+            bench.keep_logs(stage.cluster, "late-%d-brokers" % nodes)
         bench.check_disks()
         bench.retire()
     return samples, "; ".join(told)
@@ -56,8 +60,8 @@ def kill_leaders(bench, times):
         samples = stage.kill_leader(victim.id, leaders)
         victim.start()
         return samples
-    samples, told = leader_rounds(bench, times, ROUND_S, play)
-    return judged(bench, samples, 500, times) + "; " + told
+    samples, told = leader_rounds(bench, times, KILLED_MS, play)
+    return judged(bench, samples, KILLED_MS, times) + "; " + told
 
 
 @row(2, "SIGKILL of a follower", times=5, long=20)
@@ -381,9 +385,9 @@ def freeze_leaders(bench, times):
         finally:
             stage.thaw(victim)
         return samples
-    samples, told = leader_rounds(bench, times, ROUND_S, play, client=QUICK_CLIENT)
+    samples, told = leader_rounds(bench, times, SILENT_MS, play, client=TIMED_CLIENT)
     zombie = faults_crash.freeze_leader(bench)
-    return judged(bench, samples, 2500, times) + "; " + told + "; a write in a frozen leader's socket: " + zombie
+    return judged(bench, samples, SILENT_MS, times) + "; " + told + "; a write in a frozen leader's socket: " + zombie
 
 
 @row(13, "SIGSTOP and CONT of the controller", times=6, long=20)

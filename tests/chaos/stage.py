@@ -25,6 +25,9 @@ INTERVAL_MS = 20
 # leader before all that it sent to the old one is answered or overdue: half a second keeps that within the fail-over. (Later, the
 # partition moves while requests are out, and librdkafka 2.0.2 may send the second of two batches to the new leader first.)
 QUICK_CLIENT = {"socket.timeout.ms": 500, "fetch.wait.max.ms": 100, "topic.metadata.refresh.interval.ms": 300, "reconnect.backoff.max.ms": 1000}
+# Where that fail-over is timed. The next look may be 1,000 ms after one that just missed a request, and if the partition moves
+# before it, librdkafka 2.0.2 begins its second anew. Leaders move 1,350 ms after they fell silent at the earliest.
+TIMED_CLIENT = {**QUICK_CLIENT, "socket.timeout.ms": 300}
 # Where brokers lose each other and the client reaches all of them, every answer comes. It may come from a broker that is cut off
 # and knows no newer leader than itself; the client asks again, another one by chance, and this is how soon.
 ATTACHED_CLIENT = {"topic.metadata.refresh.interval.ms": 200, "topic.metadata.refresh.fast.interval.ms": 50}
@@ -317,5 +320,5 @@ def alternate(leaders, last, number):
     return victim
 
 
-__all__ = ["ATTACHED_CLIENT", "ChaosBench", "Failure", "QUICK_CLIENT", "RETURNING_CLIENT", "Rows", "Stage", "alternate", "disk", "expect", "logs", "status", "wait_until",
-           "wire"]
+__all__ = ["ATTACHED_CLIENT", "ChaosBench", "Failure", "QUICK_CLIENT", "RETURNING_CLIENT", "Rows", "Stage", "TIMED_CLIENT", "alternate", "disk", "expect", "logs",
+           "status", "wait_until", "wire"]

@@ -69,15 +69,16 @@ class Bench:
         self.loads.append(load)
         return load
 
-    def keep_logs(self, cluster):
+    def keep_logs(self, cluster, folder=""):
         """The whole logs of a test that failed, where they are wanted."""
         if self.logs_kept:
-            os.makedirs(self.logs_kept, exist_ok=True)
+            place = os.path.join(self.logs_kept, folder)
+            os.makedirs(place, exist_ok=True)
             for b in cluster.brokers:
                 if os.path.exists(b.log):
-                    shutil.copy(b.log, self.logs_kept)
+                    shutil.copy(b.log, place)
             for number, load in enumerate(self.loads):
-                with open(os.path.join(self.logs_kept, "client%d.log" % number), "w") as f:
+                with open(os.path.join(place, "client%d.log" % number), "w") as f:
                     f.write("\n".join(load.errors) + "\n")
 
     def retire(self):
