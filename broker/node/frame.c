@@ -57,25 +57,34 @@ bool node_frame_has_check(struct kb_view frame)
            has_check(frame.data + 4, kb_get_be32(frame.data));
 }
 
+int node_frame_check_header(struct kb_view begun, uint32_t size)
+{
+    if (begun.size < 4)
+        return 0;
+    uint32_t header_size = kb_get_be32(begun.data);
+    if (header_size > size - 4 || header_size > HEADER_BYTES_MAX)
+        return -KB_EINVAL;
+    if (header_size > begun.size - 4)
+        return 0;
+    const uint8_t *header = begun.data + 4;
+    if (!has_check(header, header_size)) /* brokers that know of none send none */
+        return 1;
+    uint32_t check = kb_get_be32(header + header_size - CHECK_BYTES + sizeof(check_tag));
+    return check == check_of(size, header_size, header) ? 1 : -KB_ECORRUPT;
+}
+
 int node_frame_read(struct kb_view frame, struct kb_arena *arena, Kvorum__PeerMessage **ret_message,
                     struct kb_view *ret_payload)
 {
     ProtobufCMessage *m = NULL;
-    if (frame.size < 4)
-        return -KB_EINVAL;
+    int r = node_frame_check_header(frame, (uint32_t)frame.size);
+    if (r <= 0)
+        return r < 0 ? r : -KB_EINVAL;
     uint32_t header_size = kb_get_be32(frame.data);
-    if (header_size > frame.size - 4 || header_size > HEADER_BYTES_MAX)
-        return -KB_EINVAL;
     const uint8_t *header = frame.data + 4;
-    uint32_t message_size = header_size;
-    if (has_check(header, header_size)) { /* brokers that know of none send none */
-        message_size -= CHECK_BYTES;
-        if (kb_get_be32(header + message_size + sizeof(check_tag)) !=
-            check_of((uint32_t)frame.size, header_size, header))
-            return -KB_ECORRUPT;
-    }
-    int r = kc_unpack(&kvorum__peer_message__descriptor, arena, kb_view_of(header, message_size),
-                      HEADER_BYTES_MAX, &m);
+    uint32_t message_size = header_size - (has_check(header, header_size) ? CHECK_BYTES : 0);
+    r = kc_unpack(&kvorum__peer_message__descriptor, arena, kb_view_of(header, message_size),
+                  HEADER_BYTES_MAX, &m);
     if (r < 0)
         return r;
     *ret_message = (Kvorum__PeerMessage *)m;

@@ -20,6 +20,10 @@ void node_frame_write(struct kb_chain *chain, const Kvorum__PeerMessage *m,
 int node_frame_read(struct kb_view frame, struct kb_arena *arena, Kvorum__PeerMessage **ret_message,
                     struct kb_view *ret_payload);
 
+/* Judge a frame of size bytes by the first of them (begun.size <= size; both without the prefix).
+ * 1: the header is there and sound; 0: more must come; -KB_EINVAL or -KB_ECORRUPT as above. */
+int node_frame_check_header(struct kb_view begun, uint32_t size);
+
 /* Whether a frame without its size prefix has the check: who sends one sends them all. */
 bool node_frame_has_check(struct kb_view frame);
 

@@ -434,6 +434,13 @@ static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, stru
     node_dispatch(l->node, &message);
 }
 
+static void close_for_bad_frame(struct node_link *l, int error)
+{
+    kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
+                     "event=bad_peer_frame peer=%d error=%s", l->peer_id, kb_err_name(error));
+    link_close(l);
+}
+
 static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 {
     struct node_link *l = user;
@@ -446,10 +453,9 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     if (r == 0 && l->checks && !has_check)
         r = -KB_ECORRUPT; /* it is there and cannot be seen: a size has changed on the way */
     l->checks = l->checks || has_check;
+    l->header_checked = false;
     if (r < 0) {
-        kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
-                         "event=bad_peer_frame peer=%d error=%s", l->peer_id, kb_err_name(r));
-        kb_conn_close(conn);
+        close_for_bad_frame(l, r);
     } else {
         l->heard_ms = node_now(l->node);
         struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
@@ -655,6 +661,24 @@ void node_links_take_ping(struct node *n, const struct node_message *msg)
         node_leader_proven(n, msg->peer, ping->sequence);
 }
 
+/* A large frame may take longer than silence. One whose size has grown on the way would feed on
+ * all that follow it, for days: its header tells. 0, or what is wrong with it. */
+static int watch_partial_frame(struct node_link *l, uint64_t now_ms)
+{
+    uint32_t size = 0;
+    struct kb_view begun = kb_conn_partial_frame(l->conn, &size);
+    if (begun.size > l->partial_bytes)
+        l->growing_ms = now_ms;
+    l->partial_bytes = begun.size;
+    if (l->header_checked)
+        return 0;
+    int r = node_frame_check_header(begun, size);
+    if (r <= 0)
+        return r;
+    l->header_checked = true;
+    return l->checks && !node_frame_has_check(begun) ? -KB_ECORRUPT : 0;
+}
+
 static void link_check(struct node_link *l, uint64_t now_ms)
 {
     if (l->conn == NULL || l->state == NODE_LINK_CLOSED || l->state == NODE_LINK_CONNECTING)
@@ -670,11 +694,11 @@ static void link_check(struct node_link *l, uint64_t now_ms)
         link_close(l);
         return;
     }
-    /* A large frame may take longer than silence. */
-    uint64_t partial = kb_conn_partial_bytes(l->conn);
-    if (partial > l->partial_bytes)
-        l->growing_ms = now_ms;
-    l->partial_bytes = partial;
+    int r = watch_partial_frame(l, now_ms);
+    if (r < 0) {
+        close_for_bad_frame(l, r);
+        return;
+    }
     uint64_t since = l->heard_ms > l->owed_since_ms ? l->heard_ms : l->owed_since_ms;
     since = l->growing_ms > since ? l->growing_ms : since;
     bool owes = l->purpose == NODE_CONTROL || l->calls.count > 0;

@@ -40,6 +40,7 @@ struct node_link {
     uint64_t heard_ms;      /* last frame */
     uint64_t partial_bytes; /* of the next one, at the last look ... */
     uint64_t growing_ms;    /* ... when it had become more */
+    bool header_checked;    /* of that frame */
     uint64_t next_request_id;
     uint64_t owed_since_ms; /* the oldest unanswered call, or the last answer */
     struct kb_map calls;    /* request id -> struct node_call */

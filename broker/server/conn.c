@@ -230,10 +230,11 @@ uint64_t srv_conn_queued_bytes(const struct kb_conn *kc)
     return ((const struct srv_conn *)kc)->queued_bytes;
 }
 
-uint64_t srv_conn_partial_bytes(const struct kb_conn *kc)
+struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_size)
 {
     const struct srv_conn *c = (const struct srv_conn *)kc;
-    return c->frame != NULL ? c->frame->size : 0;
+    *ret_size = c->frame != NULL ? c->frame_size : 0;
+    return c->frame != NULL ? kb_view_of(c->frame->data, c->frame->size) : (struct kb_view){0};
 }
 
 bool srv_conn_congested(const struct kb_conn *kc)

@@ -138,7 +138,7 @@ void srv_conns_free_all(struct srv_env *e);
 void srv_conn_set_handler(struct kb_conn *kc, const struct kb_conn_handler *handler, void *user);
 void srv_conn_send(struct kb_conn *kc, struct kb_chain *chain);
 uint64_t srv_conn_queued_bytes(const struct kb_conn *kc);
-uint64_t srv_conn_partial_bytes(const struct kb_conn *kc);
+struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_size);
 bool srv_conn_congested(const struct kb_conn *kc);
 void srv_conn_pause(struct kb_conn *kc);
 void srv_conn_resume(struct kb_conn *kc);

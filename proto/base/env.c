@@ -118,9 +118,9 @@ uint64_t kb_conn_queued_bytes(const struct kb_conn *conn)
     return conn->env->ops->conn_queued_bytes(conn);
 }
 
-uint64_t kb_conn_partial_bytes(const struct kb_conn *conn)
+struct kb_view kb_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_size)
 {
-    return conn->env->ops->conn_partial_bytes(conn);
+    return conn->env->ops->conn_partial_frame(conn, ret_size);
 }
 
 bool kb_conn_congested(const struct kb_conn *conn)

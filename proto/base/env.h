@@ -117,8 +117,9 @@ void kb_conn_set_handler(struct kb_conn *conn, const struct kb_conn_handler *han
  * before on_open. Order is kept. Void after close. */
 void kb_conn_send(struct kb_conn *conn, struct kb_chain *chain);
 uint64_t kb_conn_queued_bytes(const struct kb_conn *conn);
-/* What has come of a frame that is not whole yet. */
-uint64_t kb_conn_partial_bytes(const struct kb_conn *conn);
+/* What has come of a frame that is not whole yet, behind its size prefix, and the size which that
+ * announced. Empty between frames. The bytes are the connection's, valid in this callback. */
+struct kb_view kb_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_size);
 /* Queued output is above send_high_bytes. */
 bool kb_conn_congested(const struct kb_conn *conn);
 /* Stop and resume delivery of frames (one already being delivered excepted). Kafka clients have one
@@ -337,7 +338,7 @@ struct kb_env_ops {
     void (*conn_set_handler)(struct kb_conn *, const struct kb_conn_handler *, void *user);
     void (*conn_send)(struct kb_conn *, struct kb_chain *chain);
     uint64_t (*conn_queued_bytes)(const struct kb_conn *);
-    uint64_t (*conn_partial_bytes)(const struct kb_conn *);
+    struct kb_view (*conn_partial_frame)(const struct kb_conn *, uint32_t *);
     bool (*conn_congested)(const struct kb_conn *);
     void (*conn_pause)(struct kb_conn *);
     void (*conn_resume)(struct kb_conn *);

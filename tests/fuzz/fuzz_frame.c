@@ -41,11 +41,22 @@ static void check_again(const Kvorum__PeerMessage *m, struct kb_arena *arena)
     kb_chain_release(&chain);
 }
 
+/* While a frame arrives, the verdict on its header is open or the final one. */
+static void check_beginnings(const uint8_t *data, size_t size)
+{
+    int whole = node_frame_check_header(kb_view_of(data, size), (uint32_t)size);
+    for (size_t begun = 0; begun < size; begun += 1 + begun / 2) {
+        int r = node_frame_check_header(kb_view_of(data, begun), (uint32_t)size);
+        KB_ASSERT(r == 0 || r == whole);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct kb_arena arena;
     struct kb_view payload = {0};
     Kvorum__PeerMessage *m = NULL;
+    check_beginnings(data, size);
     kb_arena_init(&arena, ARENA_BYTES);
     if (node_frame_read(kb_view_of(data, size), &arena, &m, &payload) == 0) {
         KB_ASSERT(payload.size <= size);

@@ -531,10 +531,16 @@ uint64_t sim_conn_queued_bytes(const struct kb_conn *conn)
     return conn_from(conn)->out_bytes;
 }
 
-uint64_t sim_conn_partial_bytes(const struct kb_conn *conn)
+struct kb_view sim_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_size)
 {
     const struct sim_conn *c = conn_from(conn);
-    return c->rx.size - c->rx_position;
+    size_t left = c->rx.size - c->rx_position;
+    *ret_size = 0;
+    if (left < 4)
+        return (struct kb_view){0};
+    const uint8_t *at = c->rx.data + c->rx_position;
+    *ret_size = kb_get_be32(at);
+    return kb_view_of(at + 4, left - 4 < *ret_size ? left - 4 : *ret_size);
 }
 
 bool sim_conn_congested(const struct kb_conn *conn)

@@ -229,7 +229,7 @@ struct kb_conn *sim_connect(struct kb_env *env, const char *host, uint16_t port,
 void sim_conn_set_handler(struct kb_conn *conn, const struct kb_conn_handler *h, void *user);
 void sim_conn_send(struct kb_conn *conn, struct kb_chain *chain);
 uint64_t sim_conn_queued_bytes(const struct kb_conn *conn);
-uint64_t sim_conn_partial_bytes(const struct kb_conn *conn);
+struct kb_view sim_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_size);
 bool sim_conn_congested(const struct kb_conn *conn);
 void sim_conn_pause(struct kb_conn *conn);
 void sim_conn_resume(struct kb_conn *conn);

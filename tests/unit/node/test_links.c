@@ -2,6 +2,7 @@
  * 1.4), and what counts as a sign that it still leads (3.7). */
 #include <string.h>
 
+#include "broker/node/frame.h"
 #include "broker/node/node_internal.h"
 #include "proto/base/log.h"
 #include "replication/log/impl.h"
@@ -556,9 +557,38 @@ START_TEST(hello__for_another_node_takes_no_links_place)
 }
 END_TEST
 
-UNIT_MAIN("node_links", message__in_anothers_name_ends_the_link,
-          message__of_another_life_ends_the_link, proposal__that_was_overtaken_is_void,
-          heartbeat__of_a_fenced_broker_proves_nothing, poll__of_who_follows_no_more_is_no_sign,
-          poll__of_who_knows_a_higher_mark_waits, poll__judged_late_takes_back_nothing,
-          ping__on_a_data_link_is_answered, leader__that_was_replaced_sends_nothing_of_its_term,
-          addresses__of_all_change_at_once, hello__for_another_node_takes_no_links_place)
+/* Chaos row 27: the frame swallowed the answers and pings behind it, and since it grew, the link
+ * was not silent either. A CreateTopics that had been done was never answered. */
+START_TEST(size__with_a_flipped_bit_ends_the_link)
+{
+    struct scenario s;
+    int32_t victim = 0;
+    int32_t other = 0;
+    scenario_start(&s, 27);
+    pick(&s, &victim, &other);
+    for (int bit = 0; bit < 64; bit++) { /* of the frame's size and of the header's */
+        Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+        Kvorum__Ping ping = KVORUM__PING__INIT;
+        struct kb_chain chain = {0};
+        struct node_link *l = open_link_from(&s, victim);
+        uint64_t serial = l->serial;
+        m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
+        m.ping = &ping;
+        node_frame_write(&chain, &m, NULL);
+        chain.slices[0].block->data[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        kb_conn_send(l->conn, &chain);
+        scenario_run_for(&s, 300);
+        ck_assert_msg(open_link_from(&s, victim)->serial != serial, "bit %d", bit);
+    }
+    ck_assert_int_eq(scenario_create(&s, "after"), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_links", size__with_a_flipped_bit_ends_the_link,
+          message__in_anothers_name_ends_the_link, message__of_another_life_ends_the_link,
+          proposal__that_was_overtaken_is_void, heartbeat__of_a_fenced_broker_proves_nothing,
+          poll__of_who_follows_no_more_is_no_sign, poll__of_who_knows_a_higher_mark_waits,
+          poll__judged_late_takes_back_nothing, ping__on_a_data_link_is_answered,
+          leader__that_was_replaced_sends_nothing_of_its_term, addresses__of_all_change_at_once,
+          hello__for_another_node_takes_no_links_place)

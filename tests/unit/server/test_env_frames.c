@@ -43,13 +43,16 @@ START_TEST(frame__tells_how_much_of_it_has_come)
     size_t size = make_frame(out, "in two parts");
     client_write(&s, fd, out, 9);
     uint64_t end_ms = kb_env_now_ms(w.env) + 10000;
-    while (s.last == NULL || kb_conn_partial_bytes(s.last) != 5) {
+    uint32_t announced = 0;
+    while (s.last == NULL || kb_conn_partial_frame(s.last, &announced).size != 5) {
         ck_assert_uint_lt(kb_env_now_ms(w.env), end_ms);
         srv_env_round(w.srv, 10);
     }
+    ck_assert_mem_eq(kb_conn_partial_frame(s.last, &announced).data, "in tw", 5);
+    ck_assert_uint_eq(announced, size - 4);
     client_write(&s, fd, out + 9, size - 9);
     until_frames(&s, 1);
-    ck_assert_uint_eq(kb_conn_partial_bytes(s.last), 0);
+    ck_assert_uint_eq(kb_conn_partial_frame(s.last, &announced).size, 0);
     (void)close(fd);
     until_closed(&s, 1);
     service_close(&s);
