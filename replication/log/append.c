@@ -266,6 +266,8 @@ int log_append_leader(struct log *log, struct kb_block *block, size_t position, 
     KB_ASSERT(log_head_parse(p, size, &h) && h.size == size);
     KB_ASSERT(leader_epoch >= log_epochs_last(&log->epochs));
     int64_t delta = h.last_offset - h.base_offset;
+    if (delta >= INT64_MAX - log->end)
+        return LOG_APPEND_TOO_LARGE;
     bool roll = false;
     r = append_room(log, &h, log->end + delta, &roll);
     append_roll(log, roll);

@@ -103,7 +103,7 @@ static int cut_run(struct kb_job *job, struct kb_fs *fs)
     if (r == 0)
         r = log_snapshots_unlink_above(fs, c->dir, c->offset);
     if (r == 0)
-        r = log_segments_unlink_from(fs, c->dir, c->base_offset + 1);
+        r = log_segments_unlink_above(fs, c->dir, c->base_offset);
     if (r == 0)
         r = cut_file(fs, c);
     if (r == 0) {

@@ -48,12 +48,12 @@ static int unlink_if_there(struct kb_fs *fs, const char *dir, int64_t base, cons
     return r == -KB_ENOENT ? 0 : r;
 }
 
-static int unlink_all(struct kb_fs *fs, const char *dir, int64_t from, const char *listed,
+static int unlink_all(struct kb_fs *fs, const char *dir, int64_t offset, const char *listed,
                       const char *const *suffixes, size_t suffix_count)
 {
     struct log_bases bases = {0};
     int r = log_bases_list(fs, dir, listed, &bases);
-    for (size_t i = bases.count; r == 0 && i > 0 && bases.bases[i - 1] >= from; i--) {
+    for (size_t i = bases.count; r == 0 && i > 0 && bases.bases[i - 1] > offset; i--) {
         for (size_t k = 0; r == 0 && k < suffix_count; k++)
             r = unlink_if_there(fs, dir, bases.bases[i - 1], suffixes[k]);
         if (r == 0)
@@ -63,15 +63,15 @@ static int unlink_all(struct kb_fs *fs, const char *dir, int64_t from, const cha
     return r;
 }
 
-int log_segments_unlink_from(struct kb_fs *fs, const char *dir, int64_t from)
+int log_segments_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset)
 {
     static const char *const swaps[] = {".log.swap", ".index.swap", ".timeindex.swap"};
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
                                            ".snapshot"};
     /* A damaged swap is the only one that can be there. */
-    int r = unlink_all(fs, dir, from, ".log.swap", swaps, sizeof(swaps) / sizeof(swaps[0]));
+    int r = unlink_all(fs, dir, offset, ".log.swap", swaps, sizeof(swaps) / sizeof(swaps[0]));
     if (r == 0)
-        r = unlink_all(fs, dir, from, ".log", suffixes, sizeof(suffixes) / sizeof(suffixes[0]));
+        r = unlink_all(fs, dir, offset, ".log", suffixes, sizeof(suffixes) / sizeof(suffixes[0]));
     return r;
 }
 
@@ -286,7 +286,7 @@ int log_reset_finish(struct kb_fs *fs, const char *dir, int64_t start_offset)
     struct log_epochs none = {0};
     int r = reset_move_producers(fs, dir, start_offset, true);
     if (r == 0)
-        r = log_segments_unlink_from(fs, dir, 0);
+        r = log_segments_unlink_above(fs, dir, -1);
     if (r == 0)
         r = snapshots_unlink_all(fs, dir);
     if (r == 0)
@@ -351,7 +351,7 @@ int log_create_run(struct kb_fs *fs, const char *dir, int64_t first_offset,
         free(path);
     }
     if (r == 0)
-        r = log_segments_unlink_from(fs, dir, 0);
+        r = log_segments_unlink_above(fs, dir, -1);
     if (r == 0)
         r = snapshots_unlink_all(fs, dir);
     if (r == 0 && producers.size != 0)

@@ -190,7 +190,8 @@ enum log_append_result {
     LOG_APPEND_OK = 0,
     LOG_APPEND_NO_SPACE,  /* the disk is full; nothing changed; on_space when it came back */
     LOG_APPEND_BUSY,      /* allocation, roll or truncation under way; nothing changed; on_space */
-    LOG_APPEND_TOO_LARGE, /* a batch is larger than a segment, or any batch, may be */
+    LOG_APPEND_TOO_LARGE, /* a batch is larger than a segment, or any batch, may be; or no offsets
+                             are left for it */
     LOG_APPEND_REFUSED, /* follower: base is not the end, epoch falls or is above the limit, CRC or
                            framing bad, trailing bytes; nothing of it or behind it was taken */
 };

@@ -99,13 +99,15 @@ static int read_cut_limit(struct kb_fs *fs, const char *dir, enum log_cut_kind *
     *ret_offset = -1;
     if (r == 0 && b.size != 0) {
         char kind[8] = {0};
-        long long offset = -1;
+        unsigned long long offset = 0;
+        char end = 0;
         /* Garbled: no mark can be believed, so everything is judged as above it. */
         *ret_kind = LOG_CUT_TO;
         *ret_offset = 0;
-        if (sscanf((const char *)b.data, "0\n%7s %lld\n", kind, &offset) == 2 && offset >= 0) {
+        if (sscanf((const char *)b.data, "0\n%7s %19llu%c", kind, &offset, &end) == 3 &&
+            end == '\n' && offset <= INT64_MAX) {
             *ret_kind = strcmp(kind, "reset") == 0 ? LOG_CUT_RESET : LOG_CUT_TO;
-            *ret_offset = offset;
+            *ret_offset = (int64_t)offset;
         }
     }
     kb_buf_release(&b);

@@ -77,9 +77,9 @@ struct log_bases {
 void log_bases_release(struct log_bases *b);
 /* Files of this suffix in the log's directory. */
 int log_bases_list(struct kb_fs *fs, const char *dir, const char *suffix, struct log_bases *ret);
-/* Remove segments with base >= from, newest first, with their indexes and snapshots; each removal
- * durable before the next, so that a crash leaves a log without a hole. */
-int log_segments_unlink_from(struct kb_fs *fs, const char *dir, int64_t from);
+/* Remove segments with base > offset (-1: all), newest first, with their indexes and snapshots;
+ * each removal durable before the next, so that a crash leaves a log without a hole. */
+int log_segments_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset);
 /* A new empty segment file, synced; the directory is not. */
 int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
                        uint64_t allocate_bytes);

@@ -185,7 +185,7 @@ static void append_one(struct bench *w)
     struct kb_block *block = NULL;
     struct log_appended a;
     struct kw_bytes none = {NULL, 0};
-    if (w->found.end_offset > INT64_MAX / 2 || w->found.last_epoch > EPOCH)
+    if (w->found.last_epoch > EPOCH)
         return;
     kw_batch_builder_init(&b);
     int r = kw_batch_builder_add(&b, 1000, none, none);
