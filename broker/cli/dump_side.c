@@ -47,6 +47,12 @@ static bool is_padding(const struct kb_buf *bytes, size_t at, size_t entry_size)
     return size == at && (at > 0 || bytes->size > entry_size);
 }
 
+/* Negative, and so the offset of nothing, when a file's numbers give none. */
+static int64_t offset_behind(int64_t base, uint32_t delta)
+{
+    return base < 0 || base > INT64_MAX - delta ? -1 : base + delta;
+}
+
 /* Does the entry point to a batch that ends with its offset? */
 static void check_entry(struct cli_dump *d, int segment, uint64_t at, int64_t offset,
                         uint32_t position)
@@ -57,7 +63,7 @@ static void check_entry(struct cli_dump *d, int segment, uint64_t at, int64_t of
         cli_dump_problem(d, at, "position %u is behind the end of the segment", position);
         return;
     }
-    int64_t last = (int64_t)kb_get_be64(head) + (int32_t)kb_get_be32(head + 23);
+    int64_t last = offset_behind((int64_t)kb_get_be64(head), kb_get_be32(head + 23));
     if (head[16] != 2 || last != offset)
         cli_dump_problem(d, at, "at position %u no batch ends with offset %" PRId64, position,
                          offset);
@@ -75,7 +81,7 @@ void cli_dump_index(struct cli_dump *d)
     if (d->base_offset >= 0 && cli_dump_read_all(d, INDEX_BYTES_MAX, &bytes)) {
         for (size_t at = 0; at + LOG_INDEX_ENTRY_SIZE <= bytes.size; at += LOG_INDEX_ENTRY_SIZE) {
             const uint8_t *p = bytes.data + at;
-            int64_t offset = d->base_offset + kb_get_be32(p);
+            int64_t offset = offset_behind(d->base_offset, kb_get_be32(p));
             uint32_t position = kb_get_be32(p + 4);
             if (is_padding(&bytes, at, LOG_INDEX_ENTRY_SIZE))
                 break;
@@ -110,7 +116,7 @@ void cli_dump_time_index(struct cli_dump *d)
         for (size_t at = 0; at + LOG_INDEX_TIME_SIZE <= bytes.size; at += LOG_INDEX_TIME_SIZE) {
             const uint8_t *p = bytes.data + at;
             int64_t timestamp = (int64_t)kb_get_be64(p);
-            int64_t offset = d->base_offset + kb_get_be32(p + 8);
+            int64_t offset = offset_behind(d->base_offset, kb_get_be32(p + 8));
             if (is_padding(&bytes, at, LOG_INDEX_TIME_SIZE))
                 break;
             entries++;
