@@ -38,7 +38,7 @@ def all_rows():
 def play(args, entry, times):
     """One row; what it came to, for the report."""
     bench = stage.ChaosBench(args)
-    bench.logs_kept = os.path.join(args.logs, "row-%d" % entry["number"]) if args.logs else None
+    bench.logs_kept = os.path.join(args.logs, "row-%d" % entry["number"])
     began = time.monotonic()
     failed = detail = None
     try:
@@ -73,7 +73,7 @@ class Lane:
         command = [sys.executable, os.path.abspath(__file__), "--build", args.build, "--seed", str(seed), "--old", args.old,
                    "--soak", str(args.soak or SOAK_HOURS), "--json", self.report]
         command += [word for n in numbers for word in ("--row", str(n))]
-        command += ["--logs", args.logs] if args.logs else []
+        command += ["--logs", args.logs]
         command += ["--librdkafka", args.librdkafka] if args.librdkafka else []
         command += ["--times", str(args.times)] if args.times else []
         command += [word for word, wanted in (("--keep", args.keep), ("--long", args.long)) if wanted]
@@ -138,7 +138,7 @@ def main():
     parser.add_argument("--librdkafka", choices=("debian", "newest"), help="of the load (the newest in row 54 and at the end of row 5, else Debian's)")
     parser.add_argument("--seed", type=int, help="for what is chosen by chance")
     parser.add_argument("--json", help="write figures to this file")
-    parser.add_argument("--logs", metavar="DIR", help="copy the brokers' logs of rows that fail there")
+    parser.add_argument("--logs", metavar="DIR", help="copy the brokers' logs of rows that fail there (BUILD/chaos-logs/SEED)")
     parser.add_argument("--keep", action="store_true", help="keep data and logs")
     parser.add_argument("--list", action="store_true", help="name the rows and end")
     args = parser.parse_args()
@@ -155,6 +155,7 @@ def main():
         parser.error("no such row: %s" % ", ".join(map(str, unknown)))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     seed = args.seed if args.seed is not None else random.SystemRandom().randrange(1 << 32)
+    args.logs = args.logs or os.path.join(args.build, "chaos-logs", str(seed))
     print("seed %d; commit %s" % (seed, git("rev-parse", "--short", "HEAD") or "unknown"))
     print("load: idempotent librdkafka producer, acks=all, a record each %d ms to each of 6 partitions (12 in rows 1, 12 and 16); "
           "%d consumer groups of %d, commits each 200 ms" % (stage.INTERVAL_MS, *stage.GROUPS))

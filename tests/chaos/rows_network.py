@@ -13,9 +13,13 @@ row = rows.row
 @row(16, "leaders cut off from all peers in their network namespace, the load's clients attached; then from clients, too",
      times=30, long=100)
 def isolate_leaders(bench, times):
+    cutting = []  # the client's clock runs before the rules hold
+
     def from_peers(stage, victim, leaders):
+        began = time.monotonic()
         stage.watch(victim.id, leaders)
         stage.network.isolate_from(victim.id, [b.id for b in stage.others(victim)])
+        cutting.append((time.monotonic() - began) * 1000)
         try:
             samples = stage.recovered()
             expect(stage.metadata("load", victim) is not None, "node %d, cut off from its peers, does not answer clients", victim.id)
@@ -31,6 +35,7 @@ def isolate_leaders(bench, times):
         finally:
             stage.network.heal(victim.id)
     samples, told = leader_rounds(bench, times, SILENT_MS, from_peers, network_cuts=True, client=ATTACHED_CLIENT)
+    print("        making a cut took %.0f ms at most, which the samples include" % max(cutting), flush=True)
     rounds = max(6, times // 5)
     wholly, more = leader_rounds(bench, rounds, SILENT_MS, from_all, network_cuts=True, client=TIMED_CLIENT)
     minority = isolated_with_clients(bench, max(3, times // 10))

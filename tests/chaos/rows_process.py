@@ -44,7 +44,12 @@ def leader_rounds(bench, times, limit_ms, play, **options):
         for number in range(1, rounds + 1):
             ends = time.monotonic() + ROUND_S
             victim = alternate(state["leaders"], last, number)
-            samples += play(stage, stage.cluster.broker(victim), state["leaders"])
+            began = time.time()
+            taken = play(stage, stage.cluster.broker(victim), state["leaders"])
+            if max(taken) >= limit_ms:
+                print("        late: round %d on %d brokers, node %d, controller %d, from %s.%03dZ: %s ms" % (
+                    number, nodes, victim, state["controller"], time.strftime("%T", time.gmtime(began)), began % 1 * 1000, taken), flush=True)
+            samples += taken
             state = stage.ready(ends)
         told.append("%d brokers: %s" % (nodes, stage.verdict(1000)))
         if max(samples) >= limit_ms:
