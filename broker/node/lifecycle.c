@@ -35,6 +35,7 @@ struct node_lifecycle {
     uint64_t alone_ms;    /* while stopping: no majority of voters is linked since; 0 = it is */
     void (*stopped)(struct node *);
     uint64_t exit_ms; /* a disk failed: leave then */
+    int exit_error;   /* with which it failed */
     struct kb_timer *beat_timer;
     LIST_HEAD(, ids_call) ids;
     struct kb_log_rate rate;
@@ -490,6 +491,7 @@ void node_lifecycle_disk_failed(struct node *n, int error)
     kb_log_error("node", "event=disk_failed node=%d error=%s action=\"hand over and leave\"",
                  n->config.node_id, kb_err_name(error));
     y->exit_ms = node_now(n) + EXIT_AFTER_MS;
+    y->exit_error = error;
     y->want_stop = true;
     y->beating = false;
     beat(n);
@@ -596,7 +598,7 @@ void node_lifecycle_tick(struct node *n, uint64_t now_ms)
     if (y == NULL)
         return;
     if (y->exit_ms != 0 && now_ms >= y->exit_ms) {
-        node_panic_disk(n, "a disk failed; leaderships were handed over", -KB_EIO);
+        node_panic_disk(n, "a disk failed; leaderships were handed over", y->exit_error);
         return;
     }
     if (kb_lane_stall_ms(n->env, KB_LANE_DATA) >= n->config.times.disk_stall_exit) {
