@@ -1,4 +1,5 @@
 """Disks and clocks that misbehave: rules for shim.c in a broker, and bytes changed in files of a stopped one."""
+import itertools
 import mmap
 import os
 import random
@@ -19,6 +20,7 @@ class Shim:
     def __init__(self, library, path):
         self.library = library
         self.path = path
+        self.armings = itertools.count(1)
         with open(path, "wb") as f:
             f.truncate(SIZE)
         with open(path, "r+b") as f:
@@ -29,10 +31,13 @@ class Shim:
 
     def arm(self, call, action, words="", skip=0, times=1, stall_ms=0, slot=0):
         at = slot * RULE.size
+        struct.pack_into("=I", self.map, at, 0)
         RULE.pack_into(self.map, at, 0, call, action, skip, times, stall_ms, 0, 0, words.encode())
-        struct.pack_into("=I", self.map, at, 1)
+        struct.pack_into("=I", self.map, at, next(self.armings))
 
     def disarm(self):
+        for slot in range(RULES):  # first: a rule that has only lost its words is one for every file
+            struct.pack_into("=I", self.map, slot * RULE.size, 0)
         self.map[:] = b"\0" * len(self.map)
 
     def set_clock(self, seconds):

@@ -36,7 +36,7 @@ enum action {
 };
 
 struct rule {
-    _Atomic uint32_t armed;
+    _Atomic uint32_t armed; /* 0 while the rest changes; then a number that it never had */
     uint32_t call;
     uint32_t action;
     _Atomic int32_t skip;
@@ -96,13 +96,14 @@ static enum action decide(enum call call, int fd, const char *path, uint32_t *re
     char buffer[PATH_BYTES];
     for (int i = 0; rules != NULL && i < RULES_MAX; i++) {
         struct rule *r = &rules[i];
-        if (atomic_load(&r->armed) == 0 || r->call != (uint32_t)call)
+        uint32_t armed = atomic_load(&r->armed);
+        if (armed == 0 || r->call != (uint32_t)call)
             continue;
         if (path == NULL && !path_of(fd, buffer))
             return 0;
         if (path == NULL)
             path = buffer;
-        if (strstr(path, r->words) == NULL)
+        if (strstr(path, r->words) == NULL || atomic_load(&r->armed) != armed)
             continue;
         if (atomic_fetch_sub(&r->skip, 1) > 0)
             continue;
