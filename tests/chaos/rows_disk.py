@@ -70,10 +70,18 @@ NEW_FILES = {"compaction": ".cleaned", "producer snapshots": ".snapshot", "metad
 
 
 def dirty(stage, topic):
-    """Several closed segments for the cleaner."""
-    with stage.connect(stage.cluster.broker(max(1, wait_until("%s is led" % topic, lambda: max(0, stage.leader_of(topic, 0)), 30))), 30) as c:
-        for _ in range(30):
-            wait_until("%s is written" % topic, lambda: c.produce(topic, 0, wire.batch([b"x" * 100000], key=b"k"))[0] == wire.NONE, 30)
+    """Several closed segments for the cleaner. Leaders still move after a disk was full."""
+    def written():
+        leader = wait_until("%s is led" % topic, lambda: max(0, stage.leader_of(topic, 0)), 30)
+        with stage.connect(stage.cluster.broker(leader), 30) as c:
+            error = c.produce(topic, 0, wire.batch([b"x" * 100000], key=b"k"))[0]
+        if error != wire.NONE and (leader, error) not in refusals:
+            refusals.add((leader, error))
+            print("        node %d refuses a write to %s with error %d" % (leader, topic, error), flush=True)
+        return error == wire.NONE
+    refusals = set()
+    for _ in range(30):
+        wait_until("%s is written" % topic, written, 30)
 
 
 @row(31, "ENOSPC in new files of compaction, snapshots and checkpoints", times=2, long=10)
