@@ -12,6 +12,8 @@ enum {
     PARTITIONS_MAX = 256,
     COMMIT_MS = 200,
     COMMITTED_MS = 5000, /* for an answer with committed offsets */
+    ASK_AGAIN_MS = 100,
+    ASK_FOR_MS = 120000,
 };
 
 /* A growing array of numbers, absent ones are 0. */
@@ -103,16 +105,36 @@ bool groups_note(struct groups *g, int partition, int64_t offset, uint32_t numbe
 /* ---- one member
  * ------------------------------------------------------------------------------------------- */
 
+/* Left to ask for them itself, librdkafka before 2.12 gives a partition up at the first
+ * NOT_COORDINATOR, until the next rebalance. */
+static rd_kafka_resp_err_t ask_committed(struct member *m, rd_kafka_topic_partition_list_t *list)
+{
+    double until = now_ms() + ASK_FOR_MS;
+    for (;;) {
+        rd_kafka_resp_err_t e = rd_kafka_committed(m->consumer, list, COMMITTED_MS);
+        for (int i = 0; e == RD_KAFKA_RESP_ERR_NO_ERROR && i < list->cnt; i++)
+            e = list->elems[i].err;
+        if (e == RD_KAFKA_RESP_ERR_NO_ERROR || list->cnt == 0 || now_ms() >= until)
+            return e;
+        (void)fprintf(stderr, "group %s: member %d asks again for committed offsets: %s\n",
+                      m->group->id, m->index, rd_kafka_err2name(e));
+        (void)nanosleep(&(struct timespec){.tv_nsec = ASK_AGAIN_MS * 1000000L}, NULL);
+    }
+}
+
 /* Offsets to start from are asked for here, so that they can be compared with what was confirmed.
  */
 static void begin_partitions(struct member *m, rd_kafka_topic_partition_list_t *list)
 {
     int64_t confirmed[PARTITIONS_MAX] = {0};
     (void)pthread_mutex_lock(&m->groups->lock);
-    for (int i = 0; i < list->cnt; i++)
-        confirmed[i] = m->group->p[list->elems[i].partition].commit_acked;
+    for (int i = 0; i < list->cnt; i++) {
+        struct group_partition *p = &m->group->p[list->elems[i].partition];
+        confirmed[i] = p->commit_acked;
+        p->owner = m->index; /* before the wait, during which it may pass to another */
+    }
     (void)pthread_mutex_unlock(&m->groups->lock);
-    rd_kafka_resp_err_t e = rd_kafka_committed(m->consumer, list, COMMITTED_MS);
+    rd_kafka_resp_err_t e = ask_committed(m, list);
     (void)pthread_mutex_lock(&m->groups->lock);
     m->group->rebalances++;
     for (int i = 0; i < list->cnt; i++) {
@@ -127,7 +149,6 @@ static void begin_partitions(struct member *m, rd_kafka_topic_partition_list_t *
         if (t->err == RD_KAFKA_RESP_ERR_NO_ERROR && e == RD_KAFKA_RESP_ERR_NO_ERROR &&
             t->offset < 0)
             t->offset = RD_KAFKA_OFFSET_BEGINNING;
-        m->group->p[t->partition].owner = m->index;
         m->group->p[t->partition].begun_at = t->offset;
         m->last_offset[t->partition] = -1;
         m->committed[t->partition] = -1;
@@ -242,8 +263,11 @@ static void take(struct member *m, const rd_kafka_message_t *message)
 /* A position that a broker says is out of range: it was read or committed, so it exists. */
 static void take_error(struct member *m, const rd_kafka_message_t *message)
 {
-    if (message->err != RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET)
+    if (message->err != RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET) {
+        (void)fprintf(stderr, "group %s: member %d is told: %s\n", m->group->id, m->index,
+                      rd_kafka_message_errstr(message));
         return;
+    }
     (void)pthread_mutex_lock(&m->groups->lock);
     m->group->back++;
     (void)pthread_mutex_unlock(&m->groups->lock);
