@@ -11,6 +11,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +30,7 @@ enum {
     FRAMES_MAX = 4096,
     HELD_MAX = 16,
     STEPS_MAX = 64,
+    ROUNDS_AWAKE = 200,
     ROUNDS_MAX = 5000,
 };
 
@@ -115,6 +117,12 @@ static void bench_open(void)
     KB_ASSERT(r == 0);
 }
 
+/* Try i at something that is nearly always there already: who waits at once sleeps for nothing. */
+static void go_round(int i, uint64_t wait_ms)
+{
+    srv_env_round(bench.srv, i < ROUNDS_AWAKE ? 0 : wait_ms);
+}
+
 static int dial(void)
 {
     struct sockaddr_in a = {.sin_family = AF_INET,
@@ -122,6 +130,7 @@ static int dial(void)
                             .sin_addr = {htonl(INADDR_LOOPBACK)}};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     KB_ASSERT(fd >= 0);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     /* The fuzzer's alarm may interrupt it, and all ports may be in TIME_WAIT. */
     for (int i = 0; connect(fd, (struct sockaddr *)&a, sizeof(a)) < 0 && errno != EISCONN; i++) {
         if (i == ROUNDS_MAX || (errno != EINTR && errno != EADDRNOTAVAIL)) {
@@ -131,7 +140,7 @@ static int dial(void)
         srv_env_round(bench.srv, 20);
     }
     for (int i = 0; i < ROUNDS_MAX && bench.conn == NULL; i++)
-        srv_env_round(bench.srv, 10);
+        go_round(i, 10);
     KB_ASSERT(bench.conn != NULL);
     return fd;
 }
@@ -207,7 +216,7 @@ static void settle(void)
         give_back();
         if (bench.conn != NULL)
             kb_conn_resume(bench.conn);
-        srv_env_round(bench.srv, 1);
+        go_round(i, 1);
     }
     KB_ASSERT(bench.got.count == bench.wanted.count);
     KB_ASSERT(memcmp(bench.got.crcs, bench.wanted.crcs,
@@ -235,7 +244,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)close(fd);
     for (int i = 0; i < ROUNDS_MAX && !bench.closed; i++) {
         kb_conn_resume(bench.conn); /* who does not read does not see the end */
-        srv_env_round(bench.srv, 10);
+        go_round(i, 10);
     }
     KB_ASSERT(bench.closed);
     KB_ASSERT(bench.budget.used_bytes == 0);
