@@ -64,7 +64,7 @@ int kw_batch_parse(const void *data, size_t size, struct kw_batch *ret)
     struct kw_batch b;
     read_head(p, (size_t)whole, &b);
     if (b.base_offset < 0 || b.last_offset_delta < 0 || b.record_count < 0 ||
-        b.base_offset > INT64_MAX - b.last_offset_delta)
+        b.base_offset >= INT64_MAX - b.last_offset_delta) /* an offset follows the last */
         return -KB_ECORRUPT;
     *ret = b;
     return KW_BATCH_WHOLE;
