@@ -74,6 +74,7 @@ static void timer_arm(struct kb_timer *timer, uint64_t delay_ms)
 static void timer_cancel(struct kb_timer *timer)
 {
     struct sim_timer *t = (struct sim_timer *)timer;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): timer_free takes the first out of the list */
     sim_event_cancel(sim_env_from(timer->env)->world, &t->event);
 }
 

@@ -466,41 +466,6 @@ START_TEST(reset__begins_anew)
 }
 END_TEST
 
-START_TEST(offsets__end_at_the_largest_number)
-{
-    struct lw l;
-    start(&l, 1000);
-    l.done = false;
-    log_reset(l.log, INT64_MAX - 3, kb_view_of(NULL, 0), lw_on_done, &l);
-    ck_assert_int_eq(lw_wait_done(&l), 0);
-    ck_assert_int_eq(lw_append(&l, 1, 4, 60, 1000), LOG_APPEND_TOO_LARGE);
-    ck_assert_int_eq(lw_append(&l, 1, 3, 60, 1000), LOG_APPEND_OK);
-    ck_assert_int_eq(lw_append(&l, 1, 1, 60, 1000), LOG_APPEND_TOO_LARGE);
-    lw_settle(&l);
-    lw_power_cut(&l, SIM_CRASH_DROP);
-    lw_open(&l, false, 0);
-    ck_assert_int_eq(l.found.end_offset, INT64_MAX);
-    lw_check_all(&l);
-    lw_release(&l);
-}
-END_TEST
-
-START_TEST(reset__to_a_number_that_is_no_offset_drops_nothing)
-{
-    static const char text[] = "0\nreset 50000000000000000000041\n";
-    struct lw l;
-    start(&l, 1000);
-    fill(&l, 30, 1000);
-    int64_t end = log_end_offset(l.log);
-    lw_kill(&l);
-    sim_disk_put(sim_host_disk(l.host), LW_DIR "/cut-limit", text, strlen(text));
-    lw_open(&l, false, 0);
-    ck_assert_int_eq(l.found.end_offset, end);
-    lw_check_all(&l);
-    lw_release(&l);
-}
-END_TEST
-
 /* The producers of what is deleted come along; a stop leaves a snapshot of their own (10.2). */
 START_TEST(reset__producers_of_what_lies_below_are_kept)
 {
@@ -919,9 +884,7 @@ UNIT_MAIN("log_cut", truncate__is_visible_at_once_and_durable_when_done, truncat
           truncate__never_drops_silently_what_lies_behind_damage,
           truncate__inside_a_batch_drops_all_of_it, truncate__pending_writes_report_nothing,
           truncate__a_read_under_way_sees_the_new_log, close__waits_for_reads_under_way,
-          reset__begins_anew, offsets__end_at_the_largest_number,
-          reset__to_a_number_that_is_no_offset_drops_nothing,
-          reset__producers_of_what_lies_below_are_kept,
+          reset__begins_anew, reset__producers_of_what_lies_below_are_kept,
           reset__a_crash_at_any_call_leaves_old_or_empty, retention__by_size,
           retention__a_disk_that_fails_is_told, retention__by_time_rolls_the_active_segment,
           start_offset__removes_whole_segments_below, offset_for_time__agrees_with_a_plain_search,

@@ -574,6 +574,41 @@ START_TEST(read__damage_that_was_seen_is_not_served_from_memory)
 }
 END_TEST
 
+START_TEST(append__offsets_end_at_the_largest_number)
+{
+    struct lw l;
+    lw_init(&l, 11);
+    lw_create(&l, INT64_MAX - 3);
+    ck_assert_int_eq(lw_append(&l, 1, 4, 60, 1000), LOG_APPEND_TOO_LARGE);
+    ck_assert_int_eq(lw_append(&l, 1, 3, 60, 1000), LOG_APPEND_OK);
+    ck_assert_int_eq(lw_append(&l, 1, 1, 60, 1000), LOG_APPEND_TOO_LARGE);
+    lw_settle(&l);
+    lw_power_cut(&l, SIM_CRASH_DROP);
+    lw_open(&l, false, 0);
+    ck_assert_int_eq(l.found.end_offset, INT64_MAX);
+    lw_check_all(&l);
+    lw_release(&l);
+}
+END_TEST
+
+START_TEST(open__a_reset_to_no_offset_drops_nothing)
+{
+    static const char text[] = "0\nreset 50000000000000000000041\n";
+    struct lw l;
+    lw_init(&l, 11);
+    lw_create(&l, 0);
+    ck_assert_int_eq(lw_append(&l, 1, 3, 60, 1000), LOG_APPEND_OK);
+    lw_settle(&l);
+    int64_t end = log_end_offset(l.log);
+    lw_kill(&l);
+    sim_disk_put(sim_host_disk(l.host), LW_DIR "/cut-limit", text, strlen(text));
+    lw_open(&l, false, 0);
+    ck_assert_int_eq(l.found.end_offset, end);
+    lw_check_all(&l);
+    lw_release(&l);
+}
+END_TEST
+
 UNIT_MAIN("log", create__is_durable_and_empty, create__refuses_a_log_with_bytes,
           open__without_directory_is_missing, append__is_written_then_durable,
           append__refuses_the_largest_requests, read__cache_and_files_agree,
@@ -588,4 +623,5 @@ UNIT_MAIN("log", create__is_durable_and_empty, create__refuses_a_log_with_bytes,
           weak__a_flush_that_finds_another_under_way_follows_it,
           append__full_disk_is_a_state_not_a_failure, append__who_waits_hears_that_the_disk_is_full,
           roll__full_disk_leaves_the_old_segment_in_use, append__a_failed_write_or_sync_is_final,
-          read__damage_that_was_seen_is_not_served_from_memory)
+          read__damage_that_was_seen_is_not_served_from_memory,
+          append__offsets_end_at_the_largest_number, open__a_reset_to_no_offset_drops_nothing)
