@@ -33,6 +33,7 @@ struct raft_peer {
     uint64_t link_since_ms;
     struct raft_held held;
     enum raft_vote vote; /* in the present (pre-)election */
+    uint64_t granted_ms; /* when it last said yes */
 
     /* Leader only; void in other roles. */
     uint64_t next_index;

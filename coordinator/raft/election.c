@@ -74,12 +74,25 @@ static void clear_votes(struct raft_core *c)
         c->peers[i]->vote = RAFT_VOTE_NONE;
 }
 
+static uint32_t round_ms(const struct raft_core *c)
+{
+    return c->times.hold_ms + c->times.refused_ms;
+}
+
+/* A vote is for its term. A pre-vote tells of a moment: it lapses, even where a stall of this node
+ * has drawn the round out (R11). */
+static bool grant_holds(const struct raft_core *c, const struct raft_peer *p)
+{
+    return p->vote == RAFT_VOTE_GRANTED &&
+           (c->role != RAFT_PRE_CANDIDATE || c->now_ms <= p->granted_ms + round_ms(c));
+}
+
 /* Own vote included. */
 static bool elected(const struct raft_core *c)
 {
     size_t granted = 1;
     for (size_t i = 0; i < c->n_peers; i++)
-        if (c->peers[i]->voter && c->peers[i]->vote == RAFT_VOTE_GRANTED)
+        if (c->peers[i]->voter && grant_holds(c, c->peers[i]))
             granted++;
     return granted >= raft_majority(c) || KB_MUTANT("raft-elected-alone");
 }
@@ -112,11 +125,6 @@ static void ask_all(struct raft_core *c)
     for (size_t i = 0; i < c->n_peers; i++)
         if (c->peers[i]->voter)
             ask(c, c->peers[i]);
-}
-
-static uint32_t round_ms(const struct raft_core *c)
-{
-    return c->times.hold_ms + c->times.refused_ms;
 }
 
 static void become_candidate(struct raft_core *c, bool transferred)
@@ -247,6 +255,8 @@ void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct r
         return; /* to an earlier question */
     if (!pre && !c->candidate_asked)
         return;
+    if (m->granted)
+        p->granted_ms = c->now_ms;
     if (p->vote != RAFT_VOTE_GRANTED)
         p->vote = m->granted ? RAFT_VOTE_GRANTED : RAFT_VOTE_REFUSED;
     if (elected(c)) {

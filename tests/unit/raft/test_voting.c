@@ -311,6 +311,29 @@ START_TEST(stall__of_the_node_grants_no_pre_vote_either)
 }
 END_TEST
 
+/* R11, seed 353334: one grant before a freeze and one after it were never a majority at a time. */
+START_TEST(pre_vote__granted_before_a_freeze_has_lapsed_after_it)
+{
+    struct solo s;
+    struct raft_voters voters = solo_voters(5);
+    struct raft_core_config config = solo_config(&voters);
+    struct raft_message granted = {.kind = RAFT_MSG_PRE_VOTE_REPLY, .term = 1, .granted = true};
+    solo_start(&s, &config);
+    solo_link(&s, 4, RAFT_LINK_UP);
+    while (s.fx.role != RAFT_PRE_CANDIDATE)
+        solo_tick(&s, 10);
+    (void)solo_hear(&s, 2, granted);
+    s.now_ms += 1242;
+    (void)solo_step(&s, (struct raft_input){.kind = RAFT_IN_NODE_STALLED, .gap_ms = 1242});
+    (void)solo_hear(&s, 3, granted);
+    ck_assert_int_eq(s.fx.role, RAFT_PRE_CANDIDATE);
+    ck_assert_ptr_null(s.fx.hard);
+    (void)solo_hear(&s, 2, granted);
+    ck_assert_int_eq(s.fx.role, RAFT_CANDIDATE);
+    solo_free(&s);
+}
+END_TEST
+
 START_TEST(floor__refuses_votes_until_the_durable_end_is_past_it)
 {
     struct solo s;
@@ -375,6 +398,7 @@ UNIT_MAIN("raft_voting", vote_reply__waits_for_the_vote_to_be_durable, vote__is_
           new__checks_what_it_is_given, new__takes_a_log_above_the_vote_for_a_damaged_vote,
           stall__of_the_node_is_not_the_leaders_silence,
           stall__of_the_node_grants_no_pre_vote_either,
+          pre_vote__granted_before_a_freeze_has_lapsed_after_it,
           floor__refuses_votes_until_the_durable_end_is_past_it,
           link__that_comes_up_in_an_election_is_asked_at_once,
           timeout_now__is_taken_from_the_own_leader_only)
