@@ -167,7 +167,8 @@ void node_request_note_no_leader(struct node_request *rq)
     if (c->leaderless_ms == 0 || c->leaderless_index != index) {
         c->leaderless_ms = node_now(n);
         c->leaderless_index = index;
-    } else if (node_now(n) >= c->leaderless_ms + n->config.times.broker_session) {
+    } else if (node_now(n) >= c->leaderless_ms + n->config.times.broker_session ||
+               node_just_lost_all_peers(n)) {
         c->send_away = true;
         kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
                          "event=sent_away host=%s why=\"this broker is out of touch and knows no "

@@ -49,7 +49,8 @@ void node_request_reject(struct node_request *rq, const char *why);
 void node_request_free(struct node_request *rq);
 /* The answer to this Metadata or FindCoordinator lacks a leader. If this broker is out of touch,
  * and the connection has asked for nothing else for a session, it is closed behind the answer:
- * clients keep to a broker that answers, though the others know better. */
+ * clients keep to a broker that answers, though the others know better. Just after the loss of all
+ * peers the second such answer in a row is enough. */
 void node_request_note_no_leader(struct node_request *rq);
 /* Connections of clients are numbered from 1 as they arrive: the last number given, and that of
  * the one that brought rq (0: it is gone, or rq was forwarded). */

@@ -5,8 +5,9 @@
 enum {
     HOLD_MS = 400,
     REPLACED_MS = 1000,
-    SILENT_MS = 600, /* four pings */
-    BEHIND_MS = 250, /* so old may a write of the metadata log be without its being behind */
+    SILENT_MS = 600,       /* four pings */
+    BEHIND_MS = 250,       /* so old may a write of the metadata log be without its being behind */
+    FAILOVER_SESSIONS = 3, /* one until the others have fenced a broker, two for its clients */
 };
 
 struct node_hold_table {
@@ -63,6 +64,13 @@ static bool is_level_with_peers(struct node *n)
 {
     return n->ping_heard_ms != 0 && node_now(n) <= n->ping_heard_ms + SILENT_MS &&
            n->peers_index <= meta_image_last_index(n->image);
+}
+
+bool node_just_lost_all_peers(struct node *n)
+{
+    uint64_t silent_ms = node_now(n) - n->ping_heard_ms;
+    return n->ping_heard_ms != 0 && silent_ms > SILENT_MS &&
+           silent_ms < (uint64_t)FAILOVER_SESSIONS * n->config.times.broker_session;
 }
 
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m)

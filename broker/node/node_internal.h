@@ -318,6 +318,8 @@ bool node_leader_just_replaced(struct node *n, int32_t leader);
 /* No controller is heard, or what it says has not reached our image: leads and configs may have
  * changed. */
 bool node_image_may_be_outdated(const struct node *n);
+/* No peer is heard, and for so short a time that the clients are still failing over. */
+bool node_just_lost_all_peers(struct node *n);
 /* This broker is out of touch, and what it sees of the partition itself does not bear out that its
  * leader still leads: cut off by rule 3.7 when that is itself, else no answers to its follower
  * here; without a replica, no peer is heard or one has a newer image; before it has registered,

@@ -423,6 +423,35 @@ START_TEST(metadata__of_a_broker_out_of_touch_sends_away_who_only_asks)
 }
 END_TEST
 
+/* How often the client has to connect anew while it asks for leaders eight times within a second.
+ */
+static uint64_t quick_reconnects(struct stage *s)
+{
+    const struct node *n = sim_cluster_node(s->cluster, ASKED - 1);
+    list_offsets(s);
+    uint64_t before = node_clients_accepted(n);
+    for (int round = 0; round < 8; round++) {
+        (void)ask(s, ASKED);
+        sim_world_run_for(s->world, 50);
+    }
+    return node_clients_accepted(n) - before;
+}
+
+/* Told of no leader at all for a whole session, librdkafka wrote nothing for 3.4 s of a fail-over
+ * (chaos row 16). A broker that stays alone has patience again. */
+START_TEST(metadata__of_a_broker_that_just_lost_all_peers_sends_away_at_once)
+{
+    struct stage s;
+    stage_init(&s, 1, NODES);
+    isolate_asked(&s);
+    sim_world_run_for(s.world, 2000);
+    ck_assert_uint_ge(quick_reconnects(&s), 3);
+    sim_world_run_for(s.world, 3000);
+    ck_assert_uint_eq(quick_reconnects(&s), 0);
+    stage_release(&s);
+}
+END_TEST
+
 /* As a tool asks: for no topics (0) or all (-1). */
 static bool tool_is_told_of(struct stage *s, int32_t broker, int32_t topics_count)
 {
@@ -532,6 +561,7 @@ UNIT_MAIN("node_metadata_hold", metadata__waits_for_a_live_broker,
           metadata__of_a_broker_that_hears_nobody_names_no_leader,
           metadata__of_a_broker_behind_its_peer_names_no_leader,
           metadata__of_a_broker_out_of_touch_sends_away_who_only_asks,
+          metadata__of_a_broker_that_just_lost_all_peers_sends_away_at_once,
           metadata__without_a_quorum_names_leaders_of_others,
           metadata__of_a_broker_that_starts_names_no_former_leader,
           metadata__of_a_broker_that_returns_names_no_former_leader,
