@@ -60,7 +60,8 @@ char *kb_strdup(const char *s)
 char *kb_strndup(const char *s, size_t size)
 {
     char *copy = alloc_raw(size + 1);
-    memcpy(copy, s, size);
+    if (size > 0)
+        memcpy(copy, s, size);
     copy[size] = '\0';
     return copy;
 }

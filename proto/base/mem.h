@@ -11,7 +11,7 @@ void *kb_alloc(size_t size_bytes);                /* zeroed; size 0 gives a vali
 void *kb_realloc(void *p, size_t size_bytes);     /* new part is not zeroed */
 void *kb_calloc(size_t count, size_t size_bytes); /* overflow ends the process */
 char *kb_strdup(const char *s);
-char *kb_strndup(const char *s, size_t size);
+char *kb_strndup(const char *s, size_t size); /* size bytes and a NUL; with 0, s may be NULL */
 /* printf into a new heap string. */
 char *kb_asprintf(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void *kb_memdup(const void *p, size_t size_bytes);
