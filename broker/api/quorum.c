@@ -81,7 +81,7 @@ void api_describe_quorum(struct node_request *rq)
             struct kw_describe_quorum_response_partition *w = &t->partitions[t->partitions_count++];
             kw_describe_quorum_response_partition_init(w);
             w->partition_index = req.topics[i].partitions[k].partition_index;
-            if (w->partition_index == 0 && kw_str_is(t->topic_name, NODE_RAFT_TOPIC))
+            if (w->partition_index == 0 && kw_str_is(t->topic_name, META_LOG_TOPIC))
                 good = fill_partition(rq, w);
             else
                 w->error_code = KW_UNKNOWN_TOPIC_OR_PARTITION;

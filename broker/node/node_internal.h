@@ -39,7 +39,6 @@
 #include "replication/log/producers.h"
 #include "replication/replica/replica.h"
 
-#define NODE_RAFT_TOPIC "__cluster_metadata"
 #define NODE_OFFSETS_TOPIC "__consumer_offsets"
 #define NODE_FOUNDING_FILE "kvorum.founding"
 

@@ -317,7 +317,7 @@ void node_partitions_start(struct node *n, const struct log_dir_found *found)
     n->partitions_opening = 1; /* ourselves, until the loop is through */
     for (size_t i = 0; i < found->log_count; i++) {
         const struct log_dir_found_log *f = &found->logs[i];
-        if (strcmp(f->topic, NODE_RAFT_TOPIC) == 0 && f->partition == 0)
+        if (strcmp(f->topic, META_LOG_TOPIC) == 0 && f->partition == 0)
             continue;
         struct node_partition *p = partition_new(n, f->topic, &f->topic_id, f->partition);
         p->dir_log = f->log;

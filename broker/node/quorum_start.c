@@ -77,12 +77,12 @@ void node_quorum_found(struct node *n, const struct log_dir_found *found)
     q->apply_timer = kb_timer_new(n->env, quorum_on_apply_timer, q);
     n->image = meta_image_new();
     for (size_t i = 0; i < found->log_count; i++) {
-        if (strcmp(found->logs[i].topic, NODE_RAFT_TOPIC) == 0 && found->logs[i].partition == 0)
+        if (strcmp(found->logs[i].topic, META_LOG_TOPIC) == 0 && found->logs[i].partition == 0)
             q->dir_log = found->logs[i].log;
     }
     q->log_found = q->dir_log != NULL;
     if (q->dir_log == NULL)
-        q->dir_log = log_dir_log_add(n->dir, NODE_RAFT_TOPIC, 0);
+        q->dir_log = log_dir_log_add(n->dir, META_LOG_TOPIC, 0);
 }
 
 static void start_failed(struct node_quorum *q, int result, const char *what)

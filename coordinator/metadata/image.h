@@ -257,6 +257,9 @@ bool meta_image_broker_live(const struct meta_image *image, int32_t id);
 /* The client endpoint with this listener name, NULL = none. */
 const struct meta_endpoint *meta_broker_endpoint(const struct meta_broker *b, const char *listener);
 
+/* The Raft log lies on each disk as partition 0 of this name, which no topic may therefore have. */
+#define META_LOG_TOPIC "__cluster_metadata"
+
 /* Kafka's rules for topic names: 0, or -KB_EINVAL and a static sentence in *ret_why (may be NULL).
  */
 int meta_topic_name_check(const char *name, size_t size, const char **ret_why);

@@ -125,6 +125,10 @@ static struct meta_verdict check_name(struct creation *cr)
     const struct kw_str *name = &cr->req->name;
     if (meta_topic_name_check(name->data, (size_t)name->size, &why) < 0)
         return meta_refuse(cr->arena, KW_INVALID_TOPIC_EXCEPTION, "%s", why);
+    if (strcmp(cr->name, META_LOG_TOPIC) == 0)
+        return meta_refuse(cr->arena, KW_INVALID_REQUEST,
+                           "\"%s\" is the name of the cluster's own log. Choose another one.",
+                           cr->name);
     if (meta_image_topic(cr->c->image, cr->name) != NULL)
         return meta_refuse(cr->arena, KW_TOPIC_ALREADY_EXISTS, "topic \"%s\" exists already",
                            cr->name);

@@ -149,6 +149,7 @@ START_TEST(create__refusals)
         {{.name = "", .partitions = 1, .rf = 1}, KW_INVALID_TOPIC_EXCEPTION},
         {{.name = "no way", .partitions = 1, .rf = 1}, KW_INVALID_TOPIC_EXCEPTION},
         {{.name = "x_y.z", .partitions = 1, .rf = 1}, KW_INVALID_TOPIC_EXCEPTION},
+        {{.name = "__cluster_metadata", .partitions = 1, .rf = 1}, KW_INVALID_REQUEST},
         {{.name = "b", .partitions = 0, .rf = 1}, KW_INVALID_PARTITIONS},
         {{.name = "b", .partitions = -2, .rf = 1}, KW_INVALID_PARTITIONS},
         {{.name = "b", .partitions = 10001, .rf = 1}, KW_INVALID_PARTITIONS},
