@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/kafka/api.h"
+#include "proto/kafka/error.h"
 #include "proto/kafka/messages_table.h"
 #include "tests/fuzz/client_expect.h"
 #include "tests/sim/sim_disk.h"
@@ -331,12 +332,30 @@ static struct offsets ask_offsets_undisturbed(struct cstage *s)
     return ret;
 }
 
+static bool is_being_made(const struct offsets *o)
+{
+    for (size_t i = 0; i < o->count; i++) {
+        if (o->errors[i] == KW_NOT_LEADER_OR_FOLLOWER)
+            return true;
+    }
+    return false;
+}
+
+/* The log of a topic that is made again waits until the former one has left. */
+static struct offsets ask_offsets_settled(struct cstage *s)
+{
+    struct offsets ret = ask_offsets_undisturbed(s);
+    for (uint64_t waited = 0; is_being_made(&ret) && waited < ANSWER_MS; waited += STEP_MS)
+        ret = ask_offsets_undisturbed(s);
+    return ret;
+}
+
 static void check_reopen(struct cstage *s)
 {
-    struct offsets before = ask_offsets_undisturbed(s);
+    struct offsets before = ask_offsets_settled(s);
     end_life(s);
     broker_start(&s->solo);
-    struct offsets after = ask_offsets(s);
+    struct offsets after = ask_offsets_settled(s);
     KB_ASSERT(memcmp(before.errors, after.errors, sizeof(before.errors)) == 0);
     KB_ASSERT(memcmp(before.offsets, after.offsets, sizeof(before.offsets)) == 0);
 }
