@@ -1,5 +1,6 @@
 /* sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE]   many runs, a summary
  *     --until-failure   no more runs once one has failed
+ *     --digests FILE    a line for each run as it ends: its seed and its digest
  * sim --seed N [--trace] [--log]                                 one run, told in full
  * Exit status 0: every run kept every promise, and every replay gave the same trace. */
 #include <getopt.h>
@@ -26,6 +27,7 @@ struct arguments {
     uint32_t jobs;
     uint64_t replay_every; /* run each n-th seed twice; 0 = never */
     const char *json;
+    FILE *digests; /* or NULL */
     bool one, trace, log, until_failure;
 };
 
@@ -169,13 +171,18 @@ static bool any_alive(const struct arguments *a, const struct worker *workers)
     return false;
 }
 
-static void take(const struct message *m, struct worker *workers, struct sim_report *report)
+static void take(const struct arguments *a, const struct message *m, struct worker *workers,
+                 struct sim_report *report)
 {
     struct worker *w = &workers[m->worker];
     w->busy = !m->done;
     w->running = m->result.seed;
-    if (m->done)
-        add(report, &m->result);
+    if (!m->done)
+        return;
+    add(report, &m->result);
+    if (a->digests != NULL)
+        (void)fprintf(a->digests, "%llu %016llx\n", (unsigned long long)m->result.seed,
+                      (unsigned long long)m->result.hash);
 }
 
 static void on_alarm(int signal_number)
@@ -206,7 +213,7 @@ static int run_many(const struct arguments *a)
     while (sim_report_count(report) < a->last - a->first + 1) {
         ssize_t n = read(pipe_fds[0], &m, sizeof(m));
         if (n == (ssize_t)sizeof(m))
-            take(&m, workers, report);
+            take(a, &m, workers, report);
         else
             bury(a, workers, pipe_fds, report);
         if (n < 0 && !any_alive(a, workers) && sim_report_count(report) == 0)
@@ -234,7 +241,7 @@ static int run_many(const struct arguments *a)
 static int usage(void)
 {
     (void)fprintf(stderr, "usage: sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE] "
-                          "[--until-failure]\n"
+                          "[--until-failure] [--digests FILE]\n"
                           "       sim --seed N [--trace] [--log]\n");
     return 2;
 }
@@ -250,17 +257,15 @@ static bool parse_seeds(const char *text, struct arguments *a)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seeds", required_argument, NULL, 's'},
-                                            {"seed", required_argument, NULL, 'o'},
-                                            {"jobs", required_argument, NULL, 'j'},
-                                            {"json", required_argument, NULL, 'J'},
-                                            {"replay-every", required_argument, NULL, 'r'},
-                                            {"trace", no_argument, NULL, 't'},
-                                            {"log", no_argument, NULL, 'l'},
-                                            {"until-failure", no_argument, NULL, 'u'},
-                                            {0}};
+    static const struct option options[] = {
+        {"seeds", required_argument, NULL, 's'},   {"seed", required_argument, NULL, 'o'},
+        {"jobs", required_argument, NULL, 'j'},    {"json", required_argument, NULL, 'J'},
+        {"digests", required_argument, NULL, 'd'}, {"replay-every", required_argument, NULL, 'r'},
+        {"trace", no_argument, NULL, 't'},         {"log", no_argument, NULL, 'l'},
+        {"until-failure", no_argument, NULL, 'u'}, {0}};
     struct arguments a = {.replay_every = 50};
     long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+    const char *digests = NULL;
     bool given = false;
     int c;
     a.jobs = cpus > 0 && cpus < JOBS_MAX ? (uint32_t)cpus : 2;
@@ -276,6 +281,9 @@ int main(int argc, char **argv)
             break;
         case 'J':
             a.json = optarg;
+            break;
+        case 'd':
+            digests = optarg;
             break;
         case 'r':
             a.replay_every = strtoull(optarg, NULL, 10);
@@ -295,6 +303,14 @@ int main(int argc, char **argv)
     }
     if (!given || optind != argc || a.jobs == 0 || a.jobs > JOBS_MAX)
         return usage();
+    if (digests != NULL) {
+        a.digests = fopen(digests, "we");
+        if (a.digests == NULL) {
+            (void)fprintf(stderr, "sim: cannot write %s\n", digests);
+            return 2;
+        }
+        (void)setvbuf(a.digests, NULL, _IOLBF, 0);
+    }
     kb_log_set_sink(log_bugs, NULL, KB_LOG_ERROR);
     return a.one ? run_one(&a) : run_many(&a);
 }
