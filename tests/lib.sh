@@ -39,6 +39,14 @@ build() {
     ninja -C "$dir" >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
 }
 
+# build_with_clang TARGET…: in $BUILD-fuzz, with sanitizers and the coverage that fuzzers go by.
+build_with_clang() {
+    need_packages clang libclang-rt-14-dev
+    [ -f "$BUILD-fuzz/build.ninja" ] || CC=clang meson setup "$BUILD-fuzz" "$root" -Dfuzz=true -Db_lundef=false \
+        -Db_sanitize=address,undefined >/dev/null
+    ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
+}
+
 # meson_suite DIRECTORY SUITE: run it and print "N passed, N failed, N skipped" from meson's own summary.
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0

@@ -381,8 +381,8 @@ static void on_make(void *arg)
     if (p->stopped)
         return;
     renew(p);
-    make_batch(p, (uint32_t)draw(p, 0, p->lane_count - 1),
-               (uint32_t)draw(p, 1, p->options.records_max));
+    uint32_t count = (uint32_t)draw(p, 1, p->options.records_max);
+    make_batch(p, (uint32_t)draw(p, 0, p->lane_count - 1), count);
     kb_timer_arm(p->make, draw(p, p->options.interval_ms_min, p->options.interval_ms_max));
 }
 
