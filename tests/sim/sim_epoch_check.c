@@ -241,13 +241,24 @@ static void check_cut(struct sim_epoch_check *c, uint32_t node, uint32_t partiti
               others);
 }
 
+/* A log that begins anew does so where the leader that told it to began, which may have a successor
+ * before the disk is done. What the high watermark may be for that reason; else 0 (seed 926030). */
+static int64_t most_by_reset(struct sim_epoch_check *c, uint32_t partition, const struct replica *r,
+                             const struct sim_replica_view *view)
+{
+    const struct led *told = led_of(c, partition, r->cut_epoch);
+    bool reset = r->view.cutting && view->high_watermark == view->start;
+    return reset && told != NULL ? told->high_watermark : 0;
+}
+
 /* It is no further than its leader was, and agrees with it up to there. Who led until this event
  * may have raised it in its own epoch: a broker that was cut off replays many records in one event,
  * and one of them takes a silent member out of the ISR (3.1) before another names the next leader.
  * That one may trail with its high watermark (10.1), but it began with all that was committed. */
 static void check_rise(struct sim_epoch_check *c, uint32_t node, uint32_t partition,
-                       const struct sim_replica_view *before, const struct sim_replica_view *view)
+                       const struct replica *r, const struct sim_replica_view *view)
 {
+    const struct sim_replica_view *before = &r->view;
     const struct led *l = led_of(c, partition, view->leader_epoch);
     const struct epochs now = {.entries = (struct sim_epoch_entry *)(uintptr_t)view->epochs,
                                .count = view->epoch_count};
@@ -256,7 +267,7 @@ static void check_rise(struct sim_epoch_check *c, uint32_t node, uint32_t partit
     if (l == NULL || (deposed && c->checks->unclean_asked)) /* 2.7: it may have begun with less */
         return;
     int64_t most = deposed && l->start > l->high_watermark ? l->start : l->high_watermark;
-    sim_check(c->checks, SIM_CHECK_P6, hw <= most,
+    sim_check(c->checks, SIM_CHECK_P6, hw <= most || hw <= most_by_reset(c, partition, r, view),
               "partition %u: node %u has a high watermark of %lld, its leader in epoch %d %lld",
               partition, node + 1, (long long)hw, view->leader_epoch, (long long)most);
     if (hw <= view->start)
@@ -288,7 +299,7 @@ static void step_follower(struct sim_epoch_check *c, uint32_t node, uint32_t par
     if (view->end < before->end && !excused)
         check_cut(c, node, partition, r, view);
     if (view->high_watermark > before->high_watermark && !view->leader)
-        check_rise(c, node, partition, before, view);
+        check_rise(c, node, partition, r, view);
 }
 
 static bool is_news(const struct sim_replica_view *a, const struct sim_replica_view *b)

@@ -119,6 +119,29 @@ START_TEST(epoch_check__accepts_a_change_of_leaders)
 }
 END_TEST
 
+/* Node 2 is told by node 0 to begin anew, and is done when node 1 leads, which trails. */
+START_TEST(epoch_check__judges_a_reset_by_the_leader_that_asked_for_it)
+{
+    for (int64_t start = 8; start <= 9; start++) {
+        struct fixture f;
+        struct sim_replica_view *v = &f.logs[2].view;
+        setup(&f);
+        lead(&f, 0, 1);
+        append(&f, 0, 1, 10);
+        follow(&f, 1, 1);
+        append(&f, 1, 1, 10);
+        raise(&f, 0, 8);
+        v->cutting = true;
+        follow(&f, 2, 1);
+        lead(&f, 1, 2);
+        v->cutting = false;
+        v->start = v->end = v->high_watermark = start;
+        follow(&f, 2, 2);
+        expect(&f, start == 8 ? -1 : SIM_CHECK_P6);
+    }
+}
+END_TEST
+
 START_TEST(epoch_check__names_a_leader_that_cuts)
 {
     struct fixture f;
@@ -295,6 +318,7 @@ UNIT_MAIN("sim_epoch_check", epoch_check__accepts_a_change_of_leaders,
           epoch_check__names_who_cuts_below_its_high_watermark,
           epoch_check__names_a_high_watermark_above_what_agrees,
           epoch_check__judges_the_last_rise_of_a_former_leader,
+          epoch_check__judges_a_reset_by_the_leader_that_asked_for_it,
           epoch_check__names_two_who_lead_in_one_epoch,
           epoch_check__names_acks_all_below_the_minimum,
           epoch_check__names_who_keeps_appends_waiting_over_epochs,
