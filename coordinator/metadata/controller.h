@@ -233,7 +233,9 @@ int16_t meta_controller_producer_ids(struct meta_controller *c, int32_t broker_i
                                      int64_t *ret_first, int32_t *ret_count);
 
 /* ---- admin commands: decoded Kafka request in, Kafka response (arena) out ----------------------
- * 0, or -KB_ENOMEM when the arena refuses: result is then void. Authorization is the caller's. */
+ * 0, or -KB_ENOMEM when the arena refuses: result is then void. Authorization is the caller's.
+ * A response points into the request, the arena and constants, never into the image: it is written
+ * after the commit, when later commands may have changed that. */
 
 struct kw_create_topics_request;
 struct kw_create_topics_response;

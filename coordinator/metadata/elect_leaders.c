@@ -138,7 +138,7 @@ static int elect_everywhere(struct election *e, struct kw_elect_leaders_response
         const struct meta_topic *t = image->topics[i];
         struct kw_elect_leaders_response_topic out;
         kw_elect_leaders_response_topic_init(&out);
-        out.topic = kw_str_of(t->name);
+        out.topic = kw_str_of(kb_arena_printf(e->arena, "%s", t->name));
         out.partition_result = kb_arena_new_array(
             e->arena, struct kw_elect_leaders_response_partition, t->partitions_count);
         if (out.partition_result == NULL)

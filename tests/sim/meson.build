@@ -37,5 +37,10 @@ test('seeds', sim_exe, args: ['--seeds', '1..500', '--jobs', '2'], suite: 'sim',
 # Seeds beyond 500 that found something.
 foreach seed : ['521', '600', '1061', '1079', '2398', '477039', '3000125', '3000353', '3000450', '3000681', '3000888', '4753', '5903', '6272', '16297', '16413', '16609', '11628', '12103', '7622', '70017', '53852', '56720', '74192', '75467', '85848', '19248', '39637', '48064', '70969', '101515', '103090', '48943', '774838', '20755', '50219', '50256', '60167', '60329', '60452', '4995', '6782', '20700', '22025', '27164', '27712', '39203', '46323', '54615',
   '6491', '9837', '11189', '31980', '44002', '55514', '59528', '61534', '71072', '71472', '353334', '926030']
-  test('seed_' + seed, sim_exe, args: ['--seeds', seed + '..' + seed], suite: 'sim')
+  test('seed_' + seed, sim_exe, args: ['--seeds', seed + '..' + seed], suite: ['sim', 'kept_seeds'])
+endforeach
+# Seeds in which freed memory reached a client: they kept every promise, but differed from run to run.
+foreach seed : ['54437', '67141', '67574']
+  test('seed_' + seed, sim_exe, args: ['--seeds', seed + '..' + seed, '--replay-every', '1'],
+    suite: ['sim', 'kept_seeds'])
 endforeach

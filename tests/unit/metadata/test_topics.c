@@ -479,6 +479,31 @@ START_TEST(elect_leaders__preferred)
 }
 END_TEST
 
+/* The answer waits for the commit, and later commands change the image meanwhile (seed 54437). */
+START_TEST(elect_leaders__answer_outlives_a_deleted_topic)
+{
+    struct toy *t = toy_up(3);
+    struct kb_arena arena;
+    struct kw_elect_leaders_request req;
+    struct kw_elect_leaders_response resp;
+    (void)toy_topic(t, "doomed", "2,3,1", NULL);
+    toy_kill(t, 2);
+    toy_tick(t);
+    kb_arena_init(&arena, 1 << 20);
+    kw_elect_leaders_request_init(&req);
+    req.topic_partitions = NULL;
+    req.topic_partitions_count = -1;
+    ck_assert_int_eq(
+        meta_controller_elect_leaders(t->c, t->now_ms, 2, &req, &arena, &t->result, &resp), 0);
+    (void)toy_commit(t);
+    ck_assert_int_eq(drop(t, "doomed", NULL), KW_NONE);
+    ck_assert_int_eq(resp.replica_election_results_count, 1);
+    ck_assert(kw_str_is(resp.replica_election_results[0].topic, "doomed"));
+    kb_arena_release(&arena);
+    (void)toy_free(t);
+}
+END_TEST
+
 /* A partition named twice is elected once; both mentions are answered alike. */
 START_TEST(elect_leaders__repeated)
 {
@@ -599,5 +624,6 @@ UNIT_MAIN("topics", create__spreads_leaders_and_replicas, create__replicas_go_to
           create__validate_only_changes_nothing, create__several_in_one_request,
           create__manual_assignments_are_checked, create_partitions__only_grows,
           create_partitions__repeated, delete__by_name_or_id, delete__repeated, delete__disabled,
-          elect_leaders__preferred, elect_leaders__repeated, elect_leaders__unclean_by_name_only,
+          elect_leaders__preferred, elect_leaders__answer_outlives_a_deleted_topic,
+          elect_leaders__repeated, elect_leaders__unclean_by_name_only,
           create__no_more_replicas_than_a_broker_can_report)
