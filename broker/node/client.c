@@ -426,7 +426,8 @@ static struct node_request *request_new(struct node *n, struct kb_block *frame,
     rq->frame = kb_block_ref(frame);
     rq->listener_name = listener;
     rq->received_us = kb_env_now_us(n->env);
-    (void)snprintf(rq->client_host, sizeof(rq->client_host), "%s", host != NULL ? host : "");
+    if (host != NULL) /* the terminator is there */
+        memcpy(rq->client_host, host, strnlen(host, sizeof(rq->client_host) - 1));
     uint64_t arena_bytes = n->config.memory_max_bytes / 8;
     kb_arena_init(&rq->arena,
                   arena_bytes < REQUEST_ARENA_BYTES ? (size_t)arena_bytes : REQUEST_ARENA_BYTES);

@@ -90,7 +90,8 @@ static uint32_t shift_lane(uint32_t crc)
 __attribute__((target("sse4.2"))) static uint32_t three_streams(uint32_t crc, const uint8_t *p,
                                                                 size_t size)
 {
-    (void)pthread_once(&lane_once, lane_init);
+    if (size >= (size_t)3 * LANE_BYTES) /* most are heads of a few bytes, and need no table */
+        (void)pthread_once(&lane_once, lane_init);
     while (size >= (size_t)3 * LANE_BYTES) {
         uint64_t a = crc;
         uint64_t b = 0;
