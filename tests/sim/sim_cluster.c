@@ -123,6 +123,7 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
     m->no_space = false;
     m->stopping = false;
     memset(m->durable, 0, sizeof(m->durable));
+    m->replicas.moved = UINT64_MAX;
     check_recovery(c, m);
     if (c->options.right_clocks)
         sim_host_set_clock_skew(m->host, 0);

@@ -58,35 +58,49 @@ static void check_damaged(struct sim_cluster *c, struct member *m)
     sim_heal_check_found(&c->heal, sim_world_now_us(c->world));
 }
 
-/* P6 and P8, whatever has moved. */
+static void take_topic_id(struct sim_cluster *c, uint32_t topic, const uint8_t topic_id[16])
+{
+    memcpy(c->topic_ids[topic], topic_id, sizeof(c->topic_ids[topic]));
+    for (uint32_t i = 0; i < c->options.nodes; i++)
+        c->members[i].replicas.moved = UINT64_MAX;
+}
+
+/* P6 and P8. True when there was nothing to do, nor will be until something moves. */
+static bool check_replica(struct sim_cluster *c, struct member *m, uint32_t p)
+{
+    struct sim_replica_view view = {.life = sim_env_life(m->env)};
+    struct sim_metadata_partition now;
+    uint8_t topic_id[16];
+    uint32_t topic = 0;
+    int32_t index = 0;
+    sim_probe_replica(m->replicas.held[p], topic_id, &view);
+    sim_topics_split(c->options.topics, p, &topic, &index);
+    bool same_topic = memcmp(c->topic_ids[topic], topic_id, sizeof(topic_id)) == 0;
+    if (same_topic && is_judged(c, m, p, &view))
+        return true;
+    /* A log whose topic nobody knows (a bit has turned in its id) is another one. */
+    if (!sim_metadata_check_find(sim_raft_check_metadata(c->raft), topic_id, index, &now))
+        return false;
+    if (!same_topic)
+        take_topic_id(c, topic, topic_id);
+    if (!view.open || m->durable[p] > view.end)
+        m->durable[p] = 0;
+    if (view.open && m->recovered[p] >= 0)
+        check_recovered(c, m, p, c->options.topics->topic[topic].name, index);
+    view.member = ((now.isr | now.elr) >> (m->index + 1) & 1) != 0;
+    sim_epoch_check_step(c->epochs, m->index, p, &view);
+    if (view.open && c->options.starts != NULL)
+        sim_start_check_committed(c->options.starts, p, view.high_watermark);
+    return false;
+}
+
 static void check_replicas(struct sim_cluster *c, struct member *m)
 {
-    const struct sim_metadata_check *metadata = sim_raft_check_metadata(c->raft);
-    uint32_t count = sim_topics_partitions(c->options.topics);
-    for (uint32_t p = 0; p < count; p++) {
-        struct sim_replica_view view = {.life = sim_env_life(m->env)};
-        struct sim_metadata_partition now;
-        uint8_t topic_id[16];
-        uint32_t topic = 0;
-        int32_t index = 0;
-        if (m->replicas.held[p] == NULL)
-            continue;
-        sim_probe_replica(m->replicas.held[p], topic_id, &view);
-        sim_topics_split(c->options.topics, p, &topic, &index);
-        bool judged = is_judged(c, m, p, &view) &&
-                      memcmp(c->topic_ids[topic], topic_id, sizeof(topic_id)) == 0;
-        /* A log whose topic nobody knows (a bit has turned in its id) is another one. */
-        if (judged || !sim_metadata_check_find(metadata, topic_id, index, &now))
-            continue;
-        memcpy(c->topic_ids[topic], topic_id, sizeof(topic_id));
-        if (!view.open || m->durable[p] > view.end)
-            m->durable[p] = 0;
-        if (view.open && m->recovered[p] >= 0)
-            check_recovered(c, m, p, c->options.topics->topic[topic].name, index);
-        view.member = ((now.isr | now.elr) >> (m->index + 1) & 1) != 0;
-        sim_epoch_check_step(c->epochs, m->index, p, &view);
-        if (view.open && c->options.starts != NULL)
-            sim_start_check_committed(c->options.starts, p, view.high_watermark);
+    for (uint32_t p = 0; p < SIM_REPLICAS_MAX && m->replicas.moved >> p != 0; p++) {
+        uint64_t bit = UINT64_C(1) << p;
+        if ((m->replicas.moved & bit) != 0 &&
+            (m->replicas.held[p] == NULL || check_replica(c, m, p)))
+            m->replicas.moved &= ~bit;
     }
 }
 
@@ -98,6 +112,7 @@ void sim_cluster_on_reported(void *arg, uint32_t node, uint32_t partition, int64
     if (durable <= m->durable[partition])
         return;
     m->durable[partition] = durable;
+    m->replicas.moved |= UINT64_C(1) << partition;
     sim_replica_check_reported(c->replicas, node, partition, durable);
 }
 

@@ -134,12 +134,11 @@ void sim_disk_set_crash_mode(struct sim_disk *d, enum sim_crash_mode mode)
 
 /* ---- paths ---- */
 
-/* Cut text into the parts of a path, which point into it. */
-static void split_path(struct sim_path *p, char *text)
+void sim_path_parse(struct sim_path *p, const char *text)
 {
-    p->text = text;
+    p->text = kb_strdup(text);
     p->count = 0;
-    for (char *s = text; *s != '\0';) {
+    for (char *s = p->text; *s != '\0';) {
         char *end = strchrnul(s, '/');
         bool last = *end == '\0';
         *end = '\0';
@@ -149,11 +148,6 @@ static void split_path(struct sim_path *p, char *text)
         }
         s = last ? end : end + 1;
     }
-}
-
-void sim_path_parse(struct sim_path *p, const char *text)
-{
-    split_path(p, kb_strdup(text));
 }
 
 struct sim_inode *sim_disk_walk(struct sim_disk *d, const struct sim_path *p, size_t count,
@@ -167,13 +161,15 @@ struct sim_inode *sim_disk_walk(struct sim_disk *d, const struct sim_path *p, si
 
 struct sim_inode *sim_disk_find_in(struct sim_disk *d, const char *text, bool durable)
 {
-    struct sim_path p;
-    char own[512];
-    size_t size = strlen(text) + 1;
-    KB_ASSERT(size <= sizeof(own));
-    memcpy(own, text, size);
-    split_path(&p, own);
-    return sim_disk_walk(d, &p, p.count, durable);
+    struct sim_inode *at = d->root;
+    while (at != NULL && *text != '\0') {
+        size_t size = *text == '/' ? 0 : (size_t)(strchrnul(text, '/') - text);
+        if (size > 1 || (size == 1 && *text != '.'))
+            at = at->dir ? sim_names_get_part(durable ? &at->durable_names : &at->names, text, size)
+                         : NULL;
+        text += size > 0 ? size : 1;
+    }
+    return at;
 }
 
 struct sim_inode *sim_disk_find(struct sim_disk *d, const char *path)
@@ -306,22 +302,14 @@ void sim_disk_op_apply(struct sim_disk *d, const struct sim_dir_op *op)
     }
 }
 
-int sim_disk_open(struct sim_disk *d, const char *path, int flags, int64_t wall_ms,
-                  struct sim_inode **ret)
+static int create_file(struct sim_disk *d, const char *path, int64_t wall_ms,
+                       struct sim_inode **ret)
 {
     struct sim_path p;
     int r = 0;
     sim_path_parse(&p, path);
     struct sim_inode *dir = sim_disk_parent(d, &p);
-    struct sim_inode *i = sim_disk_walk(d, &p, p.count, false);
-    if (i != NULL && i->dir) {
-        r = -KB_EPERM;
-    } else if (i != NULL) {
-        if ((flags & KB_FS_CREATE) != 0 && (flags & KB_FS_EXCLUSIVE) != 0)
-            r = -KB_EEXIST;
-        else if ((flags & KB_FS_TRUNCATE) != 0)
-            r = sim_inode_truncate(d, i, 0, wall_ms);
-    } else if ((flags & KB_FS_CREATE) == 0 || dir == NULL) {
+    if (dir == NULL) {
         r = -KB_ENOENT;
     } else if (names_fail(d)) {
         r = -KB_EIO;
@@ -329,14 +317,29 @@ int sim_disk_open(struct sim_disk *d, const char *path, int flags, int64_t wall_
         r = -KB_ENOSPC;
     } else {
         const char *name = p.parts[p.count - 1];
-        i = sim_inode_new(++d->inode_ids, false);
+        struct sim_inode *i = sim_inode_new(++d->inode_ids, false);
         i->modified_wall_ms = wall_ms;
         sim_disk_name_set(d, dir, name, i);
         op_add(d, (struct sim_dir_op){
                       .kind = SIM_DIR_LINK, .dir = dir, .name = (char *)name, .inode = i});
+        *ret = i;
         (void)sim_inode_unref(d, i);
     }
     (void)kb_free(p.text);
+    return r;
+}
+
+int sim_disk_open(struct sim_disk *d, const char *path, int flags, int64_t wall_ms,
+                  struct sim_inode **ret)
+{
+    struct sim_inode *i = sim_disk_find(d, path);
+    if (i == NULL)
+        return (flags & KB_FS_CREATE) != 0 ? create_file(d, path, wall_ms, ret) : -KB_ENOENT;
+    if (i->dir)
+        return -KB_EPERM;
+    if ((flags & KB_FS_CREATE) != 0 && (flags & KB_FS_EXCLUSIVE) != 0)
+        return -KB_EEXIST;
+    int r = (flags & KB_FS_TRUNCATE) != 0 ? sim_inode_truncate(d, i, 0, wall_ms) : 0;
     if (r == 0)
         *ret = i;
     return r;

@@ -302,20 +302,11 @@ static void step_follower(struct sim_epoch_check *c, uint32_t node, uint32_t par
         check_rise(c, node, partition, r, view);
 }
 
-static bool is_news(const struct sim_replica_view *a, const struct sim_replica_view *b)
-{
-    return a->life != b->life || a->open != b->open || a->leader != b->leader ||
-           a->cutting != b->cutting || a->damaged != b->damaged ||
-           a->below_minimum != b->below_minimum || a->waits_on != b->waits_on ||
-           a->leader_epoch != b->leader_epoch || a->partition_epoch != b->partition_epoch ||
-           a->start != b->start || a->end != b->end || a->high_watermark != b->high_watermark;
-}
-
 bool sim_epoch_check_knows(const struct sim_epoch_check *c, uint32_t node, uint32_t partition,
                            const struct sim_replica_view *view)
 {
     const struct replica *r = &c->replicas[(size_t)node * c->partitions + partition];
-    return r->seen && !is_news(&r->view, view);
+    return r->seen && !sim_replica_view_differs(&r->view, view);
 }
 
 void sim_epoch_check_step(struct sim_epoch_check *c, uint32_t node, uint32_t partition,

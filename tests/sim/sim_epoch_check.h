@@ -34,6 +34,17 @@ struct sim_replica_view {
     size_t epoch_count;
 };
 
+/* In anything but member and epochs. Asked of each replica after every event, and seldom true. */
+static inline bool sim_replica_view_differs(const struct sim_replica_view *a,
+                                            const struct sim_replica_view *b)
+{
+    return a->life != b->life || a->open != b->open || a->leader != b->leader ||
+           a->cutting != b->cutting || a->damaged != b->damaged ||
+           a->below_minimum != b->below_minimum || a->waits_on != b->waits_on ||
+           a->leader_epoch != b->leader_epoch || a->partition_epoch != b->partition_epoch ||
+           a->start != b->start || a->end != b->end || a->high_watermark != b->high_watermark;
+}
+
 struct sim_epoch_check *sim_epoch_check_new(struct sim_checks *checks, uint32_t nodes,
                                             uint32_t partitions);
 /* NULL accepted; returns NULL. */

@@ -281,12 +281,33 @@ size_t sim_names_after(const struct sim_names *names, const char *text)
     return names_find(names, text, &n) ? n + 1 : n;
 }
 
+/* The last bytes of a name: segments begin alike and end differently. */
+static uint64_t tail_of(const char *text, size_t size)
+{
+    uint64_t tail = 0;
+    if (size >= sizeof(tail)) {
+        memcpy(&tail, text + size - sizeof(tail), sizeof(tail));
+    } else {
+        for (size_t i = 0; i < size; i++)
+            tail = tail << 8 | (uint8_t)text[i];
+    }
+    return tail;
+}
+
+struct sim_inode *sim_names_get_part(const struct sim_names *names, const char *text, size_t size)
+{
+    uint64_t tail = tail_of(text, size);
+    for (size_t n = names->count; n > 0; n--) { /* the newest segment is asked for most */
+        const struct sim_name *name = &names->names[n - 1];
+        if (name->tail == tail && name->size == size && memcmp(name->text, text, size) == 0)
+            return name->inode;
+    }
+    return NULL;
+}
+
 struct sim_inode *sim_names_get(const struct sim_names *names, const char *text)
 {
-    size_t n = 0;
-    if (names_find(names, text, &n))
-        return names->names[n].inode;
-    return NULL;
+    return sim_names_get_part(names, text, strlen(text));
 }
 
 struct sim_inode *sim_names_put(struct sim_names *names, const char *text, struct sim_inode *i)
@@ -300,7 +321,9 @@ struct sim_inode *sim_names_put(struct sim_names *names, const char *text, struc
     }
     kb_array_reserve(names->names, names->count, names->capacity);
     memmove(&names->names[n + 1], &names->names[n], (names->count - n) * sizeof(names->names[0]));
-    names->names[n] = (struct sim_name){.text = kb_strdup(text), .inode = i};
+    size_t size = strlen(text);
+    names->names[n] = (struct sim_name){
+        .text = kb_strdup(text), .size = size, .tail = tail_of(text, size), .inode = i};
     names->count++;
     return NULL;
 }

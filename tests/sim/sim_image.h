@@ -14,6 +14,8 @@ struct sim_image {
 struct sim_inode;
 struct sim_name {
     char *text;
+    size_t size;             /* of text */
+    uint64_t tail;           /* its last bytes, compared first */
     struct sim_inode *inode; /* a reference */
 };
 /* Sorted by text. */
@@ -81,6 +83,8 @@ void sim_inode_rot_uncache(struct sim_inode *i);
 
 /* The inode under a name or NULL, borrowed. */
 struct sim_inode *sim_names_get(const struct sim_names *names, const char *text);
+/* The same of a part of a path, which has no terminator. */
+struct sim_inode *sim_names_get_part(const struct sim_names *names, const char *text, size_t size);
 /* Takes the reference to i; gives back the former one, or NULL. */
 struct sim_inode *sim_names_put(struct sim_names *names, const char *text, struct sim_inode *i);
 /* Gives back the reference, or NULL. */

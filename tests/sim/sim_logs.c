@@ -83,16 +83,22 @@ static void read_segment(struct reading *r, const char *name, struct kb_view v, 
     }
 }
 
+/* Names are mostly zeros, which strtoll takes slowly. */
+static int64_t offset_of(const char *name)
+{
+    return strtoll(name + strspn(name, "0"), NULL, 10);
+}
+
 static void read_entry(struct reading *r, const struct sim_dir_entry *e)
 {
     const char *dot = strrchr(e->name, '.');
     if (e->dir || dot == NULL)
         return;
-    if (strcmp(dot, ".checkpoint") == 0)
-        r->log->snapshot = strtoll(e->name, NULL, 10);
-    if (strcmp(dot, ".log") != 0 || r->ended)
+    if (dot[1] == 'c' && strcmp(dot, ".checkpoint") == 0)
+        r->log->snapshot = offset_of(e->name);
+    if (dot[1] != 'l' || strcmp(dot, ".log") != 0 || r->ended)
         return;
-    int64_t base = strtoll(e->name, NULL, 10);
+    int64_t base = offset_of(e->name);
     r->log->first_base = r->log->first_base < 0 ? base : r->log->first_base;
     r->log->last_base = r->log->base = base;
     int order = r->from_segment == NULL ? 1 : strcmp(e->name, r->from_segment);

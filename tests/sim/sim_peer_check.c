@@ -73,7 +73,7 @@ struct field {
     struct kb_view bytes; /* strings and messages */
 };
 
-static bool take_varint(struct kb_view *v, uint64_t *ret)
+static inline bool take_varint(struct kb_view *v, uint64_t *ret)
 {
     uint64_t value = 0;
     for (unsigned shift = 0; shift < 64 && v->size > 0; shift += 7) {
@@ -89,7 +89,7 @@ static bool take_varint(struct kb_view *v, uint64_t *ret)
 }
 
 /* The next field; false at the end, or at what these messages do not have. */
-static bool take_field(struct kb_view *v, struct field *ret)
+static inline bool take_field(struct kb_view *v, struct field *ret)
 {
     uint64_t key = 0, size = 0;
     if (v->size == 0 || !take_varint(v, &key))
@@ -184,19 +184,25 @@ static void ask(struct link *l, const struct item *item, bool former)
 
 /* ---- who is let into an ISR ---- */
 
-static void said(struct sim_peer_check *c, uint32_t from, uint32_t to, struct kb_view body,
-                 uint32_t number)
+static void said_of(struct sim_peer_check *c, uint32_t from, uint32_t to, const struct item *item,
+                    uint32_t number)
+{
+    if (item->partition < 0 || !has(item, number))
+        return;
+    int32_t *highest = &c->said[to][from][item->partition];
+    int32_t epoch = (int32_t)item->value[number];
+    *highest = epoch + 1 > *highest ? epoch + 1 : *highest;
+}
+
+/* A leader gets a report. */
+static void said(struct sim_peer_check *c, uint32_t from, uint32_t to, struct kb_view body)
 {
     struct field f;
     while (take_field(&body, &f)) {
         if (f.number != REQUEST_ITEM || f.bytes.size == 0)
             continue;
         struct item item = read_item(c, f.bytes);
-        if (item.partition < 0 || !has(&item, number))
-            continue;
-        int32_t *highest = &c->said[to][from][item.partition];
-        int32_t epoch = (int32_t)item.value[number];
-        *highest = epoch + 1 > *highest ? epoch + 1 : *highest;
+        said_of(c, from, to, &item, REPORT_PARTITION_EPOCH);
     }
 }
 
@@ -294,6 +300,7 @@ static void asked_for(struct sim_peer_check *c, uint32_t from, uint32_t to, uint
         if (f.number != REQUEST_ITEM || f.bytes.size == 0)
             continue;
         struct item item = read_item(c, f.bytes);
+        said_of(c, from, to, &item, FETCH_PARTITION_EPOCH);
         if (item.partition >= 0 && !has(&item, FETCH_FORGET))
             ask(l, &item, former);
     }
@@ -367,14 +374,12 @@ void sim_peer_check_frame(struct sim_peer_check *c, uint32_t from, uint32_t to, 
         hello(c, from, to, conn, sent, f.bytes);
     else if (sent)
         check_newest(c, from, to, conn);
-    if (f.number == BODY_FETCH && !sent)
-        said(c, from, to, f.bytes, FETCH_PARTITION_EPOCH);
-    else if (f.number == BODY_DURABLE && !sent)
-        said(c, from, to, f.bytes, REPORT_PARTITION_EPOCH);
     if (f.number == BODY_FETCH && sent)
         durable_reports(c, from, f.bytes, FETCH_DURABLE);
     else if (f.number == BODY_DURABLE && sent)
         durable_reports(c, from, f.bytes, REPORT_DURABLE);
+    else if (f.number == BODY_DURABLE)
+        said(c, from, to, f.bytes);
     else if (f.number == BODY_FETCH)
         asked_for(c, from, to, conn, f.bytes);
     else if (f.number == BODY_FETCHED && sent)

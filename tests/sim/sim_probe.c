@@ -27,7 +27,7 @@ bool sim_probe_raft(const struct node *n, struct sim_raft_view *ret)
     if (n->quorum == NULL || n->quorum->core == NULL)
         return false;
     const struct raft_core *core = n->quorum->core; /* after every event: no copy of its status */
-    memset(ret, 0, sizeof(*ret));                   /* compared as bytes */
+    ret->life = 0;
     ret->leader = core->role == RAFT_LEADER;
     ret->term = core->hard.term;
     ret->last_index = core->log.last_index;
@@ -42,10 +42,8 @@ bool sim_probe_raft(const struct node *n, struct sim_raft_view *ret)
     ret->cut_off = core->cut;
     ret->barred = core->hard.barred;
     take_set(raft_present_set(core), &ret->set);
-    if (n->image != NULL) {
-        ret->applied_index = meta_image_last_index(n->image);
-        ret->applied_digest = meta_image_digest(n->image);
-    }
+    ret->applied_index = n->image != NULL ? meta_image_last_index(n->image) : 0;
+    ret->applied_digest = n->image != NULL ? meta_image_digest(n->image) : 0;
     return true;
 }
 
@@ -81,59 +79,14 @@ static int32_t number_of(const struct sim_topics *topics, const struct node_part
     return -1;
 }
 
-/* The name of a replica follows from its topic id. */
-static int32_t number_at(struct sim_replicas *r, size_t place, const struct node_partition *p,
-                         const struct sim_topics *topics)
-{
-    if (place == r->count) {
-        kb_array_reserve(r->places, r->count, r->capacity);
-        r->places[r->count++] = (struct sim_place){0};
-    }
-    struct sim_place *at = &r->places[place];
-    if (at->there != p || at->index != p->index ||
-        memcmp(at->topic_id, p->topic_id.bytes, sizeof(at->topic_id)) != 0) {
-        *at = (struct sim_place){.there = p, .index = p->index, .number = number_of(topics, p)};
-        memcpy(at->topic_id, p->topic_id.bytes, sizeof(at->topic_id));
-    }
-    return at->number;
-}
-
-void sim_replicas_find(struct sim_replicas *r, const struct node *n,
-                       const struct sim_topics *topics)
-{
-    size_t place = 0;
-    for (size_t i = 0; i < r->count; i++) { /* few of all that there is room for */
-        int32_t number = r->places[i].number;
-        if (number >= 0 && number < SIM_REPLICAS_MAX)
-            r->held[number] = r->led[number] = NULL;
-    }
-    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
-        int32_t number = number_at(r, place++, p, topics);
-        if (number < 0 || number >= SIM_REPLICAS_MAX || p->rep == NULL)
-            continue;
-        if (r->held[number] == NULL)
-            r->held[number] = p;
-        if (r->led[number] == NULL && p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep))
-            r->led[number] = p;
-    }
-}
-
-void sim_replicas_release(struct sim_replicas *r)
-{
-    (void)kb_free(r->places);
-    *r = (struct sim_replicas){0};
-}
-
 static bool is_damaged(const struct rep *r)
 {
     return r->log_state == REP_LOG_DAMAGED || r->must_drop;
 }
 
-void sim_probe_replica(const struct node_partition *p, uint8_t ret_topic_id[16],
-                       struct sim_replica_view *ret)
+static inline void take_view(const struct node_partition *p, struct sim_replica_view *ret)
 {
     const struct rep *r = p->rep;
-    memcpy(ret_topic_id, p->topic_id.bytes, 16);
     ret->open = p->state == NODE_PARTITION_OPEN;
     ret->leader = r->state == REP_LEADER;
     ret->cutting = r->state == REP_TRUNCATING;
@@ -150,6 +103,79 @@ void sim_probe_replica(const struct node_partition *p, uint8_t ret_topic_id[16],
     ret->end = log_end_offset(p->log);
     ret->epochs = (const struct sim_epoch_entry *)p->log->epochs.entries;
     ret->epoch_count = p->log->epochs.count;
+}
+
+void sim_probe_replica(const struct node_partition *p, uint8_t ret_topic_id[16],
+                       struct sim_replica_view *ret)
+{
+    memcpy(ret_topic_id, p->topic_id.bytes, 16);
+    take_view(p, ret);
+}
+
+/* Whether the place had another replica, or none. The name of one follows from its topic id. */
+static bool take_place(struct sim_place *at, const struct node_partition *p,
+                       const struct sim_topics *topics)
+{
+    if (at->there == p && at->index == p->index && at->held == (p->rep != NULL) &&
+        memcmp(at->topic_id, p->topic_id.bytes, sizeof(at->topic_id)) == 0)
+        return false;
+    int32_t number = number_of(topics, p);
+    *at = (struct sim_place){.there = p,
+                             .index = p->index,
+                             .held = p->rep != NULL,
+                             .number = p->rep != NULL && number < SIM_REPLICAS_MAX ? number : -1};
+    memcpy(at->topic_id, p->topic_id.bytes, sizeof(at->topic_id));
+    return true;
+}
+
+static void number_places(struct sim_replicas *r)
+{
+    memset(r->held, 0, sizeof(r->held));
+    memset(r->led, 0, sizeof(r->led));
+    for (const struct sim_place *at = r->places; at < r->places + r->count; at++) {
+        if (at->number < 0)
+            continue;
+        if (r->held[at->number] == NULL)
+            r->held[at->number] = at->there;
+        if (r->led[at->number] == NULL && at->view.open && at->view.leader)
+            r->led[at->number] = at->there;
+    }
+}
+
+void sim_replicas_find(struct sim_replicas *r, const struct node *n,
+                       const struct sim_topics *topics)
+{
+    size_t place = 0;
+    bool others = false, roles = false;
+    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+        if (place == r->count) {
+            kb_array_reserve(r->places, r->count, r->capacity);
+            r->places[r->count++] = (struct sim_place){0};
+        }
+        struct sim_place *at = &r->places[place++];
+        struct sim_replica_view view = {0};
+        others |= take_place(at, p, topics);
+        if (at->number < 0)
+            continue;
+        take_view(p, &view);
+        if (!sim_replica_view_differs(&at->view, &view))
+            continue;
+        roles |= view.open != at->view.open || view.leader != at->view.leader;
+        at->view = view;
+        r->moved |= UINT64_C(1) << at->number;
+    }
+    others |= place != r->count;
+    r->count = place;
+    if (others)
+        r->moved = UINT64_MAX;
+    if (others || roles)
+        number_places(r);
+}
+
+void sim_replicas_release(struct sim_replicas *r)
+{
+    (void)kb_free(r->places);
+    *r = (struct sim_replicas){0};
 }
 
 size_t sim_probe_damaged(const struct node *n)

@@ -31,11 +31,15 @@ struct node_partition;
 struct sim_replicas {
     const struct node_partition *held[SIM_REPLICAS_MAX]; /* NULL: has none */
     const struct node_partition *led[SIM_REPLICAS_MAX];
+    /* Bit n: a walk found that replica changed. Who has looked at it clears the bit. */
+    uint64_t moved;
     struct sim_place {
         const struct node_partition *there;
         uint8_t topic_id[16];
         int32_t index;
-        int32_t number; /* -1: not of the run */
+        int32_t number; /* -1: not of the run, or not held */
+        bool held;
+        struct sim_replica_view view; /* at the last walk; its epochs are not to be read */
     } * places;
     size_t count, capacity;
 };
