@@ -102,7 +102,7 @@ __attribute__((target("sse4.2"))) static uint32_t three_streams(uint32_t crc, co
             uint64_t vc = 0;
             memcpy(&va, p + i, 8);
             memcpy(&vb, p + LANE_BYTES + i, 8);
-            memcpy(&vc, p + 2 * LANE_BYTES + i, 8);
+            memcpy(&vc, p + (size_t)2 * LANE_BYTES + i, 8);
             a = _mm_crc32_u64(a, va);
             b = _mm_crc32_u64(b, vb);
             c = _mm_crc32_u64(c, vc);
