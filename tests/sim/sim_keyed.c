@@ -33,6 +33,7 @@ struct sim_keyed {
     struct sim_producer *producer;
     struct sim_log logs[SIM_CLUSTER_NODES_MAX];
     bool asking, created;
+    int64_t highest; /* of the high watermarks seen so far */
 };
 
 static int64_t now_ms(const struct sim_keyed *k)
@@ -174,13 +175,15 @@ static void look_at_node(struct sim_keyed *k, uint32_t node)
     sim_log_release(log);
     sim_log_refresh(log, disk, DIR, false);
     /* Who copies what others have cleaned lacks values whose successors it has not yet; and who has
-     * just started knows a high watermark of before its own cleaning (seed 693872). */
+     * just started knows a high watermark of before its own cleaning (seed 693872). The one that it
+     * copied from may be damaged or down by now (seed 870979). */
     for (uint32_t i = 0; i < sim_cluster_nodes(k->options.cluster); i++) {
         int64_t other = high_watermark(k, i);
-        if (sim_log_end(log) < other)
-            return;
         bound = other > bound ? other : bound;
     }
+    k->highest = bound > k->highest ? bound : k->highest;
+    if (sim_log_end(log) < k->highest)
+        return;
     if (sim_cluster_was_replaced(k->options.cluster, node))
         sim_compact_check_replaced(k->check, node);
     sim_compact_check_begin(k->check, node, bound);
