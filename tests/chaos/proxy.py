@@ -61,11 +61,13 @@ class Proxy:
         pair = (writer, up_writer)
         self.writers.update(pair)
         keys = {}
+        pumps = [asyncio.ensure_future(self.pump(reader, up_writer, keys, True)),
+                 asyncio.ensure_future(self.pump(up_reader, writer, keys, False))]
         try:
-            await asyncio.wait([asyncio.ensure_future(self.pump(reader, up_writer, keys, True)),
-                                asyncio.ensure_future(self.pump(up_reader, writer, keys, False))],
-                               return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
         finally:
+            for pump in pumps:
+                pump.cancel()
             for w in pair:
                 self.writers.discard(w)
                 self.reset(w)
