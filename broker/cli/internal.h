@@ -7,7 +7,7 @@
 #include <jansson.h>
 #include <netdb.h>
 
-#include "broker/cli/args.h"
+#include "broker/cli/util/args.h"
 #include "broker/cli/cli.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"

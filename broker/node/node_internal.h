@@ -8,11 +8,11 @@
 
 #include <uthash.h>
 
-#include "broker/node/client.h"
-#include "broker/node/events.h"
-#include "broker/node/link.h"
+#include "broker/node/request/client.h"
+#include "broker/node/base/events.h"
+#include "broker/node/peer/link.h"
 #include "broker/node/node.h"
-#include "broker/node/partition.h"
+#include "broker/node/partition/partition.h"
 #include "coordinator/groups/clock.h"
 #include "coordinator/metadata/controller.h"
 #include "coordinator/metadata/image.h"
@@ -33,10 +33,10 @@
 #include "proto/kafka/batch.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
-#include "replication/log/dir.h"
-#include "replication/log/epochs.h"
+#include "replication/log/dir/dir.h"
+#include "replication/log/format/epochs.h"
 #include "replication/log/log.h"
-#include "replication/log/producers.h"
+#include "replication/log/format/producers.h"
 #include "replication/replica/replica.h"
 
 #define NODE_OFFSETS_TOPIC "__consumer_offsets"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "broker/server/internal.h"
-#include "broker/server/log_sink.h"
+#include "broker/server/base/log_sink.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"

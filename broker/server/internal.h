@@ -4,12 +4,12 @@
 #include <sys/queue.h>
 
 #include "broker/server/env.h"
-#include "broker/server/file.h"
-#include "broker/server/lane.h"
-#include "broker/server/mailbox.h"
-#include "broker/server/resolve.h"
-#include "broker/server/timer.h"
-#include "broker/server/worker.h"
+#include "broker/server/disk/file.h"
+#include "broker/server/disk/lane.h"
+#include "broker/server/base/mailbox.h"
+#include "broker/server/net/resolve.h"
+#include "broker/server/base/timer.h"
+#include "broker/server/disk/worker.h"
 
 /* What the pieces of srv_env share: the loop's state, and connections. Only the loop touches it;
  * files, lanes, workers and the mailbox lock their own parts. */

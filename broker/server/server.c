@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "broker/server/env.h"
-#include "broker/server/log_sink.h"
-#include "broker/server/port_holder.h"
+#include "broker/server/base/log_sink.h"
+#include "broker/server/net/port_holder.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"

@@ -3,7 +3,7 @@
 
 #include <stdint.h>
 
-#include "broker/server/config.h"
+#include "broker/server/config/config.h"
 #include "proto/base/env.h"
 
 /* One broker process: log, limits, signals, environment, and in it a service, which is the node

@@ -3,7 +3,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
-#include "replication/log/compact.h"
+#include "replication/log/compact/compact.h"
 #include "replication/log/impl.h"
 
 enum { CLEAN_SEGMENTS_MAX = 16 }; /* per pass: the lane is not held up for long */

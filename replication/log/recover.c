@@ -8,7 +8,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"
-#include "replication/log/compact.h"
+#include "replication/log/compact/compact.h"
 
 /* Order of work: leftovers → what the small files say → closed segments, oldest first → the newest
  * one → judgement. A first try trusts indexes and the clean marker (`trust`); whatever contradicts

@@ -2,7 +2,7 @@
 #define LOG_RECOVER_H
 
 #include "replication/log/log.h"
-#include "replication/log/scan.h"
+#include "replication/log/format/scan.h"
 
 /* Recovery and creation of a log's directory, inside jobs. Shares nothing with the loop: inputs are
  * borrowed for the run, outputs owned by this object until taken or released.

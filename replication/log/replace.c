@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mutant.h"
-#include "replication/log/compact.h"
+#include "replication/log/compact/compact.h"
 #include "replication/log/impl.h"
 
 struct replace {

@@ -4,7 +4,7 @@
 
 #include "replication/log/impl.h"
 #include "replication/log/recover.h"
-#include "replication/log/scan.h"
+#include "replication/log/format/scan.h"
 
 struct log_scrub_op {
     struct log_job j;

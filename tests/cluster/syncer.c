@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/server/sync.h"
+#include "broker/server/disk/sync.h"
 
 enum { RECORD_BYTES = 300, FILES = 7 };
 

@@ -1,8 +1,8 @@
 #ifndef TESTS_CRASH_STORE_H
 #define TESTS_CRASH_STORE_H
 
-#include "replication/log/dir.h"
-#include "replication/log/dir_internal.h"
+#include "replication/log/dir/dir.h"
+#include "replication/log/dir/dir_internal.h"
 #include "tests/crash/crash.h"
 #include "tests/unit/log/log_world.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "proto/kafka/batch.h"
-#include "replication/log/compact.h"
-#include "replication/log/head.h"
+#include "replication/log/compact/compact.h"
+#include "replication/log/format/head.h"
 #include "tests/crash/store.h"
 #include "tests/crash/crash_main.h"
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "proto/base/err.h"
-#include "replication/log/epochs.h"
-#include "replication/log/head.h"
+#include "replication/log/format/epochs.h"
+#include "replication/log/format/head.h"
 #include "tests/crash/crash_main.h"
 #include "tests/unit/log/log_world.h"
 

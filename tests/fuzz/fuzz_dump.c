@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/cli/dump.h"
+#include "broker/cli/dump/dump.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/input.h"
 

@@ -2,8 +2,8 @@
  * message of the consensus core also goes through its own wire form. */
 #include <string.h>
 
-#include "broker/node/frame.h"
-#include "broker/node/quorum.h"
+#include "broker/node/peer/frame.h"
+#include "broker/node/quorum/quorum.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/mutate.h"

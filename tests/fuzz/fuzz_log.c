@@ -5,9 +5,9 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
-#include "replication/log/epochs.h"
-#include "replication/log/index.h"
-#include "replication/log/producers.h"
+#include "replication/log/format/epochs.h"
+#include "replication/log/format/index.h"
+#include "replication/log/format/producers.h"
 #include "tests/fuzz/input.h"
 
 static void epochs(const uint8_t *data, size_t size)

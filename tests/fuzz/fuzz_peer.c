@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/node/frame.h"
+#include "broker/node/peer/frame.h"
 #include "coordinator/raft/raft.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"

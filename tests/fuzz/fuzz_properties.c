@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "broker/server/config.h"
+#include "broker/server/config/config.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/input.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/api/api.h"
-#include "broker/node/frame.h"
+#include "broker/node/peer/frame.h"
 #include "coordinator/raft/raft.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"

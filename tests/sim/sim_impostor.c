@@ -1,6 +1,6 @@
 #include "tests/sim/sim_impostor.h"
 
-#include "broker/node/frame.h"
+#include "broker/node/peer/frame.h"
 #include "tests/sim/sim_cluster_private.h"
 #include "tests/sim/sim_net.h"
 

@@ -6,7 +6,7 @@
 
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
-#include "replication/log/head.h"
+#include "replication/log/format/head.h"
 
 struct reading {
     struct sim_log *log;

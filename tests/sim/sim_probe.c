@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "broker/node/node_internal.h"
-#include "broker/node/quorum.h"
+#include "broker/node/quorum/quorum.h"
 #include "coordinator/raft/core.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
-#include "replication/log/dir_text.h"
+#include "replication/log/dir/dir_text.h"
 #include "replication/log/impl.h"
 #include "replication/replica/internal.h"
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/cli/dump.h"
+#include "broker/cli/dump/dump.h"
 #include "proto/base/env.h"
 #include "proto/cluster/metadata.pb-c.h"
 #include "tests/unit/log/log_world.h"

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/cli/conn.h"
+#include "broker/cli/client/conn.h"
 #include "tests/unit/unit.h"
 
 /* In place of libc's: every name has the addresses 127.0.0.1 and 127.0.0.2, and they are known at

@@ -3,7 +3,7 @@
 
 #include "proto/base/prng.h"
 #include "proto/kafka/batch.h"
-#include "replication/log/compact.h"
+#include "replication/log/compact/compact.h"
 #include "tests/sim/sim_disk.h"
 
 /* A log of random batches on a simulated disk, and all of its content in memory. */

@@ -6,9 +6,9 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "replication/log/compact_map.h"
-#include "replication/log/head.h"
-#include "replication/log/index.h"
+#include "replication/log/compact/compact_map.h"
+#include "replication/log/format/head.h"
+#include "replication/log/format/index.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_world.h"
 #include "tests/unit/log/compact_kit.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replication/log/compact.h"
-#include "replication/log/compact_map.h"
+#include "replication/log/compact/compact.h"
+#include "replication/log/compact/compact_map.h"
 #include "tests/unit/unit.h"
 
 START_TEST(plan__ratio_lags_and_odd_checkpoints)

@@ -6,7 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/prng.h"
-#include "replication/log/epochs.h"
+#include "replication/log/format/epochs.h"
 #include "replication/log/log.h"
 #include "tests/unit/unit.h"
 

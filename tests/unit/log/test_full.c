@@ -3,8 +3,8 @@
 
 #include "proto/base/err.h"
 #include "proto/base/log.h"
-#include "replication/log/dir.h"
-#include "replication/log/producers.h"
+#include "replication/log/dir/dir.h"
+#include "replication/log/format/producers.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 

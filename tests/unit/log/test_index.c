@@ -6,7 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/prng.h"
-#include "replication/log/index.h"
+#include "replication/log/format/index.h"
 #include "tests/unit/unit.h"
 
 struct plain {

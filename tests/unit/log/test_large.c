@@ -2,7 +2,7 @@
 #include <time.h>
 
 #include "proto/base/err.h"
-#include "replication/log/head.h"
+#include "replication/log/format/head.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 

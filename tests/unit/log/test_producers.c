@@ -8,7 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
-#include "replication/log/producers.h"
+#include "replication/log/format/producers.h"
 #include "tests/unit/unit.h"
 
 static const struct log_producers_config config = {.expiration_ms = 1000, .count_max = 100};

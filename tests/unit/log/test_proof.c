@@ -3,8 +3,8 @@
 
 #include "proto/base/err.h"
 #include "proto/kafka/batch.h"
-#include "replication/log/epochs.h"
-#include "replication/log/head.h"
+#include "replication/log/format/epochs.h"
+#include "replication/log/format/head.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 

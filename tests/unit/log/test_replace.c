@@ -6,7 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/kafka/batch.h"
-#include "replication/log/compact.h"
+#include "replication/log/compact/compact.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 

@@ -8,7 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
 #include "proto/kafka/batch.h"
-#include "replication/log/compact.h"
+#include "replication/log/compact/compact.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 

@@ -1,6 +1,6 @@
 /* The ring of recent events: people look at it after a failover. It keeps the newest, counts the
  * partitions of one cause into one event, and never grows. */
-#include "broker/node/events.h"
+#include "broker/node/base/events.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Peer frames: any bit that flips on the way is found, and a frame of a broker that sends no check
  * is taken. */
-#include "broker/node/frame.h"
+#include "broker/node/peer/frame.h"
 #include "coordinator/metadata/image.h"
 #include "proto/base/err.h"
 #include "tests/unit/unit.h"

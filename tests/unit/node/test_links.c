@@ -2,7 +2,7 @@
  * 1.4), and what counts as a sign that it still leads (3.7). */
 #include <string.h>
 
-#include "broker/node/frame.h"
+#include "broker/node/peer/frame.h"
 #include "broker/node/node_internal.h"
 #include "proto/base/log.h"
 #include "replication/log/impl.h"

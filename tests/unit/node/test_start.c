@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "broker/node/node_internal.h"
-#include "broker/node/quorum.h"
+#include "broker/node/quorum/quorum.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"
 #include "tests/unit/unit.h"

@@ -2,7 +2,7 @@
  * then are again. Whatever a directory has forgotten or never knew, it overrules nobody who knows.
  */
 #include "broker/api/api.h"
-#include "broker/node/quorum.h"
+#include "broker/node/quorum/quorum.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "broker/server/config.h"
-#include "broker/server/properties.h"
+#include "broker/server/config/config.h"
+#include "broker/server/config/properties.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "tests/unit/unit.h"

@@ -12,8 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/server/log_sink.h"
-#include "broker/server/port_holder.h"
+#include "broker/server/base/log_sink.h"
+#include "broker/server/net/port_holder.h"
 #include "broker/server/server.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

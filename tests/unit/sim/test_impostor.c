@@ -2,7 +2,7 @@
  * the hello, or the request behind it, must not. */
 #include "tests/sim/sim_impostor.h"
 
-#include "broker/node/frame.h"
+#include "broker/node/peer/frame.h"
 #include "tests/unit/unit.h"
 
 #define PORT 9093

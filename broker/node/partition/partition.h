@@ -1,0 +1,333 @@
+#ifndef NODE_PARTITION_H
+#define NODE_PARTITION_H
+
+/* The replicas of this broker: their logs, who writes to and reads from them, and how they are
+ * copied. Part of node_internal.h. */
+
+#include <uthash.h>
+
+#include "broker/node/peer/link.h"
+#include "coordinator/metadata/image.h"
+#include "coordinator/metadata/topic_config.h"
+#include "proto/base/arena.h"
+#include "proto/kafka/batch.h"
+#include "proto/kafka/error.h"
+#include "replication/log/dir/dir.h"
+#include "replication/log/format/epochs.h"
+#include "replication/log/log.h"
+#include "replication/replica/replica.h"
+
+struct node_fetcher_entry;
+struct node_group;
+
+/* ---- partition.c, produce.c, read.c ---- */
+
+struct node_append_op;
+struct node_fetch_wait;
+
+struct node_delete_op;
+struct node_pending_fx;
+struct node_refused;
+struct follow;
+struct node_partition_key {
+    uint8_t topic_id[16];
+    int32_t index;
+};
+enum node_partition_state {
+    NODE_PARTITION_MISSING, /* no log yet */
+    NODE_PARTITION_CREATING,
+    NODE_PARTITION_CREATED, /* made; the directory's record of creations is being written (8.2) */
+    NODE_PARTITION_OPENING, /* creation or recovery under way */
+    NODE_PARTITION_OPEN,
+    NODE_PARTITION_FAILED, /* its disk failed; serves nothing */
+    NODE_PARTITION_CLOSING,
+};
+
+struct node_partition {
+    struct node *node;
+    struct kb_uuid topic_id;
+    char *topic;
+    int32_t index;
+    enum node_partition_state state;
+    struct log *log;          /* NULL while opening */
+    struct rep *rep;          /* NULL while opening */
+    bool assigned;            /* this broker is a replica by the committed image */
+    enum log_state log_state; /* what recovery found */
+    int64_t reported_end;     /* found end and epoch */
+    int32_t reported_epoch;
+    int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
+    struct log_dir_log *dir_log;
+    bool leaving;         /* its topic is gone */
+    bool set_aside;       /* leaving: rename, do not delete */
+    bool resetting;       /* the log is being made anew after damage */
+    bool in_line;         /* its log is to be made, or to go, when its turn comes */
+    int64_t first_offset; /* of the log to be made */
+    TAILQ_ENTRY(node_partition) line_entries;
+    uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
+    bool no_space;     /* it failed on a full disk */
+    uint64_t rep_deadline_ms;
+    struct kb_view told_producers; /* by the answer being taken: what a reset begins with */
+    int64_t cut_to;                /* a truncation or reset under way */
+    struct kb_buf cut_producers;   /* of a reset */
+    bool cut_is_reset;
+    uint32_t cut_lowers; /* marks that are not yet on the disk, as bits */
+    bool cut_set_aside;
+    bool start_flushing;
+    int64_t start_flushing_to;
+    int64_t start_flushed;   /* durable log start */
+    uint64_t start_retry_ms; /* a full disk: again then; 0 = no */
+    uint64_t cut_retry_ms;
+    int32_t last_leader;
+    int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
+    uint64_t led_since_ms;
+    struct {
+        int64_t producer_id;
+        uint64_t seen_ms; /* 0: none */
+    } gap;                /* in a producer's sequences, that may have another reason (produce.c) */
+    bool leads_groups;
+    int8_t compression; /* of the topic, as last looked up; -1 = producer's */
+    bool running;       /* effects are being carried out */
+    TAILQ_HEAD(, node_pending_fx) pending_fx;
+    bool propose;                             /* rep_proposal is to be sent */
+    enum rep_report report;                   /* standing report to the controller */
+    uint64_t report_ms;                       /* not before */
+    bool hand_over;                           /* ask for another leader once */
+    TAILQ_HEAD(, node_append_op) retry_waits; /* appends that wait for space, in order */
+    TAILQ_HEAD(, node_refused) refused;       /* refused.c */
+    size_t refused_count;
+    TAILQ_HEAD(, node_delete_op) delete_waits;
+    LIST_HEAD(, follow) follows; /* replicate.c: links that follow this partition */
+    struct node_partition_key key;
+    TAILQ_HEAD(, node_append_op)
+    produce_waits; /* by last offset, acks waiting for durability or HW */
+    TAILQ_HEAD(, node_fetch_wait) fetch_waits; /* client fetches parked on this partition */
+    struct node_group *group; /* groups.c: shard, when this is a led __consumer_offsets partition */
+    struct node_fetcher_entry *fetch_entry; /* fetcher.c */
+    struct {
+        int64_t offset;
+        int32_t leader_epoch;
+        uint64_t first_ms, last_ms; /* last_ms 0: none */
+    } unreadable;                   /* where the leader's reads fail (scrub.c) */
+    uint32_t scrub_round;           /* the last one that met it */
+    bool compaction_failed;         /* the last one: others come first */
+    bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
+    uint32_t retention_round;       /* likewise */
+    struct meta_log_config config;  /* the topic's, as of configs_changed == config_seen */
+    uint64_t config_seen;           /* 0: look it up again */
+    UT_hash_handle hh;              /* by (topic id, index) */
+};
+
+/* Open what the directory holds; node_recovered() runs when all of it is open. */
+void node_partitions_start(struct node *n, const struct log_dir_found *found);
+void node_partitions_refresh_all(struct node *n); /* the committed image changed widely */
+/* Some topics were removed, or have other settings. */
+void node_partitions_refresh_topics(struct node *n, const struct meta_delta *delta);
+void node_partition_refresh(struct node_partition *p);
+/* New in the image. */
+void node_partitions_adopt(struct node *n, const struct kb_uuid *topic_id, int32_t index);
+void node_partition_create_again(struct node_partition *p, int64_t first_offset);
+/* Its log is damaged and closed: rename it, then make another one that begins at cut_to. */
+void node_partition_set_aside(struct node_partition *p);
+/* Its log found no space to be recovered or set aside. */
+void node_partition_try_again(struct node_partition *p);
+void node_partition_start_moved(struct node_partition *p);
+void node_partition_start_forget(struct node_partition *p); /* its log was reset */
+void node_pending_fx_free(struct node_partition *p);
+void node_creations_record(struct node *n);
+extern const struct log_handler node_partition_log_handler;
+void node_partitions_tick(struct node *n, uint64_t now_ms);
+void node_partitions_close(struct node *n,
+                           void (*done)(struct node *)); /* clean: sync and write indexes */
+void node_partitions_free(struct node *n);
+/* NULL when this broker holds no such replica. */
+struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
+                                           int32_t index);
+/* The same by name, for the time before the image tells ids: looks at all of them. */
+struct node_partition *node_partition_find_named(struct node *n, struct kw_str topic,
+                                                 int32_t index);
+/* What registration reports about each log (rule 8.3); arena-allocated. */
+void node_partitions_report(struct node *n, struct kb_arena *arena,
+                            Kvorum__PeerLogReport ***ret_items, size_t *ret_count);
+/* Run replica effects (role changes, HW moves, proposals, truncations, wake-ups). */
+void node_partition_run(struct node_partition *p, const struct rep_effects *fx);
+/* What the log holds from this offset on, in this generation, is not what was written (10.4). p may
+ * be NULL: it left meanwhile. */
+void node_partition_damaged(struct node_partition *p, uint32_t generation, int64_t from);
+/* produce.c */
+void node_produce_check(struct node_partition *p);
+void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason);
+void node_produce_expire(struct node_partition *p, uint64_t now_ms);
+void node_produce_retry(struct node_partition *p);
+/* retention.c: retention, compaction, expiry */
+void node_retention_tick(struct node *n, uint64_t now_ms);
+void node_retention_free(struct node *n);
+/* p has a new log: a compaction under way is of the former one. */
+void node_retention_forget(struct node_partition *p);
+/* scrub.c: closed segments are read now and then, to find what has gone bad */
+void node_scrub_tick(struct node *n, uint64_t now_ms);
+void node_scrub_free(struct node *n);
+/* A read of p's log for a client, a follower or a group shard ended with this result. Damage, and
+ * errors that stay, are acted on: p may lead no more when this returns. */
+void node_scrub_read_ended(struct node_partition *p, const struct log_read *r, int result);
+
+/* One batch for one partition. done runs exactly once, maybe before node_append returns. */
+/* Which batch of an idempotent producer; producer_id -1: of another. */
+struct node_sequence {
+    int64_t producer_id;
+    int16_t producer_epoch;
+    int32_t base_sequence;
+};
+struct node_append_op {
+    struct node_partition *partition; /* set by the caller */
+    struct kb_block *block; /* borrowed for the call; holds exactly one batch at position */
+    size_t position;
+    size_t size;
+    int16_t acks; /* -1, 0, 1 */
+    uint32_t timeout_ms;
+    bool internal;     /* written by this broker itself (groups): batch is trusted */
+    bool zstd_allowed; /* Produce v7 and up */
+    void (*done)(struct node_append_op *op);
+    /* Results. */
+    enum kw_error error;
+    const char *error_text; /* static or NULL */
+    int64_t base_offset;    /* -1 on error */
+    int64_t last_offset;
+    int64_t log_append_time_ms;
+    int64_t log_start_offset;
+    uint64_t unpacked_bytes; /* known when node_append returns */
+    struct kw_bad_record bad_records[KW_BATCH_BAD_RECORDS_MAX];
+    int32_t bad_records_count;
+    /* Private. */
+    int32_t leader_epoch_;
+    bool waiting_;
+    bool retrying_;
+    uint64_t deadline_ms_;
+    struct kb_block *block_;
+    size_t position_;
+    size_t size_;
+    struct node_sequence sequence_;
+    TAILQ_ENTRY(node_append_op) waits_;
+};
+void node_append(struct node_append_op *op);
+
+/* ---- refused.c: idempotent producers whose batch was refused for a passing reason
+ * ------------------ */
+
+enum { NODE_SENT_AGAIN_MS = 2000 }; /* in which a producer sends again, if it is told to */
+void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
+                      enum kw_error error);
+/* When this very batch was refused here, if that was not long ago; else 0. */
+uint64_t node_refused_since(struct node_partition *p, const struct node_sequence *sequence);
+/* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */
+enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
+/* This batch is in the log: what was refused up to it has come again. */
+void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence);
+void node_refused_expire(struct node_partition *p, uint64_t now_ms);
+void node_refused_free(struct node_partition *p);
+
+/* The caller goes away (connection closed): done will not run any more; the data stays. */
+void node_append_cancel(struct node_append_op *op);
+
+/* One client read. done runs exactly once, maybe before node_read returns. */
+struct node_read_op {
+    struct node_partition *partition;
+    int64_t offset;
+    uint32_t max_bytes;
+    bool min_one;                 /* a first batch above max_bytes is returned whole */
+    int32_t current_leader_epoch; /* -1 = unchecked */
+    int32_t last_fetched_epoch;   /* -1 = unchecked */
+    void (*done)(struct node_read_op *op);
+    enum kw_error error;
+    struct kb_chain records; /* taken over by the caller */
+    bool more;               /* lies behind these, and can be read, too */
+    int64_t high_watermark;
+    int64_t last_stable_offset;
+    int64_t log_start_offset;
+    int32_t diverging_epoch; /* -1 = none */
+    int64_t diverging_end_offset;
+    bool no_memory; /* there may be records, but they cannot be brought from the disk now */
+    /* Private. */
+    struct log_read log_read;
+    bool pending_;
+};
+void node_read(struct node_read_op *op);
+/* The caller goes away: done will not run any more. Records not taken over are the caller's still.
+ */
+void node_read_cancel(struct node_read_op *op);
+
+/* DeleteRecords of one partition (rule 10.3). done runs exactly once, maybe before
+ * node_delete_records returns. */
+struct node_delete_op {
+    struct node_partition *partition;
+    int64_t offset; /* -1 = the high watermark */
+    uint32_t timeout_ms;
+    void (*done)(struct node_delete_op *op);
+    enum kw_error error;
+    int64_t low_watermark; /* -1 on error */
+    int32_t leader_epoch_;
+    bool waiting_;
+    uint64_t deadline_ms_;
+    TAILQ_ENTRY(node_delete_op) waits_;
+};
+void node_delete_records(struct node_delete_op *op);
+void node_delete_cancel(struct node_delete_op *op);
+void node_deletes_check(struct node_partition *p);    /* done, or too late */
+void node_deletes_fail_all(struct node_partition *p); /* the epoch ended (1.5) */
+
+/* A parked client fetch: fn runs (as a new event) when the partition's HW, leader, epoch or start
+ * changed; once per registration. */
+struct node_fetch_wait {
+    struct node_partition *partition;
+    void (*fn)(struct node_fetch_wait *w);
+    bool registered;
+    TAILQ_ENTRY(node_fetch_wait) entries;
+};
+void node_fetch_wait_add(struct node_partition *p, struct node_fetch_wait *w);
+void node_fetch_wait_remove(struct node_fetch_wait *w);
+void node_partition_wake(struct node_partition *p); /* calls all waits */
+
+/* Leader checks and bounds for ListOffsets, OffsetForLeaderEpoch, DeleteRecords: KW_NONE or the
+ * error to answer. */
+enum kw_error node_partition_check_leader(struct node_partition *p, int32_t current_leader_epoch);
+
+/* ---- told_epochs.c --------------------------------------------------------------------------- */
+
+enum { NODE_EPOCHS_TOLD_MAX = 10000 }; /* in one answer to a follower */
+
+/* Put them into the item, in memory of the arena. False: no room there. */
+bool node_epochs_tell(const struct log_epochs *epochs, struct kb_arena *arena,
+                      Kvorum__FetchResponse__Item *item);
+/* What the item tells of epochs before `end`, if its records (whole batches) do not tell it as
+ * well; otherwise nothing. ret is overwritten. */
+void node_epochs_hidden(const Kvorum__FetchResponse__Item *item, struct kb_view records,
+                        int64_t end, struct log_epochs *ret);
+
+/* ---- replicate.c: leader side of peer fetches; fetcher.c: follower side -------------------------
+ */
+
+void node_replicate_fetch(struct node *n, const struct node_message *msg);   /* FetchRequest */
+void node_replicate_durable(struct node *n, const struct node_message *msg); /* DurableReport */
+void node_replicate_link_closed(struct node *n, struct node_link *l);
+void node_replicate_link_free(struct node_link *l);
+/* When the node polled last, if its newest word on this partition is that it follows us in the
+ * present epoch; 0: it is not. */
+uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_id);
+/* When it last said so: each poll repeats what its link remembers. 0: not on this link (a number),
+ * not in the present epoch, or in another life than the image's (3.7). */
+uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link);
+void node_replicate_forget(struct node_partition *p); /* role changed, or it leaves */
+void node_replicate_wake(
+    struct node_partition *p); /* data written or HW moved: answer parked polls */
+void node_fetcher_assign(struct node_partition *p); /* follow where the replica says */
+/* The replica follows this broker, which has answered lately, and not that it leads no more. */
+bool node_fetcher_is_answered(const struct node_partition *p, int32_t leader);
+void node_fetcher_kick(struct node_partition *p);
+void node_fetcher_space(struct node_partition *p); /* the log takes appends again */
+void node_fetcher_forget(struct node_partition *p);
+void node_fetcher_link_open(struct node *n, struct node_peer *peer);
+void node_fetcher_link_closed(struct node *n, struct node_peer *peer);
+void node_fetcher_disk(struct node *n);              /* n->disk_stalled changed: tell the leaders */
+void node_fetcher_durable(struct node_partition *p); /* the log's durable end or generation moved */
+void node_fetcher_free(struct node *n);
+
+#endif
