@@ -58,6 +58,8 @@ static const char *const TIMESTAMP[] = {"CreateTime", "LogAppendTime", NULL};
                  .doc = (doc_)},                                                                   \
         .allowed = (words_)                                                                        \
     }
+#define NO_TIERS " No effect: Kvorum has no tiered storage."
+#define NO_THROTTLE " No effect: Kvorum does not throttle replication."
 #define FOREVER "9223372036854775807"
 
 static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
@@ -80,6 +82,9 @@ static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
     [META_DELETE_RETENTION_MS] = LONG_KEY(
         "delete.retention.ms", "86400000", 0, "log.cleaner.delete.retention.ms",
         "How long delete markers (null values) stay in a compacted topic, in milliseconds."),
+    [META_DEAD_LETTER_QUEUE_ENABLE] = BOOL_KEY("errors.deadletterqueue.group.enable", NULL,
+                                               "Lets share groups use the topic as a dead-letter "
+                                               "queue. No effect: Kvorum has no share groups."),
     [META_FILE_DELETE_DELAY_MS] =
         LONG_KEY("file.delete.delay.ms", "60000", 0, "log.segment.delete.delay.ms",
                  "Wait before the file of a removed segment is deleted, in milliseconds."),
@@ -98,21 +103,25 @@ static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
                                "Time after which a partition is synced, in milliseconds."),
     [META_FOLLOWER_THROTTLED] =
         WORD_KEY("follower.replication.throttled.replicas", META_TYPE_LIST, "", NULL, NULL,
-                 "Replicas throttled at the follower: partition:broker pairs, or *."),
+                 "Replicas throttled at the follower: partition:broker pairs, or *." NO_THROTTLE),
     [META_INDEX_INTERVAL_BYTES] = INT_KEY("index.interval.bytes", "4096", 0, INT32_MAX,
                                           "log.index.interval.bytes",
                                           "Bytes of log per entry of the offset index."),
     [META_LEADER_THROTTLED] =
         WORD_KEY("leader.replication.throttled.replicas", META_TYPE_LIST, "", NULL, NULL,
-                 "Replicas throttled at the leader: partition:broker pairs, or *."),
+                 "Replicas throttled at the leader: partition:broker pairs, or *." NO_THROTTLE),
     [META_LOCAL_RETENTION_BYTES] =
         LONG_KEY("local.retention.bytes", "-2", -2, "log.local.retention.bytes",
-                 "Tiered storage: local bytes kept per partition; -2 means retention.bytes."),
+                 "Local bytes kept per partition; -2 means retention.bytes." NO_TIERS),
     [META_LOCAL_RETENTION_MS] = LONG_KEY("local.retention.ms", "-2", -2, "log.local.retention.ms",
-                                         "Tiered storage: local time kept; -2 means retention.ms."),
+                                         "Local time kept; -2 means retention.ms." NO_TIERS),
     [META_MAX_COMPACTION_LAG_MS] =
         LONG_KEY("max.compaction.lag.ms", FOREVER, 1, "log.cleaner.max.compaction.lag.ms",
                  "Longest time a record stays uncompacted, in milliseconds."),
+    [META_MAX_DECOMPRESSED_MESSAGE_BYTES] =
+        INT_KEY("max.decompressed.message.bytes", "2147483639", 1, 2147483639,
+                "max.decompressed.message.bytes",
+                "Largest record accepted in a compressed batch, after decompression."),
     [META_MAX_MESSAGE_BYTES] = INT_KEY("max.message.bytes", "1048588", 0, INT32_MAX,
                                        "message.max.bytes",
                                        "Largest record batch accepted, after compression."),
@@ -148,11 +157,16 @@ static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
          .max = INT32_MAX},
     [META_PREALLOCATE] = BOOL_KEY("preallocate", "log.preallocate",
                                   "Reserve the whole segment file when it is made."),
+    [META_REMOTE_COPY_LAG_BYTES] =
+        LONG_KEY("remote.copy.lag.bytes", "-1", -1, "log.remote.copy.lag.bytes",
+                 "Newer bytes that must exist before a segment is uploaded." NO_TIERS),
+    [META_REMOTE_COPY_LAG_MS] = LONG_KEY("remote.copy.lag.ms", "0", -1, "log.remote.copy.lag.ms",
+                                         "Age at which a segment is uploaded." NO_TIERS),
     [META_REMOTE_LOG_COPY_DISABLE] = BOOL_KEY("remote.log.copy.disable", NULL,
-                                              "Tiered storage: stop uploading."),
+                                              "Stop uploading segments." NO_TIERS),
     [META_REMOTE_LOG_DELETE_ON_DISABLE] =
         BOOL_KEY("remote.log.delete.on.disable", NULL,
-                 "Tiered storage: drop remote data when it is switched off."),
+                 "Delete remote data when remote storage is disabled." NO_TIERS),
     [META_REMOTE_STORAGE_ENABLE] = BOOL_KEY("remote.storage.enable", NULL,
                                             "Tiered storage; not available in Kvorum."),
     [META_RETENTION_BYTES] =

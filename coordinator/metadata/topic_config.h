@@ -23,6 +23,7 @@ enum meta_topic_key {
     META_COMPRESSION_TYPE,
     META_COMPRESSION_ZSTD_LEVEL,
     META_DELETE_RETENTION_MS,
+    META_DEAD_LETTER_QUEUE_ENABLE,
     META_FILE_DELETE_DELAY_MS,
     META_FLUSH_MESSAGES,
     META_FLUSH_MS,
@@ -32,6 +33,7 @@ enum meta_topic_key {
     META_LOCAL_RETENTION_BYTES,
     META_LOCAL_RETENTION_MS,
     META_MAX_COMPACTION_LAG_MS,
+    META_MAX_DECOMPRESSED_MESSAGE_BYTES,
     META_MAX_MESSAGE_BYTES,
     META_TIMESTAMP_AFTER_MAX_MS,
     META_TIMESTAMP_BEFORE_MAX_MS,
@@ -40,6 +42,8 @@ enum meta_topic_key {
     META_MIN_COMPACTION_LAG_MS,
     META_MIN_INSYNC_REPLICAS,
     META_PREALLOCATE,
+    META_REMOTE_COPY_LAG_BYTES,
+    META_REMOTE_COPY_LAG_MS,
     META_REMOTE_LOG_COPY_DISABLE,
     META_REMOTE_LOG_DELETE_ON_DISABLE,
     META_REMOTE_STORAGE_ENABLE,
@@ -115,13 +119,16 @@ struct meta_log_config {
     bool cleanup_delete;
     bool cleanup_compact;
     int8_t compression; /* -1 = as the producer has it, else Kafka's codec number (0 none … 4) */
-    int compression_level;
+    int compression_level; /* compression.{gzip,lz4,zstd}.level of that codec; otherwise 0 */
     int64_t delete_retention_ms;
     int64_t file_delete_delay_ms;
     int64_t flush_messages; /* 1 = strong topic */
     int64_t flush_ms;       /* INT64_MAX = never */
     int32_t index_interval_bytes;
     int32_t max_message_bytes;
+    /* Limit for one record of a compressed batch, not for the batch. Kafka rejects a larger record
+     * with INVALID_RECORD. */
+    int32_t max_decompressed_message_bytes;
     int64_t max_compaction_lag_ms;
     int64_t min_compaction_lag_ms;
     double min_cleanable_dirty_ratio;

@@ -166,6 +166,7 @@ void meta_log_config(const struct meta_image *image, const struct meta_topic *to
         .flush_ms = ask_long(&a, META_FLUSH_MS),
         .index_interval_bytes = ask_int(&a, META_INDEX_INTERVAL_BYTES),
         .max_message_bytes = ask_int(&a, META_MAX_MESSAGE_BYTES),
+        .max_decompressed_message_bytes = ask_int(&a, META_MAX_DECOMPRESSED_MESSAGE_BYTES),
         .max_compaction_lag_ms = ask_long(&a, META_MAX_COMPACTION_LAG_MS),
         .min_compaction_lag_ms = ask_long(&a, META_MIN_COMPACTION_LAG_MS),
         .min_cleanable_dirty_ratio = strtod(ask(&a, META_MIN_CLEANABLE_DIRTY_RATIO), NULL),

@@ -58,6 +58,12 @@ START_TEST(value_check__limits)
         {"leader.replication.throttled.replicas", "*", true},
         {"leader.replication.throttled.replicas", "0:1,1:2", true},
         {"leader.replication.throttled.replicas", "0:1,1", false},
+        {"errors.deadletterqueue.group.enable", "true", true},
+        {"max.decompressed.message.bytes", "1", true},
+        {"max.decompressed.message.bytes", "0", false},
+        {"max.decompressed.message.bytes", "2147483640", false},
+        {"remote.copy.lag.bytes", "-2", false},
+        {"remote.copy.lag.ms", "-1", true},
         {"remote.storage.enable", "true", false},
         {"remote.storage.enable", "false", true},
     };
@@ -160,6 +166,7 @@ START_TEST(log_config__is_typed)
     ck_assert_int_eq(c.flush_messages, 1);
     ck_assert_int_eq(c.flush_ms, INT64_MAX);
     ck_assert_int_eq(c.max_message_bytes, 1048588);
+    ck_assert_int_eq(c.max_decompressed_message_bytes, 2147483639);
     meta_log_config(t->committed, NULL, NULL, &c);
     ck_assert(!c.cleanup_compact && c.cleanup_delete);
     ck_assert_int_eq(c.compression, -1);
