@@ -1,7 +1,12 @@
 /* The table of sub-commands. Help pages come from it. */
 #include <locale.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/cli.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/command.h"
+#include "broker/cli/demo/demo.h"
+#include "broker/cli/dump/dump.h"
+#include "broker/cli/util/util.h"
 
 #define B(option) CLI_BIT(option)
 static const struct cli_command commands[] = {

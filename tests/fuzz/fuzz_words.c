@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/cli/util/args.h"
 #include "broker/cli/client/client.h"
-#include "broker/cli/util/format.h"
 #include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/topic.h"
+#include "broker/cli/command.h"
+#include "broker/cli/util/args.h"
+#include "broker/cli/util/format.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"
 #include "tests/fuzz/input.h"

@@ -7,7 +7,7 @@
 
 #include "proto/kafka/messages_table.h"
 
-enum { LINKS_MAX = 512, REFRESH_TRIES_MAX = 3 };
+enum { LINKS_MAX = 512 };
 
 /* ---- links ------------------------------------------------------------------------------------
  */
@@ -471,38 +471,4 @@ int cli_client_coordinator(struct cli_client *c, const char *group, int32_t *ret
 bool cli_client_knows(const struct cli_client *c, int32_t node_id)
 {
     return node_id >= 0 && find_link(c, node_id) < c->links_count_;
-}
-
-int cli_refresh_for(struct cli_client *c, const char *what, const char *const *names, size_t count)
-{
-    for (int tries = 0;; tries++) {
-        struct cli_request failed = {.node_id = CLI_ANY_NODE, .api_key = KW_API_METADATA};
-        bool missing = false;
-        failed.result = cli_client_refresh(c, NULL, -1);
-        if (failed.result < 0)
-            return cli_client_fail(c, what, &failed);
-        if (c->metadata->brokers_count == 0) {
-            cli_error(
-                "%s: the node that answered knows of no broker in service. See: kvorum status",
-                what);
-            return CLI_FAILED;
-        }
-        for (size_t i = 0; i < count; i++)
-            missing = missing || cli_client_topic(c, kw_str_of(names[i])) == NULL;
-        if (!missing || tries >= REFRESH_TRIES_MAX || !cli_client_pause(c))
-            return CLI_OK;
-    }
-}
-
-int cli_with_client(const struct cli_args *args, cli_client_fn *run)
-{
-    struct cli_client c;
-    struct kb_arena arena;
-    int r = cli_client_init(&c, args);
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
-    if (r == CLI_OK)
-        r = run(&c, &arena);
-    kb_arena_release(&arena);
-    cli_client_release(&c);
-    return r;
 }

@@ -1,7 +1,7 @@
 #ifndef CLI_CLIENT_H
 #define CLI_CLIENT_H
 
-#include "broker/cli/internal.h"
+#include "broker/cli/client/net.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
 
@@ -84,12 +84,6 @@ int cli_client_coordinator(struct cli_client *c, const char *group, int32_t *ret
 
 /* Is there a broker of this id? */
 bool cli_client_knows(const struct cli_client *c, int32_t node_id);
-/* All topics and brokers; when one of these names is missing, once more a little later: another
- * node may just have created it. CLI_OK, or the exit code, told on stderr. */
-int cli_refresh_for(struct cli_client *c, const char *what, const char *const *names, size_t count);
-/* Run a command with a client and an arena of its own. */
-typedef int cli_client_fn(struct cli_client *c, struct kb_arena *arena);
-int cli_with_client(const struct cli_args *args, cli_client_fn *run);
 
 /* Wait a little before the next attempt. False: the deadline is over. */
 bool cli_client_pause(struct cli_client *c);
@@ -112,53 +106,5 @@ struct cli_offset {
  * partition twice. patient: while leaders change ask again until the deadline. */
 void cli_offsets_fetch(struct cli_client *c, struct kb_arena *arena, struct cli_offset *list,
                        size_t count, bool patient);
-
-/* ---- describing what failed ---- */
-
-/* "node 2 (host:port)", or the list of all nodes for CLI_ANY_NODE. Valid until the next call. */
-const char *cli_client_name(const struct cli_client *c, int32_t node_id);
-/* Tell on stderr why this request failed, and give the exit code. what: "cannot list topics". */
-int cli_client_fail(struct cli_client *c, const char *what, const struct cli_request *request);
-/* Tell a Kafka error: "WHAT: message (NAME)", and give the exit code. message may be null. */
-int cli_kafka_fail(const char *what, int16_t error, struct kw_str message);
-int cli_kafka_exit(int16_t error);
-/* When metadata changes are stopped: say so on stderr (true). */
-bool cli_tell_no_quorum(const struct cli_args *args);
-
-/* The topic of the metadata at hand, or NULL and told on stderr, with the most similar name. */
-const struct kw_metadata_response_topic *cli_need_topic(const struct cli_client *c,
-                                                        const char *name);
-/* Send an admin command to any node and tell what went wrong. CLI_OK or the exit code. */
-int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
-              struct cli_request *request);
-/* For the timeout fields of requests: a little less than what is left. */
-int32_t cli_server_timeout_ms(const struct cli_client *c);
-/* --yes, or yes typed on a terminal. CLI_OK, CLI_FAILED (no), or CLI_USAGE without a terminal. */
-int cli_confirm(const struct cli_args *args, const char *question);
-
-/* ---- topics.c, configs.c ---- */
-
-/* The topics of the metadata at hand, by name. Free the array. */
-const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_client *c,
-                                                            bool internal, size_t *ret_count);
-/* "NAME=VALUE"; views into text. */
-void cli_split_config(const char *text, struct kw_str *ret_name, struct kw_str *ret_value);
-/* All configs of a topic: CLI_OK and *ret in the arena, or the exit code, told on stderr. */
-int cli_topic_configs(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                      const struct kw_describe_configs_response_result **ret);
-/* NULL when there is none of that name. */
-const struct kw_describe_configs_response_config *
-cli_config_find(const struct kw_describe_configs_response_result *all, const char *name);
-json_t *cli_config_json(const struct kw_describe_configs_response_config *w);
-bool cli_config_is_default(const struct kw_describe_configs_response_config *w);
-const char *cli_config_source(const struct kw_describe_configs_response_config *w);
-/* operation 0: set "NAME=VALUE"s, 1: unset "NAME"s. CLI_OK, or the exit code, told on stderr. */
-int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                     const char *const *entries, size_t count, int8_t operation);
-/* Tell that args->configs were refused, with the nearest name of one that does not exist. */
-void cli_config_fail(struct cli_client *c, const char *what, int16_t error, struct kw_str message);
-
-/* printf arguments for "%.*s". */
-#define CLI_STR(s) (int)(s).size, (s).data != NULL ? (s).data : ""
 
 #endif

@@ -1,7 +1,7 @@
 #ifndef CLI_CONN_H
 #define CLI_CONN_H
 
-#include "broker/cli/internal.h"
+#include "broker/cli/client/net.h"
 #include "broker/cli/client/loop.h"
 
 /* A connection that carries frames (int32 size, then bytes) on a loop. Never blocks: names are

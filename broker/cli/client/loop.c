@@ -8,7 +8,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/util/util.h"
 
 enum { WAIT_MS_MAX = 60000 };
 

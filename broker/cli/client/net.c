@@ -8,46 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/client/net.h"
 
-enum { LOOKUP_POLL_MS = 5, DEFAULT_PORT = 9092, READ_BYTES = 64 << 10 };
-
-uint64_t cli_now_ms(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
-{
-    size_t host_at = 0;
-    size_t host_end = size;
-    const char *colon = memrchr(text, ':', size);
-    const char *bracket = memrchr(text, ']', size);
-    unsigned long port = DEFAULT_PORT;
-    if (colon != NULL && (bracket == NULL || colon > bracket)) {
-        char digits[6] = {0};
-        char *end = NULL;
-        size_t n = size - (size_t)(colon - text) - 1;
-        if (n == 0 || n >= sizeof(digits))
-            return -KB_EINVAL;
-        memcpy(digits, colon + 1, n);
-        port = strtoul(digits, &end, 10);
-        if (*end != '\0' || digits[0] < '0' || digits[0] > '9' || port == 0 || port > UINT16_MAX)
-            return -KB_EINVAL;
-        host_end = (size_t)(colon - text);
-    }
-    if (host_end > 1 && text[0] == '[' && text[host_end - 1] == ']') {
-        host_at = 1;
-        host_end--;
-    }
-    if (host_end == host_at)
-        return -KB_EINVAL;
-    *ret_host = kb_strndup(text + host_at, host_end - host_at);
-    *ret_port = (uint16_t)port;
-    return 0;
-}
+enum { LOOKUP_POLL_MS = 5, READ_BYTES = 64 << 10 };
 
 const char *cli_result_text(int result)
 {

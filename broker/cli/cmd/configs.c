@@ -1,7 +1,9 @@
 /* kvorum config get, set, unset, explain; and what other commands do with configs. */
 #include <stdlib.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/topic.h"
+#include "broker/cli/report/client_text.h"
 
 enum { TYPE_TOPIC = 2, TYPE_BROKER = 4, OPERATION_SET = 0, OPERATION_DELETE = 1 };
 enum { SOURCE_TOPIC = 1, SOURCE_DEFAULT = 5 };

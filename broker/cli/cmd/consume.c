@@ -2,10 +2,11 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "broker/cli/util/format.h"
-#include "broker/cli/cmd/group.h"
 #include "broker/cli/client/consume_group.h"
-#include "broker/cli/cmd/produce.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/group.h"
+#include "broker/cli/report/produce_words.h"
+#include "broker/cli/util/format.h"
 
 enum { OUT_BYTES = 256 << 10 };
 

@@ -1,7 +1,7 @@
 #ifndef CLI_GROUP_H
 #define CLI_GROUP_H
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/report/client_text.h"
 
 /* What the group commands share. Everything lives in the arena of the command. */
 
@@ -59,11 +59,5 @@ enum cli_reset_kind {
  * bounds unknown). */
 int64_t cli_reset_target(enum cli_reset_kind kind, int64_t argument, int64_t found,
                          const struct cli_group_row *row);
-/* "2026-01-31T12:00:00", with ".123", and "Z", "+01:00" or nothing (UTC) behind it. A date alone is
- * its midnight. */
-bool cli_parse_datetime(const char *text, int64_t *ret_ms);
-/* "T" or "T:0,2,5-7": each partition number is given to fn; -1 = all of T. False: malformed. */
-typedef void cli_partition_fn(void *arg, struct kw_str topic, int32_t partition);
-bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg);
 
 #endif

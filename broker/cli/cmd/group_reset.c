@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group.h"
 
 enum { COMMIT_CAP = 9 };
@@ -40,121 +41,6 @@ int64_t cli_reset_target(enum cli_reset_kind kind, int64_t argument, int64_t fou
         return clamp(target, row);
     }
     return -1;
-}
-
-/* Digits at *at as a number; moves on. */
-static bool take_digits(const char **at, int count, int *ret)
-{
-    int v = 0;
-    for (int i = 0; i < count; i++) {
-        if ((*at)[i] < '0' || (*at)[i] > '9')
-            return false;
-        v = v * 10 + ((*at)[i] - '0');
-    }
-    *at += count;
-    *ret = v;
-    return true;
-}
-
-static bool take_char(const char **at, char c)
-{
-    if (**at != c)
-        return false;
-    (*at)++;
-    return true;
-}
-
-/* "", "Z", "+01:00", "-0530" */
-static bool take_zone(const char **at, int64_t *ret_ms)
-{
-    int hours = 0;
-    int minutes = 0;
-    char sign = **at;
-    *ret_ms = 0;
-    if (sign == '\0')
-        return true;
-    (*at)++;
-    if (sign == 'Z')
-        return **at == '\0';
-    if ((sign != '+' && sign != '-') || !take_digits(at, 2, &hours))
-        return false;
-    (void)take_char(at, ':');
-    if (!take_digits(at, 2, &minutes) || **at != '\0' || hours > 14 || minutes > 59)
-        return false;
-    *ret_ms = (sign == '-' ? -1 : 1) * (hours * 3600000LL + minutes * 60000LL);
-    return true;
-}
-
-bool cli_parse_datetime(const char *text, int64_t *ret_ms)
-{
-    struct tm tm = {0};
-    struct tm again;
-    int millis = 0;
-    int64_t zone_ms = 0;
-    int digit = 0;
-    const char *at = text;
-    if (!take_digits(&at, 4, &tm.tm_year) || !take_char(&at, '-') ||
-        !take_digits(&at, 2, &tm.tm_mon) || !take_char(&at, '-') ||
-        !take_digits(&at, 2, &tm.tm_mday))
-        return false;
-    if (take_char(&at, 'T') || take_char(&at, ' ')) {
-        if (!take_digits(&at, 2, &tm.tm_hour) || !take_char(&at, ':') ||
-            !take_digits(&at, 2, &tm.tm_min))
-            return false;
-        if (take_char(&at, ':') && !take_digits(&at, 2, &tm.tm_sec))
-            return false;
-        for (int scale = 100;
-             (scale == 100 ? take_char(&at, '.') : scale > 0) && take_digits(&at, 1, &digit);
-             scale /= 10)
-            millis += digit * scale;
-    }
-    if (!take_zone(&at, &zone_ms))
-        return false;
-    tm.tm_year -= 1900;
-    tm.tm_mon -= 1;
-    again = tm;
-    time_t seconds = timegm(&again);
-    /* timegm makes the 31st of June the 1st of July. */
-    if (again.tm_mday != tm.tm_mday || again.tm_mon != tm.tm_mon || again.tm_hour != tm.tm_hour ||
-        again.tm_min != tm.tm_min || again.tm_sec != tm.tm_sec)
-        return false;
-    *ret_ms = (int64_t)seconds * 1000 + millis - zone_ms;
-    return true;
-}
-
-bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg)
-{
-    const char *colon = strchr(text, ':');
-    size_t size = colon != NULL ? (size_t)(colon - text) : strlen(text);
-    struct kw_str topic = {text, (int32_t)size};
-    if (size == 0)
-        return false;
-    if (colon == NULL) {
-        fn(arg, topic, -1);
-        return true;
-    }
-    for (const char *at = colon + 1;;) {
-        char *end = NULL;
-        long first = strtol(at, &end, 10);
-        long last = first;
-        if (end == at || *at < '0' || *at > '9')
-            return false;
-        if (*end == '-') {
-            at = end + 1;
-            last = strtol(at, &end, 10);
-            if (end == at || *at < '0' || *at > '9')
-                return false;
-        }
-        if (first > last || last >= 1000000)
-            return false;
-        for (long p = first; p <= last; p++)
-            fn(arg, topic, (int32_t)p);
-        if (*end == '\0')
-            return true;
-        if (*end != ',')
-            return false;
-        at = end + 1;
-    }
 }
 
 /* ---- the command line -------------------------------------------------------------------------

@@ -1,6 +1,7 @@
 /* kvorum group ls, describe, rm. */
 #include <stdlib.h>
 
+#include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group.h"
 
 /* ---- ls ---------------------------------------------------------------------------------------

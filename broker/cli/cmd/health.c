@@ -2,7 +2,8 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/report/cluster.h"
 
 enum { WAIT_MS = 250 };
 

@@ -1,6 +1,7 @@
 /* kvorum leader elect. */
 #include <stdlib.h>
 
+#include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group.h"
 
 enum { PREFERRED = 0, UNCLEAN = 1 };

@@ -8,7 +8,8 @@
 #include <unistd.h>
 
 #include "broker/cli/client/partitioner.h"
-#include "broker/cli/cmd/produce.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/report/produce_words.h"
 
 enum {
     READ_BYTES = 64 << 10,

@@ -2,7 +2,9 @@
  * The names in JSON are those of kafka-metadata-quorum, in snake_case. */
 #include <time.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/report/client_text.h"
+#include "broker/cli/report/cluster.h"
 
 #define METADATA_TOPIC "__cluster_metadata"
 

@@ -1,31 +1,16 @@
 /* kvorum status. */
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/report/cluster.h"
 #include "broker/cli/report/failover.h"
-#include "broker/cli/internal.h"
-
-const char *cli_node_state(const struct cli_node *n)
-{
-    if (n->status == NULL)
-        return "DOWN";
-    if (strcmp(n->status->state, "running") != 0)
-        return n->status->state;
-    return n->fenced ? "fenced" : n->status->disk_full ? "out of space" : "running";
-}
-
-static const char *role_of(const struct cli_cluster *c, const struct cli_node *n)
-{
-    if (n->status == NULL || n->status->role == NULL)
-        return "-";
-    return n->id == c->controller_id ? "controller" : n->status->role;
-}
 
 static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
 {
     const Kvorum__StatusResponse *s = n->status;
     json_t *o = json_pack("{s:i, s:s, s:s, s:b, s:b, s:b, s:I, s:I, s:I, s:s?, s:i}", "node_id",
-                          n->id, "state", cli_node_state(n), "role", role_of(c, n), "up", s != NULL,
-                          "voter", n->voter, "fenced", n->fenced, "leaders", (json_int_t)n->leaders,
-                          "in_isr", (json_int_t)n->in_isr, "assigned", (json_int_t)n->assigned,
-                          "host", n->host, "port", (int)n->port);
+                          n->id, "state", cli_node_state(n), "role", cli_node_role(c, n), "up",
+                          s != NULL, "voter", n->voter, "fenced", n->fenced, "leaders",
+                          (json_int_t)n->leaders, "in_isr", (json_int_t)n->in_isr, "assigned",
+                          (json_int_t)n->assigned, "host", n->host, "port", (int)n->port);
     if (s == NULL) {
         (void)json_object_set_new(o, "error", json_string(cli_result_text(n->result)));
         if (n->seen_age_ms >= 0)
@@ -46,18 +31,6 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     (void)json_object_update(o, more);
     json_decref(more);
     return o;
-}
-
-json_t *cli_cluster_json(const struct cli_cluster *c)
-{
-    return json_pack("{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:{s:I, s:I, s:I, s:I}}",
-                     "cluster_id", c->best->cluster_id, "verdict", cli_verdict_name(c->verdict),
-                     "controller_id", c->controller_id, "nodes", (json_int_t)c->nodes_count,
-                     "nodes_up", (json_int_t)c->nodes_up, "voters", (json_int_t)c->voters,
-                     "voters_up", (json_int_t)c->voters_up, "metadata_changes", c->changes,
-                     "partitions", "total", (json_int_t)c->partitions, "leaderless",
-                     (json_int_t)c->leaderless, "under_replicated", (json_int_t)c->under_replicated,
-                     "under_min_isr", (json_int_t)c->under_min_isr);
 }
 
 static void print_json(const struct cli_args *args, const struct cli_cluster *c)
@@ -107,7 +80,7 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     cli_bytes_text(s->disk_bytes, disk);
     cli_table_row(t,
                   "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%zu\t%zu/%zu\t%s\t%s:%u\t%s",
-                  n->id, cli_node_state(n), role_of(c, n), s->term, s->commit_index, lag,
+                  n->id, cli_node_state(n), cli_node_role(c, n), s->term, s->commit_index, lag,
                   n->leaders, n->in_isr, n->assigned, disk, n->host, n->port, seen);
     if (strcmp(cli_node_state(n), "running") != 0)
         cli_table_color(args, t, CLI_YELLOW);
@@ -159,19 +132,6 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     for (size_t i = 0; i < json_array_size(problems); i++)
         (void)fprintf(args->out, "%s\n", json_string_value(json_array_get(problems, i)));
     json_decref(problems);
-}
-
-void cli_cluster_key(const struct cli_cluster *c, FILE *key)
-{
-    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
-                  c->controller_id, c->partitions, c->leaderless, c->under_replicated,
-                  c->under_min_isr, c->voters_up);
-    for (size_t i = 0; i < c->nodes_count; i++) {
-        const struct cli_node *n = &c->nodes[i];
-        (void)fprintf(key, "%d %s %s %zu %zu %zu %" PRIu64 "\n", n->id, cli_node_state(n),
-                      role_of(c, n), n->leaders, n->in_isr, n->assigned,
-                      n->status != NULL ? n->status->term : 0);
-    }
 }
 
 static int render_status(const struct cli_args *args, FILE *key)

@@ -2,7 +2,10 @@
  * and what was configured. */
 #include <stdlib.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/topic.h"
+#include "broker/cli/report/client_text.h"
+#include "broker/cli/report/cluster.h"
 
 enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000 };
 

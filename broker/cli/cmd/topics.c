@@ -1,7 +1,9 @@
 /* kvorum topic ls, create, alter, rm. */
 #include <stdlib.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/topic.h"
+#include "broker/cli/report/client_text.h"
 
 enum { CREATE_CAP = 6, DELETE_BY_NAME_CAP = 5, OPERATION_SET = 0 };
 

@@ -1,4 +1,5 @@
 /* kvorum demo: a cluster to watch and to break, in one terminal. */
+#include "broker/cli/cmd/cmd.h"
 #include "broker/cli/demo/demo.h"
 
 #include <signal.h>

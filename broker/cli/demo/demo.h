@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/report/cluster.h"
 
 /* kvorum demo: three brokers of this machine as child processes, a verified load, and somebody who
  * kills them: a person at the keyboard (demo_screen.c) or a script (demo_script.c). The parent
@@ -106,5 +106,8 @@ bool demo_sleep(uint64_t ms);
 
 int demo_script(const struct cli_args *args, struct demo_nodes *n, struct demo_load *l);
 int demo_screen(const struct cli_args *args, struct demo_nodes *n, struct demo_load *l);
+
+/* The command. Returns the exit code. */
+int cli_demo(const struct cli_args *args);
 
 #endif

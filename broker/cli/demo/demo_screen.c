@@ -5,8 +5,9 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "broker/cli/demo/demo.h"
 #include "broker/cli/client/loop.h"
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/demo/demo.h"
 
 enum { DRAW_MS = 300, AFTER_KEY_MS = 30 };
 

@@ -1,7 +1,7 @@
 #ifndef CLI_DUMP_H
 #define CLI_DUMP_H
 
-#include "broker/cli/internal.h"
+#include "broker/cli/util/util.h"
 
 /* `kvorum log dump`: files of a partition, offline. Each line is one object that begins with its
  * "type": one JSON object a line, or TYPE NAME=VALUE… for people. */
@@ -36,5 +36,8 @@ void cli_dump_metadata_snapshot(struct cli_dump *d); /* *.checkpoint */
 json_t *cli_dump_metadata_record(struct kb_view bytes);
 /* Key and value of __consumer_offsets; NULL when they are none. */
 json_t *cli_dump_group_record(struct kw_bytes key, struct kw_bytes value);
+
+/* The command. Returns the exit code. */
+int cli_log_dump(const struct cli_args *args);
 
 #endif

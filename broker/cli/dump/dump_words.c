@@ -3,6 +3,7 @@
 
 #include "broker/cli/dump/dump.h"
 #include "proto/cluster/metadata.pb-c.h"
+#include "proto/cluster/unpack.h"
 #include "proto/kafka/messages_table.h"
 
 enum { RECORD_BYTES_MAX = 16 << 20, ARENA_BYTES = 64 << 20, UUID_BYTES = 16 };

@@ -2,7 +2,10 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/report/client_text.h"
+#include "broker/cli/report/cluster.h"
+
+enum { REFRESH_TRIES_MAX = 3 };
 
 const char *cli_client_name(const struct cli_client *c, int32_t node_id)
 {
@@ -170,4 +173,38 @@ int cli_confirm(const struct cli_args *args, const char *question)
         return CLI_OK;
     cli_error("nothing was changed");
     return CLI_FAILED;
+}
+
+int cli_refresh_for(struct cli_client *c, const char *what, const char *const *names, size_t count)
+{
+    for (int tries = 0;; tries++) {
+        struct cli_request failed = {.node_id = CLI_ANY_NODE, .api_key = KW_API_METADATA};
+        bool missing = false;
+        failed.result = cli_client_refresh(c, NULL, -1);
+        if (failed.result < 0)
+            return cli_client_fail(c, what, &failed);
+        if (c->metadata->brokers_count == 0) {
+            cli_error(
+                "%s: the node that answered knows of no broker in service. See: kvorum status",
+                what);
+            return CLI_FAILED;
+        }
+        for (size_t i = 0; i < count; i++)
+            missing = missing || cli_client_topic(c, kw_str_of(names[i])) == NULL;
+        if (!missing || tries >= REFRESH_TRIES_MAX || !cli_client_pause(c))
+            return CLI_OK;
+    }
+}
+
+int cli_with_client(const struct cli_args *args, cli_client_fn *run)
+{
+    struct cli_client c;
+    struct kb_arena arena;
+    int r = cli_client_init(&c, args);
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    if (r == CLI_OK)
+        r = run(&c, &arena);
+    kb_arena_release(&arena);
+    cli_client_release(&c);
+    return r;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/client/client.h"
+#include "broker/cli/report/cluster.h"
 
 enum { ARENA_BYTES = 512 << 20, NODES_MAX = 512 };
 
@@ -345,6 +346,47 @@ void cli_cluster_release(struct cli_cluster *c)
     (void)kb_free(c->nodes);
     cli_calls_release(&c->calls_);
     kb_arena_release(&c->arena_);
+}
+
+const char *cli_node_state(const struct cli_node *n)
+{
+    if (n->status == NULL)
+        return "DOWN";
+    if (strcmp(n->status->state, "running") != 0)
+        return n->status->state;
+    return n->fenced ? "fenced" : n->status->disk_full ? "out of space" : "running";
+}
+
+const char *cli_node_role(const struct cli_cluster *c, const struct cli_node *n)
+{
+    if (n->status == NULL || n->status->role == NULL)
+        return "-";
+    return n->id == c->controller_id ? "controller" : n->status->role;
+}
+
+json_t *cli_cluster_json(const struct cli_cluster *c)
+{
+    return json_pack("{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:{s:I, s:I, s:I, s:I}}",
+                     "cluster_id", c->best->cluster_id, "verdict", cli_verdict_name(c->verdict),
+                     "controller_id", c->controller_id, "nodes", (json_int_t)c->nodes_count,
+                     "nodes_up", (json_int_t)c->nodes_up, "voters", (json_int_t)c->voters,
+                     "voters_up", (json_int_t)c->voters_up, "metadata_changes", c->changes,
+                     "partitions", "total", (json_int_t)c->partitions, "leaderless",
+                     (json_int_t)c->leaderless, "under_replicated", (json_int_t)c->under_replicated,
+                     "under_min_isr", (json_int_t)c->under_min_isr);
+}
+
+void cli_cluster_key(const struct cli_cluster *c, FILE *key)
+{
+    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
+                  c->controller_id, c->partitions, c->leaderless, c->under_replicated,
+                  c->under_min_isr, c->voters_up);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        (void)fprintf(key, "%d %s %s %zu %zu %zu %" PRIu64 "\n", n->id, cli_node_state(n),
+                      cli_node_role(c, n), n->leaders, n->in_isr, n->assigned,
+                      n->status != NULL ? n->status->term : 0);
+    }
 }
 
 int cli_cluster_render(const struct cli_args *args, FILE *key, cli_cluster_print_fn *json,

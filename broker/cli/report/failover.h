@@ -1,7 +1,7 @@
 #ifndef CLI_FAILOVER_H
 #define CLI_FAILOVER_H
 
-#include "broker/cli/internal.h"
+#include "broker/cli/report/cluster.h"
 
 /* What happened lately, told from the events the nodes keep. */
 

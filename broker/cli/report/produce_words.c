@@ -1,7 +1,7 @@
 /* Why a record was not acknowledged, or a topic not found, in sentences. */
-#include "broker/cli/cmd/produce.h"
+#include "broker/cli/report/produce_words.h"
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/report/client_text.h"
 
 enum { UNKNOWN_TOPIC_MS = 1000, CHECK_MS = 100 };
 

@@ -1,7 +1,7 @@
 /* What is wrong with a cluster, in sentences: what failed, why, what still works, what to do. */
 #include <stdlib.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/report/cluster.h"
 
 enum { NAMES_MAX = 5 };
 

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "broker/cli/cli.h"
+#include "broker/cli/util/exit.h"
 
 /* The command line: one table of options for all commands (args.c); each command takes some of
  * them. A new option is a name here, a row in args.c and a member of cli_args. */
@@ -153,8 +153,6 @@ void cli_args_help(const struct cli_command *command, FILE *out);
 bool cli_parse_millis(const char *text, int64_t *ret);
 /* A whole decimal number within these bounds. */
 bool cli_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret);
-/* The command that the words name; NULL when there is none. *ret_words: how many words name it. */
-const struct cli_command *cli_command_find(int argc, char *const *argv, int *ret_words);
 /* "kvorum: …" on stderr, with a newline. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

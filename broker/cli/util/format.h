@@ -1,7 +1,7 @@
 #ifndef CLI_FORMAT_H
 #define CLI_FORMAT_H
 
-#include "broker/cli/internal.h"
+#include "broker/cli/util/util.h"
 #include "proto/kafka/batch.h"
 
 /* How `kvorum consume` prints a record: text with %t topic, %p partition, %o offset, %k key,

@@ -2,7 +2,7 @@
  * started with: a container's health check works for whatever listeners its user chose. */
 #include <stdlib.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/util/util.h"
 
 /* The next item of a comma list, without spaces around it; false at the end. */
 static bool next_item(const char **at, const char **ret, size_t *ret_size)

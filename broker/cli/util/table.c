@@ -5,7 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/util/util.h"
 
 struct libscols_table *cli_table_new(const struct cli_args *args, const char *const *columns)
 {

@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/cli/internal.h"
+#include "broker/cli/util/util.h"
 
 enum { PAUSE_MS = 500, ERRORS_BYTES_MAX = 64 << 10 };
 

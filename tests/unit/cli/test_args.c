@@ -1,6 +1,9 @@
 /* A user types a command: it is found by its words, its options are read or refused, and addresses
  * of brokers come in the forms people use. */
-#include "broker/cli/internal.h"
+#include "broker/cli/cli.h"
+#include "broker/cli/command.h"
+#include "broker/cli/report/cluster.h"
+#include "broker/cli/util/util.h"
 #include "tests/unit/unit.h"
 
 static int parse(const char *const *words_given, struct cli_args *ret)

@@ -8,6 +8,7 @@
 #include "broker/cli/dump/dump.h"
 #include "proto/base/env.h"
 #include "proto/cluster/metadata.pb-c.h"
+#include "proto/cluster/unpack.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 

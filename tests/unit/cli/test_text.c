@@ -1,6 +1,7 @@
 /* What people type and read: numbers, times, lists of partitions, similar words, tables, JSON; and
  * where a reset would set offsets. */
 #include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/topic.h"
 #include "tests/unit/unit.h"
 
 static struct cli_args to_text(char **text, size_t *size)

@@ -1,7 +1,8 @@
-#ifndef CLI_PRODUCE_H
-#define CLI_PRODUCE_H
+#ifndef CLI_PRODUCE_WORDS_H
+#define CLI_PRODUCE_WORDS_H
 
 #include "broker/cli/client/producer.h"
+#include "broker/cli/report/cluster.h"
 
 /* What produce and consume share: waiting for a topic, and words. */
 

@@ -1,0 +1,29 @@
+#ifndef CLI_CMD_H
+#define CLI_CMD_H
+
+#include "broker/cli/util/args.h"
+
+/* The commands that talk to a cluster. Each prints its own errors and returns the exit code. */
+
+int cli_status(const struct cli_args *args);
+int cli_health(const struct cli_args *args);
+int cli_topic_ls(const struct cli_args *args);
+int cli_topic_create(const struct cli_args *args);
+int cli_topic_describe(const struct cli_args *args);
+int cli_topic_alter(const struct cli_args *args);
+int cli_topic_rm(const struct cli_args *args);
+int cli_group_ls(const struct cli_args *args);
+int cli_group_describe(const struct cli_args *args);
+int cli_group_reset(const struct cli_args *args);
+int cli_group_rm(const struct cli_args *args);
+int cli_quorum_status(const struct cli_args *args);
+int cli_quorum_replication(const struct cli_args *args);
+int cli_leader_elect(const struct cli_args *args);
+int cli_config_get(const struct cli_args *args);
+int cli_config_set(const struct cli_args *args);
+int cli_config_unset(const struct cli_args *args);
+int cli_config_explain(const struct cli_args *args);
+int cli_produce(const struct cli_args *args);
+int cli_consume(const struct cli_args *args);
+
+#endif

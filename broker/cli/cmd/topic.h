@@ -1,0 +1,28 @@
+#ifndef CLI_TOPIC_H
+#define CLI_TOPIC_H
+
+#include "broker/cli/report/client_text.h"
+
+/* What the topic and config commands share. */
+
+/* The topics of the metadata at hand, by name. Free the array. */
+const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_client *c,
+                                                            bool internal, size_t *ret_count);
+/* "NAME=VALUE"; views into text. */
+void cli_split_config(const char *text, struct kw_str *ret_name, struct kw_str *ret_value);
+/* All configs of a topic: CLI_OK and *ret in the arena, or the exit code, told on stderr. */
+int cli_topic_configs(struct cli_client *c, struct kb_arena *arena, const char *topic,
+                      const struct kw_describe_configs_response_result **ret);
+/* NULL when there is none of that name. */
+const struct kw_describe_configs_response_config *
+cli_config_find(const struct kw_describe_configs_response_result *all, const char *name);
+json_t *cli_config_json(const struct kw_describe_configs_response_config *w);
+bool cli_config_is_default(const struct kw_describe_configs_response_config *w);
+const char *cli_config_source(const struct kw_describe_configs_response_config *w);
+/* operation 0: set "NAME=VALUE"s, 1: unset "NAME"s. CLI_OK, or the exit code, told on stderr. */
+int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
+                     const char *const *entries, size_t count, int8_t operation);
+/* Tell that args->configs were refused, with the nearest name of one that does not exist. */
+void cli_config_fail(struct cli_client *c, const char *what, int16_t error, struct kw_str message);
+
+#endif

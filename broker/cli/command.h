@@ -1,0 +1,9 @@
+#ifndef CLI_COMMAND_H
+#define CLI_COMMAND_H
+
+#include "broker/cli/util/args.h"
+
+/* The command that the words name; NULL when there is none. *ret_words: how many words name it. */
+const struct cli_command *cli_command_find(int argc, char *const *argv, int *ret_words);
+
+#endif

@@ -1,0 +1,38 @@
+#ifndef CLI_CLIENT_TEXT_H
+#define CLI_CLIENT_TEXT_H
+
+#include "broker/cli/client/client.h"
+
+/* Client calls that print their errors on stderr and return an exit code. */
+
+/* All topics and brokers; when one of these names is missing, once more a little later: another
+ * node may just have created it. CLI_OK, or the exit code, told on stderr. */
+int cli_refresh_for(struct cli_client *c, const char *what, const char *const *names, size_t count);
+/* Run a command with a client and an arena of its own. */
+typedef int cli_client_fn(struct cli_client *c, struct kb_arena *arena);
+int cli_with_client(const struct cli_args *args, cli_client_fn *run);
+
+/* ---- describing what failed ---- */
+
+/* "node 2 (host:port)", or the list of all nodes for CLI_ANY_NODE. Valid until the next call. */
+const char *cli_client_name(const struct cli_client *c, int32_t node_id);
+/* Tell on stderr why this request failed, and give the exit code. what: "cannot list topics". */
+int cli_client_fail(struct cli_client *c, const char *what, const struct cli_request *request);
+/* Tell a Kafka error: "WHAT: message (NAME)", and give the exit code. message may be null. */
+int cli_kafka_fail(const char *what, int16_t error, struct kw_str message);
+int cli_kafka_exit(int16_t error);
+/* When metadata changes are stopped: say so on stderr (true). */
+bool cli_tell_no_quorum(const struct cli_args *args);
+
+/* The topic of the metadata at hand, or NULL and told on stderr, with the most similar name. */
+const struct kw_metadata_response_topic *cli_need_topic(const struct cli_client *c,
+                                                        const char *name);
+/* Send an admin command to any node and tell what went wrong. CLI_OK or the exit code. */
+int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
+              struct cli_request *request);
+/* For the timeout fields of requests: a little less than what is left. */
+int32_t cli_server_timeout_ms(const struct cli_client *c);
+/* --yes, or yes typed on a terminal. CLI_OK, CLI_FAILED (no), or CLI_USAGE without a terminal. */
+int cli_confirm(const struct cli_args *args, const char *question);
+
+#endif

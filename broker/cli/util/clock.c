@@ -1,0 +1,11 @@
+/* The clock for deadlines. */
+#include <time.h>
+
+#include "broker/cli/util/util.h"
+
+uint64_t cli_now_ms(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}

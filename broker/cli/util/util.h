@@ -1,0 +1,74 @@
+#ifndef CLI_UTIL_H
+#define CLI_UTIL_H
+
+#include <inttypes.h>
+#include <jansson.h>
+
+#include "broker/cli/util/args.h"
+#include "proto/base/arena.h"
+#include "proto/base/bytes.h"
+#include "proto/base/mem.h"
+#include "proto/kafka/api.h"
+#include "proto/kafka/codec.h"
+
+/* The clock, value parsers and output. A command runs in its own process, on one thread. */
+
+enum { CLI_SCHEMA_VERSION = 1 };
+
+/* printf arguments for "%.*s". */
+#define CLI_STR(s) (int)(s).size, (s).data != NULL ? (s).data : ""
+
+/* Monotonic. */
+uint64_t cli_now_ms(void);
+
+/* ---- parse.c: values on the command line ---- */
+
+/* "host:port", "host", "[::1]:9092"; the port is 9092 unless given. 0 or -KB_EINVAL. */
+int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port);
+/* "2026-01-31T12:00:00", with ".123", and "Z", "+01:00" or nothing (UTC) behind it. A date alone is
+ * its midnight. */
+bool cli_parse_datetime(const char *text, int64_t *ret_ms);
+/* "T" or "T:0,2,5-7": each partition number is given to fn; -1 = all of T. False: malformed. */
+typedef void cli_partition_fn(void *arg, struct kw_str topic, int32_t partition);
+bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg);
+
+/* ---- table.c: how answers look ----------------------------------------------------------------
+ */
+
+struct libscols_table;
+/* Column names, ending with NULL; a name that begins with '>' is aligned to the right. */
+struct libscols_table *cli_table_new(const struct cli_args *args, const char *const *columns);
+/* printf text of each cell, separated by '\t'. */
+void cli_table_row(struct libscols_table *t, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void cli_table_print(struct libscols_table *t); /* and frees it */
+void cli_table_free(struct libscols_table *t);
+/* Null, or the text; bytes that are no UTF-8 as \xHH. */
+json_t *cli_str_json(struct kw_str s);
+json_t *cli_uuid_json(const struct kb_uuid *u); /* null for none */
+/* Print and free; schema_version is added in front. jsonl: on one line. */
+void cli_json_print(const struct cli_args *args, json_t *object);
+/* "2026-01-31T12:00:00.123Z" */
+void cli_time_text(int64_t wall_ms, char text[40]);
+/* "1.2 G" */
+void cli_bytes_text(uint64_t bytes, char text[16]);
+/* "now", "6.2 s ago", "–" for negative. */
+void cli_age_text(int64_t age_ms, char text[32]);
+
+/* Text that is coloured when it goes to a terminal that wants it. Borrows text. */
+enum cli_color { CLI_PLAIN, CLI_GREEN, CLI_YELLOW, CLI_RED };
+void cli_print_colored(const struct cli_args *args, enum cli_color color, const char *text);
+/* Colour the last row that was added. */
+void cli_table_color(const struct cli_args *args, struct libscols_table *t, enum cli_color color);
+
+/* ---- watch.c: pictures that are drawn again ---------------------------------------------------
+ */
+
+/* Print one picture to args->out, and to key what tells it from another one: ages and counters left
+ * out. Returns the exit code. */
+typedef int cli_render_fn(const struct cli_args *args, FILE *key);
+/* Once, or with --watch until a signal. */
+int cli_show(const struct cli_args *args, cli_render_fn *render);
+int cli_watch(const struct cli_args *args, cli_render_fn *render);
+
+#endif
