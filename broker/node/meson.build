@@ -2,6 +2,7 @@ node_lib = static_library('node', files(
     'apply.c',
     'base/config.c',
     'base/events.c',
+    'base/limits.c',
     'base/load.c',
     'controller/controller.c',
     'controller/voters.c',

@@ -174,8 +174,10 @@ int64_t node_latest_ms(struct node *n)
 
 /* Cached batches keep their frames charged, and leave only when others come: a frame that does not
  * fit beside them would wait for ever. */
-static void make_room_for_frames(struct node *n, struct kb_budget *b)
+static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_limit limit)
 {
+    if (b->awaited_bytes > 0)
+        node_limit_hit(n, limit, b->limit_bytes, NULL);
     if (b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
         log_cache_clear(n->cache);
     b->awaited_bytes = 0;
@@ -196,8 +198,10 @@ static void on_tick(void *arg)
                     (unsigned long long)passed_ms);
     n->tick_ms = now_ms;
     kb_timer_arm(n->tick, TICK_MS);
-    make_room_for_frames(n, &n->data_budget);
-    make_room_for_frames(n, &n->client_budget);
+    make_room_for_frames(n, &n->data_budget, NODE_LIMIT_REPLICATION_MEMORY);
+    make_room_for_frames(n, &n->client_budget, NODE_LIMIT_REQUEST_MEMORY);
+    if (kb_budget_above(&n->answer_budget, 2))
+        node_limit_hit(n, NODE_LIMIT_RESPONSE_MEMORY, n->answer_budget.limit_bytes / 2, NULL);
     node_links_tick(n, now_ms, gap_ms);
     node_quorum_tick(n, now_ms, gap_ms);
     node_controller_tick(n, now_ms, gap_ms);

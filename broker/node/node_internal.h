@@ -10,6 +10,7 @@
 
 #include "broker/node/request/client.h"
 #include "broker/node/base/events.h"
+#include "broker/node/base/limits.h"
 #include "broker/node/peer/link.h"
 #include "broker/node/node.h"
 #include "broker/node/partition/partition.h"
@@ -475,6 +476,7 @@ struct node {
     struct node_scrub *scrub;
     struct node_watch *watch;
     struct node_counters counters;
+    struct node_limit_hits limits[NODE_LIMIT_COUNT_];
 
     struct kb_timer *tick; /* every 50 ms: lag checks, sessions, retention */
     uint64_t tick_ms;      /* last run, to see standstills (rule 7.3) */

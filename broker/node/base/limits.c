@@ -1,0 +1,96 @@
+#include "broker/node/base/limits.h"
+
+#include "broker/node/node_internal.h"
+
+enum { LOG_INTERVAL_MS = 60000 };
+
+#define MEMORY_KEY "kvorum.memory.max.bytes"
+
+static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
+    [NODE_LIMIT_REQUEST_MEMORY] = {"request_memory", MEMORY_KEY, "client requests wait for memory",
+                                   false},
+    [NODE_LIMIT_RESPONSE_MEMORY] = {"response_memory", MEMORY_KEY,
+                                    "clients that do not read their responses are disconnected",
+                                    false},
+    [NODE_LIMIT_REPLICATION_MEMORY] = {"replication_memory", MEMORY_KEY,
+                                       "replication waits for memory", false},
+    [NODE_LIMIT_READ_MEMORY] = {"read_memory", MEMORY_KEY, "fetches from disk wait for memory",
+                                false},
+    [NODE_LIMIT_GROUP_MEMORY] = {"group_memory", MEMORY_KEY,
+                                 "new groups, members and offsets are refused", true},
+    [NODE_LIMIT_SINGLE_REQUEST_MEMORY] = {"single_request_memory", MEMORY_KEY,
+                                          "a request that needs more memory is refused", false},
+    [NODE_LIMIT_COMPACTION_MEMORY] = {"compaction_memory", MEMORY_KEY,
+                                      "compaction needs several passes", false},
+    [NODE_LIMIT_COMPACTION_BUFFER] = {"compaction_buffer", "log.cleaner.dedupe.buffer.size",
+                                      "compaction needs several passes", false},
+    [NODE_LIMIT_FETCH_SESSION_MEMORY] = {"fetch_session_memory", MEMORY_KEY,
+                                         "some consumers fetch without a session", false},
+    [NODE_LIMIT_FETCH_SESSIONS] = {"fetch_sessions", NULL, "some consumers fetch without a session",
+                                   false},
+    [NODE_LIMIT_CONNECTIONS] = {"connections", "max.connections", "new connections are closed",
+                                true},
+    [NODE_LIMIT_DESCRIPTORS] = {"descriptors", "RLIMIT_NOFILE", "new connections are closed", true},
+    [NODE_LIMIT_REQUEST_SIZE] = {"request_size", "socket.request.max.bytes",
+                                 "a larger request closes its connection", false},
+    [NODE_LIMIT_ADMIN_REQUEST_SIZE] = {"admin_request_size", NULL,
+                                       "a larger admin request is refused", false},
+    [NODE_LIMIT_ADMIN_REQUESTS] =
+        {"admin_requests", NULL, "further admin requests are refused until the controller responds",
+         false},
+    [NODE_LIMIT_BATCH_SIZE] = {"batch_size", "max.message.bytes",
+                               "larger record batches are refused", false},
+    [NODE_LIMIT_SEGMENT_SIZE] = {"segment_size", "segment.bytes",
+                                 "record batches larger than a segment are refused", false},
+    [NODE_LIMIT_PRODUCERS] = {"producers", NULL,
+                              "the partition forgets its least recently used producer ids", false},
+    [NODE_LIMIT_GROUP_MEMBERS] = {"group_members", "group.max.size",
+                                  "further members of the group are refused", false},
+    [NODE_LIMIT_GROUP_METADATA] =
+        {"group_metadata", NULL,
+         "a group with larger subscriptions or assignments cannot rebalance", false},
+    [NODE_LIMIT_GROUP_PROTOCOLS] = {"group_protocols", NULL,
+                                    "a member with more assignment strategies is refused", false},
+    [NODE_LIMIT_GROUP_SESSION_MIN] = {"group_session_min", "group.min.session.timeout.ms",
+                                      "members with a shorter session timeout are refused", false},
+    [NODE_LIMIT_GROUP_SESSION_MAX] = {"group_session_max", "group.max.session.timeout.ms",
+                                      "members with a longer session timeout are refused", false},
+    [NODE_LIMIT_GROUP_JOINS] = {"group_joins", NULL,
+                                "further members are refused until pending joins finish", true},
+    [NODE_LIMIT_GROUPS] = {"groups", NULL, "new groups are refused", true},
+    [NODE_LIMIT_OFFSET_METADATA] = {"offset_metadata", "offset.metadata.max.bytes",
+                                    "offsets with larger metadata are refused", false},
+    [NODE_LIMIT_OFFSET_COMMIT_SIZE] = {"offset_commit_size", NULL,
+                                       "a larger offset commit is refused", false},
+    [NODE_LIMIT_PARTITIONS] = {"partitions", NULL,
+                               "a topic or request with more partitions is refused", false},
+    [NODE_LIMIT_BROKER_REPLICAS] = {"broker_replicas", NULL, "new partitions are refused", false},
+    [NODE_LIMIT_BROKERS] = {"brokers", NULL, "further brokers are refused", false},
+    [NODE_LIMIT_PEER_REQUESTS] = {"peer_requests", NULL, "requests to another broker are delayed",
+                                  false},
+    [NODE_LIMIT_METADATA_SNAPSHOT] = {"metadata_snapshot", NULL,
+                                      "no snapshot is written and the metadata log grows", false},
+};
+
+const struct node_limit_info *node_limit_info(enum node_limit limit)
+{
+    KB_ASSERT((unsigned)limit < NODE_LIMIT_COUNT_);
+    return &limits[limit];
+}
+
+void node_limit_hit(struct node *n, enum node_limit limit, uint64_t value, const char *subject)
+{
+    const struct node_limit_info *info = node_limit_info(limit);
+    struct node_limit_hits *hits = &n->limits[limit];
+    uint64_t suppressed = 0;
+    hits->count++;
+    hits->last_ms = node_now(n);
+    hits->value = value;
+    if (!kb_log_rate_allow(&hits->rate, hits->last_ms, LOG_INTERVAL_MS, &suppressed))
+        return;
+    kb_log_warn("node",
+                "event=limit_reached limit=%s value=%llu key=%s hits=%llu%s%s effect=\"%s\"",
+                info->name, (unsigned long long)value, info->key != NULL ? info->key : "none",
+                (unsigned long long)hits->count, subject != NULL ? " subject=" : "",
+                subject != NULL ? subject : "", info->effect);
+}

@@ -1,0 +1,72 @@
+#ifndef NODE_LIMITS_H
+#define NODE_LIMITS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/base/log.h"
+
+/* The limits this broker has hit. Code that refuses, delays or evicts something because of a limit
+ * calls node_limit_hit; the log and the status response then name the setting that raises it.
+ * Nothing in the broker depends on this state. deploy/docs/limits.md lists every entry. */
+struct node;
+
+enum node_limit {
+    NODE_LIMIT_REQUEST_MEMORY,
+    NODE_LIMIT_RESPONSE_MEMORY,
+    NODE_LIMIT_REPLICATION_MEMORY,
+    NODE_LIMIT_READ_MEMORY,
+    NODE_LIMIT_GROUP_MEMORY,
+    NODE_LIMIT_SINGLE_REQUEST_MEMORY,
+    NODE_LIMIT_COMPACTION_MEMORY,
+    NODE_LIMIT_COMPACTION_BUFFER,
+    NODE_LIMIT_FETCH_SESSION_MEMORY,
+    NODE_LIMIT_FETCH_SESSIONS,
+    NODE_LIMIT_CONNECTIONS,
+    NODE_LIMIT_DESCRIPTORS,
+    NODE_LIMIT_REQUEST_SIZE,
+    NODE_LIMIT_ADMIN_REQUEST_SIZE,
+    NODE_LIMIT_ADMIN_REQUESTS,
+    NODE_LIMIT_BATCH_SIZE,
+    NODE_LIMIT_SEGMENT_SIZE,
+    NODE_LIMIT_PRODUCERS,
+    NODE_LIMIT_GROUP_MEMBERS,
+    NODE_LIMIT_GROUP_METADATA,
+    NODE_LIMIT_GROUP_PROTOCOLS,
+    NODE_LIMIT_GROUP_SESSION_MIN,
+    NODE_LIMIT_GROUP_SESSION_MAX,
+    NODE_LIMIT_GROUP_JOINS,
+    NODE_LIMIT_GROUPS,
+    NODE_LIMIT_OFFSET_METADATA,
+    NODE_LIMIT_OFFSET_COMMIT_SIZE,
+    NODE_LIMIT_PARTITIONS,
+    NODE_LIMIT_BROKER_REPLICAS,
+    NODE_LIMIT_BROKERS,
+    NODE_LIMIT_PEER_REQUESTS,
+    NODE_LIMIT_METADATA_SNAPSHOT,
+    NODE_LIMIT_COUNT_
+};
+
+/* All strings are static. */
+struct node_limit_info {
+    const char *name;
+    const char *key;    /* the setting that changes the limit; NULL: it is fixed */
+    const char *effect; /* what happens at the limit */
+    bool outage;        /* ordinary requests fail at this limit, so the broker is not healthy */
+};
+const struct node_limit_info *node_limit_info(enum node_limit limit);
+
+/* One per limit, in struct node. All zero until the first hit. */
+struct node_limit_hits {
+    uint64_t count;
+    uint64_t last_ms; /* monotonic */
+    uint64_t value;   /* of the limit at the last hit */
+    struct kb_log_rate rate;
+};
+
+/* Count a hit and log it, at most once a minute per limit. value is the limit in its own unit.
+ * subject is the client host, topic or partition concerned, or NULL. It is logged as it is, so it
+ * must be a validated name. */
+void node_limit_hit(struct node *n, enum node_limit limit, uint64_t value, const char *subject);
+
+#endif
