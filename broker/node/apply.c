@@ -1,5 +1,6 @@
 /* The committed image moved: who has to know. And the questions this room asks the image. */
 #include "broker/node/node_internal.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/crc32c.h"
 
 /* ---- questions
@@ -237,18 +238,42 @@ static void tell_config(const struct node *n, enum meta_topic_key key)
     enum meta_config_source source = META_SOURCE_DEFAULT;
     const char *here = value_here(n, info);
     const char *cluster = meta_topic_value(n->image, NULL, &statics, key, &source);
+    const char *recorded = meta_configs_get(meta_image_founding_configs(n->image), info->name);
+    if (source == META_SOURCE_DEFAULT && recorded != NULL && strcasecmp(recorded, here) != 0)
+        kb_log_warn("node",
+                    "event=bootstrap_default_dropped node=%d key=%s was=%s now=%s "
+                    "why=\"this node no longer sets it\" hint=\"set %s to the value you want\"",
+                    n->config.node_id, info->name, recorded, here, info->broker_name);
     if (source == META_SOURCE_DEFAULT_BROKER || strcasecmp(here, cluster) == 0)
         return; /* somebody has said so at run time, or there is nothing to say */
-    kb_log_warn(
-        "node",
-        "event=config_differs node=%d key=%s here=%s cluster=%s why=\"the cluster keeps what "
-        "it was founded with\" hint=\"kvorum config set topic NAME %s=%s\"",
-        n->config.node_id, info->name, here, cluster, info->name, here);
+    kb_log_warn("node",
+                "event=config_differs node=%d key=%s here=%s cluster=%s why=\"the value recorded "
+                "at bootstrap applies\" hint=\"set %s %s\"",
+                n->config.node_id, info->name, here, cluster, info->broker_name,
+                info->governed ? "with kafka-configs --entity-type brokers --entity-default, or "
+                                 "per topic with kvorum config set"
+                               : "in the settings of every node; after kvorum feature upgrade, "
+                                 "only recorded values that keep records longer apply");
+}
+
+static void warn_unclean_default(const struct node *n)
+{
+    struct meta_static_configs statics = statics_of(n);
+    const char *value = meta_topic_value(n->image, NULL, &statics, META_UNCLEAN_LEADER_ELECTION,
+                                         NULL);
+    if (strcasecmp(value, "true") == 0)
+        kb_log_warn(
+            "node",
+            "event=unclean_election_enabled topic=* possible_loss=true why=\"with "
+            "unclean.leader.election.enable=true, a replica that lacks acknowledged records may "
+            "become leader%s\"",
+            meta_kvorum_at_least(n->image, META_KVORUM_V2) ? "" : " once the upgrade is finalized");
 }
 
 void node_tell_differences(const struct node *n)
 {
     tell_voters(n);
+    warn_unclean_default(n);
     for (int key = 0; key < META_TOPIC_KEY_COUNT_; key++)
         tell_config(n, (enum meta_topic_key)key);
 }

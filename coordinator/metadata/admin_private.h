@@ -68,8 +68,8 @@ struct meta_verdict meta_check_assignment(const struct meta_controller *c, struc
                                           int32_t partition, const int32_t *ids, int32_t count);
 /* The record of a partition that begins to exist. */
 void meta_emit_new_partition(struct meta_controller *c, struct meta_result *result,
-                             const struct kb_uuid *topic_id, int32_t index, const int32_t *replicas,
-                             size_t count);
+                             const struct kb_uuid *topic_id, int32_t index, int32_t leader_epoch,
+                             const int32_t *replicas, size_t count);
 
 /* ---- configs.c ----------------------------------------------------------------------------------
  */

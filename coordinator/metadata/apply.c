@@ -30,6 +30,8 @@ static int apply_cluster(struct meta_image *image, const Kc__ClusterRecord *r,
         return -KB_ECORRUPT;
     if (image->cluster_id != NULL)
         return strcmp(image->cluster_id, r->cluster_id) == 0 ? 0 : -KB_ECORRUPT;
+    if (meta_deleted_topics_load(image, r) < 0)
+        return -KB_ECORRUPT;
     image->cluster_id = kb_strdup(r->cluster_id);
     image->founding_id = r->founding_id;
     if (delta != NULL)
@@ -332,6 +334,7 @@ static int apply_topic_remove(struct meta_image *image, const Kc__TopicRemoveRec
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_remove(image->topics, at, image->topics_count);
     image->partitions_count -= t->partitions_count;
+    meta_deleted_topic_add(image, t);
     meta_delta_add_topic(delta, t, META_TOPIC_REMOVED);
     (void)meta_topic_free(t);
     return 0;
@@ -507,7 +510,8 @@ static int apply_producer_ids(struct meta_image *image, const Kc__ProducerIdsRec
     return 0;
 }
 
-static int apply_feature(struct meta_image *image, const Kc__FeatureRecord *r)
+static int apply_feature(struct meta_image *image, const Kc__FeatureRecord *r,
+                         struct meta_delta *delta)
 {
     if (!text_ok(r->name) || !r->has_level || r->level < 0 || r->level > INT16_MAX)
         return -KB_ECORRUPT;
@@ -523,6 +527,8 @@ static int apply_feature(struct meta_image *image, const Kc__FeatureRecord *r)
         image->features[at] = (struct meta_feature_level){.name = kb_strdup(r->name),
                                                           .level = (int16_t)r->level};
     }
+    if (delta != NULL)
+        delta->default_configs = true; /* which defaults apply depends on the level */
     return 0;
 }
 
@@ -558,7 +564,7 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
     case KC__RECORD__KIND_PRODUCER_IDS:
         return apply_producer_ids(image, record->producer_ids);
     case KC__RECORD__KIND_FEATURE:
-        return apply_feature(image, record->feature);
+        return apply_feature(image, record->feature, delta);
     default:
         /* Set by a newer build, or a snapshot's frame inside the log. */
         return -KB_EUNSUPPORTED;

@@ -111,7 +111,19 @@ static struct meta_verdict check_value(const struct alteration *a, int key, cons
             a->type == META_RESOURCE_TOPIC ? "is not known" : "cannot be changed at run time");
     if (*value == NULL)
         return meta_refuse(a->arena, KW_INVALID_REQUEST, "%s has no value", name);
-    return check_tidy(a->arena, (enum meta_topic_key)key, value);
+    int64_t ms = 0;
+    struct meta_verdict v = check_tidy(a->arena, (enum meta_topic_key)key, value);
+    /* The only default whose range in Kafka differs from that of the topic config. */
+    if (a->type != META_RESOURCE_BROKER || key != META_RETENTION_MS || *value == NULL ||
+        !meta_parse_long(*value, &ms))
+        return v;
+    if (ms == 0)
+        return meta_refuse(a->arena, KW_INVALID_CONFIG,
+                           "%s=0 would delete all records; use -1 for no limit, or at least 1",
+                           name);
+    if (ms < 0)
+        *value = "-1";
+    return meta_fine();
 }
 
 /* ---- lists --------------------------------------------------------------------------------------
@@ -164,7 +176,8 @@ static const char *current_value(const struct alteration *a, int key, const char
     const char *value = meta_configs_get(&a->next, name);
     if (value != NULL)
         return value;
-    return meta_topic_value(a->c->image, NULL, NULL, (enum meta_topic_key)key, NULL);
+    return meta_topic_value(a->c->image, NULL, &a->c->config.statics, (enum meta_topic_key)key,
+                            NULL);
 }
 
 static struct meta_verdict apply_op(struct alteration *a, int8_t op, const char *name,
@@ -202,6 +215,9 @@ static void emit_difference(const struct alteration *a, struct meta_result *resu
     int key = key_of(a, name);
     *a->consequential |= key == META_MIN_INSYNC_REPLICAS || key == META_FLUSH_MESSAGES;
     meta_emit_config(result, a->type, a->name, name, value);
+    if (key == META_UNCLEAN_LEADER_ELECTION && value != NULL && strcmp(value, "true") == 0)
+        meta_note(result, "event=unclean_election_enabled topic=%s possible_loss=true",
+                  a->type == META_RESOURCE_TOPIC ? a->name : "*");
 }
 
 static void emit_differences(const struct alteration *a, struct meta_result *result)
@@ -220,11 +236,34 @@ static void emit_differences(const struct alteration *a, struct meta_result *res
     }
 }
 
+/* Checks the defaults of all brokers as the configs of a topic that inherits them. */
+static int check_defaults(const struct alteration *a, const char **ret_why)
+{
+    const struct meta_static_configs *statics = &a->c->config.statics;
+    struct meta_configs inherited = {0};
+    if (meta_topic_configs_check(a->c->image, statics, &inherited, ret_why) < 0)
+        return 0; /* a conflict that is stored already must not block other changes */
+    for (size_t i = 0; i < a->next.count; i++) {
+        int key = key_of(a, a->next.entries[i].name);
+        if (key >= 0)
+            meta_configs_set(&inherited, meta_topic_key_info((enum meta_topic_key)key)->name,
+                             a->next.entries[i].value);
+    }
+    struct meta_image *no_defaults = meta_image_new();
+    int r = meta_topic_configs_check(no_defaults, statics, &inherited, ret_why);
+    (void)meta_image_free(no_defaults);
+    meta_configs_release(&inherited);
+    return r;
+}
+
 static struct meta_verdict finish(struct alteration *a, bool validate_only,
                                   struct meta_result *result)
 {
     const char *why = NULL;
-    if (a->type == META_RESOURCE_TOPIC && meta_topic_configs_check(a->c->image, &a->next, &why) < 0)
+    int r = a->type == META_RESOURCE_TOPIC
+                ? meta_topic_configs_check(a->c->image, &a->c->config.statics, &a->next, &why)
+                : check_defaults(a, &why);
+    if (r < 0)
         return meta_refuse(a->arena, KW_INVALID_CONFIG, "%s", why);
     if (meta_records_bytes(&result->records) > META_PLAN_BYTES_MAX)
         return meta_refuse(a->arena, KW_POLICY_VIOLATION, "the request is too large; send several");

@@ -7,6 +7,7 @@
 
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/records.h"
+#include "coordinator/metadata/topic_config.h"
 #include "proto/base/arena.h"
 
 /* The active controller: decides who leads what. Pure: time and chance come in, records go out.
@@ -44,6 +45,7 @@ struct meta_controller_config {
     bool delete_topic_enable;
     bool auto_leader_rebalance;
     uint32_t leader_rebalance_delay_ms; /* after a preferred leader came back to the ISR: 2,000 */
+    struct meta_static_configs statics; /* this node's topic defaults; borrowed */
 };
 /* The defaults above. */
 void meta_controller_config_default(struct meta_controller_config *config);

@@ -1,6 +1,6 @@
 /* Election (rules 4.5-4.7). From the ISR; if it is empty, from the ELR, whole logs at once, cut
  * ones after waiting for the others; a weak topic that lost all its members uncleanly from the last
- * known ones; nobody else, unless asked for by name. */
+ * known ones; nobody else, unless an unclean election is enabled or requested. */
 #include <strings.h>
 
 #include "coordinator/metadata/controller_private.h"
@@ -137,14 +137,14 @@ static void install_unclean(struct meta_change *ch, struct meta_plan *plan, int3
               META_TP_ARGS(ch->old), id, why);
 }
 
-/* unclean.leader.election.enable set on the topic itself names it; a default of all topics does not
- * (R16). While an eligible member is live it is waited for. */
+/* As in Kafka, the static default is that of the active controller's node. A live member of the ELR
+ * is waited for. */
 static bool unclean_wanted(const struct meta_change *ch, const struct meta_plan *plan)
 {
-    const struct meta_topic *t = ch->old->topic;
-    const char *name = meta_topic_key_info(META_UNCLEAN_LEADER_ELECTION)->name;
-    const char *value = meta_configs_get(&t->configs, name);
-    if (value == NULL || strcasecmp(value, "true") != 0)
+    const struct meta_controller *c = plan->c;
+    const char *value = meta_topic_value(c->image, ch->old->topic, &c->config.statics,
+                                         META_UNCLEAN_LEADER_ELECTION, NULL);
+    if (strcasecmp(value, "true") != 0)
         return false;
     for (size_t i = 0; i < ch->elr_count; i++) {
         if (meta_plan_live(plan, ch->elr[i]))

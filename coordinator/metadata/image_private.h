@@ -17,6 +17,13 @@ struct meta_feature_level {
     char *name;
     int16_t level;
 };
+/* The names that were deleted last, oldest first. */
+enum { META_DELETED_TOPICS_MAX = 1024 };
+struct meta_deleted_topics {
+    uint32_t name_hashes[META_DELETED_TOPICS_MAX];
+    int32_t next_epochs[META_DELETED_TOPICS_MAX];
+    size_t count;
+};
 struct meta_image {
     uint64_t last_index;
     uint64_t last_term;
@@ -46,6 +53,7 @@ struct meta_image {
     size_t features_count;
     size_t features_capacity;
     int64_t next_producer_id;
+    struct meta_deleted_topics deleted;
 };
 
 /* Position of the first element >= key. */
@@ -78,6 +86,13 @@ void meta_voters_release(struct meta_voter *voters, size_t count);
 /* Replay of an unpacked record. snapshot: explicit epochs and indexes are taken as they are. */
 int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc__Record *record,
                               bool snapshot, struct meta_delta *delta);
+
+/* deleted.c */
+void meta_deleted_topic_add(struct meta_image *image, const struct meta_topic *topic);
+/* From a snapshot. 0, or -KB_ECORRUPT and nothing has changed. */
+int meta_deleted_topics_load(struct meta_image *image, const Kc__ClusterRecord *r);
+/* The leader epoch of a new partition: 0, or above all those of a deleted topic of this name. */
+int32_t meta_first_leader_epoch(const struct meta_image *image, const char *topic);
 
 /* delta.c */
 void meta_delta_add_topic(struct meta_delta *d, const struct meta_topic *t, unsigned changes);

@@ -355,6 +355,14 @@ static int fill_config(const struct meta_query *q, const struct meta_config_line
     return 0;
 }
 
+/* Kafka lists a built-in default as a synonym only if the broker key has one. These four are null
+ * there and fall back to other keys, such as log.retention.hours. */
+static bool default_is_synonym(enum meta_topic_key key)
+{
+    return meta_topic_key_info(key)->broker_name != NULL && key != META_RETENTION_MS &&
+           key != META_SEGMENT_MS && key != META_SEGMENT_JITTER_MS && key != META_FLUSH_MS;
+}
+
 int meta_query_describe_topic_configs(const struct meta_query *q,
                                       const struct meta_static_configs *statics,
                                       const struct kw_describe_configs_request_resource *resource,
@@ -382,6 +390,8 @@ int meta_query_describe_topic_configs(const struct meta_query *q,
         if (!key_wanted(resource, meta_topic_key_info((enum meta_topic_key)i)->name))
             continue;
         meta_config_describe(q->image, t, statics, (enum meta_topic_key)i, &line);
+        if (!default_is_synonym((enum meta_topic_key)i))
+            line.synonyms_count--;
         if (fill_config(q, &line, synonyms, documentation, &ret->configs[ret->configs_count++]) < 0)
             return -KB_ENOMEM;
     }

@@ -97,7 +97,8 @@ static void add_defaults(struct meta_records *r, const struct meta_founding *f)
     Kc__ConfigEntry **pointers = kb_new_array(Kc__ConfigEntry *, f->topic_configs_count);
     size_t count = 0;
     for (size_t i = 0; i < f->topic_configs_count; i++) {
-        if (meta_topic_key_find(f->topic_configs[i].name) < 0)
+        int key = meta_topic_key_find(f->topic_configs[i].name);
+        if (key < 0 || !meta_topic_key_info((enum meta_topic_key)key)->governed)
             continue;
         kc__config_entry__init(&items[count]);
         items[count].name = f->topic_configs[i].name;

@@ -186,14 +186,9 @@ static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
     [META_SEGMENT_MS] = LONG_KEY("segment.ms", "604800000", 1, "log.roll.ms",
                                  "Age that closes a segment, in milliseconds."),
     [META_UNCLEAN_LEADER_ELECTION] =
-        {.info = {.name = "unclean.leader.election.enable",
-                  .type = META_TYPE_BOOLEAN,
-                  .default_value = "false",
-                  .broker_name = "unclean.leader.election.enable",
-                  .doc = "Set on a topic: when no eligible replica is left, one that may lack "
-                         "acknowledged records is elected. As a default of all topics it is "
-                         "shown but has no effect.",
-                  .governed = true}},
+        BOOL_KEY("unclean.leader.election.enable", "unclean.leader.election.enable",
+                 "When no eligible replica is left, elect one that may lack acknowledged records. "
+                 "As a default for all topics it needs kvorum.version 2."),
 };
 
 const struct meta_topic_key_info *meta_topic_key_info(enum meta_topic_key key)

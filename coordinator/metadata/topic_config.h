@@ -11,10 +11,11 @@
 /* Topic configs: names, types, limits and defaults (Kafka's, except flush.messages 1 and
  * min.insync.replicas by replica count), and the value that counts for a topic.
  *
- * Order of what counts, highest first:
- *   topic > broker (dynamic, all brokers) > static (this node's own file) > founding > default.
- * min.insync.replicas, flush.messages and unclean.leader.election.enable decide about safety and
- * are the same on all nodes: for them the static level is skipped (rule 3.2). */
+ * Precedence, as in Kafka:
+ *   topic > dynamic default of all brokers > static (this node's settings) > built-in default.
+ * min.insync.replicas and flush.messages must be equal on all nodes, so their static value is the
+ * one recorded at bootstrap (rule 3.2). The first release recorded every key at bootstrap; see
+ * meta_bootstrap_value. */
 
 enum meta_topic_key {
     META_CLEANUP_POLICY,
@@ -79,7 +80,7 @@ struct meta_topic_key_info {
     const char *default_value; /* min.insync.replicas: see meta_min_isr_default */
     const char *broker_name;   /* its name in server.properties, NULL = none */
     const char *doc;
-    bool governed; /* the static level is skipped */
+    bool governed; /* recorded at bootstrap; the node's own setting is ignored */
 };
 const struct meta_topic_key_info *meta_topic_key_info(enum meta_topic_key key);
 /* By topic-level name; -1 = unknown. */
@@ -97,9 +98,6 @@ const char *meta_topic_value_tidy(enum meta_topic_key key, const char *value,
 /* 0, or -KB_EINVAL and a sentence in the arena. */
 int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb_arena *arena,
                            const char **ret_why);
-/* Checks over several keys of one topic (min.compaction.lag.ms <= max.compaction.lag.ms, …). */
-int meta_topic_configs_check(const struct meta_image *image, const struct meta_configs *configs,
-                             const char **ret_why);
 
 /* Defaults of this node's own file, with topic-level names; NULL or empty = none. */
 struct meta_static_configs {
@@ -112,6 +110,14 @@ struct meta_static_configs {
 const char *meta_topic_value(const struct meta_image *image, const struct meta_topic *topic,
                              const struct meta_static_configs *statics, enum meta_topic_key key,
                              enum meta_config_source *ret_source);
+
+/* The value recorded at bootstrap if it still replaces the built-in default, otherwise NULL. */
+const char *meta_bootstrap_value(const struct meta_image *image, enum meta_topic_key key);
+/* Checks over several keys of one topic (min.compaction.lag.ms <= max.compaction.lag.ms). 0, or
+ * -KB_EINVAL and a static message. */
+int meta_topic_configs_check(const struct meta_image *image,
+                             const struct meta_static_configs *statics,
+                             const struct meta_configs *configs, const char **ret_why);
 
 enum meta_timestamp_type { META_CREATE_TIME, META_LOG_APPEND_TIME };
 /* Everything a log and a replica want to know about their topic. */

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
@@ -29,6 +30,51 @@ static const char *default_value(const struct meta_topic *topic, enum meta_topic
     return topic->partitions[0]->replicas_count >= 3 ? "2" : "1";
 }
 
+/* For limits where a negative value means none. */
+static bool above_default(const struct meta_topic_key_info *info, const char *value)
+{
+    int64_t limit = 0;
+    int64_t built_in = 0;
+    return meta_parse_long(value, &limit) && meta_parse_long(info->default_value, &built_in) &&
+           built_in >= 0 && (limit < 0 || limit > built_in);
+}
+
+/* The first release recorded all static defaults at bootstrap and used them wherever a node did not
+ * set the key, so a cluster may depend on a value that no file has any more. Deletion cannot be
+ * undone: a value that keeps records longer than the built-in default stays, and one that deletes
+ * them sooner is dropped at once. The others stay until the upgrade is finalized. */
+static bool bootstrap_value_applies(const struct meta_image *image, enum meta_topic_key key,
+                                    const char *value)
+{
+    const struct meta_topic_key_info *info = meta_topic_key_info(key);
+    bool upgrading = !meta_kvorum_at_least(image, META_KVORUM_V2);
+    switch (key) {
+    case META_RETENTION_MS:
+    case META_RETENTION_BYTES:
+    case META_DELETE_RETENTION_MS:
+    case META_MIN_COMPACTION_LAG_MS:
+        return above_default(info, value);
+    case META_SEGMENT_MS: /* records are deleted a segment at a time */
+    case META_SEGMENT_BYTES:
+        return upgrading || above_default(info, value);
+    case META_CLEANUP_POLICY:
+        return upgrading || strstr(value, "delete") == NULL;
+    case META_TIMESTAMP_TYPE: /* by its CreateTime, a new record may have expired already */
+        return strcmp(value, "LogAppendTime") == 0;
+    case META_UNCLEAN_LEADER_ELECTION: /* never had an effect */
+        return false;
+    default:
+        return upgrading || info->governed;
+    }
+}
+
+const char *meta_bootstrap_value(const struct meta_image *image, enum meta_topic_key key)
+{
+    const char *value = meta_configs_get(meta_image_founding_configs(image),
+                                         meta_topic_key_info(key)->name);
+    return value != NULL && bootstrap_value_applies(image, key, value) ? value : NULL;
+}
+
 /* Highest first; the last is always set. */
 static void levels_fill(const struct meta_image *image, const struct meta_topic *topic,
                         const struct meta_static_configs *statics, enum meta_topic_key key,
@@ -44,9 +90,12 @@ static void levels_fill(const struct meta_image *image, const struct meta_topic 
         META_SOURCE_DEFAULT_BROKER};
     levels[2] = (struct level){info->governed ? NULL : statics_get(statics, info->name),
                                META_SOURCE_STATIC};
-    levels[3] = (struct level){meta_configs_get(meta_image_founding_configs(image), info->name),
-                               META_SOURCE_STATIC};
+    levels[3] = (struct level){meta_bootstrap_value(image, key), META_SOURCE_STATIC};
     levels[4] = (struct level){default_value(topic, key), META_SOURCE_DEFAULT};
+    /* A controller of the first release ignores this key unless the topic itself sets it. */
+    if (key == META_UNCLEAN_LEADER_ELECTION && topic != NULL &&
+        !meta_kvorum_at_least(image, META_KVORUM_V2))
+        levels[1].value = levels[2].value = levels[3].value = NULL;
 }
 
 const char *meta_topic_value(const struct meta_image *image, const struct meta_topic *topic,
@@ -202,11 +251,12 @@ bool meta_topic_strong(const struct meta_image *image, const struct meta_topic *
     return ask_long(&a, META_FLUSH_MESSAGES) == 1;
 }
 
-int meta_topic_configs_check(const struct meta_image *image, const struct meta_configs *configs,
-                             const char **ret_why)
+int meta_topic_configs_check(const struct meta_image *image,
+                             const struct meta_static_configs *statics,
+                             const struct meta_configs *configs, const char **ret_why)
 {
     struct meta_topic topic = {.configs = *configs};
-    struct asker a = {.image = image, .topic = &topic};
+    struct asker a = {.image = image, .topic = &topic, .statics = statics};
     if (ask_long(&a, META_MIN_COMPACTION_LAG_MS) > ask_long(&a, META_MAX_COMPACTION_LAG_MS)) {
         *ret_why = "min.compaction.lag.ms cannot be above max.compaction.lag.ms";
         return -KB_EINVAL;

@@ -58,14 +58,15 @@ struct meta_verdict meta_check_assignment(const struct meta_controller *c, struc
 }
 
 void meta_emit_new_partition(struct meta_controller *c, struct meta_result *result,
-                             const struct kb_uuid *topic_id, int32_t index, const int32_t *replicas,
-                             size_t count)
+                             const struct kb_uuid *topic_id, int32_t index, int32_t leader_epoch,
+                             const int32_t *replicas, size_t count)
 {
     int32_t isr[META_REPLICAS_MAX];
     struct kb_uuid directories[META_REPLICAS_MAX];
     struct meta_partition p = {
         .index = index,
         .leader = -1,
+        .leader_epoch = leader_epoch,
         .last_unclean_epoch = -1,
         .replicas = (int32_t *)(uintptr_t)replicas,
         .directories = directories,
@@ -265,7 +266,7 @@ static struct meta_verdict take_configs(struct creation *cr)
             return v;
         meta_configs_set(&cr->configs, name, value);
     }
-    if (meta_topic_configs_check(cr->c->image, &cr->configs, &why) < 0)
+    if (meta_topic_configs_check(cr->c->image, &cr->c->config.statics, &cr->configs, &why) < 0)
         return meta_refuse(cr->arena, KW_INVALID_CONFIG, "%s", why);
     return meta_fine();
 }
@@ -284,8 +285,8 @@ static void answer_configs(struct creation *cr, struct kw_create_topics_response
     ret->configs_count = META_TOPIC_KEY_COUNT_;
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
         enum meta_config_source source;
-        const char *value = meta_topic_value(cr->c->image, &topic, NULL, (enum meta_topic_key)i,
-                                             &source);
+        const char *value = meta_topic_value(cr->c->image, &topic, &cr->c->config.statics,
+                                             (enum meta_topic_key)i, &source);
         struct kw_create_topics_response_config *line = &ret->configs[i];
         kw_create_topics_response_config_init(line);
         line->name = kw_str_of(meta_topic_key_info((enum meta_topic_key)i)->name);
@@ -323,9 +324,10 @@ static void emit_topic(struct creation *cr, struct meta_result *result, const st
     for (size_t i = 0; i < cr->configs.count; i++)
         meta_emit_config(result, META_RESOURCE_TOPIC, cr->name, cr->configs.entries[i].name,
                          cr->configs.entries[i].value);
+    int32_t epoch = meta_first_leader_epoch(cr->c->image, cr->name);
     for (size_t i = 0; i < cr->partitions; i++)
-        meta_emit_new_partition(cr->c, result, id, (int32_t)i, &cr->replicas[i * META_REPLICAS_MAX],
-                                cr->counts[i]);
+        meta_emit_new_partition(cr->c, result, id, (int32_t)i, epoch,
+                                &cr->replicas[i * META_REPLICAS_MAX], cr->counts[i]);
 }
 
 static struct meta_verdict prepare(struct creation *cr, size_t partitions_before)

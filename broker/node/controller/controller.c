@@ -50,7 +50,10 @@ static void log_notes(struct kb_buf *notes)
         if (end == NULL)
             break;
         *end = '\0';
-        kb_log_info("controller", "%s", line);
+        if (strstr(line, " possible_loss=true") != NULL)
+            kb_log_warn("controller", "%s", line);
+        else
+            kb_log_info("controller", "%s", line);
         line = end + 1;
     }
 }
@@ -168,6 +171,7 @@ void node_controller_elected(struct node *n)
     config.offsets_topic_replication_factor = n->config.offsets_topic_replication_factor;
     config.delete_topic_enable = n->config.delete_topic_enable;
     config.auto_leader_rebalance = n->config.auto_leader_rebalance;
+    config.statics = (struct meta_static_configs){n->static_configs, n->static_configs_count};
     while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
         if (p->id == n->config.node_id)
             continue;
