@@ -13,6 +13,7 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from brokers import Cluster  # noqa: E402
 
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PARTITIONS = 12
 INTERVAL_MS = 20  # between two records of one partition
 SETTLE_S = 60     # for every ISR to be full again
@@ -23,11 +24,13 @@ ROUND_S = 4.0
 
 
 class Judge:
-    def __init__(self, binary, bootstrap, file, topic="quickstart"):
-        self.process = subprocess.Popen(
-            [binary, "-b", bootstrap, "-t", topic, "-p", str(PARTITIONS), "-i",
-             str(INTERVAL_MS), "-f", file],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+    def __init__(self, binary, bootstrap, file, log, topic="quickstart"):
+        # librdkafka logs an error for every connection to a killed broker, which would bury the results.
+        with open(log, "a") as stderr:
+            self.process = subprocess.Popen(
+                [binary, "-b", bootstrap, "-t", topic, "-p", str(PARTITIONS), "-i",
+                 str(INTERVAL_MS), "-f", file],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr, text=True, bufsize=1)
 
     def say(self, command):
         self.process.stdin.write(command + "\n")
@@ -101,7 +104,7 @@ def play(args, cluster):
     result = {}
     began = time.monotonic() * 1000
     cluster.start()
-    judge = Judge(args.judge, cluster.bootstrap(), args.file, "coldstart")
+    judge = Judge(args.judge, cluster.bootstrap(), args.file, args.client_log, "coldstart")
     judge.hear("ready")
     judge.say("start")
     first = judge.hear("first_ack")
@@ -109,7 +112,7 @@ def play(args, cluster):
     judge.ask("stop", "stopped")
     wait_full(judge)  # three brokers are in it
     judge.end()
-    judge = Judge(args.judge, cluster.bootstrap(), args.file)
+    judge = Judge(args.judge, cluster.bootstrap(), args.file, args.client_log)
     ready = judge.hear("ready")
     judge.say("start")
     judge.hear("first_ack")
@@ -168,7 +171,7 @@ def measure_idle(args):
     cluster = Cluster(args.binary, settings={"num.partitions": PARTITIONS}, keep=args.keep)
     try:
         cluster.start()
-        judge = Judge(args.judge, cluster.bootstrap(), args.file)
+        judge = Judge(args.judge, cluster.bootstrap(), args.file, args.client_log)
         judge.hear("ready")
         wait_full(judge)
         judge.end()
@@ -197,16 +200,33 @@ def show(result):
         print("stop           a broker did not end by itself, or not with status 0")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+def parse_arguments():
+    parser = argparse.ArgumentParser(prog="deploy/quickstart", description=__doc__)
     parser.add_argument("--binary", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--judge", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--client-log", default=os.devnull, help=argparse.SUPPRESS)
+    parser.add_argument("--check-arguments", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--rounds", type=int, default=5, help="leaders to kill (5)")
     parser.add_argument("--json", help="write the figures to this file")
-    parser.add_argument("--file", default="/usr/share/common-licenses/GPL-3",
+    parser.add_argument("--file", default=os.path.join(ROOT, "LICENSE"),
                         help="the file whose lines are streamed")
     parser.add_argument("--keep", action="store_true", help="keep data and logs")
     args = parser.parse_args()
+    if args.rounds < 0:
+        parser.error("--rounds must not be negative")
+    if not (os.path.isfile(args.file) and os.access(args.file, os.R_OK) and os.path.getsize(args.file)):
+        parser.error("--file %s: expected a readable file with at least one line" % args.file)
+    return args
+
+
+def main():
+    args = parse_arguments()
+    if args.check_arguments:
+        return
+    sys.stdout.reconfigure(line_buffering=True)
+    open(args.client_log, "w").close()
+    print("client log: %s" % args.client_log)
+    print("measuring the memory of an idle cluster (5 s)")
     idle = measure_idle(args)
     cluster = Cluster(args.binary, settings={"num.partitions": PARTITIONS}, keep=args.keep)
     try:
