@@ -230,12 +230,12 @@ static void dump_offsets(const struct group *g, struct kb_buf *b)
     qsort(topics, n, sizeof(topics[0]), compare_topics);
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < topics[i]->count; k++) {
-            const struct group_offset *o = &topics[i]->offsets[k];
+            struct group_offset o = group_offset_at(topics[i], k);
             kb_buf_printf(b, "  offset %.*s-%d=%lld epoch=%d commit=%lld expire=%lld",
-                          topics[i]->name.size, topics[i]->name.data, o->partition,
-                          (long long)o->offset, o->leader_epoch, (long long)o->commit_wall_ms,
-                          (long long)o->expire_wall_ms);
-            put_text(b, "metadata", o->metadata);
+                          topics[i]->name.size, topics[i]->name.data, o.partition,
+                          (long long)o.offset, o.leader_epoch, (long long)o.commit_wall_ms,
+                          (long long)o.expire_wall_ms);
+            put_text(b, "metadata", o.metadata);
             kb_buf_append_str(b, "\n");
         }
     }

@@ -35,6 +35,7 @@ void group_effects_clear(struct group_effects *fx)
 {
     group_replies_free(&fx->replies);
     fx->records_count = 0;
+    fx->limit = GROUP_LIMIT_NONE;
     fx->bytes_.size = 0;
 }
 
@@ -44,6 +45,25 @@ void group_effects_release(struct group_effects *fx)
     kb_buf_release(&fx->bytes_);
     fx->spans_ = kb_free(fx->spans_);
     fx->spans_capacity_ = 0;
+}
+
+enum kw_error group_limit_hit(struct group_effects *fx, enum group_limit limit, uint64_t value)
+{
+    static const enum kw_error errors[GROUP_LIMIT_COUNT_] = {
+        [GROUP_LIMIT_MEMORY] = KW_COORDINATOR_NOT_AVAILABLE,
+        [GROUP_LIMIT_GROUPS] = KW_COORDINATOR_NOT_AVAILABLE,
+        [GROUP_LIMIT_JOINS] = KW_COORDINATOR_NOT_AVAILABLE,
+        [GROUP_LIMIT_MEMBERS] = KW_GROUP_MAX_SIZE_REACHED,
+        [GROUP_LIMIT_METADATA] = KW_GROUP_MAX_SIZE_REACHED,
+        [GROUP_LIMIT_PROTOCOLS] = KW_INCONSISTENT_GROUP_PROTOCOL,
+        [GROUP_LIMIT_SESSION_MIN] = KW_INVALID_SESSION_TIMEOUT,
+        [GROUP_LIMIT_SESSION_MAX] = KW_INVALID_SESSION_TIMEOUT,
+        [GROUP_LIMIT_OFFSET_METADATA] = KW_OFFSET_METADATA_TOO_LARGE,
+        [GROUP_LIMIT_COMMIT_SIZE] = KW_INVALID_COMMIT_OFFSET_SIZE,
+    };
+    fx->limit = limit;
+    fx->limit_value = value;
+    return errors[limit];
 }
 
 void group_effects_record(const struct group_effects *fx, size_t index, struct kb_view *ret_key,

@@ -28,9 +28,27 @@ TAILQ_HEAD(group_replies, group_reply);
 struct group_reply *group_reply_free(struct group_reply *r);
 void group_replies_free(struct group_replies *replies);
 
+/* The limits of struct group_options. */
+enum group_limit {
+    GROUP_LIMIT_NONE,
+    GROUP_LIMIT_MEMORY,
+    GROUP_LIMIT_GROUPS,
+    GROUP_LIMIT_JOINS,
+    GROUP_LIMIT_MEMBERS,
+    GROUP_LIMIT_METADATA,
+    GROUP_LIMIT_PROTOCOLS,
+    GROUP_LIMIT_SESSION_MIN,
+    GROUP_LIMIT_SESSION_MAX,
+    GROUP_LIMIT_OFFSET_METADATA,
+    GROUP_LIMIT_COMMIT_SIZE,
+    GROUP_LIMIT_COUNT_
+};
+
 struct group_effects {
     struct group_replies replies; /* may be moved out with TAILQ_CONCAT */
     size_t records_count;
+    enum group_limit limit; /* the request was refused at this limit; the caller reports it */
+    uint64_t limit_value;
     /* Private. */
     struct kb_buf bytes_;
     struct group_record_span *spans_;

@@ -72,10 +72,10 @@ static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
                     (g->state != GROUP_EMPTY && group_subscriptions_have(&subs, t->name) &&
                      !KB_MUTANT("offsets-expire-in-use"));
         for (size_t i = 0; i < t->count; i++) {
-            if (!orphaned(&present, &t->offsets[i]) &&
-                (kept || !expired(g, &t->offsets[i], base, wall_ms)))
+            struct group_offset o = group_offset_at(t, i);
+            if (!orphaned(&present, &o) && (kept || !expired(g, &o, base, wall_ms)))
                 continue;
-            group_record_offset_tombstone(g, t->name, t->offsets[i].partition, fx);
+            group_record_offset_tombstone(g, t->name, o.partition, fx);
             left--;
         }
     }
@@ -128,10 +128,10 @@ void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const 
     {
         const struct group_topic *t = group_topic_find(g, name);
         for (size_t i = 0; t != NULL && i < t->count; i++) {
-            const struct group_offset *o = &t->offsets[i];
-            if (kb_uuid_is_zero(id) || kb_uuid_is_zero(&o->topic_id) ||
-                kb_uuid_equal(&o->topic_id, id))
-                group_record_offset_tombstone(g, t->name, o->partition, fx);
+            struct group_offset o = group_offset_at(t, i);
+            if (kb_uuid_is_zero(id) || kb_uuid_is_zero(&o.topic_id) ||
+                kb_uuid_equal(&o.topic_id, id))
+                group_record_offset_tombstone(g, t->name, o.partition, fx);
         }
     }
 }

@@ -15,6 +15,21 @@
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
 
+/* Every group has its own tables, mostly with one or two entries. With uthash's 32 initial buckets
+ * they would be larger than the group. */
+#undef HASH_INITIAL_NUM_BUCKETS
+#undef HASH_INITIAL_NUM_BUCKETS_LOG2
+#define HASH_INITIAL_NUM_BUCKETS 4U
+#define HASH_INITIAL_NUM_BUCKETS_LOG2 2U
+
+/* The memory limit counts heap use, so the allocator's average overhead is charged too. */
+#define GROUP_ALLOCATION_BYTES ((size_t)20)
+#define GROUP_TABLE_BYTES                                                                          \
+    (sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket) +                   \
+     2 * GROUP_ALLOCATION_BYTES)
+#define GROUP_TOPIC_BYTES (sizeof(struct group_topic) + 3 * GROUP_ALLOCATION_BYTES)
+#define GROUP_MEMBER_OVERHEAD_BYTES (6 * GROUP_ALLOCATION_BYTES)
+
 /* ---- image: replicated
  * ------------------------------------------------------------------------------- */
 
@@ -39,6 +54,7 @@ struct group_image {
     size_t bytes;
 };
 
+/* One offset, unpacked. The metadata is borrowed until the next replay. */
 struct group_offset {
     int32_t partition;
     int32_t leader_epoch;
@@ -51,7 +67,9 @@ struct group_offset {
 struct group_topic {
     UT_hash_handle hh; /* by name */
     struct kw_str name;
-    struct group_offset *offsets; /* by partition */
+    struct kb_uuid id;                  /* of the offsets that have no extra */
+    struct group_offset_entry *entries; /* by partition; read with group_offset_at */
+    struct group_offset_extra **extras; /* parallel to entries, or NULL */
     size_t count;
     size_t capacity;
 };
@@ -195,6 +213,8 @@ void group_heap_release(struct group_shard *s);
 /* ---- effects.c
  * ------------------------------------------------------------------------------------- */
 
+/* Record that this call hit a limit. Returns the error that the client gets for it. */
+enum kw_error group_limit_hit(struct group_effects *fx, enum group_limit limit, uint64_t value);
 /* Takes the chain: key, then value. */
 void group_effects_add(struct group_effects *fx, struct kb_chain *record, size_t key_size,
                        bool tombstone);
@@ -234,7 +254,7 @@ void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t
 /* Tombstones for all offsets of the group. */
 void group_record_offsets_tombstones(struct group *g, struct group_effects *fx);
 
-/* ---- image.c
+/* ---- image.c, offset_table.c
  * --------------------------------------------------------------------------------------- */
 
 void group_image_replace(struct group *g, const struct kw_group_metadata_value *value);
@@ -243,8 +263,9 @@ void group_offset_put(struct group *g, struct kw_str topic, int32_t partition,
                       const struct kw_offset_commit_value *value);
 void group_offset_remove(struct group *g, struct kw_str topic, int32_t partition);
 const struct group_topic *group_topic_find(const struct group *g, struct kw_str topic);
-const struct group_offset *group_offset_find(const struct group *g, struct kw_str topic,
-                                             int32_t partition);
+struct group_offset group_offset_at(const struct group_topic *t, size_t index);
+bool group_offset_find(const struct group *g, struct kw_str topic, int32_t partition,
+                       struct group_offset *ret);
 void group_image_release(struct group *g); /* metadata and offsets */
 static inline int32_t group_generation(const struct group *g)
 {

@@ -71,13 +71,15 @@ static enum kw_error check_room(const struct join *j)
     const struct group_member *m = group_member_find(j->group, j->req->member_id);
     size_t bytes = group_protocols_bytes(j->req);
     size_t others = j->group->protocols_bytes - (m != NULL ? m->protocols_bytes : 0);
-    if (!accepts(j) || bytes > s->options.group_bytes_max ||
-        others > s->options.group_bytes_max - bytes)
-        return KW_GROUP_MAX_SIZE_REACHED;
+    if (!accepts(j))
+        return group_limit_hit(j->fx, GROUP_LIMIT_MEMBERS, s->options.members_max);
+    if (bytes > s->options.group_bytes_max || others > s->options.group_bytes_max - bytes)
+        return group_limit_hit(j->fx, GROUP_LIMIT_METADATA, s->options.group_bytes_max);
     /* Protocols are kept twice: of the live member and of the image. */
-    if (!group_has_room_for_members(s, j->group, 2 * bytes + 1024) ||
-        s->parked.count + s->pending_count >= s->options.parked_max)
-        return KW_COORDINATOR_NOT_AVAILABLE;
+    if (!group_has_room_for_members(s, j->group, 2 * bytes + 1024))
+        return group_limit_hit(j->fx, GROUP_LIMIT_MEMORY, s->options.shard_bytes_max);
+    if (s->parked.count + s->pending_count >= s->options.parked_max)
+        return group_limit_hit(j->fx, GROUP_LIMIT_JOINS, s->options.parked_max);
     return KW_NONE;
 }
 
@@ -247,11 +249,12 @@ static enum kw_error check_request(const struct join *j)
     int32_t session_ms = j->req->session_timeout_ms;
     if (!group_id_valid(j->req->group_id))
         return KW_INVALID_GROUP_ID;
-    if (session_ms < 0 || (uint32_t)session_ms < o->session_min_ms ||
-        (uint32_t)session_ms > o->session_max_ms)
-        return KW_INVALID_SESSION_TIMEOUT;
+    if (session_ms < 0 || (uint32_t)session_ms < o->session_min_ms)
+        return group_limit_hit(j->fx, GROUP_LIMIT_SESSION_MIN, o->session_min_ms);
+    if ((uint32_t)session_ms > o->session_max_ms)
+        return group_limit_hit(j->fx, GROUP_LIMIT_SESSION_MAX, o->session_max_ms);
     if (j->req->protocols_count > (int32_t)o->protocols_max)
-        return KW_INCONSISTENT_GROUP_PROTOCOL;
+        return group_limit_hit(j->fx, GROUP_LIMIT_PROTOCOLS, o->protocols_max);
     if (group_find(j->shard, j->req->group_id) == NULL && j->req->member_id.size > 0)
         return KW_UNKNOWN_MEMBER_ID;
     return KW_NONE;
@@ -266,9 +269,10 @@ void group_shard_join(struct group_shard *s, struct group_now now,
     enum kw_error error = check_request(&j);
     if (error == KW_NONE) {
         j.group = group_find_or_add(s, req->group_id);
-        error = j.group == NULL ? KW_COORDINATOR_NOT_AVAILABLE : KW_NONE;
+        if (j.group == NULL)
+            error = group_limit_hit(fx, GROUP_LIMIT_GROUPS, s->options.groups_max);
     }
-    if (error != KW_NONE) {
+    if (j.group == NULL) {
         refuse(&j, req->member_id, error);
         return;
     }

@@ -42,8 +42,8 @@ size_t group_protocols_bytes(const struct kw_join_group_request *req)
 {
     size_t bytes = 0;
     for (int32_t i = 0; i < req->protocols_count; i++)
-        bytes += sizeof(struct group_protocol) + (size_t)req->protocols[i].name.size +
-                 (size_t)req->protocols[i].metadata.size;
+        bytes += sizeof(struct group_protocol) + 2 * GROUP_ALLOCATION_BYTES +
+                 (size_t)req->protocols[i].name.size + (size_t)req->protocols[i].metadata.size;
     return bytes;
 }
 
@@ -177,7 +177,7 @@ int32_t group_rebalance_timeout_ms(const struct group *g)
 
 static size_t member_bytes(const struct group_member *m)
 {
-    return sizeof(*m) +
+    return sizeof(*m) + GROUP_MEMBER_OVERHEAD_BYTES +
            (size_t)(m->id.size + m->instance_id.size + m->client_id.size + m->client_host.size);
 }
 

@@ -76,7 +76,8 @@ static enum kw_error commit_partition(struct commit *c, struct kw_str topic,
         .metadata = q->committed_metadata.data != NULL ? q->committed_metadata : KW_STR(""),
     };
     if ((uint32_t)o.metadata.size > c->shard->options.offset_metadata_max)
-        return KW_OFFSET_METADATA_TOO_LARGE;
+        return group_limit_hit(c->fx, GROUP_LIMIT_OFFSET_METADATA,
+                               c->shard->options.offset_metadata_max);
     group_record_offset(c->group, topic, &o, c->fx);
     return KW_NONE;
 }
@@ -158,9 +159,9 @@ static bool any_partition(const struct group_shard *s, const struct group *g, in
         if (!find_topic(s, &name, &id, &partitions))
             continue; /* nothing is kept of it */
         for (int32_t k = 0; k < q->partitions_count; k++) {
-            const struct group_offset *o = group_offset_find(g, name,
-                                                             q->partitions[k].partition_index);
-            if (test(&q->partitions[k], o))
+            struct group_offset o;
+            bool found = group_offset_find(g, name, q->partitions[k].partition_index, &o);
+            if (test(&q->partitions[k], found ? &o : NULL))
                 return true;
         }
     }
@@ -202,7 +203,8 @@ void group_shard_note_connection(struct group_shard *s, const struct kw_offset_c
 }
 
 static enum kw_error check_commit(struct group_shard *s, const struct group *g, int16_t version,
-                                  const struct kw_offset_commit_request *req)
+                                  const struct kw_offset_commit_request *req,
+                                  struct group_effects *fx)
 {
     size_t bytes = commit_bytes(req);
     if (req->group_id.data == NULL)
@@ -211,12 +213,12 @@ static enum kw_error check_commit(struct group_shard *s, const struct group *g, 
     if (error != KW_NONE)
         return error;
     if (bytes > s->options.commit_bytes_max)
-        return KW_INVALID_COMMIT_OFFSET_SIZE;
+        return group_limit_hit(fx, GROUP_LIMIT_COMMIT_SIZE, s->options.commit_bytes_max);
     if (g == NULL && HASH_COUNT(s->groups) >= s->options.groups_max)
-        return KW_COORDINATOR_NOT_AVAILABLE;
-    if (!group_has_room(s, g, bytes) &&
+        return group_limit_hit(fx, GROUP_LIMIT_GROUPS, s->options.groups_max);
+    if (!group_has_room(s, g, bytes + (size_t)req->topics_count * GROUP_TOPIC_BYTES) &&
         (g == NULL || any_partition(s, g, version, req, takes_room)))
-        return KW_COORDINATOR_NOT_AVAILABLE;
+        return group_limit_hit(fx, GROUP_LIMIT_MEMORY, s->options.shard_bytes_max);
     return KW_NONE;
 }
 
@@ -227,7 +229,7 @@ int group_shard_commit(struct group_shard *s, struct group_now now, int16_t vers
     struct group *g = group_find(s, req->group_id);
     struct commit c = {.shard = s, .now = now, .version = version, .fx = fx};
     group_handler_begin(s);
-    enum kw_error error = check_commit(s, g, version, req);
+    enum kw_error error = check_commit(s, g, version, req, fx);
     int r = group_commit_refuse(req, error, arena, ret);
     if (r < 0 || error != KW_NONE)
         return r;
@@ -298,12 +300,11 @@ static int fetch_topic(const struct group_shard *s, const struct group *g,
         return -KB_ENOMEM;
     for (int32_t k = 0; k < q->partition_indexes_count; k++) {
         struct kw_offset_fetch_response_group_topic_partition *p = &ret->partitions[k];
-        const struct group_offset *o = NULL;
+        struct group_offset o;
         kw_offset_fetch_response_group_topic_partition_init(p);
         p->partition_index = q->partition_indexes[k];
-        if (g != NULL && name.data != NULL)
-            o = group_offset_find(g, name, p->partition_index);
-        fill_offset(o != NULL && is_of(o, &id) ? o : NULL, p);
+        bool found = g != NULL && group_offset_find(g, name, p->partition_index, &o);
+        fill_offset(found && is_of(&o, &id) ? &o : NULL, p);
         if (!known && by_id)
             p->error_code = KW_UNKNOWN_TOPIC_ID;
         if (copy_text(arena, &p->metadata) < 0)
@@ -339,11 +340,12 @@ static int fill_all_of_topic(const struct group_topic *from, const struct kb_uui
     for (size_t k = 0; k < from->count; k++) {
         struct kw_offset_fetch_response_group_topic_partition *p =
             &ret->partitions[ret->partitions_count];
-        if (!is_of(&from->offsets[k], id))
+        struct group_offset o = group_offset_at(from, k);
+        if (!is_of(&o, id))
             continue;
         kw_offset_fetch_response_group_topic_partition_init(p);
-        p->partition_index = from->offsets[k].partition;
-        fill_offset(&from->offsets[k], p);
+        p->partition_index = o.partition;
+        fill_offset(&o, p);
         if (copy_text(arena, &p->metadata) < 0)
             return -KB_ENOMEM;
         ret->partitions_count++;
@@ -426,8 +428,8 @@ static void delete_records(struct group *g, const struct kw_offset_delete_respon
         const struct kw_offset_delete_response_topic *t = &resp->topics[i];
         for (int32_t k = 0; k < t->partitions_count; k++) {
             int32_t index = t->partitions[k].partition_index;
-            if (t->partitions[k].error_code == KW_NONE &&
-                group_offset_find(g, t->name, index) != NULL)
+            struct group_offset o;
+            if (t->partitions[k].error_code == KW_NONE && group_offset_find(g, t->name, index, &o))
                 group_record_offset_tombstone(g, t->name, index, fx);
         }
     }

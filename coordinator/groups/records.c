@@ -149,7 +149,7 @@ void group_record_offsets_tombstones(struct group *g, struct group_effects *fx)
 {
     for (struct group_topic *t = g->topics; t != NULL; t = t->hh.next) {
         for (size_t i = 0; i < t->count; i++)
-            group_record_offset_tombstone(g, t->name, t->offsets[i].partition, fx);
+            group_record_offset_tombstone(g, t->name, group_offset_at(t, i).partition, fx);
     }
 }
 

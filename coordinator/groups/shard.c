@@ -62,6 +62,11 @@ struct group *group_find(struct group_shard *s, struct kw_str id)
     return g;
 }
 
+static size_t group_bytes(const struct group *g)
+{
+    return sizeof(*g) + (size_t)g->id.size + 2 * GROUP_ALLOCATION_BYTES + GROUP_TABLE_BYTES;
+}
+
 struct group *group_add(struct group_shard *s, struct kw_str id)
 {
     struct group *g = group_find(s, id);
@@ -77,7 +82,7 @@ struct group *group_add(struct group_shard *s, struct kw_str id)
     g->heap_index = SIZE_MAX;
     HASH_ADD_KEYPTR(hh, s->groups, g->id.data, (size_t)g->id.size, g);
     TAILQ_INSERT_TAIL(&s->list, g, entries);
-    s->bytes += sizeof(*g) + (size_t)g->id.size;
+    s->bytes += group_bytes(g);
     return g;
 }
 
@@ -99,7 +104,7 @@ static void group_free(struct group *g, enum kw_error error, struct group_effect
         s->expiry_next = TAILQ_NEXT(g, entries);
     HASH_DEL(s->groups, g);
     TAILQ_REMOVE(&s->list, g, entries);
-    s->bytes -= sizeof(*g) + (size_t)g->id.size;
+    s->bytes -= group_bytes(g);
     group_str_free(&g->protocol_type);
     group_str_free(&g->id);
     (void)kb_free(g);

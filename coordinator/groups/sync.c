@@ -69,14 +69,23 @@ static void assign(struct group *g, struct group_now now, const struct kw_sync_g
     }
 }
 
+static enum kw_error check_room(const struct group *g, size_t bytes, struct group_effects *fx)
+{
+    const struct group_options *o = &g->shard->options;
+    if (bytes > o->group_bytes_max)
+        return group_limit_hit(fx, GROUP_LIMIT_METADATA, o->group_bytes_max);
+    if (!group_has_room_for_members(g->shard, g, bytes))
+        return group_limit_hit(fx, GROUP_LIMIT_MEMORY, o->shard_bytes_max);
+    return KW_NONE;
+}
+
 static void sync_completing(struct group_member *m, struct group_now now, uint64_t token,
                             const struct kw_sync_group_request *req, struct group_effects *fx)
 {
     struct group *g = m->group;
     size_t bytes = assignments_bytes(req);
     group_sync_received(m);
-    if (g->leader == m && (bytes > g->shard->options.group_bytes_max ||
-                           !group_has_room_for_members(g->shard, g, bytes))) {
+    if (g->leader == m && check_room(g, bytes, fx) != KW_NONE) {
         /* As Kafka when the record is too large: everybody starts over. */
         group_reply_sync_error(fx, token, KW_UNKNOWN_SERVER_ERROR);
         group_member_session_restart(m, now);
@@ -100,7 +109,7 @@ void group_shard_sync(struct group_shard *s, struct group_now now,
     else if (g != NULL)
         error = check_sync(g, req);
     if (error == KW_NONE && s->parked.count >= s->options.parked_max)
-        error = KW_COORDINATOR_NOT_AVAILABLE;
+        error = group_limit_hit(fx, GROUP_LIMIT_JOINS, s->options.parked_max);
     if (error != KW_NONE) {
         group_reply_sync_error(fx, caller->token, error);
         return;

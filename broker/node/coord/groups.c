@@ -751,6 +751,24 @@ void node_group_now(struct node_group *g, uint64_t *ret_mono_ms, int64_t *ret_wa
     *ret_wall_ms = now.wall_ms;
 }
 
+static void report_limit(const struct node_request *rq, const struct group_effects *fx)
+{
+    static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {
+        [GROUP_LIMIT_MEMORY] = NODE_LIMIT_GROUP_MEMORY,
+        [GROUP_LIMIT_GROUPS] = NODE_LIMIT_GROUPS,
+        [GROUP_LIMIT_JOINS] = NODE_LIMIT_GROUP_JOINS,
+        [GROUP_LIMIT_MEMBERS] = NODE_LIMIT_GROUP_MEMBERS,
+        [GROUP_LIMIT_METADATA] = NODE_LIMIT_GROUP_METADATA,
+        [GROUP_LIMIT_PROTOCOLS] = NODE_LIMIT_GROUP_PROTOCOLS,
+        [GROUP_LIMIT_SESSION_MIN] = NODE_LIMIT_GROUP_SESSION_MIN,
+        [GROUP_LIMIT_SESSION_MAX] = NODE_LIMIT_GROUP_SESSION_MAX,
+        [GROUP_LIMIT_OFFSET_METADATA] = NODE_LIMIT_OFFSET_METADATA,
+        [GROUP_LIMIT_COMMIT_SIZE] = NODE_LIMIT_OFFSET_COMMIT_SIZE,
+    };
+    if (fx->limit != GROUP_LIMIT_NONE)
+        node_limit_hit(rq->node, limits[fx->limit], fx->limit_value, rq->client_host);
+}
+
 /* ---- JoinGroup and SyncGroup park ---- */
 
 struct group_park {
@@ -804,6 +822,7 @@ void node_group_join(struct node_group *g, struct node_request *rq,
     }
     group_effects_init(&fx);
     group_shard_join(g->shard, now_of(g), &caller, req, &fx);
+    report_limit(rq, &fx);
     submit(g, &fx, NULL);
     arm_timer(g);
 }
@@ -819,6 +838,7 @@ void node_group_sync(struct node_group *g, struct node_request *rq,
     }
     group_effects_init(&fx);
     group_shard_sync(g->shard, now_of(g), &caller, req, &fx);
+    report_limit(rq, &fx);
     submit(g, &fx, NULL);
     arm_timer(g);
 }
@@ -833,6 +853,7 @@ void node_group_submit(struct node_group *g, struct group_effects *fx, struct no
         a->write = write;
         a->body = body;
         a->fail = fail;
+        report_limit(rq, fx);
     }
     submit(g, fx, a);
     if (!g->failed)

@@ -160,7 +160,7 @@ START_TEST(memory__is_bounded_over_all_shards)
     toy_take_over(&b);
     int32_t count = 0;
     while (toy_commit(&a, toy_client(&a, "c"), "t", count, 5, "") == KW_NONE)
-        ck_assert_int_lt(++count, 100);
+        ck_assert_int_lt(++count, 200);
     ck_assert_int_gt(count, 3);
     ck_assert_uint_le(memory.used_bytes, memory.limit_bytes);
     ck_assert_int_eq(toy_commit(&b, toy_client(&b, "c"), "t", 0, 5, ""),
