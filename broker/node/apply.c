@@ -184,8 +184,9 @@ void node_founding_records(struct node *n, struct meta_records *ret)
             voters[i].port = n->config.voters[k].port;
         }
     }
+    const char *agreed = node_identity_agreed_id(n);
     struct meta_founding f = {
-        .cluster_id = n->config.cluster_id != NULL ? n->config.cluster_id : made,
+        .cluster_id = agreed != NULL ? agreed : made,
         .founding_id = n->incarnation,
         .voters = voters,
         .voters_count = count,
@@ -193,6 +194,7 @@ void node_founding_records(struct node *n, struct meta_records *ret)
         .topic_configs_count = n->static_configs_count,
     };
     meta_records_add_founding(ret, &f);
+    node_identity_founding_levels(n, ret);
     (void)kb_free(voters);
 }
 
@@ -220,6 +222,21 @@ static void tell_voters(const struct node *n)
                     n->config.node_id, (const char *)here.data, (const char *)cluster.data);
     kb_buf_release(&here);
     kb_buf_release(&cluster);
+}
+
+/* A list of addresses may be partial, so only this node's own role can contradict the cluster. */
+static void report_missing_vote(const struct node *n)
+{
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(n->image, &voters);
+    for (size_t i = 0; i < count; i++) {
+        if (voters[i].id == n->config.node_id)
+            return;
+    }
+    kb_log_warn("node",
+                "event=not_a_voter node=%d voters=%zu why=\"only the nodes that bootstrapped the "
+                "cluster vote; this one serves as a broker\"",
+                n->config.node_id, count);
 }
 
 static const char *value_here(const struct node *n, const struct meta_topic_key_info *info)
@@ -272,7 +289,10 @@ static void warn_unclean_default(const struct node *n)
 
 void node_tell_differences(const struct node *n)
 {
-    tell_voters(n);
+    if (n->discovery == NULL)
+        tell_voters(n);
+    else if (!n->config.observer)
+        report_missing_vote(n);
     warn_unclean_default(n);
     for (int key = 0; key < META_TOPIC_KEY_COUNT_; key++)
         tell_config(n, (enum meta_topic_key)key);
@@ -289,8 +309,8 @@ static void update_peers(struct node *n)
     for (size_t i = 0; i < count; i++) {
         if (voters[i].id == n->config.node_id)
             continue;
-        struct node_peer *p = node_peer_get(n, voters[i].id, voters[i].host, voters[i].port);
-        p->voter = true;
+        (void)node_peer_get(n, voters[i].id, voters[i].host, voters[i].port);
+        node_peer_add_voter(n, voters[i].id, voters[i].host, voters[i].port);
     }
     for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
         const struct meta_broker *b = meta_image_broker_at(n->image, i);

@@ -1,5 +1,6 @@
 /* The life of a node: start, clock, stop; and which module a peer message belongs to. */
 #include "broker/node/node_internal.h"
+#include "broker/node/peer/discovery.h"
 
 enum {
     TICK_MS = 50,
@@ -250,6 +251,7 @@ static void open_doors(struct node *n)
     n->tick = kb_timer_new(n->env, on_tick, n);
     kb_timer_arm(n->tick, TICK_MS);
     node_lifecycle_start(n);
+    node_discovery_start(n, node_identity_check);
     if (node_identity_ready(n))
         node_quorum_begin(n);
     else
@@ -289,7 +291,11 @@ static void founding_done(struct kb_job *job, int result)
     founding_job_free(j);
     if (result == 0)
         result = node_quorum_start(n);
-    if (result < 0)
+    if (result == -KB_EUNSUPPORTED)
+        start_failed(
+            n, result,
+            kb_asprintf("%s/" NODE_FOUNDING_FILE " " NODE_NEWER_FORMAT, n->config.log_dir));
+    else if (result < 0)
         start_failed(n, result,
                      kb_asprintf("cannot read the identity in %s: %s", n->config.log_dir,
                                  kb_err_text(result)));

@@ -29,7 +29,7 @@ struct node_listener_config {
 };
 
 struct node_voter_config {
-    int32_t id;
+    int32_t id; /* -1 = learn it from the node at this address */
     char *host;
     uint16_t port;
 };
@@ -88,6 +88,7 @@ struct node_config {
     char *boot_id;    /* changes when the machine restarts; NULL = unknown */
     bool observer;    /* process.roles=broker */
     bool found_without_absent_voters;
+    int16_t kvorum_version_max; /* 0 = this build's; the simulator sets it to mix releases */
     struct node_listener_config *listeners;
     size_t listeners_count;
     struct node_voter_config *voters; /* empty = a cluster of this node alone */

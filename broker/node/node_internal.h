@@ -42,6 +42,9 @@
 
 #define NODE_OFFSETS_TOPIC "__consumer_offsets"
 #define NODE_FOUNDING_FILE "kvorum.founding"
+/* Follows the name of a file or record. */
+#define NODE_NEWER_FORMAT                                                                          \
+    "was written by a newer release of Kvorum; run that release or a later one"
 
 /* ---- limits ------------------------------------------------------------------------------------
  */
@@ -61,11 +64,14 @@ enum {
     NODE_SNAPSHOT_CHUNK_BYTES = 256 << 10,
 };
 
+/* config.c: the feature levels that a node with this configuration supports. */
+struct meta_supported node_config_supported(const struct node_config *c);
+
 /* ---- identity.c: founding and joining (rule 11) -------------------------------------------------
  */
 
 /* founding_text: the founding file's content, NULL when there is none. -KB_ECORRUPT when it is
- * damaged. */
+ * damaged, -KB_EUNSUPPORTED when its format is newer. */
 int node_identity_start(struct node *n, const char *founding_text);
 /* The Raft core may be made: we have founded, belong to a cluster, or met one. When that comes true
  * later, node_quorum_begin() is called from here. */
@@ -77,6 +83,10 @@ void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__Peer
 void node_identity_adopt(struct node *n, const char *cluster_id);
 /* Founding voters with directory ids, valid once founded. */
 size_t node_identity_voters(const struct node *n, const struct node_founding_voter **ret);
+/* The cluster id that this node or another founder is configured with, or NULL. Borrowed. */
+const char *node_identity_agreed_id(const struct node *n);
+/* Add records for the newest feature levels that all founders met so far support. */
+void node_identity_founding_levels(struct node *n, struct meta_records *ret);
 void node_identity_free(struct node *n);
 
 /* ---- quorum.c, snapshot.c: the Raft driver ------------------------------------------------------
@@ -417,6 +427,8 @@ struct node {
     uint64_t ping_heard_ms; /* of any peer; 0 = never */
     uint64_t peers_index;   /* the furthest that the image of any has got, by their pings */
     struct kb_log_rate link_rate;
+    struct meta_levels required_levels; /* of every peer */
+    struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
     struct node_identity *identity;
     const struct node_listener_config *controller_listener;
 

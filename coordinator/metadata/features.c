@@ -1,5 +1,11 @@
 #include "coordinator/metadata/features.h"
 
+#include <stdio.h>
+#include <string.h>
+
+#include "coordinator/metadata/records.h"
+#include "proto/cluster/unpack.h"
+
 const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT] = {
     [META_FEATURE_KVORUM] = {"kvorum.version", META_KVORUM_V1, META_KVORUM_LATEST},
 };
@@ -11,4 +17,84 @@ int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature
     if (level < info->level_min)
         return info->level_min;
     return level;
+}
+
+int meta_feature_find(const char *name)
+{
+    for (int id = 0; id < META_FEATURE_COUNT; id++) {
+        if (strcmp(meta_feature_table[id].name, name) == 0)
+            return id;
+    }
+    return -1;
+}
+
+struct meta_levels meta_features_finalized(const struct meta_image *image)
+{
+    struct meta_levels levels = {0};
+    for (int id = 0; id < META_FEATURE_COUNT; id++)
+        levels.level[id] = meta_feature_finalized(image, (enum meta_feature_id)id);
+    return levels;
+}
+
+void meta_supported_add(struct meta_supported *s, const struct meta_feature *feature)
+{
+    int id = meta_feature_find(feature->name);
+    if (id >= 0)
+        s->range[id] = (struct meta_level_range){feature->level_min, feature->level_max};
+}
+
+struct meta_supported meta_supported_of(const struct meta_feature *features, size_t count)
+{
+    struct meta_supported s = {0};
+    for (int id = 0; id < META_FEATURE_COUNT; id++)
+        s.range[id].min = s.range[id].max = meta_feature_table[id].level_min;
+    for (size_t i = 0; i < count; i++)
+        meta_supported_add(&s, &features[i]);
+    return s;
+}
+
+bool meta_supported_check(const struct meta_supported *s, int32_t node_id,
+                          const struct meta_levels *levels, char ret_why[META_FEATURE_TEXT_SIZE])
+{
+    for (int id = 0; id < META_FEATURE_COUNT; id++) {
+        if (meta_range_contains(s->range[id], levels->level[id]))
+            continue;
+        /* The first release logs 120 characters of it. */
+        (void)snprintf(ret_why, META_FEATURE_TEXT_SIZE,
+                       "the cluster is finalized at %.40s=%d and node %d supports %d to %d: "
+                       "upgrade that node",
+                       meta_feature_table[id].name, levels->level[id], node_id, s->range[id].min,
+                       s->range[id].max);
+        return false;
+    }
+    return true;
+}
+
+int32_t meta_feature_blocker(const struct meta_image *image, enum meta_feature_id id, int16_t level)
+{
+    const struct meta_voter *voters = NULL;
+    size_t voters_count = meta_image_voters(image, &voters);
+    for (size_t i = 0; i < meta_image_brokers_count(image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(image, i);
+        struct meta_supported s = meta_supported_of(b->features, b->features_count);
+        if (!meta_range_contains(s.range[id], level))
+            return b->id;
+    }
+    for (size_t i = 0; i < voters_count; i++) {
+        if (meta_image_broker(image, voters[i].id) == NULL)
+            return voters[i].id;
+    }
+    return -1;
+}
+
+void meta_records_add_feature(struct meta_records *r, enum meta_feature_id id, int16_t level)
+{
+    Kc__FeatureRecord feature = KC__FEATURE_RECORD__INIT;
+    feature.name = kc_str(meta_feature_table[id].name);
+    feature.has_level = 1;
+    feature.level = level;
+    Kc__Record record = KC__RECORD__INIT;
+    record.kind_case = KC__RECORD__KIND_FEATURE;
+    record.feature = &feature;
+    meta_records_add(r, &record);
 }

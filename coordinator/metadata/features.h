@@ -41,4 +41,46 @@ static inline bool meta_kvorum_at_least(const struct meta_image *image,
     return meta_feature_finalized(image, META_FEATURE_KVORUM) >= (int16_t)level;
 }
 
+/* The feature's id, or -1 if this build does not know the name. */
+int meta_feature_find(const char *name);
+
+/* One level for each feature. */
+struct meta_levels {
+    int16_t level[META_FEATURE_COUNT];
+};
+struct meta_levels meta_features_finalized(const struct meta_image *image);
+
+struct meta_level_range {
+    int16_t min;
+    int16_t max;
+};
+static inline bool meta_range_contains(struct meta_level_range range, int32_t level)
+{
+    return range.min <= level && level <= range.max;
+}
+
+/* What one node supports of the features that this build knows. */
+struct meta_supported {
+    struct meta_level_range range[META_FEATURE_COUNT];
+};
+/* From the ranges that a node announced. A feature it does not mention has only its lowest level.
+ */
+struct meta_supported meta_supported_of(const struct meta_feature *features, size_t count);
+/* Take one more announced range. Unknown names are ignored. */
+void meta_supported_add(struct meta_supported *s, const struct meta_feature *feature);
+
+enum { META_FEATURE_TEXT_SIZE = 160 };
+/* True if the node supports all the levels. Otherwise ret_why gets a sentence with the remedy. */
+bool meta_supported_check(const struct meta_supported *s, int32_t node_id,
+                          const struct meta_levels *levels, char ret_why[META_FEATURE_TEXT_SIZE]);
+
+/* A node that keeps this level from being finalized, or -1: a registered broker, fenced or not,
+ * that does not support it, or a voter that never registered. */
+int32_t meta_feature_blocker(const struct meta_image *image, enum meta_feature_id id,
+                             int16_t level);
+
+/* Add the record that finalizes a level. */
+struct meta_records;
+void meta_records_add_feature(struct meta_records *r, enum meta_feature_id id, int16_t level);
+
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
@@ -140,6 +141,21 @@ static bool endpoints_same(const struct meta_endpoint *a, size_t a_count,
     return true;
 }
 
+/* A controller of the first release drops the ranges, so the next controller records them. */
+static bool features_same(const struct meta_broker *a, const struct meta_broker *b)
+{
+    if (a->features_count != b->features_count)
+        return false;
+    for (size_t i = 0; i < a->features_count; i++) {
+        const struct meta_feature *x = &a->features[i];
+        const struct meta_feature *y = &b->features[i];
+        if (strcmp(x->name, y->name) != 0 || x->level_min != y->level_min ||
+            x->level_max != y->level_max)
+            return false;
+    }
+    return true;
+}
+
 /* Reports of a living incarnation, for a new controller. What was assigned to this incarnation has
  * none and needs none. */
 static void take_reports_again(struct registration *reg, const struct meta_image *image)
@@ -166,7 +182,7 @@ static void register_again(struct registration *reg, struct meta_plan *plan, str
     if (!meta_walk(plan, req->broker_id, meta_visit_leaderless, NULL))
         plan->c->recheck_all = true;
     struct meta_broker b = broker_of(req);
-    if (!text_same(old->rack, b.rack) ||
+    if (!text_same(old->rack, b.rack) || !features_same(old, &b) ||
         !endpoints_same(old->endpoints, old->endpoints_count, b.endpoints, b.endpoints_count) ||
         !endpoints_same(old->peer_endpoints, old->peer_endpoints_count, b.peer_endpoints,
                         b.peer_endpoints_count)) {
@@ -235,6 +251,13 @@ static int16_t check(struct meta_controller *c, uint64_t now_ms,
     if (req->broker_id < 0 || kb_uuid_is_zero(&req->directory)) {
         *ret_message = "a registration needs a node id and a directory id";
         return KW_INVALID_REGISTRATION;
+    }
+    char why[META_FEATURE_TEXT_SIZE];
+    struct meta_supported supported = meta_supported_of(req->features, req->features_count);
+    struct meta_levels finalized = meta_features_finalized(c->image);
+    if (!meta_supported_check(&supported, req->broker_id, &finalized, why)) {
+        *ret_message = kb_arena_strndup(arena, why, strlen(why));
+        return KW_UNSUPPORTED_VERSION;
     }
     if (old != NULL && old->incarnation != req->incarnation && meta_session_lives(c, old, now_ms) &&
         !KB_MUTANT("second-process-displaces-first")) {

@@ -1,7 +1,7 @@
 /* The node's configuration: defaults, deep copies. */
 #include <stdlib.h>
 
-#include "broker/node/node.h"
+#include "broker/node/node_internal.h"
 #include "proto/base/mem.h"
 
 /* Replication rule 12. */
@@ -116,6 +116,16 @@ void node_config_copy(struct node_config *to, const struct node_config *from)
     to->lines = kb_memdup(from->lines, from->lines_count * sizeof(*from->lines));
     for (size_t i = 0; i < to->lines_count; i++)
         to->lines[i].value = copy_text(from->lines[i].value);
+}
+
+struct meta_supported node_config_supported(const struct node_config *c)
+{
+    struct meta_supported s = meta_supported_of(NULL, 0);
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++)
+        s.range[i].max = meta_feature_table[i].level_max;
+    if (c->kvorum_version_max != 0)
+        s.range[META_FEATURE_KVORUM].max = c->kvorum_version_max;
+    return s;
 }
 
 static const char *const state_names[NODE_STATE_MAX_] = {

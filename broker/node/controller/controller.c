@@ -1,6 +1,7 @@
 /* What only the active controller does: commands of brokers and clients become records, and answers
  * leave once those are committed (replication rules 6.2, 6.3). */
 #include "broker/node/node_internal.h"
+#include "broker/node/peer/hello.h"
 
 enum { COMMAND_ARENA_BYTES = 16 << 20 };
 
@@ -318,6 +319,14 @@ static struct meta_endpoint *endpoints_of(struct kb_arena *a, Kvorum__PeerEndpoi
     return out;
 }
 
+static struct meta_feature *features_of(struct kb_arena *a, Kvorum__PeerFeature **list, size_t n)
+{
+    struct meta_feature *out = kb_arena_new_array(a, struct meta_feature, n);
+    for (size_t i = 0; out != NULL && i < n; i++)
+        out[i] = node_wire_feature_read(list[i]);
+    return out;
+}
+
 static int uuid_of(const ProtobufCBinaryData *b, struct kb_uuid *ret)
 {
     if (b->len != sizeof(ret->bytes))
@@ -342,6 +351,8 @@ static void take_register(struct node *n, const struct node_message *msg)
         .rack = q->rack,
         .endpoints_count = q->n_endpoints,
         .peer_endpoints_count = q->n_peer_endpoints,
+        .features = features_of(&k->arena, q->features, q->n_features),
+        .features_count = q->n_features,
         .logs_count = 0,
         .creations_synced_index = q->creations_synced_index,
     };

@@ -1,6 +1,7 @@
 /* This broker as the controller's client: registration, heartbeats, producer ids, stopping. What
  * its replicas want of the controller is in proposals.c. */
 #include "broker/node/node_internal.h"
+#include "broker/node/peer/hello.h"
 
 enum {
     RETRY_MS = 100,
@@ -131,6 +132,7 @@ static void send_registration(struct node *n)
     struct node_lifecycle *y = n->lifecycle;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__RegisterRequest q = KVORUM__REGISTER_REQUEST__INIT;
+    struct node_wire_features features;
     struct kb_arena arena;
     kb_arena_init(&arena, 64U << 20);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST;
@@ -151,6 +153,8 @@ static void send_registration(struct node *n)
     q.rack = n->config.rack;
     q.has_creations_synced_index = 1;
     q.creations_synced_index = n->creations_index;
+    q.n_features = node_wire_features_fill(n, &features);
+    q.features = features.list;
     fill_endpoints(n, &arena, &q);
     node_partitions_report(n, &arena, &q.logs, &q.n_logs);
     struct call *c = kb_new(struct call);
@@ -557,15 +561,15 @@ void node_lifecycle_producer_ids(struct node *n, node_producer_ids_fn *fn, void 
 
 static bool majority_linked(struct node *n)
 {
-    size_t cursor = 0;
-    size_t voters = n->config.voters_count;
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(n->image, &voters);
     size_t linked = 0;
-    struct node_peer *p = NULL;
-    for (size_t i = 0; i < voters; i++)
-        linked += n->config.voters[i].id == n->config.node_id;
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL)
-        linked += p->voter && !p->dead && node_peer_link(p, NODE_CONTROL) != NULL;
-    return voters == 0 || linked > voters / 2;
+    for (size_t i = 0; i < count; i++) {
+        struct node_peer *p = node_peer_find(n, voters[i].id);
+        linked += voters[i].id == n->config.node_id ||
+                  (p != NULL && !p->dead && node_peer_link(p, NODE_CONTROL) != NULL);
+    }
+    return linked > count / 2;
 }
 
 /* Stopping: until leaders were moved, the time is over, or there is nobody left to move them. */

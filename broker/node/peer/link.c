@@ -1,10 +1,11 @@
 /* Links between brokers: dialling, hellos, requests and answers, and the evidence of rule 7.2. */
 #include "broker/node/peer/frame.h"
+#include "broker/node/peer/discovery.h"
+#include "broker/node/peer/hello.h"
 #include "broker/node/node_internal.h"
 #include "proto/base/mutant.h"
 
 enum {
-    PEER_PROTOCOL = 1,
     CONNECT_TIMEOUT_MS = 1000,
     HELLO_TIMEOUT_MS = 2000,
     PING_MS = 150,
@@ -29,15 +30,6 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose);
 struct node_peer *node_peer_find(struct node *n, int32_t id)
 {
     return kb_map_get(&n->peers, (uint64_t)(uint32_t)id);
-}
-
-static const struct node_voter_config *configured_voter(const struct node *n, int32_t id)
-{
-    for (size_t i = 0; i < n->config.voters_count; i++) {
-        if (n->config.voters[i].id == id)
-            return &n->config.voters[i];
-    }
-    return NULL;
 }
 
 static void redial_control(void *arg)
@@ -75,7 +67,7 @@ static struct node_peer *peer_new(struct node *n, int32_t id)
     struct node_peer *p = kb_new(struct node_peer);
     p->node = n;
     p->id = id;
-    p->voter = configured_voter(n, id) != NULL;
+    p->voter = node_configured_voter(n, id) != NULL;
     p->redial[NODE_CONTROL] = kb_timer_new(n->env, redial_control, p);
     p->redial[NODE_DATA] = kb_timer_new(n->env, redial_data, p);
     p->grace = kb_timer_new(n->env, grace_over, p);
@@ -102,6 +94,19 @@ struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, ui
         }
     }
     return p;
+}
+
+void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t port)
+{
+    struct node_peer *p = node_peer_find(n, id);
+    if (id < 0 || id == n->config.node_id || host == NULL ||
+        (p == NULL && n->peers.count >= NODE_BROKERS_MAX))
+        return;
+    if (p == NULL || p->host == NULL)
+        p = node_peer_get(n, id, host, port);
+    if (!p->voter)
+        kb_timer_arm(p->redial[NODE_CONTROL], 0);
+    p->voter = true;
 }
 
 struct node_link *node_peer_link(struct node_peer *p, enum node_purpose purpose)
@@ -185,85 +190,16 @@ void node_link_forget(struct node_link *l, const void *arg)
 /* ---- the hello ---------------------------------------------------------------------------------
  */
 
-/* A message's strings point into the node; nothing here is freed. */
-struct hello {
-    Kvorum__PeerMessage message;
-    Kvorum__PeerHello body;
-    Kvorum__PeerVoter voters[NODE_VOTERS_MAX];
-    Kvorum__PeerVoter *voter_list[NODE_VOTERS_MAX];
-};
-
-static void hello_fill(struct hello *h, const struct node_link *l)
+static void send_hello(struct node_link *l, const char *refusal)
 {
-    struct node *n = l->node;
-    kvorum__peer_message__init(&h->message);
-    kvorum__peer_hello__init(&h->body);
-    h->message.body_case = KVORUM__PEER_MESSAGE__BODY_HELLO;
-    h->message.hello = &h->body;
-    h->body.has_protocol = 1;
-    h->body.protocol = PEER_PROTOCOL;
-    h->body.cluster_id = n->cluster_id;
-    h->body.founding_id = node_quorum_founding_id(n);
-    h->body.has_founding_id = h->body.founding_id != 0;
-    h->body.has_node_id = 1;
-    h->body.node_id = n->config.node_id;
-    h->body.has_directory_id = 1;
-    h->body.directory_id.data = n->directory_id.bytes;
-    h->body.directory_id.len = sizeof(n->directory_id.bytes);
-    h->body.has_incarnation = 1;
-    h->body.incarnation = n->incarnation;
-    h->body.has_broker_epoch = 1;
-    h->body.broker_epoch = n->broker_epoch;
-    h->body.has_purpose = 1;
-    h->body.purpose = (uint32_t)l->purpose;
-    h->body.has_link_number = 1;
-    h->body.link_number = l->number;
-    h->body.has_voter = 1;
-    h->body.voter = configured_voter(n, n->config.node_id) != NULL;
-    h->body.has_founded = 1;
-    h->body.founded = node_identity_founded(n);
-    h->body.has_to_node_id = l->dialled;
-    h->body.to_node_id = l->peer_id;
-    size_t count = n->config.voters_count;
-    for (size_t i = 0; i < count && i < NODE_VOTERS_MAX; i++) {
-        kvorum__peer_voter__init(&h->voters[i]);
-        h->voters[i].has_node_id = 1;
-        h->voters[i].node_id = n->config.voters[i].id;
-        h->voters[i].host = n->config.voters[i].host;
-        h->voters[i].has_port = 1;
-        h->voters[i].port = n->config.voters[i].port;
-        h->voter_list[i] = &h->voters[i];
-    }
-    h->body.n_voters = count < NODE_VOTERS_MAX ? count : NODE_VOTERS_MAX;
-    h->body.voters = h->voter_list;
-}
-
-static bool is_other_founding(const struct node *n, uint64_t id)
-{
-    uint64_t own = node_quorum_founding_id(n);
-    return own != 0 && id != 0 && own != id;
-}
-
-/* A sentence why this hello is not taken, or NULL. */
-static const char *hello_refusal(struct node *n, const Kvorum__PeerHello *h)
-{
-    /* A blank node joins only the cluster it was told to. */
-    const char *own = n->cluster_id != NULL ? n->cluster_id : n->config.cluster_id;
-    if (!h->has_protocol || h->protocol != PEER_PROTOCOL)
-        return "another peer protocol version";
-    if (!h->has_node_id || h->node_id < 0 || !h->has_incarnation || !h->has_directory_id ||
-        h->directory_id.len != sizeof(n->directory_id.bytes) || !h->has_purpose ||
-        h->purpose >= NODE_PURPOSE_COUNT_)
-        return "malformed hello";
-    if (h->node_id == n->config.node_id)
-        return "my own node id";
-    if (h->has_to_node_id && h->to_node_id != n->config.node_id)
-        return "another node is meant"; /* its links must not take the place of those to us */
-    if (own != NULL && h->cluster_id != NULL && strcmp(own, h->cluster_id) != 0)
-        return "another cluster id";
-    if (is_other_founding(n, h->founding_id))
-        return "another cluster of the same id, founded on other data directories";
-    return NULL;
+    struct node_hello h;
+    node_hello_fill(l->node, l->purpose, &h);
+    h.body.has_link_number = 1;
+    h.body.link_number = l->number;
+    h.body.has_to_node_id = l->dialled;
+    h.body.to_node_id = l->peer_id;
+    h.body.refusal = kc_str(refusal);
+    node_link_send(l, &h.message, NULL);
 }
 
 /* What a valid hello says about its sender, on either side. */
@@ -274,6 +210,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     l->peer_incarnation = h->incarnation;
     l->peer_broker_epoch = h->broker_epoch;
     l->peer_founding_id = h->founding_id;
+    p->supported = l->peer_supported = node_hello_supported(h);
     memcpy(l->peer_directory.bytes, h->directory_id.data, sizeof(l->peer_directory.bytes));
     l->state = NODE_LINK_OPEN;
     l->heard_ms = node_now(l->node);
@@ -288,6 +225,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
         peer_judge_dead(p, "new_incarnation");
     p->incarnation = h->incarnation;
     p->dead = false;
+    node_discovery_hello(p->node, h);
     node_identity_hello(p->node, p, h);
 }
 
@@ -302,12 +240,9 @@ static void link_close(struct node_link *l)
 
 static void refuse(struct node_link *l, const char *why)
 {
-    struct hello h;
     kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
                      "event=hello_refused peer=%d why=\"%s\"", l->peer_id, why);
-    hello_fill(&h, l);
-    h.body.refusal = (char *)(uintptr_t)why;
-    node_link_send(l, &h.message, NULL);
+    send_hello(l, why);
     kb_conn_close_after_send(l->conn);
 }
 
@@ -330,7 +265,13 @@ static const char *displacement_refusal(struct node_peer *p, const Kvorum__PeerH
 static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
 {
     struct node *n = l->node;
-    const char *why = hello_refusal(n, h);
+    char text[NODE_HELLO_REFUSAL_SIZE];
+    if (h->has_to_node_id && h->to_node_id == NODE_HELLO_PROBE) {
+        send_hello(l, "a probe");
+        kb_conn_close_after_send(l->conn);
+        return;
+    }
+    const char *why = node_hello_refusal(n, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
     if (why == NULL && n->peers.count >= NODE_BROKERS_MAX && node_peer_find(n, h->node_id) == NULL)
         why = "too many brokers";
@@ -352,10 +293,8 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
     p->accepted[l->purpose] = l;
     if (former != NULL && !KB_MUTANT("replaced-link-served"))
         link_close(former); /* what arrives on it from now on is void */
-    struct hello answer;
     peer_learn(p, l, h);
-    hello_fill(&answer, l);
-    node_link_send(l, &answer.message, NULL);
+    send_hello(l, NULL);
     node_peer_opened(n, p, l);
 }
 
@@ -377,12 +316,13 @@ static void take_answer(struct node_link *l, const Kvorum__PeerMessage *m, struc
 static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
 {
     struct node_peer *p = node_peer_find(l->node, l->peer_id);
-    const char *why = hello_refusal(l->node, h);
+    char text[NODE_HELLO_REFUSAL_SIZE];
+    const char *why = node_hello_refusal(l->node, h, text);
     if (why == NULL && h->node_id != l->peer_id)
         why = "another node id answers at this address";
     if (h->refusal != NULL || why != NULL) {
         kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
-                         "event=hello_failed peer=%d why=\"%.120s\"", l->peer_id,
+                         "event=hello_failed peer=%d why=\"%.250s\"", l->peer_id,
                          h->refusal != NULL ? h->refusal : why);
         link_close(l);
         return;
@@ -548,15 +488,13 @@ static void on_open(struct kb_conn *conn, void *user)
 {
     struct node_link *l = user;
     struct node_peer *p = node_peer_find(l->node, l->peer_id);
-    struct hello h;
     l->state = NODE_LINK_HELLO;
     l->opened_ms = node_now(l->node);
     if (l->purpose == NODE_CONTROL && !l->elsewhere) {
         p->accepting = true;
         node_quorum_peer_accepting(l->node, p);
     }
-    hello_fill(&h, l);
-    node_link_send(l, &h.message, NULL);
+    send_hello(l, NULL);
 }
 
 static const struct kb_conn_handler link_handler = {
@@ -603,7 +541,8 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose)
     l->number = ++p->link_number[purpose];
     l->state = NODE_LINK_CONNECTING;
     p->dialled[purpose] = l;
-    const struct node_voter_config *v = p->by_config[purpose] ? configured_voter(n, p->id) : NULL;
+    const struct node_voter_config *v = p->by_config[purpose] ? node_configured_voter(n, p->id)
+                                                              : NULL;
     l->elsewhere = v != NULL && (strcmp(v->host, p->host) != 0 || v->port != p->port);
     l->conn = kb_env_connect(n->env, v != NULL ? v->host : p->host, v != NULL ? v->port : p->port,
                              CONNECT_TIMEOUT_MS, &options, &link_handler, l);
@@ -689,7 +628,8 @@ static void link_check(struct node_link *l, uint64_t now_ms)
         return;
     }
     /* Only a hello tells of a cluster, and who waits for one takes no part in its founding. */
-    if (l->dialled && l->node->config.observer && !node_identity_ready(l->node) &&
+    bool waits = l->node->config.observer || l->node->peers_index > 0;
+    if (l->dialled && waits && !node_identity_ready(l->node) &&
         now_ms - l->opened_ms > HELLO_AGAIN_MS) {
         link_close(l);
         return;
@@ -712,6 +652,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
     bool pings = now_ms - n->pinged_ms >= PING_MS;
+    node_discovery_tick(n, now_ms);
     while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
         if (gap_ms > 0 && p->heard_ms != 0)
             p->heard_ms += gap_ms;
@@ -751,13 +692,22 @@ int node_links_start(struct node *n, char **ret_reason)
     }
     for (size_t i = 0; i < n->config.voters_count; i++) {
         const struct node_voter_config *v = &n->config.voters[i];
-        if (v->id != n->config.node_id)
+        if (v->id >= 0 && v->id != n->config.node_id)
             (void)node_peer_get(n, v->id, v->host, v->port);
     }
     return 0;
 }
 
-void node_links_adopted(struct node *n)
+/* What its hello said would be refused now. */
+static bool is_incompatible(const struct node_link *l)
+{
+    char why[META_FEATURE_TEXT_SIZE];
+    return l->state == NODE_LINK_OPEN &&
+           (node_hello_is_other_founding(l->node, l->peer_founding_id) ||
+            !meta_supported_check(&l->peer_supported, l->peer_id, &l->node->required_levels, why));
+}
+
+void node_links_recheck(struct node *n)
 {
     size_t cursor = 0;
     struct node_peer *p = NULL;
@@ -765,11 +715,19 @@ void node_links_adopted(struct node *n)
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             struct node_link *both[] = {p->dialled[purpose], p->accepted[purpose]};
             for (size_t i = 0; i < 2; i++) {
-                if (both[i] != NULL && is_other_founding(n, both[i]->peer_founding_id))
+                if (both[i] != NULL && is_incompatible(both[i]))
                     link_close(both[i]);
             }
         }
     }
+}
+
+void node_links_require(struct node *n, const struct meta_levels *levels)
+{
+    if (memcmp(&n->required_levels, levels, sizeof(*levels)) == 0)
+        return;
+    n->required_levels = *levels;
+    node_links_recheck(n);
 }
 
 void node_links_stop(struct node *n)
@@ -778,6 +736,7 @@ void node_links_stop(struct node *n)
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
     n->links_stopped = true;
+    node_discovery_stop(n);
     n->peer_listener = kb_listener_close(n->peer_listener);
     while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
@@ -834,5 +793,6 @@ void node_links_free(struct node *n)
         (void)kb_free(p);
     }
     kb_map_release(&n->peers);
+    node_discovery_free(n);
     (void)kb_listener_close(n->peer_listener);
 }

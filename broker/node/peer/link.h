@@ -3,6 +3,7 @@
 
 /* link.c: connections between brokers. Part of node_internal.h. */
 
+#include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
 #include "proto/base/map.h"
 #include "proto/base/queue.h"
@@ -32,6 +33,7 @@ struct node_link {
     uint64_t peer_broker_epoch;
     uint64_t peer_founding_id; /* 0: its hello knew none */
     struct kb_uuid peer_directory;
+    struct meta_supported peer_supported;
     uint64_t number;
     uint64_t serial; /* never used twice in this process life */
     bool checks;     /* its frames have a check */
@@ -77,8 +79,9 @@ struct node_peer {
     bool founded_hello;   /* we have a hello of this process life for founding */
     struct kb_uuid directory;
     bool has_directory;
-    bool wants_vote;             /* configured as a voter, by its hello */
-    uint64_t directory_since_ms; /* it is the one that speaks */
+    struct meta_supported supported; /* by its last hello; valid if incarnation is not 0 */
+    bool wants_vote;                 /* configured as a voter, by its hello */
+    uint64_t directory_since_ms;     /* it is the one that speaks */
     struct kb_timer *grace;
     void *fetcher;         /* fetcher.c: what we follow there */
     uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */
@@ -94,14 +97,19 @@ struct node_peer {
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */
 int node_links_start(struct node *n, char **ret_reason);
 void node_links_stop(struct node *n); /* closes all */
-/* This node was blank and has a cluster now: links to those of another founding close. */
-void node_links_adopted(struct node *n);
+/* Close the links to peers of another bootstrap or without a required feature level. */
+void node_links_recheck(struct node *n);
+/* From now on, talk only to peers that support these levels. */
+void node_links_require(struct node *n, const struct meta_levels *levels);
 void node_links_free(struct node *n);
 void node_links_fail_calls(struct node *n);
 /* The peer with this id, made when host is given and it is new; NULL otherwise. Addresses are
  * updated. */
 struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, uint16_t port);
 struct node_peer *node_peer_find(struct node *n, int32_t id);
+/* Keep a control link to this node. The address counts only if none is known yet. Ignores this
+ * node's own id, a negative id and a NULL host. */
+void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t port);
 /* The link to use for a message to this peer: the dialled one if open, else the accepted one; NULL
  * if none. */
 struct node_link *node_peer_link(struct node_peer *p, enum node_purpose purpose);

@@ -5,17 +5,24 @@
  * Raft core exists, and so before it can vote. A node that has met a cluster joins it as an
  * observer instead. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/node/node_internal.h"
+#include "broker/node/peer/discovery.h"
+#include "broker/node/peer/hello.h"
+
+/* Later formats of the founding file start with this and their number. Format 1 has no header. */
+#define FOUNDING_HEADER "kvorum-founding "
 
 enum founding_state { FOUNDING_NONE, FOUNDING_WRITING, FOUNDING_DONE };
 
 /* What a configured voter's hello said in this process life. */
 struct voter_hello {
-    int32_t id;
     bool seen;
     bool blank;
     bool same_list;
+    bool broker_only;
+    char *configured_cluster_id; /* NULL = none */
     struct kb_uuid directory_id;
 };
 
@@ -23,19 +30,17 @@ struct node_identity {
     struct node *node;
     enum founding_state founding;
     bool joined; /* a hello of a cluster was seen, or we belong to one */
-    struct voter_hello hellos[NODE_VOTERS_MAX];
+    struct voter_hello hellos[NODE_VOTERS_MAX]; /* in the order of node_config.voters */
     struct node_founding_voter voters[NODE_VOTERS_MAX];
     size_t voters_count;
     struct kb_log_rate rate;
 };
 
+/* A node that is listed under several addresses has the entry of the first. */
 static struct voter_hello *hello_of(struct node_identity *d, int32_t id)
 {
-    for (size_t i = 0; i < d->node->config.voters_count; i++) {
-        if (d->hellos[i].id == id)
-            return &d->hellos[i];
-    }
-    return NULL;
+    const struct node_voter_config *v = node_configured_voter(d->node, id);
+    return v != NULL ? &d->hellos[v - d->node->config.voters] : NULL;
 }
 
 /* ---- the founding file: one line "id directory-id" per voter ---- */
@@ -46,6 +51,8 @@ static int founding_parse(struct node_identity *d, const char *text)
     int id = 0;
     char uuid[KB_UUID_TEXT_SIZE];
     int used = 0;
+    if (strncmp(text, FOUNDING_HEADER, strlen(FOUNDING_HEADER)) == 0)
+        return -KB_EUNSUPPORTED;
     while (sscanf(text, "%d %22s\n%n", &id, uuid, &used) == 2) {
         if (count == NODE_VOTERS_MAX || kb_uuid_parse(uuid, &d->voters[count].directory_id) < 0)
             return -KB_ECORRUPT;
@@ -72,11 +79,8 @@ static void founding_persist(struct node_identity *d)
 {
     struct node *n = d->node;
     struct kb_buf text = {0};
-    d->voters_count = n->config.voters_count;
     for (size_t i = 0; i < d->voters_count; i++) {
         char uuid[KB_UUID_TEXT_SIZE];
-        d->voters[i].id = d->hellos[i].id;
-        d->voters[i].directory_id = d->hellos[i].directory_id;
         kb_uuid_format(&d->voters[i].directory_id, uuid);
         kb_buf_printf(&text, "%d %s\n", d->voters[i].id, uuid);
     }
@@ -87,46 +91,105 @@ static void founding_persist(struct node_identity *d)
 
 /* ---- decisions ---- */
 
+/* Logs why this voter's hello forbids a bootstrap, if it does. */
+static bool forbids_founding(struct node_identity *d, int32_t id, const struct voter_hello *h)
+{
+    struct node *n = d->node;
+    const char *agreed = node_identity_agreed_id(n);
+    char *why = NULL;
+    if (!h->blank)
+        why = kb_strdup("belongs to a cluster, this directory is blank");
+    else if (!h->same_list)
+        why = kb_asprintf("has another controller.quorum.%s",
+                          n->discovery != NULL ? "bootstrap.servers" : "voters");
+    else if (agreed != NULL && h->configured_cluster_id != NULL &&
+             strcmp(h->configured_cluster_id, agreed) != 0)
+        why = kb_asprintf("has cluster.id %.64s, another voter has %.64s", h->configured_cluster_id,
+                          agreed);
+    else
+        return false;
+    kb_log_rate_warn(&d->rate, node_now(n), "identity", "event=not_founding why=\"node %d %s\"", id,
+                     why);
+    (void)kb_free(why);
+    return true;
+}
+
+static int voter_order(const void *a, const void *b)
+{
+    const struct node_founding_voter *x = a;
+    const struct node_founding_voter *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+/* A list of addresses may name a node twice, a broker-only node, or an even number of nodes. Every
+ * founder has the same list, so all choose the same voters. */
+static void choose_voters(struct node_identity *d)
+{
+    struct node *n = d->node;
+    d->voters_count = 0;
+    for (size_t i = 0; i < n->config.voters_count; i++) {
+        int32_t id = n->config.voters[i].id;
+        const struct voter_hello *h = &d->hellos[i];
+        if (hello_of(d, id) == h && !(n->discovery != NULL && h->broker_only))
+            d->voters[d->voters_count++] = (struct node_founding_voter){
+                .id = id,
+                .directory_id = id == n->config.node_id ? n->directory_id : h->directory_id};
+    }
+    if (n->discovery == NULL)
+        return;
+    qsort(d->voters, d->voters_count, sizeof(d->voters[0]), voter_order);
+    if (d->voters_count % 2 != 0)
+        return;
+    d->voters_count--;
+    kb_log_warn("identity",
+                "event=even_voters without_vote=%d why=\"an even number of voters tolerates no "
+                "more failures than one less\"",
+                d->voters[d->voters_count].id);
+}
+
 static void founding_check(struct node_identity *d)
 {
     struct node *n = d->node;
     size_t absent = 0;
-    if (d->founding != FOUNDING_NONE || d->joined || n->config.observer)
+    if (d->founding != FOUNDING_NONE || d->joined || n->config.observer ||
+        !node_discovery_complete(n))
         return;
+    if (hello_of(d, n->config.node_id) == NULL)
+        return; /* not listed: it joins the cluster that the listed nodes form */
     for (size_t i = 0; i < n->config.voters_count; i++) {
+        int32_t id = n->config.voters[i].id;
         const struct voter_hello *h = &d->hellos[i];
-        if (!h->seen) {
+        if (id == n->config.node_id || hello_of(d, id) != h)
+            continue;
+        if (!h->seen)
             absent++;
-        } else if (!h->blank) {
-            kb_log_rate_warn(
-                &d->rate, node_now(n), "identity",
-                "event=not_founding why=\"node %d belongs to a cluster, this directory "
-                "is blank\"",
-                h->id);
+        else if (forbids_founding(d, id, h))
             return;
-        } else if (!h->same_list) {
-            kb_log_rate_warn(&d->rate, node_now(n), "identity",
-                             "event=not_founding why=\"node %d has another "
-                             "controller.quorum.voters\"",
-                             h->id);
-            return;
-        }
     }
-    if (absent > 0 &&
-        (!n->config.found_without_absent_voters || absent * 2 >= n->config.voters_count))
+    if (absent > 0 && (n->discovery != NULL || !n->config.found_without_absent_voters ||
+                       absent * 2 >= n->config.voters_count))
         return;
+    choose_voters(d);
     founding_persist(d);
+}
+
+static bool lists_voter(const Kvorum__PeerHello *h, int32_t id)
+{
+    for (size_t i = 0; i < h->n_voters; i++) {
+        if (h->voters[i]->node_id == id)
+            return true;
+    }
+    return false;
 }
 
 static bool same_voters(const struct node *n, const Kvorum__PeerHello *h)
 {
-    if (h->n_voters != n->config.voters_count)
-        return false;
     for (size_t i = 0; i < h->n_voters; i++) {
-        bool found = false;
-        for (size_t k = 0; k < n->config.voters_count; k++)
-            found = found || n->config.voters[k].id == h->voters[i]->node_id;
-        if (!found)
+        if (node_configured_voter(n, h->voters[i]->node_id) == NULL)
+            return false;
+    }
+    for (size_t i = 0; i < n->config.voters_count; i++) {
+        if (!lists_voter(h, n->config.voters[i].id))
             return false;
     }
     return true;
@@ -143,8 +206,13 @@ void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__Peer
         return;
     }
     struct voter_hello *v = hello_of(d, p->id);
-    if (v == NULL)
-        return;
+    if (v == NULL || !node_discovery_complete(n) || lists_voter(h, -1))
+        return; /* each side dials when its list is complete, so another hello follows */
+    (void)kb_free(v->configured_cluster_id);
+    v->configured_cluster_id = h->configured_cluster_id != NULL
+                                   ? kb_strdup(h->configured_cluster_id)
+                                   : NULL;
+    v->broker_only = !h->voter;
     v->seen = true;
     v->blank = h->cluster_id == NULL;
     v->same_list = same_voters(n, h);
@@ -163,6 +231,30 @@ size_t node_identity_voters(const struct node *n, const struct node_founding_vot
     return n->identity->founding == FOUNDING_DONE ? n->identity->voters_count : 0;
 }
 
+const char *node_identity_agreed_id(const struct node *n)
+{
+    const char *id = n->config.cluster_id;
+    for (size_t i = 0; id == NULL && i < n->config.voters_count; i++)
+        id = n->identity->hellos[i].configured_cluster_id;
+    return id;
+}
+
+void node_identity_founding_levels(struct node *n, struct meta_records *ret)
+{
+    const struct node_identity *d = n->identity;
+    struct meta_supported own = node_config_supported(&n->config);
+    for (int id = 0; id < META_FEATURE_COUNT; id++) {
+        int16_t level = own.range[id].max;
+        for (size_t i = 0; i < d->voters_count; i++) {
+            const struct node_peer *p = node_peer_find(n, d->voters[i].id);
+            if (p != NULL && p->incarnation != 0 && p->supported.range[id].max < level)
+                level = p->supported.range[id].max;
+        }
+        if (level > meta_feature_table[id].level_min)
+            meta_records_add_feature(ret, (enum meta_feature_id)id, level);
+    }
+}
+
 static void adopted(void *arg, int result)
 {
     (void)arg;
@@ -177,7 +269,7 @@ void node_identity_adopt(struct node *n, const char *cluster_id)
     n->blank = false;
     n->identity->joined = true;
     log_dir_set_cluster_id(n->dir, cluster_id, adopted, n);
-    node_links_adopted(n);
+    node_links_recheck(n);
     kb_log_info("identity", "event=cluster cluster=%s", cluster_id);
 }
 
@@ -188,18 +280,9 @@ int node_identity_start(struct node *n, const char *founding_text)
     struct node_identity *d = kb_new(struct node_identity);
     d->node = n;
     n->identity = d;
-    for (size_t i = 0; i < n->config.voters_count; i++) {
-        d->hellos[i].id = n->config.voters[i].id;
-        if (d->hellos[i].id == n->config.node_id) {
-            d->hellos[i].seen = true;
-            d->hellos[i].blank = n->blank;
-            d->hellos[i].same_list = true;
-            d->hellos[i].directory_id = n->directory_id;
-        }
-    }
     if (founding_text != NULL) {
         int r = founding_parse(d, founding_text);
-        if (r < 0 && n->blank)
+        if (r == -KB_EUNSUPPORTED || (r < 0 && n->blank))
             return r; /* who may have voted in that set must not forget it */
         if (r < 0)
             kb_log_error("identity", "event=founding_damaged"); /* the log's sets rule (11.2) */
@@ -223,5 +306,7 @@ void node_identity_check(struct node *n)
 
 void node_identity_free(struct node *n)
 {
+    for (size_t i = 0; n->identity != NULL && i < NODE_VOTERS_MAX; i++)
+        (void)kb_free(n->identity->hellos[i].configured_cluster_id);
     n->identity = kb_free(n->identity);
 }

@@ -52,6 +52,7 @@ static void run_append(struct node_quorum *q, const struct raft_effects *fx,
     op->block = kb_block_ref(msg->frame);
     op->position = (size_t)(data - msg->frame->data) + from;
     op->size = size;
+    quorum_records_appended(q, kb_view_of(data + from, size));
 }
 
 /* The part of effects that concerns the log and the vote; messages follow. */
@@ -63,10 +64,12 @@ static void run_log(struct node_quorum *q, const struct raft_effects *fx,
     q->generation = fx->generation;
     if (fx->log_reset) {
         quorum_op_add(q, QUORUM_RESET)->index = fx->log_reset_base.index;
+        quorum_records_truncated(q, 0);
         if (q->voters_index > fx->log_reset_base.index)
             q->voters_index = fx->log_reset_base.index;
     } else if (fx->truncate) {
         quorum_op_add(q, QUORUM_TRUNCATE)->index = fx->truncate_after;
+        quorum_records_truncated(q, fx->truncate_after);
         /* A voters record behind the cut is gone; another one may come in its place. */
         if (q->voters_index > fx->truncate_after)
             q->voters_index = fx->truncate_after;
@@ -382,6 +385,7 @@ int64_t node_quorum_propose(struct node *n, const struct meta_records *records,
     op->term = e.term;
     op->index = e.first;
     q->proposed = e.last;
+    quorum_records_appended(q, kb_view_of(block->data, block->size));
     run_effects(q, &fx, NULL, NULL);
     if (fn != NULL)
         node_quorum_wait(n, e.last, e.term, UINT64_MAX, fn, arg);
@@ -539,6 +543,8 @@ void node_quorum_free(struct node *n)
     (void)kb_timer_free(q->timer);
     (void)kb_timer_free(q->apply_timer);
     (void)kb_free(q->voters);
+    (void)kb_free(q->refusal);
+    quorum_addresses_clear(q);
     n->image = meta_image_free(n->image);
     n->quorum = kb_free(q);
 }

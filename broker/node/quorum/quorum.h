@@ -7,7 +7,7 @@
 #include "broker/node/node_internal.h"
 
 enum {
-    QUORUM_VOTE_BYTES_MAX = 512,
+    QUORUM_VOTE_BYTES_MAX = 64 << 10, /* leaves room to recognize a newer format */
     QUORUM_APPLY_BYTES = 1 << 20,
 };
 
@@ -122,6 +122,15 @@ struct node_quorum {
     bool scanning;
     struct node_load load; /* of the walk, then of applying */
 
+    /* quorum_records.c */
+    struct {
+        uint64_t index;
+        int16_t level;                     /* 0 = none */
+    } appended_levels[META_FEATURE_COUNT]; /* the newest in the log, committed or not */
+    struct node_voter_config addresses[RAFT_VOTERS_MAX]; /* of the last voter set recovered */
+    size_t addresses_count;
+    char *refusal; /* why this node must not run with its metadata; NULL = it may */
+
     struct kb_map links; /* node id -> quorum_link */
     uint64_t link_counter;
 
@@ -216,5 +225,17 @@ void quorum_apply_free(struct node_quorum *q);
 void quorum_image_replaced(struct node_quorum *q, struct meta_image *image);
 /* The voters record among these batches' records, if there is one. */
 bool quorum_find_voters(const struct kw_batch *b, struct raft_voters *ret);
+/* quorum_records.c: whole batches that enter the log, or that the start found in it. The latter may
+ * set q->refusal. */
+void quorum_records_appended(struct node_quorum *q, struct kb_view batches);
+void quorum_records_recovered(struct node_quorum *q, struct kb_view batches);
+void quorum_records_truncated(struct node_quorum *q, uint64_t last_index);
+/* Pass the feature levels of the image and the log to the links. */
+void quorum_require_levels(struct node_quorum *q);
+/* Why this node must not run with its image (the caller frees it), or NULL. */
+char *quorum_image_problem(const struct node *n);
+/* Link to the voters that the snapshot and the recovered log name. */
+void quorum_link_stored_voters(struct node_quorum *q);
+void quorum_addresses_clear(struct node_quorum *q);
 
 #endif

@@ -182,6 +182,19 @@ static int replay_batch(struct node_quorum *q, const struct kw_batch *b)
     return r;
 }
 
+/* Ends the process before the node acts on an image that it must not run with. */
+static bool refuse_image(struct node_quorum *q)
+{
+    if (q->refusal == NULL)
+        q->refusal = quorum_image_problem(q->node);
+    if (q->refusal == NULL)
+        return false;
+    kb_log_error("quorum", "event=metadata_refused why=\"%s\"", q->refusal);
+    node_set_state(q->node, NODE_FAILED);
+    kb_env_exit(q->node->env, 2, q->refusal);
+    return true;
+}
+
 static int replay(struct node_quorum *q, const uint8_t *data, size_t size)
 {
     struct kw_batches it;
@@ -190,8 +203,14 @@ static int replay(struct node_quorum *q, const uint8_t *data, size_t size)
     kw_batches_init(&it, data, size);
     while ((r = kw_batches_next(&it, &b)) == KW_BATCHES_ONE) {
         r = kw_batch_crc_ok(&b) ? replay_batch(q, &b) : -KB_ECORRUPT;
+        if (r == -KB_EUNSUPPORTED)
+            q->refusal = kb_asprintf("the metadata record at offset %llu " NODE_NEWER_FORMAT,
+                                     (unsigned long long)meta_image_last_index(q->node->image) + 1);
+        if (refuse_image(q))
+            return -KB_EUNSUPPORTED;
         if (r < 0)
             return r;
+        quorum_require_levels(q);
         q->bytes_since_snapshot += b.size;
         meta_delta_finish(&q->delta);
         node_applied(q->node, &q->delta);
@@ -225,6 +244,8 @@ static void on_bytes(struct node_load *load, int result)
     else if (result == 0)
         result = replay(q, load->bytes.data, load->bytes.size);
     node_load_release(load);
+    if (q->refusal != NULL)
+        return;
     q->applying = false;
     if (result < 0) {
         node_panic_disk(q->node, "a committed metadata record cannot be replayed", result);
@@ -280,6 +301,9 @@ void quorum_image_replaced(struct node_quorum *q, struct meta_image *image)
     q->node->image = meta_image_free(q->node->image);
     q->node->image = image;
     q->applied = meta_image_last_index(image);
+    if (refuse_image(q))
+        return;
+    quorum_require_levels(q);
     q->delta.all = true;
     meta_delta_finish(&q->delta);
     node_applied(q->node, &q->delta);

@@ -72,6 +72,20 @@ static int vote_parse(const char *text, struct raft_hard_state *ret)
     return kb_uuid_parse(uuid, &ret->vote.directory) < 0 ? -KB_ECORRUPT : 0;
 }
 
+/* A file that is valid with a 1 in place of its format number is corrupt, not newer. */
+static bool vote_is_newer(const char *text)
+{
+    unsigned format = 0;
+    int end = 0;
+    struct raft_hard_state hard;
+    if (sscanf(text, "kvorum-vote %9u%n", &format, &end) != 1 || format <= 1 || text[end] != '\n')
+        return false;
+    char *as_first = kb_asprintf("kvorum-vote 1%s", text + end);
+    bool newer = vote_parse(as_first, &hard) < 0;
+    (void)kb_free(as_first);
+    return newer;
+}
+
 static int vote_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct quorum_job *j = (struct quorum_job *)job;
@@ -259,6 +273,10 @@ static bool load_snapshot(struct node_quorum *q, const struct quorum_job *j, con
     struct raft_voters v = {0};
     const struct meta_voter *voters = NULL;
     int r = meta_snapshot_read(kb_view_of(bytes->data, bytes->size), &image);
+    if (r == -KB_EUNSUPPORTED) {
+        q->refusal = kb_asprintf("%s " NODE_NEWER_FORMAT, name);
+        return false;
+    }
     if (r < 0) {
         kb_log_error("quorum", "event=snapshot_damaged file=%s error=%s", name, kb_err_name(r));
         return false;
@@ -286,6 +304,8 @@ static void load_done(struct kb_job *job, int result)
     q->hard = (struct raft_hard_state){.vote = {.id = RAFT_NOBODY}};
     if (j->vote_result == -KB_ENOENT)
         q->vote_missing = true;
+    else if (j->vote_result == 0 && vote_is_newer((const char *)j->vote.data))
+        q->refusal = kb_strdup(VOTE_FILE " " NODE_NEWER_FORMAT);
     else if (j->vote_result < 0 || vote_parse((const char *)j->vote.data, &q->hard) < 0)
         q->vote_damaged = true;
     if (KB_MUTANT("raft-forget-vote"))
@@ -294,9 +314,12 @@ static void load_done(struct kb_job *job, int result)
     q->hard_term = q->term_saved = q->hard.term;
     if (q->vote_damaged)
         kb_log_error("quorum", "event=vote_damaged");
-    if (result == 0 && j->snapshot_name != NULL &&
-        !load_snapshot(q, j, j->snapshot_name, &j->snapshot) && j->older_name != NULL)
+    if (result == 0 && q->refusal == NULL && j->snapshot_name != NULL &&
+        !load_snapshot(q, j, j->snapshot_name, &j->snapshot) && q->refusal == NULL &&
+        j->older_name != NULL)
         (void)load_snapshot(q, j, j->older_name, &j->older);
+    if (q->refusal == NULL)
+        q->refusal = quorum_image_problem(q->node);
     job_free(j);
     quorum_loaded(q, result, what);
 }

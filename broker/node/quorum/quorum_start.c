@@ -1,4 +1,5 @@
 /* The Raft log's reports, and the start: log, vote, snapshot, voter sets, then the core. */
+#include "broker/node/peer/discovery.h"
 #include "broker/node/quorum/quorum.h"
 #include "proto/base/mutant.h"
 
@@ -91,6 +92,16 @@ static void start_failed(struct node_quorum *q, int result, const char *what)
                                log_dir_log_path(q->dir_log), what, kb_err_text(result));
     node_quorum_ready(q->node, result, reason);
     (void)kb_free(reason);
+}
+
+static bool start_refused(struct node_quorum *q)
+{
+    if (q->refusal == NULL)
+        return false;
+    char *reason = kb_asprintf("cannot use %s: %s", log_dir_log_path(q->dir_log), q->refusal);
+    node_quorum_ready(q->node, -KB_EUNSUPPORTED, reason);
+    (void)kb_free(reason);
+    return true;
 }
 
 static struct log_options raft_log_options(struct node_quorum *q)
@@ -213,6 +224,7 @@ static void scan_bytes(struct node_quorum *q, const uint8_t *data, size_t size)
 {
     struct kw_batches it;
     struct kw_batch b;
+    quorum_records_recovered(q, kb_view_of(data, size));
     kw_batches_init(&it, data, size);
     while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
         struct raft_voters v;
@@ -240,6 +252,8 @@ static void on_scan_bytes(struct node_load *load, int result)
     if (result == 0)
         scan_bytes(q, load->bytes.data, load->bytes.size);
     node_load_release(load);
+    if (start_refused(q))
+        return;
     if (result < 0 && result != -KB_ECORRUPT) {
         start_failed(q, result, "log");
         return;
@@ -293,6 +307,9 @@ void quorum_loaded(struct node_quorum *q, int result, const char *what)
         start_failed(q, result, what);
         return;
     }
+    if (start_refused(q))
+        return;
+    quorum_require_levels(q);
     int64_t start = log_start_offset(q->log);
     if (q->snapshot.index + 1 < (uint64_t)start) {
         /* What the log begins behind is lost, so nothing in it can be applied: all of it comes
@@ -379,6 +396,9 @@ void node_quorum_begin(struct node *n)
     if (q->begun || q->stopping)
         return;
     q->begun = true;
+    node_discovery_connect(n);
+    if (n->discovery != NULL) /* the listed nodes may be down, or not all of the voters */
+        quorum_link_stored_voters(q);
     add_founding_voters(q);
     if (q->log_state == RAFT_LOG_DAMAGED && TAILQ_EMPTY(&q->ops)) {
         q->damage_drops = true;

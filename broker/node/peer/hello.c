@@ -1,0 +1,148 @@
+#include "broker/node/peer/hello.h"
+
+#include <stdio.h>
+
+/* Must be equal on both sides, so it never changes: feature levels describe what a build can do. */
+enum { PEER_PROTOCOL = 1 };
+
+const struct node_voter_config *node_configured_voter(const struct node *n, int32_t id)
+{
+    for (size_t i = 0; i < n->config.voters_count; i++) {
+        if (n->config.voters[i].id == id)
+            return &n->config.voters[i];
+    }
+    return NULL;
+}
+
+size_t node_wire_features_fill(const struct node *n, struct node_wire_features *ret)
+{
+    struct meta_supported own = node_config_supported(&n->config);
+    size_t count = 0;
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
+        Kvorum__PeerFeature *f = &ret->items[i];
+        if (own.range[i].max == meta_feature_table[i].level_min)
+            continue; /* implied */
+        kvorum__peer_feature__init(f);
+        f->name = kc_str(meta_feature_table[i].name);
+        f->has_level_min = f->has_level_max = 1;
+        f->level_min = own.range[i].min;
+        f->level_max = own.range[i].max;
+        ret->list[count++] = f;
+    }
+    return count;
+}
+
+struct meta_feature node_wire_feature_read(const Kvorum__PeerFeature *f)
+{
+    return (struct meta_feature){.name = f->name != NULL ? f->name : kc_str(""),
+                                 .level_min = (int16_t)f->level_min,
+                                 .level_max = (int16_t)f->level_max};
+}
+
+struct meta_supported node_hello_supported(const Kvorum__PeerHello *h)
+{
+    struct meta_supported supported = meta_supported_of(NULL, 0);
+    for (size_t i = 0; i < h->n_features; i++) {
+        struct meta_feature feature = node_wire_feature_read(h->features[i]);
+        meta_supported_add(&supported, &feature);
+    }
+    return supported;
+}
+
+static Kvorum__PeerVoter *voter_fill(Kvorum__PeerVoter *v, int32_t id, char *host, uint16_t port)
+{
+    kvorum__peer_voter__init(v);
+    v->has_node_id = v->has_port = 1;
+    v->node_id = id;
+    v->host = host;
+    v->port = port;
+    return v;
+}
+
+static void fill_voters(struct node *n, struct node_hello *h)
+{
+    size_t cursor = 0;
+    const struct node_peer *p = NULL;
+    h->body.voters = h->voter_list;
+    for (size_t i = 0; i < n->config.voters_count && i < NODE_VOTERS_MAX; i++) {
+        const struct node_voter_config *v = &n->config.voters[i];
+        h->voter_list[h->body.n_voters++] = voter_fill(&h->voters[i], v->id, v->host, v->port);
+    }
+    h->body.known_voters = h->known_list;
+    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+        size_t i = h->body.n_known_voters;
+        if (p->voter && p->host != NULL && i < NODE_HELLO_KNOWN_MAX)
+            h->known_list[h->body.n_known_voters++] = voter_fill(&h->known[i], p->id, p->host,
+                                                                 p->port);
+    }
+}
+
+void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hello *ret)
+{
+    kvorum__peer_message__init(&ret->message);
+    kvorum__peer_hello__init(&ret->body);
+    ret->message.body_case = KVORUM__PEER_MESSAGE__BODY_HELLO;
+    ret->message.hello = &ret->body;
+    ret->body.has_protocol = 1;
+    ret->body.protocol = PEER_PROTOCOL;
+    ret->body.cluster_id = n->cluster_id;
+    ret->body.founding_id = node_quorum_founding_id(n);
+    ret->body.has_founding_id = ret->body.founding_id != 0;
+    ret->body.has_node_id = 1;
+    ret->body.node_id = n->config.node_id;
+    ret->body.has_directory_id = 1;
+    ret->body.directory_id.data = n->directory_id.bytes;
+    ret->body.directory_id.len = sizeof(n->directory_id.bytes);
+    ret->body.has_incarnation = 1;
+    ret->body.incarnation = n->incarnation;
+    ret->body.has_broker_epoch = 1;
+    ret->body.broker_epoch = n->broker_epoch;
+    ret->body.has_purpose = 1;
+    ret->body.purpose = (uint32_t)purpose;
+    ret->body.has_voter = 1;
+    /* A list of addresses may be partial: then only the role tells. */
+    ret->body.voter = n->discovery != NULL ? !n->config.observer
+                                           : node_configured_voter(n, n->config.node_id) != NULL;
+    ret->body.has_founded = 1;
+    ret->body.founded = node_identity_founded(n);
+    ret->body.configured_cluster_id = n->config.cluster_id;
+    ret->body.n_features = node_wire_features_fill(n, &ret->features);
+    ret->body.features = ret->features.list;
+    fill_voters(n, ret);
+}
+
+bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id)
+{
+    uint64_t own = node_quorum_founding_id(n);
+    return own != 0 && founding_id != 0 && own != founding_id;
+}
+
+const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
+                               char text[NODE_HELLO_REFUSAL_SIZE])
+{
+    /* A blank node joins only the cluster it was told to. */
+    const char *own = n->cluster_id != NULL ? n->cluster_id : n->config.cluster_id;
+    const char *other = h->cluster_id != NULL ? h->cluster_id : h->configured_cluster_id;
+    if (!h->has_protocol || h->protocol != PEER_PROTOCOL)
+        return "another peer protocol version";
+    if (!h->has_node_id || h->node_id < 0 || !h->has_incarnation || !h->has_directory_id ||
+        h->directory_id.len != sizeof(n->directory_id.bytes) || !h->has_purpose ||
+        h->purpose >= NODE_PURPOSE_COUNT_)
+        return "malformed hello";
+    if (h->node_id == n->config.node_id)
+        return "my own node id";
+    if (h->has_to_node_id && h->to_node_id != n->config.node_id)
+        return "another node is meant"; /* its links must not take the place of those to us */
+    if (own != NULL && other != NULL && strcmp(own, other) != 0) {
+        (void)snprintf(text, NODE_HELLO_REFUSAL_SIZE,
+                       "another cluster id: node %d has %.64s, node %d has %.64s",
+                       n->config.node_id, own, h->node_id, other);
+        return text;
+    }
+    if (node_hello_is_other_founding(n, h->founding_id))
+        return "another cluster of the same id, founded on other data directories";
+    struct meta_supported supported = node_hello_supported(h);
+    if (!meta_supported_check(&supported, h->node_id, &n->required_levels, text))
+        return text;
+    return NULL;
+}

@@ -1,0 +1,150 @@
+/* What the driver reads from metadata records before they are committed, and the metadata that this
+ * node must not run with.
+ *
+ * Like a voter set, a feature level binds peers from the moment its record is appended. A majority
+ * holds every committed record, so a build that lacks the level cannot win an election, even after
+ * a restart of all nodes, when none has replayed the record yet. */
+#include "broker/node/quorum/quorum.h"
+
+enum { RECORD_ARENA_BYTES = 8 << 20 };
+
+static char *unsupported_level(const struct node *n, const char *name, int32_t level)
+{
+    struct meta_supported own = node_config_supported(&n->config);
+    int id = meta_feature_find(name);
+    struct meta_level_range range = id >= 0 ? own.range[id] : (struct meta_level_range){0};
+    if (meta_range_contains(range, level))
+        return NULL;
+    return kb_asprintf(
+        "the cluster is finalized at %.100s=%d, and this build supports levels %d to "
+        "%d; run a release that supports it",
+        name, level, range.min, range.max);
+}
+
+char *quorum_image_problem(const struct node *n)
+{
+    const char *cluster_id = meta_image_cluster_id(n->image);
+    const char *configured = n->config.cluster_id;
+    char *problem = NULL;
+    /* Founders of the first release do not announce their configured id in the hello. */
+    if (n->blank && cluster_id != NULL && configured != NULL && strcmp(cluster_id, configured) != 0)
+        return kb_asprintf(
+            "the cluster has the id %.100s, and this node is configured with %.100s; "
+            "give all nodes the same cluster.id",
+            cluster_id, configured);
+    for (size_t i = 0; problem == NULL && i < meta_image_features_count(n->image); i++) {
+        int16_t level = 0;
+        const char *name = meta_image_feature_at(n->image, i, &level);
+        problem = unsupported_level(n, name, level);
+    }
+    return problem;
+}
+
+void quorum_require_levels(struct node_quorum *q)
+{
+    struct meta_levels levels = meta_features_finalized(q->node->image);
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
+        if (q->appended_levels[i].level > levels.level[i])
+            levels.level[i] = q->appended_levels[i].level;
+    }
+    node_links_require(q->node, &levels);
+}
+
+void quorum_records_truncated(struct node_quorum *q, uint64_t last_index)
+{
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
+        if (q->appended_levels[i].index > last_index)
+            q->appended_levels[i].level = 0;
+    }
+    quorum_require_levels(q);
+}
+
+static void note_level(struct node_quorum *q, uint64_t index, const Kc__Record *r)
+{
+    if (r->kind_case != KC__RECORD__KIND_FEATURE || r->feature->name == NULL)
+        return;
+    int id = meta_feature_find(r->feature->name);
+    if (id < 0)
+        return;
+    q->appended_levels[id].index = index;
+    q->appended_levels[id].level = (int16_t)r->feature->level;
+    quorum_require_levels(q);
+}
+
+void quorum_addresses_clear(struct node_quorum *q)
+{
+    while (q->addresses_count > 0)
+        (void)kb_free(q->addresses[--q->addresses_count].host);
+}
+
+static void note_addresses(struct node_quorum *q, const Kc__VotersRecord *r)
+{
+    quorum_addresses_clear(q);
+    for (size_t i = 0; i < r->n_voters && i < RAFT_VOTERS_MAX; i++) {
+        const Kc__Voter *v = r->voters[i];
+        if (v->host != NULL)
+            q->addresses[q->addresses_count++] = (struct node_voter_config){
+                .id = v->node_id, .host = kb_strdup(v->host), .port = (uint16_t)v->port};
+    }
+}
+
+void quorum_link_stored_voters(struct node_quorum *q)
+{
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(q->node->image, &voters);
+    for (size_t i = 0; i < q->addresses_count; i++)
+        node_peer_add_voter(q->node, q->addresses[i].id, q->addresses[i].host,
+                            q->addresses[i].port);
+    for (size_t i = 0; i < count; i++)
+        node_peer_add_voter(q->node, voters[i].id, voters[i].host, voters[i].port);
+}
+
+static void note_recovered(struct node_quorum *q, uint64_t index, const Kc__Record *r)
+{
+    if (q->refusal != NULL)
+        return;
+    note_level(q, index, r);
+    if (r->kind_case == KC__RECORD__KIND_VOTERS)
+        note_addresses(q, r->voters);
+    else if (r->kind_case == KC__RECORD__KIND_FEATURE && r->feature->name != NULL)
+        q->refusal = unsupported_level(q->node, r->feature->name, r->feature->level);
+    else if (r->kind_case == KC__RECORD__KIND__NOT_SET && r->base.n_unknown_fields > 0)
+        q->refusal = kb_asprintf("the record of kind %u at offset %llu " NODE_NEWER_FORMAT,
+                                 r->base.unknown_fields[0].tag, (unsigned long long)index);
+}
+
+/* Records that cannot be decoded are skipped: replay reports them. */
+static void each_record(struct node_quorum *q, struct kb_view batches,
+                        void (*fn)(struct node_quorum *, uint64_t, const Kc__Record *))
+{
+    struct kw_batches it;
+    struct kw_batch b;
+    struct kb_arena arena;
+    kb_arena_init(&arena, RECORD_ARENA_BYTES);
+    kw_batches_init(&it, batches.data, batches.size);
+    while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
+        struct kw_records *records = NULL;
+        struct kw_record record;
+        if (!kw_batch_crc_ok(&b) || kw_records_open(&b, META_BATCH_BYTES_MAX, &records) < 0)
+            continue;
+        while (kw_records_next(records, &record) == 1) {
+            ProtobufCMessage *m = NULL;
+            if (kc_unpack(&kc__record__descriptor, &arena, kw_bytes_view(record.value),
+                          META_RECORD_BYTES_MAX, &m) == 0)
+                fn(q, (uint64_t)record.offset, (const Kc__Record *)m);
+            kb_arena_reset(&arena);
+        }
+        (void)kw_records_close(records);
+    }
+    kb_arena_release(&arena);
+}
+
+void quorum_records_appended(struct node_quorum *q, struct kb_view batches)
+{
+    each_record(q, batches, note_level);
+}
+
+void quorum_records_recovered(struct node_quorum *q, struct kb_view batches)
+{
+    each_record(q, batches, note_recovered);
+}
