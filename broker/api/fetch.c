@@ -1,6 +1,7 @@
 /* Fetch: partitions are read one after the other against the limits; too little data parks the
  * request until a high watermark moves or its time is up. */
 #include "broker/api/fetch_session.h"
+#include "broker/api/leader_wait.h"
 
 enum { NO_MEMORY_RETRY_MS = 50 };
 
@@ -20,6 +21,7 @@ struct fetch_item {
 struct fetch_op {
     struct node_request *rq;
     struct kw_fetch_request req;
+    struct api_leader_wait leaders;
     struct fetch_session *session;
     struct fetch_item *items;
     size_t count;
@@ -375,20 +377,12 @@ static void top_error(struct node_request *rq, enum kw_error error)
     node_request_reply(rq, write_response, &resp);
 }
 
-void api_fetch(struct node_request *rq)
+static void serve(void *arg)
 {
+    struct fetch_op *op = arg;
+    struct node_request *rq = op->rq;
     struct node *n = rq->node;
-    struct fetch_op *op = kb_arena_new(&rq->arena, struct fetch_op);
     struct fetch_partition *p = NULL;
-    if (op == NULL) {
-        node_request_reject(rq, "out of memory");
-        return;
-    }
-    API_DECODE(rq, kw_fetch_request_read, &op->req);
-    if (op->req.replica_id >= 0 || op->req.replica_state.replica_id >= 0) {
-        node_request_reject(rq, "replicas fetch over the controller listener");
-        return;
-    }
     enum kw_error error = fetch_session_open(rq, &op->req, &op->session);
     if (error == KW_UNKNOWN_SERVER_ERROR) {
         node_request_reject(rq, "it needs too much memory");
@@ -398,7 +392,6 @@ void api_fetch(struct node_request *rq)
         top_error(rq, error);
         return;
     }
-    op->rq = rq;
     op->items = api_new_array(rq, struct fetch_item, op->session->count);
     if (op->items == NULL) {
         op_release(op);
@@ -413,7 +406,7 @@ void api_fetch(struct node_request *rq)
         it->wait.fn = on_wake;
     }
     uint32_t wait_ms = op->req.max_wait_ms > 0 ? (uint32_t)op->req.max_wait_ms : 0;
-    op->deadline_ms = node_now(n) + wait_ms;
+    op->deadline_ms = rq->received_us / 1000 + wait_ms;
     op->bytes_max = op->req.max_bytes > 0 ? (size_t)op->req.max_bytes : 0;
     if (op->bytes_max > n->config.fetch_bytes_max)
         op->bytes_max = n->config.fetch_bytes_max;
@@ -421,4 +414,36 @@ void api_fetch(struct node_request *rq)
     rq->op = op;
     rq->cancel = cancel;
     run(op);
+}
+
+void api_fetch(struct node_request *rq)
+{
+    struct fetch_op *op = kb_arena_new(&rq->arena, struct fetch_op);
+    if (op == NULL) {
+        node_request_reject(rq, "out of memory");
+        return;
+    }
+    API_DECODE(rq, kw_fetch_request_read, &op->req);
+    if (op->req.replica_id >= 0 || op->req.replica_state.replica_id >= 0) {
+        node_request_reject(rq, "replicas fetch over the controller listener");
+        return;
+    }
+    const struct kw_fetch_request *req = &op->req;
+    op->rq = rq;
+    api_leader_wait_init(&op->leaders, rq);
+    for (int32_t i = 0; i < req->topics_count; i++) {
+        struct api_partition_ref ref = {
+            .topic = rq->header.api_version >= 13 ? kw_str_null() : req->topics[i].topic,
+            .topic_id = req->topics[i].topic_id};
+        for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
+            ref.index = req->topics[i].partitions[k].partition;
+            api_leader_wait_add(&op->leaders, ref);
+        }
+    }
+    /* max_wait_ms is how long records may be held back, and is often shorter than the creation of a
+     * log. It limits the wait only if other partitions, here or in the session, may have records.
+     */
+    bool has_others = op->leaders.ready_count > 0 || req->session_epoch > 0;
+    int32_t max_wait_ms = req->max_wait_ms > 0 ? req->max_wait_ms : 1;
+    api_leader_wait_run(&op->leaders, has_others ? max_wait_ms : 0, serve, op);
 }

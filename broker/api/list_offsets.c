@@ -1,5 +1,5 @@
 /* ListOffsets: ends, starts and lookups by time, of partitions led here. */
-#include "broker/api/internal.h"
+#include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 
 enum {
@@ -22,6 +22,8 @@ struct list_item {
 
 struct list_op {
     struct node_request *rq;
+    const struct kw_list_offsets_request *req;
+    struct api_leader_wait leaders;
     struct kw_list_offsets_response resp;
     struct list_item *items;
     size_t count;
@@ -193,22 +195,12 @@ static bool prepare(struct list_op *op, const struct kw_list_offsets_request *re
     return true;
 }
 
-void api_list_offsets(struct node_request *rq)
+static void serve(void *arg)
 {
-    struct kw_list_offsets_request *req = kb_arena_new(&rq->arena, struct kw_list_offsets_request);
-    struct list_op *op = kb_arena_new(&rq->arena, struct list_op);
+    struct list_op *op = arg;
+    struct node_request *rq = op->rq;
+    const struct kw_list_offsets_request *req = op->req;
     struct kb_map named = {0};
-    if (req == NULL || op == NULL) {
-        node_request_reject(rq, "out of memory");
-        return;
-    }
-    API_DECODE(rq, kw_list_offsets_request_read, req);
-    op->rq = rq;
-    kw_list_offsets_response_init(&op->resp);
-    if (!prepare(op, req)) {
-        node_request_reject(rq, "it needs too much memory");
-        return;
-    }
     rq->op = op;
     rq->cancel = cancel;
     for (int32_t i = 0; i < req->topics_count; i++) {
@@ -227,4 +219,31 @@ void api_list_offsets(struct node_request *rq)
     kb_map_release(&named);
     op->started = true;
     finish(op);
+}
+
+void api_list_offsets(struct node_request *rq)
+{
+    struct kw_list_offsets_request *req = kb_arena_new(&rq->arena, struct kw_list_offsets_request);
+    struct list_op *op = kb_arena_new(&rq->arena, struct list_op);
+    if (req == NULL || op == NULL) {
+        node_request_reject(rq, "out of memory");
+        return;
+    }
+    API_DECODE(rq, kw_list_offsets_request_read, req);
+    op->rq = rq;
+    kw_list_offsets_response_init(&op->resp);
+    if (!prepare(op, req)) {
+        node_request_reject(rq, "it needs too much memory");
+        return;
+    }
+    op->req = req;
+    api_leader_wait_init(&op->leaders, rq);
+    for (int32_t i = 0; i < req->topics_count; i++) {
+        struct api_partition_ref ref = {.topic = req->topics[i].name};
+        for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
+            ref.index = req->topics[i].partitions[k].partition_index;
+            api_leader_wait_add(&op->leaders, ref);
+        }
+    }
+    api_leader_wait_run(&op->leaders, req->timeout_ms, serve, op);
 }

@@ -1,7 +1,7 @@
 /* Produce: one batch per partition, appended by the node; answered when every partition is. Batches
  * are unpacked on the state loop: a request with many that are large goes on in later rounds of it,
  * so that others are heard in between (rule 7.7). */
-#include "broker/api/internal.h"
+#include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 
 enum { TURN_BYTES = 4 << 20 }; /* unpacked in one go: some 10 ms */
@@ -19,6 +19,8 @@ struct produce_item {
 
 struct produce_op {
     struct node_request *rq;
+    const struct kw_produce_request *req;
+    struct api_leader_wait leaders;
     int16_t acks;
     struct kw_produce_response resp;
     struct produce_item *items;
@@ -205,7 +207,7 @@ static void check_item(struct produce_op *op, struct produce_item *it,
     it->append.position = (size_t)(q->records.data - rq->frame->data);
     it->append.size = (size_t)q->records.size;
     it->append.acks = req->acks;
-    it->append.timeout_ms = req->timeout_ms > 0 ? (uint32_t)req->timeout_ms : 1;
+    it->append.timeout_ms = api_time_left_ms(rq, req->timeout_ms);
     it->append.zstd_allowed = rq->header.api_version >= 7;
     it->append.done = on_appended;
 }
@@ -336,23 +338,12 @@ static bool prepare(struct produce_op *op, const struct kw_produce_request *req)
     return true;
 }
 
-void api_produce(struct node_request *rq)
+static void serve(void *arg)
 {
-    struct kw_produce_request *req = kb_arena_new(&rq->arena, struct kw_produce_request);
-    struct produce_op *op = kb_arena_new(&rq->arena, struct produce_op);
+    struct produce_op *op = arg;
+    struct node_request *rq = op->rq;
+    const struct kw_produce_request *req = op->req;
     size_t next = 0;
-    if (req == NULL || op == NULL) {
-        node_request_reject(rq, "out of memory");
-        return;
-    }
-    API_DECODE(rq, kw_produce_request_read, req);
-    op->rq = rq;
-    op->acks = req->acks;
-    kw_produce_response_init(&op->resp);
-    if (!prepare(op, req)) {
-        node_request_reject(rq, "it needs too much memory");
-        return;
-    }
     rq->op = op;
     rq->cancel = cancel;
     for (int32_t i = 0; i < req->topic_data_count; i++) {
@@ -365,4 +356,35 @@ void api_produce(struct node_request *rq)
     }
     refuse_repeated(op);
     go_on(op);
+}
+
+void api_produce(struct node_request *rq)
+{
+    struct kw_produce_request *req = kb_arena_new(&rq->arena, struct kw_produce_request);
+    struct produce_op *op = kb_arena_new(&rq->arena, struct produce_op);
+    if (req == NULL || op == NULL) {
+        node_request_reject(rq, "out of memory");
+        return;
+    }
+    API_DECODE(rq, kw_produce_request_read, req);
+    op->rq = rq;
+    op->acks = req->acks;
+    kw_produce_response_init(&op->resp);
+    if (!prepare(op, req)) {
+        node_request_reject(rq, "it needs too much memory");
+        return;
+    }
+    op->req = req;
+    api_leader_wait_init(&op->leaders, rq);
+    for (int32_t i = 0; i < req->topic_data_count; i++) {
+        struct api_partition_ref ref = {
+            .topic = rq->header.api_version >= 13 ? kw_str_null() : req->topic_data[i].name,
+            .topic_id = req->topic_data[i].topic_id};
+        for (int32_t k = 0; k < req->topic_data[i].partition_data_count; k++) {
+            ref.index = req->topic_data[i].partition_data[k].index;
+            api_leader_wait_add(&op->leaders, ref);
+        }
+    }
+    op->leaders.outlives_client = req->acks == 0;
+    api_leader_wait_run(&op->leaders, req->timeout_ms, serve, op);
 }

@@ -1,5 +1,5 @@
 /* DeleteRecords and OffsetForLeaderEpoch, of partitions led here. */
-#include "broker/api/internal.h"
+#include "broker/api/leader_wait.h"
 
 /* ---- OffsetForLeaderEpoch
  * ------------------------------------------------------------------------------- */
@@ -28,11 +28,18 @@ static void epoch_one(struct node_request *rq, const struct meta_topic *t,
     w->end_offset = e.end_offset;
 }
 
-void api_offset_for_leader_epoch(struct node_request *rq)
-{
+struct epoch_op {
+    struct node_request *rq;
     struct kw_offset_for_leader_epoch_request req;
+    struct api_leader_wait leaders;
+};
+
+static void epoch_serve(void *arg)
+{
+    const struct epoch_op *op = arg;
+    struct node_request *rq = op->rq;
+    const struct kw_offset_for_leader_epoch_request req = op->req;
     struct kw_offset_for_leader_epoch_response resp;
-    API_DECODE(rq, kw_offset_for_leader_epoch_request_read, &req);
     kw_offset_for_leader_epoch_response_init(&resp);
     resp.topics = api_new_array(rq, struct kw_offset_for_leader_epoch_response_topic,
                                 req.topics_count);
@@ -57,6 +64,27 @@ void api_offset_for_leader_epoch(struct node_request *rq)
     node_request_reply(rq, write_epochs, &resp);
 }
 
+void api_offset_for_leader_epoch(struct node_request *rq)
+{
+    struct epoch_op *op = kb_arena_new(&rq->arena, struct epoch_op);
+    if (op == NULL) {
+        node_request_reject(rq, "out of memory");
+        return;
+    }
+    struct kw_offset_for_leader_epoch_request *req = &op->req;
+    API_DECODE(rq, kw_offset_for_leader_epoch_request_read, req);
+    op->rq = rq;
+    api_leader_wait_init(&op->leaders, rq);
+    for (int32_t i = 0; i < req->topics_count; i++) {
+        struct api_partition_ref ref = {.topic = req->topics[i].topic};
+        for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
+            ref.index = req->topics[i].partitions[k].partition;
+            api_leader_wait_add(&op->leaders, ref);
+        }
+    }
+    api_leader_wait_run(&op->leaders, 0, epoch_serve, op);
+}
+
 /* ---- DeleteRecords
  * ------------------------------------------------------------------------------------------ */
 
@@ -71,6 +99,8 @@ struct delete_item {
 };
 struct delete_op {
     struct node_request *rq;
+    const struct kw_delete_records_request *req;
+    struct api_leader_wait leaders;
     struct kw_delete_records_response resp;
     struct delete_item *items;
     size_t count;
@@ -127,7 +157,7 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
         return KW_OFFSET_OUT_OF_RANGE;
     it->del.partition = p;
     it->del.offset = q->offset;
-    it->del.timeout_ms = timeout_ms > 0 ? (uint32_t)timeout_ms : 1;
+    it->del.timeout_ms = api_time_left_ms(rq, timeout_ms);
     it->del.done = on_deleted;
     it->pending = true;
     it->op->pending++;
@@ -162,6 +192,27 @@ static bool delete_prepare(struct delete_op *op, const struct kw_delete_records_
     return true;
 }
 
+static void delete_serve(void *arg)
+{
+    struct delete_op *op = arg;
+    struct node_request *rq = op->rq;
+    const struct kw_delete_records_request *req = op->req;
+    rq->op = op;
+    rq->cancel = delete_cancel;
+    for (int32_t i = 0; i < req->topics_count; i++) {
+        const struct meta_topic *t = api_topic(rq, req->topics[i].name, NULL);
+        for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
+            struct delete_item *it = &op->items[op->count++];
+            it->op = op;
+            it->answer = &op->resp.topics[i].partitions[k];
+            it->answer->error_code = (int16_t)delete_one(it, t, &req->topics[i].partitions[k],
+                                                         req->timeout_ms);
+        }
+    }
+    op->started = true;
+    delete_finish(op);
+}
+
 void api_delete_records(struct node_request *rq)
 {
     struct kw_delete_records_request *req = kb_arena_new(&rq->arena,
@@ -178,18 +229,14 @@ void api_delete_records(struct node_request *rq)
         node_request_reject(rq, "it needs too much memory");
         return;
     }
-    rq->op = op;
-    rq->cancel = delete_cancel;
+    op->req = req;
+    api_leader_wait_init(&op->leaders, rq);
     for (int32_t i = 0; i < req->topics_count; i++) {
-        const struct meta_topic *t = api_topic(rq, req->topics[i].name, NULL);
+        struct api_partition_ref ref = {.topic = req->topics[i].name};
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
-            struct delete_item *it = &op->items[op->count++];
-            it->op = op;
-            it->answer = &op->resp.topics[i].partitions[k];
-            it->answer->error_code = (int16_t)delete_one(it, t, &req->topics[i].partitions[k],
-                                                         req->timeout_ms);
+            ref.index = req->topics[i].partitions[k].partition_index;
+            api_leader_wait_add(&op->leaders, ref);
         }
     }
-    op->started = true;
-    delete_finish(op);
+    api_leader_wait_run(&op->leaders, req->timeout_ms, delete_serve, op);
 }

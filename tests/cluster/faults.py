@@ -15,11 +15,13 @@ import faults_disk  # noqa: E402
 import faults_groups  # noqa: E402
 import faults_input  # noqa: E402
 import faults_memory  # noqa: E402
+import faults_new_topic  # noqa: E402
 import faults_start  # noqa: E402
 from bench import Bench  # noqa: E402
 from load import Failure  # noqa: E402
 
 TESTS = faults_crash.TESTS + faults_disk.TESTS + faults_groups.TESTS + faults_input.TESTS + faults_memory.TESTS + faults_start.TESTS
+TESTS += faults_new_topic.TESTS
 
 
 def run(args, name, test):

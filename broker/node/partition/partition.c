@@ -236,6 +236,7 @@ static void partition_opened(struct node_partition *p)
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_CLEANER, facts.log_end);
     rep_log_opened(p->rep, &facts, node_now(n), &fx);
     node_partition_run(p, &fx);
+    node_holds_run(n); /* requests may be waiting for this log */
     settle(p);
 }
 

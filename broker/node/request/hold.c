@@ -214,6 +214,7 @@ void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence)
 
 void node_holds_free(struct node *n)
 {
+    run_all(n, UINT64_MAX); /* requests that outlived their connections free themselves */
     if (n->holds != NULL)
         (void)kb_timer_free(n->holds->timer);
     n->holds = kb_free(n->holds);

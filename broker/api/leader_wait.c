@@ -1,0 +1,124 @@
+#include "broker/api/leader_wait.h"
+
+enum {
+    DEFAULT_TIMEOUT_MS = 5000,
+    /* Short, because the client may just be wrong and should then hear so soon. */
+    CATCH_UP_MS = 1000,
+};
+
+struct api_awaited {
+    struct api_partition_ref partition;
+    struct api_awaited *next;
+};
+
+/* May another broker have applied metadata, before the request arrived, that this one has not?
+ * A ping to the controller returns its applied index. The local Raft log counts too, because
+ * followers can apply an entry before the controller has synced it. */
+static bool metadata_may_lag(struct api_leader_wait *w)
+{
+    struct node *n = w->rq_->node;
+    int32_t controller = node_quorum_leader_id(n);
+    if (w->catch_up_index_ != 0 && node_quorum_applied(n) >= w->catch_up_index_)
+        return false;
+    if (controller < 0 || node_now(n) >= w->rq_->received_us / 1000 + CATCH_UP_MS ||
+        node_quorum_is_full(n) || kb_lane_stall_ms(n->env, KB_LANE_RAFT) > CATCH_UP_MS)
+        return false;
+    if (w->catch_up_index_ == 0) {
+        struct raft_status raft;
+        if (node_leader_unproven(n, controller, w->ping_since_))
+            return true;
+        raft_core_status(node_quorum_core(n), &raft);
+        w->catch_up_index_ = raft.last_index > n->peers_index ? raft.last_index : n->peers_index;
+    }
+    return node_quorum_applied(n) < w->catch_up_index_;
+}
+
+/* p is NULL while the log of a deleted topic with the same name is being removed. */
+static bool log_is_opening(const struct node *n, const struct node_partition *p)
+{
+    if (p == NULL)
+        return !n->disk_full;
+    return !p->no_space &&
+           (p->state == NODE_PARTITION_CREATING || p->state == NODE_PARTITION_CREATED ||
+            p->state == NODE_PARTITION_OPENING);
+}
+
+static bool must_wait(struct api_leader_wait *w, const struct api_partition_ref *ref)
+{
+    struct node *n = w->rq_->node;
+    if (n->broker_epoch == 0 || n->state == NODE_STOPPING)
+        return false;
+    const struct meta_topic *t = api_topic(w->rq_, ref->topic, &ref->topic_id);
+    const struct meta_partition *m = meta_topic_partition(t, ref->index);
+    if (m == NULL)
+        return metadata_may_lag(w);
+    if (m->leader != n->config.node_id) /* a replica may just have been elected */
+        return meta_partition_replica(m, n->config.node_id) >= 0 && metadata_may_lag(w);
+    return log_is_opening(n, node_partition_find(n, &t->id, ref->index));
+}
+
+static void cancel(struct node_request *rq)
+{
+    struct api_leader_wait *w = rq->op;
+    if (w->outlives_client && !rq->node->freeing)
+        return;
+    node_hold_remove(&w->hold_);
+    node_request_free(rq);
+}
+
+static void check(struct node_hold *h)
+{
+    struct api_leader_wait *w = (struct api_leader_wait *)h;
+    struct node_request *rq = w->rq_;
+    if (rq->node->freeing) {
+        node_request_free(rq);
+        return;
+    }
+    while (w->awaited_ != NULL && !must_wait(w, &w->awaited_->partition))
+        w->awaited_ = w->awaited_->next;
+    if (w->awaited_ != NULL && node_now(rq->node) < w->deadline_ms_) {
+        node_hold_add(rq->node, h);
+        return;
+    }
+    rq->op = NULL;
+    rq->cancel = NULL;
+    w->serve_(w->arg_);
+}
+
+void api_leader_wait_init(struct api_leader_wait *w, struct node_request *rq)
+{
+    /* A hold with deadline 0 also runs at each tick, which notices failures and timeouts. */
+    *w = (struct api_leader_wait){
+        .hold_ = {.fn = check}, .rq_ = rq, .ping_since_ = rq->node->proof_sequence};
+}
+
+void api_leader_wait_add(struct api_leader_wait *w, struct api_partition_ref partition)
+{
+    if (!must_wait(w, &partition)) {
+        w->ready_count++;
+        return;
+    }
+    struct api_awaited *a = kb_arena_new(&w->rq_->arena, struct api_awaited);
+    if (a == NULL)
+        return; /* the handler finds the arena full, or returns a retriable error */
+    *a = (struct api_awaited){partition, w->awaited_};
+    w->awaited_ = a;
+}
+
+void api_leader_wait_run(struct api_leader_wait *w, int32_t timeout_ms, void (*serve)(void *arg),
+                         void *arg)
+{
+    w->serve_ = serve;
+    w->arg_ = arg;
+    w->deadline_ms_ = w->rq_->received_us / 1000 +
+                      (uint64_t)(timeout_ms > 0 ? timeout_ms : DEFAULT_TIMEOUT_MS);
+    w->rq_->op = w;
+    w->rq_->cancel = cancel;
+    check(&w->hold_);
+}
+
+uint32_t api_time_left_ms(const struct node_request *rq, int32_t timeout_ms)
+{
+    int64_t left_ms = timeout_ms - (int64_t)(node_now(rq->node) - rq->received_us / 1000);
+    return left_ms > 0 ? (uint32_t)left_ms : 1;
+}
