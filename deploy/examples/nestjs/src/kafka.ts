@@ -1,0 +1,24 @@
+import { type KafkaOptions, Transport } from '@nestjs/microservices';
+import kafkajs from 'kafkajs';
+
+const BOOTSTRAP = process.env.KVORUM_BOOTSTRAP ?? 'localhost:19092,localhost:29092,localhost:39092';
+
+export function kafkaOptions(service: string): KafkaOptions {
+  return {
+    transport: Transport.KAFKA,
+    options: {
+      client: { clientId: service, brokers: BOOTSTRAP.split(',') },
+      producer: { createPartitioner: kafkajs.Partitioners.DefaultPartitioner },
+      // With kafkajs's defaults a group can pause for 30 s after its coordinator dies.
+      consumer: {
+        groupId: service,
+        sessionTimeout: 6000,
+        heartbeatInterval: 2000,
+        maxWaitTimeInMs: 500,
+        retry: { retries: 3, initialRetryTime: 100 },
+      },
+      // A new group also handles the messages that were sent before it first joined.
+      subscribe: { fromBeginning: true },
+    },
+  };
+}
