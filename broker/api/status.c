@@ -361,6 +361,40 @@ static void fill_events(struct status_build *b)
         b->resp.events[b->resp.n_events++] = make_event(b, node_events_at(events, i));
 }
 
+static void fill_limits(struct status_build *b)
+{
+    b->resp.limits = pointers(b, NODE_LIMIT_COUNT_);
+    for (int i = 0; !b->refused && i < NODE_LIMIT_COUNT_; i++) {
+        const struct node_limit_info *info = node_limit_info((enum node_limit)i);
+        const struct node_limit_hits *hits = &b->n->limits[i];
+        Kvorum__StatusLimit *w = hits->count > 0 ? array(b, 1, sizeof(*w)) : NULL;
+        if (w == NULL)
+            continue;
+        kvorum__status_limit__init(w);
+        w->name = kc_str(info->name);
+        w->key = kc_str(info->key);
+        w->effect = kc_str(info->effect);
+        SET(w, outage, info->outage);
+        SET(w, value, hits->value);
+        SET(w, hits, hits->count);
+        SET(w, age_ms, age(b, hits->last_ms));
+        b->resp.limits[b->resp.n_limits++] = w;
+    }
+}
+
+static void fill_settings(struct status_build *b)
+{
+    const struct node_config *config = &b->n->config;
+    const struct meta_topic *offsets = meta_image_topic(b->n->image, NODE_OFFSETS_TOPIC);
+    Kvorum__StatusResponse *r = &b->resp;
+    r->configured_cluster_id = config->cluster_id;
+    r->log_dir = config->log_dir;
+    SET(r, default_replication_factor, (uint32_t)config->default_replication_factor);
+    SET(r, offsets_replication_factor, (uint32_t)config->offsets_topic_replication_factor);
+    if (offsets != NULL && offsets->partitions_count > 0)
+        SET(r, offsets_replicas, (uint32_t)offsets->partitions[0]->replicas_count);
+}
+
 static void fill_self(struct status_build *b)
 {
     struct node *n = b->n;
@@ -375,6 +409,7 @@ static void fill_self(struct status_build *b)
     r->version = n->config.version;
     SET(r, uptime_ms, age(b, n->started_ms));
     r->cluster_id = n->cluster_id;
+    SET(r, bootstrap_id, node_quorum_founding_id(n));
     r->directory_id = directory;
     SET(r, incarnation, n->incarnation);
     SET(r, wall_ms, kb_env_wall_ms(n->env));
@@ -398,6 +433,8 @@ void api_status(struct node_request *rq)
     b.topic = req->topic;
     kvorum__status_response__init(&b.resp);
     fill_self(&b);
+    fill_settings(&b);
+    fill_limits(&b);
     fill_raft(&b);
     fill_voters(&b);
     fill_peers(&b);

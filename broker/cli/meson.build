@@ -41,6 +41,8 @@ cli_lib = static_library('cli', files(
     'report/client_text.c',
     'report/cluster.c',
     'report/failover.c',
+    'report/identity.c',
+    'report/notices.c',
     'report/produce_words.c',
     'report/words.c',
     'util/args.c',

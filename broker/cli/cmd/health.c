@@ -12,6 +12,8 @@ static json_t *reasons(const struct cli_cluster *c)
     json_t *list = json_array();
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
+        if (n->foreign)
+            continue; /* the problems name it */
         if (n->status == NULL)
             (void)json_array_append_new(
                 list, json_sprintf("node %d is down: %s", n->id, cli_result_text(n->result)));
@@ -32,12 +34,18 @@ static int health_local(const struct cli_args *args, const struct cli_cluster *c
 {
     const Kvorum__StatusResponse *s = c->best;
     bool healthy = strcmp(s->state, "running") == 0;
-    if (args->json && !args->quiet)
-        cli_json_print(args, json_pack("{s:b, s:i, s:s}", "healthy", healthy, "node_id", s->node_id,
-                                       "state", s->state));
-    else if (!args->quiet)
+    json_t *why = json_array();
+    cli_node_problems(s, why);
+    if (args->json && !args->quiet) {
+        cli_json_print(args, json_pack("{s:b, s:i, s:s, s:O}", "healthy", healthy, "node_id",
+                                       s->node_id, "state", s->state, "reasons", why));
+    } else if (!args->quiet) {
         (void)fprintf(args->out, "%s: node %d is %s\n", healthy ? "healthy" : "unhealthy",
                       s->node_id, s->state);
+        for (size_t i = 0; i < json_array_size(why); i++)
+            (void)fprintf(args->out, "  %s\n", json_string_value(json_array_get(why, i)));
+    }
+    json_decref(why);
     return healthy ? CLI_OK : CLI_UNHEALTHY;
 }
 

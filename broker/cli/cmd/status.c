@@ -3,6 +3,39 @@
 #include "broker/cli/report/cluster.h"
 #include "broker/cli/report/failover.h"
 
+static const char *absence_text(const struct cli_node *n)
+{
+    return n->foreign ? "not in this cluster" : cli_result_text(n->result);
+}
+
+static json_t *limits_json(const Kvorum__StatusResponse *s)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < s->n_limits; i++) {
+        const Kvorum__StatusLimit *l = s->limits[i];
+        (void)json_array_append_new(
+            list, json_pack("{s:s, s:s?, s:I, s:I, s:I, s:s}", "name", l->name, "key", l->key,
+                            "value", (json_int_t)l->value, "hits", (json_int_t)l->hits, "age_ms",
+                            (json_int_t)l->age_ms, "effect", l->effect));
+    }
+    return list;
+}
+
+static json_t *number_or_null(bool known, uint64_t value)
+{
+    return known ? json_integer((json_int_t)value) : json_null();
+}
+
+static json_t *storage_json(const Kvorum__StatusResponse *s)
+{
+    return json_pack("{s:o, s:b, s:o, s:o, s:o, s:o}", "log_dir",
+                     cli_str_json(kw_str_of(s->log_dir)), "full", s->disk_full, "volume_bytes",
+                     number_or_null(s->has_volume_bytes, s->volume_bytes), "free_bytes",
+                     number_or_null(s->has_volume_free_bytes, s->volume_free_bytes), "stray_logs",
+                     number_or_null(s->has_stray_logs, s->stray_logs), "stray_bytes",
+                     number_or_null(s->has_stray_bytes, s->stray_bytes));
+}
+
 static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
 {
     const Kvorum__StatusResponse *s = n->status;
@@ -12,7 +45,7 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
                           (json_int_t)n->leaders, "in_isr", (json_int_t)n->in_isr, "assigned",
                           (json_int_t)n->assigned, "host", n->host, "port", (int)n->port);
     if (s == NULL) {
-        (void)json_object_set_new(o, "error", json_string(cli_result_text(n->result)));
+        (void)json_object_set_new(o, "error", json_string(absence_text(n)));
         if (n->seen_age_ms >= 0)
             (void)json_object_set_new(o, "seen_age_ms", json_integer(n->seen_age_ms));
         return o;
@@ -28,6 +61,8 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
         (void)json_object_set_new(counters, s->counters[i]->name,
                                   json_integer((json_int_t)s->counters[i]->value));
     (void)json_object_set_new(more, "counters", counters);
+    (void)json_object_set_new(more, "limits", limits_json(s));
+    (void)json_object_set_new(more, "storage", storage_json(s));
     (void)json_object_update(o, more);
     json_decref(more);
     return o;
@@ -41,6 +76,8 @@ static void print_json(const struct cli_args *args, const struct cli_cluster *c)
         (void)json_array_append_new(nodes, node_json(c, &c->nodes[i]));
     (void)json_object_set_new(o, "node_list", nodes);
     (void)json_object_set_new(o, "problems", cli_words_problems(c));
+    (void)json_object_set_new(o, "warnings", cli_cluster_warnings(c));
+    (void)json_object_set_new(o, "conflicts", cli_identity_json(c));
     (void)json_object_set_new(o, "isr_left", cli_isr_leavers_json(c));
     (void)json_object_set_new(o, "last_failover", cli_last_failover_json(c));
     (void)json_object_set_new(o, "events", cli_events_json(c));
@@ -69,9 +106,9 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     const Kvorum__StatusResponse *s = n->status;
     if (s == NULL) {
         cli_age_text(n->seen_age_ms, seen);
-        cli_table_row(t, "%d\tDOWN\t-\t-\t-\t-\t%zu\t%zu/%zu\t-\t%s:%u\t%s (%s)", n->id, n->leaders,
-                      n->in_isr, n->assigned, n->host != NULL ? n->host : "?", n->port, seen,
-                      cli_result_text(n->result));
+        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t%zu/%zu\t-\t%s:%u\t%s (%s)", n->id,
+                      cli_node_state(n), n->leaders, n->in_isr, n->assigned,
+                      n->host != NULL ? n->host : "?", n->port, seen, absence_text(n));
         cli_table_color(args, t, CLI_RED);
         return;
     }
@@ -132,6 +169,10 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     for (size_t i = 0; i < json_array_size(problems); i++)
         (void)fprintf(args->out, "%s\n", json_string_value(json_array_get(problems, i)));
     json_decref(problems);
+    json_t *warnings = cli_cluster_warnings(c);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        (void)fprintf(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+    json_decref(warnings);
 }
 
 static int render_status(const struct cli_args *args, FILE *key)

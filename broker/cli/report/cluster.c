@@ -13,19 +13,25 @@ const char *cli_verdict_name(enum cli_verdict v)
     return names[v];
 }
 
-void cli_status_frame(bool partitions, const char *topic, struct kb_buf *ret)
+const void *cli_private_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
+                                 struct kb_arena *arena)
 {
-    Kvorum__StatusRequest q = KVORUM__STATUS_REQUEST__INIT;
+    ProtobufCMessage *message = NULL;
+    if (call->result == 0 &&
+        (call->in.size < 8 ||
+         kc_unpack(type, arena, kb_view_of(call->in.data + 8, call->in.size - 8),
+                   CLI_ANSWER_BYTES_MAX, &message) < 0))
+        call->result = -EPROTO;
+    return call->result == 0 ? message : NULL;
+}
+
+void cli_private_frame(int16_t api_key, const ProtobufCMessage *request, struct kb_buf *ret)
+{
     uint8_t head[4 + 10] = {0};
     struct kb_buf body = {0};
-    q.has_partitions = true;
-    q.partitions = partitions;
-    q.topic = (char *)(uintptr_t)topic;
-    q.has_events = true;
-    q.events = partitions;
-    (void)kc_pack(&body, (const ProtobufCMessage *)&q);
+    (void)kc_pack(&body, request);
     kb_put_be32(head, (uint32_t)(sizeof(head) - 4 + body.size));
-    kb_put_be16(head + 4, KW_API_KVORUM_STATUS);
+    kb_put_be16(head + 4, (uint16_t)api_key);
     kb_put_be16(head + 12, UINT16_MAX); /* no client id */
     kb_buf_append(ret, head, sizeof(head));
     kb_buf_append(ret, body.data, body.size);
@@ -44,8 +50,14 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port)
     }
     if (c->calls_.count >= NODES_MAX)
         return;
-    cli_status_frame(!c->local_, c->topic, &frame);
-    (void)cli_calls_add(&c->calls_, host, port, -1, &frame);
+    Kvorum__StatusRequest q = KVORUM__STATUS_REQUEST__INIT;
+    size_t order = c->calls_.count;
+    q.has_partitions = q.has_events = q.has_storage = true;
+    q.partitions = q.events = !c->local_;
+    q.storage = c->storage;
+    q.topic = kc_str(c->topic);
+    cli_private_frame(KW_API_KVORUM_STATUS, &q.base, &frame);
+    cli_calls_add(&c->calls_, host, port, -1, &frame)->tag = order;
 }
 
 static struct cli_node *find_node(struct cli_cluster *c, int32_t id)
@@ -88,20 +100,30 @@ static const char *listener_of(const Kvorum__StatusResponse *s, uint16_t port)
     return NULL;
 }
 
-static void learn_broker(struct cli_cluster *c, const Kvorum__StatusBroker *b, const char *listener)
+/* NULL if it has none. */
+static const Kvorum__StatusEndpoint *endpoint_of(const Kvorum__StatusBroker *b,
+                                                 const char *listener)
 {
     const Kvorum__StatusEndpoint *e = NULL;
-    struct cli_node *n = get_node(c, b->node_id);
     for (size_t i = 0; i < b->n_endpoints; i++) {
         if (e == NULL || (listener != NULL && b->endpoints[i]->listener != NULL &&
                           strcmp(b->endpoints[i]->listener, listener) == 0))
             e = b->endpoints[i];
     }
-    if (e == NULL || e->host == NULL || n->status != NULL)
-        return;
-    if (n->host == NULL)
-        set_address(n, e->host, (uint16_t)e->port);
-    ask(c, e->host, (uint16_t)e->port);
+    return e != NULL && e->host != NULL ? e : NULL;
+}
+
+/* A process that is still joining may be a duplicate of the registered one. */
+static bool has_responded(const struct cli_cluster *c, int32_t id,
+                          const Kvorum__StatusResponse *named_by)
+{
+    for (size_t i = 0; i < c->responses_count; i++) {
+        const Kvorum__StatusResponse *s = c->responses[i].status;
+        if (s->node_id == id && strcmp(s->state, "joining") != 0 &&
+            !cli_clusters_differ(s, named_by))
+            return true;
+    }
+    return false;
 }
 
 /* With the words that are needed: a broker of ours always gives them, another program may not. */
@@ -113,30 +135,77 @@ static bool is_whole(const Kvorum__StatusResponse *s)
     return whole;
 }
 
+/* A process that is reached at several addresses keeps the one that was asked first. */
+static void add_response(struct cli_cluster *c, const struct cli_call *call,
+                         const Kvorum__StatusResponse *s)
+{
+    size_t i = 0;
+    while (i < c->responses_count && !cli_same_process(c->responses[i].status, s))
+        i++;
+    if (i == c->responses_count) {
+        kb_array_reserve(c->responses, c->responses_count, c->responses_capacity);
+        c->responses_count++;
+    } else if (c->responses[i].order < call->tag) {
+        return;
+    }
+    c->responses[i] = (struct cli_response){.status = s,
+                                            .host = call->host,
+                                            .port = call->port,
+                                            .order = call->tag,
+                                            .listed = call->tag < c->listed_};
+}
+
 static void on_answer(void *arg, struct cli_call *call)
 {
     struct cli_cluster *c = arg;
-    ProtobufCMessage *message = NULL;
-    if (call->result < 0)
+    const Kvorum__StatusResponse *s =
+        cli_private_response(call, &kvorum__status_response__descriptor, &c->arena_);
+    if (s == NULL)
         return;
-    if (call->in.size < 8 ||
-        kc_unpack(&kvorum__status_response__descriptor, &c->arena_,
-                  kb_view_of(call->in.data + 8, call->in.size - 8), CLI_ANSWER_BYTES_MAX,
-                  &message) < 0 ||
-        !is_whole((const Kvorum__StatusResponse *)message)) {
+    if (!is_whole(s)) {
         call->result = -EPROTO;
         return;
     }
-    const Kvorum__StatusResponse *s = (const Kvorum__StatusResponse *)message;
-    struct cli_node *n = get_node(c, s->node_id);
-    if (n->status == NULL) {
-        n->status = s;
-        n->result = 0;
-        set_address(n, call->host, call->port);
-    }
+    add_response(c, call, s);
     const char *listener = listener_of(s, call->port);
-    for (size_t i = 0; !c->local_ && i < s->n_brokers; i++)
-        learn_broker(c, s->brokers[i], listener);
+    for (size_t i = 0; !c->local_ && i < s->n_brokers; i++) {
+        const Kvorum__StatusEndpoint *e = endpoint_of(s->brokers[i], listener);
+        if (e != NULL && !has_responded(c, s->brokers[i]->node_id, s))
+            ask(c, e->host, (uint16_t)e->port);
+    }
+}
+
+static int by_order(const void *a, const void *b)
+{
+    size_t x = ((const struct cli_response *)a)->order;
+    size_t y = ((const struct cli_response *)b)->order;
+    return (x > y) - (x < y);
+}
+
+static void take_response(struct cli_cluster *c, const struct cli_response *r)
+{
+    const char *listener = listener_of(r->status, r->port);
+    struct cli_node *n = get_node(c, r->status->node_id);
+    n->status = r->status;
+    n->result = 0;
+    set_address(n, r->host, r->port);
+    for (size_t i = 0; !c->local_ && i < r->status->n_brokers; i++) {
+        const Kvorum__StatusEndpoint *e = endpoint_of(r->status->brokers[i], listener);
+        n = get_node(c, r->status->brokers[i]->node_id);
+        if (n->host == NULL && e != NULL)
+            set_address(n, e->host, (uint16_t)e->port);
+    }
+}
+
+static void take_responses(struct cli_cluster *c)
+{
+    if (c->responses_count > 0)
+        qsort(c->responses, c->responses_count, sizeof(c->responses[0]), by_order);
+    cli_identity_select(c);
+    for (size_t i = 0; i < c->responses_count; i++) {
+        if (c->responses[i].shown)
+            take_response(c, &c->responses[i]);
+    }
 }
 
 /* ---- judging ----------------------------------------------------------------------------------
@@ -222,9 +291,27 @@ static void take_voters(struct cli_cluster *c)
         get_node(c, c->best->voters[i])->voter = true;
 }
 
+static void at_least(size_t *count, uint32_t reported)
+{
+    if (*count < reported)
+        *count = reported;
+}
+
+/* A response lists a limited number of partitions, but its totals cover all. */
+static void count_unlisted(struct cli_cluster *c)
+{
+    if (!c->best->partitions_cut)
+        return;
+    at_least(&c->partitions, c->best->partitions_total);
+    at_least(&c->leaderless, c->best->partitions_leaderless);
+    at_least(&c->under_replicated, c->best->partitions_under_replicated);
+    at_least(&c->under_min_isr, c->best->partitions_under_min_isr);
+}
+
 static void judge(struct cli_cluster *c)
 {
     bool all_up = true;
+    bool at_limit = false;
     for (size_t i = 0; i < c->best->n_brokers; i++) {
         struct cli_node *n = get_node(c, c->best->brokers[i]->node_id);
         n->registered = true;
@@ -233,8 +320,10 @@ static void judge(struct cli_cluster *c)
     take_voters(c);
     for (size_t i = 0; i < c->best->n_partitions; i++)
         judge_partition(c, c->best->partitions[i]);
+    count_unlisted(c);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
+        at_limit = at_limit || (n->status != NULL && cli_node_at_limit(n->status));
         c->voters += n->voter;
         c->voters_up += cli_node_votes(n);
         all_up = all_up && strcmp(cli_node_state(n), "running") == 0 &&
@@ -243,7 +332,7 @@ static void judge(struct cli_cluster *c)
     c->changes = c->controller_id >= 0 && c->voters_up > c->voters / 2;
     if (c->leaderless > 0 || c->under_min_isr > 0 || !c->changes)
         c->verdict = CLI_UNAVAILABLE;
-    else if (!all_up || c->under_replicated > 0)
+    else if (!all_up || at_limit || c->under_replicated > 0 || c->conflicts > 0)
         c->verdict = CLI_DEGRADED;
     else
         c->verdict = CLI_HEALTHY;
@@ -265,6 +354,19 @@ static void take_failures(struct cli_cluster *c)
             if (n->status == NULL && n->host != NULL && n->port == call->port &&
                 strcmp(n->host, call->host) == 0)
                 n->result = call->result;
+        }
+    }
+}
+
+/* A node that failed at its own address is down, whoever else has its id. */
+static void mark_foreign(struct cli_cluster *c)
+{
+    for (size_t i = 0; i < c->responses_count; i++) {
+        const struct cli_response *r = &c->responses[i];
+        struct cli_node *n = find_node(c, r->status->node_id);
+        if (n != NULL && n->status == NULL && n->result == -ENOTCONN) {
+            n->foreign = true;
+            set_address(n, r->host, r->port);
         }
     }
 }
@@ -327,7 +429,9 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
             break;
         at += size + (at[size] == ',');
     }
+    c->listed_ = c->calls_.count;
     cli_calls_run(&c->calls_, cli_now_ms() + CLI_NODE_TIMEOUT_MS, on_answer, c);
+    take_responses(c);
     pick_best(c);
     if (c->best == NULL) {
         return args->quiet ? CLI_NO_NODE : tell_unreachable(args, c);
@@ -335,6 +439,7 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
     merge_peers(c);
     judge(c);
     take_failures(c);
+    mark_foreign(c);
     qsort(c->nodes, c->nodes_count, sizeof(c->nodes[0]), by_id);
     return CLI_OK;
 }
@@ -344,6 +449,7 @@ void cli_cluster_release(struct cli_cluster *c)
     for (size_t i = 0; i < c->nodes_count; i++)
         (void)kb_free(c->nodes[i].host);
     (void)kb_free(c->nodes);
+    (void)kb_free(c->responses);
     cli_calls_release(&c->calls_);
     kb_arena_release(&c->arena_);
 }
@@ -351,7 +457,7 @@ void cli_cluster_release(struct cli_cluster *c)
 const char *cli_node_state(const struct cli_node *n)
 {
     if (n->status == NULL)
-        return "DOWN";
+        return n->foreign ? "other cluster" : "DOWN";
     if (strcmp(n->status->state, "running") != 0)
         return n->status->state;
     return n->fenced ? "fenced" : n->status->disk_full ? "out of space" : "running";
@@ -378,21 +484,24 @@ json_t *cli_cluster_json(const struct cli_cluster *c)
 
 void cli_cluster_key(const struct cli_cluster *c, FILE *key)
 {
-    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
+    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
                   c->controller_id, c->partitions, c->leaderless, c->under_replicated,
-                  c->under_min_isr, c->voters_up);
+                  c->under_min_isr, c->voters_up, c->conflicts);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
         (void)fprintf(key, "%d %s %s %zu %zu %zu %" PRIu64 "\n", n->id, cli_node_state(n),
                       cli_node_role(c, n), n->leaders, n->in_isr, n->assigned,
                       n->status != NULL ? n->status->term : 0);
+        if (n->status != NULL)
+            (void)fprintf(key, "%zu %u %d\n", n->status->n_limits, n->status->stray_logs,
+                          n->status->disk_full);
     }
 }
 
 int cli_cluster_render(const struct cli_args *args, FILE *key, cli_cluster_print_fn *json,
                        cli_cluster_print_fn *table)
 {
-    struct cli_cluster c = {0};
+    struct cli_cluster c = {.storage = true};
     int r = cli_cluster_gather(args, false, &c);
     if (r == CLI_OK) {
         (args->json ? json : table)(args, &c);

@@ -19,11 +19,22 @@ struct cli_node {
     bool voter;          /* in the best view */
     bool fenced;         /* in the best view */
     bool registered;     /* in the best view */
+    bool foreign;        /* the node with this id responded, but from another cluster */
     int64_t seen_age_ms; /* -1 = nobody heard from it */
     size_t leaders;
     size_t in_isr;
     size_t assigned;
     const Kvorum__StatusResponse *status; /* NULL when it did not answer */
+};
+/* One per process that responded. */
+struct cli_response {
+    const Kvorum__StatusResponse *status;
+    const char *host;
+    uint16_t port;
+    size_t order;   /* in which the addresses were asked */
+    bool listed;    /* the address is in the bootstrap list */
+    size_t cluster; /* 0 to clusters - 1 */
+    bool shown;     /* false: it is of another cluster, or another process has its node id */
 };
 /* Gathered once. Zero-initialise to start. */
 struct cli_cluster {
@@ -41,7 +52,16 @@ struct cli_cluster {
     size_t under_min_isr;
     bool changes; /* metadata can change: a controller is in office and has its majority */
     enum cli_verdict verdict;
+    /* Everything above describes one cluster. The responses may come from several. */
+    struct cli_response *responses;
+    size_t responses_count;
+    size_t responses_capacity;
+    size_t clusters;
+    size_t shown_cluster;
+    size_t conflicts; /* responses that are not shown */
+    bool storage;     /* set before gathering: nodes measure their stray logs and free space */
     /* Private. */
+    size_t listed_;
     struct kb_arena arena_;
     struct cli_calls calls_;
     bool local_;
@@ -66,8 +86,34 @@ void cli_cluster_key(const struct cli_cluster *c, FILE *key);
 typedef void cli_cluster_print_fn(const struct cli_args *args, const struct cli_cluster *c);
 int cli_cluster_render(const struct cli_args *args, FILE *key, cli_cluster_print_fn *json,
                        cli_cluster_print_fn *table);
-/* The frame of a status request. */
-void cli_status_frame(bool partitions, const char *topic, struct kb_buf *ret);
+/* Append the frame of one of Kvorum's own requests. */
+void cli_private_frame(int16_t api_key, const ProtobufCMessage *request, struct kb_buf *ret);
+/* Decode its response into the arena. NULL if the call failed; call->result says why. */
+const void *cli_private_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
+                                 struct kb_arena *arena);
+
+/* ---- identity.c: responses from several clusters, duplicate node ids ---- */
+
+bool cli_same_process(const Kvorum__StatusResponse *a, const Kvorum__StatusResponse *b);
+/* True only if the responses prove it. */
+bool cli_clusters_differ(const Kvorum__StatusResponse *a, const Kvorum__StatusResponse *b);
+/* Group c->responses into clusters, and show the one with most addresses in the bootstrap list. */
+void cli_identity_select(struct cli_cluster *c);
+/* Append a sentence per conflict. */
+void cli_identity_problems(const struct cli_cluster *c, json_t *list);
+/* A new array of the responses that are not shown. */
+json_t *cli_identity_json(const struct cli_cluster *c);
+
+/* ---- notices.c: disks, limits and risky settings ---- */
+
+/* Append text, unless it is empty, with control characters replaced. Leaves text released. */
+void cli_sentence_add(json_t *list, struct kb_buf *text);
+/* It has recently refused ordinary requests at a limit. */
+bool cli_node_at_limit(const Kvorum__StatusResponse *s);
+/* Append a sentence for a full disk and for each such limit. */
+void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list);
+/* A new array of sentences that do not affect the verdict. */
+json_t *cli_cluster_warnings(const struct cli_cluster *c);
 
 /* ---- words.c: what is wrong, in sentences -----------------------------------------------------
  */
@@ -75,7 +121,8 @@ void cli_status_frame(bool partitions, const char *topic, struct kb_buf *ret);
 /* Why metadata changes are stopped, what still works, what to start. Appended to ret, without NUL.
  */
 void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret);
-/* An array of sentences: the quorum, partitions without leader, partitions that refuse writes. */
+/* An array of sentences: conflicts, disks, limits, the quorum, partitions without leader,
+ * partitions that refuse writes. */
 json_t *cli_words_problems(const struct cli_cluster *c);
 
 #endif

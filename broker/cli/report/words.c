@@ -144,7 +144,8 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
     bool *down = kb_new_array(bool, c->nodes_count);
     for (size_t i = 0; i < c->nodes_count; i++) {
         up[i] = cli_node_votes(&c->nodes[i]);
-        down[i] = c->nodes[i].voter && c->nodes[i].status == NULL;
+        /* With a conflict, a missing node may be running under another identity. */
+        down[i] = c->nodes[i].voter && c->nodes[i].status == NULL && c->conflicts == 0;
     }
     if (c->best->cluster_id == NULL) {
         kb_buf_append_str(ret, "metadata changes are stopped: the cluster is not founded yet. "
@@ -222,6 +223,16 @@ static void blame(const struct cli_cluster *c, enum trouble t, const Kvorum__Sta
     }
 }
 
+/* An unclean election needs a replica that is running. */
+static bool has_replica_up(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
+{
+    for (size_t i = 0; i < p->n_replicas; i++) {
+        if (is_up(c, p->replicas[i]))
+            return true;
+    }
+    return false;
+}
+
 static void gather(const struct cli_cluster *c, enum trouble t, struct gathered *g)
 {
     *g = (struct gathered){.nodes = kb_new_array(bool, c->nodes_count)};
@@ -231,7 +242,8 @@ static void gather(const struct cli_cluster *c, enum trouble t, struct gathered 
             continue;
         if (g->count < NAMES_MAX)
             kb_buf_printf(&g->names, "%s%s-%d", g->count > 0 ? ", " : "", p->topic, p->index);
-        if (g->topic == NULL || strcmp(g->topic, p->topic) != 0) {
+        if (p->n_replicas > 1 && has_replica_up(c, p) &&
+            (g->topic == NULL || strcmp(g->topic, p->topic) != 0)) {
             g->topic = p->topic;
             kb_buf_printf(&g->topics, " %s", p->topic);
         }
@@ -262,7 +274,9 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
         down_since(c, g->nodes, ret);
         kb_buf_append_str(ret, ". Start ");
         (void)list_nodes(c, g->nodes, "or", ret);
-        kb_buf_append_str(ret, ", or accept data loss: kvorum leader elect --unclean");
+        kb_buf_append_str(ret, g->topics.size > 0
+                                   ? ", or accept data loss: kvorum leader elect --unclean"
+                                   : ". No other replica is available.");
         kb_buf_append(ret, g->topics.data, g->topics.size);
         break;
     case LEADER_DOWN:
@@ -289,6 +303,11 @@ json_t *cli_words_problems(const struct cli_cluster *c)
 {
     json_t *list = json_array();
     struct kb_buf text = {0};
+    cli_identity_problems(c, list);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (c->nodes[i].status != NULL)
+            cli_node_problems(c->nodes[i].status, list);
+    }
     if (!c->changes)
         cli_words_no_quorum(c, &text);
     else

@@ -174,5 +174,111 @@ START_TEST(nodes__out_of_space_are_not_well)
 }
 END_TEST
 
-UNIT_MAIN("cli_cluster", nodes__out_of_space_are_not_well, voters__are_not_who_a_file_names,
-          voters__are_not_who_has_lost_its_directory, voters__before_the_founding)
+/* Three single nodes with one cluster id, as brokers that report no bootstrap id describe them. */
+START_TEST(clusters__are_told_apart_without_a_bootstrap_id)
+{
+    enum { BY_LEADERS, BY_VOTERS, BY_REGISTRATIONS, KINDS };
+    static int32_t ids[] = {1, 2, 3};
+    for (int kind = 0; kind < KINDS; kind++) {
+        Kvorum__StatusBroker brokers[3];
+        Kvorum__StatusBroker *list[3];
+        struct cluster w;
+        struct cli_cluster c = {0};
+        cluster_init(&w, 3, 0, ids, 1, "shop");
+        for (size_t i = 0; i < 3; i++) {
+            Kvorum__StatusResponse *s = &w.nodes[i];
+            kvorum__status_broker__init(list[i] = &brokers[i]);
+            s->voters = kind == BY_VOTERS ? &ids[i] : ids;
+            s->node_id = brokers[i].node_id = s->voters[0];
+            s->in_office = s->has_term = s->has_incarnation = s->has_applied_index = true;
+            s->incarnation = i + 1;
+            s->term = kind == BY_LEADERS ? 1 : i + 1;
+            s->applied_index = 20;
+            s->brokers = &list[i];
+            s->n_brokers = 1;
+            brokers[i].has_node_id = true;
+            brokers[i].has_epoch = kind == BY_REGISTRATIONS;
+            brokers[i].epoch = 5 + i;
+        }
+        cluster_ask(&w, &c);
+        ck_assert_uint_eq(c.clusters, 3);
+        ck_assert_uint_eq(c.nodes_count, 1);
+        ck_assert_int_eq(c.verdict, CLI_DEGRADED);
+        cli_cluster_release(&c);
+    }
+}
+END_TEST
+
+/* A deposed controller that has missed a new registration is still of the same cluster. */
+START_TEST(clusters__a_stale_node_is_no_other_cluster)
+{
+    static int32_t three[] = {1, 2, 3};
+    Kvorum__StatusBroker brokers[2];
+    Kvorum__StatusBroker *list[2];
+    struct cluster w;
+    struct cli_cluster c = {0};
+    cluster_init(&w, 3, 3, three, 3, "shop");
+    for (size_t i = 0; i < 2; i++) {
+        Kvorum__StatusResponse *s = &w.nodes[i];
+        kvorum__status_broker__init(list[i] = &brokers[i]);
+        brokers[i].has_node_id = brokers[i].has_epoch = true;
+        brokers[i].node_id = 3;
+        s->in_office = s->has_term = s->has_applied_index = true;
+        s->term = s->applied_index = brokers[i].epoch = 5 + i;
+        s->brokers = &list[i];
+        s->n_brokers = 1;
+    }
+    cluster_ask(&w, &c);
+    ck_assert_uint_eq(c.conflicts, 0);
+    ck_assert_int_eq(c.controller_id, 2);
+    cli_cluster_release(&c);
+}
+END_TEST
+
+START_TEST(partitions__count_even_if_not_listed)
+{
+    static int32_t three[] = {1, 2, 3};
+    struct cluster w;
+    struct cli_cluster c = {0};
+    Kvorum__StatusResponse *s = &w.nodes[0];
+    cluster_init(&w, 3, 3, three, 3, "shop");
+    s->has_partitions_cut = s->has_partitions_total = s->has_partitions_leaderless = true;
+    s->partitions_cut = true;
+    s->partitions_total = 30000;
+    s->partitions_leaderless = 1;
+    cluster_ask(&w, &c);
+    ck_assert_uint_eq(c.partitions, 30000);
+    ck_assert_int_eq(c.verdict, CLI_UNAVAILABLE);
+    cli_cluster_release(&c);
+}
+END_TEST
+
+START_TEST(limits__fade_from_problem_to_warning)
+{
+    static int32_t three[] = {1, 2, 3};
+    static const uint64_t ages_ms[] = {29999, 30000, 3600000};
+    for (size_t i = 0; i < 3; i++) {
+        Kvorum__StatusLimit limit = KVORUM__STATUS_LIMIT__INIT;
+        Kvorum__StatusLimit *list = &limit;
+        struct cluster w;
+        struct cli_cluster c = {0};
+        cluster_init(&w, 3, 3, three, 3, "shop");
+        limit.has_outage = limit.outage = limit.has_age_ms = true;
+        limit.age_ms = ages_ms[i];
+        w.nodes[1].limits = &list;
+        w.nodes[1].n_limits = 1;
+        cluster_ask(&w, &c);
+        json_t *warnings = cli_cluster_warnings(&c);
+        ck_assert_int_eq(c.verdict, i == 0 ? CLI_DEGRADED : CLI_HEALTHY);
+        ck_assert_uint_eq(json_array_size(warnings), i == 1);
+        json_decref(warnings);
+        cli_cluster_release(&c);
+    }
+}
+END_TEST
+
+UNIT_MAIN("cli_cluster", clusters__are_told_apart_without_a_bootstrap_id,
+          clusters__a_stale_node_is_no_other_cluster, partitions__count_even_if_not_listed,
+          limits__fade_from_problem_to_warning, nodes__out_of_space_are_not_well,
+          voters__are_not_who_a_file_names, voters__are_not_who_has_lost_its_directory,
+          voters__before_the_founding)

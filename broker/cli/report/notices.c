@@ -1,0 +1,139 @@
+/* Sentences about disks, limits and risky settings. A problem makes the cluster unhealthy; a
+ * warning does not. */
+#include "broker/cli/report/cluster.h"
+
+enum {
+    LIMIT_PROBLEM_MS = 30000, /* refused clients retry more often than this */
+    LIMIT_WARNING_MS = 3600000,
+};
+
+void cli_sentence_add(json_t *list, struct kb_buf *text)
+{
+    for (size_t i = 0; i < text->size; i++) {
+        if (text->data[i] < ' ' || text->data[i] == 0x7f)
+            text->data[i] = '?';
+    }
+    if (text->size > 0)
+        (void)json_array_append_new(
+            list, cli_str_json((struct kw_str){(const char *)text->data, (int32_t)text->size}));
+    kb_buf_release(text);
+}
+
+static bool is_problem(const Kvorum__StatusLimit *l)
+{
+    return l->outage && l->age_ms < LIMIT_PROBLEM_MS;
+}
+
+bool cli_node_at_limit(const Kvorum__StatusResponse *s)
+{
+    for (size_t i = 0; i < s->n_limits; i++) {
+        if (is_problem(s->limits[i]))
+            return true;
+    }
+    return false;
+}
+
+static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t *list)
+{
+    for (size_t i = 0; i < s->n_limits; i++) {
+        const Kvorum__StatusLimit *l = s->limits[i];
+        struct kb_buf text = {0};
+        char age[32];
+        if (is_problem(l) != problems || l->age_ms >= LIMIT_WARNING_MS)
+            continue;
+        cli_age_text((int64_t)l->age_ms, age);
+        kb_buf_printf(&text,
+                      "node %d hit the limit %s of %" PRIu64 " (hits: %" PRIu64 ", last: %s): %s. ",
+                      s->node_id, l->name, l->value, l->hits, age, l->effect);
+        if (l->key != NULL)
+            kb_buf_printf(&text, "It is set by %s.", l->key);
+        else
+            kb_buf_append_str(&text, "This limit is fixed.");
+        cli_sentence_add(list, &text);
+    }
+}
+
+void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
+{
+    struct kb_buf text = {0};
+    if (s->disk_full)
+        kb_buf_printf(&text,
+                      "node %d %s: the disk of %s is full. Enlarge the volume, or remove unrelated "
+                      "files or stray logs (kvorum stray ls), never log segments. The node "
+                      "continues without a restart.",
+                      s->node_id,
+                      strcmp(s->state, "running") == 0 ? "cannot write" : "cannot join the cluster",
+                      s->log_dir != NULL ? s->log_dir : "its data directory");
+    cli_sentence_add(list, &text);
+    report_limits(s, true, list);
+}
+
+static void warn_of_strays(const Kvorum__StatusResponse *s, json_t *list)
+{
+    struct kb_buf text = {0};
+    char size[16];
+    cli_bytes_text(s->stray_bytes, size);
+    if (s->stray_logs > 0)
+        kb_buf_printf(
+            &text,
+            "node %d keeps %u stray log%s (%s), which DISK does not count. See: kvorum stray ls",
+            s->node_id, s->stray_logs, s->stray_logs == 1 ? "" : "s", size);
+    cli_sentence_add(list, &text);
+}
+
+/* 0: the topic does not exist. Older brokers only show it in their list of partitions. */
+static size_t offsets_replicas(const Kvorum__StatusResponse *s)
+{
+    for (size_t i = 0; i < s->n_partitions; i++) {
+        if (strcmp(s->partitions[i]->topic, "__consumer_offsets") == 0)
+            return s->partitions[i]->n_replicas;
+    }
+    return s->offsets_replicas;
+}
+
+/* The active controller's settings decide how topics are created. */
+static void warn_of_replication(const struct cli_cluster *c, json_t *list)
+{
+    const Kvorum__StatusResponse *s = c->best;
+    struct kb_buf text = {0};
+    size_t replicas = offsets_replicas(s);
+    size_t advised = c->nodes_count < 3 ? c->nodes_count : 3;
+    if (replicas == 1 && advised > 1)
+        kb_buf_printf(&text,
+                      "__consumer_offsets has one replica: losing any node stops the consumer "
+                      "groups it coordinates. offsets.topic.replication.factor=%zu prevents this, "
+                      "but applies only when the topic is created.",
+                      advised);
+    else if (replicas == 0 && s->offsets_replication_factor == 1 && advised > 1)
+        kb_buf_printf(
+            &text,
+            "offsets.topic.replication.factor=1: losing any node will stop the consumer groups it "
+            "coordinates. Set it to %zu on all nodes before the first group starts.",
+            advised);
+    else if (replicas == 0 && s->offsets_replication_factor > c->nodes_count)
+        kb_buf_printf(&text,
+                      "offsets.topic.replication.factor=%u exceeds the number of nodes (%zu): "
+                      "consumer groups cannot start. Lower it or add brokers.",
+                      s->offsets_replication_factor, c->nodes_count);
+    cli_sentence_add(list, &text);
+    if (s->default_replication_factor > c->nodes_count)
+        kb_buf_printf(
+            &text,
+            "default.replication.factor=%u exceeds the number of nodes (%zu): topics cannot be "
+            "created with the defaults or automatically. Lower it or add brokers.",
+            s->default_replication_factor, c->nodes_count);
+    cli_sentence_add(list, &text);
+}
+
+json_t *cli_cluster_warnings(const struct cli_cluster *c)
+{
+    json_t *list = json_array();
+    warn_of_replication(c, list);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (c->nodes[i].status == NULL)
+            continue;
+        report_limits(c->nodes[i].status, false, list);
+        warn_of_strays(c->nodes[i].status, list);
+    }
+    return list;
+}
