@@ -32,7 +32,7 @@ static void deliver(evutil_socket_t fd, short what, void *arg)
     m->taken = posts;
     m->taken_capacity = capacity;
     for (size_t i = 0; i < count; i++)
-        posts[i].fn(m->env, posts[i].ptr, posts[i].result);
+        posts[i].fn(posts[i].owner, posts[i].ptr, posts[i].result);
     if (++m->turns == TURNS_PER_ROUND)
         (void)event_del(m->event);
 }
@@ -43,9 +43,9 @@ void srv_mailbox_next_round(struct srv_mailbox *m)
         m->turns = 0;
 }
 
-int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop, void *env)
+int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop)
 {
-    *m = (struct srv_mailbox){.event_fd = -1, .env = env};
+    *m = (struct srv_mailbox){.event_fd = -1};
     (void)pthread_mutex_init(&m->lock, NULL);
     m->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (m->event_fd < 0)

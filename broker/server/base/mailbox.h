@@ -12,7 +12,8 @@ struct event_base;
 /* Results from helper threads to the loop: a locked list and one eventfd. The loop is woken at most
  * once for all that gathers between two of its rounds. */
 struct srv_post {
-    void (*fn)(void *env, void *ptr, int64_t result); /* runs on the loop */
+    void (*fn)(void *owner, void *ptr, int64_t result); /* runs on the loop */
+    void *owner;
     void *ptr;
     int64_t result;
 };
@@ -26,10 +27,9 @@ struct srv_mailbox {
     unsigned turns; /* deliveries in this round */
     int event_fd;
     struct event *event;
-    void *env;
 };
 /* 0 or negative; the mailbox may be released in either case. */
-int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop, void *env);
+int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop);
 void srv_mailbox_release(struct srv_mailbox *m);
 /* Between rounds: what has had its turns in the last one is listened to again. */
 void srv_mailbox_next_round(struct srv_mailbox *m);

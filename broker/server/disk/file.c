@@ -21,6 +21,8 @@ void srv_files_init(struct srv_files *fs, size_t open_max)
 /* Out of the cache, under the lock. Returns the descriptor to close, or -1 while it is pinned. */
 static int detach(struct srv_files *fs, struct srv_open *o)
 {
+    KB_ASSERT(o->file->open == o);
+    KB_ASSERT(fs->open_count > 0);
     TAILQ_REMOVE(&fs->lru, o, lru);
     o->file->open = NULL;
     o->file = NULL;
@@ -178,6 +180,7 @@ int srv_file_pin(struct srv_file *f, struct srv_open **ret)
         if (r < 0) {
             (void)kb_free(o);
         } else {
+            KB_ASSERT(f->open == NULL);
             o->file = f;
             f->open = o;
             fs->open_count++;
@@ -215,6 +218,7 @@ int srv_file_unpin(struct srv_files *fs, struct srv_open *o)
     (void)pthread_mutex_lock(&fs->lock);
     KB_ASSERT(o->pins > 0);
     if (--o->pins == 0 && o->file == NULL) {
+        KB_ASSERT(fs->open_count > 0);
         fd = o->fd;
         fs->open_count--;
         (void)kb_free(o);

@@ -1,4 +1,4 @@
-#include "broker/server/disk/lane.h"
+#include "broker/server/disk/lane_private.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -230,13 +230,13 @@ static void report(struct srv_lane *l, const struct srv_lane_item *items, size_t
     for (size_t i = 0; i < count; i++) {
         if (durable && !items[i].sync)
             continue;
-        srv_lane_result_fn *fn = durable         ? srv_lane_callbacks.durable
-                                 : items[i].sync ? srv_lane_callbacks.written
-                                                 : srv_lane_callbacks.finished;
+        srv_complete_fn *fn = durable         ? srv_complete_durable
+                              : items[i].sync ? srv_complete_written
+                                              : srv_complete_unsynced;
         kb_array_reserve(l->posts, n, l->posts_capacity);
-        l->posts[n++] = (struct srv_post){fn, items[i].write, items[i].result};
+        l->posts[n++] = (struct srv_post){fn, l->completions, items[i].write, items[i].result};
     }
-    srv_mailbox_post(l->mailbox, l->posts, n);
+    srv_mailbox_post(l->completions->mailbox, l->posts, n);
 }
 
 /* Sync the dirty files that asked for it, and unpin all. True when there was any to sync. */
@@ -289,6 +289,7 @@ static bool settle(struct srv_lane *l, struct srv_lane_item *items, size_t count
 static void set_done(struct srv_lane *l, size_t done)
 {
     (void)pthread_mutex_lock(&l->lock);
+    KB_ASSERT(done <= l->active.count);
     l->active_done = done;
     l->progress_us = srv_now_us();
     (void)pthread_mutex_unlock(&l->lock);
@@ -344,8 +345,8 @@ static void run_job(struct srv_lane *l, struct kb_job *job)
     struct srv_fs fs;
     srv_fs_init(&fs, l->files);
     int r = job->run(job, &fs.fs);
-    struct srv_post post = {srv_lane_callbacks.job_done, job, r};
-    srv_mailbox_post(l->mailbox, &post, 1);
+    struct srv_post post = {srv_complete_job, l->completions, job, r};
+    srv_mailbox_post(l->completions->mailbox, &post, 1);
 }
 
 static uint64_t write_bytes(const struct srv_lane_entry *e)
@@ -416,9 +417,9 @@ static void *lane_main(void *arg)
 }
 
 int srv_lane_init(struct srv_lane *l, const char *name, struct srv_files *files,
-                  struct srv_mailbox *mailbox)
+                  struct srv_completions *completions)
 {
-    *l = (struct srv_lane){.files = files, .mailbox = mailbox};
+    *l = (struct srv_lane){.files = files, .completions = completions};
     (void)pthread_mutex_init(&l->lock, NULL);
     (void)pthread_cond_init(&l->filled, NULL);
     srv_sync_init(&l->sync);

@@ -1,4 +1,4 @@
-#include "broker/server/disk/worker.h"
+#include "broker/server/disk/worker_private.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -43,8 +43,8 @@ static void run_read(struct srv_workers *w, struct kb_read *r)
         if (fd >= 0)
             (void)close(fd);
     }
-    struct srv_post post = {srv_worker_read_done, r, result};
-    srv_mailbox_post(w->mailbox, &post, 1);
+    struct srv_post post = {srv_complete_read, w->completions, r, result};
+    srv_mailbox_post(w->completions->mailbox, &post, 1);
 }
 
 static void run_job(struct srv_workers *w, struct kb_job *job)
@@ -52,8 +52,8 @@ static void run_job(struct srv_workers *w, struct kb_job *job)
     struct srv_fs fs;
     srv_fs_init(&fs, w->files);
     int r = job->run(job, &fs.fs);
-    struct srv_post post = {srv_worker_job_done, job, r};
-    srv_mailbox_post(w->mailbox, &post, 1);
+    struct srv_post post = {srv_complete_job, w->completions, job, r};
+    srv_mailbox_post(w->completions->mailbox, &post, 1);
 }
 
 /* One thing to do, taken under the lock; false when there is none. */
@@ -109,9 +109,9 @@ static void *worker_main(void *arg)
 }
 
 int srv_workers_init(struct srv_workers *w, const char *name, unsigned n_threads,
-                     struct srv_files *files, struct srv_mailbox *mailbox)
+                     struct srv_files *files, struct srv_completions *completions)
 {
-    *w = (struct srv_workers){.files = files, .mailbox = mailbox};
+    *w = (struct srv_workers){.files = files, .completions = completions};
     w->jobs_end = &w->jobs;
     w->reads_end = &w->reads;
     (void)pthread_mutex_init(&w->lock, NULL);

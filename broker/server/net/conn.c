@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/server/internal.h"
+#include "broker/server/net/private.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -12,18 +12,37 @@
 #define END_LIMIT_MS 5000    /* close_after_send: the other side must take the rest by then */
 #define LINGER_LIMIT_MS 1000 /* and close its own side by then */
 
+void srv_conn_set_state(struct srv_conn *c, enum srv_conn_state state)
+{
+    static const unsigned next[] = {
+        [SRV_CONN_NEW] = 1u << SRV_CONN_RESOLVING | 1u << SRV_CONN_OPEN | 1u << SRV_CONN_CLOSED,
+        [SRV_CONN_RESOLVING] = 1u << SRV_CONN_CONNECTING | 1u << SRV_CONN_CLOSED,
+        [SRV_CONN_CONNECTING] = 1u << SRV_CONN_CONNECTING | 1u << SRV_CONN_OPEN |
+                                1u << SRV_CONN_CLOSED,
+        [SRV_CONN_OPEN] = 1u << SRV_CONN_LINGERING | 1u << SRV_CONN_CLOSED,
+        [SRV_CONN_LINGERING] = 1u << SRV_CONN_CLOSED,
+        [SRV_CONN_CLOSED] = 0,
+    };
+    KB_ASSERT((next[c->state] & 1u << state) != 0);
+    KB_ASSERT(state != SRV_CONN_OPEN || c->stream.fd >= 0);
+    KB_ASSERT(state != SRV_CONN_LINGERING || c->queued_bytes == 0);
+    c->state = state;
+}
+
 /* ---- birth ---- */
 
-struct srv_conn *srv_conn_new(struct srv_env *e, const struct kb_conn_options *options)
+struct srv_conn *srv_conn_new(struct srv_net *net, const struct kb_conn_options *options,
+                              const struct srv_transport *transport)
 {
     struct srv_conn *c = kb_new(struct srv_conn);
-    c->base.env = &e->base;
-    c->env = e;
-    c->fd = -1;
+    c->base.env = net->owner;
+    c->net = net;
+    c->stream.fd = -1;
+    c->transport = transport;
     c->options = *options;
     c->reading_off = true;
-    TAILQ_INSERT_TAIL(&e->conns, c, all);
-    e->n_conns++;
+    TAILQ_INSERT_TAIL(&net->conns, c, all);
+    net->n_conns++;
     return c;
 }
 
@@ -47,21 +66,55 @@ static enum srv_priority priority_of(const struct srv_conn *c)
 
 void srv_conn_count_slice(struct srv_conn *c)
 {
-    if (priority_of(c) == SRV_PRIORITY_CLIENTS && srv_env_slice_over(c->env))
-        (void)event_base_loopbreak(c->env->loop); /* after this one */
+    if (priority_of(c) == SRV_PRIORITY_CLIENTS && srv_loop_slice_over(c->net->loop))
+        (void)event_base_loopbreak(c->net->loop->events); /* after this one */
 }
 
 int srv_conn_attach(struct srv_conn *c, int fd)
 {
     socket_options(fd);
-    c->read_event = event_new(c->env->loop, fd, EV_READ | EV_PERSIST, srv_conn_on_readable, c);
-    c->write_event = event_new(c->env->loop, fd, EV_WRITE | EV_PERSIST, srv_conn_on_writable, c);
-    c->fd = fd;
+    c->read_event = event_new(c->net->loop->events, fd, EV_READ | EV_PERSIST, srv_conn_on_readable,
+                              c);
+    c->write_event = event_new(c->net->loop->events, fd, EV_WRITE | EV_PERSIST,
+                               srv_conn_on_writable, c);
+    c->stream.fd = fd;
     if (c->read_event == NULL || c->write_event == NULL)
         return -KB_ENOMEM;
     (void)event_priority_set(c->read_event, priority_of(c));
     (void)event_priority_set(c->write_event, priority_of(c));
     return 0;
+}
+
+bool srv_conn_open(struct srv_conn *c)
+{
+    if (c->transport->open != NULL && c->transport->open(c->transport, &c->stream, c->host) < 0) {
+        srv_conn_fail(c, KB_CLOSE_ERROR);
+        return false;
+    }
+    srv_conn_set_state(c, SRV_CONN_OPEN);
+    srv_conn_reading(c, true);
+    return true;
+}
+
+static void on_retry(int fd, short what, void *arg)
+{
+    struct srv_conn *c = arg;
+    c->read_due |= (what & EV_WRITE) != 0;
+    srv_conn_make_ready(c);
+}
+
+bool srv_conn_retry(struct srv_conn *c, enum srv_io_result want)
+{
+    struct event **retry = want == SRV_IO_WANT_WRITE ? &c->read_retry : &c->write_retry;
+    short what = want == SRV_IO_WANT_WRITE ? EV_WRITE : EV_READ;
+    if (*retry == NULL)
+        *retry = event_new(c->net->loop->events, c->stream.fd, what, on_retry, c);
+    if (*retry == NULL || event_add(*retry, NULL) < 0) {
+        srv_conn_fail(c, KB_CLOSE_ERROR);
+        return false;
+    }
+    (void)event_priority_set(*retry, priority_of(c));
+    return true;
 }
 
 /* ---- death ---- */
@@ -75,14 +128,14 @@ static void on_deadline(void *arg)
         return;
     }
     if (dialling)
-        srv_resolver_doubt(c->env->resolver, c->host);
+        srv_resolver_doubt(c->net->resolver, c->host);
     srv_conn_fail(c, dialling ? KB_CLOSE_TIMEOUT : KB_CLOSE_LOCAL);
 }
 
 void srv_conn_set_timeout(struct srv_conn *c, uint64_t delay_ms)
 {
     if (c->deadline == NULL)
-        c->deadline = kb_timer_new(&c->env->base, on_deadline, c);
+        c->deadline = kb_timer_new(c->net->owner, on_deadline, c);
     kb_timer_arm(c->deadline, delay_ms);
 }
 
@@ -92,19 +145,26 @@ void srv_conn_drop_socket(struct srv_conn *c)
         event_free(c->read_event);
     if (c->write_event != NULL)
         event_free(c->write_event);
-    c->read_event = c->write_event = NULL;
+    if (c->read_retry != NULL)
+        event_free(c->read_retry);
+    if (c->write_retry != NULL)
+        event_free(c->write_retry);
+    c->read_event = c->write_event = c->read_retry = c->write_retry = NULL;
+    if (c->stream.state != NULL)
+        c->transport->release(&c->stream);
+    c->stream.state = NULL;
     c->writing_on = false;
     c->reading_off = true;
-    if (c->fd >= 0)
-        (void)close(c->fd);
-    c->fd = -1;
+    if (c->stream.fd >= 0)
+        (void)close(c->stream.fd);
+    c->stream.fd = -1;
 }
 
 void srv_conn_fail(struct srv_conn *c, enum kb_close_reason reason)
 {
     if (c->state == SRV_CONN_CLOSED)
         return;
-    c->state = SRV_CONN_CLOSED;
+    srv_conn_set_state(c, SRV_CONN_CLOSED);
     c->reason = c->ending && reason == KB_CLOSE_PEER ? KB_CLOSE_LOCAL : reason;
     if (c->lookup != NULL)
         srv_lookup_cancel(c->lookup);
@@ -113,30 +173,34 @@ void srv_conn_fail(struct srv_conn *c, enum kb_close_reason reason)
     srv_conn_drop_socket(c);
     srv_conn_forget_input(c);
     srv_conn_forget_output(c);
-    TAILQ_INSERT_TAIL(&c->env->closing, c, closing_link);
+    TAILQ_INSERT_TAIL(&c->net->closing, c, closing_link);
 }
 
 static void conn_free(struct srv_conn *c)
 {
-    struct srv_env *e = c->env;
+    struct srv_net *net = c->net;
+    KB_ASSERT(c->state == SRV_CONN_CLOSED);
+    KB_ASSERT(!c->blocked);
+    KB_ASSERT(c->charged_bytes == 0);
     if (c->ready)
-        TAILQ_REMOVE(&e->ready[priority_of(c)], c, ready_link);
-    TAILQ_REMOVE(&e->conns, c, all);
-    e->n_conns--;
+        TAILQ_REMOVE(&net->ready[priority_of(c)], c, ready_link);
+    TAILQ_REMOVE(&net->conns, c, all);
+    net->n_conns--;
     if (c->incoming && c->options.control)
-        e->n_controls--;
+        net->n_controls--;
     else if (c->incoming)
-        e->n_clients--;
+        net->n_clients--;
+    KB_ASSERT(net->n_clients + net->n_controls <= net->n_conns);
     (void)kb_free(c->host);
     (void)kb_free(c);
 }
 
-void srv_conns_free_all(struct srv_env *e)
+void srv_conns_free_all(struct srv_net *net)
 {
     struct srv_conn *c = NULL;
-    while ((c = TAILQ_FIRST(&e->conns)) != NULL) {
+    while ((c = TAILQ_FIRST(&net->conns)) != NULL) {
         srv_conn_fail(c, KB_CLOSE_LOCAL);
-        TAILQ_REMOVE(&e->closing, c, closing_link);
+        TAILQ_REMOVE(&net->closing, c, closing_link);
         conn_free(c);
     }
 }
@@ -148,7 +212,7 @@ void srv_conn_make_ready(struct srv_conn *c)
     if (c->ready || c->state == SRV_CONN_CLOSED)
         return;
     c->ready = true;
-    TAILQ_INSERT_TAIL(&c->env->ready[priority_of(c)], c, ready_link);
+    TAILQ_INSERT_TAIL(&c->net->ready[priority_of(c)], c, ready_link);
 }
 
 static void step_one(struct srv_conn *c)
@@ -156,39 +220,41 @@ static void step_one(struct srv_conn *c)
     c->ready = false;
     if (c->state == SRV_CONN_OPEN && !c->paused && c->reading_off)
         srv_conn_continue(c);
+    if (srv_conn_input_pending(c))
+        srv_conn_read(c);
     if (c->state == SRV_CONN_OPEN && !c->writing_on)
         srv_conn_flush(c);
 }
 
 /* Those that are ready now. Clients that do not fit this slice come first in the next; one always
  * does, or they would wait for ever where what comes before them takes all the time. */
-static bool step_ready(struct srv_env *e, enum srv_priority priority)
+static bool step_ready(struct srv_net *net, enum srv_priority priority)
 {
     struct srv_conn_list ready = TAILQ_HEAD_INITIALIZER(ready);
     struct srv_conn *c = NULL;
     bool moved = false;
-    TAILQ_CONCAT(&ready, &e->ready[priority], ready_link);
+    TAILQ_CONCAT(&ready, &net->ready[priority], ready_link);
     while ((c = TAILQ_FIRST(&ready)) != NULL) {
-        if (priority == SRV_PRIORITY_CLIENTS && moved && srv_env_slice_over(e))
+        if (priority == SRV_PRIORITY_CLIENTS && moved && srv_loop_slice_over(net->loop))
             break;
         moved = true;
         TAILQ_REMOVE(&ready, c, ready_link);
         step_one(c);
     }
-    TAILQ_CONCAT(&ready, &e->ready[priority], ready_link);
-    TAILQ_CONCAT(&e->ready[priority], &ready, ready_link);
+    TAILQ_CONCAT(&ready, &net->ready[priority], ready_link);
+    TAILQ_CONCAT(&net->ready[priority], &ready, ready_link);
     return moved;
 }
 
-bool srv_conns_step(struct srv_env *e)
+bool srv_net_step(struct srv_net *net)
 {
     struct srv_conn *c = NULL;
-    bool moved = srv_conns_unblock(e);
-    moved = step_ready(e, SRV_PRIORITY_OWN) || moved;
-    moved = step_ready(e, SRV_PRIORITY_CLIENTS) || moved;
-    while ((c = TAILQ_FIRST(&e->closing)) != NULL) {
+    bool moved = srv_conns_unblock(net);
+    moved = step_ready(net, SRV_PRIORITY_OWN) || moved;
+    moved = step_ready(net, SRV_PRIORITY_CLIENTS) || moved;
+    while ((c = TAILQ_FIRST(&net->closing)) != NULL) {
         moved = true;
-        TAILQ_REMOVE(&e->closing, c, closing_link);
+        TAILQ_REMOVE(&net->closing, c, closing_link);
         if (c->handler != NULL)
             c->handler->on_close(&c->base, c->user, c->reason);
         conn_free(c);
@@ -279,10 +345,10 @@ void srv_conn_close(struct kb_conn *kc, bool after_send)
 /* Closing at once with unread input would send a reset, which can overtake the last answer. */
 void srv_conn_linger(struct srv_conn *c)
 {
-    c->state = SRV_CONN_LINGERING;
+    srv_conn_set_state(c, SRV_CONN_LINGERING);
     c->ending = true;
     srv_conn_forget_input(c);
-    (void)shutdown(c->fd, SHUT_WR);
+    c->transport->shutdown(&c->stream);
     srv_conn_reading(c, true);
     srv_conn_set_timeout(c, LINGER_LIMIT_MS);
 }

@@ -1,9 +1,7 @@
-#include <errno.h>
 #include <event2/event.h>
-#include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "broker/server/internal.h"
+#include "broker/server/net/private.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
@@ -46,13 +44,15 @@ static bool is_large(const struct srv_conn *c)
 /* Its place in the queue of frames like the one whose size it knows. */
 static struct srv_conn_list *queue_of(const struct srv_conn *c)
 {
-    return &c->env->blocked[is_large(c)];
+    return &c->net->blocked[is_large(c)];
 }
 
-static struct kb_block *rest_free(struct srv_env *e, struct kb_block *rest)
+static struct kb_block *rest_free(struct srv_net *net, struct kb_block *rest)
 {
-    if (rest != NULL)
-        e->rest_bytes -= rest->capacity;
+    if (rest == NULL)
+        return NULL;
+    KB_ASSERT(rest->capacity <= net->rest_bytes);
+    net->rest_bytes -= rest->capacity;
     return kb_block_unref(rest);
 }
 
@@ -62,7 +62,7 @@ void srv_conn_forget_input(struct srv_conn *c)
         TAILQ_REMOVE(queue_of(c), c, blocked_link);
     c->blocked = false;
     c->frame = kb_block_unref(c->frame);
-    c->rest = rest_free(c->env, c->rest);
+    c->rest = rest_free(c->net, c->rest);
     c->sized = false;
     c->prefix_size = 0;
 }
@@ -94,9 +94,11 @@ static bool others_wait(const struct srv_conn *c)
 
 static void block(struct srv_conn *c)
 {
+    KB_ASSERT(!c->blocked);
+    KB_ASSERT(c->frame == NULL);
     c->blocked = true;
     TAILQ_INSERT_TAIL(queue_of(c), c, blocked_link);
-    srv_conns_watch_memory(c->env);
+    srv_conns_watch_memory(c->net);
 }
 
 /* It is never going to fit. */
@@ -116,7 +118,7 @@ static struct kb_block *frame_buffer(struct srv_conn *c)
 {
     struct kb_budget *budget = c->options.budget;
     if (passes_uncounted(c))
-        return kb_pool_take(c->env->pool, c->frame_size, NULL);
+        return kb_pool_take(c->net->pool, c->frame_size, NULL);
     size_t limit = frames_limit(c);
     size_t cost = kb_pool_cost(c->frame_size);
     if (srv_conn_answers_spent(c))
@@ -125,7 +127,7 @@ static struct kb_block *frame_buffer(struct srv_conn *c)
         kb_budget_await(budget, cost + (budget->limit_bytes - limit));
         return NULL;
     }
-    return kb_pool_take(c->env->pool, c->frame_size, budget);
+    return kb_pool_take(c->net->pool, c->frame_size, budget);
 }
 
 static void frame_begins(struct srv_conn *c)
@@ -163,6 +165,7 @@ static bool take_frame(struct srv_conn *c)
 static void deliver(struct srv_conn *c)
 {
     struct kb_block *frame = c->frame;
+    KB_ASSERT(frame->size == c->frame_size);
     c->frame = NULL;
     c->sized = false;
     c->prefix_size = 0;
@@ -223,12 +226,13 @@ static size_t parse(struct srv_conn *c, const uint8_t *data, size_t size)
  * give it back before he gets a frame, and if many kept some there would be no room for any. */
 static void keep_rest(struct srv_conn *c, const uint8_t *data, size_t size)
 {
-    c->rest = kb_pool_take(c->env->pool, size, NULL);
+    KB_ASSERT(c->rest == NULL);
+    c->rest = kb_pool_take(c->net->pool, size, NULL);
     if (c->rest == NULL) {
         srv_conn_fail(c, KB_CLOSE_ERROR);
         return;
     }
-    c->env->rest_bytes += c->rest->capacity;
+    c->net->rest_bytes += c->rest->capacity;
     memcpy(c->rest->data, data, size);
     c->rest->size = (uint32_t)size;
     c->rest_position = 0;
@@ -239,17 +243,29 @@ static void keep_rest(struct srv_conn *c, const uint8_t *data, size_t size)
  */
 static size_t bytes_ahead(const struct srv_conn *c, size_t into_frame)
 {
-    if (c->env->rest_bytes < RESTS_BYTES_MAX)
+    if (c->net->rest_bytes < RESTS_BYTES_MAX)
         return SRV_SCRATCH_BYTES;
     if (into_frame > 0)
         return 0;
     return c->sized ? 1 : 4 - (size_t)c->prefix_size; /* sized: a frame of no bytes is in work */
 }
 
+/* A read or peek returned no bytes. */
+static void no_input(struct srv_conn *c, ssize_t result, enum kb_close_reason on_error)
+{
+    KB_ASSERT(result < 0);
+    if (result == SRV_IO_WANT_WRITE) {
+        srv_conn_reading(c, false);
+        (void)srv_conn_retry(c, SRV_IO_WANT_WRITE);
+    } else if (result != SRV_IO_WANT_READ) {
+        srv_conn_fail(c, result == SRV_IO_CLOSED ? KB_CLOSE_PEER : on_error);
+    }
+}
+
 /* One readv and what it brought. True when the socket may hold more. */
 static bool read_once(struct srv_conn *c)
 {
-    struct srv_env *e = c->env;
+    struct srv_net *net = c->net;
     struct iovec iov[2];
     int n_iov = 0;
     size_t into_frame = 0;
@@ -258,18 +274,15 @@ static bool read_once(struct srv_conn *c)
         iov[n_iov++] = (struct iovec){c->frame->data + c->frame->size, into_frame};
     }
     size_t ahead = bytes_ahead(c, into_frame);
-    iov[n_iov++] = (struct iovec){e->scratch, ahead};
-    ssize_t n = readv(c->fd, iov, n_iov);
+    iov[n_iov++] = (struct iovec){net->scratch, ahead};
+    ssize_t n = c->transport->read(&c->stream, iov, n_iov);
     if (n <= 0) {
-        if (n == 0 || errno == ECONNRESET)
-            srv_conn_fail(c, KB_CLOSE_PEER);
-        else if (errno != EAGAIN && errno != EINTR)
-            srv_conn_fail(c, errno == ETIMEDOUT ? KB_CLOSE_PEER : KB_CLOSE_ERROR);
+        no_input(c, n, KB_CLOSE_ERROR);
         return false;
     }
     size_t got = (size_t)n;
     bool more = got == into_frame + ahead;
-    e->stats.bytes_read += got;
+    net->stats.bytes_read += got;
     if (into_frame > 0) {
         size_t part = got < into_frame ? got : into_frame;
         c->frame->size += (uint32_t)part;
@@ -279,9 +292,9 @@ static bool read_once(struct srv_conn *c)
             return false;
         deliver(c);
     }
-    size_t used = parse(c, e->scratch, got);
+    size_t used = parse(c, net->scratch, got);
     if (c->state == SRV_CONN_OPEN && !c->ending && used < got)
-        keep_rest(c, e->scratch + used, got - used);
+        keep_rest(c, net->scratch + used, got - used);
     return more && c->rest == NULL && deliverable(c);
 }
 
@@ -289,21 +302,18 @@ static bool read_once(struct srv_conn *c)
  * it waits to be delivered; else it is found after that. */
 static void peek_for_end(struct srv_conn *c)
 {
-    uint8_t byte;
-    if (c->rest == NULL) {
-        ssize_t n = recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
-        if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
-            srv_conn_fail(c, KB_CLOSE_PEER);
-            return;
-        }
-    }
-    srv_conn_reading(c, false);
+    ssize_t n = c->rest == NULL ? c->transport->peek(&c->stream) : 1;
+    if (n > 0)
+        srv_conn_reading(c, false);
+    else
+        no_input(c, n, KB_CLOSE_PEER);
 }
 
 static void discard(struct srv_conn *c)
 {
-    ssize_t n = recv(c->fd, c->env->scratch, SRV_SCRATCH_BYTES, MSG_DONTWAIT);
-    if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
+    struct iovec iov = {c->net->scratch, SRV_SCRATCH_BYTES};
+    ssize_t n = c->transport->read(&c->stream, &iov, 1);
+    if (n < 0 && n != SRV_IO_WANT_READ)
         srv_conn_fail(c, KB_CLOSE_LOCAL);
 }
 
@@ -321,13 +331,28 @@ static void readable(struct srv_conn *c)
         ;
 }
 
+bool srv_conn_input_pending(const struct srv_conn *c)
+{
+    return c->state == SRV_CONN_OPEN && !c->reading_off &&
+           (c->read_due || (c->transport->pending != NULL && c->transport->pending(&c->stream)));
+}
+
+void srv_conn_read(struct srv_conn *c)
+{
+    c->read_due = false;
+    readable(c);
+    /* The read may also have taken from the socket what a write was waiting for. */
+    if (c->write_wants_read || srv_conn_input_pending(c))
+        srv_conn_make_ready(c);
+}
+
 void srv_conn_on_readable(int fd, short what, void *arg)
 {
     struct srv_conn *c = arg;
     (void)fd;
     (void)what;
     srv_conn_count_slice(c);
-    readable(c);
+    srv_conn_read(c);
 }
 
 void srv_conn_continue(struct srv_conn *c)
@@ -336,23 +361,23 @@ void srv_conn_continue(struct srv_conn *c)
         struct kb_block *rest = c->rest;
         size_t position = rest != NULL ? c->rest_position : 0;
         size_t size = rest != NULL ? rest->size : 0;
-        const uint8_t *data = rest != NULL ? rest->data + position : c->env->scratch;
+        const uint8_t *data = rest != NULL ? rest->data + position : c->net->scratch;
         c->rest = NULL; /* parse may close the connection, which forgets its input */
         position += parse(c, data, size - position);
         if (c->state == SRV_CONN_OPEN && !c->ending && position < size) {
             c->rest = rest;
             c->rest_position = position;
         } else {
-            (void)rest_free(c->env, rest);
+            (void)rest_free(c->net, rest);
         }
     }
     if (c->reading_off && c->rest == NULL && deliverable(c))
         srv_conn_reading(c, true);
 }
 
-bool srv_conns_blocked(const struct srv_env *e)
+bool srv_conns_blocked(const struct srv_net *net)
 {
-    return !TAILQ_EMPTY(&e->blocked[0]) || !TAILQ_EMPTY(&e->blocked[1]);
+    return !TAILQ_EMPTY(&net->blocked[0]) || !TAILQ_EMPTY(&net->blocked[1]);
 }
 
 static bool unblock(struct srv_conn_list *queue)
@@ -379,18 +404,18 @@ static bool unblock(struct srv_conn_list *queue)
 }
 
 /* The large ones first: they leave a part to the small ones. */
-bool srv_conns_unblock(struct srv_env *e)
+bool srv_conns_unblock(struct srv_net *net)
 {
-    bool moved = unblock(&e->blocked[1]);
-    return unblock(&e->blocked[0]) || moved;
+    bool moved = unblock(&net->blocked[1]);
+    return unblock(&net->blocked[0]) || moved;
 }
 
-void srv_conns_evict_stalled(struct srv_env *e, uint64_t now_us)
+void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us)
 {
     struct srv_conn *c = NULL;
     struct srv_conn *next = NULL;
-    uint64_t stall_us = !TAILQ_EMPTY(&e->blocked[0]) ? STALL_SMALL_LIMIT_US : STALL_LIMIT_US;
-    for (c = TAILQ_FIRST(&e->conns); c != NULL; c = next) {
+    uint64_t stall_us = !TAILQ_EMPTY(&net->blocked[0]) ? STALL_SMALL_LIMIT_US : STALL_LIMIT_US;
+    for (c = TAILQ_FIRST(&net->conns); c != NULL; c = next) {
         next = TAILQ_NEXT(c, all);
         if (c->frame == NULL || c->options.budget == NULL || c->state != SRV_CONN_OPEN ||
             c->paused || c->reading_off)

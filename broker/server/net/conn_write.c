@@ -1,21 +1,17 @@
-#include <errno.h>
 #include <event2/event.h>
-#include <sys/sendfile.h>
-#include <sys/socket.h>
 #include <sys/uio.h>
-#include <unistd.h>
 
-#include "broker/server/internal.h"
+#include "broker/server/net/private.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
 
 /* Chains to the socket: what is in memory, and small file ranges read into pooled buffers, by one
- * sendmsg; long file ranges by sendfile. A range whose pages are not resident is fetched by a
- * reader thread first, so that the loop never waits for a disk. A file range that was read into a
- * buffer keeps its file in the slice: if the log is cut before the last byte is out, the connection
- * closes (replication rule 2.10). */
+ * sendmsg; long file ranges by sendfile, or through a small window if the transport has none. A
+ * range whose pages are not resident is fetched by a reader thread first, so that the loop never
+ * waits for a disk. A file range that was read into a buffer keeps its file in the slice: if the
+ * log is cut before the last byte is out, the connection closes (replication rule 2.10). */
 
 #define FLUSH_BYTES_MAX ((size_t)1024 * 1024) /* per connection and round */
 #define GATHER_BYTES ((size_t)256 * 1024)     /* per sendmsg; also bounds buffers of file bytes */
@@ -23,10 +19,16 @@
 #define SENDFILE_BYTES_MIN ((size_t)256 * 1024)
 #define SENDFILE_STEP ((size_t)512 * 1024)
 #define PROBE_STEP ((size_t)32 * 1024) /* one byte per so many is asked for before sendfile */
+#define WINDOW_BYTES ((size_t)128 * 1024)
+#define WINDOW_SHORT_BYTES ((size_t)16 * 1024) /* while memory is short; one TLS record */
+
+enum cold_target { COLD_PAGE_CACHE, COLD_SLICE, COLD_WINDOW };
 
 /* A range a reader thread fetches for a connection, which may be gone when it is done. */
 struct srv_cold {
     struct kb_read read;
+    LIST_ENTRY(srv_cold) link;
+    enum cold_target target;
     struct srv_conn *conn;
     struct kb_block *block; /* NULL: pages are only warmed for sendfile */
 };
@@ -48,6 +50,7 @@ void srv_conn_forget_output(struct srv_conn *c)
     srv_conn_discharge(c, c->charged_bytes);
     /* The consumed slices before out_head hold nothing any more. */
     kb_chain_release(&c->out);
+    c->window = kb_block_unref(c->window);
     c->out_head = 0;
     c->queued_bytes = 0;
     c->congested = false;
@@ -65,7 +68,8 @@ static void slice_done(struct kb_slice *s)
 
 static void consume(struct srv_conn *c, uint64_t size)
 {
-    c->env->stats.bytes_sent += size;
+    KB_ASSERT(size <= c->queued_bytes);
+    c->net->stats.bytes_sent += size;
     c->queued_bytes -= size;
     while (size > 0) {
         struct kb_slice *s = &c->out.slices[c->out_head];
@@ -81,6 +85,7 @@ static void consume(struct srv_conn *c, uint64_t size)
         c->out_head++;
     }
     if (c->out_head == c->out.count) {
+        KB_ASSERT(c->queued_bytes == 0);
         c->out_head = 0;
         c->out.count = 0;
     } else if (c->out_head >= 64 && c->out_head >= c->out.count / 2) {
@@ -102,7 +107,34 @@ static bool is_unread(const struct kb_slice *s)
     return s->block == NULL;
 }
 
+static enum step unreadable(struct srv_conn *c, const struct kb_slice *s, uint64_t size,
+                            int64_t got)
+{
+    kb_log_warn("server", "event=range_unreadable file=%s position=%llu size=%llu got=%lld",
+                kb_file_path(s->file), (unsigned long long)s->position, (unsigned long long)size,
+                (long long)got);
+    srv_conn_fail(c, KB_CLOSE_ERROR);
+    return STEP_CLOSED;
+}
+
+static void set_window(struct srv_conn *c, struct kb_block *block, size_t size)
+{
+    KB_ASSERT(c->window == NULL);
+    block->size = (uint32_t)size;
+    c->window = kb_block_ref(block);
+    c->window_sent = 0;
+    srv_conn_charge(c, size);
+}
+
 /* ---- cold ranges ---- */
+
+static void cold_free(struct srv_cold *cold)
+{
+    LIST_REMOVE(cold, link);
+    (void)kb_block_unref(cold->block);
+    (void)kb_file_unref(cold->read.file);
+    (void)kb_free(cold);
+}
 
 static struct kb_slice *head_unread(struct srv_conn *c)
 {
@@ -127,11 +159,10 @@ static void on_cold_read(struct kb_read *r, int64_t result)
         if (is_stale(s)) {
             srv_conn_fail(c, KB_CLOSE_STALE_RANGE);
         } else if (result != (int64_t)r->size) {
-            kb_log_warn("server", "event=range_unreadable file=%s position=%llu size=%zu got=%lld",
-                        kb_file_path(s->file), (unsigned long long)r->position, r->size,
-                        (long long)result);
-            srv_conn_fail(c, KB_CLOSE_ERROR);
-        } else if (block != NULL) {
+            (void)unreadable(c, s, r->size, result);
+        } else if (cold->target == COLD_WINDOW) {
+            set_window(c, block, r->size);
+        } else if (cold->target == COLD_SLICE) {
             block->size = (uint32_t)r->size;
             s->block = kb_block_ref(block);
             s->position = 0;
@@ -143,24 +174,30 @@ static void on_cold_read(struct kb_read *r, int64_t result)
         }
         srv_conn_make_ready(c);
     }
-    (void)kb_block_unref(block);
-    (void)kb_file_unref(r->file);
-    (void)kb_free(cold);
+    cold_free(cold);
 }
 
-bool srv_conn_owns_read(const struct kb_read *r)
+void srv_cold_reads_free(struct srv_net *net)
 {
-    return r->done == on_cold_read;
+    struct srv_cold *next = NULL;
+    for (struct srv_cold *cold = LIST_FIRST(&net->cold_reads); cold != NULL; cold = next) {
+        KB_ASSERT(cold->conn == NULL);
+        next = LIST_NEXT(cold, link);
+        cold_free(cold);
+    }
 }
 
 /* Have size bytes of slice s fetched, into a buffer or only into the page cache. */
 static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64_t size,
-                            bool buffered)
+                            enum cold_target target)
 {
+    KB_ASSERT(c->cold == NULL);
+    bool buffered = target != COLD_PAGE_CACHE;
     struct srv_cold *cold = kb_new(struct srv_cold);
     cold->conn = c;
+    cold->target = target;
     if (buffered)
-        cold->block = kb_pool_take(c->env->pool, (size_t)size, NULL);
+        cold->block = kb_pool_take(c->net->pool, (size_t)size, NULL);
     if (buffered && cold->block == NULL) {
         (void)kb_free(cold);
         srv_conn_fail(c, KB_CLOSE_ERROR);
@@ -175,8 +212,9 @@ static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64
     };
     c->cold = cold;
     c->waiting_disk = true;
-    c->env->stats.cold_reads++;
-    srv_env_read(c->env, &cold->read);
+    c->net->stats.cold_reads++;
+    LIST_INSERT_HEAD(&c->net->cold_reads, cold, link);
+    srv_disk_read(c->net->disk, &cold->read);
     return STEP_WAIT;
 }
 
@@ -213,25 +251,20 @@ static enum step load_range(struct srv_conn *c, size_t index, struct kb_block **
     if (b == NULL || b->capacity - b->size < s->size) {
         size_t wanted = run_bytes(c, index, GATHER_BYTES);
         (void)kb_block_unref(b);
-        *answer = b = kb_pool_take(c->env->pool, wanted > s->size ? wanted : (size_t)s->size, NULL);
+        *answer = b = kb_pool_take(c->net->pool, wanted > s->size ? wanted : (size_t)s->size, NULL);
         if (b == NULL) {
             srv_conn_fail(c, KB_CLOSE_ERROR);
             return STEP_CLOSED;
         }
     }
-    int64_t n = srv_env_read_now(c->env, (struct srv_file *)s->file, s->position, b->data + b->size,
-                                 (size_t)s->size);
+    int64_t n = srv_disk_read_now(c->net->disk, s->file, s->position, b->data + b->size,
+                                  (size_t)s->size);
     if (n == -KB_EAGAIN) {
         *ret_cold = true;
         return STEP_ON;
     }
-    if (n != (int64_t)s->size) {
-        kb_log_warn("server", "event=range_unreadable file=%s position=%llu size=%llu got=%lld",
-                    kb_file_path(s->file), (unsigned long long)s->position,
-                    (unsigned long long)s->size, (long long)n);
-        srv_conn_fail(c, KB_CLOSE_ERROR);
-        return STEP_CLOSED;
-    }
+    if (n != (int64_t)s->size)
+        return unreadable(c, s, s->size, n);
     s->position = b->size;
     b->size += (uint32_t)s->size;
     s->block = kb_block_ref(b);
@@ -279,11 +312,13 @@ static enum step gather(struct srv_conn *c, struct gather *g)
 
 static enum step sent(struct srv_conn *c, ssize_t n, uint64_t asked)
 {
-    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+    c->write_wants_read = n == SRV_IO_WANT_READ;
+    if (n == SRV_IO_WANT_WRITE)
         return STEP_WAIT;
+    if (n == SRV_IO_WANT_READ)
+        return srv_conn_retry(c, SRV_IO_WANT_READ) ? STEP_WAIT : STEP_CLOSED;
     if (n < 0) {
-        bool peer = errno == EPIPE || errno == ECONNRESET || errno == ETIMEDOUT;
-        srv_conn_fail(c, peer ? KB_CLOSE_PEER : KB_CLOSE_ERROR);
+        srv_conn_fail(c, n == SRV_IO_CLOSED ? KB_CLOSE_PEER : KB_CLOSE_ERROR);
         return STEP_CLOSED;
     }
     if (c->charged_bytes > 0)
@@ -300,25 +335,23 @@ static enum step send_gathered(struct srv_conn *c)
         return r;
     if (g.count == 0) {
         KB_ASSERT(g.cold != NULL);
-        return fetch_cold(c, g.cold, g.cold->size, true);
+        return fetch_cold(c, g.cold, g.cold->size, COLD_SLICE);
     }
-    struct msghdr msg = {.msg_iov = g.iov, .msg_iovlen = g.count};
-    ssize_t n = sendmsg(c->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
-    return sent(c, n, g.size);
+    return sent(c, c->transport->write(&c->stream, g.iov, (int)g.count), g.size);
 }
 
 /* ---- long ranges: sendfile ---- */
 
 /* Whether every page probably is in memory. Readahead brings pages in long runs, so one byte per
  * PROBE_STEP tells enough, at a few per cent of sendfile's own cost. */
-static bool resident(struct srv_env *e, struct srv_file *f, uint64_t position, uint64_t size)
+static bool resident(struct srv_net *net, struct kb_file *f, uint64_t position, uint64_t size)
 {
     uint8_t byte;
     for (uint64_t at = 0; at < size; at += PROBE_STEP) {
-        if (srv_env_read_now(e, f, position + at, &byte, 1) == -KB_EAGAIN)
+        if (srv_disk_read_now(net->disk, f, position + at, &byte, 1) == -KB_EAGAIN)
             return false;
     }
-    return srv_env_read_now(e, f, position + size - 1, &byte, 1) != -KB_EAGAIN;
+    return srv_disk_read_now(net->disk, f, position + size - 1, &byte, 1) != -KB_EAGAIN;
 }
 
 /* Bytes of the head of s that were fetched for it just now. They are sent without asking again
@@ -333,9 +366,8 @@ static uint64_t warm_bytes(const struct srv_conn *c, const struct kb_slice *s)
 
 static enum step send_file(struct srv_conn *c)
 {
-    struct srv_env *e = c->env;
+    struct srv_net *net = c->net;
     const struct kb_slice *s = &c->out.slices[c->out_head];
-    struct srv_file *f = (struct srv_file *)s->file;
     uint64_t size = s->size < SENDFILE_STEP ? s->size : SENDFILE_STEP;
     if (is_stale(s)) {
         srv_conn_fail(c, KB_CLOSE_STALE_RANGE);
@@ -344,26 +376,61 @@ static enum step send_file(struct srv_conn *c)
     uint64_t warm = warm_bytes(c, s);
     if (warm > 0)
         size = size < warm ? size : warm;
-    else if (!resident(e, f, s->position, size))
-        return fetch_cold(c, s, size, false);
-    struct srv_open *o = srv_file_try_pin(f);
+    else if (!resident(net, s->file, s->position, size))
+        return fetch_cold(c, s, size, COLD_PAGE_CACHE);
+    int fd = -1;
+    struct srv_open *o = srv_disk_try_pin(s->file, &fd);
     if (o == NULL)
-        return fetch_cold(c, s, size, false);
-    off_t offset = (off_t)s->position;
-    ssize_t n = sendfile(c->fd, o->fd, &offset, (size_t)size);
-    int saved_errno = errno;
-    srv_workers_close_fd(&e->readers, srv_file_unpin(&e->files, o));
-    errno = saved_errno;
-    if (n == 0) {
-        kb_log_warn("server", "event=range_unreadable file=%s position=%llu size=%llu got=0",
-                    kb_file_path(s->file), (unsigned long long)s->position,
-                    (unsigned long long)size);
+        return fetch_cold(c, s, size, COLD_PAGE_CACHE);
+    ssize_t n = c->transport->sendfile(&c->stream, fd, s->position, (size_t)size);
+    srv_disk_unpin(net->disk, o);
+    if (n == 0)
+        return unreadable(c, s, size, 0);
+    if (n > 0)
+        net->stats.sendfile_bytes += (uint64_t)n;
+    return sent(c, n, size);
+}
+
+/* ---- long ranges without sendfile ---- */
+
+static enum step fill_window(struct srv_conn *c, const struct kb_slice *s)
+{
+    size_t limit = srv_conn_answers_short(c) ? WINDOW_SHORT_BYTES : WINDOW_BYTES;
+    size_t size = s->size < limit ? (size_t)s->size : limit;
+    struct kb_block *block = kb_pool_take(c->net->pool, size, NULL);
+    if (block == NULL) {
         srv_conn_fail(c, KB_CLOSE_ERROR);
         return STEP_CLOSED;
     }
+    int64_t n = srv_disk_read_now(c->net->disk, s->file, s->position, block->data, size);
+    if (n == (int64_t)size)
+        set_window(c, block, size);
+    (void)kb_block_unref(block);
+    if (n == -KB_EAGAIN)
+        return fetch_cold(c, s, size, COLD_WINDOW);
+    return n == (int64_t)size ? STEP_ON : unreadable(c, s, size, n);
+}
+
+/* The window stays until it is sent, so a write that must be retried gets the same bytes. */
+static enum step send_window(struct srv_conn *c)
+{
+    const struct kb_slice *s = &c->out.slices[c->out_head];
+    if (is_stale(s)) {
+        srv_conn_fail(c, KB_CLOSE_STALE_RANGE);
+        return STEP_CLOSED;
+    }
+    if (c->window == NULL)
+        return fill_window(c, s);
+    struct iovec iov = {c->window->data + c->window_sent, c->window->size - c->window_sent};
+    KB_ASSERT(iov.iov_len <= s->size);
+    ssize_t n = c->transport->write(&c->stream, &iov, 1);
     if (n > 0)
-        e->stats.sendfile_bytes += (uint64_t)n;
-    return sent(c, n, size);
+        c->window_sent += (size_t)n;
+    if (c->window_sent == c->window->size) {
+        srv_conn_discharge(c, c->window->size);
+        c->window = kb_block_unref(c->window);
+    }
+    return sent(c, n, iov.iov_len);
 }
 
 /* ---- flush ---- */
@@ -381,7 +448,9 @@ static void writing(struct srv_conn *c, bool on)
 
 static void after_flush(struct srv_conn *c)
 {
-    writing(c, c->queued_bytes > 0 && !c->waiting_disk);
+    writing(c, c->queued_bytes > 0 && !c->waiting_disk && !c->write_wants_read);
+    if (srv_conn_input_pending(c)) /* a write may have had to read */
+        srv_conn_make_ready(c);
     if (c->ending && c->queued_bytes == 0) {
         srv_conn_linger(c);
         return;
@@ -400,8 +469,10 @@ void srv_conn_flush(struct srv_conn *c)
     if (c->waiting_disk)
         return;
     while (r == STEP_ON && c->queued_bytes > 0 && before - c->queued_bytes < FLUSH_BYTES_MAX) {
-        const struct kb_slice *s = &c->out.slices[c->out_head];
-        r = is_sent_as_file(c, s) ? send_file(c) : send_gathered(c);
+        if (c->window == NULL && !is_sent_as_file(c, &c->out.slices[c->out_head]))
+            r = send_gathered(c);
+        else
+            r = c->transport->sendfile != NULL ? send_file(c) : send_window(c);
     }
     if (r != STEP_CLOSED)
         after_flush(c);

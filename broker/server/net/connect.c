@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/server/internal.h"
+#include "broker/server/net/private.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
@@ -54,7 +54,7 @@ static int start_connect(struct srv_conn *c, struct sockaddr_storage *address)
     if (srv_conn_attach(c, fd) < 0 || event_add(c->write_event, NULL) < 0)
         return ENOMEM;
     c->writing_on = true;
-    c->state = SRV_CONN_CONNECTING;
+    srv_conn_set_state(c, SRV_CONN_CONNECTING);
     return 0;
 }
 
@@ -74,16 +74,16 @@ void srv_conn_dial_next(struct srv_conn *c, enum kb_close_reason reason)
     srv_conn_drop_socket(c);
     c->saw_refused = c->saw_refused || reason == KB_CLOSE_REFUSED;
     while (c->next_address < c->addresses.count) {
-        int e = start_connect(c, &c->addresses.list[c->next_address++]);
-        if (e == 0) {
+        int error = start_connect(c, &c->addresses.list[c->next_address++]);
+        if (error == 0) {
             limit_address(c);
             return;
         }
         srv_conn_drop_socket(c);
-        reason = reason_of(e);
+        reason = reason_of(error);
         c->saw_refused = c->saw_refused || reason == KB_CLOSE_REFUSED;
     }
-    srv_resolver_doubt(c->env->resolver, c->host);
+    srv_resolver_doubt(c->net->resolver, c->host);
     srv_conn_fail(c, c->saw_refused ? KB_CLOSE_REFUSED : reason);
 }
 
@@ -103,19 +103,19 @@ void srv_conn_finish_dial(struct srv_conn *c)
 {
     int error = 0;
     socklen_t size = sizeof(error);
-    if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0)
+    if (getsockopt(c->stream.fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0)
         error = errno;
-    if (error == 0 && connected_to_itself(c->fd))
+    if (error == 0 && connected_to_itself(c->stream.fd))
         error = ECONNREFUSED;
     if (error != 0) {
         srv_conn_dial_next(c, reason_of(error));
         return;
     }
     c->deadline = kb_timer_free(c->deadline);
-    c->state = SRV_CONN_OPEN;
     (void)event_del(c->write_event);
     c->writing_on = false;
-    srv_conn_reading(c, true);
+    if (!srv_conn_open(c))
+        return;
     if (c->handler->on_open != NULL)
         c->handler->on_open(&c->base, c->user);
     if (c->queued_bytes > 0)
@@ -134,23 +134,23 @@ static void on_resolved(void *arg, int result, const struct srv_addresses *addre
     srv_conn_dial_next(c, KB_CLOSE_ERROR);
 }
 
-struct kb_conn *srv_env_connect(struct kb_env *ke, const char *host, uint16_t port,
-                                uint64_t timeout_ms, const struct kb_conn_options *options,
+struct kb_conn *srv_net_connect(struct srv_net *net, const struct srv_transport *transport,
+                                const char *host, uint16_t port, uint64_t timeout_ms,
+                                const struct kb_conn_options *options,
                                 const struct kb_conn_handler *handler, void *user)
 {
-    struct srv_env *e = (struct srv_env *)ke;
-    struct srv_conn *c = srv_conn_new(e, options);
+    struct srv_conn *c = srv_conn_new(net, options, transport);
     c->handler = handler;
     c->user = user;
     c->host = kb_strdup(host);
     c->port = port;
-    c->state = SRV_CONN_RESOLVING;
+    srv_conn_set_state(c, SRV_CONN_RESOLVING);
     c->dial_until_us = srv_now_us() + timeout_ms * 1000;
     srv_conn_set_timeout(c, timeout_ms);
-    if (srv_resolve_now(e->resolver, host, &c->addresses))
+    if (srv_resolve_now(net->resolver, host, &c->addresses))
         srv_conn_dial_next(c, KB_CLOSE_ERROR);
     else
-        c->lookup = srv_resolve(e->resolver, host, on_resolved, c);
+        c->lookup = srv_resolve(net->resolver, host, on_resolved, c);
     return &c->base;
 }
 
@@ -160,6 +160,8 @@ struct kb_conn *srv_env_connect(struct kb_env *ke, const char *host, uint16_t po
 
 struct srv_listener {
     struct kb_listener base;
+    struct srv_net *net;
+    const struct srv_transport *transport;
     LIST_ENTRY(srv_listener) all;
     struct evconnlistener *sockets[LISTENER_SOCKETS_MAX];
     size_t n_sockets;
@@ -198,27 +200,27 @@ static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sock
                       int address_size, void *arg)
 {
     struct srv_listener *l = arg;
-    struct srv_env *e = (struct srv_env *)l->base.env;
+    struct srv_net *net = l->net;
     char host[INET6_ADDRSTRLEN] = "";
     (void)ev;
     (void)address_size;
-    if (l->options.control ? e->n_controls >= e->options.controls_max
-                           : e->n_clients >= e->options.conns_max) {
+    if (l->options.control ? net->n_controls >= net->options.controls_max
+                           : net->n_clients >= net->options.conns_max) {
         warn_rarely(l, "connection_refused", "too many connections for this descriptor limit");
         (void)close(fd);
         return;
     }
     uint16_t port = address_text(address, host, sizeof(host));
-    struct srv_conn *c = srv_conn_new(e, &l->options);
+    struct srv_conn *c = srv_conn_new(net, &l->options, l->transport);
     c->incoming = true;
-    c->state = SRV_CONN_OPEN;
-    e->n_clients += !l->options.control;
-    e->n_controls += l->options.control;
+    net->n_clients += !l->options.control;
+    net->n_controls += l->options.control;
     if (srv_conn_attach(c, fd) < 0) {
         srv_conn_fail(c, KB_CLOSE_ERROR);
         return;
     }
-    srv_conn_reading(c, true);
+    if (!srv_conn_open(c))
+        return;
     l->fn(&c->base, host, port, l->arg);
     KB_ASSERT(c->handler != NULL || c->state == SRV_CONN_CLOSED || c->state == SRV_CONN_LINGERING);
 }
@@ -270,14 +272,14 @@ static uint16_t bound_port(int fd)
     return kb_get_be16(&((struct sockaddr_in *)&address)->sin_port);
 }
 
-static int add_socket(struct srv_env *e, struct srv_listener *l, struct sockaddr_storage *address,
+static int add_socket(struct srv_net *net, struct srv_listener *l, struct sockaddr_storage *address,
                       bool dual)
 {
     int fd = bind_socket(address, l->port, dual);
     if (fd < 0)
         return fd;
     struct evconnlistener *ev = evconnlistener_new(
-        e->loop, on_accept, l, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
+        net->loop->events, on_accept, l, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
     if (ev == NULL) {
         (void)close(fd);
         return -KB_ENOMEM;
@@ -290,19 +292,19 @@ static int add_socket(struct srv_env *e, struct srv_listener *l, struct sockaddr
 }
 
 /* All addresses: one dual-stack socket, or IPv4 alone where there is no IPv6. */
-static int listen_everywhere(struct srv_env *e, struct srv_listener *l)
+static int listen_everywhere(struct srv_net *net, struct srv_listener *l)
 {
     struct sockaddr_storage v6 = {.ss_family = AF_INET6};
     struct sockaddr_storage v4 = {.ss_family = AF_INET};
-    int r = add_socket(e, l, &v6, true);
+    int r = add_socket(net, l, &v6, true);
     if (r == 0 || r == -KB_EADDRINUSE || r == -KB_EPERM)
         return r;
-    return add_socket(e, l, &v4, false);
+    return add_socket(net, l, &v4, false);
 }
 
 /* Some addresses of a name may not exist here, such as that of IPv6. But where another process has
  * the port of one, clients would find now us and now that one. */
-static int listen_on(struct srv_env *e, struct srv_listener *l, const char *host)
+static int listen_on(struct srv_net *net, struct srv_listener *l, const char *host)
 {
     struct srv_addresses addresses;
     bool any_port = l->port == 0;
@@ -311,7 +313,7 @@ static int listen_on(struct srv_env *e, struct srv_listener *l, const char *host
     if (r < 0)
         return r;
     for (size_t i = 0; i < addresses.count && l->n_sockets < LISTENER_SOCKETS_MAX; i++) {
-        r = add_socket(e, l, &addresses.list[i], false);
+        r = add_socket(net, l, &addresses.list[i], false);
         if (r == -KB_EADDRINUSE && !any_port)
             return r;
         if (r < 0 && first == -KB_EUNREACHABLE)
@@ -320,21 +322,22 @@ static int listen_on(struct srv_env *e, struct srv_listener *l, const char *host
     return l->n_sockets > 0 ? 0 : first;
 }
 
-int srv_env_listen(struct kb_env *ke, const char *host, uint16_t port,
-                   const struct kb_conn_options *options, kb_accept_fn *fn, void *arg,
-                   struct kb_listener **ret)
+int srv_net_listen(struct srv_net *net, const struct srv_transport *transport, const char *host,
+                   uint16_t port, const struct kb_conn_options *options, kb_accept_fn *fn,
+                   void *arg, struct kb_listener **ret)
 {
-    struct srv_env *e = (struct srv_env *)ke;
     struct srv_listener *l = kb_new(struct srv_listener);
-    l->base.env = ke;
+    l->base.env = net->owner;
+    l->net = net;
+    l->transport = transport;
     l->port = port;
     l->options = *options;
     l->fn = fn;
     l->arg = arg;
-    l->retry = kb_timer_new(ke, on_retry, l);
-    LIST_INSERT_HEAD(&e->listeners, l, all);
+    l->retry = kb_timer_new(net->owner, on_retry, l);
+    LIST_INSERT_HEAD(&net->listeners, l, all);
     bool everywhere = host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
-    int r = everywhere ? listen_everywhere(e, l) : listen_on(e, l, host);
+    int r = everywhere ? listen_everywhere(net, l) : listen_on(net, l, host);
     if (r < 0) {
         srv_listener_close(&l->base);
         return r;

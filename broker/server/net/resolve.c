@@ -130,13 +130,13 @@ static void name_free(struct name *n)
 }
 
 /* The thread's answer, on the loop. */
-static void answered(void *env, void *ptr, int64_t result)
+static void answered(void *owner, void *ptr, int64_t result)
 {
     struct query *q = ptr;
     struct name *n = q->name;
     LIST_HEAD(, srv_lookup) waiting;
     struct srv_lookup *l = NULL;
-    (void)env;
+    (void)owner;
     n->query = NULL;
     if (result == 0) {
         n->addresses = q->addresses;
@@ -171,7 +171,7 @@ static void *query_main(void *arg)
     (void)pthread_mutex_lock(&q->lock);
     q->addresses = addresses;
     if (q->mailbox != NULL) {
-        struct srv_post post = {answered, q, r};
+        struct srv_post post = {answered, NULL, q, r};
         srv_mailbox_post(q->mailbox, &post, 1);
     }
     (void)pthread_mutex_unlock(&q->lock);
@@ -194,7 +194,7 @@ static void query_start(struct name *n)
         return;
     }
     q->holders = 1;
-    struct srv_post post = {answered, q, -KB_ENOMEM};
+    struct srv_post post = {answered, NULL, q, -KB_ENOMEM};
     srv_mailbox_post(q->mailbox, &post, 1);
 }
 

@@ -1,9 +1,4 @@
-#include <fcntl.h>
-#include <malloc.h>
-#include <stdio.h>
-#include <unistd.h>
-
-#include "broker/server/internal.h"
+#include "broker/server/net/private.h"
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
@@ -19,15 +14,10 @@
 #define OWING_LIMIT_US (10 * 1000000ull) /* it takes some, but has kept memory for so long */
 #define PASSES_MAX 8
 
-/* What a burst has left on the heap stays resident until it is asked for. */
-#define TRIM_CHECK_MS 5000
-#define TRIM_ABOVE_BYTES ((size_t)32 * 1024 * 1024) /* resident beyond what is in use */
-#define TRIM_KEEP_BYTES ((size_t)4 * 1024 * 1024)
-
-void srv_conns_watch_memory(struct srv_env *e)
+void srv_conns_watch_memory(struct srv_net *net)
 {
-    if (!kb_timer_armed(e->stall_timer))
-        kb_timer_arm(e->stall_timer, SHED_CHECK_MS);
+    if (!kb_timer_armed(net->stall_timer))
+        kb_timer_arm(net->stall_timer, SHED_CHECK_MS);
 }
 
 void srv_conn_charge(struct srv_conn *c, uint64_t size)
@@ -37,11 +27,11 @@ void srv_conn_charge(struct srv_conn *c, uint64_t size)
     kb_budget_charge(c->options.answers, (size_t)size);
     if (c->charged_bytes == 0) {
         c->owing_us = c->drained_us = srv_now_us();
-        TAILQ_INSERT_TAIL(&c->env->owing, c, owing_link);
+        TAILQ_INSERT_TAIL(&c->net->owing, c, owing_link);
     }
     c->charged_bytes += size;
     if (srv_conn_answers_short(c))
-        srv_conns_watch_memory(c->env);
+        srv_conns_watch_memory(c->net);
 }
 
 void srv_conn_discharge(struct srv_conn *c, uint64_t size)
@@ -52,7 +42,7 @@ void srv_conn_discharge(struct srv_conn *c, uint64_t size)
     kb_budget_give(c->options.answers, (size_t)size);
     c->charged_bytes -= size;
     if (c->charged_bytes == 0)
-        TAILQ_REMOVE(&c->env->owing, c, owing_link);
+        TAILQ_REMOVE(&c->net->owing, c, owing_link);
 }
 
 bool srv_conn_answers_short(const struct srv_conn *c)
@@ -72,21 +62,21 @@ static bool keeps_memory(const struct srv_conn *c, uint64_t now_us)
 }
 
 /* Those above the mean of all who keep memory go first. */
-static size_t shed_pass(struct srv_env *e, uint64_t now_us, uint64_t *bytes)
+static size_t shed_pass(struct srv_net *net, uint64_t now_us, uint64_t *bytes)
 {
     struct srv_conn *c = NULL;
     struct srv_conn *next = NULL;
     uint64_t sum = 0;
     size_t count = 0;
     size_t closed = 0;
-    TAILQ_FOREACH(c, &e->owing, owing_link)
+    TAILQ_FOREACH(c, &net->owing, owing_link)
     {
         if (!keeps_memory(c, now_us))
             continue;
         sum += c->charged_bytes;
         count++;
     }
-    TAILQ_FOREACH_SAFE(c, &e->owing, owing_link, next)
+    TAILQ_FOREACH_SAFE(c, &net->owing, owing_link, next)
     {
         if (!keeps_memory(c, now_us) || c->charged_bytes * count < sum)
             continue;
@@ -97,39 +87,11 @@ static size_t shed_pass(struct srv_env *e, uint64_t now_us, uint64_t *bytes)
     return closed;
 }
 
-/* ---- freed memory goes back ---- */
-
-/* Bytes of this process that are in memory; 0 when that cannot be found out. */
-static uint64_t resident_bytes(void)
-{
-    char text[64];
-    unsigned long long size = 0;
-    unsigned long long resident = 0;
-    int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return 0;
-    ssize_t n = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
-    text[n > 0 ? n : 0] = '\0';
-    if (sscanf(text, "%llu %llu", &size, &resident) != 2)
-        return 0;
-    return resident * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
-void srv_memory_trim(void *env)
-{
-    struct srv_env *e = env;
-    struct mallinfo2 m = mallinfo2();
-    if (resident_bytes() > m.uordblks + m.hblkhd + TRIM_ABOVE_BYTES)
-        (void)malloc_trim(TRIM_KEEP_BYTES);
-    kb_timer_arm(e->trim_timer, TRIM_CHECK_MS);
-}
-
 /* ---- the clock ---- */
 
-void srv_conns_shed(void *env)
+void srv_conns_shed(void *arg)
 {
-    struct srv_env *e = env;
+    struct srv_net *net = arg;
     uint64_t now_us = srv_now_us();
     uint64_t bytes = 0;
     size_t closed = 0;
@@ -137,7 +99,7 @@ void srv_conns_shed(void *env)
     bool is_short = false;
     struct srv_conn *c = NULL;
     for (int i = 0; i < PASSES_MAX && more > 0; i++) {
-        more = shed_pass(e, now_us, &bytes);
+        more = shed_pass(net, now_us, &bytes);
         closed += more;
     }
     if (closed > 0)
@@ -146,12 +108,12 @@ void srv_conns_shed(void *env)
             "event=readers_closed count=%zu bytes=%llu why=\"they do not read their answers, "
             "and memory is short\"",
             closed, (unsigned long long)bytes);
-    if (srv_conns_blocked(e))
-        srv_conns_evict_stalled(e, now_us);
-    TAILQ_FOREACH(c, &e->owing, owing_link)
+    if (srv_conns_blocked(net))
+        srv_conns_evict_stalled(net, now_us);
+    TAILQ_FOREACH(c, &net->owing, owing_link)
     {
         is_short = is_short || srv_conn_answers_short(c);
     }
-    if (is_short || srv_conns_blocked(e))
-        srv_conns_watch_memory(e);
+    if (is_short || srv_conns_blocked(net))
+        srv_conns_watch_memory(net);
 }

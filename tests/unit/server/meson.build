@@ -3,3 +3,5 @@ foreach name : ['broker', 'config', 'env_dial', 'env_frames', 'env_lanes', 'env_
   test(name, executable('test_server_' + name, 'test_' + name + '.c',
     dependencies: [srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach
+test('transport', executable('test_server_transport', 'test_transport.c',
+  dependencies: [srv_dep, check_dep, dependency('libssl')]), suite: 'unit', protocol: 'exitcode')

@@ -1,10 +1,10 @@
-#ifndef SRV_LANE_H
-#define SRV_LANE_H
+#ifndef SRV_LANE_PRIVATE_H
+#define SRV_LANE_PRIVATE_H
 
 #include <pthread.h>
 
 #include "broker/server/disk/file.h"
-#include "broker/server/base/mailbox.h"
+#include "broker/server/disk/completion_private.h"
 #include "broker/server/disk/sync.h"
 #include "proto/base/env.h"
 
@@ -25,7 +25,7 @@ struct srv_lane_queue {
 };
 struct srv_lane {
     struct srv_files *files;
-    struct srv_mailbox *mailbox;
+    struct srv_completions *completions;
     struct srv_lane_queue staged; /* the loop's */
     pthread_mutex_t lock;
     pthread_cond_t filled;
@@ -54,18 +54,9 @@ struct srv_lane {
     size_t ahead_capacity;
 };
 
-/* What the loop does with results; set by the owner of the lane. */
-typedef void srv_lane_result_fn(void *env, void *request, int64_t result);
-struct srv_lane_callbacks {
-    srv_lane_result_fn *written;  /* a write with sync: durable follows */
-    srv_lane_result_fn *finished; /* a write without sync: nothing follows */
-    srv_lane_result_fn *durable;
-    srv_lane_result_fn *job_done;
-};
-
 /* 0 or negative; release either way. */
 int srv_lane_init(struct srv_lane *l, const char *name, struct srv_files *files,
-                  struct srv_mailbox *mailbox);
+                  struct srv_completions *completions);
 /* Finish what was handed over and end the thread. */
 void srv_lane_stop(struct srv_lane *l);
 void srv_lane_release(struct srv_lane *l);
@@ -76,8 +67,5 @@ void srv_lane_submit(struct srv_lane *l);
  * an end. */
 uint64_t srv_lane_stall_ms(struct srv_lane *l);
 void srv_lane_figures(struct srv_lane *l, uint64_t *ret_writes, uint64_t *ret_syncs);
-
-/* The loop's side of the results (env.c). */
-extern const struct srv_lane_callbacks srv_lane_callbacks;
 
 #endif

@@ -1,38 +1,24 @@
-#ifndef SRV_INTERNAL_H
-#define SRV_INTERNAL_H
+#ifndef SRV_NET_PRIVATE_H
+#define SRV_NET_PRIVATE_H
 
 #include <sys/queue.h>
 
-#include "broker/server/env.h"
-#include "broker/server/disk/file.h"
-#include "broker/server/disk/lane.h"
-#include "broker/server/base/mailbox.h"
-#include "broker/server/net/resolve.h"
-#include "broker/server/base/timer.h"
-#include "broker/server/disk/worker.h"
+#include "broker/server/net/net.h"
 
-/* What the pieces of srv_env share: the loop's state, and connections. Only the loop touches it;
- * files, lanes, workers and the mailbox lock their own parts. */
+/* The state of net/. Only the loop touches it. */
 
 #define SRV_SCRATCH_BYTES ((size_t)64 * 1024)
 
 TAILQ_HEAD(srv_conn_list, srv_conn);
 LIST_HEAD(srv_listener_list, srv_listener);
 
-struct srv_env {
-    struct kb_env base;
-    struct srv_env_options options;
-    struct event_base *loop;
-    bool stopping;
-    bool halted;
-    struct srv_timers timers;
-    struct srv_mailbox mailbox;
-    struct srv_files files;
-    struct srv_lane lanes[KB_LANE_COUNT_];
-    struct srv_workers jobs;
-    struct srv_workers readers;
+struct srv_net {
+    struct kb_env *owner; /* what connections, listeners and timers belong to */
+    struct srv_net_options options;
+    struct srv_loop *loop;
+    struct srv_disk *disk;
     struct srv_resolver *resolver;
-    size_t outstanding; /* writes, jobs and reads without their last callback */
+    LIST_HEAD(, srv_cold) cold_reads; /* with reader threads; they may outlive their connections */
     struct kb_pool *pool;
     uint8_t *scratch;  /* SRV_SCRATCH_BYTES: what one readv may take beyond a frame */
     size_t rest_bytes; /* of that, kept by connections */
@@ -46,23 +32,22 @@ struct srv_env {
     size_t n_conns;
     size_t n_clients;  /* accepted, without the control flag */
     size_t n_controls; /* and with it */
-    uint64_t slice_us; /* when clients' work of this round began; 0 = not yet */
     struct kb_timer *stall_timer;
-    struct kb_timer *trim_timer;
-    struct srv_env_stats stats;
+    struct srv_net_stats stats;
 };
 
 enum srv_conn_state {
+    SRV_CONN_NEW,
     SRV_CONN_RESOLVING,
     SRV_CONN_CONNECTING,
     SRV_CONN_OPEN,
     SRV_CONN_LINGERING, /* all sent, our side shut: waits for the other side's end */
-    SRV_CONN_CLOSED,    /* in env->closing until on_close has run */
+    SRV_CONN_CLOSED,    /* in net->closing until on_close has run */
 };
 
 struct srv_conn {
     struct kb_conn base;
-    struct srv_env *env;
+    struct srv_net *net;
     TAILQ_ENTRY(srv_conn) all;
     TAILQ_ENTRY(srv_conn) blocked_link;
     TAILQ_ENTRY(srv_conn) ready_link;
@@ -70,9 +55,14 @@ struct srv_conn {
     TAILQ_ENTRY(srv_conn) owing_link;
     enum srv_conn_state state;
     enum kb_close_reason reason;
-    int fd;
+    const struct srv_transport *transport;
+    struct srv_stream stream;
     struct event *read_event;
     struct event *write_event;
+    /* One-shot events, created on first use: a read that waits for the socket to be writable, and
+     * a write that waits for it to be readable. */
+    struct event *read_retry;
+    struct event *write_retry;
     struct kb_conn_options options;
     const struct kb_conn_handler *handler;
     void *user;
@@ -82,11 +72,12 @@ struct srv_conn {
     uint8_t prefix_size;
     bool sized; /* the prefix is whole: frame_size is known */
     bool paused;
-    bool blocked;     /* in env->blocked: the budget refused the frame */
+    bool blocked;     /* in net->blocked: the budget refused the frame */
     bool reading_off; /* the read event is not in the loop */
+    bool read_due;    /* read_retry has fired */
     bool incoming;    /* accepted, not dialled */
     bool heard;       /* a frame has come */
-    bool ready;       /* in env->ready */
+    bool ready;       /* in net->ready */
     uint32_t frame_size;
     struct kb_block *frame; /* being filled; NULL before its first byte */
     struct kb_block *rest;  /* read, but not yet parsed, because of pause or budget */
@@ -98,16 +89,21 @@ struct srv_conn {
     struct kb_chain out;
     size_t out_head;
     uint64_t queued_bytes;
-    uint64_t charged_bytes; /* to options.answers; in env->owing while not 0 */
+    uint64_t charged_bytes; /* to options.answers; in net->owing while not 0 */
     uint64_t owing_us;      /* since when */
     uint64_t drained_us;    /* when the other side last took something */
     bool congested;
     bool writing_on;                 /* the write event is in the loop */
+    bool write_wants_read;           /* the last write returned SRV_IO_WANT_READ */
     bool waiting_disk;               /* a reader thread fetches the next range */
     const struct kb_file *warm_file; /* what it fetched last without keeping it: only compared */
     uint64_t warm_from, warm_to;
     bool ending; /* close_after_send was called */
     struct srv_cold *cold;
+    /* Without sendfile: the next bytes of the file range at out_head. Charged until all are sent.
+     */
+    struct kb_block *window;
+    size_t window_sent;
 
     /* Dialling. */
     char *host;
@@ -121,7 +117,14 @@ struct srv_conn {
 };
 
 /* conn.c: life and death. */
-struct srv_conn *srv_conn_new(struct srv_env *e, const struct kb_conn_options *options);
+struct srv_conn *srv_conn_new(struct srv_net *net, const struct kb_conn_options *options,
+                              const struct srv_transport *transport);
+/* The only place where the state changes; asserts that the transition is legal. */
+void srv_conn_set_state(struct srv_conn *c, enum srv_conn_state state);
+/* The socket is connected: start the transport and read. False if that closed the connection. */
+bool srv_conn_open(struct srv_conn *c);
+/* Arm read_retry (for SRV_IO_WANT_WRITE) or write_retry. False if that closed the connection. */
+bool srv_conn_retry(struct srv_conn *c, enum srv_io_result want);
 /* Take an accepted or connected socket. 0 or -KB_ENOMEM. */
 int srv_conn_attach(struct srv_conn *c, int fd);
 /* Close the socket and its events, if any. */
@@ -132,38 +135,33 @@ void srv_conn_fail(struct srv_conn *c, enum kb_close_reason reason);
 void srv_conn_count_slice(struct srv_conn *c);
 /* Have srv_conn_step called at the end of this round. */
 void srv_conn_make_ready(struct srv_conn *c);
-/* End of a round: deliver what is due. True when something was done (and more may be due). */
-bool srv_conns_step(struct srv_env *e);
-void srv_conns_free_all(struct srv_env *e);
-void srv_conn_set_handler(struct kb_conn *kc, const struct kb_conn_handler *handler, void *user);
-void srv_conn_send(struct kb_conn *kc, struct kb_chain *chain);
-uint64_t srv_conn_queued_bytes(const struct kb_conn *kc);
-struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_size);
-bool srv_conn_congested(const struct kb_conn *kc);
-void srv_conn_pause(struct kb_conn *kc);
-void srv_conn_resume(struct kb_conn *kc);
-void srv_conn_close(struct kb_conn *kc, bool after_send);
+void srv_conns_free_all(struct srv_net *net);
 void srv_conn_set_timeout(struct srv_conn *c, uint64_t delay_ms);
 /* All output is sent and the connection is to end: shut our side, wait a little for the other. */
 void srv_conn_linger(struct srv_conn *c);
 
 /* conn_read.c: bytes to frames. */
 void srv_conn_on_readable(int fd, short what, void *arg);
+/* Whether a read is due that no socket event will announce. */
+bool srv_conn_input_pending(const struct srv_conn *c);
+void srv_conn_read(struct srv_conn *c);
 /* Go on with input kept back by pause or budget. */
 void srv_conn_continue(struct srv_conn *c);
 void srv_conn_reading(struct srv_conn *c, bool on);
 /* Does any wait for its budget? */
-bool srv_conns_blocked(const struct srv_env *e);
+bool srv_conns_blocked(const struct srv_net *net);
 /* Look again at connections whose budget was exhausted. True when one moved. */
-bool srv_conns_unblock(struct srv_env *e);
+bool srv_conns_unblock(struct srv_net *net);
 /* While connections wait for memory: close those that hold part of a frame and do not go on. */
-void srv_conns_evict_stalled(struct srv_env *e, uint64_t now_us);
+void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us);
 void srv_conn_forget_input(struct srv_conn *c);
 
 /* conn_write.c: chains to the socket. */
 void srv_conn_on_writable(int fd, short what, void *arg);
 void srv_conn_flush(struct srv_conn *c);
 void srv_conn_forget_output(struct srv_conn *c);
+/* After the reader threads have ended. */
+void srv_cold_reads_free(struct srv_net *net);
 /* What is queued now is charged. */
 void srv_conn_charge_chain(struct srv_conn *c, const struct kb_chain *chain);
 
@@ -175,30 +173,11 @@ bool srv_conn_answers_short(const struct srv_conn *c);
 /* It is spent: no frames are taken. */
 bool srv_conn_answers_spent(const struct srv_conn *c);
 /* The stall timer's: runs while anybody is blocked or owing. */
-void srv_conns_shed(void *env);
-void srv_conns_watch_memory(struct srv_env *e);
-/* Every few seconds: freed memory goes back to the system. */
-void srv_memory_trim(void *env);
-/* Whether a finished read was a connection's own. */
-bool srv_conn_owns_read(const struct kb_read *r);
+void srv_conns_shed(void *arg);
+void srv_conns_watch_memory(struct srv_net *net);
 
 /* connect.c: dialling and listening. */
-struct kb_conn *srv_env_connect(struct kb_env *ke, const char *host, uint16_t port,
-                                uint64_t timeout_ms, const struct kb_conn_options *options,
-                                const struct kb_conn_handler *handler, void *user);
 void srv_conn_dial_next(struct srv_conn *c, enum kb_close_reason last_reason);
 void srv_conn_finish_dial(struct srv_conn *c);
-int srv_env_listen(struct kb_env *ke, const char *host, uint16_t port,
-                   const struct kb_conn_options *options, kb_accept_fn *fn, void *arg,
-                   struct kb_listener **ret);
-uint16_t srv_listener_port(const struct kb_listener *l);
-void srv_listener_close(struct kb_listener *l);
-
-/* env.c. Clients have had their time in this round: the rest waits for the next. */
-bool srv_env_slice_over(struct srv_env *e);
-/* Reads on behalf of connections, without waiting. */
-int64_t srv_env_read_now(struct srv_env *e, struct srv_file *f, uint64_t position, void *ret,
-                         size_t size);
-void srv_env_read(struct srv_env *e, struct kb_read *r);
 
 #endif

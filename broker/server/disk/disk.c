@@ -1,0 +1,201 @@
+#include "broker/server/disk/disk.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+
+#include "broker/server/disk/lane_private.h"
+#include "broker/server/disk/worker_private.h"
+#include "proto/base/assert.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+struct srv_disk {
+    struct srv_disk_options options;
+    struct srv_completions completions;
+    struct srv_files files;
+    struct srv_lane lanes[KB_LANE_COUNT_];
+    struct srv_workers jobs;
+    struct srv_workers readers; /* also close descriptors, which may wait for the disk */
+    bool halted;
+};
+
+static int start_threads(struct srv_disk *d)
+{
+    int r = srv_lane_init(&d->lanes[KB_LANE_RAFT], "kv-raft", &d->files, &d->completions);
+    int r2 = srv_lane_init(&d->lanes[KB_LANE_DATA], "kv-data", &d->files, &d->completions);
+    int r3 = srv_workers_init(&d->jobs, "kv-job", d->options.job_threads, &d->files,
+                              &d->completions);
+    int r4 = srv_workers_init(&d->readers, "kv-read", d->options.reader_threads, &d->files,
+                              &d->completions);
+    return r < 0 ? r : r2 < 0 ? r2 : r3 < 0 ? r3 : r4;
+}
+
+int srv_disk_new(const struct srv_disk_options *options, struct srv_mailbox *mailbox,
+                 struct srv_disk **ret)
+{
+    struct srv_disk *d = kb_new(struct srv_disk);
+    d->options = *options;
+    d->completions.mailbox = mailbox;
+    srv_files_init(&d->files, options->open_files_max);
+    int r = start_threads(d);
+    if (r < 0) {
+        (void)srv_disk_free(d);
+        return r;
+    }
+    *ret = d;
+    return 0;
+}
+
+void srv_disk_halt(struct srv_disk *d)
+{
+    if (d->halted)
+        return;
+    d->halted = true;
+    for (int i = 0; i < KB_LANE_COUNT_; i++)
+        srv_lane_stop(&d->lanes[i]);
+    srv_workers_stop(&d->jobs);
+    srv_workers_stop(&d->readers);
+    srv_mailbox_drain(d->completions.mailbox, srv_completion_discard);
+}
+
+struct srv_disk *srv_disk_free(struct srv_disk *d)
+{
+    if (d == NULL)
+        return NULL;
+    srv_disk_halt(d);
+    for (int i = 0; i < KB_LANE_COUNT_; i++)
+        srv_lane_release(&d->lanes[i]);
+    srv_workers_release(&d->jobs);
+    srv_workers_release(&d->readers);
+    srv_files_release(&d->files);
+    return kb_free(d);
+}
+
+/* ---- files and reads ---- */
+
+struct kb_file *srv_disk_file_new(struct srv_disk *d, struct kb_env *env, const char *path)
+{
+    return &srv_file_new(&d->files, env, path)->base;
+}
+
+void srv_disk_file_release(struct srv_disk *d, struct kb_file *file)
+{
+    srv_workers_close_fd(&d->readers, srv_file_free((struct srv_file *)file));
+}
+
+void srv_disk_file_set_path(struct srv_disk *d, struct kb_file *file, const char *path)
+{
+    srv_workers_close_fd(&d->readers, srv_file_set_path((struct srv_file *)file, path));
+}
+
+struct srv_open *srv_disk_try_pin(struct kb_file *file, int *ret_fd)
+{
+    struct srv_open *pin = srv_file_try_pin((struct srv_file *)file);
+    if (pin != NULL)
+        *ret_fd = pin->fd;
+    return pin;
+}
+
+void srv_disk_unpin(struct srv_disk *d, struct srv_open *pin)
+{
+    srv_workers_close_fd(&d->readers, srv_file_unpin(&d->files, pin));
+}
+
+/* Linux 5.9 and 5.10 may answer a read that would wait with 0 (readv(2), BUGS). */
+static bool is_end_of_file(int fd, uint64_t position)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && position >= (uint64_t)st.st_size;
+}
+
+int64_t srv_disk_read_now(struct srv_disk *d, struct kb_file *file, uint64_t position, void *ret,
+                          size_t size)
+{
+    struct srv_open *o = srv_file_try_pin((struct srv_file *)file);
+    int64_t result = 0;
+    if (o == NULL)
+        return -KB_EAGAIN; /* opening may wait for the disk: a reader does it */
+    if (d->options.never_read_now)
+        result = -KB_EAGAIN;
+    while (result >= 0 && (size_t)result < size) {
+        struct iovec iov = {(uint8_t *)ret + result, size - (size_t)result};
+        ssize_t n = preadv2(o->fd, &iov, 1, (off_t)(position + (uint64_t)result), RWF_NOWAIT);
+        if (n == 0) {
+            result = is_end_of_file(o->fd, position + (uint64_t)result) ? result : -KB_EAGAIN;
+            break;
+        }
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0) {
+            /* A file system without non-waiting reads is read by a reader thread, too. */
+            bool wait = errno == EAGAIN || errno == EOPNOTSUPP || errno == ENOSYS;
+            result = wait ? -KB_EAGAIN : kb_err_from_errno(errno);
+            break;
+        }
+        result += n;
+    }
+    srv_disk_unpin(d, o);
+    return result;
+}
+
+void srv_disk_read(struct srv_disk *d, struct kb_read *r)
+{
+    d->completions.outstanding++;
+    (void)kb_file_ref(r->file);
+    srv_workers_read(&d->readers, r);
+}
+
+/* ---- lanes and jobs ---- */
+
+static struct srv_lane *lane_of(struct srv_disk *d, enum kb_lane lane)
+{
+    KB_ASSERT((unsigned)lane < KB_LANE_COUNT_);
+    return &d->lanes[lane];
+}
+
+void srv_disk_lane_write(struct srv_disk *d, enum kb_lane lane, struct kb_write *w)
+{
+    d->completions.outstanding++;
+    (void)kb_file_ref(w->file);
+    srv_lane_stage(lane_of(d, lane), w, false);
+}
+
+void srv_disk_lane_job(struct srv_disk *d, enum kb_lane lane, struct kb_job *job)
+{
+    d->completions.outstanding++;
+    srv_lane_stage(lane_of(d, lane), job, true);
+}
+
+void srv_disk_submit(struct srv_disk *d)
+{
+    for (int i = 0; i < KB_LANE_COUNT_; i++)
+        srv_lane_submit(&d->lanes[i]);
+}
+
+uint64_t srv_disk_lane_stall_ms(struct srv_disk *d, enum kb_lane lane)
+{
+    return srv_lane_stall_ms(lane_of(d, lane));
+}
+
+void srv_disk_job(struct srv_disk *d, struct kb_job *job)
+{
+    d->completions.outstanding++;
+    srv_workers_job(&d->jobs, job);
+}
+
+bool srv_disk_idle(const struct srv_disk *d)
+{
+    return d->completions.outstanding == 0;
+}
+
+size_t srv_disk_open_files(struct srv_disk *d)
+{
+    return srv_files_open_count(&d->files);
+}
+
+void srv_disk_lane_stats(struct srv_disk *d, enum kb_lane lane, uint64_t *ret_writes,
+                         uint64_t *ret_syncs)
+{
+    srv_lane_figures(lane_of(d, lane), ret_writes, ret_syncs);
+}

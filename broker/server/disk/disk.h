@@ -1,0 +1,53 @@
+#ifndef SRV_DISK_H
+#define SRV_DISK_H
+
+#include "broker/server/base/mailbox.h"
+#include "proto/base/env.h"
+
+/* Files, write lanes, jobs and reads, with the contracts of proto/base/env.h. All functions are
+ * called on the loop, and only srv_disk_halt and srv_disk_free wait for the disk. */
+struct srv_disk;
+
+struct srv_disk_options {
+    size_t open_files_max;
+    unsigned reader_threads;
+    unsigned job_threads;
+    bool never_read_now; /* act as on a file system without RWF_NOWAIT */
+};
+
+/* Starts the threads. The mailbox is borrowed. 0 or negative. */
+int srv_disk_new(const struct srv_disk_options *options, struct srv_mailbox *mailbox,
+                 struct srv_disk **ret);
+/* Lets the threads finish their requests, ends them and empties the mailbox without callbacks. */
+void srv_disk_halt(struct srv_disk *d);
+/* Halts first. Accepts NULL; returns NULL. */
+struct srv_disk *srv_disk_free(struct srv_disk *d);
+
+struct kb_file *srv_disk_file_new(struct srv_disk *d, struct kb_env *env, const char *path);
+void srv_disk_file_release(struct srv_disk *d, struct kb_file *file);
+void srv_disk_file_set_path(struct srv_disk *d, struct kb_file *file, const char *path);
+
+/* Bytes read (fewer at the end of the file), -KB_EAGAIN if it would wait, or another error. */
+int64_t srv_disk_read_now(struct srv_disk *d, struct kb_file *file, uint64_t position, void *ret,
+                          size_t size);
+/* Reads on a reader thread. With a NULL buffer it only loads the range into the page cache. */
+void srv_disk_read(struct srv_disk *d, struct kb_read *r);
+/* Keeps the file's descriptor open until srv_disk_unpin. NULL if it is not open; a read opens it.
+ */
+struct srv_open *srv_disk_try_pin(struct kb_file *file, int *ret_fd);
+void srv_disk_unpin(struct srv_disk *d, struct srv_open *pin);
+
+/* Requests for a lane start at the next srv_disk_submit, so those of one round share a sync. */
+void srv_disk_lane_write(struct srv_disk *d, enum kb_lane lane, struct kb_write *w);
+void srv_disk_lane_job(struct srv_disk *d, enum kb_lane lane, struct kb_job *job);
+void srv_disk_submit(struct srv_disk *d);
+uint64_t srv_disk_lane_stall_ms(struct srv_disk *d, enum kb_lane lane);
+void srv_disk_job(struct srv_disk *d, struct kb_job *job);
+
+/* Whether every write, job and read has had its last callback. */
+bool srv_disk_idle(const struct srv_disk *d);
+size_t srv_disk_open_files(struct srv_disk *d);
+void srv_disk_lane_stats(struct srv_disk *d, enum kb_lane lane, uint64_t *ret_writes,
+                         uint64_t *ret_syncs);
+
+#endif

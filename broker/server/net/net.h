@@ -1,0 +1,58 @@
+#ifndef SRV_NET_H
+#define SRV_NET_H
+
+#include "broker/server/base/loop.h"
+#include "broker/server/disk/disk.h"
+#include "broker/server/net/resolve.h"
+#include "broker/server/net/transport.h"
+#include "proto/base/env.h"
+
+/* Listeners and connections, with the contracts of proto/base/env.h. Called on the loop only. */
+struct srv_net;
+
+struct srv_net_options {
+    size_t pool_keep_bytes; /* free buffers kept for reuse */
+    size_t conns_max;       /* accepted connections without the control flag */
+    size_t controls_max;    /* and with it */
+};
+struct srv_net_stats {
+    size_t connections;
+    size_t reading_stopped; /* connections that wait for their budget */
+    uint64_t bytes_read;
+    uint64_t bytes_sent;
+    uint64_t cold_reads;
+    uint64_t sendfile_bytes;
+};
+
+/* owner, loop and disk are borrowed and must outlive the result. */
+struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env *owner,
+                            struct srv_loop *loop, struct srv_disk *disk);
+/* Drops all unsent output. Call it after srv_disk_halt: it frees buffers that readers fill. */
+void srv_net_halt(struct srv_net *net);
+/* After srv_net_halt. Closes everything without calling on_close. Accepts NULL; returns NULL. */
+struct srv_net *srv_net_free(struct srv_net *net);
+/* Delivers buffered frames, sends output and runs on_close. True if more may be due. */
+bool srv_net_step(struct srv_net *net);
+struct srv_resolver *srv_net_resolver(struct srv_net *net);
+struct srv_net_stats srv_net_stats(const struct srv_net *net);
+
+int srv_net_listen(struct srv_net *net, const struct srv_transport *transport, const char *host,
+                   uint16_t port, const struct kb_conn_options *options, kb_accept_fn *fn,
+                   void *arg, struct kb_listener **ret);
+uint16_t srv_listener_port(const struct kb_listener *kl);
+void srv_listener_close(struct kb_listener *kl);
+
+struct kb_conn *srv_net_connect(struct srv_net *net, const struct srv_transport *transport,
+                                const char *host, uint16_t port, uint64_t timeout_ms,
+                                const struct kb_conn_options *options,
+                                const struct kb_conn_handler *handler, void *user);
+void srv_conn_set_handler(struct kb_conn *kc, const struct kb_conn_handler *handler, void *user);
+void srv_conn_send(struct kb_conn *kc, struct kb_chain *chain);
+uint64_t srv_conn_queued_bytes(const struct kb_conn *kc);
+struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_size);
+bool srv_conn_congested(const struct kb_conn *kc);
+void srv_conn_pause(struct kb_conn *kc);
+void srv_conn_resume(struct kb_conn *kc);
+void srv_conn_close(struct kb_conn *kc, bool after_send);
+
+#endif
