@@ -444,24 +444,3 @@ int kb_fs_mkdirs(struct kb_fs *fs, const char *path)
     (void)kb_free(parent);
     return r;
 }
-
-struct remove_walk {
-    struct kb_fs *fs;
-    const char *path;
-};
-
-static int remove_entry(void *arg, const char *name, enum kb_fs_type type)
-{
-    struct remove_walk *w = arg;
-    char *child = kb_asprintf("%s/%s", w->path, name);
-    int r = type == KB_FS_DIR ? kb_fs_remove_tree(w->fs, child) : kb_fs_unlink(w->fs, child);
-    (void)kb_free(child);
-    return r;
-}
-
-int kb_fs_remove_tree(struct kb_fs *fs, const char *path)
-{
-    struct remove_walk w = {.fs = fs, .path = path};
-    int r = kb_fs_list(fs, path, remove_entry, &w);
-    return r < 0 ? r : kb_fs_rmdir(fs, path);
-}

@@ -284,8 +284,6 @@ int kb_fs_replace(struct kb_fs *fs, const char *path, const void *data, size_t s
 int kb_fs_read_all(struct kb_fs *fs, const char *path, size_t size_max, struct kb_buf *ret);
 /* mkdir -p, each new level's parent synced. */
 int kb_fs_mkdirs(struct kb_fs *fs, const char *path);
-/* Remove a directory and all below it. */
-int kb_fs_remove_tree(struct kb_fs *fs, const char *path);
 
 /* ---- what a world implements -------------------------------------------------------------------
  * Each struct begins with a pointer to its world's table; the functions above dispatch through it.

@@ -8,6 +8,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/env.h"
 #include "proto/base/uuid.h"
+#include "replication/log/format/epochs.h"
 
 /* The partition log on disk: record batches in segment files, Kafka's format. Also the Raft log.
  *
@@ -167,7 +168,6 @@ int64_t log_durable_mark(const struct log *log);
  * INT64_MAX: not known. */
 int64_t log_gaps_below(const struct log *log);
 /* A copy of the table of epochs, for jobs that prove batches by it; the caller releases it. */
-struct log_epochs;
 void log_epochs_take(const struct log *log, struct log_epochs *ret);
 /* ... of what is in force in [from, to): epochs above `above`, at most max; for log_epochs_told of
  * another replica. Nothing when the log has no gaps there. */
@@ -260,10 +260,6 @@ void log_read_cancel(struct log_read *r);
 
 /* ---- leader epochs --------------------------------------------------------------------------- */
 
-struct log_epoch_end {
-    int32_t epoch;      /* -1: undefined */
-    int64_t end_offset; /* -1: undefined */
-};
 /* A new leader enters (epoch, end) at once, records or not (1.6). Ignored unless above the last. */
 void log_epoch_assign(struct log *log, int32_t epoch);
 /* OffsetForLeaderEpoch: the largest epoch <= asked and the start of the next; the current one gives

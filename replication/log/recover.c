@@ -123,7 +123,7 @@ static int leftover_entry(void *arg, const char *name, enum kb_fs_type type)
 {
     struct leftovers *l = arg;
     const char *dot = strrchr(name, '.');
-    if (type != KB_FS_FILE || dot == NULL || strcmp(dot, ".tmp") != 0)
+    if (type != KB_FS_FILE || dot == NULL || strcmp(dot, ".tmp") != 0 || !log_file_is_ours(name))
         return 0;
     char *path = kb_asprintf("%s/%s", l->dir, name);
     int r = kb_fs_unlink(l->fs, path);

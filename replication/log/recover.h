@@ -1,6 +1,7 @@
 #ifndef LOG_RECOVER_H
 #define LOG_RECOVER_H
 
+#include "replication/log/format/names.h"
 #include "replication/log/log.h"
 #include "replication/log/format/scan.h"
 
@@ -21,14 +22,6 @@
  * its owner has seen that nothing committed is missing (log_forget_cut).
  * suspect, ours: damage was met in service (log_suspect). A start reads all segments from the disk,
  * also those it would trust, and removes the file when all are sound. */
-
-#define LOG_FILE_METADATA "partition.metadata"
-#define LOG_FILE_EPOCHS "leader-epoch-checkpoint"
-#define LOG_FILE_EPOCHS_COPY "leader-epoch-copy"
-#define LOG_FILE_CUT_LIMIT "cut-limit"
-#define LOG_FILE_CUT_TAIL "cut-tail"
-#define LOG_FILE_SUSPECT "suspect"
-#define LOG_FILE_RESET_PRODUCERS "reset-producers"
 
 struct log_segment_facts {
     int64_t base_offset;

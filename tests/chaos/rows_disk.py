@@ -580,7 +580,8 @@ def caches(bench, times):
                 os.unlink(path)
             else:
                 with open(path, "wb") as f:
-                    f.write(random.randbytes(random.randrange(1, 200)))
+                    # Never a version number by chance: a newer format stops the start.
+                    f.write(b"\xff" + random.randbytes(random.randrange(0, 200)))
         victim.start()
         stage.load.wait_full(90)
     expect(hurt > 20, "only %d files were there to be hurt", hurt)

@@ -43,7 +43,7 @@ static const char *const paths[] = {
     ROOT "t-0/leader-epoch-checkpoint",
     ROOT "t-7/partition.metadata",
     ROOT "__consumer_offsets-0/" SEGMENT,
-    ROOT "u-0.0011223344556677-delete/" SEGMENT,
+    ROOT "u-0.00000000000000000123456789abcdef-delete/" SEGMENT,
     ROOT "x-99999999999/" SEGMENT,
     ROOT "-1/partition.metadata",
 };

@@ -4,6 +4,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/kafka/batch.h"
+#include "replication/log/dir/dir_version.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_faults_private.h"
 #include "tests/sim/sim_probe.h"
@@ -160,6 +161,21 @@ static bool is_above_mark(struct sim_disk *disk, const char *dir, struct kb_view
     return true; /* behind the last one */
 }
 
+/* In a file without a checksum, a higher version number is a file of a newer release. The broker
+ * must refuse to start, and only an operator can end that. */
+static bool makes_newer_format(const char *path, struct kb_view bytes, uint64_t position,
+                               unsigned bit)
+{
+    const struct dir_format *format = dir_format_find(strrchr(path, '/') + 1);
+    if (format == NULL)
+        return false;
+    uint8_t *flipped = kb_memdup(bytes.data, bytes.size);
+    flipped[position] ^= (uint8_t)(1U << bit);
+    bool newer = dir_format_is_newer(format, kb_view_of(flipped, bytes.size));
+    free(flipped);
+    return newer;
+}
+
 /* One bit in some file of some partition. */
 static void turn_bit(struct episode *e)
 {
@@ -181,7 +197,9 @@ static void turn_bit(struct episode *e)
     uint64_t position = sim_faults_draw(f, 0, bytes.size - 1);
     if (strstr(path, ".log") != NULL && is_above_mark(disk_of(e), dir, bytes, position))
         return;
-    if (sim_disk_rot_bit(disk_of(e), path, position, (unsigned)sim_faults_draw(f, 0, 7)) < 0)
+    unsigned bit = (unsigned)sim_faults_draw(f, 0, 7);
+    if (makes_newer_format(path, bytes, position, bit) ||
+        sim_disk_rot_bit(disk_of(e), path, position, bit) < 0)
         return;
     if (strstr(path, ".snapshot") != NULL)
         sim_cluster_snapshot_damaged(f->cluster, dir);

@@ -299,8 +299,12 @@ static int lock_file(struct srv_files *files, const char *path)
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     if (fd < 0)
         return kb_err_from_errno(errno);
-    if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
-        int r = errno == EWOULDBLOCK ? -KB_EBUSY : kb_err_from_errno(errno);
+    /* Linux keeps the two kinds apart. Kvorum's first release takes only flock, Apache Kafka only
+     * fcntl. EINVAL: the kernel has no open file description locks. */
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    if (flock(fd, LOCK_EX | LOCK_NB) < 0 ||
+        (fcntl(fd, F_OFD_SETLK, &whole) < 0 && errno != EINVAL)) {
+        int r = errno == EWOULDBLOCK || errno == EACCES ? -KB_EBUSY : kb_err_from_errno(errno);
         (void)close(fd);
         return r;
     }

@@ -4,6 +4,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "replication/log/compact/compact_internal.h"
+#include "replication/log/format/names.h"
 
 /* From cleaned files to the log's own, so that a crash at any point leaves the old segments or the
  * new one. The rename NNN.log.cleaned -> NNN.log.swap, made durable, is the moment of truth: before
@@ -191,7 +192,7 @@ static int list_file(void *arg, const char *name, enum kb_fs_type type)
 {
     struct listing *l = arg;
     int64_t base = -1;
-    if (type != KB_FS_FILE)
+    if (type != KB_FS_FILE || !log_file_is_ours(name))
         return 0;
     if (log_segment_name_parse(name, ".log.swap", &base)) {
         kb_array_reserve(l->swaps, l->swap_count, l->swap_capacity);

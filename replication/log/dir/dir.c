@@ -536,14 +536,14 @@ bool log_dir_is_leaving(const struct log_dir *dir, const char *topic, int32_t pa
 
 static int remove_run(struct dir_op *op, struct kb_fs *fs)
 {
-    int r = kb_fs_remove_tree(fs, op->path);
+    int r = dir_log_remove(fs, op->path);
     return r == -KB_ENOENT ? 0 : r;
 }
 
 /* The rename found no space. */
 static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
 {
-    int r = kb_fs_remove_tree(fs, op->path);
+    int r = dir_log_remove(fs, op->path);
     return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
 }
 

@@ -31,6 +31,8 @@
 struct log_dir;
 
 #define LOG_DIR_RESERVE_BYTES (64u << 20)
+/* Written by the quorum. Like kvorum.state, it marks the directory as Kvorum's. */
+#define LOG_DIR_FILE_FOUNDING "kvorum.founding"
 
 struct log_dir_options {
     const char *path;                /* made when missing */
@@ -83,7 +85,8 @@ typedef void log_dir_open_fn(void *arg, struct log_dir *dir, int result, const c
  *   -KB_EBUSY    another broker holds the lock
  *   -KB_EINVAL   node id or cluster id differ from the configured ones
  *   -KB_ECORRUPT meta.properties is damaged, or missing beside logs
- *   -KB_EUNSUPPORTED meta.properties of another version */
+ *   -KB_EEXIST   the directory is another program's, or holds a folder that must be moved out
+ *   -KB_EUNSUPPORTED a file in it, or in one of its logs, has a newer format */
 struct log_dir *log_dir_open(struct kb_env *env, const struct log_dir_options *options,
                              log_dir_open_fn *fn, void *arg);
 /* Free everything now; waiting callbacks never run. NULL accepted; returns NULL. Legal when nothing

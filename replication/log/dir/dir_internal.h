@@ -7,7 +7,7 @@
 #include "replication/log/dir/dir.h"
 #include "replication/log/dir/dir_text.h"
 
-/* Inside of the data directory, shared by dir.c and dir_start.c. */
+/* Inside of the data directory, shared by the files of this folder. */
 
 #define DIR_FILE_LOCK ".lock"
 #define DIR_FILE_META "meta.properties"
@@ -69,6 +69,21 @@ struct dir_start {
 };
 int dir_start_run(struct dir_start *s, struct kb_fs *fs);
 void dir_start_release(struct dir_start *s);
+/* Set s->reason unless it is set. Returns error. */
+int dir_start_fail(struct dir_start *s, int error, const char *what);
+/* kb_fs_read_all of a file in the directory. */
+int dir_start_read(struct dir_start *s, struct kb_fs *fs, const char *name, size_t size_max,
+                   struct kb_buf *ret);
+enum { DIR_SMALL_FILE_MAX = 4096 };
+
+/* 0 if the directory is Kvorum's, unused or missing; else an error and s->reason. Only reads. */
+int dir_inspect_owner(struct dir_start *s, struct kb_fs *fs);
+/* Fill logs, leftovers and strays, and check all format versions. Needs s->state. Only reads. */
+int dir_inspect_contents(struct dir_start *s, struct kb_fs *fs);
+
+/* Remove the broker's files from a log's directory, then the directory if it is empty, or the
+ * symbolic link that stands for it. Nothing is synced. -KB_ENOENT: it does not exist. */
+int dir_log_remove(struct kb_fs *fs, const char *path);
 
 /* Of the files in a log's directory; for people, so what cannot be looked at counts as nothing. */
 uint64_t dir_log_bytes(struct kb_fs *fs, const char *path);

@@ -8,8 +8,6 @@
 /* The start of a data directory, as one job. Each step leaves a state from which the next start
  * goes on, so a crash anywhere between is harmless. */
 
-enum { SMALL_FILE_MAX = 4096 };
-
 const char *dir_mark_file(enum log_dir_mark mark)
 {
     static const char *const names[LOG_DIR_MARK_COUNT_] = {
@@ -26,9 +24,8 @@ char *dir_join(const char *dir, const char *name)
     return kb_asprintf("%s/%s", dir, name);
 }
 
-/* The bytes of a file in the directory; caller releases. */
-static int read_small(struct dir_start *s, struct kb_fs *fs, const char *name, size_t size_max,
-                      struct kb_buf *ret)
+int dir_start_read(struct dir_start *s, struct kb_fs *fs, const char *name, size_t size_max,
+                   struct kb_buf *ret)
 {
     char *path = dir_join(s->path, name);
     int r = kb_fs_read_all(fs, path, size_max, ret);
@@ -36,7 +33,7 @@ static int read_small(struct dir_start *s, struct kb_fs *fs, const char *name, s
     return r;
 }
 
-static int fail(struct dir_start *s, int error, const char *what)
+int dir_start_fail(struct dir_start *s, int error, const char *what)
 {
     if (s->reason == NULL)
         s->reason = kb_asprintf("%s: %s (%s)", s->path, what, kb_err_text(error));
@@ -49,13 +46,13 @@ static int lock(struct dir_start *s, struct kb_fs *fs)
 {
     int r = kb_fs_mkdirs(fs, s->path);
     if (r < 0)
-        return fail(s, r, "the data directory cannot be made");
+        return dir_start_fail(s, r, "the data directory cannot be made");
     char *path = dir_join(s->path, DIR_FILE_LOCK);
     r = kb_fs_lock(fs, path);
     (void)kb_free(path);
     if (r == -KB_EBUSY)
-        return fail(s, r, "another broker uses this data directory");
-    return r < 0 ? fail(s, r, "the data directory cannot be locked") : 0;
+        return dir_start_fail(s, r, "another broker uses this data directory");
+    return r < 0 ? dir_start_fail(s, r, "the data directory cannot be locked") : 0;
 }
 
 /* Rule 8.5: whatever happens from here on, this life is not clean until it says so itself. */
@@ -63,11 +60,11 @@ static int take_marker(struct dir_start *s, struct kb_fs *fs)
 {
     struct kb_buf text = {0};
     s->clean_broker_epoch = -1;
-    int r = read_small(s, fs, DIR_FILE_MARKER, SMALL_FILE_MAX, &text);
+    int r = dir_start_read(s, fs, DIR_FILE_MARKER, DIR_SMALL_FILE_MAX, &text);
     if (r == -KB_ENOENT)
         return 0;
     if (r < 0)
-        return fail(s, r, "the clean shutdown marker cannot be read");
+        return dir_start_fail(s, r, "the clean shutdown marker cannot be read");
     int parsed = dir_marker_parse(kb_view_of(text.data, text.size), &s->clean_broker_epoch);
     kb_buf_release(&text);
     char *path = dir_join(s->path, DIR_FILE_MARKER);
@@ -76,7 +73,7 @@ static int take_marker(struct dir_start *s, struct kb_fs *fs)
     if (r == 0)
         r = kb_fs_sync_dir(fs, s->path);
     if (r < 0)
-        return fail(s, r, "the clean shutdown marker cannot be removed");
+        return dir_start_fail(s, r, "the clean shutdown marker cannot be removed");
     s->clean = parsed == 0; /* a damaged marker proves nothing */
     return 0;
 }
@@ -99,57 +96,7 @@ static int sync_names(struct dir_start *s, struct kb_fs *fs)
     if (r == -KB_EPERM) /* a parent this user may not read was not written by it either */
         r = 0;
     (void)kb_free(parent);
-    return r < 0 ? fail(s, r, "the data directory cannot be synced") : 0;
-}
-
-static bool ends_with(const char *name, const char *suffix)
-{
-    size_t a = strlen(name);
-    size_t b = strlen(suffix);
-    return a > b && strcmp(name + a - b, suffix) == 0;
-}
-
-static int list_entry(void *arg, const char *name, enum kb_fs_type type)
-{
-    struct dir_start *s = arg;
-    size_t topic_size = 0;
-    int32_t partition = -1;
-    if (type != KB_FS_DIR)
-        return 0;
-    if (ends_with(name, DIR_SUFFIX_DELETE)) {
-        kb_array_reserve(s->leftovers, s->leftover_count, s->leftover_capacity);
-        s->leftovers[s->leftover_count++] = kb_strdup(name);
-    } else if (ends_with(name, DIR_SUFFIX_STRAY)) {
-        kb_array_reserve(s->strays, s->stray_count, s->stray_capacity);
-        s->strays[s->stray_count++] = dir_join(s->path, name);
-    } else if (dir_log_name_parse(name, &topic_size, &partition)) {
-        kb_array_reserve(s->logs, s->log_count, s->log_capacity);
-        s->logs[s->log_count++] = (struct dir_start_log){
-            .topic = kb_strndup(name, topic_size),
-            .partition = partition,
-        };
-    }
-    return 0;
-}
-
-static int list_logs(struct dir_start *s, struct kb_fs *fs)
-{
-    int r = kb_fs_list(fs, s->path, list_entry, s);
-    if (r < 0)
-        return fail(s, r, "the data directory cannot be listed");
-    for (size_t i = 0; i < s->log_count; i++) {
-        struct dir_start_log *log = &s->logs[i];
-        struct kb_buf text = {0};
-        char *name = kb_asprintf("%s-%d/partition.metadata", log->topic, log->partition);
-        r = read_small(s, fs, name, SMALL_FILE_MAX, &text);
-        (void)kb_free(name);
-        if (r < 0 && r != -KB_ENOENT && r != -KB_ETOOBIG) /* without its id it would be set aside */
-            return fail(s, r, "a log's partition.metadata cannot be read");
-        if (r == 0)
-            (void)dir_partition_metadata_parse(kb_view_of(text.data, text.size), &log->topic_id);
-        kb_buf_release(&text);
-    }
-    return 0;
+    return r < 0 ? dir_start_fail(s, r, "the data directory cannot be synced") : 0;
 }
 
 static int replace_text(struct dir_start *s, struct kb_fs *fs, const char *name,
@@ -176,7 +123,7 @@ static int format(struct dir_start *s, struct kb_fs *fs)
         dir_meta_format(&s->meta, &text);
         r = replace_text(s, fs, DIR_FILE_META, &text);
     }
-    return r < 0 ? fail(s, r, "the data directory cannot be formatted") : 0;
+    return r < 0 ? dir_start_fail(s, r, "the data directory cannot be formatted") : 0;
 }
 
 /* meta.properties has no checksum; kvorum.state has, and a copy of it. Row 42: what contradicts the
@@ -187,7 +134,7 @@ static int repair_meta(struct dir_start *s, struct kb_fs *fs)
     s->meta = s->state.meta;
     dir_meta_format(&s->meta, &text);
     int r = replace_text(s, fs, DIR_FILE_META, &text);
-    return r < 0 ? fail(s, r, "meta.properties cannot be repaired") : 0;
+    return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be repaired") : 0;
 }
 
 /* A cluster id that only one of them has was being written. */
@@ -228,14 +175,13 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
 {
     struct kb_buf text = {0};
     bool copy = s->state.meta.node_id >= 0;
-    int r = read_small(s, fs, DIR_FILE_META, SMALL_FILE_MAX, &text);
+    int r = dir_start_read(s, fs, DIR_FILE_META, DIR_SMALL_FILE_MAX, &text);
     if (r == -KB_ENOENT && s->log_count == 0)
         return format(s, fs);
     if (r == 0)
         r = dir_meta_parse(kb_view_of(text.data, text.size), &s->meta);
     kb_buf_release(&text);
-    /* Another version beside a kvorum.state of ours is a turned bit: who writes another one writes
-     * that file, too. */
+    /* dir_inspect_contents has refused a newer version, so any other one is corruption. */
     if (copy && (r == -KB_ENOENT || r == -KB_ECORRUPT || r == -KB_ETOOBIG ||
                  r == -KB_EUNSUPPORTED || (r == 0 && meta_contradicts(&s->meta, &s->state.meta)))) {
         s->repaired = r < 0 || !lacks_only_cluster_id(&s->meta, &s->state.meta);
@@ -244,22 +190,22 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
     if (s->reason != NULL)
         return r;
     if (r == -KB_ENOENT)
-        return fail(s, -KB_ECORRUPT,
-                    "there are logs but no meta.properties: restore that file, "
-                    "or empty the directory to start it anew");
+        return dir_start_fail(s, -KB_ECORRUPT,
+                              "there are logs but no meta.properties: restore that file, "
+                              "or empty the directory to start it anew");
     if (r == -KB_EUNSUPPORTED)
-        return fail(s, r, "meta.properties has another version than 1");
+        return dir_start_fail(s, r, "meta.properties has another version than 1");
     if (r == -KB_ECORRUPT)
-        return fail(s, r, "meta.properties is damaged");
-    return r < 0 ? fail(s, r, "meta.properties cannot be read") : check_meta(s);
+        return dir_start_fail(s, r, "meta.properties is damaged");
+    return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be read") : check_meta(s);
 }
 
 static int load_state(struct dir_start *s, struct kb_fs *fs)
 {
     struct kb_buf text = {0};
-    int r = read_small(s, fs, DIR_FILE_STATE, SMALL_FILE_MAX, &text);
+    int r = dir_start_read(s, fs, DIR_FILE_STATE, DIR_SMALL_FILE_MAX, &text);
     if (r < 0 && r != -KB_ENOENT && r != -KB_ETOOBIG)
-        return fail(s, r, "kvorum.state cannot be read");
+        return dir_start_fail(s, r, "kvorum.state cannot be read");
     if (r == 0)
         r = dir_state_parse(kb_view_of(text.data, text.size), &s->state);
     kb_buf_release(&text);
@@ -280,7 +226,7 @@ static int forget_gaps(struct dir_start *s, struct kb_fs *fs)
         struct kb_buf text = {0};
         char *name = kb_asprintf("%s-%d/partition.metadata", s->logs[i].topic,
                                  s->logs[i].partition);
-        if (read_small(s, fs, name, SMALL_FILE_MAX, &text) == 0) {
+        if (dir_start_read(s, fs, name, DIR_SMALL_FILE_MAX, &text) == 0) {
             const char *p = memmem(text.data, text.size, "\ngaps_below: ", 13);
             if (p != NULL) {
                 text.size = (size_t)(p - (const char *)text.data);
@@ -290,7 +236,7 @@ static int forget_gaps(struct dir_start *s, struct kb_fs *fs)
         kb_buf_release(&text);
         (void)kb_free(name);
     }
-    return r < 0 ? fail(s, r, "partition.metadata cannot be written") : 0;
+    return r < 0 ? dir_start_fail(s, r, "partition.metadata cannot be written") : 0;
 }
 
 struct mark_walk {
@@ -318,7 +264,7 @@ static int load_marks(struct dir_start *s, struct kb_fs *fs)
     for (int mark = 0; mark < LOG_DIR_MARK_COUNT_; mark++) {
         struct mark_walk w = {.start = s, .mark = (enum log_dir_mark)mark};
         struct kb_buf text = {0};
-        int r = read_small(s, fs, dir_mark_file(w.mark), DIR_TEXT_BYTES_MAX, &text);
+        int r = dir_start_read(s, fs, dir_mark_file(w.mark), DIR_TEXT_BYTES_MAX, &text);
         if (r == -KB_ECRASHED)
             return r;
         if (r == 0)
@@ -332,10 +278,10 @@ static int sweep(struct dir_start *s, struct kb_fs *fs)
 {
     for (size_t i = 0; i < s->leftover_count; i++) {
         char *path = dir_join(s->path, s->leftovers[i]);
-        int r = kb_fs_remove_tree(fs, path);
+        int r = dir_log_remove(fs, path);
         (void)kb_free(path);
         if (r < 0)
-            return fail(s, r, "a deleted log cannot be removed");
+            return dir_start_fail(s, r, "a deleted log cannot be removed");
     }
     return 0;
 }
@@ -427,20 +373,22 @@ static int check_reserve(struct dir_start *s, struct kb_fs *fs)
     (void)kb_free(path);
     s->reserve_present = r == 0 && s->reserve_bytes != 0;
     /* A full disk is a state, not a failure (9.3). */
-    return r < 0 && r != -KB_ENOSPC ? fail(s, r, "the reserve file cannot be made") : 0;
+    return r < 0 && r != -KB_ENOSPC ? dir_start_fail(s, r, "the reserve file cannot be made") : 0;
 }
 
 /* ---- all of it ---- */
 
 int dir_start_run(struct dir_start *s, struct kb_fs *fs)
 {
-    int r = lock(s, fs);
+    int r = dir_inspect_owner(s, fs); /* before the lock, which creates a file */
     if (r == 0)
-        r = list_logs(s, fs);
-    if (r == 0) { /* early: they may be why the rest finds no space */
-        tell_strays(s, fs);
+        r = lock(s, fs);
+    if (r == 0)
         r = load_state(s, fs);
-    }
+    if (r == 0)
+        r = dir_inspect_contents(s, fs);
+    if (r == 0) /* early: they may be why the rest finds no space */
+        tell_strays(s, fs);
     if (r == 0)
         r = load_meta(s, fs);
     if (r == 0) /* a refused start leaves what it refused as it was */

@@ -297,11 +297,28 @@ bool dir_log_name_parse(const char *name, size_t *ret_topic_size, int32_t *ret_p
     return true;
 }
 
+enum { NAME_MAX_ = 255, HEX = 32 };
+
 char *dir_log_name_aside(const char *name, uint64_t random, const char *suffix)
 {
-    enum { NAME_MAX_ = 255, HEX = 32 };
     size_t keep = NAME_MAX_ - 1 - HEX - strlen(suffix);
     if (strlen(name) < keep)
         keep = strlen(name);
     return kb_asprintf("%.*s.%032llx%s", (int)keep, name, (unsigned long long)random, suffix);
+}
+
+bool dir_log_name_is_aside(const char *name, const char *suffix)
+{
+    const char *dot = strrchr(name, '.');
+    size_t topic_size = 0;
+    int32_t partition = -1;
+    if (dot == NULL || strspn(dot + 1, "0123456789abcdef") != HEX ||
+        strcmp(dot + 1 + HEX, suffix) != 0)
+        return false;
+    /* A name of the greatest length may have lost its partition number. */
+    char *log = kb_asprintf("%.*s%s", (int)(dot - name), name,
+                            strlen(name) == NAME_MAX_ ? "-0" : "");
+    bool valid = dir_log_name_parse(log, &topic_size, &partition);
+    (void)kb_free(log);
+    return valid;
 }

@@ -53,5 +53,7 @@ void dir_checkpoint_line(struct kb_buf *b, const char *topic, int32_t partition,
 bool dir_log_name_parse(const char *name, size_t *ret_topic_size, int32_t *ret_partition);
 /* NAME.<hex><suffix> within the 255 bytes of a file name. New string. */
 char *dir_log_name_aside(const char *name, uint64_t random, const char *suffix);
+/* Is this a name that dir_log_name_aside makes with this suffix? */
+bool dir_log_name_is_aside(const char *name, const char *suffix);
 
 #endif

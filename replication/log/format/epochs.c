@@ -5,7 +5,6 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"
-#include "replication/log/log.h"
 
 void log_epochs_release(struct log_epochs *e)
 {

@@ -11,3 +11,5 @@ foreach name : ['cut', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'reco
 endforeach
 test('log_compact', executable('test_log_compact', 'test_compact.c', 'compact_kit.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+test('log_owner', executable('test_log_owner', 'test_owner.c',
+  dependencies: [log_dep, srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')

@@ -351,6 +351,7 @@ START_TEST(open__reads_kafkas_meta_properties)
 {
     struct life l;
     life_init(&l, 5);
+    sim_disk_put(sim_host_disk(l.host), ROOT "/" LOG_DIR_FILE_FOUNDING, "", 0);
     static const char text[] = "#\n#Mon Nov 23 11:20:11 UTC 2026\r\ncluster.id=kraft\nversion=1\n"
                                "directory.id=AAAAAAAAQACAAAAAAAAAAQ\nnode.id=1\n";
     sim_disk_put(sim_host_disk(l.host), ROOT "/meta.properties", text, sizeof(text) - 1);
@@ -533,7 +534,6 @@ START_TEST(open__garbled_checkpoints_count_as_none)
 {
     static const char *const texts[] = {"",
                                         "0\n",
-                                        "1\n0\n",
                                         "0\n1\n",
                                         "0\n2\norders 0 5\n",
                                         "0\n1\norders 0 5\nmore 0 1\n",
@@ -564,8 +564,8 @@ START_TEST(open__lists_logs_and_sweeps_the_deleted)
     ck_assert(life_open(&l));
     life_end(&l, true);
     put_log(&l, "a-b-7");
-    put_log(&l, "x-1.0123-delete");
-    put_log(&l, "y-1.0123-stray");
+    put_log(&l, "x-1.00000000000000000123456789abcdef-delete");
+    put_log(&l, "y-1.00000000000000000123456789abcdef-stray");
     put_log(&l, "z-01");
     put_log(&l, "no number-");
     ck_assert(life_open(&l));
@@ -574,8 +574,8 @@ START_TEST(open__lists_logs_and_sweeps_the_deleted)
     char text[KB_UUID_TEXT_SIZE];
     kb_uuid_format(&l.first_topic, text);
     ck_assert_str_eq(text, "AAAAAAAAQACAAAAAAAAAAQ");
-    ck_assert(!exists(&l, "x-1.0123-delete"));
-    ck_assert(exists(&l, "y-1.0123-stray"));
+    ck_assert(!exists(&l, "x-1.00000000000000000123456789abcdef-delete"));
+    ck_assert(exists(&l, "y-1.00000000000000000123456789abcdef-stray"));
     life_release(&l);
 }
 END_TEST

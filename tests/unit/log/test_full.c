@@ -346,7 +346,8 @@ START_TEST(set_aside__is_told_with_its_size_and_at_each_start)
     sim_env_kill(l.env);
     (void)log_dir_free(dir);
     lw_restart(&l);
-    sim_disk_put(d, "/data/other-1.0123-stray/00000000000000000000.log", "more", 4);
+    sim_disk_put(d, "/data/other-1.00000000000000000123456789abcdef-stray/00000000000000000000.log",
+                 "more", 4);
     dir = log_dir_open(sim_env_kb(l.env), &options, on_dir_open, &l);
     ck_assert_int_eq(lw_wait_done(&l), 0);
     must_tell(&lines, "event=logs_aside dirs=/data/*-stray count=2 bytes=12 ");

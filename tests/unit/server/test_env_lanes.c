@@ -467,12 +467,13 @@ static int fs_calls(struct kb_job *job, struct kb_fs *fs)
     char *twin = kb_asprintf("%s/x/y/twin", j->path);
     ok = ok && kb_fs_link(fs, file, twin) == 0 && kb_fs_link(fs, file, twin) == -KB_EEXIST &&
          kb_fs_unlink(fs, file) == 0 && kb_fs_stat(fs, twin, &st) == 0 && st.size == 3 &&
-         kb_fs_link(fs, file, twin) == -KB_ENOENT;
+         kb_fs_link(fs, file, twin) == -KB_ENOENT && kb_fs_rmdir(fs, sub) == -KB_EEXIST &&
+         kb_fs_unlink(fs, twin) == 0;
     (void)kb_free(twin);
     kb_buf_release(&content);
     char *top = kb_asprintf("%s/x", j->path);
-    ok = ok && kb_fs_remove_tree(fs, top) == 0 && kb_fs_stat(fs, top, &st) == 0 &&
-         st.type == KB_FS_NONE;
+    ok = ok && kb_fs_rmdir(fs, sub) == 0 && kb_fs_rmdir(fs, top) == 0 &&
+         kb_fs_stat(fs, top, &st) == 0 && st.type == KB_FS_NONE;
     (void)kb_free(top);
     (void)kb_free(sub);
     (void)kb_free(file);
