@@ -39,8 +39,7 @@ static void add_default(struct node_config *n, const char *name, char *value)
                                                                                value};
 }
 
-/* A time that Kafka takes under several names; the finest unit wins. A negative one is no limit and
- * stays as it is. */
+/* A time that Kafka takes under several names; the finest unit wins. A negative one is no limit. */
 static void add_time(const struct srv_config *c, struct node_config *n, const char *topic_name,
                      const char *ms_key, const char *minutes_key, const char *hours_key)
 {
@@ -54,7 +53,7 @@ static void add_time(const struct srv_config *c, struct node_config *n, const ch
     if (!srv_config_is_set(c, key))
         return;
     int64_t v = srv_config_int(c, key);
-    add_default(n, topic_name, kb_asprintf("%lld", (long long)(v < 0 ? v : v * factor)));
+    add_default(n, topic_name, kb_asprintf("%lld", (long long)(v < 0 ? -1 : v * factor)));
 }
 
 static void copy_topic_defaults(const struct srv_config *c, struct node_config *n)
@@ -94,7 +93,7 @@ static void copy_lines(const struct srv_config *c, struct node_config *n)
                                                 .default_value = keys[i].default_value,
                                                 .doc = keys[i].doc,
                                                 .type = types[keys[i].type]};
-        if (srv_config_is_set(c, keys[i].name))
+        if (c->values[i].text != NULL) /* set, or derived from other settings */
             n->lines[i].value = kb_strdup(srv_config_text(c, keys[i].name));
     }
 }

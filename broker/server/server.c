@@ -233,6 +233,7 @@ static void on_started(void *arg, int result, const char *reason)
         srv_env_stop(p->env);
         return;
     }
+    srv_config_mark_directory(p->config);
     struct kb_buf listeners = {0};
     for (size_t i = 0; i < p->config->listeners_count; i++) {
         const struct srv_listener_setting *l = &p->config->listeners[i];
@@ -319,7 +320,8 @@ static int report(const struct srv_config *c)
 static int main_with(struct srv_config *c, int argc, char *const *argv, char *const *environment,
                      const struct srv_service *service, void *arg)
 {
-    srv_config_load_args(c, argc, argv);
+    static const struct srv_host this_machine = {.root = ""};
+    srv_config_load(c, &this_machine, argc, argv, environment);
     if (c->help && c->errors_count == 0) {
         struct kb_buf text = {0};
         srv_config_usage(&text);
@@ -327,9 +329,6 @@ static int main_with(struct srv_config *c, int argc, char *const *argv, char *co
         kb_buf_release(&text);
         return 0;
     }
-    srv_config_load_env(c, environment);
-    if (c->file != NULL)
-        srv_config_load_file(c, c->file);
     srv_config_finish(c);
     int status = report(c);
     if (status != 0 || c->check_only)

@@ -1,17 +1,16 @@
 #include "broker/server/config/config.h"
 
-#include <ctype.h>
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/server/config/config_steps.h"
 #include "proto/base/assert.h"
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 
 #define UNKNOWN_KEYS_NAMED 20
+#define OTHER_KEYS_MAX 2000
 
 static const char *const source_names[] = {
     [SRV_FROM_DEFAULT] = "default",
@@ -31,6 +30,20 @@ void srv_config_init(struct srv_config *c)
     *c = (struct srv_config){0};
     (void)srv_keys(&n);
     c->values = kb_new_array(struct srv_config_value, n);
+    c->v1_values = kb_new_array(struct srv_config_value, n);
+}
+
+/* Takes the strings of next. */
+static void value_replace(struct srv_config_value *v, struct srv_config_value next)
+{
+    (void)kb_free(v->text);
+    (void)kb_free(v->where);
+    *v = next;
+}
+
+static void value_release(struct srv_config_value *v)
+{
+    value_replace(v, (struct srv_config_value){0});
 }
 
 static void strings_free(char **list, size_t count)
@@ -45,12 +58,22 @@ void srv_config_release(struct srv_config *c)
     size_t n = 0;
     (void)srv_keys(&n);
     for (size_t i = 0; i < n && c->values != NULL; i++) {
-        (void)kb_free(c->values[i].text);
-        (void)kb_free(c->values[i].where);
+        value_release(&c->values[i]);
+        value_release(&c->v1_values[i]);
     }
+    (void)kb_free(c->v1_values);
     (void)kb_free(c->values);
     (void)kb_free(c->file);
-    strings_free(c->ignored, c->ignored_count);
+    for (size_t i = 0; i < c->others_count; i++) {
+        (void)kb_free(c->others[i].key);
+        value_release(&c->others[i].value);
+    }
+    (void)kb_free(c->others);
+    for (size_t i = 0; i < c->topics_count; i++) {
+        (void)kb_free(c->topics[i].name);
+        (void)kb_free(c->topics[i].cleanup_policy);
+    }
+    (void)kb_free(c->topics);
     strings_free(c->errors, c->errors_count);
     strings_free(c->warnings, c->warnings_count);
     for (size_t i = 0; i < c->listeners_count; i++) {
@@ -67,7 +90,9 @@ void srv_config_release(struct srv_config *c)
 
 /* ---- problems ---- */
 
-static char *sentence(const char *format, va_list args)
+/* Bytes outside printable ASCII are escaped: they could control the terminal, and an invisible
+ * character is often the cause of the problem. Double quotes are replaced by `quote`. */
+static char *sentence(char quote, const char *format, va_list args)
 {
     va_list copy;
     va_copy(copy, args);
@@ -76,6 +101,17 @@ static char *sentence(const char *format, va_list args)
     KB_ASSERT(size >= 0);
     char *text = kb_alloc((size_t)size + 1);
     (void)vsnprintf(text, (size_t)size + 1, format, args);
+    struct kb_buf safe = {0};
+    for (const char *at = text; *at != '\0'; at++) {
+        unsigned char byte = (unsigned char)*at;
+        if (byte < ' ' || byte > '~')
+            kb_buf_printf(&safe, "\\x%02x", byte);
+        else
+            kb_buf_append(&safe, byte == '"' ? &quote : at, 1);
+    }
+    (void)kb_free(text);
+    text = kb_strndup((const char *)safe.data, safe.size);
+    kb_buf_release(&safe);
     return text;
 }
 
@@ -84,7 +120,7 @@ void srv_config_error(struct srv_config *c, const char *format, ...)
     va_list args;
     va_start(args, format);
     kb_array_reserve(c->errors, c->errors_count, c->errors_capacity);
-    c->errors[c->errors_count++] = sentence(format, args);
+    c->errors[c->errors_count++] = sentence('"', format, args);
     va_end(args);
 }
 
@@ -93,47 +129,129 @@ void srv_config_warn(struct srv_config *c, const char *format, ...)
     va_list args;
     va_start(args, format);
     kb_array_reserve(c->warnings, c->warnings_count, c->warnings_capacity);
-    c->warnings[c->warnings_count++] = sentence(format, args);
+    c->warnings[c->warnings_count++] = sentence('\'', format, args); /* a quoted log field */
     va_end(args);
 }
 
 /* ---- values ---- */
 
-static void note_ignored(struct srv_config *c, const char *key)
+static struct srv_config_value *find_other(const struct srv_config *c, const char *key)
 {
-    for (size_t i = 0; i < c->ignored_count; i++) {
-        if (strcmp(c->ignored[i], key) == 0)
-            return;
+    for (size_t i = 0; i < c->others_count; i++) {
+        if (strcmp(c->others[i].key, key) == 0)
+            return &c->others[i].value;
     }
-    kb_array_reserve(c->ignored, c->ignored_count, c->ignored_capacity);
-    c->ignored[c->ignored_count++] = kb_strdup(key);
+    return NULL;
+}
+
+const struct srv_config_value *srv_config_other(const struct srv_config *c, const char *key)
+{
+    return find_other(c, key);
+}
+
+static struct srv_config_value *add_other(struct srv_config *c, const char *key)
+{
+    struct srv_config_value *v = find_other(c, key);
+    if (v != NULL || c->others_count > OTHER_KEYS_MAX)
+        return v;
+    if (c->others_count == OTHER_KEYS_MAX)
+        srv_config_error(c, "more than %d keys without effect are set. Remove them",
+                         OTHER_KEYS_MAX);
+    kb_array_reserve(c->others, c->others_count, c->others_capacity);
+    c->others[c->others_count] = (struct srv_other_setting){.key = kb_strdup(key)};
+    return &c->others[c->others_count++].value;
+}
+
+static bool asks_for_security(const char *value)
+{
+    return strstr(value, ":SSL") != NULL || strstr(value, "SSL://") != NULL ||
+           strstr(value, "SASL_") != NULL || strstr(value, "Authorizer") != NULL;
+}
+
+/* Ignoring a misspelt key must not open a secured listener or split a cluster. */
+static bool is_harmful_typo(const char *nearest, const char *value)
+{
+    if (srv_is_choice("controller.quorum.voters|controller.quorum.bootstrap.servers", nearest,
+                      strlen(nearest)))
+        return strchr(value, ',') != NULL;
+    return srv_is_choice("listeners|advertised.listeners|listener.security.protocol.map|authorizer."
+                         "class.name",
+                         nearest, strlen(nearest)) &&
+           asks_for_security(value);
+}
+
+static void note_unknown(struct srv_config *c, const char *key, const char *value,
+                         const char *where)
+{
+    if (++c->unknown_count > UNKNOWN_KEYS_NAMED)
+        return;
+    const char *nearest = srv_key_nearest(key);
+    if (nearest == NULL)
+        srv_config_warn(c, "%s: unknown key %s is ignored", where, key);
+    else if (is_harmful_typo(nearest, value))
+        srv_config_error(
+            c,
+            "%s: unknown key %s looks like %s, which is not safe to ignore. Correct or remove it",
+            where, key, nearest);
+    else
+        srv_config_warn(c, "%s: unknown key %s is ignored. Did you mean %s?", where, key, nearest);
+}
+
+/* The order of variables is arbitrary, so two that disagree are always reported. */
+static void note_conflict(struct srv_config *c, const char *key,
+                          const struct srv_config_value *winner,
+                          const struct srv_config_value *loser)
+{
+    if (winner->source != SRV_FROM_ENVIRONMENT || loser->source != SRV_FROM_ENVIRONMENT ||
+        strcmp(winner->text, loser->text) == 0)
+        return;
+    if (asks_for_security(loser->text))
+        srv_config_error(c, "%s and %s set %s to different values. Remove one", winner->where,
+                         loser->where, key);
+    else
+        srv_config_warn(c, "%s and %s set %s to different values; the first is used", winner->where,
+                        loser->where, key);
+}
+
+/* Every value of every source passes through here. */
+static void store(struct srv_config *c, const char *key, const char *value,
+                  enum srv_config_source source, const char *where, bool v2)
+{
+    struct srv_config_value *v = NULL;
+    int index = srv_key_find(key);
+    if (index >= 0)
+        v = &c->values[index];
+    else if (srv_refused_key_find(key) != NULL || srv_ignored_key_find(key) != NULL)
+        v = add_other(c, key);
+    else
+        note_unknown(c, key, value, where);
+    if (v == NULL)
+        return;
+    c->anything_set = c->anything_set || index >= 0;
+    struct srv_config_value next = {srv_trimmed(value, strlen(value)), source, kb_strdup(where),
+                                    v2};
+    bool wins = source > v->source || (source == v->source && (v->v2 || !v2));
+    note_conflict(c, key, wins ? &next : v, wins ? v : &next);
+    if (wins)
+        value_replace(v, next);
+    else
+        value_release(&next);
 }
 
 void srv_config_set(struct srv_config *c, const char *key, const char *value,
                     enum srv_config_source source, const char *where)
 {
     int index = srv_key_find(key);
-    if (index < 0) {
-        const struct srv_ignored_key *ignored = srv_ignored_key_find(key);
-        if (ignored != NULL) {
-            note_ignored(c, ignored->name);
-            return;
-        }
-        if (++c->unknown_count > UNKNOWN_KEYS_NAMED)
-            return;
-        const char *nearest = srv_key_nearest(key);
-        srv_config_warn(c, "%s: unknown key %s is ignored%s%s%s", where, key,
-                        nearest != NULL ? ". Did you mean " : "", nearest != NULL ? nearest : "",
-                        nearest != NULL ? "?" : "");
-        return;
-    }
-    c->anything_set = true;
-    struct srv_config_value *v = &c->values[index];
-    if (v->text != NULL && v->source > source)
-        return;
-    (void)kb_free(v->text);
-    (void)kb_free(v->where);
-    *v = (struct srv_config_value){kb_strdup(value), source, kb_strdup(where)};
+    if (index >= 0 && source >= c->v1_values[index].source)
+        value_replace(&c->v1_values[index],
+                      (struct srv_config_value){kb_strdup(value), source, kb_strdup(where), false});
+    store(c, key, value, source, where, false);
+}
+
+void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
+                       enum srv_config_source source, const char *where)
+{
+    store(c, key, value, source, where, true);
 }
 
 static int index_of(const char *key)
@@ -141,6 +259,29 @@ static int index_of(const char *key)
     int index = srv_key_find(key);
     KB_ASSERT(index >= 0);
     return index;
+}
+
+void srv_config_derive(struct srv_config *c, const char *key, const char *value)
+{
+    value_replace(&c->values[index_of(key)],
+                  (struct srv_config_value){.text = value != NULL ? kb_strdup(value) : NULL});
+}
+
+void srv_config_derive_int(struct srv_config *c, const char *key, int64_t value)
+{
+    value_replace(&c->values[index_of(key)],
+                  (struct srv_config_value){.text = kb_asprintf("%lld", (long long)value)});
+}
+
+const struct srv_config_value *srv_config_value(const struct srv_config *c, const char *key)
+{
+    return &c->values[index_of(key)];
+}
+
+bool srv_config_has(const struct srv_config *c, const char *key)
+{
+    const char *text = c->values[index_of(key)].text;
+    return text != NULL && *text != '\0';
 }
 
 const char *srv_config_text(const struct srv_config *c, const char *key)
@@ -153,7 +294,7 @@ const char *srv_config_text(const struct srv_config *c, const char *key)
 
 bool srv_config_is_set(const struct srv_config *c, const char *key)
 {
-    return c->values[index_of(key)].text != NULL;
+    return c->values[index_of(key)].source != SRV_FROM_DEFAULT;
 }
 
 int64_t srv_config_int(const struct srv_config *c, const char *key)
@@ -171,7 +312,7 @@ bool srv_config_bool(const struct srv_config *c, const char *key)
 void srv_config_explain_source(const struct srv_config *c, const char *key, struct kb_buf *to)
 {
     const struct srv_config_value *v = &c->values[index_of(key)];
-    if (v->text == NULL)
+    if (v->source == SRV_FROM_DEFAULT)
         kb_buf_append_str(to, "default");
     else
         kb_buf_printf(to, "%s %s", srv_config_source_name(v->source), v->where);
@@ -179,163 +320,46 @@ void srv_config_explain_source(const struct srv_config *c, const char *key, stru
     to->size--;
 }
 
-/* ---- checks of single values ---- */
+/* ---- the pipeline ---- */
 
-static bool choice_fits(const char *choices, const char *item, size_t size)
+static void warn_of_unused_keys(struct srv_config *c)
 {
-    for (const char *at = choices; at != NULL && *at != '\0';) {
-        size_t n = strcspn(at, "|");
-        if (n == size && strncmp(at, item, n) == 0)
-            return true;
-        at += n;
-        at += *at == '|';
-    }
-    return false;
-}
-
-static bool items_fit(const struct srv_key *key, const char *text)
-{
-    if (key->choices == NULL)
-        return true;
-    if (key->type == SRV_KEY_STRING)
-        return choice_fits(key->choices, text, strlen(text));
-    for (const char *at = text; *at != '\0';) {
-        at += strspn(at, " ,");
-        size_t n = strcspn(at, ",");
-        while (n > 0 && at[n - 1] == ' ')
-            n--;
-        if (n > 0 && !choice_fits(key->choices, at, n))
-            return false;
-        at += strcspn(at, ",");
-    }
-    return true;
-}
-
-static bool parse_int(const char *text, int64_t *ret)
-{
-    char *end = NULL;
-    if (*text == '\0' || isspace((unsigned char)*text))
-        return false;
-    errno = 0;
-    long long v = strtoll(text, &end, 10);
-    *ret = v;
-    return errno == 0 && *end == '\0';
-}
-
-static void check_number(struct srv_config *c, const struct srv_key *key, const char *text,
-                         const char *where)
-{
-    int64_t v = 0;
-    if (!parse_int(text, &v))
-        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"", where, key->name, text);
-    else if (v < key->min || v > key->max)
-        srv_config_error(c, "%s: %s is %lld but must be from %lld to %lld", where, key->name,
-                         (long long)v, (long long)key->min, (long long)key->max);
-}
-
-static void check_value(struct srv_config *c, const struct srv_key *key,
-                        const struct srv_config_value *v)
-{
-    char *end = NULL;
-    switch (key->type) {
-    case SRV_KEY_INT:
-    case SRV_KEY_LONG:
-        check_number(c, key, v->text, v->where);
-        break;
-    case SRV_KEY_BOOL:
-        if (strcasecmp(v->text, "true") != 0 && strcasecmp(v->text, "false") != 0)
-            srv_config_error(c, "%s: %s must be true or false, not \"%s\"", v->where, key->name,
-                             v->text);
-        break;
-    case SRV_KEY_DOUBLE: {
-        double d = strtod(v->text, &end);
-        if (end == v->text || *end != '\0' || !(d >= 0 && d <= 1))
-            srv_config_error(c, "%s: %s must be a number from 0 to 1, not \"%s\"", v->where,
-                             key->name, v->text);
-        break;
-    }
-    case SRV_KEY_STRING:
-    case SRV_KEY_LIST:
-        if (!items_fit(key, v->text))
-            srv_config_error(c, "%s: %s is \"%s\" but must be of: %s", v->where, key->name, v->text,
-                             key->choices);
-        break;
-    }
-}
-
-/* ---- checks over several values ---- */
-
-static void finish_directory(struct srv_config *c)
-{
-    const char *dirs = srv_config_text(c, "log.dirs");
-    if (!srv_config_is_set(c, "log.dirs") && srv_config_is_set(c, "log.dir"))
-        dirs = srv_config_text(c, "log.dir");
-    c->log_dir = dirs;
-    if (strchr(dirs, ',') != NULL)
-        srv_config_error(c,
-                         "log.dirs names several directories (%s), and this broker keeps all data "
-                         "in one. Join the disks below it, or run one broker per disk",
-                         dirs);
-    else if (*dirs == '\0')
-        srv_config_error(c, "log.dirs is empty. Name the data directory");
-}
-
-static void finish_limits(struct srv_config *c)
-{
-    if (srv_config_int(c, "socket.request.max.bytes") >
-        srv_config_int(c, "kvorum.memory.max.bytes"))
-        srv_config_error(c,
-                         "socket.request.max.bytes (%s) is larger than kvorum.memory.max.bytes "
-                         "(%s): such a request could never be read",
-                         srv_config_text(c, "socket.request.max.bytes"),
-                         srv_config_text(c, "kvorum.memory.max.bytes"));
-    if (srv_config_int(c, "group.min.session.timeout.ms") >
-        srv_config_int(c, "group.max.session.timeout.ms"))
-        srv_config_error(c, "group.min.session.timeout.ms is larger than "
-                            "group.max.session.timeout.ms: no consumer could join a group");
-    if (srv_config_int(c, "broker.heartbeat.interval.ms") * 2 >
-        srv_config_int(c, "broker.session.timeout.ms"))
-        srv_config_error(c, "broker.session.timeout.ms must be at least twice "
-                            "broker.heartbeat.interval.ms, or one late heartbeat fences a broker");
-    const char *authorizer = srv_config_text(c, "authorizer.class.name");
-    if (authorizer != NULL && *authorizer != '\0')
-        srv_config_error(c,
-                         "authorizer.class.name is %s, but access control lists are not enforced "
-                         "yet. Leave it empty to run without them",
-                         authorizer);
-    const char *between = srv_config_text(c, "security.inter.broker.protocol");
-    if (between != NULL && strcmp(between, "PLAINTEXT") != 0)
-        srv_config_error(c,
-                         "security.inter.broker.protocol is %s, but links between brokers are not "
-                         "encrypted yet. Only PLAINTEXT can be served",
-                         between);
-    const char *id = srv_config_text(c, "cluster.id");
-    if (id != NULL && (*id == '\0' || strlen(id) > 64 || strpbrk(id, " \t\r\n\"") != NULL))
-        srv_config_error(c, "cluster.id \"%s\" must be 1 to 64 characters without spaces", id);
-}
-
-void srv_config_finish(struct srv_config *c)
-{
-    size_t n = 0;
-    const struct srv_key *keys = srv_keys(&n);
-    for (size_t i = 0; i < n; i++) {
-        if (c->values[i].text != NULL)
-            check_value(c, &keys[i], &c->values[i]);
-    }
-    if (c->errors_count > 0) /* typed access needs sound values */
-        return;
-    finish_directory(c);
-    finish_limits(c);
-    srv_config_finish_node(c);
-    srv_config_finish_listeners(c);
+    struct kb_buf list = {0};
     if (c->unknown_count > UNKNOWN_KEYS_NAMED)
         srv_config_warn(c, "%zu more unknown keys are ignored",
                         c->unknown_count - UNKNOWN_KEYS_NAMED);
-    if (c->ignored_count == 0)
-        return;
-    struct kb_buf list = {0};
-    for (size_t i = 0; i < c->ignored_count; i++)
-        kb_buf_printf(&list, "%s%s", i > 0 ? ", " : "", c->ignored[i]);
-    srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);
+    for (size_t i = 0; i < c->others_count; i++) {
+        const char *name = c->others[i].key;
+        if (srv_refused_key_find(name) == NULL)
+            name = srv_ignored_key_find(name)->name;
+        if (i == 0 || strchr(name, '*') == NULL || strstr((const char *)list.data, name) == NULL)
+            kb_buf_printf(&list, "%s%s", i > 0 ? ", " : "", name);
+    }
+    if (list.size > 0)
+        srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);
     kb_buf_release(&list);
+}
+
+/* Each group of steps needs valid results from the groups before it. */
+void srv_config_finish(struct srv_config *c)
+{
+    srv_config_check_values(c);
+    if (c->errors_count > 0)
+        return;
+    srv_config_finish_directory(c);
+    srv_config_keep_v1_retention(c);
+    srv_config_finish_limits(c);
+    srv_config_check_combinations(c);
+    srv_config_finish_topics(c);
+    srv_config_check_refused(c);
+    size_t errors = c->errors_count;
+    srv_config_finish_node(c);
+    if (c->errors_count == errors)
+        srv_config_finish_listeners(c);
+    if (c->errors_count > errors)
+        return;
+    srv_config_check_protocols(c);
+    srv_config_check_topology(c);
+    srv_config_keep_v1_identity(c);
+    warn_of_unused_keys(c);
 }

@@ -6,17 +6,16 @@
 #include <stdint.h>
 
 #include "broker/server/config/config_keys.h"
+#include "broker/server/config/host.h"
 #include "proto/base/bytes.h"
 
 /* The configuration of one broker: every key's value with the place it came from, and what follows
- * from them (listeners, voters, …), checked. Load order decides: flag > environment > file >
- * default. One thread owns it.
+ * from them (listeners, voters, …), checked. Precedence: flag > environment > file >
+ * default, whatever the order of loading. One thread owns it.
  *
  *   struct srv_config c;
  *   srv_config_init(&c);
- *   srv_config_load_args(&c, argc, argv);   // the flags name the file
- *   srv_config_load_env(&c, environ);
- *   srv_config_load_file(&c, c.file);       // in any order
+ *   srv_config_load(&c, &host, argc, argv, environ);
  *   srv_config_finish(&c);                  // fills the typed part, runs all checks
  *   if (c.errors_count > 0) … exit 2 */
 
@@ -32,6 +31,12 @@ struct srv_config_value {
     char *text; /* NULL = the default */
     enum srv_config_source source;
     char *where; /* "server.properties:12", "KAFKA_NODE_ID", "--set"; NULL for the default */
+    bool v2;     /* from a source that version 1 did not read, see config_upgrade.c */
+};
+/* An ignored or refused key that is set. */
+struct srv_other_setting {
+    char *key;
+    struct srv_config_value value;
 };
 
 struct srv_listener_setting {
@@ -39,13 +44,20 @@ struct srv_listener_setting {
     char *host; /* to bind; "" = all addresses */
     uint16_t port;
     bool controller;
+    bool implicit; /* a controller listener that `listeners` does not name */
     char *advertised_host;
     uint16_t advertised_port; /* 0 = the port that was bound */
 };
 struct srv_voter_setting {
-    int32_t id;
+    int32_t id; /* -1 = a bootstrap server whose id is not known yet */
     char *host;
     uint16_t port;
+};
+struct srv_topic_setting {
+    char *name;
+    int32_t partitions;   /* -1 = the cluster's default */
+    int32_t replicas;     /* -1 = the cluster's default */
+    char *cleanup_policy; /* NULL = the cluster's default */
 };
 #define SRV_LISTENERS_MAX 16
 #define SRV_VOTERS_MAX 15
@@ -56,10 +68,14 @@ struct srv_config {
     bool check_only;
     bool help;
 
-    struct srv_config_value *values; /* by index of srv_keys */
-    char **ignored;                  /* Kafka keys set that do nothing here, each once */
-    size_t ignored_count;
-    size_t ignored_capacity;
+    const struct srv_host *host; /* borrowed; may be NULL */
+    bool container;              /* KVORUM_CONTAINER=1 */
+
+    struct srv_config_value *values;    /* by index of srv_keys */
+    struct srv_config_value *v1_values; /* the same as version 1 read them: not trimmed */
+    struct srv_other_setting *others;
+    size_t others_count;
+    size_t others_capacity;
     size_t unknown_count;
     bool anything_set; /* any key, from anywhere */
 
@@ -71,6 +87,10 @@ struct srv_config {
     struct srv_voter_setting *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
     const char *log_dir;
+    bool v1_directory;                /* version 1 created log_dir */
+    struct srv_topic_setting *topics; /* to create at start */
+    size_t topics_count;
+    size_t topics_capacity;
 
     char **errors; /* one sentence each, without the program's name */
     size_t errors_count;
@@ -83,12 +103,19 @@ struct srv_config {
 void srv_config_init(struct srv_config *c);
 void srv_config_release(struct srv_config *c);
 
+/* Read all sources: flags, environment, and the named or mounted file. argv[0] is skipped, and the
+ * rest may be reordered. host must outlive c. */
+void srv_config_load(struct srv_config *c, const struct srv_host *host, int argc, char *const *argv,
+                     char *const *environment);
 /* Each adds to errors and warnings what it does not understand; nothing else fails. */
 void srv_config_load_args(struct srv_config *c, int argc, char *const *argv);
 void srv_config_load_env(struct srv_config *c, char *const *environment);
 void srv_config_load_file(struct srv_config *c, const char *path);
 void srv_config_load_text(struct srv_config *c, const char *name, const char *text, size_t size);
 void srv_config_finish(struct srv_config *c);
+/* Record in a new data directory that all sources apply to it. Call it once the node has accepted
+ * and locked the directory. A failure is logged. */
+void srv_config_mark_directory(const struct srv_config *c);
 /* The text of `kvorum server --help`. */
 void srv_config_usage(struct kb_buf *to);
 
@@ -101,20 +128,12 @@ bool srv_config_bool(const struct srv_config *c, const char *key);
 /* The place a value came from, for people: "default", "file server.properties:12", … */
 void srv_config_explain_source(const struct srv_config *c, const char *key, struct kb_buf *to);
 
-/* For the parts of this module (config_*.c). */
-void srv_config_error(struct srv_config *c, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void srv_config_warn(struct srv_config *c, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 /* Set a key by name: known ones by precedence, ignored and unknown ones are noted. */
 void srv_config_set(struct srv_config *c, const char *key, const char *value,
                     enum srv_config_source source, const char *where);
+/* The value of a variable, borrowed from environment, or NULL. */
+const char *srv_config_variable(char *const *environment, const char *name);
 /* The environment variable's key in a new string, or NULL when it names none (KAFKA_OPTS, …). */
 char *srv_config_env_key(const char *variable);
-void srv_config_finish_node(struct srv_config *c);      /* roles, id, voters */
-void srv_config_finish_listeners(struct srv_config *c); /* after finish_node */
-
-/* "host:port", "[v6]:port", ":port"; host in a new string. 0 or -KB_EINVAL. */
-int srv_parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port);
 
 #endif

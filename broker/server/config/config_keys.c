@@ -1,172 +1,227 @@
 #include "broker/server/config/config_keys.h"
 
+#include <ctype.h>
 #include <string.h>
+
+#include "proto/base/assert.h"
 
 /* name, type, our default, Kafka's default, min, max, choices, meaning */
 static const struct srv_key keys[] = {
     {"process.roles", SRV_KEY_LIST, NULL, NULL, 0, 0, "broker|controller",
-     "broker,controller for a voter, broker for an observer; set by itself from "
-     "controller.quorum.voters when unset"},
+     "broker,controller for a voter, broker for a node that does not vote. If unset, it follows "
+     "from the list of voters."},
     {"node.id", SRV_KEY_INT, NULL, NULL, 0, INT32_MAX, NULL,
-     "id of the node, unique in the cluster; 1 when nothing is configured"},
-    {"broker.id", SRV_KEY_INT, NULL, "-1", -1, INT32_MAX, NULL,
-     "old name of the id; node.id is used when unset"},
+     "The id of this node, unique in the cluster. A single broker defaults to 1."},
+    {"broker.id", SRV_KEY_INT, NULL, "-1", -1, INT32_MAX, NULL, "Older name of node.id."},
     {"broker.rack", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
-     "rack name, for replica placement and rack-aware fetching"},
+     "The rack of this broker. Replicas of new partitions are spread over racks. Consumers always "
+     "fetch from the leader."},
     {"controller.quorum.voters", SRV_KEY_LIST, NULL, "", 0, 0, NULL,
-     "id@host:port of each voter, an odd number of them; unset = a cluster of this node alone"},
+     "The voters as id@host:port, an odd number up to 15. Without voters or bootstrap servers, the "
+     "node is a cluster of its own."},
+    {"controller.quorum.bootstrap.servers", SRV_KEY_LIST, NULL, "", 0, 0, NULL,
+     "The controllers as host:port, used if no voters are listed. They become the voters of a new "
+     "cluster, so every controller must list all of them."},
+    {"kvorum.initial.controllers", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
+     "The voters as id@host:port:directory-id (KAFKA_INITIAL_CONTROLLERS), used if "
+     "controller.quorum.voters is not set. The directory ids are not used."},
     {"controller.quorum.fetch.timeout.ms", SRV_KEY_INT, "1000", "2000", 300, INT32_MAX, NULL,
-     "voter starts an election, or leader resigns, after this time without fetches"},
+     "A voter starts an election after this time without a message from the Raft leader."},
     {"controller.listener.names", SRV_KEY_LIST, "CONTROLLER", NULL, 0, 0, NULL,
-     "the listener that carries Raft, heartbeats and replication between nodes; one name"},
+     "The listener for all traffic between nodes: Raft, heartbeats and replication. Only the first "
+     "name is used."},
     {"broker.heartbeat.interval.ms", SRV_KEY_INT, "300", "2000", 50, INT32_MAX, NULL,
-     "interval of broker heartbeats to the controller"},
+     "Time between a broker's heartbeats to the controller. If unset and too long for "
+     "broker.session.timeout.ms, it is a fifth of that."},
     {"broker.session.timeout.ms", SRV_KEY_INT, "1500", "9000", 300, INT32_MAX, NULL,
-     "controller fences a broker after this silence"},
+     "The controller fences a broker after this time without a heartbeat. It must cover two "
+     "heartbeat intervals; if unset and too short, it is 4.5 intervals."},
     {"metadata.log.max.record.bytes.between.snapshots", SRV_KEY_LONG, "20971520", "20971520", 1,
-     INT64_MAX, NULL, "new bytes that trigger a snapshot"},
+     INT64_MAX, NULL, "Bytes of new metadata records that trigger a snapshot."},
     {"listeners", SRV_KEY_LIST, "PLAINTEXT://:9092", "PLAINTEXT://:9092", 0, 0, NULL,
-     "addresses to bind, NAME://host:port; without any configuration localhost only"},
+     "The addresses to bind, as NAME://host:port, up to 16. If unset, the ports of "
+     "advertised.listeners are bound on all addresses. Outside a container, a broker with no "
+     "settings binds only localhost."},
     {"advertised.listeners", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
-     "addresses given to clients; listeners when unset"},
+     "The addresses given to clients, as NAME://host:port. Defaults to listeners. An empty host "
+     "means this machine's fully qualified name."},
+    {"host.name", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "The host to bind if neither listeners nor advertised.listeners is set, as before Kafka 3.0."},
+    {"port", SRV_KEY_INT, NULL, NULL, 0, 65535, NULL,
+     "The port to bind if neither listeners nor advertised.listeners is set, as before Kafka 3.0."},
+    {"advertised.host.name", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "The advertised host of the first client listener if advertised.listeners is not set."},
+    {"advertised.port", SRV_KEY_INT, NULL, NULL, 0, 65535, NULL,
+     "The advertised port of the first client listener if advertised.listeners is not set."},
     {"listener.security.protocol.map", SRV_KEY_STRING,
      "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
      "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", 0, 0, NULL,
-     "security protocol per listener name; names not listed are PLAINTEXT, and nothing else is "
-     "served yet"},
+     "The protocol of each listener, as NAME:PROTOCOL. Only PLAINTEXT is served. Listeners may be "
+     "left out unless the map has secured entries beyond the default ones."},
     {"socket.request.max.bytes", SRV_KEY_INT, "104857600", "104857600", 1, INT32_MAX, NULL,
-     "largest request accepted"},
+     "The largest request accepted. If unset, it shrinks to fit a smaller "
+     "kvorum.memory.max.bytes."},
     {"max.connections", SRV_KEY_INT, "2147483647", "2147483647", 1, INT32_MAX, NULL,
-     "connections per broker"},
+     "The most client connections that this broker accepts."},
     {"connections.max.idle.ms", SRV_KEY_LONG, "600000", "600000", -1, INT64_MAX, NULL,
-     "client connections idle for this long are closed; -1 = never"},
+     "Client connections are closed after this idle time. -1 keeps them open."},
     {"num.partitions", SRV_KEY_INT, "1", "1", 1, INT32_MAX, NULL,
-     "partitions of auto-created topics and default of CreateTopics(-1)"},
-    {"default.replication.factor", SRV_KEY_INT, "3", "1", 1, INT32_MAX, NULL,
-     "replicas of auto-created topics and default of CreateTopics(-1); at most the number of "
-     "brokers"},
+     "Partitions of a topic that is created without a partition count."},
+    {"default.replication.factor", SRV_KEY_INT, "3", "1", 1, INT16_MAX, NULL,
+     "Replicas of a topic that is created without a replication factor. If unset, a cluster of "
+     "fewer than three brokers uses fewer."},
     {"auto.create.topics.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL,
-     "create topics on a metadata request"},
-    {"delete.topic.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL, "allow topic deletion"},
+     "Create a missing topic when a client asks for its metadata."},
+    {"delete.topic.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL,
+     "Allow topics to be deleted."},
     {"log.dir", SRV_KEY_LIST, NULL, "/tmp/kafka-logs", 0, 0, NULL,
-     "the same under its old name; log.dirs wins"},
-    {"log.dirs", SRV_KEY_LIST, "kvorum-data", NULL, 0, 0, NULL, "the data directory; exactly one"},
+     "The data directory, if log.dirs is not set."},
+    {"log.dirs", SRV_KEY_LIST, "kvorum-data", NULL, 0, 0, NULL,
+     "The data directory. Only one is supported. In a container, the default is a mounted Kafka "
+     "volume or /var/lib/kvorum."},
     {"log.segment.bytes", SRV_KEY_INT, "1073741824", "1073741824", 1048576, INT32_MAX, NULL,
-     "default of segment.bytes"},
-    {"log.roll.ms", SRV_KEY_LONG, NULL, NULL, INT64_MIN, INT64_MAX, NULL, "default of segment.ms"},
-    {"log.roll.hours", SRV_KEY_INT, "168", "168", 1, INT32_MAX, NULL, "same in hours"},
-    {"log.roll.jitter.ms", SRV_KEY_LONG, NULL, NULL, INT64_MIN, INT64_MAX, NULL,
-     "default of segment.jitter.ms"},
-    {"log.roll.jitter.hours", SRV_KEY_INT, "0", "0", 0, INT32_MAX, NULL, "same in hours"},
+     "Default of the topic key segment.bytes."},
+    {"log.roll.ms", SRV_KEY_LONG, NULL, NULL, 1, INT64_MAX, NULL,
+     "Default of the topic key segment.ms."},
+    {"log.roll.hours", SRV_KEY_INT, "168", "168", 1, INT32_MAX, NULL,
+     "log.roll.ms in hours, used if that key is not set."},
+    {"log.roll.jitter.ms", SRV_KEY_LONG, NULL, NULL, 0, INT64_MAX, NULL,
+     "Default of the topic key segment.jitter.ms."},
+    {"log.roll.jitter.hours", SRV_KEY_INT, "0", "0", 0, INT32_MAX, NULL,
+     "log.roll.jitter.ms in hours, used if that key is not set."},
     {"log.retention.ms", SRV_KEY_LONG, NULL, NULL, INT64_MIN, INT64_MAX, NULL,
-     "default of retention.ms"},
+     "Default of the topic key retention.ms. -1 means no limit; 0 is refused."},
     {"log.retention.minutes", SRV_KEY_INT, NULL, NULL, INT32_MIN, INT32_MAX, NULL,
-     "same in minutes"},
-    {"log.retention.hours", SRV_KEY_INT, "168", "168", INT32_MIN, INT32_MAX, NULL, "same in hours"},
+     "log.retention.ms in minutes, used if that key is not set."},
+    {"log.retention.hours", SRV_KEY_INT, "168", "168", INT32_MIN, INT32_MAX, NULL,
+     "log.retention.ms in hours, used if neither that key nor log.retention.minutes is set."},
     {"log.retention.bytes", SRV_KEY_LONG, "-1", "-1", INT64_MIN, INT64_MAX, NULL,
-     "default of retention.bytes"},
+     "Default of the topic key retention.bytes."},
     {"log.retention.check.interval.ms", SRV_KEY_LONG, "300000", "300000", 1, INT64_MAX, NULL,
-     "how often retention is checked"},
+     "Time between checks for segments to delete."},
     {"log.cleanup.policy", SRV_KEY_LIST, "delete", "delete", 0, 0, "compact|delete",
-     "default of cleanup.policy"},
+     "Default of the topic key cleanup.policy."},
     {"log.index.size.max.bytes", SRV_KEY_INT, "10485760", "10485760", 4, INT32_MAX, NULL,
-     "default of segment.index.bytes"},
+     "Default of the topic key segment.index.bytes."},
     {"log.index.interval.bytes", SRV_KEY_INT, "4096", "4096", 0, INT32_MAX, NULL,
-     "default of index.interval.bytes"},
+     "Default of the topic key index.interval.bytes."},
     {"log.flush.interval.messages", SRV_KEY_LONG, "1", "9223372036854775807", 1, INT64_MAX, NULL,
-     "default of flush.messages: 1 = an acknowledged record is on disk; 9223372036854775807 = as "
-     "Apache Kafka, in the page cache"},
-    {"log.flush.interval.ms", SRV_KEY_LONG, NULL, NULL, INT64_MIN, INT64_MAX, NULL,
-     "default of flush.ms"},
+     "Default of the topic key flush.messages. With 1, a record is on disk before it is "
+     "acknowledged."},
+    {"log.flush.interval.ms", SRV_KEY_LONG, NULL, NULL, 0, INT64_MAX, NULL,
+     "Default of the topic key flush.ms."},
+    {"log.flush.scheduler.interval.ms", SRV_KEY_LONG, NULL, NULL, 0, INT64_MAX, NULL,
+     "Used as log.flush.interval.ms if that key is not set."},
     {"log.segment.delete.delay.ms", SRV_KEY_LONG, "60000", "60000", 0, INT64_MAX, NULL,
-     "default of file.delete.delay.ms"},
-    {"log.preallocate", SRV_KEY_BOOL, "false", "false", 0, 0, NULL, "default of preallocate"},
+     "Default of the topic key file.delete.delay.ms."},
+    {"log.preallocate", SRV_KEY_BOOL, "false", "false", 0, 0, NULL,
+     "Default of the topic key preallocate."},
     {"log.message.timestamp.type", SRV_KEY_STRING, "CreateTime", "CreateTime", 0, 0,
-     "CreateTime|LogAppendTime", "default of message.timestamp.type"},
+     "CreateTime|LogAppendTime", "Default of the topic key message.timestamp.type."},
     {"log.message.timestamp.before.max.ms", SRV_KEY_LONG, "9223372036854775807",
-     "9223372036854775807", 0, INT64_MAX, NULL, "default of message.timestamp.before.max.ms"},
+     "9223372036854775807", 0, INT64_MAX, NULL,
+     "Default of the topic key message.timestamp.before.max.ms."},
     {"log.message.timestamp.after.max.ms", SRV_KEY_LONG, "3600000", "3600000", 0, INT64_MAX, NULL,
-     "default of message.timestamp.after.max.ms"},
+     "Default of the topic key message.timestamp.after.max.ms."},
+    {"log.message.timestamp.difference.max.ms", SRV_KEY_LONG, NULL, NULL, 0, INT64_MAX, NULL,
+     "Used as log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms if they "
+     "are not set, as before Kafka 4.0."},
     {"message.max.bytes", SRV_KEY_INT, "1048588", "1048588", 0, INT32_MAX, NULL,
-     "default of max.message.bytes"},
+     "Default of the topic key max.message.bytes."},
     {"compression.type", SRV_KEY_STRING, "producer", "producer", 0, 0,
-     "uncompressed|zstd|lz4|snappy|gzip|producer", "default of the topic codec"},
-    {"compression.gzip.level", SRV_KEY_INT, "-1", "-1", -1, 9, NULL, "default gzip level"},
-    {"compression.lz4.level", SRV_KEY_INT, "9", "9", 1, 17, NULL, "default lz4 level"},
-    {"compression.zstd.level", SRV_KEY_INT, "3", "3", -131072, 22, NULL, "default zstd level"},
-    {"log.cleaner.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL, "run the compactor"},
+     "uncompressed|zstd|lz4|snappy|gzip|producer", "Default of the topic key compression.type."},
+    {"compression.gzip.level", SRV_KEY_INT, "-1", "-1", -1, 9, NULL,
+     "Default of the topic key compression.gzip.level."},
+    {"compression.lz4.level", SRV_KEY_INT, "9", "9", 1, 17, NULL,
+     "Default of the topic key compression.lz4.level."},
+    {"compression.zstd.level", SRV_KEY_INT, "3", "3", -131072, 22, NULL,
+     "Default of the topic key compression.zstd.level."},
+    {"log.cleaner.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL, "Run log compaction."},
+    {"log.cleaner.threads", SRV_KEY_INT, "1", "1", 0, INT32_MAX, NULL,
+     "0 turns compaction off. Other values make no difference: compaction runs on "
+     "kvorum.job.threads."},
     {"log.cleaner.backoff.ms", SRV_KEY_LONG, "15000", "15000", 0, INT64_MAX, NULL,
-     "how long the compactor pauses when there is no work"},
-    {"log.cleaner.dedupe.buffer.size", SRV_KEY_LONG, "134217728", "134217728", INT64_MIN, INT64_MAX,
-     NULL, "memory for key maps over all threads"},
+     "Time that compaction pauses when it finds no work."},
+    {"log.cleaner.dedupe.buffer.size", SRV_KEY_LONG, "134217728", "134217728", 1048576, INT64_MAX,
+     NULL, "Bytes for the key map of compaction, capped at a share of kvorum.memory.max.bytes."},
     {"log.cleaner.min.cleanable.ratio", SRV_KEY_DOUBLE, "0.5", "0.5", 0, 0, NULL,
-     "default of min.cleanable.dirty.ratio"},
+     "Default of the topic key min.cleanable.dirty.ratio."},
     {"log.cleaner.delete.retention.ms", SRV_KEY_LONG, "86400000", "86400000", 0, INT64_MAX, NULL,
-     "default of delete.retention.ms"},
+     "Default of the topic key delete.retention.ms."},
     {"log.cleaner.min.compaction.lag.ms", SRV_KEY_LONG, "0", "0", 0, INT64_MAX, NULL,
-     "default of min.compaction.lag.ms"},
+     "Default of the topic key min.compaction.lag.ms."},
     {"log.cleaner.max.compaction.lag.ms", SRV_KEY_LONG, "9223372036854775807",
-     "9223372036854775807", 1, INT64_MAX, NULL, "default of max.compaction.lag.ms"},
+     "9223372036854775807", 1, INT64_MAX, NULL, "Default of the topic key max.compaction.lag.ms."},
     {"min.insync.replicas", SRV_KEY_INT, "2", "1", 1, INT32_MAX, NULL,
-     "copies an acks=all record needs; when set nowhere 1 for topics of fewer than three replicas"},
+     "Default of the topic key min.insync.replicas. If set nowhere, it is 1 for topics with fewer "
+     "than three replicas."},
     {"unclean.leader.election.enable", SRV_KEY_BOOL, "false", "false", 0, 0, NULL,
-     "default of the topic setting"},
+     "Default of the topic key unclean.leader.election.enable."},
     {"replica.lag.time.max.ms", SRV_KEY_LONG, "30000", "30000", 1, INT64_MAX, NULL,
-     "follower leaves the in-sync set after lagging this long"},
+     "A follower leaves the ISR when it has not caught up for this long."},
     {"auto.leader.rebalance.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL,
-     "return leadership to preferred replicas"},
+     "Move leadership back to preferred replicas automatically."},
     {"controlled.shutdown.enable", SRV_KEY_BOOL, "true", "true", 0, 0, NULL,
-     "move leadership away before stopping"},
+     "Move leadership to other brokers before stopping."},
     {"fetch.max.bytes", SRV_KEY_INT, "57671680", "57671680", 1024, INT32_MAX, NULL,
-     "cap of a whole fetch response"},
-    {"group.min.session.timeout.ms", SRV_KEY_INT, "6000", "6000", 1, INT32_MAX, NULL,
-     "least session timeout of classic members"},
+     "The most record bytes in one fetch response. A larger first batch is still returned."},
+    {"group.min.session.timeout.ms", SRV_KEY_INT, "6000", "6000", 0, INT32_MAX, NULL,
+     "The shortest session timeout that a consumer may request."},
     {"group.max.session.timeout.ms", SRV_KEY_INT, "1800000", "1800000", 1, INT32_MAX, NULL,
-     "largest session timeout of classic members"},
+     "The longest session timeout that a consumer may request."},
     {"group.initial.rebalance.delay.ms", SRV_KEY_INT, "100", "3000", 0, INT32_MAX, NULL,
-     "wait for more members in a new classic group"},
+     "Time that an empty group waits for more members before its first rebalance."},
     {"group.max.size", SRV_KEY_INT, "2147483647", "2147483647", 1, INT32_MAX, NULL,
-     "members per classic group"},
+     "The most members in one group."},
     {"offsets.topic.num.partitions", SRV_KEY_INT, "50", "50", 1, INT32_MAX, NULL,
-     "partitions of __consumer_offsets; must not change after creation"},
-    {"offsets.topic.replication.factor", SRV_KEY_INT, "3", "3", 1, INT32_MAX, NULL,
-     "replicas of __consumer_offsets; creation fails with fewer brokers"},
+     "Partitions of __consumer_offsets, used when that topic is created."},
+    {"offsets.topic.replication.factor", SRV_KEY_INT, "3", "3", 1, INT16_MAX, NULL,
+     "Replicas of __consumer_offsets. If set, groups are unavailable until that many brokers run. "
+     "If unset, a cluster with one voter uses 1."},
     {"offsets.retention.minutes", SRV_KEY_INT, "10080", "10080", 1, INT32_MAX, NULL,
-     "offsets of an empty group expire after this time"},
+     "Committed offsets expire after their group has been empty for this long."},
     {"offsets.retention.check.interval.ms", SRV_KEY_LONG, "600000", "600000", 1, INT64_MAX, NULL,
-     "how often offsets that are due to expire are looked for"},
+     "Time between checks for expired offsets."},
     {"offsets.commit.timeout.ms", SRV_KEY_INT, "5000", "5000", 1, INT32_MAX, NULL,
-     "longest wait of a group's member for what it did to be committed"},
+     "The longest wait for an offset commit or a group change to be replicated."},
     {"offset.metadata.max.bytes", SRV_KEY_INT, "4096", "4096", 0, INT32_MAX, NULL,
-     "largest metadata text of a commit"},
+     "The largest metadata string in an offset commit."},
     {"producer.id.expiration.ms", SRV_KEY_INT, "86400000", "86400000", 1, INT32_MAX, NULL,
-     "idle producer ids are forgotten by partitions"},
+     "A partition forgets an idempotent producer that has not written for this long."},
     {"authorizer.class.name", SRV_KEY_STRING, "", "", 0, 0, NULL,
-     "authorizer plug-in; must be empty: access control lists are not enforced yet"},
+     "Must be empty: access control lists are not supported."},
     {"security.inter.broker.protocol", SRV_KEY_STRING, "PLAINTEXT", "PLAINTEXT", 0, 0, NULL,
-     "protocol between brokers; must be PLAINTEXT: links are not encrypted yet"},
+     "Must be PLAINTEXT: traffic between brokers is not encrypted."},
     {"cluster.id", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
-     "id the cluster must have or is founded with (environment: CLUSTER_ID); unset = made at "
-     "founding"},
+     "The id of the cluster to create or join, up to 63 characters (CLUSTER_ID). If unset, a new "
+     "cluster generates one."},
+    {"kvorum.create.topics", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "Topics to create at start if they are missing, each as "
+     "name:partitions:replicas[:cleanup.policy] (KAFKA_CREATE_TOPICS)."},
+    {"kvorum.create.topics.separator", SRV_KEY_STRING, ",", NULL, 0, 0, NULL,
+     "Characters that separate the entries of kvorum.create.topics, in addition to white space "
+     "(KAFKA_CREATE_TOPICS_SEPARATOR)."},
     {"kvorum.memory.max.bytes", SRV_KEY_LONG, "268435456", NULL, 16777216, INT64_MAX, NULL,
-     "bound on requests in work, caches and parked requests; reading from clients stops at it"},
+     "Memory budget for requests, responses, caches and groups. When it is used up, the broker "
+     "pauses reading from clients. If unset, it grows with socket.request.max.bytes and shrinks to "
+     "fit the container's memory limit."},
     {"kvorum.found.without.absent.voters", SRV_KEY_BOOL, "false", NULL, 0, 0, NULL,
-     "found the cluster with a majority of the configured voters, once, although others are "
-     "absent"},
+     "Create a new cluster once a majority of the voters has met, without waiting for all. Use it "
+     "for the first start only."},
     {"kvorum.stop.timeout.ms", SRV_KEY_LONG, "30000", NULL, 0, 3600000, NULL,
-     "limit of a controlled stop: moving leaders away, then closing"},
+     "The longest time that a controlled shutdown may take."},
     {"kvorum.reserve.bytes", SRV_KEY_LONG, "67108864", NULL, 0, 4294967295, NULL,
-     "space kept for Raft on a full disk"},
+     "Disk space reserved so that the metadata log can still be written on a full disk."},
     {"kvorum.scrub.interval.ms", SRV_KEY_LONG, "604800000", NULL, 0, INT64_MAX, NULL,
-     "how often all closed segments are read to find damage on the disk; 0 = never"},
+     "Time between scans of all closed segments for corruption. 0 turns them off."},
     {"kvorum.log.level", SRV_KEY_STRING, "info", NULL, 0, 0, "debug|info|warn|error",
-     "lowest level of log lines"},
+     "The lowest level that is logged."},
     {"kvorum.log.format", SRV_KEY_STRING, "text", NULL, 0, 0, "text|json",
-     "form of log lines on standard error"},
+     "The format of log lines on standard error."},
     {"kvorum.job.threads", SRV_KEY_INT, "2", NULL, 1, 16, NULL,
-     "threads for recovery, compaction and snapshots"},
+     "Threads for recovery, compaction and snapshots."},
     {"kvorum.reader.threads", SRV_KEY_INT, "2", NULL, 1, 16, NULL,
-     "threads that read what is not in the page cache"},
+     "Threads that read records that are not in the page cache."},
 };
 
 static const char *const type_names[] = {
@@ -187,6 +242,13 @@ int srv_key_find(const char *name)
             return (int)i;
     }
     return -1;
+}
+
+const char *srv_key_default(const char *name)
+{
+    int index = srv_key_find(name);
+    KB_ASSERT(index >= 0);
+    return keys[index].default_value;
 }
 
 const char *srv_key_type_name(enum srv_key_type type)
@@ -219,7 +281,8 @@ static size_t distance(const char *a, const char *b)
         row[0] = i;
         for (size_t j = 1; j <= size_b; j++) {
             size_t above = row[j];
-            row[j] = min3(above + 1, row[j - 1] + 1, diagonal + (a[i - 1] != b[j - 1]));
+            row[j] = min3(above + 1, row[j - 1] + 1,
+                          diagonal + (tolower((unsigned char)a[i - 1]) != b[j - 1]));
             diagonal = above;
         }
     }
@@ -263,5 +326,9 @@ const char *srv_key_nearest(const char *name)
         keep_if_nearer(name, keys[i].name, &best, &best_size);
     for (size_t i = 0; i < n_ignored; i++)
         keep_if_nearer(name, ignored[i].name, &best, &best_size);
+    size_t n_refused = 0;
+    const struct srv_refused_key *refused = srv_refused_keys(&n_refused);
+    for (size_t i = 0; i < n_refused; i++)
+        keep_if_nearer(name, refused[i].name, &best, &best_size);
     return best;
 }

@@ -31,11 +31,32 @@ struct srv_ignored_key {
     const char *doc;
 };
 
+/* A key or variable that bears on safety, topology or data location and is not supported. It stops
+ * the start when its rule applies, and has no effect otherwise. */
+enum srv_refusal_rule {
+    SRV_REFUSED_IF_SET,
+    SRV_REFUSED_IF_ZERO,      /* a count of 0, alone or in a list of host:count */
+    SRV_REFUSED_UNLESS_VALUE, /* detail is the accepted value */
+    SRV_REFUSED_WITHOUT_KEY,  /* detail is the key that makes it unnecessary */
+    SRV_REFUSED_BY_CONTEXT,   /* detail describes what the responsible step checks */
+};
+struct srv_refused_key {
+    const char *name;
+    enum srv_refusal_rule rule;
+    const char *detail;
+    const char *remedy;
+};
+
 const struct srv_key *srv_keys(size_t *ret_count);
 /* Index into srv_keys, or -1. */
 int srv_key_find(const char *name);
+/* NULL = none. name must be in srv_keys. */
+const char *srv_key_default(const char *name);
+const struct srv_refused_key *srv_refused_keys(size_t *ret_count);
+/* NULL when name is not one of them. */
+const struct srv_refused_key *srv_refused_key_find(const char *name);
 const struct srv_ignored_key *srv_ignored_keys(size_t *ret_count);
-/* NULL when name is not one of them. Per-listener forms (listener.name.X.…) count as ignored. */
+/* NULL when name is not one of them. An entry that ends in * covers a prefix. */
 const struct srv_ignored_key *srv_ignored_key_find(const char *name);
 /* The most similar known name, or NULL when none is near. */
 const char *srv_key_nearest(const char *name);

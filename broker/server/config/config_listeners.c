@@ -1,195 +1,10 @@
-#include <stdio.h>
+/* The addresses that this node binds and advertises. */
 #include <ctype.h>
 #include <string.h>
-#include <strings.h>
-#include <unistd.h>
 
-#include "broker/server/config/config.h"
-#include "proto/base/assert.h"
+#include "broker/server/config/config_steps.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-
-/* Who this node is, who votes, where it listens. */
-
-/* ---- small parsers ---- */
-
-/* The next item of a comma list, without spaces around it; false at the end. Empty items are
- * passed over. */
-static bool next_item(const char **at, const char **ret, size_t *ret_size)
-{
-    for (;;) {
-        *at += strspn(*at, ", \t\n");
-        if (**at == '\0')
-            return false;
-        size_t n = strcspn(*at, ",");
-        *ret = *at;
-        *at += n;
-        while (n > 0 && isspace((unsigned char)(*ret)[n - 1]))
-            n--;
-        *ret_size = n;
-        if (n > 0)
-            return true;
-    }
-}
-
-static int parse_port(const char *text, size_t size, uint16_t *ret)
-{
-    unsigned long v = 0;
-    if (size == 0 || size > 5)
-        return -KB_EINVAL;
-    for (size_t i = 0; i < size; i++) {
-        if (!isdigit((unsigned char)text[i]))
-            return -KB_EINVAL;
-        v = v * 10 + (unsigned long)(text[i] - '0');
-    }
-    if (v > 65535)
-        return -KB_EINVAL;
-    *ret = (uint16_t)v;
-    return 0;
-}
-
-int srv_parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
-{
-    const char *colon = NULL;
-    for (size_t i = 0; i < size; i++) {
-        if (text[i] == ':')
-            colon = text + i;
-        if (isspace((unsigned char)text[i]) || text[i] == '/')
-            return -KB_EINVAL;
-    }
-    if (colon == NULL || parse_port(colon + 1, size - (size_t)(colon + 1 - text), ret_port) < 0)
-        return -KB_EINVAL;
-    size_t host_size = (size_t)(colon - text);
-    if (host_size >= 2 && text[0] == '[' && text[host_size - 1] == ']') {
-        *ret_host = kb_strndup(text + 1, host_size - 2);
-        return 0;
-    }
-    if (memchr(text, ':', host_size) != NULL || memchr(text, '[', host_size) != NULL)
-        return -KB_EINVAL; /* a bare IPv6 address: where would its port begin? */
-    *ret_host = kb_strndup(text, host_size);
-    return 0;
-}
-
-/* ---- node and voters ---- */
-
-static int parse_voter(const char *item, size_t size, struct srv_voter_setting *ret)
-{
-    const char *at = memchr(item, '@', size);
-    int32_t id = 0;
-    if (at == NULL || at == item || at - item > 9)
-        return -KB_EINVAL;
-    for (const char *p = item; p < at; p++) {
-        if (!isdigit((unsigned char)*p))
-            return -KB_EINVAL;
-        id = id * 10 + (*p - '0');
-    }
-    struct srv_voter_setting v = {.id = id};
-    int r = srv_parse_host_port(at + 1, size - (size_t)(at + 1 - item), &v.host, &v.port);
-    if (r < 0)
-        return r;
-    if (v.host[0] == '\0' || v.port == 0) {
-        (void)kb_free(v.host);
-        return -KB_EINVAL;
-    }
-    *ret = v;
-    return 0;
-}
-
-static struct srv_voter_setting *find_voter(const struct srv_config *c, int32_t id)
-{
-    for (size_t i = 0; i < c->voters_count; i++) {
-        if (c->voters[i].id == id)
-            return &c->voters[i];
-    }
-    return NULL;
-}
-
-static void parse_voters(struct srv_config *c)
-{
-    const char *at = srv_config_text(c, "controller.quorum.voters");
-    const char *item = NULL;
-    size_t size = 0;
-    if (at == NULL)
-        return;
-    c->voters = kb_new_array(struct srv_voter_setting, SRV_VOTERS_MAX);
-    while (next_item(&at, &item, &size)) {
-        struct srv_voter_setting v;
-        if (parse_voter(item, size, &v) < 0) {
-            srv_config_error(c, "controller.quorum.voters: \"%.*s\" is not id@host:port", (int)size,
-                             item);
-            return;
-        }
-        bool twice = find_voter(c, v.id) != NULL;
-        if (twice || c->voters_count == SRV_VOTERS_MAX) {
-            (void)kb_free(v.host);
-            if (twice)
-                srv_config_error(c, "controller.quorum.voters names node %d twice", (int)v.id);
-            else
-                srv_config_error(c, "controller.quorum.voters names more than %d voters",
-                                 SRV_VOTERS_MAX);
-            return;
-        }
-        c->voters[c->voters_count++] = v;
-    }
-    if (c->voters_count > 0 && c->voters_count % 2 == 0)
-        srv_config_error(c,
-                         "controller.quorum.voters names %zu voters, an even number: that survives "
-                         "no more failures than %zu, and can split into halves that both stop. "
-                         "Use %zu or %zu",
-                         c->voters_count, c->voters_count - 1, c->voters_count - 1,
-                         c->voters_count + 1);
-}
-
-static void finish_id(struct srv_config *c)
-{
-    bool has_old = srv_config_is_set(c, "broker.id") && srv_config_int(c, "broker.id") >= 0;
-    if (srv_config_is_set(c, "node.id")) {
-        c->node_id = (int32_t)srv_config_int(c, "node.id");
-        if (has_old && srv_config_int(c, "broker.id") != c->node_id)
-            srv_config_error(c, "node.id is %d and broker.id, its old name, is %lld. Remove one",
-                             (int)c->node_id, (long long)srv_config_int(c, "broker.id"));
-    } else if (has_old) {
-        c->node_id = (int32_t)srv_config_int(c, "broker.id");
-    } else if (c->voters_count <= 1) {
-        c->node_id = c->voters_count == 1 ? c->voters[0].id : 1;
-    } else {
-        srv_config_error(c, "node.id is not set: which of the nodes in controller.quorum.voters is "
-                            "this one? Set node.id");
-    }
-}
-
-void srv_config_finish_node(struct srv_config *c)
-{
-    const char *roles = srv_config_text(c, "process.roles");
-    parse_voters(c);
-    finish_id(c);
-    if (c->errors_count > 0)
-        return;
-    bool voter = c->voters_count == 0 || find_voter(c, c->node_id) != NULL;
-    c->observer = !voter;
-    if (roles == NULL || *roles == '\0')
-        return;
-    bool broker = strstr(roles, "broker") != NULL;
-    bool controller = strstr(roles, "controller") != NULL;
-    if (!broker)
-        srv_config_error(c, "process.roles=controller alone is not supported: every voter is a "
-                            "broker too. Use process.roles=broker,controller");
-    else if (controller && !voter)
-        srv_config_error(c,
-                         "process.roles has controller, but node %d is not in "
-                         "controller.quorum.voters. Add it there, or use process.roles=broker",
-                         (int)c->node_id);
-    else if (!controller && c->voters_count == 0)
-        srv_config_error(c, "process.roles=broker needs controller.quorum.voters, to know which "
-                            "cluster to join");
-    else if (!controller && voter)
-        srv_config_error(c,
-                         "node %d is in controller.quorum.voters, but process.roles=broker. Use "
-                         "process.roles=broker,controller",
-                         (int)c->node_id);
-}
-
-/* ---- listeners ---- */
 
 /* NAME://host:port into *ret. */
 static int parse_listener(const char *item, size_t size, struct srv_listener_setting *ret)
@@ -254,11 +69,11 @@ static void parse_listeners(struct srv_config *c, const char *key, const char *t
 {
     const char *item = NULL;
     size_t size = 0;
-    while (next_item(&text, &item, &size)) {
+    for (const char *at = text; srv_next_item(&at, &item, &size);) {
         struct srv_listener_setting l;
         if (parse_listener(item, size, &l) < 0) {
-            srv_config_error(c, "%s: \"%.*s\" is not NAME://host:port (IPv6: NAME://[::1]:port)",
-                             key, (int)size, item);
+            srv_config_error(c, "%s: \"%.*s\" is not NAME://host:port (IPv6: NAME://[::1]:port)%s",
+                             key, (int)size, item, srv_template_hint(text));
             return;
         }
         if (host_dropped)
@@ -275,25 +90,28 @@ static void parse_advertised(struct srv_config *c)
     const char *at = srv_config_text(c, "advertised.listeners");
     const char *item = NULL;
     size_t size = 0;
-    while (at != NULL && next_item(&at, &item, &size)) {
+    while (at != NULL && srv_next_item(&at, &item, &size)) {
         struct srv_listener_setting a;
         if (parse_listener(item, size, &a) < 0) {
-            srv_config_error(c, "advertised.listeners: \"%.*s\" is not NAME://host:port", (int)size,
-                             item);
+            srv_config_error(c, "advertised.listeners: \"%.*s\" is not NAME://host:port%s",
+                             (int)size, item, srv_template_hint(item));
             return;
         }
         struct srv_listener_setting *l = find_listener(c, a.name);
-        if (l == NULL)
+        if (l == NULL || l->implicit)
             srv_config_error(c,
                              "advertised.listeners has %s, which is not in listeners. Add "
                              "%s://:%u there",
                              a.name, a.name, a.port);
-        else if (a.host[0] == '\0' || strcmp(a.host, "0.0.0.0") == 0 || strcmp(a.host, "::") == 0)
+        else if (a.host[0] != '\0' && srv_is_wildcard(a.host) && !l->controller)
             srv_config_error(c,
                              "advertised.listeners: %s has no address that a client could connect "
                              "to. Name a host",
                              a.name);
         else {
+            if (l->advertised_host != NULL)
+                srv_config_warn(c, "advertised.listeners names %s twice; the last address is used",
+                                a.name);
             (void)kb_free(l->advertised_host);
             l->advertised_host = a.host;
             l->advertised_port = a.port;
@@ -303,78 +121,81 @@ static void parse_advertised(struct srv_config *c)
     }
 }
 
-/* The protocol of a listener; names that are not mapped are PLAINTEXT, but for those of
- * protocols, which are themselves. */
-static void protocol_of(const struct srv_config *c, const char *name, const char **ret,
-                        size_t *ret_size)
-{
-    const char *at = srv_config_text(c, "listener.security.protocol.map");
-    const char *item = NULL;
-    size_t size = 0;
-    size_t name_size = strlen(name);
-    bool own = strcmp(name, "SSL") == 0 || strcmp(name, "SASL_PLAINTEXT") == 0 ||
-               strcmp(name, "SASL_SSL") == 0;
-    *ret = own ? name : "PLAINTEXT";
-    *ret_size = strlen(*ret);
-    while (next_item(&at, &item, &size)) {
-        if (size > name_size && item[name_size] == ':' && strncasecmp(item, name, name_size) == 0) {
-            *ret = item + name_size + 1;
-            *ret_size = size - name_size - 1;
-            return;
-        }
-    }
-}
+/* ---- the controller listener ---- */
 
-static void check_protocols(struct srv_config *c)
+/* Whether clients are served on this host, or with NULL on all addresses. */
+static bool clients_bind(const struct srv_config *c, const char *host)
 {
     for (size_t i = 0; i < c->listeners_count; i++) {
-        const char *protocol = NULL;
-        size_t size = 0;
-        protocol_of(c, c->listeners[i].name, &protocol, &size);
-        if (size == 9 && strncasecmp(protocol, "PLAINTEXT", 9) == 0)
-            continue;
-        srv_config_error(c,
-                         "listener %s has security protocol %.*s, and this version serves "
-                         "PLAINTEXT only. Change listener.security.protocol.map",
-                         c->listeners[i].name, (int)size, protocol);
+        const char *bound = c->listeners[i].host;
+        if (host != NULL ? strcasecmp(bound, host) == 0 : srv_is_wildcard(bound))
+            return true;
     }
+    return false;
 }
 
-/* The controller's listener: the one named so, or one made up: at the port by which the other
- * voters know this node, or for an observer any free port (it registers the one it got). */
+/* The peer port has no authentication, so it is exposed no further than the other settings ask
+ * for. A voter's address cannot always be bound: it may belong to a NAT or a Kubernetes service. */
+static const char *implicit_host(struct srv_config *c, const struct srv_voter_setting *self)
+{
+    size_t loopbacks = 0;
+    if (c->voters_count == 0)
+        return "localhost";
+    for (size_t i = 0; i < c->voters_count; i++)
+        loopbacks += srv_is_loopback(c->voters[i].host);
+    if (loopbacks == c->voters_count)
+        return self != NULL ? self->host : c->voters[0].host;
+    if (clients_bind(c, NULL))
+        return "";
+    if (self != NULL && !srv_is_loopback(self->host) &&
+        (clients_bind(c, self->host) || srv_host_has_address(c->host, self->host)))
+        return self->host;
+    srv_config_warn(c, "listeners has no controller listener, so the port for other nodes is open "
+                       "on all addresses. Add CONTROLLER://host:port to listeners to restrict it");
+    return "";
+}
+
+/* A voter binds the port that the other voters dial. An observer registers any free port. */
+static struct srv_listener_setting *add_implicit(struct srv_config *c, const char *name)
+{
+    const struct srv_voter_setting *self = srv_config_voter(c, c->node_id);
+    if (self == NULL && !c->observer && c->voters_count > 1) {
+        srv_config_error(c,
+                         "controller.quorum.bootstrap.servers does not say which address is this "
+                         "node's. Add %s://host:port to listeners",
+                         name);
+        return NULL;
+    }
+    if (self == NULL && !c->observer && c->voters_count == 1)
+        self = &c->voters[0];
+    struct srv_listener_setting made = {.name = kb_strdup(name),
+                                        .host = kb_strdup(implicit_host(c, self)),
+                                        .port = self != NULL ? self->port : 0,
+                                        .implicit = true};
+    return add_listener(c, &made) ? &c->listeners[c->listeners_count - 1] : NULL;
+}
+
 static void finish_controller(struct srv_config *c)
 {
     const char *names = srv_config_text(c, "controller.listener.names");
     const char *at = names;
     const char *item = NULL;
     size_t size = 0;
-    if (!next_item(&at, &item, &size)) {
+    if (!srv_next_item(&at, &item, &size)) {
         srv_config_error(c, "controller.listener.names is empty. Leave it unset for CONTROLLER");
         return;
     }
     char *name = kb_strndup(item, size);
     const char *second = NULL;
-    if (next_item(&at, &second, &size))
+    if (srv_next_item(&at, &second, &size))
         srv_config_warn(c, "controller.listener.names has several names; %s is used", name);
     struct srv_listener_setting *l = find_listener(c, name);
-    struct srv_voter_setting *self = find_voter(c, c->node_id);
-    if (l == NULL) {
-        struct srv_listener_setting made = {.name = kb_strdup(name), .host = kb_strdup("")};
-        made.port = self != NULL ? self->port : 0;
-        if (c->voters_count == 0) { /* alone: nobody else has to reach it */
-            (void)kb_free(made.host);
-            made.host = kb_strdup("localhost");
-        }
-        l = add_listener(c, &made) ? &c->listeners[c->listeners_count - 1] : NULL;
-    }
+    if (l == NULL)
+        l = add_implicit(c, name);
     (void)kb_free(name);
     if (l == NULL)
         return;
     l->controller = true;
-    if (self != NULL && l->advertised_host == NULL) {
-        l->advertised_host = kb_strdup(self->host);
-        l->advertised_port = self->port;
-    }
     if (c->listeners_count == 1)
         srv_config_error(c,
                          "listeners has only the controller's listener %s. Add one for clients, "
@@ -382,42 +203,109 @@ static void finish_controller(struct srv_config *c)
                          l->name);
 }
 
-/* What is not advertised explicitly is advertised as it is bound; all addresses become the name of
- * this host. */
+/* Kafka's sample file names the node itself as the only bootstrap server: nothing to discover. */
+static bool is_only_bootstrap_server(const struct srv_config *c,
+                                     const struct srv_listener_setting *l)
+{
+    if (c->observer || c->voters_count != 1 || c->voters[0].port != l->port)
+        return false;
+    const char *host = c->voters[0].host;
+    return strcasecmp(host, l->host) == 0 || (srv_is_loopback(host) && srv_is_wildcard(l->host));
+}
+
+/* ---- advertised addresses ---- */
+
+static void advertise(struct srv_listener_setting *l, const char *host, uint16_t port)
+{
+    char *copy = kb_strdup(host);
+    (void)kb_free(l->advertised_host);
+    l->advertised_host = copy;
+    l->advertised_port = port;
+}
+
+static void advertise_controller(struct srv_config *c, struct srv_listener_setting *l)
+{
+    if (is_only_bootstrap_server(c, l))
+        c->voters[0].id = c->node_id;
+    const struct srv_voter_setting *self = srv_config_voter(c, c->node_id);
+    if (self != NULL && (l->advertised_host == NULL || srv_is_wildcard(l->advertised_host)))
+        advertise(l, self->host, self->port);
+}
+
+/* The address in a pair of keys from before Kafka had listeners. What is not set stays as it is. */
+static void apply_old_keys(struct srv_config *c, const char *host_key, const char *port_key,
+                           char **host, uint16_t *port)
+{
+    const char *name = srv_config_has(c, host_key) ? srv_config_text(c, host_key) : *host;
+    char *address = srv_format_host_port(
+        name, srv_config_has(c, port_key) ? (uint16_t)srv_config_int(c, port_key) : *port);
+    char *parsed = NULL;
+    bool has_port = strchr(name, ':') != NULL && strchr(name, ':') == strrchr(name, ':');
+    if (has_port || srv_parse_host_port(address, strlen(address), &parsed, port) < 0) {
+        srv_config_error(c, "%s must be a host name or an IP address, not \"%s\"%s", host_key, name,
+                         srv_template_hint(name));
+    } else {
+        (void)kb_free(*host);
+        *host = parsed;
+    }
+    (void)kb_free(address);
+}
+
+/* A container without listener settings is reached through a published port. The brokers of a
+ * cluster cannot all be localhost:9092, and an upgraded one keeps the name that its clients use. */
+static char *default_advertised_host(const struct srv_config *c)
+{
+    bool published = c->container && c->voters_count <= 1 && !c->observer && !c->v1_directory &&
+                     !srv_config_is_set(c, "listeners") &&
+                     !srv_config_has(c, "advertised.listeners") && srv_config_voter(c, -1) == NULL;
+    return published ? kb_strdup("localhost") : srv_host_name(c->host);
+}
+
 static void finish_advertised(struct srv_config *c)
 {
-    char host[256] = "";
-    if (gethostname(host, sizeof(host) - 1) < 0 || host[0] == '\0')
-        (void)snprintf(host, sizeof(host), "localhost");
+    char *own_name = NULL;
+    bool old_keys = !srv_config_has(c, "advertised.listeners");
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        if (c->listeners[i].controller)
+            advertise_controller(c, &c->listeners[i]);
+    }
     for (size_t i = 0; i < c->listeners_count; i++) {
         struct srv_listener_setting *l = &c->listeners[i];
-        if (l->advertised_host != NULL)
+        if (l->advertised_host == NULL)
+            advertise(l, l->host, l->port);
+        if (old_keys && !l->controller) {
+            apply_old_keys(c, "advertised.host.name", "advertised.port", &l->advertised_host,
+                           &l->advertised_port);
+            old_keys = false; /* they describe one listener */
+        }
+        if (!srv_is_wildcard(l->advertised_host))
             continue;
-        bool everywhere = l->host[0] == '\0' || strcmp(l->host, "0.0.0.0") == 0 ||
-                          strcmp(l->host, "::") == 0;
-        l->advertised_host = kb_strdup(everywhere ? host : l->host);
-        l->advertised_port = l->port;
+        if (own_name == NULL)
+            own_name = default_advertised_host(c);
+        advertise(l, own_name, l->advertised_port);
     }
+    (void)kb_free(own_name);
 }
 
 void srv_config_finish_listeners(struct srv_config *c)
 {
-    bool bound = srv_config_is_set(c, "listeners");
-    bool advertised = srv_config_is_set(c, "advertised.listeners");
+    size_t errors = c->errors_count;
     c->listeners = kb_new_array(struct srv_listener_setting, SRV_LISTENERS_MAX + 1);
-    if (bound)
+    if (srv_config_is_set(c, "listeners")) {
         parse_listeners(c, "listeners", srv_config_text(c, "listeners"), false);
-    else if (advertised) /* as Kafka's image: the same ports on all addresses */
+    } else if (srv_config_has(c, "advertised.listeners")) {
+        /* As Kafka's image: the same ports on all addresses. */
         parse_listeners(c, "advertised.listeners", srv_config_text(c, "advertised.listeners"),
                         true);
-    else if (!c->anything_set)
-        parse_listeners(c, "listeners", "PLAINTEXT://localhost:9092", false);
-    else
-        parse_listeners(c, "listeners", srv_config_text(c, "listeners"), false);
-    if (c->errors_count > 0)
-        return;
-    parse_advertised(c);
-    finish_controller(c);
-    check_protocols(c);
-    finish_advertised(c);
+    } else {
+        parse_listeners(c, "listeners", "PLAINTEXT://localhost:9092",
+                        c->anything_set || c->container);
+        apply_old_keys(c, "host.name", "port", &c->listeners[0].host, &c->listeners[0].port);
+    }
+    if (c->errors_count == errors)
+        finish_controller(c);
+    if (c->errors_count == errors)
+        parse_advertised(c);
+    if (c->errors_count == errors)
+        finish_advertised(c);
 }

@@ -1,130 +1,118 @@
-#include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "broker/server/config/config.h"
+#include "broker/server/config/config_steps.h"
 #include "broker/server/config/properties.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-/* Where values come from: the file, the environment, the flags. */
+/* Where values come from: files and flags. The environment is in config_env.c. */
 
 /* ---- file ---- */
 
 struct file_arg {
     struct srv_config *config;
     const char *name;
+    unsigned v2_lines; /* version 1 did not read this many leading lines */
 };
 
 static int on_property(void *arg, const char *key, const char *value, unsigned line)
 {
     struct file_arg *f = arg;
     char *where = kb_asprintf("%s:%u", f->name, line);
-    srv_config_set(f->config, key, value, SRV_FROM_FILE, where);
+    if (line <= f->v2_lines)
+        srv_config_set_v2(f->config, key, value, SRV_FROM_FILE, where);
+    else
+        srv_config_set(f->config, key, value, SRV_FROM_FILE, where);
     (void)kb_free(where);
     return 0;
 }
 
+static void load_text(struct srv_config *c, const char *name, const char *text, size_t size,
+                      bool mounted)
+{
+    size_t mark = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    struct file_arg arg = {c, name, mounted ? UINT_MAX : mark > 0};
+    unsigned line = 0;
+    if (size == 0)
+        return;
+    if (memchr(text, '\0', size < 4 ? size : 4) != NULL)
+        srv_config_error(c, "%s is UTF-16 or binary. Save it as UTF-8 text", name);
+    else if (srv_properties_parse(text + mark, size - mark, on_property, &arg, &line) < 0)
+        srv_config_error(c, "%s:%u: malformed \\uXXXX escape, or a NUL byte", name, line);
+}
+
 void srv_config_load_text(struct srv_config *c, const char *name, const char *text, size_t size)
 {
-    struct file_arg arg = {c, name};
-    unsigned line = 0;
-    if (srv_properties_parse(text, size, on_property, &arg, &line) < 0)
-        srv_config_error(c, "%s:%u: malformed \\uXXXX escape, or a NUL byte", name, line);
+    load_text(c, name, text, size, false);
+}
+
+static void load_file(struct srv_config *c, const char *path, bool mounted)
+{
+    struct kb_buf text = {0};
+    int error = srv_host_read(c->host, path, SRV_PROPERTIES_BYTES_MAX, &text);
+    if (error == EFBIG)
+        srv_config_error(c, "the configuration %s is larger than 1 MiB", path);
+    else if (error != 0)
+        srv_config_error(c, "cannot read the configuration %s: %s", path, strerror(error));
+    else
+        load_text(c, path, (const char *)text.data, text.size, mounted);
+    kb_buf_release(&text);
 }
 
 void srv_config_load_file(struct srv_config *c, const char *path)
 {
-    struct kb_buf text = {0};
-    FILE *f = fopen(path, "re");
-    if (f == NULL) {
-        srv_config_error(c, "cannot read the configuration %s: %s", path, strerror(errno));
-        return;
-    }
-    kb_buf_reserve(&text, SRV_PROPERTIES_BYTES_MAX + 1);
-    text.size = fread(text.data, 1, SRV_PROPERTIES_BYTES_MAX + 1, f);
-    if (ferror(f) != 0)
-        srv_config_error(c, "cannot read the configuration %s: %s", path, strerror(errno));
-    else if (text.size > SRV_PROPERTIES_BYTES_MAX)
-        srv_config_error(c, "the configuration %s is larger than 1 MiB", path);
-    else
-        srv_config_load_text(c, path, (const char *)text.data, text.size);
-    (void)fclose(f);
-    kb_buf_release(&text);
+    load_file(c, path, false);
 }
 
-/* ---- environment ---- */
-
-/* Variables of Kafka's start scripts and image that are no configuration keys. */
-static const char *const not_keys[] = {
-    "KAFKA_VERSION",
-    "KAFKA_OPTS",
-    "KAFKA_HOME",
-    "KAFKA_HEAP_OPTS",
-    "KAFKA_HEAP_OPT",
-    "KAFKA_JMX_OPTS",
-    "KAFKA_JMX_PORT",
-    "KAFKA_JMX_HOSTNAME",
-    "KAFKA_GC_LOG_OPTS",
-    "KAFKA_JVM_PERFORMANCE_OPTS",
-    "KAFKA_LOG4J_OPTS",
-    "KAFKA_LOG4J_ROOT_LOGLEVEL",
-    "KAFKA_LOG4J_LOGGERS",
-    "KAFKA_LOG4J_CONFIG_FILE",
-    "KAFKA_LOG4J_CMD_OPTS",
-    "KAFKA_TOOLS_LOG4J_LOGLEVEL",
-    "KAFKA_DEBUG",
-    "KAFKA_CLASSPATH",
-    "KAFKA_SKIP_CLUSTER_ID",
-};
-
-char *srv_config_env_key(const char *variable)
+/* A file that may exist but cannot be seen counts: it could secure a listener. */
+static bool is_provided(const struct srv_config *c, const char *path)
 {
-    if (strcmp(variable, "CLUSTER_ID") == 0)
-        return kb_strdup("cluster.id");
-    if (strncmp(variable, "KAFKA_", 6) != 0 || variable[6] == '\0')
-        return NULL;
-    for (size_t i = 0; i < sizeof(not_keys) / sizeof(not_keys[0]); i++) {
-        if (strcmp(variable, not_keys[i]) == 0)
-            return NULL;
-    }
-    char *key = kb_alloc(strlen(variable) + 1);
-    size_t size = 0;
-    for (const char *at = variable + 6; *at != '\0';) {
-        size_t run = strspn(at, "_");
-        if (run == 0) {
-            key[size++] = (char)tolower((unsigned char)*at++);
-            continue;
-        }
-        if (run <= 3) {
-            key[size++] = run == 1 ? '.' : run == 2 ? '_' : '-';
-        } else {
-            memset(key + size, '_', run);
-            size += run;
-        }
-        at += run;
-    }
-    return key;
+    struct stat st = {0};
+    int error = srv_host_stat(c->host, path, &st);
+    return error == EACCES || (error == 0 && st.st_size > 0);
 }
 
-void srv_config_load_env(struct srv_config *c, char *const *environment)
+/* Our image has no file at the paths that Kafka's images read, so one that exists is the user's. */
+static void load_mounted_file(struct srv_config *c, const char *bitnami_directory)
 {
-    for (; *environment != NULL; environment++) {
-        const char *equals = strchr(*environment, '=');
-        if (equals == NULL)
+    char *bitnami = kb_asprintf("%s/server.properties", bitnami_directory != NULL
+                                                            ? bitnami_directory
+                                                            : "/bitnami/kafka/config");
+    const char *const paths[] = {
+        "/mnt/shared/config/server.properties",
+        bitnami,
+        "/opt/bitnami/kafka/config/server.properties",
+        "/opt/kafka/config/server.properties",
+        "/opt/kafka/config/kraft/server.properties",
+        "/etc/kafka/server.properties",
+        "/etc/kafka/kafka.properties",
+        "/etc/kafka/kraft/server.properties",
+        "/etc/kafka/docker/server.properties",
+    };
+    const char *used = c->file;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        if (!is_provided(c, paths[i]) ||
+            (used != NULL && srv_host_same_file(c->host, used, paths[i])))
             continue;
-        char *variable = kb_strndup(*environment, (size_t)(equals - *environment));
-        char *key = srv_config_env_key(variable);
-        if (key != NULL)
-            srv_config_set(c, key, equals + 1, SRV_FROM_ENVIRONMENT, variable);
-        (void)kb_free(key);
-        (void)kb_free(variable);
+        if (used == NULL)
+            used = paths[i];
+        else if (c->file != NULL)
+            srv_config_warn(c, "%s is not read, because the command names %s", paths[i], used);
+        else
+            srv_config_error(c,
+                             "two configuration files are mounted: %s and %s. Remove one, or "
+                             "choose one with --config",
+                             used, paths[i]);
     }
+    if (c->file == NULL && used != NULL)
+        load_file(c, used, true);
+    (void)kb_free(bitnami);
 }
 
 /* ---- flags ---- */
@@ -229,6 +217,20 @@ void srv_config_load_args(struct srv_config *c, int argc, char *const *argv)
         set_file(c, argv[i]);
 }
 
+void srv_config_load(struct srv_config *c, const struct srv_host *host, int argc, char *const *argv,
+                     char *const *environment)
+{
+    c->host = host;
+    srv_config_load_args(c, argc, argv);
+    if (c->help)
+        return;
+    srv_config_load_env(c, environment);
+    if (c->file != NULL)
+        srv_config_load_file(c, c->file);
+    if (c->container)
+        load_mounted_file(c, srv_config_variable(environment, "KAFKA_MOUNTED_CONF_DIR"));
+}
+
 void srv_config_usage(struct kb_buf *to)
 {
     kb_buf_append_str(
@@ -242,7 +244,8 @@ void srv_config_usage(struct kb_buf *to)
         kb_buf_printf(to, "      --%s %s%*s %s (%s)\n", key_flags[i].flag, key_flags[i].argument,
                       (int)(27 - strlen(key_flags[i].flag) - strlen(key_flags[i].argument)), "",
                       key_flags[i].doc, key_flags[i].key);
-    kb_buf_append_str(to, "\nKAFKA_NODE_ID and the like set keys too (KAFKA_ + the key in capitals "
-                          "with _ for . and __ for _).\nflag > environment > file > default. "
-                          "Keys: kvorum config explain KEY\n");
+    kb_buf_append_str(
+        to, "\nKAFKA_NODE_ID and the like set keys too (KAFKA_ or KAFKA_CFG_ + the key in capitals "
+            "with _ for . and __ for _).\nflag > environment > file > default. "
+            "Keys: kvorum config explain KEY\n");
 }

@@ -116,6 +116,8 @@ static int read_escape(struct reader *r, struct kb_buf *to)
     case 'f':
         kb_buf_append(to, "\f", 1);
         return 0;
+    case '\0':
+        return -KB_EINVAL;
     case 'u':
         return read_unicode(r, to);
     default:

@@ -146,7 +146,7 @@ END_TEST
 START_TEST(config__unknown_and_ignored_keys_are_named)
 {
     struct srv_config c;
-    finish(&c, "num.partition=2\nnum.io.threads=8\nzookeeper.connect=x\nnum.io.threads=9\n"
+    finish(&c, "num.partition=2\nnum.io.threads=8\nzookeeper.set.acl=x\nnum.io.threads=9\n"
                "listener.name.x.ssl.key.password=y\nqqqqqqqqqqqq=1\n"
                "retention.hours=3\nleader.imbalance.check.interval.seconds=4294968\n");
     ck_assert_uint_eq(c.errors_count, 0);
@@ -157,7 +157,7 @@ START_TEST(config__unknown_and_ignored_keys_are_named)
     ck_assert_str_eq(c.warnings[2], "f:7: unknown key retention.hours is ignored. Did you mean "
                                     "log.retention.hours?");
     ck_assert_str_eq(c.warnings[3],
-                     "these Kafka keys have no effect here: num.io.threads, zookeeper.connect, "
+                     "these Kafka keys have no effect here: num.io.threads, zookeeper.*, "
                      "listener.name.*, leader.imbalance.check.interval.seconds");
     srv_config_release(&c);
 }
@@ -178,9 +178,11 @@ START_TEST(config__invalid_values_are_one_sentence)
     check_error("x=\\u00", "f:1: malformed");
     check_error("log.dirs=/a,/b", "several directories");
     check_error("log.dirs=", "log.dirs is empty");
-    check_error("kvorum.memory.max.bytes=16777216", "could never be read");
+    check_error("kvorum.memory.max.bytes=16777216\nsocket.request.max.bytes=16777217",
+                "could never be read");
     check_error("group.min.session.timeout.ms=1800001", "no consumer could join");
-    check_error("broker.session.timeout.ms=500", "at least twice");
+    check_error("broker.session.timeout.ms=500\nbroker.heartbeat.interval.ms=300",
+                "at least twice");
     check_error("authorizer.class.name=org.X", "not enforced yet");
     check_error("cluster.id=a b", "without spaces");
     check_fine("log.cleanup.policy=compact, delete\nDELETE=1\ncompression.type=zstd\n"

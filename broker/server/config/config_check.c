@@ -1,0 +1,205 @@
+/* Validates types, ranges and combinations of values, and applies the table of refused keys. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/server/config/config_steps.h"
+#include "coordinator/metadata/topic_config.h"
+
+#define CLUSTER_ID_SIZE_MAX 63 /* what the data directory can store */
+
+/* ---- checks of single values ---- */
+
+static bool items_fit(const struct srv_key *key, const char *text)
+{
+    if (key->choices == NULL)
+        return true;
+    if (key->type == SRV_KEY_STRING)
+        return srv_is_choice(key->choices, text, strlen(text));
+    const char *item = NULL;
+    size_t size = 0;
+    while (srv_next_item(&text, &item, &size)) {
+        if (!srv_is_choice(key->choices, item, size))
+            return false;
+    }
+    return true;
+}
+
+static void check_number(struct srv_config *c, const struct srv_key *key, const char *text,
+                         const char *where)
+{
+    int64_t v = 0;
+    if (!srv_parse_int(text, &v))
+        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"", where, key->name, text);
+    else if (v < key->min || v > key->max)
+        srv_config_error(c, "%s: %s is %lld but must be from %lld to %lld", where, key->name,
+                         (long long)v, (long long)key->min, (long long)key->max);
+}
+
+static void check_value(struct srv_config *c, const struct srv_key *key,
+                        const struct srv_config_value *v)
+{
+    char *end = NULL;
+    switch (key->type) {
+    case SRV_KEY_INT:
+    case SRV_KEY_LONG:
+        check_number(c, key, v->text, v->where);
+        break;
+    case SRV_KEY_BOOL:
+        if (strcasecmp(v->text, "true") != 0 && strcasecmp(v->text, "false") != 0)
+            srv_config_error(c, "%s: %s must be true or false, not \"%s\"", v->where, key->name,
+                             v->text);
+        break;
+    case SRV_KEY_DOUBLE: {
+        double d = strtod(v->text, &end);
+        if (end == v->text || *end != '\0' || !(d >= 0 && d <= 1))
+            srv_config_error(c, "%s: %s must be a number from 0 to 1, not \"%s\"", v->where,
+                             key->name, v->text);
+        break;
+    }
+    case SRV_KEY_STRING:
+    case SRV_KEY_LIST:
+        if (!items_fit(key, v->text))
+            srv_config_error(c, "%s: %s is \"%s\" but must be of: %s", v->where, key->name, v->text,
+                             key->choices);
+        break;
+    }
+}
+
+/* A default for topics must also be a valid topic value. Any negative retention means -1. */
+static void check_topic_default(struct srv_config *c, const char *name,
+                                const struct srv_config_value *v)
+{
+    struct kb_arena arena;
+    const char *why = NULL;
+    int key = meta_topic_key_find_broker(name);
+    if (key < 0 || key == META_RETENTION_MS)
+        return;
+    kb_arena_init(&arena, SIZE_MAX);
+    const char *value = meta_topic_value_tidy((enum meta_topic_key)key, v->text, &arena);
+    if (value != NULL && meta_topic_value_check((enum meta_topic_key)key, value, &arena, &why) < 0)
+        srv_config_error(c, "%s: %s is invalid: %s", v->where, name, why);
+    kb_arena_release(&arena);
+}
+
+void srv_config_check_values(struct srv_config *c)
+{
+    size_t count = 0;
+    const struct srv_key *keys = srv_keys(&count);
+    for (size_t i = 0; i < count; i++) {
+        size_t errors = c->errors_count;
+        if (c->values[i].text == NULL)
+            continue;
+        check_value(c, &keys[i], &c->values[i]);
+        if (c->errors_count == errors)
+            check_topic_default(c, keys[i].name, &c->values[i]);
+    }
+}
+
+/* ---- combinations ---- */
+
+int64_t srv_config_retention_ms(const struct srv_config_value *values, const char **ret_key)
+{
+    static const struct {
+        const char *key;
+        int64_t ms;
+    } units[] = {{"log.retention.ms", 1},
+                 {"log.retention.minutes", 60000},
+                 {"log.retention.hours", 3600000}};
+    size_t i = 0;
+    while (i < 2 && values[srv_key_find(units[i].key)].text == NULL)
+        i++;
+    const char *text = values[srv_key_find(units[i].key)].text;
+    int64_t value = strtoll(text != NULL ? text : srv_key_default(units[i].key), NULL, 10);
+    *ret_key = units[i].key;
+    return value < 0 || value > INT64_MAX / units[i].ms ? -1 : value * units[i].ms;
+}
+
+static bool is_cluster_id(const char *id)
+{
+    for (const char *at = id; *at != '\0'; at++) {
+        if ((unsigned char)*at <= ' ' || *at == '"')
+            return false;
+    }
+    return strlen(id) <= CLUSTER_ID_SIZE_MAX;
+}
+
+void srv_config_check_combinations(struct srv_config *c)
+{
+    const char *key = NULL;
+    if (srv_config_retention_ms(c->values, &key) == 0)
+        srv_config_error(
+            c,
+            "%s: %s is 0, which would delete all records. Use -1 for no limit, or a positive time",
+            srv_config_value(c, key)->where, key);
+    if (srv_config_int(c, "log.retention.bytes") == 0)
+        srv_config_warn(c, "log.retention.bytes is 0, which deletes records at every retention "
+                           "check. Use -1 for no limit");
+    if (srv_config_int(c, "log.cleaner.min.compaction.lag.ms") >
+        srv_config_int(c, "log.cleaner.max.compaction.lag.ms"))
+        srv_config_error(c, "log.cleaner.min.compaction.lag.ms must not be larger than "
+                            "log.cleaner.max.compaction.lag.ms");
+    if (srv_config_int(c, "group.min.session.timeout.ms") >
+        srv_config_int(c, "group.max.session.timeout.ms"))
+        srv_config_error(c, "group.min.session.timeout.ms is larger than "
+                            "group.max.session.timeout.ms: no consumer could join a group");
+    const char *id = srv_config_text(c, "cluster.id");
+    if (id != NULL && !is_cluster_id(id))
+        srv_config_error(c, "cluster.id \"%s\" must be 1 to %d characters without spaces or quotes",
+                         id, CLUSTER_ID_SIZE_MAX);
+}
+
+/* ---- refused keys ---- */
+
+static bool has_zero_count(const char *list)
+{
+    const char *item = NULL;
+    size_t size = 0;
+    while (srv_next_item(&list, &item, &size)) {
+        const char *colon = memrchr(item, ':', size);
+        if (strtoll(colon != NULL ? colon + 1 : item, NULL, 10) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool has_key_or_old_name(const struct srv_config *c, const char *key)
+{
+    return srv_config_has(c, key) ||
+           (strcmp(key, "node.id") == 0 && srv_config_has(c, "broker.id")) ||
+           (strcmp(key, "advertised.listeners") == 0 && srv_config_has(c, "advertised.host.name"));
+}
+
+static bool is_refused(const struct srv_config *c, const struct srv_refused_key *key,
+                       const char *value)
+{
+    switch (key->rule) {
+    case SRV_REFUSED_IF_SET:
+        return true;
+    case SRV_REFUSED_IF_ZERO:
+        return has_zero_count(value);
+    case SRV_REFUSED_UNLESS_VALUE:
+        return strcasecmp(value, key->detail) != 0;
+    case SRV_REFUSED_WITHOUT_KEY:
+        return !has_key_or_old_name(c, key->detail);
+    case SRV_REFUSED_BY_CONTEXT:
+        break;
+    }
+    return false;
+}
+
+void srv_config_check_refused(struct srv_config *c)
+{
+    size_t count = 0;
+    const struct srv_refused_key *keys = srv_refused_keys(&count);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = keys[i].name;
+        const struct srv_config_value *v = srv_key_find(name) >= 0 ? srv_config_value(c, name)
+                                                                   : srv_config_other(c, name);
+        if (v == NULL || v->text == NULL || v->text[0] == '\0' || !is_refused(c, &keys[i], v->text))
+            continue;
+        if (strcmp(v->where, name) == 0) /* a shell command may contain a secret */
+            srv_config_error(c, "%s is set. %s", name, keys[i].remedy);
+        else
+            srv_config_error(c, "%s: %s is %s. %s", v->where, name, v->text, keys[i].remedy);
+    }
+}

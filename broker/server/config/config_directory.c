@@ -1,0 +1,157 @@
+/* Chooses the data directory. Nothing is written here. */
+#include <errno.h>
+#include <string.h>
+
+#include "broker/server/config/config_steps.h"
+
+#define IMAGE_DIRECTORY "/var/lib/kvorum"
+
+/* Where users of Kafka's images mount a volume, and where the data goes in it. */
+static const struct {
+    const char *mount;
+    const char *data;
+} volumes[] = {
+    {"/var/lib/kafka/data", "/var/lib/kafka/data"},
+    {"/var/lib/kafka", "/var/lib/kafka/data"},
+    {"/bitnami/kafka/data", "/bitnami/kafka/data"},
+    {"/bitnami/kafka", "/bitnami/kafka/data"},
+    {"/bitnami", "/bitnami/kafka/data"},
+    {"/kafka/data", "/kafka/data"},
+    {"/kafka", "/kafka"},
+    {"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
+    {"/tmp/kafka-logs", "/tmp/kafka-logs"},
+};
+
+static bool is_within(const char *path, const char *directory)
+{
+    size_t size = strlen(directory);
+    while (size > 0 && directory[size - 1] == '/')
+        size--;
+    return strncmp(path, directory, size) == 0 && (path[size] == '\0' || path[size] == '/');
+}
+
+/* Kafka's data counts too: the node then refuses it, instead of starting empty next to it. */
+static bool is_formatted(const struct srv_config *c, const char *path)
+{
+    return srv_host_has_file(c->host, path, "meta.properties") ||
+           srv_directory_has_data(c->host, path);
+}
+
+/* The data directory in a mounted volume, or NULL. A volume with data beats an empty one;
+ * *ret_rival is another directory that is as good, or NULL. */
+static const char *find_volume(const struct srv_config *c, const char **ret_rival)
+{
+    const char *best = NULL;
+    *ret_rival = NULL;
+    for (size_t i = 0; c->container && i < sizeof(volumes) / sizeof(volumes[0]); i++) {
+        if (!srv_host_is_mount_point(c->host, volumes[i].mount))
+            continue;
+        const char *path = is_formatted(c, volumes[i].mount) ? volumes[i].mount : volumes[i].data;
+        if (best == NULL || (is_formatted(c, path) && !is_formatted(c, best))) {
+            best = path;
+            *ret_rival = NULL;
+        } else if (is_formatted(c, path) == is_formatted(c, best) &&
+                   !srv_host_same_file(c->host, path, best)) {
+            *ret_rival = path;
+        }
+    }
+    return best;
+}
+
+static const char *configured(const struct srv_config_value *values)
+{
+    const char *dirs = values[srv_key_find("log.dirs")].text;
+    return dirs != NULL ? dirs : values[srv_key_find("log.dir")].text;
+}
+
+/* The directory that version 1 chose for these settings, if it holds data. That version's image
+ * set KAFKA_LOG_DIRS, which beat log.dir and every file. */
+static const char *existing_data(const struct srv_config *c)
+{
+    const char *path = configured(c->v1_values);
+    if (c->container && c->v1_values[srv_key_find("log.dirs")].source < SRV_FROM_ENVIRONMENT) {
+        struct stat st;
+        bool hidden = srv_host_stat(c->host, IMAGE_DIRECTORY "/meta.properties", &st) == EACCES;
+        return hidden || srv_directory_has_data(c->host, IMAGE_DIRECTORY) ? IMAGE_DIRECTORY : NULL;
+    }
+    path = path != NULL ? path : srv_key_default("log.dirs");
+    return srv_directory_is_v1(c->host, path) ? path : NULL;
+}
+
+static void stay_in(struct srv_config *c, const char *existing, const char *wanted)
+{
+    if (srv_directory_has_data(c->host, wanted))
+        srv_config_error(c,
+                         "both \"%s\" and \"%s\" hold Kvorum data. Set KAFKA_LOG_DIRS or --data to "
+                         "exactly the one to use",
+                         existing, wanted);
+    else
+        srv_config_warn(c,
+                        "this broker's data is in \"%s\" and stays there; \"%s\" is not used. To "
+                        "change that, stop the broker and move the files",
+                        existing, wanted);
+}
+
+static void check_path(struct srv_config *c, const char *path)
+{
+    const struct srv_config_value *metadata = srv_config_other(c, "metadata.log.dir");
+    const char *hint = srv_template_hint(path);
+    if (strchr(path, ',') != NULL)
+        srv_config_error(c,
+                         "log.dirs names several directories (%s), and this broker keeps all data "
+                         "in one. Join the disks below it, or run one broker per disk",
+                         path);
+    else if (*path == '\0')
+        srv_config_error(c, "log.dirs is empty. Name the data directory");
+    else if (*hint != '\0' && !srv_directory_has_data(c->host, path))
+        srv_config_error(c, "log.dirs is %s, which is not a plain path%s", path, hint);
+    else if (metadata != NULL && metadata->text[0] != '\0' && !is_within(metadata->text, path))
+        srv_config_error(c, "%s: metadata.log.dir is %s, but the data directory is %s. %s",
+                         metadata->where, metadata->text, path,
+                         srv_refused_key_find("metadata.log.dir")->remedy);
+}
+
+static void warn_of_unused(struct srv_config *c, const char *path, const char *volume)
+{
+    bool in_volume = is_within(path, IMAGE_DIRECTORY);
+    for (size_t i = 0; volume != NULL && i < sizeof(volumes) / sizeof(volumes[0]); i++)
+        in_volume = in_volume || (is_within(path, volumes[i].mount) &&
+                                  srv_host_is_mount_point(c->host, volumes[i].mount));
+    if (volume != NULL && !in_volume)
+        srv_config_warn(
+            c, "log.dirs is %s, so the volume at %s gets no data. Set log.dirs=%s to use it", path,
+            volume, volume);
+    if (c->container && srv_directory_has_data(c->host, IMAGE_DIRECTORY) &&
+        !srv_host_same_file(c->host, path, IMAGE_DIRECTORY))
+        srv_config_warn(c,
+                        "log.dirs is %s, so the data in " IMAGE_DIRECTORY
+                        " is not served. Remove the setting to use it",
+                        path);
+}
+
+void srv_config_finish_directory(struct srv_config *c)
+{
+    const char *rival = NULL;
+    const char *volume = find_volume(c, &rival);
+    const char *existing = existing_data(c);
+    const char *path = configured(c->values);
+    if (path == NULL && existing == NULL && rival != NULL)
+        srv_config_error(c,
+                         "both %s and %s are on mounted volumes. Set log.dirs (KAFKA_LOG_DIRS) to "
+                         "the one for the data",
+                         volume, rival);
+    if (path == NULL && c->container)
+        path = volume != NULL ? volume : IMAGE_DIRECTORY;
+    if (path == NULL)
+        path = srv_key_default("log.dirs");
+    if (existing != NULL && !srv_host_same_file(c->host, existing, path)) {
+        stay_in(c, existing, path);
+        path = existing;
+    }
+    check_path(c, path);
+    warn_of_unused(c, path, volume);
+    if (strcmp(path, srv_config_text(c, "log.dirs")) != 0)
+        srv_config_derive(c, "log.dirs", path);
+    c->log_dir = srv_config_text(c, "log.dirs");
+    c->v1_directory = srv_directory_is_v1(c->host, c->log_dir);
+}

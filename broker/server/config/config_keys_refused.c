@@ -1,0 +1,78 @@
+#include <string.h>
+
+#include "broker/server/config/config_keys.h"
+
+#define NO_PLUGINS "Java plug-ins cannot be loaded. Remove the setting to run without this policy"
+#define NO_TIERS                                                                                   \
+    "Tiered storage is not supported. Remove the setting to keep all data on the local disk"
+#define NO_FILTER "Connections are not filtered by address. Use a firewall and remove the setting"
+#define COMMAND(name, key)                                                                         \
+    {                                                                                              \
+        name, SRV_REFUSED_WITHOUT_KEY, key,                                                        \
+            "The broker runs no shell commands. Set " key " instead"                               \
+    }
+#define INSTEAD(name, key)                                                                         \
+    {                                                                                              \
+        name, SRV_REFUSED_WITHOUT_KEY, key, "This variable is not supported. Set " key " instead"  \
+    }
+
+static const struct srv_refused_key keys[] = {
+    {"authorizer.class.name", SRV_REFUSED_IF_SET, NULL,
+     "Access control lists are not enforced yet. Remove the setting to run without them"},
+    {"security.inter.broker.protocol", SRV_REFUSED_UNLESS_VALUE, "PLAINTEXT",
+     "Links between brokers are not encrypted yet. Set it to PLAINTEXT"},
+    {"create.topic.policy.class.name", SRV_REFUSED_IF_SET, NULL, NO_PLUGINS},
+    {"alter.config.policy.class.name", SRV_REFUSED_IF_SET, NULL, NO_PLUGINS},
+    {"max.connections.per.ip", SRV_REFUSED_IF_ZERO, NULL, NO_FILTER},
+    {"max.connections.per.ip.overrides", SRV_REFUSED_IF_ZERO, NULL, NO_FILTER},
+    {"metadata.log.dir", SRV_REFUSED_BY_CONTEXT, "it is outside the data directory",
+     "The metadata log is always stored in the data directory. Remove the setting"},
+    {"cordoned.log.dirs", SRV_REFUSED_IF_SET, NULL,
+     "A broker cannot be excluded from replica placement. Remove the setting and assign replicas "
+     "explicitly"},
+    {"remote.log.storage.system.enable", SRV_REFUSED_UNLESS_VALUE, "false", NO_TIERS},
+    {"confluent.tier.enable", SRV_REFUSED_UNLESS_VALUE, "false", NO_TIERS},
+    {"confluent.log.placement.constraints", SRV_REFUSED_IF_SET, NULL,
+     "Placement constraints are not supported. Remove the setting and use broker.rack"},
+    {"controller.quorum.auto.join.enable", SRV_REFUSED_BY_CONTEXT,
+     "it is true and the only bootstrap server is another node",
+     "Voters are fixed when the cluster is created. List all controllers in "
+     "controller.quorum.bootstrap.servers on every node"},
+    {"zookeeper.connect", SRV_REFUSED_BY_CONTEXT,
+     "a new broker has no voters and a replication factor or min.insync.replicas above 1",
+     "ZooKeeper is not used. To form one cluster, set the same controller.quorum.voters on every "
+     "broker, as in KAFKA_CONTROLLER_QUORUM_VOTERS=1@host1:9093,2@host2:9093,3@host3:9093"},
+    {"zookeeper.metadata.migration.enable", SRV_REFUSED_UNLESS_VALUE, "false",
+     "Metadata cannot be migrated from ZooKeeper. Remove the setting and copy the topics with a "
+     "client"},
+    COMMAND("BROKER_ID_COMMAND", "node.id"),
+    COMMAND("KAFKA_BROKER_ID_COMMAND", "node.id"),
+    COMMAND("KAFKA_NODE_ID_COMMAND", "node.id"),
+    COMMAND("KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", "controller.quorum.voters"),
+    COMMAND("HOSTNAME_COMMAND", "advertised.listeners"),
+    COMMAND("PORT_COMMAND", "advertised.listeners"),
+    COMMAND("RACK_COMMAND", "broker.rack"),
+    INSTEAD("KAFKA_PROTOCOL_NAME", "listeners"),
+    INSTEAD("KAFKA_ADVERTISED_PROTOCOL_NAME", "advertised.listeners"),
+    INSTEAD("KAFKA_CLUSTER_ID_FILE", "cluster.id"),
+    INSTEAD("KAFKA_KRAFT_CLUSTER_ID_FILE", "cluster.id"),
+    INSTEAD("KAFKA_INITIAL_CONTROLLERS_FILE", "controller.quorum.voters"),
+    {"CUSTOM_INIT_SCRIPT", SRV_REFUSED_IF_SET, NULL,
+     "The broker runs no shell commands. Run the script in the container's command and remove the "
+     "variable"},
+};
+
+const struct srv_refused_key *srv_refused_keys(size_t *ret_count)
+{
+    *ret_count = sizeof(keys) / sizeof(keys[0]);
+    return keys;
+}
+
+const struct srv_refused_key *srv_refused_key_find(const char *name)
+{
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        if (strcmp(keys[i].name, name) == 0)
+            return &keys[i];
+    }
+    return NULL;
+}

@@ -1,0 +1,85 @@
+/* Defaults that follow other settings and the machine, so that a valid Kafka setting never
+ * conflicts with a key that the user did not set. */
+#include <sys/param.h>
+
+#include "broker/server/config/config_steps.h"
+
+#define MEMORY "kvorum.memory.max.bytes"
+#define REQUEST "socket.request.max.bytes"
+#define HEARTBEAT "broker.heartbeat.interval.ms"
+#define SESSION "broker.session.timeout.ms"
+
+#define MEMORY_BYTES_MIN (INT64_C(16) << 20)
+#define UNBUDGETED_BYTES (INT64_C(16) << 20) /* code, stacks and metadata */
+
+static void derive_memory(struct srv_config *c, int64_t limit)
+{
+    /* Requests get a part of the budget; the defaults are 100 MiB and 256 MiB. */
+    int64_t wanted = MAX(srv_config_int(c, MEMORY), srv_config_int(c, REQUEST) * 256 / 100);
+    int64_t available = MAX((limit - UNBUDGETED_BYTES) / 4 * 3, MEMORY_BYTES_MIN);
+    if (available < wanted)
+        srv_config_warn(c,
+                        MEMORY " is %lld instead of %lld, because this process may use only %lld "
+                               "bytes of memory. Very large requests may be refused",
+                        (long long)available, (long long)wanted, (long long)limit);
+    if (MIN(wanted, available) != srv_config_int(c, MEMORY))
+        srv_config_derive_int(c, MEMORY, MIN(wanted, available));
+}
+
+static void finish_memory(struct srv_config *c)
+{
+    int64_t limit = srv_host_memory_limit(c->host);
+    int64_t memory = srv_config_int(c, MEMORY);
+    if (!srv_config_is_set(c, MEMORY)) {
+        derive_memory(c, limit);
+        return;
+    }
+    if (memory > limit - UNBUDGETED_BYTES)
+        srv_config_warn(c,
+                        MEMORY " is %lld, but this process may use only %lld bytes in total and "
+                               "can be killed under load. Lower the setting or remove it",
+                        (long long)memory, (long long)limit);
+    if (srv_config_int(c, REQUEST) <= memory)
+        return;
+    if (srv_config_is_set(c, REQUEST))
+        srv_config_error(
+            c,
+            REQUEST " (%s) is larger than " MEMORY
+                    " (%s): such a request could never be read. Remove one of the two settings",
+            srv_config_text(c, REQUEST), srv_config_text(c, MEMORY));
+    else
+        srv_config_derive_int(c, REQUEST, memory * 100 / 256);
+}
+
+static void finish_session(struct srv_config *c)
+{
+    int64_t heartbeat = srv_config_int(c, HEARTBEAT);
+    int64_t session = srv_config_int(c, SESSION);
+    if (heartbeat * 2 <= session)
+        return;
+    if (!srv_config_is_set(c, SESSION)) /* the ratio of Kafka's defaults */
+        srv_config_derive_int(c, SESSION, MIN(heartbeat * 9 / 2, INT32_MAX));
+    else if (!srv_config_is_set(c, HEARTBEAT))
+        srv_config_derive_int(c, HEARTBEAT, session / 5);
+    else
+        srv_config_error(c, SESSION " must be at least twice " HEARTBEAT
+                                    ", or one late heartbeat fences a broker");
+}
+
+static void fall_back(struct srv_config *c, const char *key, const char *other)
+{
+    const struct srv_config_value *v = srv_config_value(c, other);
+    if (v->text != NULL && !srv_config_is_set(c, key))
+        srv_config_set_v2(c, key, v->text, v->source, v->where);
+}
+
+void srv_config_finish_limits(struct srv_config *c)
+{
+    finish_memory(c);
+    finish_session(c);
+    fall_back(c, "log.flush.interval.ms", "log.flush.scheduler.interval.ms");
+    fall_back(c, "log.message.timestamp.before.max.ms", "log.message.timestamp.difference.max.ms");
+    fall_back(c, "log.message.timestamp.after.max.ms", "log.message.timestamp.difference.max.ms");
+    if (srv_config_int(c, "log.cleaner.threads") == 0)
+        srv_config_derive(c, "log.cleaner.enable", "false");
+}

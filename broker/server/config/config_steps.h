@@ -1,0 +1,52 @@
+#ifndef SRV_CONFIG_STEPS_H
+#define SRV_CONFIG_STEPS_H
+
+#include "broker/server/config/config.h"
+#include "broker/server/config/config_text.h"
+
+/* Private to this folder: the steps of the pipeline and what they share. Steps report problems
+ * through srv_config_error and srv_config_warn. */
+
+void srv_config_error(struct srv_config *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void srv_config_warn(struct srv_config *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* srv_config_set for a source that version 1 did not read (see config_upgrade.c). */
+void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
+                       enum srv_config_source source, const char *where);
+/* Replace the value regardless of precedence, as a default. NULL restores the table's default. */
+void srv_config_derive(struct srv_config *c, const char *key, const char *value);
+void srv_config_derive_int(struct srv_config *c, const char *key, int64_t value);
+/* The key must be in srv_keys. */
+const struct srv_config_value *srv_config_value(const struct srv_config *c, const char *key);
+/* Whether the key is set and not empty. */
+bool srv_config_has(const struct srv_config *c, const char *key);
+/* The value of a key outside srv_keys, or NULL if it is not set. */
+const struct srv_config_value *srv_config_other(const struct srv_config *c, const char *key);
+/* Retention by time in ms according to values (c->values or c->v1_values); -1 = unlimited.
+ * *ret_key is the key that decides. */
+int64_t srv_config_retention_ms(const struct srv_config_value *values, const char **ret_key);
+/* The key that names the voters, or NULL for a single broker. */
+const char *srv_config_quorum_key(const struct srv_config *c);
+struct srv_voter_setting *srv_config_voter(const struct srv_config *c, int32_t id);
+
+/* In the order in which srv_config_finish runs them. */
+void srv_config_check_values(struct srv_config *c);
+void srv_config_finish_directory(struct srv_config *c);
+void srv_config_keep_v1_retention(struct srv_config *c);
+void srv_config_finish_limits(struct srv_config *c);
+void srv_config_check_combinations(struct srv_config *c);
+void srv_config_finish_topics(struct srv_config *c);
+void srv_config_check_refused(struct srv_config *c);
+void srv_config_finish_node(struct srv_config *c);
+void srv_config_finish_listeners(struct srv_config *c);
+void srv_config_check_protocols(struct srv_config *c);
+void srv_config_check_topology(struct srv_config *c);
+void srv_config_keep_v1_identity(struct srv_config *c);
+
+/* Whether Kvorum has used the directory, and whether version 1 created it. */
+bool srv_directory_has_data(const struct srv_host *h, const char *path);
+bool srv_directory_is_v1(const struct srv_host *h, const char *path);
+
+#endif

@@ -1,0 +1,130 @@
+#include "broker/server/config/config_text.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+#define HOST_SIZE_MAX 255
+
+char *srv_trimmed(const char *text, size_t size)
+{
+    for (; size > 0 && isspace((unsigned char)*text); size--)
+        text++;
+    while (size > 0 && isspace((unsigned char)text[size - 1]))
+        size--;
+    return kb_strndup(text, size);
+}
+
+bool srv_is_choice(const char *choices, const char *item, size_t size)
+{
+    for (const char *at = choices; at != NULL && *at != '\0';) {
+        size_t n = strcspn(at, "|");
+        if (n == size && strncmp(at, item, n) == 0)
+            return true;
+        at += n;
+        at += *at == '|';
+    }
+    return false;
+}
+
+bool srv_parse_int(const char *text, int64_t *ret)
+{
+    char *end = NULL;
+    if (*text == '\0' || isspace((unsigned char)*text))
+        return false;
+    errno = 0;
+    long long v = strtoll(text, &end, 10);
+    *ret = v;
+    return errno == 0 && *end == '\0';
+}
+
+bool srv_next_item(const char **at, const char **ret, size_t *ret_size)
+{
+    for (;;) {
+        *at += strspn(*at, ", \t\r\n");
+        if (**at == '\0')
+            return false;
+        size_t n = strcspn(*at, ",");
+        *ret = *at;
+        *at += n;
+        while (n > 0 && isspace((unsigned char)(*ret)[n - 1]))
+            n--;
+        *ret_size = n;
+        if (n > 0)
+            return true;
+    }
+}
+
+static int parse_port(const char *text, size_t size, uint16_t *ret)
+{
+    unsigned long v = 0;
+    if (size == 0 || size > 5)
+        return -KB_EINVAL;
+    for (size_t i = 0; i < size; i++) {
+        if (!isdigit((unsigned char)text[i]))
+            return -KB_EINVAL;
+        v = v * 10 + (unsigned long)(text[i] - '0');
+    }
+    if (v > 65535)
+        return -KB_EINVAL;
+    *ret = (uint16_t)v;
+    return 0;
+}
+
+int srv_parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
+{
+    const char *colon = NULL;
+    for (size_t i = 0; i < size; i++) {
+        if (text[i] == ':')
+            colon = text + i;
+        if (!isalnum((unsigned char)text[i]) && strchr("-._%:[]", text[i]) == NULL)
+            return -KB_EINVAL;
+    }
+    if (colon == NULL || parse_port(colon + 1, size - (size_t)(colon + 1 - text), ret_port) < 0)
+        return -KB_EINVAL;
+    size_t host_size = (size_t)(colon - text);
+    if (host_size > HOST_SIZE_MAX)
+        return -KB_EINVAL;
+    if (host_size >= 2 && text[0] == '[' && text[host_size - 1] == ']') {
+        *ret_host = kb_strndup(text + 1, host_size - 2);
+        return 0;
+    }
+    if (memchr(text, ':', host_size) != NULL || memchr(text, '[', host_size) != NULL)
+        return -KB_EINVAL; /* a bare IPv6 address: where would its port begin? */
+    *ret_host = kb_strndup(text, host_size);
+    return 0;
+}
+
+char *srv_format_host_port(const char *host, uint16_t port)
+{
+    bool bare_v6 = host[0] != '[' && strchr(host, ':') != NULL;
+    return bare_v6 ? kb_asprintf("[%s]:%u", host, port) : kb_asprintf("%s:%u", host, port);
+}
+
+const char *srv_template_hint(const char *text)
+{
+    if (text[0] == '~' || strpbrk(text, "${`") != NULL)
+        return ". Variables and commands are not expanded: write the value itself";
+    if (text[0] == '"' || text[0] == '\'')
+        return ". Quotes are part of the value: remove them";
+    if (strstr(text, " #") != NULL || strstr(text, "\t#") != NULL)
+        return ". A comment needs a line of its own";
+    return "";
+}
+
+bool srv_is_wildcard(const char *host)
+{
+    return host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+bool srv_is_loopback(const char *host)
+{
+    uint8_t v4[4];
+    return strcasecmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
+           (inet_pton(AF_INET, host, v4) == 1 && v4[0] == 127);
+}

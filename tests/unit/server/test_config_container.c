@@ -1,0 +1,141 @@
+/* What the configuration takes from its container (volumes, mounted files, the memory limit), and
+ * how it treats a data directory that version 1 created. */
+#include "tests/unit/server/setup.h"
+
+#define OURS "/var/lib/kvorum"
+#define MOUNTED "/mnt/shared/config/server.properties="
+
+static void check_upgrade(const char *env, const char *expect)
+{
+    char *all = kb_asprintf(CONTAINER "%s", env);
+    CHECK_SETUP(.env = all, .v1_data = OURS, .expect = expect);
+    (void)kb_free(all);
+}
+
+START_TEST(directory__is_the_mounted_volume)
+{
+    CHECK_SETUP(CONTAINER, .mounts = "/|" OURS, .expect = "data " OURS ";|!warning");
+    CHECK_SETUP(CONTAINER, .mounts = OURS "|/var/lib/kafka/data",
+                .expect = "data /var/lib/kafka/data;|!warning");
+    CHECK_SETUP(CONTAINER, .mounts = "/var/lib/kafka|/var/lib/kafka/data",
+                .expect = "data /var/lib/kafka/data;");
+    CHECK_SETUP(CONTAINER, .mounts = "/bitnami", .expect = "data /bitnami/kafka/data;");
+    CHECK_SETUP(CONTAINER, .mounts = "/var/lib/kafka",
+                .files = "/var/lib/kafka/meta.properties=", .expect = "data /var/lib/kafka;");
+    CHECK_SETUP(CONTAINER, .mounts = "/kafka|/tmp/kafka-logs",
+                .expect = "error: both /kafka and /tmp/kafka-logs|KAFKA_LOG_DIRS");
+    CHECK_SETUP(CONTAINER, .mounts = "/kafka|/tmp/kafka-logs", .v1_data = "/tmp/kafka-logs",
+                .expect = "data /tmp/kafka-logs;");
+    CHECK_SETUP(.mounts = "/kafka", .expect = "data kvorum-data;");
+}
+END_TEST
+
+START_TEST(directory__any_setting_beats_the_image)
+{
+    check_env(CONTAINER "KAFKA_LOG_DIR=/data", "data /data;");
+    CHECK_SETUP(CONTAINER, .args = "f", .files = "f=log.dirs=/data", .expect = "data /data;");
+    CHECK_SETUP(CONTAINER "KAFKA_LOG_DIRS=/x", .mounts = "/kafka",
+                .expect = "data /x;|/kafka gets no data");
+}
+END_TEST
+
+START_TEST(directory__existing_data_is_never_abandoned)
+{
+    CHECK_SETUP(CONTAINER, .mounts = "/kafka|/bitnami", .v1_data = OURS,
+                .expect = "data " OURS ";|stays there");
+    CHECK_SETUP(CONTAINER, .args = "f", .files = "f=log.dirs=/data", .v1_data = OURS,
+                .expect = "data " OURS ";|stays there");
+    check_upgrade("KAFKA_LOG_DIR=/data", "data " OURS ";");
+    check_upgrade("KAFKA_CFG_LOG_DIRS=/data", "data " OURS ";");
+    check_upgrade("KAFKA_LOG_DIR=" OURS "/", "!warning");
+    check_upgrade("KAFKA_LOG_DIRS=/data", "data /data;|is not served");
+    CHECK_SETUP(CONTAINER, .mounts = "/kafka", .v1_data = OURS "|/kafka",
+                .expect = "error|hold Kvorum data");
+    CHECK_SETUP("KAFKA_LOG_DIRS=data ", .v1_data = "data ", .expect = "data data ;|stays there");
+    CHECK_SETUP("KAFKA_CFG_LOG_DIRS=/data", .v1_data = "kvorum-data",
+                .expect = "data kvorum-data;");
+}
+END_TEST
+
+START_TEST(mounted_file__is_read_below_the_environment)
+{
+    CHECK_SETUP(CONTAINER "KAFKA_CFG_NODE_ID=3",
+                .files = MOUNTED "node.id=2\nadvertised.listeners=A://a:1",
+                .expect = "node 3;|as a:1;");
+    CHECK_SETUP(CONTAINER, .files = MOUNTED "listeners=SASL_PLAINTEXT://:9092",
+                .expect = "error|PLAINTEXT only");
+    CHECK_SETUP(CONTAINER, .files = "/bitnami/kafka/config/server.properties=node.id=2",
+                .expect = "node 2;");
+    CHECK_SETUP(CONTAINER, .files = MOUNTED "node.id=2|/etc/kafka/server.properties=node.id=3",
+                .expect = "error|--config");
+    CHECK_SETUP(CONTAINER, .args = "f",
+                .files = MOUNTED "node.id=2|f=", .expect = "node 1;|is not read");
+    CHECK_SETUP(.files = MOUNTED "node.id=2", .expect = "node 1;|!warning");
+}
+END_TEST
+
+START_TEST(advertised__is_localhost_for_a_single_broker_without_listeners)
+{
+    check_env(CONTAINER, "PLAINTEXT :9092 as localhost:9092;");
+    check_env(CONTAINER "KAFKA_LISTENERS=PLAINTEXT://:9092", "as pod.example:9092;");
+    check_env(CONTAINER "KAFKA_NODE_ID=1|KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1,3@c:1",
+              "as pod.example:9092;");
+    check_upgrade("", "as pod.example:9092;");
+}
+END_TEST
+
+START_TEST(memory__fits_the_cgroup)
+{
+    static const char v2[] = "proc/self/cgroup=0::/pod/app\n|sys/fs/cgroup/pod/app/"
+                             "memory.max=max\n|sys/fs/cgroup/pod/memory.max=150994944\n";
+    CHECK_SETUP(.files = v2, .expect = "[kvorum.memory.max.bytes=100663296]|warning");
+    CHECK_SETUP("KAFKA_SOCKET_REQUEST_MAX_BYTES=104857600", .files = v2, .expect = "=100663296]");
+    CHECK_SETUP("KAFKA_KVORUM_MEMORY_MAX_BYTES=268435456", .files = v2,
+                .expect = "=268435456]|can be killed");
+    CHECK_SETUP(.files = "proc/self/cgroup=4:memory:/docker/1\n|sys/fs/cgroup/memory/"
+                         "memory.limit_in_bytes=150994944\n",
+                .expect = "=100663296]");
+    CHECK_SETUP(.files = "proc/self/cgroup=0::/\n|sys/fs/cgroup/memory.max=max\n|proc/"
+                         "meminfo=MemTotal: 4000000 kB\n",
+                .expect = "!memory");
+}
+END_TEST
+
+START_TEST(upgrade__never_shortens_retention)
+{
+    check_upgrade("KAFKA_CFG_LOG_RETENTION_HOURS=1", "![log.retention|is not applied");
+    check_upgrade("KAFKA_CFG_LOG_RETENTION_MS=1|KAFKA_LOG_RETENTION_HOURS=-1",
+                  "![log.retention.ms|[log.retention.hours=-1]");
+    check_upgrade("KAFKA_CFG_LOG_RETENTION_BYTES=1000|KAFKA_CFG_LOG_CLEANUP_POLICY=compact|KAFKA_"
+                  "CFG_OFFSETS_RETENTION_MINUTES=1",
+                  "![log.retention|![log.cleanup|![offsets");
+    check_upgrade("KAFKA_CFG_LOG_RETENTION_HOURS=999", "[log.retention.hours=999]|!warning");
+    check_upgrade("KAFKA_LOG_RETENTION_HOURS=1", "[log.retention.hours=1]|!warning");
+    CHECK_SETUP(CONTAINER, .files = MOUNTED "log.retention.ms=1", .v1_data = OURS,
+                .expect = "![log.retention");
+    CHECK_SETUP(CONTAINER "KAFKA_CFG_LOG_RETENTION_MS=1", .args = "f",
+                .files = "f=log.retention.ms=-1", .v1_data = OURS,
+                .expect = "[log.retention.ms=-1]");
+    CHECK_SETUP(CONTAINER "KAFKA_CFG_LOG_RETENTION_MS=1",
+                .files = OURS "/kvorum.settings=", .v1_data = OURS,
+                .expect = "[log.retention.ms=1]");
+}
+END_TEST
+
+START_TEST(upgrade__keeps_the_identity_of_the_directory)
+{
+    check_upgrade(
+        "KAFKA_CFG_NODE_ID=0|KAFKA_KRAFT_CLUSTER_ID=new|KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@a:1",
+        "node 1; data|voter 1@a:1;|![cluster.id|stays node 1|Change it to old");
+    check_upgrade("KAFKA_NODE_ID=5|CLUSTER_ID=new", "node 5;|[cluster.id=new]");
+    check_upgrade("KAFKA_CFG_NODE_ID=1|KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1,3@c:1",
+                  "error|cannot be merged");
+    check_upgrade("KAFKA_ZOOKEEPER_CONNECT=zk|KAFKA_MIN_INSYNC_REPLICAS=2", "runs alone");
+}
+END_TEST
+
+UNIT_MAIN("config_container", directory__is_the_mounted_volume,
+          directory__any_setting_beats_the_image, directory__existing_data_is_never_abandoned,
+          mounted_file__is_read_below_the_environment,
+          advertised__is_localhost_for_a_single_broker_without_listeners, memory__fits_the_cgroup,
+          upgrade__never_shortens_retention, upgrade__keeps_the_identity_of_the_directory)
