@@ -1,6 +1,9 @@
 /* Where new replicas go: leaders to live brokers with the fewest leaderships, followers to other
  * racks first and then to brokers with the fewest replicas; ties in an order drawn from the
- * controller's seed. Greedy, one replica after the other. */
+ * controller's seed. Greedy, one replica after the other.
+ *
+ * The second replica is the successor: it leads when the first fails. Each broker's successors are
+ * spread over all other brokers, so that a failure does not move its whole load to one of them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +11,13 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
+/* Partitions with one given leader and one given successor. */
+struct succession {
+    uint32_t all;
+    uint32_t own; /* of the topic being placed */
+};
 struct candidate {
+    struct succession *successors; /* by position in meta_placer.candidates */
     const struct meta_broker *broker;
     size_t rack; /* number of its rack; brokers without one share a rack of their own */
     size_t leaders;
@@ -58,6 +67,7 @@ static void count_existing(struct meta_placer *p, const struct meta_image *image
         const struct meta_topic *t = image->topics[i];
         for (size_t k = 0; k < t->partitions_count; k++) {
             const struct meta_partition *q = t->partitions[k];
+            struct candidate *leader = NULL;
             for (size_t r = 0; r < q->replicas_count; r++) {
                 struct candidate *c = candidate_of(p, q->replicas[r]);
                 if (c == NULL)
@@ -65,6 +75,10 @@ static void count_existing(struct meta_placer *p, const struct meta_image *image
                 c->replicas++;
                 c->admitted++;
                 c->leaders += r == 0;
+                if (r == 0)
+                    leader = c;
+                else if (r == 1 && leader != NULL)
+                    leader->successors[c - p->candidates].all++;
             }
         }
     }
@@ -80,6 +94,7 @@ struct meta_placer *meta_placer_new(struct meta_controller *c)
     for (size_t i = 0; i < p->count; i++) {
         struct candidate *k = &p->candidates[i];
         k->broker = image->brokers[i];
+        k->successors = kb_new_array(struct succession, p->count);
         k->live = meta_broker_active(k->broker);
         p->live_count += k->live;
         while (k->rack < i && !same_rack(image->brokers[k->rack], k->broker))
@@ -94,6 +109,8 @@ struct meta_placer *meta_placer_free(struct meta_placer *p)
 {
     if (p == NULL)
         return NULL;
+    for (size_t i = 0; i < p->count; i++)
+        free(p->candidates[i].successors);
     free(p->candidates);
     free(p->rack_used);
     return kb_free(p);
@@ -117,25 +134,31 @@ static int leader_order(const struct candidate *a, const struct candidate *b)
     return order != 0 ? order : by(a->replicas, b->replicas);
 }
 
-static int follower_order(const struct meta_placer *p, const struct candidate *a,
-                          const struct candidate *b)
+/* successors: those of the leader when the second replica is chosen, otherwise NULL. */
+static int follower_order(const struct meta_placer *p, const struct succession *successors,
+                          const struct candidate *a, const struct candidate *b)
 {
     int order = by(b->live, a->live);
     if (order == 0)
         order = by(p->rack_used[a->rack], p->rack_used[b->rack]);
+    if (order == 0 && successors != NULL)
+        order = by(successors[a - p->candidates].own, successors[b - p->candidates].own);
     if (order == 0)
         order = by(a->own_replicas, b->own_replicas);
+    if (order == 0 && successors != NULL)
+        order = by(successors[a - p->candidates].all, successors[b - p->candidates].all);
     return order != 0 ? order : by(a->replicas, b->replicas);
 }
 
-static struct candidate *pick(struct meta_placer *p, bool leader)
+static struct candidate *pick(struct meta_placer *p, bool leader, struct succession *successors)
 {
     struct candidate *best = NULL;
     for (size_t i = 0; i < p->count; i++) {
         struct candidate *c = &p->candidates[i];
         if (c->chosen)
             continue;
-        if (best == NULL || (leader ? leader_order(c, best) : follower_order(p, c, best)) < 0)
+        if (best == NULL ||
+            (leader ? leader_order(c, best) : follower_order(p, successors, c, best)) < 0)
             best = c;
     }
     best->chosen = true;
@@ -144,23 +167,59 @@ static struct candidate *pick(struct meta_placer *p, bool leader)
     best->leaders += leader;
     best->own_leaders += leader;
     p->rack_used[best->rack]++;
+    if (successors != NULL) {
+        successors[best - p->candidates].all++;
+        successors[best - p->candidates].own++;
+    }
     return best;
+}
+
+static void begin_partition(struct meta_placer *p)
+{
+    for (size_t k = 0; k < p->count; k++) {
+        p->candidates[k].chosen = false;
+        p->rack_used[k] = 0;
+    }
+}
+
+/* Spreading the successors leaves replica counts slightly uneven. Once the whole topic is placed,
+ * choosing the replicas after the second again evens them out. */
+static void choose_rest_again(struct meta_placer *p, int32_t *replicas, size_t rf)
+{
+    begin_partition(p);
+    for (size_t r = 0; r < rf; r++) {
+        struct candidate *c = candidate_of(p, replicas[r]);
+        if (r < 2) {
+            c->chosen = true;
+            p->rack_used[c->rack]++;
+        } else {
+            c->replicas--;
+            c->own_replicas--;
+        }
+    }
+    for (size_t r = 2; r < rf; r++)
+        replicas[r] = pick(p, false, NULL)->broker->id;
 }
 
 int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret)
 {
     if (rf > p->count || p->live_count == 0)
         return -KB_ELIMIT;
-    for (size_t i = 0; i < p->count; i++)
-        p->candidates[i].own_leaders = p->candidates[i].own_replicas = 0;
-    for (size_t i = 0; i < partitions; i++) {
-        for (size_t k = 0; k < p->count; k++) {
-            p->candidates[k].chosen = false;
-            p->rack_used[k] = 0;
-        }
-        for (size_t r = 0; r < rf; r++)
-            ret[i * rf + r] = pick(p, r == 0)->broker->id;
+    for (size_t i = 0; i < p->count; i++) {
+        struct candidate *c = &p->candidates[i];
+        for (size_t k = 0; c->own_leaders > 0 && k < p->count; k++)
+            c->successors[k].own = 0;
+        c->own_leaders = c->own_replicas = 0;
     }
+    for (size_t i = 0; i < partitions; i++) {
+        begin_partition(p);
+        struct candidate *leader = pick(p, true, NULL);
+        ret[i * rf] = leader->broker->id;
+        for (size_t r = 1; r < rf; r++)
+            ret[i * rf + r] = pick(p, false, r == 1 ? leader->successors : NULL)->broker->id;
+    }
+    for (size_t i = 0; rf > 2 && i < partitions; i++)
+        choose_rest_again(p, &ret[i * rf], rf);
     return 0;
 }
 

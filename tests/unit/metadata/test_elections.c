@@ -330,7 +330,7 @@ START_TEST(flush_messages__turned_strong_is_unsynced_first)
 }
 END_TEST
 
-/* R16: set on the topic itself, unclean election is asked for by name; as a default it is not. */
+/* At kvorum.version 1, only the topic's own config enables unclean election. */
 START_TEST(elect__unclean_by_topic_config)
 {
     struct toy *t = toy_up(3);

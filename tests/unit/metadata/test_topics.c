@@ -82,6 +82,35 @@ START_TEST(create__spreads_leaders_and_replicas)
 }
 END_TEST
 
+START_TEST(create__spreads_the_load_of_a_failed_broker)
+{
+    static const struct {
+        int brokers;
+        int16_t rf;
+        int topics;
+        int partitions;
+    } cases[] = {{3, 3, 1, 60}, {3, 2, 1, 60}, {3, 3, 60, 1},
+                 {3, 3, 20, 3}, {5, 3, 1, 60}, {7, 3, 1, 84}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct toy *t = toy_up(cases[i].brokers);
+        int leaders[TOY_BROKERS_MAX + 1] = {0};
+        int survivors = cases[i].brokers - 1;
+        for (int k = 0; k < cases[i].topics; k++)
+            (void)create(t, (struct ask){kb_arena_printf(&t->arena, "t%d", k), cases[i].partitions,
+                                         cases[i].rf});
+        toy_kill(t, cases[i].brokers);
+        toy_tick(t);
+        for (size_t k = 0; k < meta_image_topics_count(t->committed); k++) {
+            for (int p = 0; p < cases[i].partitions; p++)
+                leaders[meta_image_topic_at(t->committed, k)->partitions[p]->leader]++;
+        }
+        for (int id = 1; id <= survivors; id++)
+            ck_assert_int_eq(leaders[id], cases[i].topics * cases[i].partitions / survivors);
+        (void)toy_free(t);
+    }
+}
+END_TEST
+
 START_TEST(create__replicas_go_to_different_racks)
 {
     struct toy *t = toy_new(5);
@@ -360,6 +389,58 @@ static int16_t drop(struct toy *t, const char *name, const struct kb_uuid *id)
     return resp.responses[0].error_code;
 }
 
+static int32_t create_again(struct toy *t, const char *name)
+{
+    ck_assert_int_eq(drop(t, name, NULL), KW_NONE);
+    return toy_topic(t, name, "1", NULL)->partitions[0]->leader_epoch;
+}
+
+START_TEST(create__starts_above_the_epochs_of_a_deleted_topic)
+{
+    struct toy *t = toy_up(3);
+    struct kb_buf snapshot = {0};
+    (void)toy_topic(t, "a", "1;3,2", NULL);
+    (void)toy_topic(t, "b", "1", NULL);
+    ck_assert_int_eq(create_again(t, "b"), 0);
+    toy_finalize(t, META_KVORUM_V2);
+    toy_kill(t, 3);
+    toy_tick(t);
+    ck_assert_int_eq(toy_partition(t, "a", 1)->leader_epoch, 1);
+    ck_assert_int_eq(drop(t, "a", NULL), KW_NONE);
+
+    meta_snapshot_write(t->committed, &snapshot);
+    t->committed = meta_image_free(t->committed);
+    ck_assert_int_eq(meta_snapshot_read(kb_view_of(snapshot.data, snapshot.size), &t->committed),
+                     0);
+    kb_buf_release(&snapshot);
+    toy_take_over(t, (int32_t[]){2}, 1);
+    toy_tick(t);
+
+    ck_assert_int_eq(toy_topic(t, "a", "1", NULL)->partitions[0]->leader_epoch, 2);
+    ck_assert_int_eq(grow(t, "a", 2), KW_NONE);
+    ck_assert_int_eq(toy_partition(t, "a", 1)->leader_epoch, 2);
+    ck_assert_int_eq(create_again(t, "a"), 3);
+    ck_assert_int_eq(toy_topic(t, "new", "1", NULL)->partitions[0]->leader_epoch, 0);
+    (void)toy_free(t);
+}
+END_TEST
+
+START_TEST(delete__remembers_the_last_1024_names)
+{
+    struct toy *t = toy_up(1);
+    toy_finalize(t, META_KVORUM_V2);
+    for (int i = 0; i <= 1024; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof(name), "t%d", i);
+        (void)toy_topic(t, name, "1", NULL);
+        ck_assert_int_eq(drop(t, name, NULL), KW_NONE);
+    }
+    ck_assert_int_eq(toy_topic(t, "t0", "1", NULL)->partitions[0]->leader_epoch, 0);
+    ck_assert_int_eq(toy_topic(t, "t1", "1", NULL)->partitions[0]->leader_epoch, 1);
+    (void)toy_free(t);
+}
+END_TEST
+
 START_TEST(delete__by_name_or_id)
 {
     struct toy *t = toy_up(3);
@@ -619,7 +700,9 @@ START_TEST(create__no_more_replicas_than_a_broker_can_report)
 }
 END_TEST
 
-UNIT_MAIN("topics", create__spreads_leaders_and_replicas, create__replicas_go_to_different_racks,
+UNIT_MAIN("topics", create__starts_above_the_epochs_of_a_deleted_topic,
+          delete__remembers_the_last_1024_names, create__spreads_the_load_of_a_failed_broker,
+          create__spreads_leaders_and_replicas, create__replicas_go_to_different_racks,
           create__same_seed_same_places, create__defaults, create__refusals,
           create__validate_only_changes_nothing, create__several_in_one_request,
           create__manual_assignments_are_checked, create_partitions__only_grows,

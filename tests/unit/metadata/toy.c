@@ -190,6 +190,12 @@ void toy_run(struct toy *t, uint64_t ms)
     ck_assert_uint_gt(meta_controller_deadline(t->c), t->now_ms);
 }
 
+void toy_finalize(struct toy *t, int16_t level)
+{
+    meta_records_add_feature(&t->result.records, META_FEATURE_KVORUM, level);
+    (void)toy_commit(t);
+}
+
 void toy_take_over(struct toy *t, const int32_t *linked, size_t count)
 {
     struct meta_evidence evidence[TOY_BROKERS_MAX];

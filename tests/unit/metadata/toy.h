@@ -4,6 +4,7 @@
 #include <check.h>
 
 #include "coordinator/metadata/controller.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/query.h"
 #include "coordinator/metadata/topic_config.h"
@@ -47,6 +48,8 @@ struct toy *toy_up(int voters);
 struct toy *toy_free(struct toy *t);
 /* Replay and check what result holds; returns the number of records. */
 size_t toy_commit(struct toy *t);
+/* Raise kvorum.version, which starts at 1. */
+void toy_finalize(struct toy *t, int16_t level);
 /* Move the clock and tick until nothing comes; brokers that are up are heard. */
 void toy_run(struct toy *t, uint64_t ms);
 /* Tick without hearing anybody. */
