@@ -17,6 +17,7 @@ API_WRITER(write_alter_configs, kw_alter_configs_response_write, kw_alter_config
 API_WRITER(write_incremental, kw_incremental_alter_configs_response_write,
            kw_incremental_alter_configs_response)
 API_WRITER(write_elect_leaders, kw_elect_leaders_response_write, kw_elect_leaders_response)
+API_WRITER(write_update_features, kw_update_features_response_write, kw_update_features_response)
 
 static void on_command(void *arg, int result, uint64_t index)
 {
@@ -152,6 +153,15 @@ void api_elect_leaders(struct node_request *rq)
     submit(rq, r, &result, write_elect_leaders, resp);
 }
 
+void api_update_features(struct node_request *rq)
+{
+    BEGIN(update_features)
+    if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
+        return;
+    int r = meta_controller_update_features(c, req, &rq->arena, &result, resp);
+    submit(rq, r, &result, write_update_features, resp);
+}
+
 /* ---- no controller in time
  * ----------------------------------------------------------------------------- */
 
@@ -261,6 +271,19 @@ static void fail_elect_leaders(struct node_request *rq, enum kw_error error, con
     node_request_reply(rq, write_elect_leaders, &resp);
 }
 
+static void fail_update_features(struct node_request *rq, enum kw_error error, const char *text)
+{
+    struct kw_update_features_request req;
+    struct kw_update_features_response resp;
+    API_DECODE(rq, kw_update_features_request_read, &req);
+    kw_update_features_response_init(&resp);
+    /* An old controller is one more node that lacks the level. */
+    resp.error_code = (int16_t)(error == KW_UNSUPPORTED_VERSION ? KW_INVALID_UPDATE_VERSION
+                                                                : error);
+    resp.error_message = kw_str_of(text);
+    node_request_reply(rq, write_update_features, &resp);
+}
+
 void api_admin_fail(struct node_request *rq, int error, const char *text)
 {
     enum kw_error e = (enum kw_error)error;
@@ -279,6 +302,9 @@ void api_admin_fail(struct node_request *rq, int error, const char *text)
         break;
     case KW_API_INCREMENTAL_ALTER_CONFIGS:
         fail_incremental(rq, e, text);
+        break;
+    case KW_API_UPDATE_FEATURES:
+        fail_update_features(rq, e, text);
         break;
     case KW_API_ELECT_LEADERS:
         fail_elect_leaders(rq, e, text);

@@ -1,4 +1,4 @@
-/* ApiVersions: what is in the table, and finalized features. A version above ours is answered with
+/* ApiVersions: what is in the table, and feature levels. A version above ours is answered with
  * v0 and one entry. */
 #include "broker/api/internal.h"
 
@@ -42,18 +42,30 @@ static bool good_name(struct kw_str s)
 static void fill_features(struct node_request *rq, struct kw_api_versions_response *resp)
 {
     struct node *n = rq->node;
-    size_t count = meta_image_features_count(n->image);
+    struct meta_supported own = node_config_supported(&n->config);
+    struct meta_levels finalized = meta_features_finalized(n->image);
+    resp->supported_features = api_new_array(rq, struct kw_api_versions_response_supported_feature,
+                                             META_FEATURE_COUNT);
     resp->finalized_features = api_new_array(rq, struct kw_api_versions_response_finalized_feature,
-                                             count);
-    for (size_t i = 0; resp->finalized_features != NULL && i < count; i++) {
-        int16_t level = 0;
-        resp->finalized_features[i].name = api_str(meta_image_feature_at(n->image, i, &level));
-        resp->finalized_features[i].max_version_level = level;
-        resp->finalized_features[i].min_version_level = level;
-        resp->finalized_features_count++;
-    }
-    if (count > 0)
+                                             META_FEATURE_COUNT);
+    if (resp->supported_features == NULL || resp->finalized_features == NULL)
+        return;
+    bool known = meta_image_cluster_id(n->image) != NULL;
+    if (known)
         resp->finalized_features_epoch = (int64_t)meta_image_last_index(n->image);
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
+        struct kw_str name = api_str(meta_feature_table[i].name);
+        int16_t level = finalized.level[i];
+        /* Clients before v4 fail on a minimum of 0 (KAFKA-17011). */
+        if (own.range[i].min > 0 || rq->header.api_version >= 4)
+            resp->supported_features[resp->supported_features_count++] =
+                (struct kw_api_versions_response_supported_feature){
+                    .name = name, .min_version = own.range[i].min, .max_version = own.range[i].max};
+        if (known && level > 0)
+            resp->finalized_features[resp->finalized_features_count++] =
+                (struct kw_api_versions_response_finalized_feature){
+                    .name = name, .min_version_level = level, .max_version_level = level};
+    }
 }
 
 void api_api_versions(struct node_request *rq)

@@ -20,6 +20,7 @@ void api_create_partitions(struct node_request *rq);
 void api_alter_configs(struct node_request *rq);
 void api_incremental_alter_configs(struct node_request *rq);
 void api_elect_leaders(struct node_request *rq);
+void api_update_features(struct node_request *rq);
 void api_describe_configs(struct node_request *rq);
 void api_describe_cluster(struct node_request *rq);
 void api_describe_quorum(struct node_request *rq);

@@ -251,6 +251,8 @@ struct kw_incremental_alter_configs_request;
 struct kw_incremental_alter_configs_response;
 struct kw_elect_leaders_request;
 struct kw_elect_leaders_response;
+struct kw_update_features_request;
+struct kw_update_features_response;
 
 int meta_controller_create_topics(struct meta_controller *c,
                                   const struct kw_create_topics_request *req,
@@ -280,6 +282,11 @@ int meta_controller_elect_leaders(struct meta_controller *c, uint64_t now_ms, in
  * for an error); text may be NULL. 0 or -KB_ENOMEM. */
 int meta_refuse_elections(const struct kw_elect_leaders_request *req, struct kb_arena *arena,
                           int16_t error, const char *text, struct kw_elect_leaders_response *ret);
+/* Finalize the levels if every node supports them all (features.h). */
+int meta_controller_update_features(struct meta_controller *c,
+                                    const struct kw_update_features_request *req,
+                                    struct kb_arena *arena, struct meta_result *result,
+                                    struct kw_update_features_response *ret);
 /* A fenced broker that holds no replica is forgotten. Returns the error. */
 int16_t meta_controller_unregister_broker(struct meta_controller *c, int32_t broker_id,
                                           struct kb_arena *arena, struct meta_result *result,

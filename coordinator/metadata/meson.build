@@ -2,7 +2,7 @@ meta_lib = static_library('meta',
   files('admin.c', 'alter.c', 'apply.c', 'change.c', 'configs.c', 'controller.c', 'deleted.c', 'delta.c', 'elect.c',
     'elect_leaders.c', 'features.c', 'heartbeat.c',
     'image.c', 'lookup.c', 'placement.c', 'query.c', 'records.c', 'register.c', 'session.c', 'snapshot.c', 'tick.c',
-    'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c'),
+    'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'update_features.c'),
   # With this folder on the include path, features.h would hide the C library's <features.h>.
   implicit_include_directories: false,
   include_directories: root_inc, dependencies: [kw_dep, kc_dep])

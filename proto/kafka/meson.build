@@ -6,7 +6,7 @@ kw_schemas = [
   'find_coordinator', 'group_records', 'heartbeat', 'incremental_alter_configs',
   'init_producer_id', 'join_group', 'leave_group', 'list_groups', 'list_offsets', 'metadata',
   'offset_commit', 'offset_delete', 'offset_fetch', 'offset_for_leader_epoch', 'produce',
-  'sync_group',
+  'sync_group', 'update_features',
 ]
 kw_outputs = ['messages.h', 'api_table.c', 'messages_table.c']
 kw_schema_files = []

@@ -11,6 +11,7 @@
 #include "proto/kafka/batch.h"
 #include "proto/kafka/messages.h"
 #include "tests/sim/sim_disk.h"
+#include "tests/sim/sim_features.h"
 #include "tests/sim/sim_probe.h"
 
 enum {
@@ -201,6 +202,9 @@ static void send_hello(struct stage_slot *slot)
     struct stage_peer *peer = &s->peers[slot->peer - FIRST_PEER];
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__PeerHello h = KVORUM__PEER_HELLO__INIT;
+    struct node_wire_features features;
+    h.n_features = sim_features_fill(&features);
+    h.features = features.list;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HELLO;
     m.hello = &h;
     h.has_protocol = h.has_node_id = h.has_directory_id = h.has_incarnation = 1;
@@ -260,6 +264,9 @@ static void send_register(struct stage *s, size_t slot)
     struct stage_peer *peer = &s->peers[s->slots[slot].peer - FIRST_PEER];
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__RegisterRequest q = KVORUM__REGISTER_REQUEST__INIT;
+    struct node_wire_features features;
+    q.n_features = sim_features_fill(&features);
+    q.features = features.list;
     m.has_request_id = 1;
     m.request_id = 1;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST;
@@ -480,6 +487,7 @@ void stage_release(struct stage *s)
         s->peers[i].listener = kb_listener_close(s->peers[i].listener);
     stage_run(s, STEP_MS);
     KB_ASSERT(!sim_env_is_down(s->solo.env) ||
+              sim_env_exit_status(s->solo.env) == 2 /* metadata of a newer release */ ||
               strstr(sim_env_exit_reason(s->solo.env), "record cannot be replayed") != NULL);
     sim_env_kill(s->solo.env);
     s->solo.node = node_free(s->solo.node);

@@ -2,6 +2,7 @@
 
 #include "broker/node/peer/frame.h"
 #include "tests/sim/sim_cluster_private.h"
+#include "tests/sim/sim_features.h"
 #include "tests/sim/sim_net.h"
 
 #define STEADY_US 2000000 /* longer than a session */
@@ -27,6 +28,9 @@ static void say_hello(struct impostor *s)
     struct sim_claim *c = &s->claim;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__PeerHello h = KVORUM__PEER_HELLO__INIT;
+    struct node_wire_features features;
+    h.n_features = sim_features_fill(&features);
+    h.features = features.list;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HELLO;
     m.hello = &h;
     h.has_protocol = h.has_node_id = h.has_incarnation = h.has_directory_id = 1;
@@ -46,6 +50,9 @@ static void ask(struct impostor *s)
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__RegisterRequest r = KVORUM__REGISTER_REQUEST__INIT;
     Kvorum__HeartbeatRequest b = KVORUM__HEARTBEAT_REQUEST__INIT;
+    struct node_wire_features features;
+    r.n_features = sim_features_fill(&features);
+    r.features = features.list;
     m.has_request_id = 1;
     m.request_id = 1;
     r.has_node_id = r.has_incarnation = r.has_directory_id = 1;

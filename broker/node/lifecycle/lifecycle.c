@@ -153,7 +153,7 @@ static void send_registration(struct node *n)
     q.rack = n->config.rack;
     q.has_creations_synced_index = 1;
     q.creations_synced_index = n->creations_index;
-    q.n_features = node_wire_features_fill(n, &features);
+    q.n_features = node_wire_features_fill(&n->config, &features);
     q.features = features.list;
     fill_endpoints(n, &arena, &q);
     node_partitions_report(n, &arena, &q.logs, &q.n_logs);

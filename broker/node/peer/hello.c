@@ -14,9 +14,9 @@ const struct node_voter_config *node_configured_voter(const struct node *n, int3
     return NULL;
 }
 
-size_t node_wire_features_fill(const struct node *n, struct node_wire_features *ret)
+size_t node_wire_features_fill(const struct node_config *c, struct node_wire_features *ret)
 {
-    struct meta_supported own = node_config_supported(&n->config);
+    struct meta_supported own = node_config_supported(c);
     size_t count = 0;
     for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
         Kvorum__PeerFeature *f = &ret->items[i];
@@ -106,7 +106,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.has_founded = 1;
     ret->body.founded = node_identity_founded(n);
     ret->body.configured_cluster_id = n->config.cluster_id;
-    ret->body.n_features = node_wire_features_fill(n, &ret->features);
+    ret->body.n_features = node_wire_features_fill(&n->config, &ret->features);
     ret->body.features = ret->features.list;
     fill_voters(n, ret);
 }

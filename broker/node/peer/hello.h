@@ -18,7 +18,7 @@ struct node_wire_features {
     Kvorum__PeerFeature *list[META_FEATURE_COUNT];
 };
 /* Returns the number of entries in ret->list. */
-size_t node_wire_features_fill(const struct node *n, struct node_wire_features *ret);
+size_t node_wire_features_fill(const struct node_config *c, struct node_wire_features *ret);
 /* Borrows the name. */
 struct meta_feature node_wire_feature_read(const Kvorum__PeerFeature *f);
 

@@ -390,6 +390,13 @@ void node_request_retry_later(struct node_request *rq)
         node_request_free(rq); /* it was forwarded to us: the sender looks for the leader */
 }
 
+static bool controller_is_too_old(struct node *n, const struct node_api *api)
+{
+    const struct node_peer *p = node_peer_find(n, node_quorum_leader_id(n));
+    return p != NULL && p->incarnation != 0 &&
+           p->supported.range[META_FEATURE_KVORUM].max < api->controller_level;
+}
+
 void node_request_dispatch(struct node_request *rq)
 {
     struct node *n = rq->node;
@@ -407,6 +414,11 @@ void node_request_dispatch(struct node_request *rq)
     }
     if (api->forward && rq->body.size > NODE_COMMAND_BYTES_MAX) {
         node_request_reject(rq, "too large for a request to the controller");
+        return;
+    }
+    if (api->controller_level != 0 && controller_is_too_old(n, api)) {
+        api->fail(rq, KW_UNSUPPORTED_VERSION,
+                  "The controller runs an older release: upgrade every node first.");
         return;
     }
     if (api->forward && !node_quorum_is_leader(n)) {
