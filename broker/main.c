@@ -5,6 +5,7 @@
 
 #include "broker/api/api.h"
 #include "broker/cli/cli.h"
+#include "broker/cli/compat/compat.h"
 #include "broker/server/server.h"
 
 /* The one binary: `kvorum server` is the broker, the other sub-commands administer a cluster. */
@@ -59,6 +60,8 @@ int main(int argc, char **argv)
 {
     static char status[] = "status"; /* the command when none is named */
     bool bare = argc < 2;
+    if (argc > 0 && compat_find(argv[0]) != NULL)
+        return compat_main(argc, argv);
     if ((bare && !isatty(STDOUT_FILENO)) ||
         (!bare && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)))
         return run_help(argc, argv);

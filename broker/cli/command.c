@@ -52,8 +52,8 @@ static const struct cli_command commands[] = {
     {"log", "dump", NULL, cli_log_dump, B(DEEP) | B(VERIFY), "FILE…", 1, CLI_OPERANDS_MAX,
      "decode segments, indexes and snapshots, offline"},
     {"produce", NULL, NULL, cli_produce,
-     CLI_ONLINE | B(KEY_SEPARATOR) | B(INTO) | B(ACKS) | B(CODEC) | B(HEADER) | B(QUIET), "TOPIC",
-     1, 1, "write each line of stdin as a record"},
+     CLI_ONLINE | B(KEY_SEPARATOR) | B(RAW) | B(INTO) | B(ACKS) | B(CODEC) | B(HEADER) | B(QUIET),
+     "TOPIC", 1, 1, "write each line of stdin as a record"},
     {"consume", NULL, NULL, cli_consume,
      CLI_ONLINE | B(OFFSET) | B(FROM_TIMESTAMP) | B(COUNT) | B(EXIT) | B(PARTITION) | B(GROUP) |
          B(FORMAT) | B(QUIET),

@@ -26,6 +26,7 @@ struct cli_consumed {
     size_t topic;
     int32_t partition;
     const struct kw_record *record; /* borrowed for the call */
+    bool log_append_time;           /* the broker set the timestamp */
 };
 
 struct cli_consumer_options {

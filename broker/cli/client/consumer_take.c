@@ -121,7 +121,8 @@ static int take_batch(struct cli_consumer *c, struct consumer_part *p, const str
     if (r < 0)
         return r;
     while (!c->stopped && (r = kw_records_next(it, &record)) == 1) {
-        struct cli_consumed out = {p->topic, p->index, &record};
+        struct cli_consumed out = {p->topic, p->index, &record,
+                                   (b->attributes & KW_BATCH_APPEND_TIME) != 0};
         if (record.offset < p->position)
             continue;
         p->position = record.offset + 1;

@@ -121,7 +121,7 @@ static void send_call(struct wire_peer *p, int16_t api_key, int16_t version, con
     struct kw_request_header header = {.api_key = api_key,
                                        .api_version = version,
                                        .correlation_id = ++p->wire->correlation,
-                                       .client_id = KW_STR("kvorum")};
+                                       .client_id = kw_str_of(p->wire->options.client_id)};
     kw_writer_init(&writer, &chain);
     kw_frame_begin(&writer);
     kw_request_header_write(&writer, &header);
@@ -386,6 +386,8 @@ struct cli_wire *cli_wire_new(const struct cli_wire_options *options)
     const char *at = options->bootstrap;
     int32_t id = WIRE_BOOTSTRAP_ID;
     w->options = *options;
+    if (options->client_id == NULL)
+        w->options.client_id = "kvorum";
     w->poke = (struct cli_timer){.fn = on_poke, .arg = w};
     w->check = (struct cli_timer){.fn = on_check, .arg = w};
     LIST_INIT(&w->peers);

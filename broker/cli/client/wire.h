@@ -15,6 +15,7 @@ struct cli_wire;
 struct cli_wire_options {
     struct cli_loop *loop;
     const char *bootstrap; /* HOST:PORT,… */
+    const char *client_id; /* borrowed; NULL: "kvorum" */
     uint64_t connect_timeout_ms;
     bool auto_create; /* asking for a topic may make it */
     /* Something changed: a connection, an answer, the metadata. Called from a timer of its own,

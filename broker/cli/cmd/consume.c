@@ -5,13 +5,15 @@
 #include "broker/cli/client/consume_group.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/records.h"
 #include "broker/cli/report/produce_words.h"
 #include "broker/cli/util/format.h"
 
-enum { OUT_BYTES = 256 << 10 };
+enum { OUT_BYTES = 256 << 10, TOPIC_POLL_MS = 100 };
 
 struct consume {
     const struct cli_args *args;
+    const struct cli_consume_style *style;
     struct cli_loop loop;
     struct cli_wire *wire;
     struct cli_consumer *consumer;
@@ -22,8 +24,11 @@ struct consume {
     uint64_t began_ms;
     int64_t left; /* records to print; -1 = no limit */
     size_t failed;
-    bool begun; /* the topics are there */
-    bool told;  /* that a partition has no leader */
+    uint64_t active_ms; /* when the last record was written out, or the start */
+    bool printed;       /* a record since active_ms was set */
+    bool told_missing;  /* that it waits for a topic */
+    bool begun;         /* the topics are there */
+    bool told;          /* that a partition has no leader */
     bool ending;
     int code;
 };
@@ -35,7 +40,10 @@ static bool on_record(void *arg, const struct cli_consumed *r)
 {
     struct consume *c = arg;
     const char *topic = cli_wire_topic_at(c->wire, r->topic)->name;
-    if (c->args->json)
+    c->printed = true;
+    if (c->style->print != NULL)
+        c->style->print(c->style->arg, r);
+    else if (c->args->json)
         cli_record_json_print(topic, r->partition, r->record, c->args->out);
     else
         cli_format_print(c->format, topic, r->partition, r->record, c->args->out);
@@ -100,12 +108,27 @@ static void add_partitions(struct consume *c)
     }
 }
 
+static bool waits_for(struct consume *c, const struct cli_topic *t)
+{
+    if (!c->style->wait_for_topics || t->error != KW_UNKNOWN_TOPIC_OR_PARTITION)
+        return false;
+    if (!c->told_missing)
+        cli_error("topic \"%s\" does not exist yet; waiting for it", t->name);
+    c->told_missing = true;
+    c->began_ms = cli_now_ms();
+    cli_wire_refresh(c->wire);
+    cli_wire_poke_in(c->wire, TOPIC_POLL_MS);
+    return true;
+}
+
 /* Are all topics there? Reading begins when they are. */
 static void begin(struct consume *c)
 {
     int code = CLI_OK;
     for (size_t i = 0; i < c->args->operands_count && code == CLI_OK; i++) {
         const struct cli_topic *t = cli_wire_topic_at(c->wire, c->topics[i]);
+        if (waits_for(c, t))
+            return;
         code = cli_topic_wait(c->args, c->wire, c->topics[i], c->began_ms);
         if (code == CLI_OK && c->args->partition >= t->partitions_count) {
             cli_error("topic \"%s\" has %d partitions, 0 to %d: there is no partition %" PRId64
@@ -129,7 +152,7 @@ static void begin(struct consume *c)
 static void end(struct consume *c)
 {
     c->ending = true;
-    if (c->group == NULL)
+    if (c->group == NULL || !c->begun)
         c->loop.stop = true;
     else
         cli_membership_close(c->group);
@@ -153,9 +176,30 @@ static void look_for_leaders(struct consume *c)
     }
 }
 
+static void end_if_idle(struct consume *c)
+{
+    if (c->printed) {
+        flush(c); /* time spent on a blocked stdout is not idle time */
+        c->active_ms = cli_now_ms();
+        c->printed = false;
+    }
+    int64_t left_ms = c->style->idle_ms - (int64_t)(cli_now_ms() - c->active_ms);
+    if (left_ms > 0) {
+        cli_wire_poke_in(c->wire, (uint64_t)left_ms);
+        return;
+    }
+    if (!cli_wire_reached(c->wire)) {
+        cli_wire_tell_unreachable(c->wire);
+        c->code = CLI_NO_NODE;
+    }
+    end(c);
+}
+
 static void on_change(void *arg)
 {
     struct consume *c = arg;
+    if (c->style->idle_ms >= 0 && !c->ending)
+        end_if_idle(c);
     if (!c->begun)
         begin(c);
     if (!c->begun || c->loop.stop)
@@ -234,6 +278,8 @@ static void start(struct consume *c)
     static const int signals[] = {SIGINT, SIGTERM, 0};
     const struct cli_wire_options wo = {.loop = &c->loop,
                                         .bootstrap = c->args->bootstrap,
+                                        .client_id = c->args->client_id,
+                                        .auto_create = c->style->auto_create,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
                                         .on_change = on_change,
                                         .arg = c};
@@ -268,9 +314,13 @@ static void start(struct consume *c)
     cli_loop_run(&c->loop);
 }
 
-int cli_consume(const struct cli_args *args)
+int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style)
 {
-    struct consume c = {.args = args, .began_ms = cli_now_ms(), .left = args->count};
+    struct consume c = {.args = args,
+                        .style = style,
+                        .active_ms = cli_now_ms(),
+                        .began_ms = cli_now_ms(),
+                        .left = args->count};
     int code = take_options(&c);
     if (code == CLI_OK) {
         (void)setvbuf(args->out, NULL, _IOFBF, OUT_BYTES);
@@ -286,4 +336,10 @@ int cli_consume(const struct cli_args *args)
     }
     (void)cli_format_free(c.format);
     return code;
+}
+
+int cli_consume(const struct cli_args *args)
+{
+    const struct cli_consume_style style = {.idle_ms = -1};
+    return cli_consume_with(args, &style);
 }

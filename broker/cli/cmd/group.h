@@ -31,6 +31,8 @@ int cli_group_load(struct cli_client *c, struct kb_arena *arena, const char *nam
 void cli_group_release(struct cli_group *g);
 /* The row of a partition, made if there is none. */
 struct cli_group_row *cli_group_row(struct cli_group *g, struct kw_str topic, int32_t partition);
+/* Records between the committed offset and the log end; -1 if either is unknown. */
+int64_t cli_group_lag(const struct cli_group_row *row);
 void cli_group_sort(struct cli_group *g);
 /* Fill log_start and log_end of all rows, as far as leaders answer. patient: wait for them. */
 void cli_group_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,

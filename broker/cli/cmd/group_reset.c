@@ -350,9 +350,9 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
         r = make_plan(c, arena, &reset, &p);
         if (r != CLI_OK || !args->yes)
             print_plan(args, &p, false);
-        if (r == CLI_OK && !args->yes)
+        if (r == CLI_OK && !args->yes && !args->quiet)
             (void)fprintf(stderr, "this is only the plan; --yes carries it out\n");
-        else if (r == CLI_OK)
+        else if (r == CLI_OK && args->yes)
             r = carry_out(c, arena, &p);
     }
     (void)kb_free(p.targets);

@@ -44,7 +44,7 @@ int cli_group_ls(const struct cli_args *args)
 /* ---- describe ---------------------------------------------------------------------------------
  */
 
-static int64_t lag_of(const struct cli_group_row *row)
+int64_t cli_group_lag(const struct cli_group_row *row)
 {
     if (row->committed < 0 || row->log_end < 0)
         return -1;
@@ -55,7 +55,7 @@ static int64_t total_lag(const struct cli_group *g)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < g->count; i++) {
-        int64_t lag = lag_of(&g->rows[i]);
+        int64_t lag = cli_group_lag(&g->rows[i]);
         sum += lag > 0 ? lag : 0;
     }
     return sum;
@@ -112,7 +112,7 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
         kb_buf_printf(&text, "%.*s\t%d\t", CLI_STR(row->topic), row->partition);
         number_cell(&text, row->committed);
         number_cell(&text, row->log_end);
-        number_cell(&text, lag_of(row));
+        number_cell(&text, cli_group_lag(row));
         if (m != NULL)
             kb_buf_printf(&text, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
                           CLI_STR(m->client_host));
@@ -154,8 +154,8 @@ static json_t *group_json(const struct cli_group *g)
             json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o}", "topic", cli_str_json(row->topic),
                       "partition", row->partition, "committed", known(row->committed), "log_start",
                       known(row->log_start), "log_end", known(row->log_end), "lag",
-                      known(lag_of(row)), "metadata", cli_str_json(row->metadata), "member_id",
-                      m != NULL ? cli_str_json(m->member_id) : json_null()));
+                      known(cli_group_lag(row)), "metadata", cli_str_json(row->metadata),
+                      "member_id", m != NULL ? cli_str_json(m->member_id) : json_null()));
     }
     return json_pack("{s:s, s:o, s:i, s:o, s:o, s:I, s:o, s:o}", "group", g->name, "state",
                      cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,

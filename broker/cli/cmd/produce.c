@@ -9,14 +9,15 @@
 
 #include "broker/cli/client/partitioner.h"
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/records.h"
 #include "broker/cli/report/produce_words.h"
+#include "broker/cli/util/format.h"
 
 enum {
     READ_BYTES = 64 << 10,
     LINE_BYTES_MAX = 64 << 20,
     BUFFERED_BYTES_MAX = 32 << 20, /* of records: then stdin waits */
-    LINGER_MS = 5,
-    DELIVERY_MS = 30000,
+    WARNINGS_MAX = 10,             /* lines without a key that are named; the rest are counted */
     UNSENT_POLL_MS = 2,
     LAST_CALL_MS = 1000, /* after Ctrl-C: what is under way may still be acknowledged */
 };
@@ -24,6 +25,7 @@ enum {
 /* What stands between two lines of output. */
 struct produce {
     const struct cli_args *args;
+    const struct cli_produce_style *style;
     struct cli_loop loop;
     struct cli_wire *wire;
     struct cli_producer *producer;
@@ -92,28 +94,53 @@ static void on_retry(void *arg, size_t topic, int32_t partition, int16_t error)
 /* ---- lines -------------------------------------------------------------------------------------
  */
 
+/* Remove what editors add to a line. False, with a message, if the input is UTF-16. */
+static bool trim_line(uint64_t number, struct kw_bytes *line)
+{
+    if (number == 1 && line->size >= 2 &&
+        (memcmp(line->data, "\xff\xfe", 2) == 0 || memcmp(line->data, "\xfe\xff", 2) == 0)) {
+        cli_error("the input is UTF-16; nothing was sent. Convert it with: iconv -f UTF-16 -t "
+                  "UTF-8. To send the bytes as they are: kvorum produce --raw");
+        return false;
+    }
+    if (number == 1 && line->size >= 3 && memcmp(line->data, "\xef\xbb\xbf", 3) == 0)
+        *line = kw_bytes_of(line->data + 3, (size_t)line->size - 3);
+    if (line->size > 0 && line->data[line->size - 1] == '\r')
+        line->size--;
+    if (number == 1 && memchr(line->data, '\r', (size_t)line->size) != NULL)
+        cli_error("warning: line 1 contains a CR, but only LF and CRLF end a record. To split at "
+                  "CR, pipe the input through: tr '\\r' '\\n'");
+    return true;
+}
+
+static void prompt(const struct produce *p)
+{
+    if (p->style->prompt == NULL)
+        return;
+    (void)fputs(p->style->prompt, p->args->out);
+    (void)fflush(p->args->out);
+}
+
 static int take_line(struct produce *p, const char *text, size_t size)
 {
-    const char *separator = p->args->key_separator;
     const struct cli_topic *t = cli_wire_topic_at(p->wire, p->topic);
-    struct kw_bytes key = {0};
-    struct kw_bytes value = kw_bytes_of(text, size);
-    const char *at = separator != NULL ? memmem(text, size, separator, strlen(separator)) : NULL;
+    struct cli_input_record in = {.value = kw_bytes_of(text, size),
+                                  .headers = p->headers,
+                                  .headers_count = (int32_t)p->args->headers_count};
     int32_t partition = (int32_t)p->args->partition;
-    if (at != NULL) {
-        size_t key_size = (size_t)(at - text);
-        key = kw_bytes_of(text, key_size);
-        value = kw_bytes_of(at + strlen(separator), size - key_size - strlen(separator));
-    }
-    if (partition < 0)
-        partition = key.data != NULL
-                        ? cli_key_partition(key.data, (size_t)key.size, t->partitions_count)
-                        : cli_producer_pick(p->producer, p->topic, t->partitions_count);
     p->lines++;
-    int r = cli_producer_add(p->producer, p->topic, partition, wall_ms(), key, value, p->headers,
-                             (int32_t)p->args->headers_count, p->lines);
+    if ((!p->args->raw && !trim_line(p->lines, &in.value)) ||
+        !p->style->parse(p->style->arg, p->lines, &in))
+        return -KB_EINVAL;
+    if (partition < 0)
+        partition = in.key.data != NULL
+                        ? cli_key_partition(in.key.data, (size_t)in.key.size, t->partitions_count)
+                        : cli_producer_pick(p->producer, p->topic, t->partitions_count);
+    int r = cli_producer_add(p->producer, p->topic, partition, wall_ms(), in.key, in.value,
+                             in.headers, in.headers_count, p->lines);
     if (r < 0)
         cli_error("line %" PRIu64 " is too long for a record", p->lines);
+    prompt(p);
     return r;
 }
 
@@ -202,6 +229,7 @@ static void begin(struct produce *p)
         return;
     }
     p->reading = true;
+    prompt(p);
     cli_watch_add(&p->loop, &p->input);
 }
 
@@ -252,12 +280,12 @@ static int take_options(struct produce *p, struct cli_producer_options *o)
 {
     const struct cli_args *args = p->args;
     o->acks = (int16_t)args->acks;
-    o->idempotent = args->acks == -1;
+    o->idempotent = p->style->idempotent;
     o->codec = args->codec != NULL ? kw_codec_parse(args->codec) : KW_CODEC_NONE;
-    o->linger_ms = LINGER_MS;
-    o->delivery_timeout_ms = CLI_GIVEN(args, TIMEOUT) ? (uint32_t)args->timeout_ms : DELIVERY_MS;
+    o->linger_ms = p->style->linger_ms;
+    o->delivery_timeout_ms = p->style->delivery_ms;
     if (o->codec < 0) {
-        cli_error("--codec: \"%s\" is not none, gzip, snappy, lz4 or zstd", args->codec);
+        cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->codec);
         return CLI_USAGE;
     }
     for (size_t i = 0; i < args->headers_count; i++) {
@@ -274,6 +302,7 @@ static void start(struct produce *p, struct cli_producer_options *o)
     static const int signals[] = {SIGINT, SIGTERM, 0};
     const struct cli_wire_options wo = {.loop = &p->loop,
                                         .bootstrap = p->args->bootstrap,
+                                        .client_id = p->args->client_id,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
                                         .auto_create = true,
                                         .on_change = on_change,
@@ -294,9 +323,9 @@ static void start(struct produce *p, struct cli_producer_options *o)
     cli_loop_run(&p->loop);
 }
 
-int cli_produce(const struct cli_args *args)
+int cli_produce_with(const struct cli_args *args, const struct cli_produce_style *style)
 {
-    struct produce p = {.args = args, .began_ms = cli_now_ms()};
+    struct produce p = {.args = args, .style = style, .began_ms = cli_now_ms()};
     struct cli_producer_options o = {0};
     int code = take_options(&p, &o);
     if (code != CLI_OK)
@@ -315,5 +344,44 @@ int cli_produce(const struct cli_args *args)
     (void)cli_producer_free(p.producer);
     cli_loop_release(&p.loop);
     kb_buf_release(&p.line);
+    return code;
+}
+
+/* ---- --key-separator ---- */
+
+struct keys {
+    const struct cli_args *args;
+    struct kb_buf separator; /* empty: lines have no key */
+    uint64_t missing;        /* lines without the separator */
+};
+
+static bool split_key(void *arg, uint64_t number, struct cli_input_record *record)
+{
+    struct keys *k = arg;
+    struct kw_str separator = {(const char *)k->separator.data, (int32_t)k->separator.size};
+    if (separator.size == 0 || cli_split_field(&record->value, separator, &record->key))
+        return true;
+    if (++k->missing <= WARNINGS_MAX && !k->args->quiet)
+        cli_error("warning: line %" PRIu64 " has no key separator \"%s\"; it is sent without a key",
+                  number, k->args->key_separator);
+    return true;
+}
+
+int cli_produce(const struct cli_args *args)
+{
+    struct keys keys = {.args = args};
+    const struct cli_produce_style style = {
+        .parse = split_key,
+        .arg = &keys,
+        .idempotent = args->acks == -1,
+        .linger_ms = CLI_LINGER_MS,
+        .delivery_ms = CLI_GIVEN(args, TIMEOUT) ? (uint32_t)args->timeout_ms : CLI_DELIVERY_MS,
+    };
+    if (args->key_separator != NULL)
+        cli_unescape(args->key_separator, &keys.separator);
+    int code = cli_produce_with(args, &style);
+    if (keys.missing > WARNINGS_MAX && !args->quiet)
+        cli_error("warning: %" PRIu64 " lines in total had no key separator", keys.missing);
+    kb_buf_release(&keys.separator);
     return code;
 }

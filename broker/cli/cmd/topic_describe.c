@@ -401,6 +401,10 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
     if (p->elr != NULL)
         elr = ids_json(p->elr->eligible_leader_replicas, p->elr->eligible_leader_replicas_count);
     (void)json_object_set_new(o, "elr", elr);
+    (void)json_object_set_new(o, "last_known_elr",
+                              p->elr != NULL
+                                  ? ids_json(p->elr->last_known_elr, p->elr->last_known_elr_count)
+                                  : json_null());
     (void)json_object_set_new(o, "min_isr", known_json(p->min_isr));
     (void)json_object_set_new(o, "log_start", known_json(p->log_start));
     (void)json_object_set_new(o, "high_watermark", known_json(p->high_watermark));

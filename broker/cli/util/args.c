@@ -2,7 +2,6 @@
 #include "broker/cli/util/args.h"
 
 #include <getopt.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -100,6 +99,8 @@ static const struct {
                         "%t topic, %p partition, %o offset, %k key, %v value, %d time, %h"},
     [CLI_OPT_KEY_SEPARATOR] = {'K', "key-separator", "TEXT", TEXT, AT(key_separator), 0, 0,
                                "lines are KEY, this text, VALUE"},
+    [CLI_OPT_RAW] = {0, "raw", NULL, SWITCH, AT(raw), 0, 0,
+                     "keep a CR at the end of a line and a byte order mark"},
     [CLI_OPT_ACKS] = {'a', "acks", "all|1|0", ACKS, AT(acks), -1, 1,
                       "who must have a record before it counts (all; others: not idempotent)"},
     [CLI_OPT_INTO] = {'p', "partition", "N", NUMBER, AT(partition), 0, INT32_MAX,
@@ -120,16 +121,6 @@ static const struct {
     [CLI_OPT_KEEP] = {0, "keep", "DIR", TEXT, AT(keep), 0, 0,
                       "data and logs of the nodes go there and stay"},
 };
-
-void cli_error(const char *format, ...)
-{
-    va_list list;
-    va_start(list, format);
-    (void)fputs("kvorum: ", stderr);
-    (void)vfprintf(stderr, format, list);
-    (void)fputc('\n', stderr);
-    va_end(list);
-}
 
 /* ---- similar words ----------------------------------------------------------------------------
  */
@@ -349,20 +340,26 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
     return CLI_OK;
 }
 
+void cli_args_init(struct cli_args *args)
+{
+    *args = (struct cli_args){.out = stdout,
+                              .partitions = -1,
+                              .replication = -1,
+                              .partition = -1,
+                              .offset = -2,
+                              .count = -1,
+                              .acks = -1,
+                              .rounds = 3,
+                              .max_failover_ms = 500,
+                              .timeout_ms = TIMEOUT_MS,
+                              .bootstrap = getenv("KVORUM_BOOTSTRAP")};
+}
+
 int cli_args_parse(const struct cli_command *command, int argc, char *const *argv,
                    struct cli_args *ret)
 {
-    struct cli_args a = {.out = stdout,
-                         .partitions = -1,
-                         .replication = -1,
-                         .partition = -1,
-                         .offset = -2,
-                         .count = -1,
-                         .acks = -1,
-                         .rounds = 3,
-                         .max_failover_ms = 500,
-                         .timeout_ms = TIMEOUT_MS,
-                         .bootstrap = getenv("KVORUM_BOOTSTRAP")};
+    struct cli_args a;
+    cli_args_init(&a);
     const char *no_color = getenv("NO_COLOR");
     const char *term = getenv("TERM");
     int r = parse_options(command, argc, argv, &a);

@@ -56,6 +56,7 @@ enum cli_option {
     CLI_OPT_EXIT,
     CLI_OPT_FORMAT,
     CLI_OPT_KEY_SEPARATOR,
+    CLI_OPT_RAW,
     CLI_OPT_ACKS,
     CLI_OPT_INTO,
     CLI_OPT_CODEC,
@@ -83,7 +84,8 @@ struct cli_args {
     bool no_color;
     bool help;
     const char *bootstrap;
-    int64_t timeout_ms; /* of the whole command */
+    const char *client_id; /* NULL: the default */
+    int64_t timeout_ms;    /* of the whole command */
     bool quiet;
     bool local;
     bool watch;
@@ -113,6 +115,7 @@ struct cli_args {
     bool stop_at_end;
     const char *format;
     const char *key_separator;
+    bool raw;
     int64_t acks;
     const char *codec;
     const char *headers[CLI_CONFIGS_MAX]; /* NAME=VALUE */
@@ -145,6 +148,8 @@ struct cli_command {
     const char *doc;
 };
 
+/* Every option at its default. */
+void cli_args_init(struct cli_args *args);
 /* Read options and operands of argv[1..]. CLI_OK, or CLI_USAGE with the reason on stderr. */
 int cli_args_parse(const struct cli_command *command, int argc, char *const *argv,
                    struct cli_args *ret);
@@ -153,7 +158,7 @@ void cli_args_help(const struct cli_command *command, FILE *out);
 bool cli_parse_millis(const char *text, int64_t *ret);
 /* A whole decimal number within these bounds. */
 bool cli_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret);
-/* "kvorum: …" on stderr, with a newline. */
+/* "kvorum: …" on stderr, with a newline. Control characters are escaped. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* The most similar of the words that are offered, for "did you mean". Zero-initialise but word. */

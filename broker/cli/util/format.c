@@ -40,6 +40,17 @@ static int escape_of(const char *text, size_t *ret_size)
     return hex_of(text[1]) * 16 + hex_of(text[2]);
 }
 
+void cli_unescape(const char *text, struct kb_buf *ret)
+{
+    for (const char *at = text; *at != '\0'; at++) {
+        size_t size = 0;
+        int byte = *at == '\\' ? escape_of(at + 1, &size) : -1;
+        uint8_t c = byte >= 0 ? (uint8_t)byte : (uint8_t)*at;
+        kb_buf_append(ret, &c, 1);
+        at += byte >= 0 ? size : 0;
+    }
+}
+
 struct cli_format *cli_format_free(struct cli_format *f)
 {
     if (f == NULL)

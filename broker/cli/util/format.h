@@ -7,6 +7,9 @@
 /* How `kvorum consume` prints a record: text with %t topic, %p partition, %o offset, %k key,
  * %v value, %d time in ms, %h headers, %% and the escapes \n \t \r \0 \\ \xHH. */
 
+/* Append the text with those escapes decoded. Any other backslash stands for itself. */
+void cli_unescape(const char *text, struct kb_buf *ret);
+
 struct cli_format;
 /* NULL, and a sentence on stderr. */
 struct cli_format *cli_format_new(const char *text);

@@ -1,12 +1,15 @@
 /* Parsers for addresses, times and partition lists. */
+#include <ctype.h>
+#include <errno.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 
 #include "broker/cli/util/util.h"
 
 enum { DEFAULT_PORT = 9092 };
 
-int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
+static int parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
 {
     size_t host_at = 0;
     size_t host_end = size;
@@ -34,6 +37,33 @@ int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *
     *ret_host = kb_strndup(text + host_at, host_end - host_at);
     *ret_port = (uint16_t)port;
     return 0;
+}
+
+int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
+{
+    struct kw_bytes scheme;
+    for (; size > 0 && isspace((unsigned char)*text); size--)
+        text++;
+    while (size > 0 && isspace((unsigned char)text[size - 1]))
+        size--;
+    struct kw_bytes rest = kw_bytes_of(text, size);
+    if (cli_split_field(&rest, KW_STR("://"), &scheme) &&
+        ((scheme.size == 3 && strncasecmp(text, "SSL", 3) == 0) ||
+         (scheme.size > 5 && strncasecmp(text, "SASL_", 5) == 0)))
+        return -EPROTONOSUPPORT;
+    return parse_host_port((const char *)rest.data, (size_t)rest.size, ret_host, ret_port);
+}
+
+bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_bytes *ret_field)
+{
+    const uint8_t *at = memmem(rest->data, (size_t)rest->size, separator.data,
+                               (size_t)separator.size);
+    if (at == NULL)
+        return false;
+    *ret_field = kw_bytes_of(rest->data, (size_t)(at - rest->data));
+    *rest = kw_bytes_of(at + separator.size,
+                        (size_t)(rest->size - ret_field->size - separator.size));
+    return true;
 }
 
 /* Digits at *at as a number; moves on. */

@@ -23,7 +23,8 @@ uint64_t cli_now_ms(void);
 
 /* ---- parse.c: values on the command line ---- */
 
-/* "host:port", "host", "[::1]:9092"; the port is 9092 unless given. 0 or -KB_EINVAL. */
+/* "host:port", "host" or "[::1]:9092", optionally after a listener name ("PLAINTEXT://"); the port
+ * is 9092 unless given. 0; -EPROTONOSUPPORT if the name says TLS or SASL; or -KB_EINVAL. */
 int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port);
 /* "2026-01-31T12:00:00", with ".123", and "Z", "+01:00" or nothing (UTC) behind it. A date alone is
  * its midnight. */
@@ -31,6 +32,16 @@ bool cli_parse_datetime(const char *text, int64_t *ret_ms);
 /* "T" or "T:0,2,5-7": each partition number is given to fn; -1 = all of T. False: malformed. */
 typedef void cli_partition_fn(void *arg, struct kw_str topic, int32_t partition);
 bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg);
+/* Split *rest at the first separator: *ret_field is the part before it, *rest the part after it.
+ * False, and nothing changes, if the separator does not occur. */
+bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_bytes *ret_field);
+
+/* ---- text.c ---- */
+
+/* Append the text, with control characters as \xHH. */
+void cli_escape_controls(struct kw_str text, struct kb_buf *ret);
+/* One row of a help page, or of a Markdown table with two columns. */
+void cli_help_row(FILE *out, bool markdown, const char *name, const char *doc);
 
 /* ---- table.c: how answers look ----------------------------------------------------------------
  */

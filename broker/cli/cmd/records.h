@@ -1,0 +1,39 @@
+#ifndef CLI_RECORDS_H
+#define CLI_RECORDS_H
+
+#include "broker/cli/client/consumer.h"
+
+/* `produce` and `consume` for callers that have their own line format. Both print their errors and
+ * return the exit code. */
+
+enum { CLI_LINGER_MS = 5, CLI_DELIVERY_MS = 30000 };
+
+/* All members are borrowed until the next line is parsed. */
+struct cli_input_record {
+    struct kw_bytes key;
+    struct kw_bytes value;
+    const struct kw_record_header *headers;
+    int32_t headers_count;
+};
+struct cli_produce_style {
+    /* Split a line (the first is 1), which is passed as record->value without its line end. False,
+     * after a message: stop reading and fail once the earlier lines are delivered. */
+    bool (*parse)(void *arg, uint64_t number, struct cli_input_record *record);
+    void *arg;
+    const char *prompt; /* printed before each line, or NULL */
+    bool idempotent;    /* needs acks=all */
+    uint32_t linger_ms;
+    uint32_t delivery_ms;
+};
+int cli_produce_with(const struct cli_args *args, const struct cli_produce_style *style);
+
+struct cli_consume_style {
+    void (*print)(void *arg, const struct cli_consumed *c); /* NULL: as args says */
+    void *arg;
+    int64_t idle_ms;      /* stop when no record arrives for this long; -1: never */
+    bool auto_create;     /* let the broker create missing topics */
+    bool wait_for_topics; /* a missing topic is no error */
+};
+int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style);
+
+#endif

@@ -1,0 +1,118 @@
+/* kafka-broker-api-versions and kafka-cluster, the usual health checks of Kafka containers. */
+#include "broker/cli/compat/private.h"
+
+enum { CLUSTER_ID = 1, LIST_ENDPOINTS = 2, API_VERSIONS_CAP = 2 };
+
+static struct kw_str rack_of(const struct kw_metadata_response_broker *b)
+{
+    return b->rack.data != NULL ? b->rack : KW_STR("null");
+}
+
+/* ---- kafka-broker-api-versions ---- */
+
+static void print_api(const struct kw_api_versions_response_api_key *k)
+{
+    const struct kw_api *api = kw_api_find(k->api_key);
+    (void)printf("\t%s(%d): %d", api != NULL ? api->name : "UNKNOWN", k->api_key, k->min_version);
+    if (k->max_version != k->min_version)
+        (void)printf(" to %d", k->max_version);
+    if (api != NULL && api->version_max >= k->min_version && api->version_min <= k->max_version)
+        (void)printf(" [usable: %d]",
+                     k->max_version < api->version_max ? k->max_version : api->version_max);
+}
+
+static void print_broker(const struct kw_metadata_response_broker *b, const struct cli_request *r)
+{
+    const struct kw_api_versions_response *got = r->response;
+    compat_print_text(b->host);
+    (void)printf(":%d (id: %d rack: ", b->port, b->node_id);
+    compat_print_text(rack_of(b));
+    (void)fputs(" isFenced: false) -> ", stdout); /* Metadata lists no fenced brokers */
+    if (got == NULL || got->error_code != KW_NONE) {
+        (void)printf("ERROR: %s\n",
+                     got == NULL ? cli_result_text(r->result) : kw_error_name(got->error_code));
+        return;
+    }
+    (void)puts("(");
+    for (int32_t i = 0; i < got->api_keys_count; i++) {
+        print_api(&got->api_keys[i]);
+        (void)puts(i + 1 < got->api_keys_count ? "," : "");
+    }
+    (void)puts(")");
+}
+
+/* Only the bootstrap broker decides the exit code: a container is not unhealthy because another
+ * broker is down or its advertised address cannot be reached from here. */
+static int list_versions(struct cli_client *c, struct kb_arena *arena)
+{
+    struct kw_api_versions_request request;
+    int r = cli_refresh_for(c, "cannot list brokers", NULL, 0);
+    if (r != CLI_OK)
+        return r;
+    size_t count = (size_t)c->metadata->brokers_count;
+    struct cli_request *requests = kb_new_array(struct cli_request, count);
+    kw_api_versions_request_init(&request);
+    for (size_t i = 0; i < count; i++)
+        requests[i] = (struct cli_request){.node_id = c->metadata->brokers[i].node_id,
+                                           .api_key = KW_API_API_VERSIONS,
+                                           .version_cap = API_VERSIONS_CAP,
+                                           .request = &request};
+    (void)cli_client_call(c, arena, requests, count);
+    for (size_t i = 0; i < count; i++)
+        print_broker(&c->metadata->brokers[i], &requests[i]);
+    (void)kb_free(requests);
+    return CLI_OK;
+}
+
+static int run_api_versions(const struct compat_line *line, struct cli_args *args)
+{
+    (void)line;
+    return cli_with_client(args, list_versions);
+}
+
+static const struct compat_flag no_flags[] = {{{NULL}}};
+const struct compat_tool compat_api_versions = {"kafka-broker-api-versions",
+                                                "List the API versions of each broker.",
+                                                run_api_versions, no_flags};
+
+/* ---- kafka-cluster ---- */
+
+static void print_endpoints(const struct kw_metadata_response *m)
+{
+    static const struct compat_column columns[] = {
+        {"ID", 10}, {"HOST", 1}, {"PORT", 10}, {"RACK", 10}, {"STATE", 10}, {"ENDPOINT_TYPE", 15}};
+    json_t *cells = json_array();
+    for (int32_t i = 0; i < m->brokers_count; i++) {
+        compat_cell_number(cells, m->brokers[i].node_id);
+        compat_cell(cells, m->brokers[i].host);
+        compat_cell_number(cells, m->brokers[i].port);
+        compat_cell(cells, rack_of(&m->brokers[i]));
+        compat_cell(cells, KW_STR("unfenced"));
+        compat_cell(cells, KW_STR("broker"));
+    }
+    compat_columns_print(columns, sizeof(columns) / sizeof(columns[0]), cells);
+}
+
+static int run_cluster(const struct compat_line *line, struct cli_args *args)
+{
+    struct cli_client c;
+    int r = compat_connect(&c, args);
+    if (r == CLI_OK && line->action == LIST_ENDPOINTS) {
+        print_endpoints(c.metadata);
+    } else if (r == CLI_OK) {
+        (void)fputs("Cluster ID: ", stdout);
+        compat_print_text(c.metadata->cluster_id);
+        (void)putchar('\n');
+    }
+    cli_client_release(&c);
+    return r;
+}
+
+static const struct compat_flag cluster_flags[] = {
+    {{"cluster-id"}, NULL, "print the cluster id", COMPAT_VERB, CLUSTER_ID},
+    {{"list-endpoints"}, NULL, "list the unfenced brokers", COMPAT_VERB, LIST_ENDPOINTS},
+    {{"command-config", "config", "c"}, "FILE", "read client properties from this file"},
+    {{NULL}},
+};
+const struct compat_tool compat_cluster = {"kafka-cluster", "Show the cluster id or the brokers.",
+                                           run_cluster, cluster_flags};

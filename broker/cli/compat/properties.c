@@ -1,0 +1,145 @@
+/* Client, reader and formatter properties. A key that is in no table is an error. */
+#include <errno.h>
+#include <strings.h>
+
+#include "broker/cli/compat/private.h"
+
+enum { VALUE_BYTES_MAX = INT16_MAX }; /* the longest string in a request */
+
+/* One file often serves several tools, so each tool accepts the whole table. */
+const struct compat_property compat_client_properties[] = {
+    {"bootstrap.servers", "TEXT", "brokers to connect to"},
+    {"security.protocol", "PLAINTEXT", "TLS and SASL are not supported"},
+    {"client.id", "TEXT", "the client id sent with each request"},
+    {"default.api.timeout.ms", "MS", "how long to wait for the cluster (default 60000)"},
+    {"request.timeout.ms", "MS", "used if default.api.timeout.ms is not set"},
+    {"acks", "all|-1|1|0", "producer: replicas that must acknowledge (default all)"},
+    {"enable.idempotence", "true|false",
+     "producer: write each record once (default with acks=all)"},
+    {"compression.type", "none|gzip|snappy|lz4|zstd", "producer: compression (default none)"},
+    {"linger.ms", "MS", "producer: how long a batch waits for more records (default 5)"},
+    {"max.block.ms", "MS", "producer: how long to wait for topic metadata (default 60000)"},
+    {"delivery.timeout.ms", "MS", "producer: how long to retry a record (default 30000)"},
+    {"group.id", "TEXT", "consumer: the group to join"},
+    {"auto.offset.reset", "earliest|latest",
+     "consumer: start without a committed offset (default latest)"},
+    {"allow.auto.create.topics", "true|false",
+     "consumer: let the broker create the topic (default true)"},
+    {"isolation.level", "read_uncommitted", "consumer: read_committed is not supported"},
+    {NULL},
+};
+
+static bool asks_for_security(const char *key, const char *value)
+{
+    if (strcmp(key, "security.protocol") == 0)
+        return strcasecmp(value, "PLAINTEXT") != 0;
+    return strncmp(key, "ssl.", 4) == 0 || strncmp(key, "sasl.", 5) == 0;
+}
+
+/* The value to store, or NULL if it is invalid. */
+static json_t *checked_value(const struct compat_property *p, const char *value)
+{
+    int64_t ms = 0;
+    if (strcmp(p->values, "TEXT") == 0)
+        return json_string_nocheck(value);
+    if (strcmp(p->values, "MS") == 0)
+        return cli_parse_number(value, 0, INT32_MAX, &ms) ? json_integer(ms) : NULL;
+    for (const char *at = p->values; *at != '\0';) {
+        size_t size = strcspn(at, "|");
+        if (size == strlen(value) && strncasecmp(at, value, size) == 0)
+            return json_stringn(at, size);
+        at += size + (at[size] == '|');
+    }
+    return NULL;
+}
+
+/* The value of an unknown key is never printed: it may be a password. */
+static int set(struct compat_line *line, const struct compat_property *p, const char *where,
+               const char *key, const char *value)
+{
+    struct cli_nearest near = {.word = key};
+    if (asks_for_security(key, value)) {
+        cli_error("%s: %s configures TLS or SASL, which this tool does not support. Nothing was "
+                  "sent. Remove the setting to connect in plaintext",
+                  where, key);
+        return CLI_USAGE;
+    }
+    for (; p->key != NULL && strcmp(p->key, key) != 0; p++)
+        cli_nearest_offer(&near, p->key);
+    if (p->key == NULL) {
+        cli_error("%s: property \"%s\" is not supported.%s Remove it, or see: %s --help", where,
+                  key, cli_nearest_text(&near), line->tool->name);
+        return CLI_USAGE;
+    }
+    if (strlen(value) > VALUE_BYTES_MAX) {
+        cli_error("%s: %s is longer than %d bytes", where, key, VALUE_BYTES_MAX);
+        return CLI_USAGE;
+    }
+    json_t *checked = checked_value(p, value);
+    if (checked == NULL) {
+        cli_error("%s: %s=%s is not supported. Use %s=%s", where, key, value, key, p->values);
+        return CLI_USAGE;
+    }
+    (void)json_object_set_new(line->properties, key, checked);
+    return CLI_OK;
+}
+
+int compat_properties_load(struct compat_line *line)
+{
+    if (!compat_has(line, "command-config"))
+        return CLI_OK;
+    cli_error("client property files are not supported");
+    return CLI_USAGE;
+}
+
+/* Each KEY=VALUE that was given with this flag. */
+static int set_pairs(struct compat_line *line, const char *flag,
+                     const struct compat_property *table)
+{
+    char *where = kb_asprintf("--%s", flag);
+    int r = CLI_OK;
+    for (size_t i = 0; i < line->count && r == CLI_OK; i++) {
+        const char *pair = line->given[i].value;
+        size_t size = strcspn(pair, "=");
+        if (strcmp(line->given[i].flag->names[0], flag) != 0)
+            continue;
+        char *key = kb_strndup(pair, size);
+        r = set(line, table, where, key, pair + size + (pair[size] == '='));
+        (void)kb_free(key);
+    }
+    (void)kb_free(where);
+    return r;
+}
+
+int compat_properties_from_flags(struct compat_line *line)
+{
+    int r = set_pairs(line, "command-property", compat_client_properties);
+    if (r == CLI_OK && line->tool->format != NULL)
+        r = set_pairs(line, line->tool->format_flag, line->tool->format);
+    for (size_t i = 0; i < line->count && r == CLI_OK; i++) {
+        const struct compat_given *g = &line->given[i];
+        if (g->flag->property == NULL)
+            continue;
+        char *where = kb_asprintf("--%s", g->flag->names[0]);
+        r = set(line, compat_client_properties, where, g->flag->property, g->value);
+        (void)kb_free(where);
+    }
+    return r;
+}
+
+const char *compat_text(const struct compat_line *line, const char *key, const char *fallback)
+{
+    const char *text = json_string_value(json_object_get(line->properties, key));
+    return text != NULL ? text : fallback;
+}
+
+bool compat_bool(const struct compat_line *line, const char *key, bool fallback)
+{
+    return strcmp(compat_text(line, key, fallback ? "true" : "false"), "true") == 0;
+}
+
+int64_t compat_millis(const struct compat_line *line, const char *key, int64_t fallback)
+{
+    const json_t *value = json_object_get(line->properties, key);
+    return value != NULL ? json_integer_value(value) : fallback;
+}

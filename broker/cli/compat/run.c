@@ -1,0 +1,56 @@
+/* How a front end uses the admin commands. */
+#include <stdlib.h>
+
+#include "broker/cli/compat/private.h"
+
+/* Init containers rely on Kafka's tools to block until the broker is up. */
+int compat_connect(struct cli_client *c, const struct cli_args *args)
+{
+    struct cli_request failed = {.node_id = CLI_ANY_NODE, .api_key = KW_API_METADATA};
+    bool warned = false;
+    int r = cli_client_init(c, args);
+    if (r != CLI_OK)
+        return r;
+    do {
+        failed.result = cli_client_refresh(c, NULL, -1);
+        if (failed.result == 0 && c->metadata->brokers_count > 0) {
+            c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
+            return CLI_OK;
+        }
+        if (!warned)
+            cli_error("waiting up to %g s for a broker at %s", (double)args->timeout_ms / 1000,
+                      args->bootstrap);
+        warned = true;
+    } while (cli_client_pause(c));
+    if (failed.result < 0)
+        return cli_client_fail(c, "cannot connect", &failed);
+    cli_error("the cluster has no broker in service. See: kvorum status");
+    return CLI_FAILED;
+}
+
+int compat_call(int (*command)(const struct cli_args *), const struct cli_args *args, json_t **ret)
+{
+    struct cli_args captured = *args;
+    char *text = NULL;
+    size_t size = 0;
+    captured.json = captured.json_lines = true;
+    captured.out = open_memstream(&text, &size);
+    if (captured.out == NULL)
+        abort();
+    int r = command(&captured);
+    (void)fclose(captured.out);
+    *ret = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
+    free(text);
+    return r;
+}
+
+const char *compat_json_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+int64_t compat_json_number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
