@@ -7,7 +7,7 @@ SIM = "sim"
 COMPACTION = "the simulator has no transactions"
 
 # Every promise of the reliability rules but the transactional ones.
-PROMISES = ([f"R{n}" for n in range(1, 19)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13) if n != 9])
+PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13) if n != 9])
 ROOMS = ("proto", "replication", "coordinator", "broker")
 
 MUTANTS = []
@@ -63,6 +63,7 @@ mutant("stale-heartbeat-counts", "R17", "heartbeats of a broker's former life ke
 mutant("second-process-displaces-first", "R17", "a second process with a living broker's id takes its place")
 mutant("empty-disk-stays-in-isr", "R16 P1", "a replica that lost its log stays eligible")
 mutant("producer-ids-twice", "R18 P12", "the same block of producer ids is given again and again")
+mutant("finalize-despite-old-broker", "R19", "a feature level is finalized although a broker does not support it")
 
 # ---- replicas
 mutant("acks-all-like-acks-1", "P1 P9", "acks=all is answered when the leader alone has the records")

@@ -37,6 +37,7 @@ enum sim_check_id {
     SIM_CHECK_R16,  /* partition epochs, ISR, ELR and leaders only move legally */
     SIM_CHECK_R17,  /* broker epochs rise, old ones are refused; who is fenced joins no ISR */
     SIM_CHECK_R18,  /* producer ids, topic ids and broker epochs are never given twice */
+    SIM_CHECK_R19,  /* a finalized level never falls, and every registered broker supports it */
     SIM_CHECK_LIVE, /* after the faults: leaders everywhere, ISRs full, writes go through */
     SIM_CHECK_RUN,  /* the run did enough to count; no leaks, no unexpected exits */
 

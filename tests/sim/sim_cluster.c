@@ -129,6 +129,8 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
         sim_host_set_clock_skew(m->host, 0);
     m->env = sim_host_start(m->host);
     configure(m, &config);
+    if (c->options.adjust != NULL)
+        c->options.adjust(c->options.adjust_arg, i, &config);
     m->node = node_new(sim_env_kb(m->env), &config);
     node_config_release(&config);
     node_start(m->node, on_started, m);

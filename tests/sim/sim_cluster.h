@@ -30,6 +30,9 @@ struct sim_cluster_options {
     bool right_clocks;              /* a host's clock is right when its broker starts */
     uint64_t offsets_retention_ms;  /* 0: longer than any run */
     uint64_t producers_kept_ms;     /* producer.id.expiration.ms; 0: the same */
+    /* Changes a node's configuration at each of its starts; may be NULL. */
+    void (*adjust)(void *arg, uint32_t node, struct node_config *config);
+    void *adjust_arg;
 };
 /* Makes the hosts and starts all nodes. A node whose disk fails a call may end by itself, and must
  * within SIM_CLUSTER_LEAVE_MS of the first write or sync that failed (9.3). */

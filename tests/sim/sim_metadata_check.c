@@ -27,6 +27,7 @@ struct partition {
 struct broker {
     bool known, removed, fenced, stopping;
     uint64_t incarnation, epoch;
+    int32_t level_max; /* of kvorum.version */
 };
 
 /* A topic id, for ever: from the first to before the second index; the second is 0 for one that is
@@ -47,6 +48,7 @@ struct sim_metadata_check {
     struct broker brokers[32]; /* by id */
     uint64_t newest_epoch;     /* of any broker */
     int64_t next_producer_id;
+    int32_t level; /* of kvorum.version; 0 = no record */
     /* Of the batch under way: who joined an ISR, and what lies in an ISR somebody wrote. */
     uint32_t joined, members;
     int32_t example; /* the number of a partition that has them */
@@ -377,6 +379,45 @@ bool sim_metadata_check_find(const struct sim_metadata_check *c, const uint8_t t
     return false;
 }
 
+int32_t sim_metadata_check_level(const struct sim_metadata_check *c)
+{
+    return c->level > 0 ? c->level : 1;
+}
+
+static void check_support(struct sim_metadata_check *c)
+{
+    for (size_t id = 0; id < sizeof(c->brokers) / sizeof(c->brokers[0]); id++) {
+        const struct broker *b = &c->brokers[id];
+        if (b->known && !b->removed)
+            sim_check(c->checks, SIM_CHECK_R19, b->level_max >= c->level,
+                      "kvorum.version is %d, and broker %zu supports only %d", c->level, id,
+                      b->level_max);
+    }
+}
+
+static void take_support(struct sim_metadata_check *c, const Kc__BrokerRecord *r)
+{
+    struct broker *b = broker_of(c, r->broker_id);
+    if (b == NULL)
+        return;
+    b->level_max = 1;
+    for (size_t i = 0; i < r->n_features; i++) {
+        if (strcmp(r->features[i]->name, "kvorum.version") == 0)
+            b->level_max = r->features[i]->level_max;
+    }
+    check_support(c);
+}
+
+static void take_feature(struct sim_metadata_check *c, const Kc__FeatureRecord *r)
+{
+    if (strcmp(r->name, "kvorum.version") != 0)
+        return;
+    sim_check(c->checks, SIM_CHECK_R19, r->level > c->level, "kvorum.version goes from %d to %d",
+              c->level, r->level);
+    c->level = r->level;
+    check_support(c);
+}
+
 static void take_record(struct sim_metadata_check *c, int64_t index, const Kc__Record *r)
 {
     switch (r->kind_case) {
@@ -385,6 +426,10 @@ static void take_record(struct sim_metadata_check *c, int64_t index, const Kc__R
         break;
     case KC__RECORD__KIND_BROKER:
         take_broker(c, index, r->broker);
+        take_support(c, r->broker);
+        break;
+    case KC__RECORD__KIND_FEATURE:
+        take_feature(c, r->feature);
         break;
     case KC__RECORD__KIND_BROKER_CHANGE:
         take_broker_change(c, r->broker_change);

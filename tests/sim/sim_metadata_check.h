@@ -48,5 +48,7 @@ bool sim_metadata_check_makes_alone(const struct sim_metadata_check *c, struct k
 
 /* Changes of leader so far. */
 uint64_t sim_metadata_check_elections(const struct sim_metadata_check *c);
+/* The committed kvorum.version. */
+int32_t sim_metadata_check_level(const struct sim_metadata_check *c);
 
 #endif

@@ -16,6 +16,7 @@
 #include "tests/sim/sim_life.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
+#include "tests/sim/sim_upgrade.h"
 
 #define RUN_START_LIMIT_MS 20000
 #define RUN_WORK_MS 20000
@@ -46,6 +47,7 @@ struct run {
     struct sim_cluster *cluster;
     struct sim_history *history;
     struct sim_faults *faults;
+    struct sim_upgrade upgrade;
     struct sim_env *clients[2];
     struct sim_client *admin;
     uint32_t nodes, voters;
@@ -195,6 +197,9 @@ static void make_world(struct run *run)
                                      .apis = run->options->apis,
                                      .apis_count = run->options->apis_count};
     draw_shape(run, &co);
+    sim_upgrade_init(&run->upgrade, run->options->seed);
+    co.adjust = sim_upgrade_adjust;
+    co.adjust_arg = &run->upgrade;
     run->life = sim_life_new(run->options->seed, &run->checks, &run->topics);
     co.starts = sim_life_starts(run->life);
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
@@ -380,6 +385,7 @@ static void work(struct run *run)
         sim_world_run_for(run->world, RUN_COMPARE_MS);
         sim_cluster_compare(run->cluster);
         sim_life_look(run->life);
+        sim_upgrade_tick(&run->upgrade, run->admin);
     }
 }
 
@@ -648,6 +654,7 @@ static void judge(struct run *run)
         sim_audit_check_end(run->audit, p, run->ends[p]);
     sim_audit_check_final(run->audit);
     sim_history_judge(run->history);
+    sim_upgrade_check(&run->upgrade, run->world, run->cluster, run->admin, &run->checks);
     sim_impostor_try(run->world, run->cluster, &run->checks);
     uint64_t acked = sim_history_acked(run->history);
     const struct sim_faults *f = run->faults;

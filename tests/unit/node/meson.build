@@ -9,6 +9,10 @@ foreach name : ['metadata_hold', 'stop', 'groups', 'coordinators', 'damage', 'vo
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
+foreach name : ['bootstrap', 'features']
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'fleet.c',
+    dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
+endforeach
 # Bugs that other systems had, as stories of whole brokers (tests/classic-bugs.md).
 foreach name : ['replicas', 'producers', 'disks', 'quorum', 'groups']
   test('node_bugs_' + name, executable('test_node_bugs_' + name, 'test_bugs_' + name + '.c',

@@ -1,0 +1,101 @@
+#include "tests/unit/node/fleet.h"
+
+#include "broker/api/api.h"
+
+struct fleet_node fleet[FLEET_MAX + 1];
+static struct kb_buf warnings;
+
+static void on_log(void *arg, enum kb_log_level level, const char *component, const char *text)
+{
+    kb_buf_printf(&warnings, "%s\n", text);
+}
+
+bool fleet_logged(const char *text)
+{
+    return warnings.size > 0 && strstr((const char *)warnings.data, text) != NULL;
+}
+
+static void adjust(struct node_config *c)
+{
+    const struct fleet_node *f = &fleet[c->node_id];
+    c->cluster_id = f->cluster_id != NULL ? kb_strdup(f->cluster_id) : NULL;
+    c->kvorum_version_max = f->level_max;
+    c->observer = f->broker_only;
+    if (f->advertised != NULL) {
+        (void)kb_free(c->listeners[1].advertised_host);
+        c->listeners[1].advertised_host = kb_strdup(f->advertised);
+    }
+    if (f->servers == NULL)
+        return;
+    for (size_t i = 0; i < c->voters_count; i++)
+        (void)kb_free(c->voters[i].host);
+    (void)kb_free(c->voters);
+    c->voters_count = strlen(f->servers);
+    c->voters = kb_new_array(struct node_voter_config, c->voters_count);
+    for (size_t i = 0; i < c->voters_count; i++)
+        c->voters[i] = (struct node_voter_config){
+            .id = -1, .host = kb_asprintf("node%c", f->servers[i]), .port = SIM_SOLO_PEER_PORT};
+}
+
+void fleet_begin(uint64_t seed)
+{
+    struct sim_solo *first = &fleet[1].solo;
+    memset(fleet, 0, sizeof(fleet));
+    kb_log_set_sink(on_log, NULL, KB_LOG_WARN);
+    sim_solo_init(first, seed, 3);
+    first->apis = api_table(&first->apis_count);
+    first->adjust = adjust;
+    for (uint32_t id = 2; id <= FLEET_MAX; id++) {
+        sim_solo_join(&fleet[id].solo, first, id);
+        fleet[id].solo.adjust = adjust;
+    }
+}
+
+void fleet_end(void)
+{
+    for (int id = FLEET_MAX; id >= 1; id--)
+        sim_solo_release(&fleet[id].solo);
+    kb_log_set_sink(NULL, NULL, KB_LOG_ERROR);
+    kb_buf_release(&warnings);
+}
+
+void fleet_kill(const char *ids)
+{
+    for (; *ids != '\0'; ids++) {
+        if (fleet_node(*ids - '0') != NULL)
+            sim_solo_kill(&fleet[*ids - '0'].solo);
+    }
+}
+
+void fleet_start(const char *ids)
+{
+    fleet_kill(ids);
+    for (; *ids != '\0'; ids++)
+        sim_solo_start(&fleet[*ids - '0'].solo);
+}
+
+void fleet_run_for(uint64_t ms)
+{
+    sim_world_run_for(fleet[1].solo.world, ms);
+}
+
+void fleet_expect_cluster(const char *ids)
+{
+    for (const char *at = ids; *at != '\0'; at++) {
+        struct sim_solo *s = &fleet[*at - '0'].solo;
+        ck_assert_msg(sim_solo_run_until(s, NODE_RUNNING, FLEET_WAIT_MS),
+                      "node %c of %s does not run: %.1500s", *at, ids,
+                      warnings.size > 0 ? (const char *)warnings.data : "");
+        ck_assert_uint_eq(node_quorum_founding_id(s->node),
+                          node_quorum_founding_id(fleet_node(*ids - '0')));
+    }
+}
+
+void fleet_expect_waiting(const char *ids)
+{
+    fleet_run_for(FLEET_WAIT_MS);
+    for (; *ids != '\0'; ids++) {
+        ck_assert_int_eq(node_state(fleet_node(*ids - '0')), NODE_JOINING);
+        ck_assert_ptr_null(fleet_node(*ids - '0')->cluster_id);
+    }
+}

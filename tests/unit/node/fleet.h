@@ -1,0 +1,46 @@
+#ifndef TESTS_NODE_FLEET_H
+#define TESTS_NODE_FLEET_H
+
+#include "broker/node/node_internal.h"
+#include "tests/sim/sim_disk.h"
+#include "tests/sim/sim_solo.h"
+#include "tests/unit/unit.h"
+
+/* Simulated nodes whose configurations differ, which a scenario's checkers do not allow. A set of
+ * nodes is a string of their ids, such as "13". */
+enum { FLEET_MAX = 5, FLEET_WAIT_MS = 10000 };
+
+struct fleet_node {
+    struct sim_solo solo;
+    /* Read at each start. */
+    const char *servers; /* controller.quorum.bootstrap.servers; NULL = voters 1 to 3 by id */
+    const char *cluster_id;
+    const char *advertised; /* host of the controller listener; NULL = its own */
+    int16_t level_max;
+    bool broker_only;
+};
+extern struct fleet_node fleet[FLEET_MAX + 1]; /* by id */
+
+void fleet_begin(uint64_t seed);
+void fleet_end(void);
+/* Kills those that run first. */
+void fleet_start(const char *ids);
+void fleet_kill(const char *ids);
+void fleet_run_for(uint64_t ms);
+/* These nodes come to run, all in one cluster. */
+void fleet_expect_cluster(const char *ids);
+/* These nodes still belong to no cluster after FLEET_WAIT_MS. */
+void fleet_expect_waiting(const char *ids);
+/* Some node has logged a warning or an error with this text. */
+bool fleet_logged(const char *text);
+
+static inline struct node *fleet_node(int id)
+{
+    return fleet[id].solo.node;
+}
+static inline struct sim_disk *fleet_disk(int id)
+{
+    return sim_host_disk(fleet[id].solo.host);
+}
+
+#endif
