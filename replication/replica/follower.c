@@ -138,18 +138,11 @@ static enum rep_answer_result handle_diverging(struct rep *r, const struct rep_a
     return REP_ANSWER_DONE;
 }
 
-static enum rep_answer_result handle_reset(struct rep *r, const struct rep_answer *a,
-                                           struct rep_effects *fx)
+static enum rep_answer_result start_over(struct rep *r, int64_t to, struct rep_effects *fx)
 {
     const struct rep_peer *self = rep_peer_find(r, r->config.node_id);
     bool has_bytes = r->log_end > r->log_start;
-    int64_t to = a->reset_offset;
 
-    /* At our end: the leader's log begins there, and cannot tell whether ours agrees below. */
-    if (to < 0 || (to == r->log_end && !has_bytes) || (to < r->log_end && has_bytes))
-        return drop(fx);
-    if (to < r->hw && !may_cut_below_hw(r))
-        return refuse_cut(r, to, fx);
     if (has_bytes && self != NULL && (self->meta.in_isr || self->meta.in_elr)) { /* 2.8 */
         r->must_drop = true;
         rep_move(r, REP_WAITING, fx);
@@ -158,6 +151,29 @@ static enum rep_answer_result handle_reset(struct rep *r, const struct rep_answe
     }
     start_cut(r, REP_FX_RESET, to, fx);
     return REP_ANSWER_DONE;
+}
+
+static enum rep_answer_result handle_reset(struct rep *r, const struct rep_answer *a,
+                                           struct rep_effects *fx)
+{
+    bool has_bytes = r->log_end > r->log_start;
+    int64_t to = a->reset_offset;
+
+    /* At our end: the leader's log begins there, and cannot tell whether ours agrees below. */
+    if (to < 0 || (to == r->log_end && !has_bytes) || (to < r->log_end && has_bytes))
+        return drop(fx);
+    if (to < r->hw && !may_cut_below_hw(r))
+        return refuse_cut(r, to, fx);
+    return start_over(r, to, fx);
+}
+
+static enum rep_answer_result handle_data(struct rep *r, const struct rep_answer *a,
+                                          struct rep_effects *fx)
+{
+    if (r->log_end == r->log_start)
+        r->copy_epoch = a->leader_epoch;
+    /* From 0, so that the leader sends its log start offset with the producer state below it. */
+    return rep_may_miss_purged(r, a) ? start_over(r, 0, fx) : REP_ANSWER_TAKE;
 }
 
 enum rep_answer_result rep_answer_begin(struct rep *r, const struct rep_answer *answer,
@@ -175,7 +191,7 @@ enum rep_answer_result rep_answer_begin(struct rep *r, const struct rep_answer *
         else if (answer->kind == REP_ANSWER_RESET)
             result = handle_reset(r, answer, fx);
         else
-            result = REP_ANSWER_TAKE;
+            result = handle_data(r, answer, fx);
     }
     rep_fx_end(r, now_ms, fx);
     return result;
@@ -217,6 +233,8 @@ void rep_answer_end(struct rep *r, const struct rep_answer *answer, uint64_t now
     if (r->state == REP_FOLLOWER && answer->leader_epoch == r->image.leader_epoch) {
         int64_t hw = rep_min(answer->high_watermark, r->log_end);
         r->leader_start = answer->epoch_start;
+        r->leader_replicated = answer->replicated;
+        r->purged_below = rep_max(r->purged_below, rep_min(answer->purged_below, r->log_end));
         rep_follower_note_whole(r);
         if (hw > r->hw) {
             r->hw = hw;

@@ -56,6 +56,11 @@ struct rep {
     int64_t lone_from;    /* of the facts; 0 = nothing to doubt */
     int32_t opened_epoch; /* highest epoch the log held when opened (1.8) */
 
+    int64_t purged_below;      /* at most log_end */
+    int64_t leader_replicated; /* follower: the last one that the leader of this epoch sent */
+    int32_t copy_epoch;        /* follower: the whole log was fetched in this leader epoch; -1 */
+    bool purging;              /* between rep_purge_begin and rep_purge_end */
+
     int64_t epoch_start;       /* leader: first offset of the epoch */
     int64_t leader_start;      /* follower: the same, as the leader said in this epoch; -1 */
     int64_t start_wanted;      /* follower: where the leader's log begins, as it said last; -1 */
@@ -143,6 +148,10 @@ void rep_isr_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx);
 /* The proposal is over, one way or the other. */
 void rep_isr_settle(struct rep *r);
 uint64_t rep_isr_deadline(const struct rep *r, uint64_t now_ms);
+
+/* ---- purge.c ---- */
+/* May this log hold a record whose tombstone or marker the leader can no longer send? */
+bool rep_may_miss_purged(const struct rep *r, const struct rep_answer *a);
 
 /* ---- follower.c ---- */
 void rep_follower_enter(struct rep *r, struct rep_effects *fx);

@@ -293,6 +293,9 @@ static enum rep_fetch_result judge_position(const struct rep *r, const struct re
 
     if (f->offset < 0 || f->last_epoch > f->leader_epoch)
         return REP_FETCH_INVALID;
+    /* It could get a value from an old segment, and then a new one without the tombstone. */
+    if (r->purging && f->offset < r->purged_below)
+        return REP_FETCH_PURGING;
     if (f->offset < r->log_start && !may_begin_below_start(r, f)) {
         ret->reset_offset = r->log_start;
         return REP_FETCH_RESET;
@@ -370,7 +373,8 @@ enum rep_fetch_result rep_follower_fetch(struct rep *r, const struct rep_fetch *
         p->checked = fetch->offset;
         record_frame(r, p, fetch, now_ms, fx);
         fill_answer(r, ret);
-    } else if (result == REP_FETCH_RESET || result == REP_FETCH_DIVERGING) {
+    } else if (result == REP_FETCH_RESET || result == REP_FETCH_DIVERGING ||
+               result == REP_FETCH_PURGING) {
         /* What it reports before it has begun anew is no reason to let it in: it would ask to be
          * taken out again, for ever (2.8). */
         p->checked = -1;

@@ -1,4 +1,5 @@
-rep_lib = static_library('rep', files('follower.c', 'image.c', 'isr.c', 'leader.c', 'read.c', 'replica.c'),
+rep_lib = static_library('rep', files('follower.c', 'image.c', 'isr.c', 'leader.c', 'purge.c',
+    'read.c', 'replica.c'),
   include_directories: root_inc, dependencies: [log_dep])
 rep_dep = declare_dependency(link_with: rep_lib, include_directories: root_inc,
   dependencies: [log_dep])

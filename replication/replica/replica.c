@@ -170,6 +170,7 @@ void rep_judge_role(struct rep *r, bool new_epoch, uint64_t now_ms, struct rep_e
         r->must_drop = false;
         r->leader_start = -1;
         r->start_wanted = -1;
+        r->leader_replicated = 0;
     }
     to = wanted_state(r, &report);
     /* Out of ISR and ELR, as it had asked: the leader says again whether it must begin anew. It may
@@ -220,6 +221,7 @@ struct rep *rep_new(const struct rep_config *config, const struct rep_view *view
     r->broker_epoch = -1;
     r->opened_epoch = -1;
     r->damaged_at = -1;
+    r->copy_epoch = -1;
     r->low_watermark = -1;
     r->sync_mark = -1;
     r->leader_start = -1;
@@ -329,6 +331,7 @@ void rep_log_opened(struct rep *r, const struct rep_log_facts *facts, uint64_t n
     r->hw = rep_max(start, rep_min(facts->high_watermark, facts->log_end)); /* 3.4 */
     r->opened_epoch = facts->last_epoch;
     r->lone_from = facts->lone_from;
+    r->purged_below = rep_max(0, rep_min(facts->purged_below, facts->log_end));
     r->damaged_from = r->log_end;
     if (facts->state == REP_LOG_DAMAGED || facts->state == REP_LOG_MISSING)
         rep_set_report(r, REP_REPORT_DAMAGED, fx);
@@ -403,6 +406,7 @@ void rep_on_durable(struct rep *r, uint64_t generation, int64_t offset, uint64_t
 /* The cut is in; back to the part the newest image gives. */
 static void truncation_done(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 {
+    r->purged_below = rep_min(r->purged_below, r->log_end);
     rep_move(r, REP_IDLE, fx);
     rep_judge_role(r, true, now_ms, fx);
     if (r->state == REP_LEADER)

@@ -95,6 +95,7 @@ struct rep_log_facts {
     /* Base of the log's last batch, when that alone is of last_epoch and nothing proves it: the
      * epoch file does not know it yet, or a bit has turned (1.8). <= 0 = otherwise. */
     int64_t lone_from;
+    int64_t purged_below; /* checkpoint of rep_purged_below; <= 0 = none */
 };
 
 /* ---- states ----------------------------------------------------------------------------------
@@ -280,6 +281,7 @@ enum rep_fetch_result {
     REP_FETCH_NOT_REPLICA,   /* the sender is no replica in this image */
     REP_FETCH_STALE_BROKER,  /* the sender's broker epoch is not the image's: it retries */
     REP_FETCH_STALE_LINK,    /* arrived on a replaced link: void, no answer */
+    REP_FETCH_PURGING,       /* compaction is replacing what it asks for: it retries */
     REP_FETCH_INVALID,       /* contradicts itself: close the link */
 };
 struct rep_fetch_answer {
@@ -413,7 +415,9 @@ struct rep_answer {
     int64_t offset;       /* of the request */
     int64_t high_watermark;
     int64_t log_start;
-    int64_t epoch_start; /* of the leader; -1 = not told */
+    int64_t epoch_start;  /* of the leader; -1 = not told */
+    int64_t replicated;   /* the leader's rep_replicated_offset; 0 = not sent */
+    int64_t purged_below; /* the leader's rep_purged_below; 0 = not sent */
     struct rep_epoch_offset diverging;
     int64_t reset_offset;
 };
@@ -442,6 +446,18 @@ bool rep_answer_straddles(struct rep *r, const struct rep_answer *answer, int64_
  * follows; asks for more. */
 void rep_answer_end(struct rep *r, const struct rep_answer *answer, uint64_t now_ms,
                     struct rep_effects *fx);
+
+/* ---- purging tombstones and transaction markers ---- */
+
+/* Every assigned replica, in sync or not, has the log below this offset, so compaction may purge
+ * there. 0 until all have fetched in this leader epoch. It falls when a replica loses data. */
+int64_t rep_replicated_offset(const struct rep *r);
+/* Tombstones and markers below this offset may be missing from this log. Checkpoint it. */
+int64_t rep_purged_below(const struct rep *r);
+/* Call before swapping in segments that lack tombstones or markers below this offset. False:
+ * discard them. True: make rep_purged_below durable, swap, then call rep_purge_end. */
+bool rep_purge_begin(struct rep *r, int64_t below);
+void rep_purge_end(struct rep *r);
 
 /* ---- inspection ------------------------------------------------------------------------------
  */

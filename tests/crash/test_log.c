@@ -236,6 +236,7 @@ START_TEST(compact__old_or_new_and_never_both)
     }
     job.in = (struct log_compact_input){
         .dir = LW_DIR,
+        .replicated_offset = INT64_MAX,
         .segments = segments,
         .segment_count = count,
         .first_dirty = 0,

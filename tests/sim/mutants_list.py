@@ -112,6 +112,10 @@ mutant("retention-past-hw", "P16", "retention takes segments above the high wate
 mutant("compaction-drops-last", "P17", "compaction drops the last value of a key")
 mutant("compaction-drops-tombstones", "P17", "compaction drops tombstones at once")
 mutant("tombstones-for-ever", "P17", "compaction keeps tombstones for ever (KIP-534)")
+mutant("tombstones-purged-by-time-alone", "P17", "tombstones are purged although a replica lacks them", "node_compacted",
+       "few seeds keep a replica away for longer than a tombstone lives")
+mutant("purged-range-fetched", "P17", "a follower keeps its log although the leader has purged tombstones beyond its end", "node_compacted",
+       "few seeds restore a disk from before a purge")
 mutant("cache-outlives-compaction", "P17", "the tail cache goes on serving what compaction has removed")
 mutant("compaction-past-hw", "P17", "compaction takes what is not committed for the last value")
 mutant("latest-is-log-end", "P18", "ListOffsets tells the log's end")

@@ -20,8 +20,7 @@ struct original {
     int64_t born_ms; /* committed and cleaned at this time at the earliest */
     int64_t plain_ms[SIM_COMPACT_NODES_MAX]; /* last seen there before it was cleaned; 0 never */
     int64_t horizon_ms; /* the earliest at which it may go, seen anywhere; 0 none */
-    uint32_t held;      /* nodes that had it, a bit each */
-    uint32_t seen;      /* the same, though their disks were replaced since */
+    uint32_t seen;      /* nodes that had it, a bit each */
     bool went_unseen;   /* from a node that was never seen with it, after its time */
     uint64_t life[SIM_COMPACT_NODES_MAX]; /* the last in which it was seen there; 0 none */
     uint64_t look;                        /* the last that found it */
@@ -31,7 +30,6 @@ struct key {
     uint8_t *bytes;
     size_t size;
     int64_t found; /* its last record in this look; -1 none */
-    bool missed;   /* a node was away while a tombstone of it came and went */
 };
 
 struct sim_compact_check {
@@ -185,7 +183,6 @@ void sim_compact_check_record(struct sim_compact_check *c, const struct sim_comp
                   (long long)r->offset);
     c->found++;
     c->found_tombstones += o->tombstone;
-    o->held |= UINT32_C(1) << c->node;
     o->seen |= UINT32_C(1) << c->node;
     o->look = c->look;
     if (c->life != 0)
@@ -227,22 +224,6 @@ static bool may_be_gone(const struct sim_compact_check *c, struct original *o, i
     return now_ms + EARLY_MS >= cleaned_ms + c->delete_retention_ms;
 }
 
-/* Who is away for longer than deletions are kept never hears of one, and keeps what it deleted; so
- * do those who copy its log when it leads. Kafka's replicas do the same: delete.retention.ms is the
- * longest that one may be away. */
-static bool was_away(const struct sim_compact_check *c, struct original *newest, struct key *k,
-                     int64_t now_ms)
-{
-    if (!newest->tombstone || !may_be_gone(c, newest, now_ms))
-        return false;
-    if (c->node == SIM_COMPACT_READER)
-        return k->missed;
-    if ((newest->held >> c->node & 1) != 0 && !k->missed)
-        return false;
-    k->missed = true;
-    return true;
-}
-
 /* This process had the last committed value, and has only what is not committed instead. */
 static bool went_early(const struct sim_compact_check *c, const struct original *newest)
 {
@@ -264,7 +245,7 @@ static void judge_key(struct sim_compact_check *c, struct original *newest, int6
         sim_check(c->checks, SIM_CHECK_P17, true, "there");
     } else if (k->found >= 0) {
         sim_check(
-            c->checks, SIM_CHECK_P17, was_away(c, newest, k, now_ms),
+            c->checks, SIM_CHECK_P17, false,
             "key %.*s ends at offset %lld at %s; the %s of %lld is gone, and what it replaced "
             "is back",
             (int)k->size, (const char *)k->bytes, (long long)k->found, who(c->node),
@@ -278,12 +259,6 @@ static void judge_key(struct sim_compact_check *c, struct original *newest, int6
                   "the last value of key %.*s, at offset %lld, is gone from %s", (int)k->size,
                   (const char *)k->bytes, (long long)offset, who(c->node));
     }
-}
-
-void sim_compact_check_replaced(struct sim_compact_check *c, uint32_t node)
-{
-    for (size_t o = 0; o < c->count; o++)
-        c->originals[o].held &= ~(UINT32_C(1) << node);
 }
 
 void sim_compact_check_end(struct sim_compact_check *c, int64_t now_ms)

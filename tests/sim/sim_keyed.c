@@ -184,8 +184,6 @@ static void look_at_node(struct sim_keyed *k, uint32_t node)
     k->highest = bound > k->highest ? bound : k->highest;
     if (sim_log_end(log) < k->highest)
         return;
-    if (sim_cluster_was_replaced(k->options.cluster, node))
-        sim_compact_check_replaced(k->check, node);
     sim_compact_check_begin(k->check, node, bound);
     if (sim_disk_rotten(disk) == 0) /* what was damaged is copied anew, as others have cleaned it */
         sim_compact_check_life(k->check, sim_env_life(sim_cluster_env(k->options.cluster, node)));

@@ -380,6 +380,9 @@ static void entry_finish(struct node_fetcher_entry *e)
     struct rep_answer answer = e->answer;
     entry_drop_records(e);
     rep_answer_end(p->rep, &answer, node_now(p->node), &fx);
+    int64_t purged = rep_purged_below(p->rep);
+    if (p->dir_log != NULL)
+        log_dir_mark_set(p->node->dir, p->dir_log, LOG_DIR_PURGED, purged > 0 ? purged : -1);
     node_partition_run(p, &fx);
 }
 
@@ -434,6 +437,8 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
         .high_watermark = item->high_watermark,
         .log_start = item->log_start,
         .epoch_start = item->has_epoch_start ? item->epoch_start : -1,
+        .replicated = item->replicated,
+        .purged_below = item->purged_below,
         .diverging = {.epoch = item->diverging_epoch, .end_offset = item->diverging_end},
         .reset_offset = item->reset_offset,
     };

@@ -209,7 +209,7 @@ static void settle(struct node_partition *p)
 {
     struct node *n = p->node;
     if (n->broker_epoch != 0 && !node_image_assigns(n, &p->topic_id, p->index))
-        partition_leave(p, !p->assigned && !node_image_has_topic(n, &p->topic_id));
+        partition_leave(p, !p->assigned);
     else
         node_partition_refresh(p);
 }
@@ -229,6 +229,7 @@ static void partition_opened(struct node_partition *p)
         .high_watermark = hw < 0 ? 0 : hw,
         .last_epoch = log_last_epoch(p->log),
         .lone_from = p->lone_from,
+        .purged_below = log_dir_mark_get(p->dir_log, LOG_DIR_PURGED),
     };
     p->state = NODE_PARTITION_OPEN;
     /* What a start has cut off was not cleaned where it comes again. */
@@ -563,8 +564,8 @@ static void on_closed_to_leave(struct log *log, void *user, int result)
     leave_closed(p);
 }
 
-/* The topic is gone (delete), or the directory holds a log that no known topic owns (set
- * aside, 8.5). */
+/* The topic is gone (delete), or the directory holds a log that this process never saw assigned
+ * to it, such as an operator's copy (set aside, 8.5). */
 static void partition_leave(struct node_partition *p, bool set_aside)
 {
     struct node *n = p->node;
@@ -686,9 +687,8 @@ void node_partitions_refresh_all(struct node *n)
     n->path_taken = 0;
     HASH_ITER(hh, n->partitions, p, next)
     {
-        bool known = node_image_has_topic(n, &p->topic_id);
         if (!node_image_assigns(n, &p->topic_id, p->index))
-            partition_leave(p, !known && !p->assigned);
+            partition_leave(p, !p->assigned);
     }
     node_image_each_assigned(n, assign_one, &walk);
     node_creations_record(n);

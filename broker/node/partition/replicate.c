@@ -180,6 +180,7 @@ static enum kw_error fetch_error(enum rep_fetch_result r)
     case REP_FETCH_UNKNOWN_EPOCH:
         return KW_UNKNOWN_LEADER_EPOCH;
     case REP_FETCH_NOT_REPLICA:
+    case REP_FETCH_PURGING:
         return KW_REPLICA_NOT_AVAILABLE;
     case REP_FETCH_STALE_BROKER:
         return KW_STALE_BROKER_EPOCH;
@@ -245,6 +246,10 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
     item->log_start = a->log_start;
     item->has_epoch_start = 1;
     item->epoch_start = a->epoch_start;
+    item->has_replicated = log_get_config(f->partition->log)->cleanup_compact;
+    item->replicated = rep_replicated_offset(f->partition->rep);
+    item->purged_below = rep_purged_below(f->partition->rep);
+    item->has_purged_below = item->purged_below > 0;
     item->has_records_size = 1;
     item->records_size = (uint32_t)f->read.records.size;
     f->sent_hw = a->high_watermark;

@@ -27,7 +27,7 @@ struct cleaner {
     struct log_compact_result result;
     size_t group; /* being swapped in */
     int64_t *bases;
-    bool abandoned;
+    bool purging; /* rep_purge_begin has agreed */
 };
 
 struct node_retention {
@@ -142,8 +142,10 @@ static void cleaner_end(struct cleaner *c, bool complete)
     struct node_partition *p = node_partition_find(n, &c->topic_id, c->index);
     /* A cut under way has lowered the mark: what was cleaned above it is fetched anew. */
     complete = complete && (p == NULL || rep_state(p->rep) != REP_TRUNCATING);
-    if (p != NULL)
+    if (p != NULL) {
         p->compaction_failed = !complete;
+        rep_purge_end(p->rep);
+    }
     if (complete && c->result.first_dirty > c->input.first_dirty)
         n->retention->compact_ms = 0; /* another log may wait for its turn */
     if (complete && p != NULL && p->dir_log != NULL) {
@@ -171,6 +173,27 @@ static void on_replaced(struct log *log, void *user, int result)
     cleaner_next_group(c);
 }
 
+static void on_purge_recorded(void *arg, int result)
+{
+    if (result < 0)
+        cleaner_end(arg, false);
+    else
+        cleaner_next_group(arg);
+}
+
+/* The offset is durable before the first tombstone goes: after a restart it tells which followers
+ * must fetch the log again. */
+static void record_purge(struct cleaner *c, struct node_partition *p)
+{
+    c->purging = rep_purge_begin(p->rep, c->result.purged_below);
+    if (!c->purging) {
+        cleaner_end(c, false);
+        return;
+    }
+    log_dir_mark_set(c->node->dir, p->dir_log, LOG_DIR_PURGED, rep_purged_below(p->rep));
+    log_dir_mark_flush(c->node->dir, LOG_DIR_PURGED, on_purge_recorded, c);
+}
+
 static void cleaner_next_group(struct cleaner *c)
 {
     struct node_partition *p = node_partition_find(c->node, &c->topic_id, c->index);
@@ -181,6 +204,10 @@ static void cleaner_next_group(struct cleaner *c)
     }
     if (c->group == c->result.group_count) {
         cleaner_end(c, true);
+        return;
+    }
+    if (c->result.purged_below > 0 && !c->purging) {
+        record_purge(c, p);
         return;
     }
     const struct log_compact_group *g = &c->result.groups[c->group];
@@ -311,6 +338,7 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
         .segment_count = best->plan.segment_count,
         .first_dirty = best->plan.first_dirty,
         .end_offset = best->plan.end_offset,
+        .replicated_offset = rep_replicated_offset(p->rep),
         .config = best->config,
         .now_wall_ms = wall_ms,
         .horizon_from_ms = node_latest_ms(n),

@@ -64,6 +64,8 @@ struct log_compact_input {
     size_t segment_count;
     int64_t first_dirty;
     int64_t end_offset; /* where the segments end */
+    /* Tombstones and markers from here on stay past their horizon: a replica may lack them. */
+    int64_t replicated_offset;
     struct log_compact_config config;
     int64_t now_wall_ms;     /* what is old by this is old */
     int64_t horizon_from_ms; /* new delete horizons count from here, if that is later */
@@ -87,7 +89,8 @@ struct log_compact_group {
 struct log_compact_result {
     struct log_compact_group *groups; /* only those that changed */
     size_t group_count;
-    int64_t first_dirty; /* for the checkpoint, once all groups are swapped in */
+    int64_t first_dirty;  /* for the checkpoint, once all groups are swapped in */
+    int64_t purged_below; /* above every tombstone and marker that was purged; 0: none was */
     uint64_t records_read, records_kept, bytes_read, bytes_written;
     bool map_full;        /* more is dirty than the map could hold: run again */
     int64_t damaged_from; /* with -KB_ECORRUPT: the first offset that cannot be read; -1: none */

@@ -105,10 +105,10 @@ static bool is_last_of_producer(const struct compact *c, const struct kw_batch *
     return kw_batch_is(b, KW_BATCH_CONTROL) && b->producer_epoch == p->epoch;
 }
 
-static bool horizon_passed(const struct compact *c, const struct kw_batch *b)
+static bool may_purge(const struct compact *c, const struct kw_batch *b)
 {
     return kw_batch_is(b, KW_BATCH_HORIZON) && b->base_timestamp <= c->in->now_wall_ms &&
-           !KB_MUTANT("tombstones-for-ever");
+           kw_batch_last_offset(b) < c->in->replicated_offset && !KB_MUTANT("tombstones-for-ever");
 }
 
 static int64_t new_horizon(const struct compact *c)
@@ -164,8 +164,7 @@ static bool keeps_committed(const struct compact *c, const struct kw_batch *b,
         return true;
     if (record->key.data == NULL)
         return false; /* refused at produce; here from a time before compaction: nothing names it */
-    if (record->value.data == NULL &&
-        (horizon_passed(c, b) || KB_MUTANT("compaction-drops-tombstones")))
+    if (record->value.data == NULL && (may_purge(c, b) || KB_MUTANT("compaction-drops-tombstones")))
         return false;
     if (KB_MUTANT("compaction-drops-last"))
         return false;
@@ -199,8 +198,10 @@ static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, b
         compact_open_remove(&cl->open, open);
         return put(cl, b->data, b->size);
     }
-    if (horizon_passed(c, b))
+    if (may_purge(c, b)) {
+        c->result->purged_below = kw_batch_last_offset(b) + 1;
         return put_empty(cl, b, needed);
+    }
     if (kw_batch_is(b, KW_BATCH_HORIZON))
         return put(cl, b->data, b->size);
     return put_some(cl, b, new_horizon(c), NULL);
@@ -246,6 +247,8 @@ static int clean_data(struct compact_cleaner *cl, const struct kw_batch *b, bool
     int r = judge(cl, b, keeps, &j);
     if (r < 0)
         return r;
+    if (j.kept < b->record_count && may_purge(c, b))
+        c->result->purged_below = kw_batch_last_offset(b) + 1;
     if (j.kept == 0)
         return put_empty(cl, b, needed);
     bool horizon = j.tombstones != 0 && !kw_batch_is(b, KW_BATCH_HORIZON) &&

@@ -19,6 +19,7 @@
  *   recovery-point-offset-checkpoint   durable marks F            | version 0, count,
  *   log-start-offset-checkpoint        log start offsets          | "topic partition offset"
  *   cleaner-offset-checkpoint          first dirty offsets       /
+ *   kvorum.purged-offset-checkpoint    purge offsets, in the same format
  *   kvorum.reserve                     space kept for a full disk
  *   <topic>-<partition>/               a log
  *   <topic>-<partition>.<hex>-stray/   set aside: never deleted by us (8.5)
@@ -52,6 +53,7 @@ enum log_dir_mark {
     LOG_DIR_DURABLE,        /* F: what is below survived a sync (8.2); a lower bound */
     LOG_DIR_START,          /* log start offset */
     LOG_DIR_CLEANER,        /* first dirty offset of compaction */
+    LOG_DIR_PURGED,         /* tombstones and markers below it may be missing */
     LOG_DIR_MARK_COUNT_
 };
 

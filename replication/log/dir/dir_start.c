@@ -15,6 +15,7 @@ const char *dir_mark_file(enum log_dir_mark mark)
         [LOG_DIR_DURABLE] = "recovery-point-offset-checkpoint",
         [LOG_DIR_START] = "log-start-offset-checkpoint",
         [LOG_DIR_CLEANER] = "cleaner-offset-checkpoint",
+        [LOG_DIR_PURGED] = "kvorum.purged-offset-checkpoint",
     };
     return names[mark];
 }

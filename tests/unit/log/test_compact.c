@@ -71,6 +71,7 @@ static void input_of(struct bench *b, const struct kit_log *before, struct log_c
 {
     *in = (struct log_compact_input){
         .dir = KIT_DIR,
+        .replicated_offset = INT64_MAX,
         .segments = before->segments,
         .segment_count = before->segment_count,
         .first_dirty = b->first_dirty,

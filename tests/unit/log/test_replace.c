@@ -74,6 +74,7 @@ static void clean(struct lw *l, struct log_compact_result *ret)
     }
     struct log_compact_input in = {
         .dir = LW_DIR,
+        .replicated_offset = INT64_MAX,
         .segments = segments,
         .segment_count = count,
         .end_offset = log_segment_info(l->log, count).base_offset,

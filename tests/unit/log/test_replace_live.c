@@ -162,6 +162,7 @@ static void list_segments(struct bench *b, struct compaction *c)
 {
     struct log *log = b->lw.log;
     c->input = (struct log_compact_input){.dir = LW_DIR,
+                                          .replicated_offset = INT64_MAX,
                                           .segments = c->segments,
                                           .first_dirty = b->first_dirty,
                                           .now_wall_ms = 1000000,

@@ -152,7 +152,7 @@ START_TEST(compaction__of_a_log_that_was_set_aside_is_dropped)
     scenario_run_for(&s, 60000);
     ck_assert_uint_eq(sim_cluster_counts(s.cluster).exits, 0);
     ck_assert_int_le(log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), 0);
-    ck_assert(scenario_whole(&s));
+    scenario_until(&s, scenario_whole, 1000, "the replica is in sync again");
     scenario_end(&s);
 }
 END_TEST

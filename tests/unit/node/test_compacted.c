@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/node/node_internal.h"
+#include "tests/sim/sim_probe.h"
 #include "tests/unit/node/scenario.h"
 
 #define DIRECTORY "/data/orders-0"
@@ -37,6 +38,7 @@ static void put(struct scenario *s, const char *key, const char *value)
 
 struct search {
     struct sim_disk *disk;
+    const char *directory;
     const char *word;
     bool found;
 };
@@ -47,7 +49,7 @@ static int look(void *arg, const char *name, enum kb_fs_type type)
     (void)type;
     char path[128];
     struct kb_view file;
-    (void)snprintf(path, sizeof(path), "%s/%s", DIRECTORY, name);
+    (void)snprintf(path, sizeof(path), "%s/%s", q->directory, name);
     q->found = q->found ||
                (strstr(name, ".log") != NULL && sim_disk_view(q->disk, path, false, &file) == 0 &&
                 memmem(file.data, file.size, q->word, strlen(q->word)) != NULL);
@@ -57,7 +59,7 @@ static int look(void *arg, const char *name, enum kb_fs_type type)
 /* A record with this key or value lies in the node's log. */
 static bool holds(struct scenario *s, uint32_t node, const char *word)
 {
-    struct search q = {.disk = disk_of(s, node), .word = word};
+    struct search q = {.disk = disk_of(s, node), .directory = DIRECTORY, .word = word};
     (void)sim_disk_list(q.disk, DIRECTORY, false, look, &q);
     return q.found;
 }
@@ -227,6 +229,142 @@ START_TEST(uncommitted__records_go_though_what_replaced_them_is_gone)
 }
 END_TEST
 
+/* ---- tombstones ----
+ * These use the topic "keys": the checkers of "orders" require that no batch is ever rewritten. */
+
+static bool keys_hold(struct scenario *s, uint32_t node, const char *word)
+{
+    struct search q = {.disk = disk_of(s, node), .directory = "/data/keys-0", .word = word};
+    (void)sim_disk_list(q.disk, q.directory, false, look, &q);
+    return q.found;
+}
+
+static uint32_t keys_leader(struct scenario *s)
+{
+    for (uint32_t tries = 0;; tries++) {
+        struct sim_leader_view view;
+        uint32_t node = tries % 3;
+        ck_assert_uint_lt(tries, 300);
+        scenario_run_for(s, 100);
+        if (sim_cluster_is_running(s->cluster, node) &&
+            sim_probe_leads(sim_cluster_node(s->cluster, node), "keys", 0, &view))
+            return node;
+    }
+}
+
+/* One committed record. A NULL value is a tombstone. */
+static void put_key(struct scenario *s, const char *key, const char *value)
+{
+    struct kw_batch_builder builder;
+    struct kb_block *batch = NULL;
+    struct kw_bytes bytes = {0};
+    int error = -1;
+    if (value != NULL)
+        bytes = kw_bytes_of(value, strlen(value));
+    kw_batch_builder_init(&builder);
+    ck_assert_int_eq(kw_batch_builder_add(&builder, sim_world_wall_ms(s->world),
+                                          kw_bytes_of(key, strlen(key)), bytes),
+                     0);
+    ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
+    kw_batch_builder_release(&builder);
+    struct kw_produce_request_partition partition = {
+        .records = kw_bytes_of(batch->data, batch->size)};
+    struct kw_produce_request_topic topic = {
+        .name = KW_STR("keys"), .partition_data = &partition, .partition_data_count = 1};
+    struct kw_produce_request request = {
+        .acks = -1, .timeout_ms = 5000, .topic_data = &topic, .topic_data_count = 1};
+    for (int i = 0; i < 100 && error != KW_NONE; i++)
+        (void)scenario_call(s, (int32_t)keys_leader(s) + 1, KW_API_PRODUCE, &request, wait_for_word,
+                            &error);
+    (void)kb_block_unref(batch);
+    ck_assert_int_eq(error, KW_NONE);
+}
+
+/* Long enough for a tombstone to get its delete horizon, pass it and be purged. */
+static void keep_compacting(struct scenario *s)
+{
+    for (int i = 0; i < 12; i++) {
+        put_key(s, "k", "filler");
+        scenario_run_for(s, 500);
+    }
+}
+
+/* All replicas have the key "doomed". Returns a follower. */
+static uint32_t start_with_doomed_key(struct scenario *s, uint64_t seed)
+{
+    scenario_start(s, seed);
+    ck_assert_int_eq(scenario_create(s, "keys"), KW_NONE);
+    scenario_set_config(s, "keys", "segment.ms", "500");
+    scenario_set_config(s, "keys", "cleanup.policy", "compact");
+    scenario_set_config(s, "keys", "min.cleanable.dirty.ratio", "0.01");
+    scenario_set_config(s, "keys", "delete.retention.ms", "1000");
+    scenario_set_config(s, "keys", "file.delete.delay.ms", "0");
+    put_key(s, "first", "v");
+    put_key(s, "doomed", "secret");
+    scenario_run_for(s, 1500);
+    return (keys_leader(s) + 1) % 3;
+}
+
+static void expect_deleted_everywhere(struct scenario *s)
+{
+    scenario_run_for(s, 3000);
+    scenario_until(s, scenario_whole, 30000, "all replicas are in sync");
+    keep_compacting(s);
+    for (uint32_t node = 0; node < 3; node++) {
+        ck_assert_msg(!keys_hold(s, node, "secret"), "node %u has the deleted value", node + 1);
+        ck_assert_msg(!keys_hold(s, node, "doomed"), "node %u keeps the tombstone", node + 1);
+        ck_assert(keys_hold(s, node, "first"));
+    }
+}
+
+START_TEST(tombstone__waits_for_an_absent_replica)
+{
+    struct scenario s;
+    uint32_t away = start_with_doomed_key(&s, 603);
+    sim_cluster_kill(s.cluster, away, false);
+    put_key(&s, "doomed", NULL);
+    for (int restarts = 0; restarts < 3; restarts++) {
+        keep_compacting(&s);
+        for (uint32_t node = 0; node < 3; node++)
+            ck_assert(node == away ||
+                      (keys_hold(&s, node, "doomed") && !keys_hold(&s, node, "secret")));
+        uint32_t leader = keys_leader(&s);
+        sim_cluster_kill(s.cluster, leader, false);
+        scenario_run_for(&s, 1000);
+        sim_cluster_start(s.cluster, leader);
+    }
+    sim_cluster_start(s.cluster, away);
+    expect_deleted_everywhere(&s);
+    scenario_end(&s);
+}
+END_TEST
+
+/* Every replica had the tombstone when it was purged. Then all restart, one from an older backup.
+ */
+START_TEST(tombstone__purged_makes_a_restored_replica_refetch)
+{
+    struct scenario s;
+    uint32_t restored = start_with_doomed_key(&s, 604);
+    struct sim_disk_copy *backup = sim_disk_copy_new(disk_of(&s, restored));
+    put_key(&s, "doomed", NULL);
+    expect_deleted_everywhere(&s);
+    for (uint32_t node = 0; node < 3; node++)
+        sim_cluster_kill(s.cluster, node, true);
+    scenario_run_for(&s, 1000);
+    sim_cluster_start(s.cluster, (restored + 1) % 3);
+    sim_cluster_start(s.cluster, (restored + 2) % 3);
+    scenario_run_for(&s, 5000);
+    sim_cluster_replace_disk(s.cluster, restored, backup);
+    ck_assert(keys_hold(&s, restored, "secret"));
+    sim_cluster_start(s.cluster, restored);
+    expect_deleted_everywhere(&s);
+    (void)sim_disk_copy_free(backup);
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_compacted", epoch__without_a_batch_left_is_copied,
           epoch__without_a_batch_left_outlives_a_damaged_file,
-          uncommitted__records_go_though_what_replaced_them_is_gone)
+          uncommitted__records_go_though_what_replaced_them_is_gone,
+          tombstone__waits_for_an_absent_replica,
+          tombstone__purged_makes_a_restored_replica_refetch)

@@ -458,6 +458,37 @@ START_TEST(durable__is_reported_when_it_moves)
 }
 END_TEST
 
+static enum rep_answer_result handle_purged(int64_t below)
+{
+    struct rep_answer a = data(20, 0);
+    a.purged_below = below;
+    return handle(a, 1001);
+}
+
+START_TEST(purge__ahead_of_the_log_needs_a_copy_from_one_leader)
+{
+    follow(6);
+    end(data(10, 0), 1001); /* a leader of the first release sends neither offset */
+    ck_assert_int_eq(rep_replicated_offset(t.rep), 0);
+    ck_assert_int_eq(handle_purged(10), REP_ANSWER_TAKE);
+    ck_assert_int_eq(handle_purged(11), REP_ANSWER_DONE);
+    ck_assert_int_eq(t.report, REP_REPORT_MUST_DROP);
+    ck_assert_int_eq(t.log.end, 10);
+    toy_image_isr(&m, 5, 0);
+    toy_node_image(&t, &m.image, 1001);
+    for (int leaders = 0; leaders < 2; leaders++) {
+        ck_assert_int_eq(handle_purged(11), REP_ANSWER_DONE);
+        ck_assert_int_eq(t.log.end, 0);
+        ck_assert_int_eq(handle_purged(11), REP_ANSWER_TAKE);
+        toy_log_append(&t.log, 2, 0);
+        rep_on_appended(t.rep, 1, 1001, &t.fx);
+        ck_assert_int_eq(handle_purged(11), REP_ANSWER_TAKE);
+        toy_image_elect(&m, 1);
+        toy_node_image(&t, &m.image, 1001);
+    }
+}
+END_TEST
+
 UNIT_MAIN("replica follower", position__comes_from_the_log,
           data__hw_is_the_smaller_of_leaders_and_own_end,
           data__log_start_follows_the_leader_within_hw_and_disk,
@@ -471,4 +502,5 @@ UNIT_MAIN("replica follower", position__comes_from_the_log,
           truncation__start_that_becomes_durable_meanwhile_counts, reset__member_waits_to_be_out,
           reset__member_let_in_again_stays, reset__empty_log_drops_nothing,
           batch__that_holds_the_start_is_taken_from_its_base, reset__backwards_is_refused,
-          reset__to_the_own_end_drops_what_nobody_can_compare, durable__is_reported_when_it_moves)
+          reset__to_the_own_end_drops_what_nobody_can_compare, durable__is_reported_when_it_moves,
+          purge__ahead_of_the_log_needs_a_copy_from_one_leader)

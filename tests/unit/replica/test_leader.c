@@ -595,6 +595,25 @@ START_TEST(delete__waits_for_the_whole_isr)
 }
 END_TEST
 
+START_TEST(purge__never_overtakes_a_follower)
+{
+    lead(10);
+    ck_assert_int_eq(at(2, 10, 1001), REP_FETCH_OK);
+    ck_assert_int_eq(rep_replicated_offset(t.rep), 0);
+    ck_assert_int_eq(at(3, 7, 1002), REP_FETCH_OK);
+    ck_assert_int_eq(rep_replicated_offset(t.rep), 7);
+    ck_assert(!rep_purge_begin(t.rep, 8));
+    ck_assert(rep_purge_begin(t.rep, 7));
+    ck_assert_int_eq(at(3, 7, 1003), REP_FETCH_OK);
+    struct rep_fetch empty = request(3, 0, -1);
+    ck_assert_int_eq(ask(&empty, 1004), REP_FETCH_PURGING);
+    rep_purge_end(t.rep);
+    ck_assert_int_eq(ask(&empty, 1005), REP_FETCH_OK);
+    ck_assert(!rep_purge_begin(t.rep, 7));
+    ck_assert_int_eq(rep_purged_below(t.rep), 7);
+}
+END_TEST
+
 UNIT_MAIN("replica leader", cut_off__a_request_judged_late_is_no_younger,
           hw__is_the_smallest_durable_end_of_the_isr, hw__counts_the_leaders_own_durable_end,
           hw__weak_topic_counts_written_bytes, hw__stands_still_below_the_minimum,
@@ -614,4 +633,4 @@ UNIT_MAIN("replica leader", cut_off__a_request_judged_late_is_no_younger,
           append__acks_all_needs_the_minimum, append__acks_all_needs_members_that_are_heard,
           append__acknowledged_by_hw_or_own_disk, cut_off__needs_silence_of_controller_and_members,
           cut_off__ends_what_is_parked_once, cut_off__never_without_other_members,
-          delete__waits_for_the_whole_isr)
+          delete__waits_for_the_whole_isr, purge__never_overtakes_a_follower)

@@ -121,6 +121,11 @@ START_TEST(compaction__that_brings_something_back_is_named)
     look(&f, 0, 5, whole); /* an older value */
     look(&f, 0, 5, (struct record[]){{0, "a", "1", 0}, {3, "b", NULL, 0}, {4, "c", "1", 0}, {0}});
     expect(&f, SIM_CHECK_P17);
+    setup(&f); /* on a replica that never saw the tombstone */
+    look(&f, 0, 5, whole);
+    f.now_ms += 10 * RETENTION_MS;
+    look(&f, 1, 5, (struct record[]){{1, "b", "1", 0}, {2, "a", "2", 0}, {4, "c", "1", 0}, {0}});
+    expect(&f, SIM_CHECK_P17);
     setup(&f); /* what was deleted */
     look(&f, 0, 5, whole);
     f.now_ms += 10 * RETENTION_MS;
@@ -182,7 +187,6 @@ START_TEST(tombstone__that_one_node_cleaned_unseen_may_go_there)
     f.now_ms += RETENTION_MS;
     look(&f, 0, 5, whole);
     look(&f, 1, 5, whole);
-    sim_compact_check_replaced(f.c, 1);
     f.now_ms += RETENTION_MS / 2;
     look(&f, 1, 5, without);
     expect(&f, SIM_CHECK_P17);
