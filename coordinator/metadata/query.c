@@ -390,8 +390,9 @@ int meta_query_describe_topic_configs(const struct meta_query *q,
         if (!key_wanted(resource, meta_topic_key_info((enum meta_topic_key)i)->name))
             continue;
         meta_config_describe(q->image, t, statics, (enum meta_topic_key)i, &line);
-        if (!default_is_synonym((enum meta_topic_key)i))
-            line.synonyms_count--;
+        /* Unlike Kafka, keep an overridden default: `kvorum config explain` shows it. */
+        if (line.source == META_SOURCE_DEFAULT && !default_is_synonym((enum meta_topic_key)i))
+            line.synonyms_count = 0;
         if (fill_config(q, &line, synonyms, documentation, &ret->configs[ret->configs_count++]) < 0)
             return -KB_ENOMEM;
     }

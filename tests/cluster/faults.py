@@ -11,6 +11,7 @@ import traceback
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import faults_crash  # noqa: E402
+import faults_defaults  # noqa: E402
 import faults_disk  # noqa: E402
 import faults_groups  # noqa: E402
 import faults_input  # noqa: E402
@@ -21,6 +22,7 @@ from bench import Bench  # noqa: E402
 from load import Failure  # noqa: E402
 
 TESTS = faults_crash.TESTS + faults_disk.TESTS + faults_groups.TESTS + faults_input.TESTS + faults_memory.TESTS + faults_start.TESTS
+TESTS += faults_defaults.TESTS
 TESTS += faults_new_topic.TESTS
 
 
