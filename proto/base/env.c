@@ -77,6 +77,21 @@ struct kb_timer *kb_timer_free(struct kb_timer *t)
     return NULL;
 }
 
+const char *kb_foreign_protocol(uint32_t size_prefix)
+{
+    static const char *const methods[] = {"GET ", "HEAD", "POST", "PUT ", "DELE",
+                                          "CONN", "OPTI", "TRAC", "PATC", "PRI "};
+    uint8_t start[4];
+    kb_put_be32(start, size_prefix);
+    if (start[0] == 22 && start[1] == 3 && start[2] <= 4) /* a handshake record, version 3.x */
+        return "TLS";
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        if (memcmp(start, methods[i], sizeof(start)) == 0)
+            return "HTTP";
+    }
+    return NULL;
+}
+
 int kb_env_listen(struct kb_env *env, const char *host, uint16_t port,
                   const struct kb_conn_options *options, kb_accept_fn *fn, void *arg,
                   struct kb_listener **ret)
@@ -336,6 +351,11 @@ void kb_fs_unlock(struct kb_fs *fs, const char *path)
 int kb_fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret)
 {
     return fs->ops->free_bytes(fs, path, ret);
+}
+
+int kb_fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
+{
+    return fs->ops->volume(fs, path, ret);
 }
 
 int64_t kb_fs_wall_ms(struct kb_fs *fs)

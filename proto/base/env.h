@@ -64,6 +64,10 @@ enum kb_close_reason {
 };
 const char *kb_close_reason_name(enum kb_close_reason reason);
 
+/* "TLS" or "HTTP" if this size prefix is really the start of that protocol, else NULL. All such
+ * sizes exceed 350 MiB. The server refuses them as a connection's first frame under any limit. */
+const char *kb_foreign_protocol(uint32_t size_prefix);
+
 struct kb_conn_handler {
     /* An outgoing connection is established. */
     void (*on_open)(struct kb_conn *conn, void *user);
@@ -92,6 +96,9 @@ struct kb_conn_options {
                                   `budget` is let through. */
     bool control;              /* small frames, lowest latency. What comes first on an accepted
                                   connection says who is there and has at most 64 KB. */
+    /* Listeners only; may be NULL. A connection was closed unseen, because the process has
+     * descriptors for no more than conns_max. arg is that of kb_env_listen. */
+    void (*on_full)(void *arg, size_t conns_max);
 };
 
 /* A new incoming connection: the callee sets a handler at once with kb_conn_set_handler, or closes
@@ -118,7 +125,8 @@ void kb_conn_set_handler(struct kb_conn *conn, const struct kb_conn_handler *han
 void kb_conn_send(struct kb_conn *conn, struct kb_chain *chain);
 uint64_t kb_conn_queued_bytes(const struct kb_conn *conn);
 /* What has come of a frame that is not whole yet, behind its size prefix, and the size which that
- * announced. Empty between frames. The bytes are the connection's, valid in this callback. */
+ * announced. Empty between frames. The bytes are the connection's, valid in this callback.
+ * In on_close with KB_CLOSE_BAD_FRAME, the size is the prefix that was refused. */
 struct kb_view kb_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_size);
 /* Queued output is above send_high_bytes. */
 bool kb_conn_congested(const struct kb_conn *conn);
@@ -273,6 +281,12 @@ int kb_fs_lock(struct kb_fs *fs, const char *path);
 void kb_fs_unlock(struct kb_fs *fs, const char *path);
 /* Bytes an unprivileged process may still write on the volume of path. */
 int kb_fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret);
+struct kb_fs_volume {
+    char *path; /* the given one, made absolute; the caller frees it */
+    uint64_t total_bytes;
+    uint64_t free_bytes;
+};
+int kb_fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret);
 int64_t kb_fs_wall_ms(struct kb_fs *fs);
 uint64_t kb_fs_now_ms(struct kb_fs *fs);
 
@@ -310,6 +324,7 @@ struct kb_fs_ops {
     int (*lock)(struct kb_fs *, const char *path);
     void (*unlock)(struct kb_fs *, const char *path);
     int (*free_bytes)(struct kb_fs *, const char *path, uint64_t *ret);
+    int (*volume)(struct kb_fs *, const char *path, struct kb_fs_volume *ret);
     int64_t (*wall_ms)(struct kb_fs *);
     uint64_t (*now_ms)(struct kb_fs *);
 };

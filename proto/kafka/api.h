@@ -101,6 +101,7 @@ enum kw_api_key {
     KW_API_DELETE_SHARE_GROUP_OFFSETS = 92,
     /* Our own, not listed in ApiVersions: what one node believes (version 0, protobuf body). */
     KW_API_KVORUM_STATUS = 32000,
+    KW_API_KVORUM_STRAY_LOGS = 32001, /* likewise: list and remove its stray logs */
 };
 
 /* One API with a schema, as Apache Kafka 4.3 supports it. Generated from schema/. */

@@ -234,6 +234,16 @@ static int fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret)
     return r;
 }
 
+static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
+{
+    int r = fs_free_bytes(fs, path, &ret->free_bytes);
+    if (r < 0)
+        return r;
+    ret->total_bytes = ret->free_bytes + sim_disk_used_bytes(disk_of(fs));
+    ret->path = kb_strdup(path);
+    return 0;
+}
+
 static const struct kb_fs_ops fs_ops = {
     .open = fs_open,
     .close = fs_close,
@@ -255,6 +265,7 @@ static const struct kb_fs_ops fs_ops = {
     .lock = fs_lock,
     .unlock = fs_unlock,
     .free_bytes = fs_free_bytes,
+    .volume = fs_volume,
     .wall_ms = wall_ms,
     .now_ms = now_ms,
 };

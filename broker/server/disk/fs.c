@@ -266,6 +266,21 @@ static int fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret)
     return 0;
 }
 
+static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
+{
+    struct statvfs st;
+    (void)fs;
+    if (statvfs(path, &st) < 0)
+        return kb_err_from_errno(errno);
+    char *absolute = path[0] == '/' ? kb_strdup(path) : realpath(path, NULL);
+    if (absolute == NULL)
+        return kb_err_from_errno(errno);
+    *ret = (struct kb_fs_volume){.path = absolute,
+                                 .total_bytes = (uint64_t)st.f_blocks * st.f_frsize,
+                                 .free_bytes = (uint64_t)st.f_bavail * st.f_frsize};
+    return 0;
+}
+
 static int64_t fs_wall_ms(struct kb_fs *fs)
 {
     struct timespec ts;
@@ -359,6 +374,7 @@ static const struct kb_fs_ops ops = {
     .sync_dir = fs_sync_dir,
     .list = fs_list,
     .free_bytes = fs_free_bytes,
+    .volume = fs_volume,
     .wall_ms = fs_wall_ms,
     .now_ms = fs_now_ms,
 };

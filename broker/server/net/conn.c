@@ -299,7 +299,7 @@ uint64_t srv_conn_queued_bytes(const struct kb_conn *kc)
 struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_size)
 {
     const struct srv_conn *c = (const struct srv_conn *)kc;
-    *ret_size = c->frame != NULL ? c->frame_size : 0;
+    *ret_size = c->frame != NULL || c->reason == KB_CLOSE_BAD_FRAME ? c->frame_size : 0;
     return c->frame != NULL ? kb_view_of(c->frame->data, c->frame->size) : (struct kb_view){0};
 }
 

@@ -188,12 +188,12 @@ static bool parse_prefix(struct srv_conn *c, const uint8_t *data, size_t size, s
         c->prefix[c->prefix_size++] = data[(*position)++];
     if (c->prefix_size < 4)
         return false;
-    uint32_t frame_size = kb_get_be32(c->prefix);
-    if (frame_size > INT32_MAX || frame_size > frame_bytes_max(c)) {
+    c->frame_size = kb_get_be32(c->prefix);
+    if (c->frame_size > INT32_MAX || c->frame_size > frame_bytes_max(c) ||
+        (!c->heard && kb_foreign_protocol(c->frame_size) != NULL)) {
         srv_conn_fail(c, KB_CLOSE_BAD_FRAME);
         return false;
     }
-    c->frame_size = frame_size;
     c->sized = true;
     return true;
 }

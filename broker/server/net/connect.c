@@ -207,6 +207,9 @@ static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sock
     if (l->options.control ? net->n_controls >= net->options.controls_max
                            : net->n_clients >= net->options.conns_max) {
         warn_rarely(l, "connection_refused", "too many connections for this descriptor limit");
+        if (l->options.on_full != NULL)
+            l->options.on_full(l->arg, l->options.control ? net->options.controls_max
+                                                          : net->options.conns_max);
         (void)close(fd);
         return;
     }
