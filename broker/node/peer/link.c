@@ -141,6 +141,8 @@ int node_link_call(struct node_link *l, Kvorum__PeerMessage *m, struct kb_chain 
         r = -KB_ECLOSED;
     else if (l->calls.count >= NODE_PEER_RPCS_MAX)
         r = -KB_ELIMIT;
+    if (r == -KB_ELIMIT)
+        node_limit_hit(l->node, NODE_LIMIT_PEER_REQUESTS, NODE_PEER_RPCS_MAX, NULL);
     if (r < 0) {
         if (payload != NULL)
             kb_chain_release(payload);
@@ -273,8 +275,11 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
     }
     const char *why = node_hello_refusal(n, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
-    if (why == NULL && n->peers.count >= NODE_BROKERS_MAX && node_peer_find(n, h->node_id) == NULL)
+    if (why == NULL && n->peers.count >= NODE_BROKERS_MAX &&
+        node_peer_find(n, h->node_id) == NULL) {
+        node_limit_hit(n, NODE_LIMIT_BROKERS, NODE_BROKERS_MAX, NULL);
         why = "too many brokers";
+    }
     if (why != NULL) {
         refuse(l, why);
         return;
@@ -448,12 +453,26 @@ static void link_free(struct node_link *l)
     (void)kb_free(l);
 }
 
+static void report_foreign_protocol(struct node *n, const struct kb_conn *conn)
+{
+    uint32_t size = 0;
+    (void)kb_conn_partial_frame(conn, &size);
+    const char *protocol = kb_foreign_protocol(size);
+    if (protocol != NULL)
+        kb_log_rate_warn(&n->link_rate, node_now(n), "link",
+                         "event=bad_frame listener=%s why=\"the other side speaks %s, but this "
+                         "listener only connects Kvorum nodes, in plaintext\"",
+                         n->controller_listener->name, protocol);
+}
+
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
 {
     struct node_link *l = user;
     struct node *n = l->node;
     struct node_peer *p = l->peer_id >= 0 ? node_peer_find(n, l->peer_id) : NULL;
     bool was_open = l->state == NODE_LINK_OPEN;
+    if (reason == KB_CLOSE_BAD_FRAME)
+        report_foreign_protocol(n, conn);
     l->state = NODE_LINK_CLOSED;
     l->conn = NULL;
     if (l->dialled) {
@@ -680,10 +699,16 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 /* ---- start and stop
  * --------------------------------------------------------------------------------- */
 
+static void on_full(void *node, size_t conns_max)
+{
+    node_limit_hit(node, NODE_LIMIT_DESCRIPTORS, conns_max, NULL);
+}
+
 int node_links_start(struct node *n, char **ret_reason)
 {
     const struct node_listener_config *c = n->controller_listener;
     struct kb_conn_options options = link_options(n, NODE_CONTROL);
+    options.on_full = on_full;
     int r = kb_env_listen(n->env, c->host, c->port, &options, on_accept, n, &n->peer_listener);
     if (r < 0) {
         *ret_reason = kb_asprintf("cannot listen on %s:%u for %s: %s", c->host, c->port, c->name,

@@ -470,6 +470,8 @@ void quorum_snapshot_if_due(struct node_quorum *q)
     q->bytes_since_snapshot = 0;
     meta_snapshot_write(q->node->image, &bytes);
     if (bytes.size > q->node->config.snapshot_bytes_max) { /* nobody could read it: keep the log */
+        node_limit_hit(q->node, NODE_LIMIT_METADATA_SNAPSHOT, q->node->config.snapshot_bytes_max,
+                       NULL);
         kb_log_error("quorum",
                      "event=snapshot_too_large bytes=%zu max=%u action=\"the metadata log grows; "
                      "delete topics or long config values\"",
