@@ -12,6 +12,7 @@ log_lib = static_library('log', files(
     'dir/dir_remove.c',
     'dir/dir_start.c',
     'dir/dir_text.c',
+    'dir/stray.c',
     'dir/dir_version.c',
     'files.c',
     'format/epochs.c',

@@ -1,0 +1,34 @@
+#ifndef LOG_STRAY_H
+#define LOG_STRAY_H
+
+#include "proto/base/env.h"
+
+/* Logs that log_dir_set_aside has renamed. The broker never reads them again, and removes them only
+ * when an operator asks. Functions that take a kb_fs run inside jobs. */
+struct log_stray {
+    char *name; /* of its directory; owned */
+    uint64_t size_bytes;
+    bool remove; /* an operator has asked for its removal */
+    int error;   /* of the last removal, or 0 */
+};
+
+/* Sorted by name. Zero-initialise to start. */
+struct log_strays {
+    struct log_stray *items;
+    size_t count;
+    size_t capacity;
+};
+
+/* Fill the empty list with the stray logs in the data directory. Release it on failure too. */
+int log_strays_list(struct kb_fs *fs, const char *root, struct log_strays *list);
+/* Append a copy of name, which must sort after all others. */
+struct log_stray *log_strays_add(struct log_strays *list, const char *name);
+/* NULL if it is not in the list. */
+struct log_stray *log_strays_find(const struct log_strays *list, const char *name);
+void log_strays_release(struct log_strays *list);
+
+/* Remove a log that log_strays_list has found. 0 also if it is gone already. -KB_EEXIST: the log's
+ * files are gone, but the directory stays because it holds files that Kvorum did not create. */
+int log_stray_remove(struct kb_fs *fs, const char *root, const char *name);
+
+#endif
