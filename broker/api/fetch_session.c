@@ -7,6 +7,7 @@ struct api_fetch_sessions {
     TAILQ_HEAD(, fetch_session) lru; /* least recently used first */
     size_t count;
     size_t bytes; /* of all of them */
+    struct kb_log_rate rate;
 };
 
 enum { PARTITION_BYTES_MORE = 64 }; /* hash table, allocator */
@@ -91,20 +92,44 @@ static struct fetch_session *session_new(bool uses_ids)
     return s;
 }
 
-/* Room for one more of so many bytes. False: all are at work, or there is not so much. */
-static bool make_room(struct node *n, size_t count, size_t bytes)
+/* KIP-227. Evicting sessions in use would make all clients rebuild theirs in turn. */
+static bool may_evict(const struct fetch_session *s, const struct fetch_session *by,
+                      uint64_t now_ms)
+{
+    return !s->in_use &&
+           (now_ms - s->used_ms > FETCH_SESSION_PROTECTED_MS ||
+            (now_ms - s->created_ms > FETCH_SESSION_PROTECTED_MS && s->count < by->count));
+}
+
+/* Make room for a new session, or for a cached one that has grown. On failure nothing is evicted.
+ */
+static bool make_room(struct node *n, const struct fetch_session *by)
 {
     struct api_fetch_sessions *t = sessions_of(n);
-    while (t->count + count > FETCH_SESSIONS_MAX || t->bytes + bytes > kept_bytes_max(n)) {
-        struct fetch_session *oldest = NULL;
-        TAILQ_FOREACH(oldest, &t->lru, lru)
-        {
-            if (!oldest->in_use)
-                break;
-        }
-        if (oldest == NULL)
+    uint64_t now_ms = node_now(n);
+    size_t count = t->count + (by->id == 0 ? 1 : 0);
+    size_t bytes = t->bytes + (by->id == 0 ? by->bytes : 0);
+    struct fetch_session *end = TAILQ_FIRST(&t->lru);
+    for (; count > FETCH_SESSIONS_MAX || bytes > kept_bytes_max(n); end = TAILQ_NEXT(end, lru)) {
+        if (end == NULL) {
+            kb_log_rate_warn(&t->rate, now_ms, "client",
+                             "event=fetch_sessions_full sessions=%zu bytes=%zu key=%s why=\"more "
+                             "consumers must send full fetch requests\"",
+                             t->count, t->bytes,
+                             count > FETCH_SESSIONS_MAX
+                                 ? "max.incremental.fetch.session.cache.slots"
+                                 : "kvorum.memory.max.bytes");
             return false;
-        session_remove(n, oldest);
+        }
+        if (may_evict(end, by, now_ms)) {
+            count--;
+            bytes -= end->bytes;
+        }
+    }
+    for (struct fetch_session *s = TAILQ_FIRST(&t->lru), *next = NULL; s != end; s = next) {
+        next = TAILQ_NEXT(s, lru);
+        if (may_evict(s, by, now_ms))
+            session_remove(n, s);
     }
     return true;
 }
@@ -114,13 +139,14 @@ static void session_keep(struct node *n, struct fetch_session *s)
 {
     struct api_fetch_sessions *t = sessions_of(n);
     struct fetch_session *other = NULL;
-    if (s->bytes > kept_bytes_max(n) || !make_room(n, 1, s->bytes))
+    if (!make_room(n, s))
         return;
     do {
         s->id = (int32_t)(kb_env_random_u64(n->env) & INT32_MAX);
         HASH_FIND(hh, t->by_id, &s->id, sizeof(s->id), other);
     } while (s->id == 0 || other != NULL);
     s->epoch = 1;
+    s->created_ms = node_now(n);
     HASH_ADD(hh, t->by_id, id, sizeof(s->id), s);
     TAILQ_INSERT_TAIL(&t->lru, s, lru);
     t->count++;
@@ -208,7 +234,7 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
     bool good = take_all(s, rq, req) && s->count <= FETCH_SESSION_PARTITIONS_MAX;
     t->bytes = t->bytes - before + s->bytes;
     s->in_use = true; /* and stays when room is made */
-    good = good && s->bytes <= kept_bytes_max(n) && make_room(n, 0, 0);
+    good = good && make_room(n, s);
     s->in_use = good;
     if (!good) { /* it has grown too large to be remembered: the next request names all */
         session_remove(n, s);
@@ -252,6 +278,7 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
 void fetch_session_done(struct node *n, struct fetch_session *s)
 {
     s->in_use = false;
+    s->used_ms = node_now(n);
     s->incremental = false;
     if (s->id == 0)
         session_free(n, s);

@@ -4,13 +4,15 @@
 #include "broker/api/internal.h"
 
 /* Fetch sessions (KIP-227): what a consumer asked for is remembered, requests name only changes,
- * answers leave out what has not changed. A bounded cache, also in bytes; the least recently used
- * session goes first. */
+ * answers leave out what has not changed. The cache is bounded in sessions and in bytes. When it is
+ * full, a new session evicts only idle ones and old, smaller ones; otherwise its client goes on
+ * with full requests. */
 
 enum {
     FETCH_SESSIONS_MAX = 1000,            /* max.incremental.fetch.session.cache.slots */
     FETCH_SESSION_PARTITIONS_MAX = 10000, /* of one session; larger requests get no session */
-    FETCH_SESSIONS_SHARE_PERCENT = 1,     /* of the memory limit: all that are kept */
+    FETCH_SESSIONS_SHARE_PERCENT = 4,     /* of the memory limit: all that are kept */
+    FETCH_SESSION_PROTECTED_MS = 120000,
 };
 
 struct fetch_partition {
@@ -36,6 +38,8 @@ struct fetch_session {
     bool incremental; /* this request was */
     bool in_use;      /* a request is being answered */
     bool dropped;     /* free it when that one is done */
+    uint64_t created_ms;
+    uint64_t used_ms;
     size_t count;
     size_t bytes;
     size_t charged_bytes;        /* to the budget of answers: of one that is not kept */
