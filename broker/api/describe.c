@@ -169,9 +169,12 @@ static int describe_broker(struct node_request *rq, const struct kw_describe_con
     return r;
 }
 
+/* In one request. Each is compared with every config of its resource. */
+enum { DESCRIBE_KEYS_MAX = 250000 };
+
 static int describe_one(struct node_request *rq, const struct kw_describe_configs_request *req,
                         const struct kw_describe_configs_request_resource *resource,
-                        struct kw_describe_configs_response_result *ret)
+                        int32_t *keys_left, struct kw_describe_configs_response_result *ret)
 {
     struct meta_query q = query_of(rq);
     struct meta_static_configs statics = {.entries = rq->node->static_configs,
@@ -179,6 +182,13 @@ static int describe_one(struct node_request *rq, const struct kw_describe_config
     kw_describe_configs_response_result_init(ret);
     ret->resource_type = resource->resource_type;
     ret->resource_name = resource->resource_name;
+    if (resource->configuration_keys_count > *keys_left) {
+        ret->error_code = KW_INVALID_REQUEST;
+        ret->error_message = KW_STR("the request names more than 250000 config keys: split it");
+        return 0;
+    }
+    if (resource->configuration_keys_count > 0)
+        *keys_left -= resource->configuration_keys_count;
     switch (resource->resource_type) {
     case META_RESOURCE_TOPIC:
         return meta_query_describe_topic_configs(&q, &statics, resource, req->include_synonyms,
@@ -196,13 +206,14 @@ void api_describe_configs(struct node_request *rq)
 {
     struct kw_describe_configs_request req;
     struct kw_describe_configs_response resp;
+    int32_t keys_left = DESCRIBE_KEYS_MAX;
     API_DECODE(rq, kw_describe_configs_request_read, &req);
     kw_describe_configs_response_init(&resp);
     resp.results = api_new_array(rq, struct kw_describe_configs_response_result,
                                  req.resources_count);
     for (int32_t i = 0; i < req.resources_count; i++) {
         if (resp.results == NULL ||
-            describe_one(rq, &req, &req.resources[i], &resp.results[i]) < 0) {
+            describe_one(rq, &req, &req.resources[i], &keys_left, &resp.results[i]) < 0) {
             node_request_reject(rq, "its answer needs too much memory");
             return;
         }

@@ -79,6 +79,9 @@ void api_describe_groups(struct node_request *rq)
 /* ---- ListGroups: the shards led here, in the order of their partitions
  * ----------------------------------------------- */
 
+/* Each entry is compared with every group. Kafka has fewer than 20 states and types. */
+enum { LIST_FILTERS_MAX = 100 };
+
 static void fail_list(struct node_request *rq, enum kw_error error)
 {
     struct kw_list_groups_response resp;
@@ -115,6 +118,10 @@ void api_list_groups(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_list_groups_request_read, req);
+    if (req->states_filter_count + req->types_filter_count > LIST_FILTERS_MAX) {
+        fail_list(rq, KW_INVALID_REQUEST);
+        return;
+    }
     kw_list_groups_response_init(resp);
     struct api_settle s = {.count = t != NULL ? (int32_t)t->partitions_count : 0,
                            .part = list_part,

@@ -12,7 +12,7 @@ struct metadata_op {
     struct kw_metadata_request req;
     struct api_question question;
     bool all;
-    struct kb_map named; /* topics answered, while an answer is made */
+    struct kb_map named; /* topics seen so far, during one pass over the request */
 };
 
 API_WRITER(write_response, kw_metadata_response_write, kw_metadata_response)
@@ -58,6 +58,7 @@ static uint64_t wait_until(struct api_wait *w)
     struct node *n = op->wait.rq->node;
     uint64_t now_ms = node_now(n);
     uint64_t until = 0;
+    int creations = 0; /* only a few run at once, so asking for all would be wasted */
     bool none_lives = api_controller_id(w->rq) < 0;
     if ((none_lives || asks_too_much(op)) && now_ms < op->question.started_ms + IMAGE_WAIT_MS)
         return op->question.started_ms + IMAGE_WAIT_MS;
@@ -75,12 +76,16 @@ static uint64_t wait_until(struct api_wait *w)
         const struct meta_topic *t = api_topic(op->wait.rq, q->name, &q->topic_id);
         uint64_t u = 0;
         char name[META_TOPIC_NAME_MAX + 1];
+        if (t != NULL && kb_map_put(&op->named, (uint64_t)(uintptr_t)t, op) != NULL)
+            continue; /* named before */
         if (t != NULL)
             u = held_until(op, t);
-        else if (q->name.data != NULL && may_create(op) && api_topic_name(q->name, name))
+        else if (q->name.data != NULL && may_create(op) && api_topic_name(q->name, name) &&
+                 creations++ < NODE_SLICE_ITEMS)
             u = api_creation_until(&op->question, name);
         until = u > until ? u : until;
     }
+    kb_map_release(&op->named);
     return until;
 }
 

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <uthash.h>
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
@@ -50,42 +51,31 @@ static int name_order(struct kw_str a, struct kw_str b)
     return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
 }
 
-/* Position of the name, or where it belongs; sorted, so that large requests stay cheap. */
-static size_t names_find(const struct meta_names *n, struct kw_str name, bool *ret_there)
-{
-    size_t low = 0;
-    size_t high = n->count;
-    *ret_there = false;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = name_order(n->names[middle], name);
-        if (order == 0) {
-            *ret_there = true;
-            return middle;
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
+struct meta_name {
+    UT_hash_handle hh;
+};
 
 bool meta_names_add(struct meta_names *n, struct kw_str name)
 {
-    bool there;
-    size_t at = names_find(n, name, &there);
-    if (there)
+    const char *key = name.data != NULL ? name.data : "";
+    struct meta_name *entry = NULL;
+    HASH_FIND(hh, n->table, key, (unsigned)name.size, entry);
+    if (entry != NULL)
         return false;
-    meta_array_insert(n->names, at, n->count, n->capacity);
-    n->names[at] = name;
+    entry = kb_new(struct meta_name);
+    HASH_ADD_KEYPTR(hh, n->table, key, (unsigned)name.size, entry);
     return true;
 }
 
 void meta_names_release(struct meta_names *n)
 {
-    free(n->names);
-    *n = (struct meta_names){0};
+    struct meta_name *entry = n->table;
+    HASH_CLEAR(hh, n->table);
+    while (entry != NULL) {
+        struct meta_name *next = entry->hh.next;
+        free(entry);
+        entry = next;
+    }
 }
 
 struct mentioned {

@@ -27,9 +27,7 @@ struct meta_verdict meta_unknown_topic(struct kb_arena *arena, struct kw_str nam
 
 /* Names already seen in one request. Zero-initialise to start. */
 struct meta_names {
-    struct kw_str *names;
-    size_t count;
-    size_t capacity;
+    struct meta_name *table; /* borrows the names */
 };
 /* False when it was there already. */
 bool meta_names_add(struct meta_names *n, struct kw_str name);

@@ -129,32 +129,20 @@ static struct meta_verdict check_value(const struct alteration *a, int key, cons
 /* ---- lists --------------------------------------------------------------------------------------
  */
 
-static bool list_contains(const char *list, const char *word, size_t size)
-{
-    while (*list != '\0') {
-        size_t length = strcspn(list, ",");
-        if (length == size && memcmp(list, word, size) == 0)
-            return true;
-        list += length;
-        list += *list == ',';
-    }
-    return false;
-}
-
 /* Words of `list` without those of `minus`, then those of `plus` that are not there. */
 static char *list_combine(struct kb_arena *arena, const char *list, const char *minus,
                           const char *plus)
 {
     struct kb_buf out = {0};
-    const char *sources[2] = {list, plus};
+    struct meta_names seen = {0};
+    const char *sources[3] = {minus, list, plus}; /* the first only marks its words as seen */
     kb_buf_append(&out, "", 1);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) {
         const char *at = sources[i];
         while (*at != '\0') {
             size_t length = strcspn(at, ",");
-            bool skip = list_contains(minus, at, length) ||
-                        list_contains((const char *)out.data, at, length);
-            if (!skip && length > 0) {
+            bool is_new = meta_names_add(&seen, (struct kw_str){at, (int32_t)length});
+            if (is_new && i > 0 && length > 0) {
                 out.size--;
                 if (out.size > 0)
                     kb_buf_append(&out, ",", 1);
@@ -167,6 +155,7 @@ static char *list_combine(struct kb_arena *arena, const char *list, const char *
     }
     char *text = kb_arena_strndup(arena, (const char *)out.data, out.size - 1);
     kb_buf_release(&out);
+    meta_names_release(&seen);
     return text;
 }
 

@@ -200,11 +200,15 @@ void node_delete_records(struct node_delete_op *op)
     op->offset = to;
     op->leader_epoch_ = rep_leader_epoch(p->rep);
     op->deadline_ms_ = node_now(p->node) + op->timeout_ms;
-    op->waiting_ = true;
-    TAILQ_INSERT_TAIL(&p->delete_waits, op, waits_);
     log_set_start_offset(p->log, to);
     node_partition_start_moved(p);
-    node_deletes_check(p);
+    /* Only this one is checked: a request may name the partition many times. */
+    if (rep_delete_done(p->rep, op->leader_epoch_, to) == REP_APPEND_DONE) {
+        delete_finish(op, KW_NONE);
+        return;
+    }
+    op->waiting_ = true;
+    TAILQ_INSERT_TAIL(&p->delete_waits, op, waits_);
 }
 
 void node_deletes_check(struct node_partition *p)
