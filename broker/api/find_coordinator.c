@@ -94,6 +94,9 @@ static void answer(struct api_wait *w)
         resp.coordinators_count = op->count;
     } else {
         resp.error_code = list[0].error_code;
+        if (list[0].error_message.size == 0) /* Kafka always has a text here, "NONE" for success */
+            list[0].error_message =
+                kw_str_of(resp.error_code == KW_NONE ? "NONE" : kw_error_message(resp.error_code));
         resp.error_message = rq->header.api_version >= 1 ? list[0].error_message : kw_str_null();
         resp.node_id = list[0].node_id;
         resp.host = list[0].host;
