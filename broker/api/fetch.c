@@ -3,7 +3,10 @@
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 
-enum { NO_MEMORY_RETRY_MS = 50 };
+enum {
+    NO_MEMORY_RETRY_MS = 50,
+    SLICE_BYTES = 8 << 20,
+};
 
 struct fetch_op;
 
@@ -327,13 +330,24 @@ static void start_read(struct fetch_item *it)
         name_leader(it);
 }
 
+static void resume(struct node_request *rq)
+{
+    run(rq->op);
+}
+
 static void run(struct fetch_op *op)
 {
+    size_t items_end = op->at + NODE_SLICE_ITEMS;
+    size_t bytes_end = op->bytes + SLICE_BYTES;
     op->in_loop = true;
-    while (op->at < op->count && !op->reading)
+    while (op->at < op->count && !op->reading && op->at < items_end && op->bytes < bytes_end)
         start_read(&op->items[op->at]);
     op->in_loop = false;
-    if (!op->reading)
+    if (op->reading)
+        return;
+    if (op->at < op->count)
+        node_request_yield(op->rq, resume);
+    else
         round_over(op);
 }
 

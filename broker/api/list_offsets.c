@@ -16,6 +16,8 @@ struct list_op;
 struct list_item {
     struct log_time_query query;
     struct list_op *op;
+    struct kw_str topic;
+    const struct kw_list_offsets_request_partition *request;
     struct kw_list_offsets_response_partition *answer;
     bool pending;
 };
@@ -27,6 +29,7 @@ struct list_op {
     struct kw_list_offsets_response resp;
     struct list_item *items;
     size_t count;
+    size_t next; /* item to start */
     size_t pending;
     bool started;
 };
@@ -195,6 +198,22 @@ static bool prepare(struct list_op *op, const struct kw_list_offsets_request *re
     return true;
 }
 
+static void run_slice(struct node_request *rq)
+{
+    struct list_op *op = rq->op;
+    for (int i = 0; i < NODE_SLICE_ITEMS && op->next < op->count; i++) {
+        struct list_item *it = &op->items[op->next++];
+        if (it->answer->error_code == KW_NONE)
+            it->answer->error_code = (int16_t)start_item(it, api_topic(rq, it->topic, NULL),
+                                                         it->request);
+    }
+    op->started = op->next == op->count;
+    if (op->started)
+        finish(op);
+    else
+        node_request_yield(rq, run_slice);
+}
+
 static void serve(void *arg)
 {
     struct list_op *op = arg;
@@ -209,16 +228,14 @@ static void serve(void *arg)
             struct list_item *it = &op->items[op->count++];
             it->op = op;
             it->answer = &op->resp.topics[i].partitions[k];
-            const struct kw_list_offsets_request_partition *q = &req->topics[i].partitions[k];
-            enum kw_error error = is_repeated(&named, it, t, q->partition_index)
-                                      ? KW_INVALID_REQUEST
-                                      : start_item(it, t, q);
-            it->answer->error_code = (int16_t)error;
+            it->topic = req->topics[i].name;
+            it->request = &req->topics[i].partitions[k];
+            if (is_repeated(&named, it, t, it->request->partition_index))
+                it->answer->error_code = KW_INVALID_REQUEST;
         }
     }
     kb_map_release(&named);
-    op->started = true;
-    finish(op);
+    run_slice(rq);
 }
 
 void api_list_offsets(struct node_request *rq)

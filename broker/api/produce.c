@@ -1,10 +1,14 @@
-/* Produce: one batch per partition, appended by the node; answered when every partition is. Batches
- * are unpacked on the state loop: a request with many that are large goes on in later rounds of it,
- * so that others are heard in between (rule 7.7). */
+/* Produce: one batch per partition, appended by the node; answered when every partition is. A
+ * request with many batches is handled in slices (rule 7.7). */
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 
-enum { TURN_BYTES = 4 << 20 }; /* unpacked in one go: some 10 ms */
+/* Work is counted as in struct node_validation. */
+enum {
+    SLICE_WORK = 4 << 20, /* about 10 ms */
+    ITEM_WORK = SLICE_WORK / NODE_SLICE_ITEMS,
+    NAME_SEARCH_WORK = 16, /* per partition that find_unlisted passes */
+};
 
 struct produce_op;
 
@@ -12,6 +16,7 @@ struct produce_item {
     struct node_append_op append;
     struct produce_op *op;
     const struct kw_produce_request_topic *topic;
+    const struct kw_produce_request_partition *request;
     struct kw_produce_response_partition *answer;
     enum kw_error error; /* known before it was appended */
     bool pending;
@@ -25,6 +30,7 @@ struct produce_op {
     struct kw_produce_response resp;
     struct produce_item *items;
     size_t count;
+    size_t checked;
     size_t next; /* item to be appended */
     size_t pending;
     bool failed;
@@ -32,12 +38,6 @@ struct produce_op {
     bool waits;   /* for its next turn */
     bool waited;
     bool leader_moved;
-    TAILQ_ENTRY(produce_op) turns;
-};
-
-struct api_produce_turns {
-    TAILQ_HEAD(, produce_op) waiting;
-    struct kb_timer *timer; /* one has its turn in each round of the loop */
 };
 
 API_WRITER(write_response, kw_produce_response_write, kw_produce_response)
@@ -142,8 +142,6 @@ static void cancel(struct node_request *rq)
      * ever did: a batch that still waits for space was sent, as its producer sees it. */
     if ((op->waits || op->acks == 0) && !rq->node->freeing)
         return;
-    if (op->waits)
-        TAILQ_REMOVE(&rq->node->produce_turns->waiting, op, turns);
     for (size_t i = 0; i < op->count; i++) {
         if (op->items[i].pending)
             node_append_cancel(&op->items[i].append);
@@ -186,14 +184,12 @@ static enum kw_error find_partition(struct node_request *rq, struct kw_str name,
 }
 
 /* What can be said before anything is appended. */
-static void check_item(struct produce_op *op, struct produce_item *it,
-                       const struct kw_produce_request *req,
-                       const struct kw_produce_request_topic *topic,
-                       const struct kw_produce_request_partition *q)
+static void check_item(struct produce_op *op, struct produce_item *it)
 {
     struct node_request *rq = op->rq;
-    it->op = op;
-    it->topic = topic;
+    const struct kw_produce_request *req = op->req;
+    const struct kw_produce_request_topic *topic = it->topic;
+    const struct kw_produce_request_partition *q = it->request;
     if (req->acks < -1 || req->acks > 1)
         it->error = KW_INVALID_REQUIRED_ACKS;
     else
@@ -246,56 +242,28 @@ static void start_item(struct produce_item *it)
     node_append(&it->append);
 }
 
-static void go_on(struct produce_op *op);
-
-static void on_turn(void *arg)
+/* Check all items, then append them. */
+static void run_slice(struct node_request *rq)
 {
-    struct api_produce_turns *t = arg;
-    struct produce_op *op = TAILQ_FIRST(&t->waiting);
-    if (op != NULL) {
-        TAILQ_REMOVE(&t->waiting, op, turns);
-        op->waits = false;
-        go_on(op);
+    struct produce_op *op = rq->op;
+    uint64_t work = 0;
+    uint64_t item_work = ITEM_WORK;
+    if (rq->node->state == NODE_JOINING)
+        item_work += (uint64_t)HASH_COUNT(rq->node->partitions) * NAME_SEARCH_WORK;
+    op->waits = false;
+    for (; op->checked < op->count && work < SLICE_WORK; work += item_work) {
+        check_item(op, &op->items[op->checked++]);
+        if (op->checked == op->count)
+            refuse_repeated(op);
     }
-    if (!TAILQ_EMPTY(&t->waiting))
-        kb_timer_arm(t->timer, 0);
-}
-
-static void turns_free(struct node *n)
-{
-    struct produce_op *op = NULL;
-    while ((op = TAILQ_FIRST(&n->produce_turns->waiting)) != NULL) {
-        TAILQ_REMOVE(&n->produce_turns->waiting, op, turns);
-        node_request_free(op->rq);
-    }
-    (void)kb_timer_free(n->produce_turns->timer);
-    n->produce_turns = kb_free(n->produce_turns);
-}
-
-static void wait_for_turn(struct produce_op *op)
-{
-    struct node *n = op->rq->node;
-    if (n->produce_turns == NULL) {
-        n->produce_turns = kb_new(struct api_produce_turns);
-        TAILQ_INIT(&n->produce_turns->waiting);
-        n->produce_turns->timer = kb_timer_new(n->env, on_turn, n->produce_turns);
-        n->free_produce_turns = turns_free;
-    }
-    op->waits = op->waited = true;
-    TAILQ_INSERT_TAIL(&n->produce_turns->waiting, op, turns);
-    kb_timer_arm(n->produce_turns->timer, 0);
-}
-
-static void go_on(struct produce_op *op)
-{
-    uint64_t unpacked = 0;
-    while (op->next < op->count && unpacked < TURN_BYTES) {
+    for (; op->next < op->count && work < SLICE_WORK; work += item_work) {
         struct produce_item *it = &op->items[op->next++];
         start_item(it);
-        unpacked += it->append.unpacked_bytes;
+        work += it->append.work_bytes;
     }
     if (op->next < op->count) {
-        wait_for_turn(op);
+        op->waits = op->waited = true;
+        node_request_yield(rq, run_slice);
         return;
     }
     op->started = true;
@@ -351,11 +319,12 @@ static void serve(void *arg)
         for (int32_t k = 0; k < q->partition_data_count; k++) {
             struct produce_item *it = &op->items[next++];
             it->answer = &op->resp.responses[i].partition_responses[k];
-            check_item(op, it, req, q, &q->partition_data[k]);
+            it->op = op;
+            it->topic = q;
+            it->request = &q->partition_data[k];
         }
     }
-    refuse_repeated(op);
-    go_on(op);
+    run_slice(rq);
 }
 
 void api_produce(struct node_request *rq)

@@ -94,6 +94,8 @@ struct delete_op;
 struct delete_item {
     struct node_delete_op del;
     struct delete_op *op;
+    struct kw_str topic;
+    const struct kw_delete_records_request_partition *request;
     struct kw_delete_records_response_partition *answer;
     bool pending;
 };
@@ -104,6 +106,7 @@ struct delete_op {
     struct kw_delete_records_response resp;
     struct delete_item *items;
     size_t count;
+    size_t next; /* item to start */
     size_t pending;
     bool started;
 };
@@ -192,6 +195,21 @@ static bool delete_prepare(struct delete_op *op, const struct kw_delete_records_
     return true;
 }
 
+static void delete_slice(struct node_request *rq)
+{
+    struct delete_op *op = rq->op;
+    for (int i = 0; i < NODE_SLICE_ITEMS && op->next < op->count; i++) {
+        struct delete_item *it = &op->items[op->next++];
+        it->answer->error_code = (int16_t)delete_one(it, api_topic(rq, it->topic, NULL),
+                                                     it->request, op->req->timeout_ms);
+    }
+    op->started = op->next == op->count;
+    if (op->started)
+        delete_finish(op);
+    else
+        node_request_yield(rq, delete_slice);
+}
+
 static void delete_serve(void *arg)
 {
     struct delete_op *op = arg;
@@ -200,17 +218,15 @@ static void delete_serve(void *arg)
     rq->op = op;
     rq->cancel = delete_cancel;
     for (int32_t i = 0; i < req->topics_count; i++) {
-        const struct meta_topic *t = api_topic(rq, req->topics[i].name, NULL);
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
             struct delete_item *it = &op->items[op->count++];
             it->op = op;
             it->answer = &op->resp.topics[i].partitions[k];
-            it->answer->error_code = (int16_t)delete_one(it, t, &req->topics[i].partitions[k],
-                                                         req->timeout_ms);
+            it->topic = req->topics[i].name;
+            it->request = &req->topics[i].partitions[k];
         }
     }
-    op->started = true;
-    delete_finish(op);
+    delete_slice(rq);
 }
 
 void api_delete_records(struct node_request *rq)

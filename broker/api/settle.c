@@ -53,9 +53,17 @@ static int fill_parts(struct node_request *rq, struct api_settle *s, struct node
     return 0;
 }
 
+static void settle_next(struct node_request *rq, enum kw_error error);
+
+static void resume(struct node_request *rq)
+{
+    settle_next(rq, KW_NONE);
+}
+
 static void settle_next(struct node_request *rq, enum kw_error error)
 {
     struct api_settle *s = rq->op;
+    int32_t first = s->next_;
     if (error != KW_NONE) {
         rq->op = NULL;
         s->fail(rq, error);
@@ -63,6 +71,10 @@ static void settle_next(struct node_request *rq, enum kw_error error)
     }
     while (s->next_ < s->count) {
         struct node_group *g = NULL;
+        if (s->next_ - first >= NODE_SLICE_ITEMS) {
+            node_request_yield(rq, resume);
+            return;
+        }
         if (fill_parts(rq, s, &g) < 0) {
             rq->op = NULL;
             node_request_reject(rq, "its answer needs too much memory");

@@ -87,6 +87,9 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
     const struct meta_log_config *c = config_of(p);
     kw_batch_rules_init(ret);
     ret->batch_bytes_max = (size_t)c->max_message_bytes;
+    if (ret->batch_bytes_max > p->node->config.request_bytes_max) /* followers take no more */
+        ret->batch_bytes_max = p->node->config.request_bytes_max;
+    ret->record_bytes_max = c->max_decompressed_message_bytes;
     ret->output_bytes_max = p->node->config.request_bytes_max;
     ret->now_ms = kb_env_wall_ms(p->node->env);
     ret->before_ms_max = c->timestamp_before_max_ms;
@@ -94,7 +97,6 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
     ret->append_time = c->timestamp_type == META_LOG_APPEND_TIME;
     ret->key_required = c->cleanup_compact;
     ret->zstd_allowed = true;
-    p->compression = c->compression;
 }
 
 bool node_image_has_topic(struct node *n, const struct kb_uuid *topic_id)

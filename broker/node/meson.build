@@ -20,6 +20,7 @@ node_lib = static_library('node', files(
     'partition/retention.c',
     'partition/scrub.c',
     'partition/told_epochs.c',
+    'partition/validate.c',
     'peer/discovery.c',
     'peer/frame.c',
     'peer/hello.c',
@@ -34,6 +35,7 @@ node_lib = static_library('node', files(
     'quorum/quorum_wire.c',
     'request/client.c',
     'request/hold.c',
+    'request/yield.c',
     'watch.c',
   ),
   include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep])

@@ -6,12 +6,12 @@ enum {
     TICK_MS = 50,
     STANDSTILL_MS = 250, /* rule 7.3 */
     FOUNDING_BYTES_MAX = 4096,
-    /* Of the memory limit; see the README. The others: groups.c 7, retention.c 3, sessions 1. */
+    /* Of the memory limit; see the README. The others: groups.c 7, retention.c 3, sessions 4. */
     CLIENT_SHARE_PERCENT = 45, /* frames of clients */
-    DATA_SHARE_PERCENT = 14,   /* frames of data links */
+    DATA_SHARE_PERCENT = 12,   /* frames of data links */
     READ_SHARE_PERCENT = 8,    /* what clients read that was not in memory, until it is sent */
     ANSWER_SHARE_PERCENT = 14, /* requests in work, and answers until they are sent */
-    CACHE_SHARE_PERCENT = 8,   /* newest batches */
+    CACHE_SHARE_PERCENT = 7,   /* newest batches */
 };
 
 /* ---- making and freeing
@@ -99,8 +99,8 @@ struct node *node_free(struct node *n)
         n->free_fetch_sessions(n);
     if (n->free_producer_ids != NULL)
         n->free_producer_ids(n);
-    if (n->free_produce_turns != NULL)
-        n->free_produce_turns(n);
+    node_yields_free(n);
+    node_validator_free(n);
     (void)kb_free(n->creations);
     node_retention_free(n);
     node_scrub_free(n);

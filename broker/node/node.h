@@ -80,6 +80,8 @@ struct node_api {
     void (*handle)(struct node_request *rq);
     /* Answer with this Kafka error: no controller in time. NULL: the connection is closed. */
     void (*fail)(struct node_request *rq, int error, const char *text);
+    /* Of a forwarded request: the timeout in its body, or 0 if it has none. May be NULL. */
+    int32_t (*timeout_ms)(struct node_request *rq);
 };
 
 struct node_config {

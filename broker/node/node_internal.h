@@ -373,7 +373,8 @@ struct node_client_table;
 struct node_group_table;
 struct api_creations;
 struct api_producer_ids;
-struct api_produce_turns;
+struct node_yields;
+struct node_validator;
 struct api_fetch_sessions;
 struct node_retention;
 struct node_scrub;
@@ -482,8 +483,8 @@ struct node {
     void (*free_fetch_sessions)(struct node *n);
     struct api_producer_ids *producer_ids; /* broker/api's */
     void (*free_producer_ids)(struct node *n);
-    struct api_produce_turns *produce_turns; /* broker/api's */
-    void (*free_produce_turns)(struct node *n);
+    struct node_yields *yields;
+    struct node_validator *validator;
     struct node_retention *retention;
     struct node_scrub *scrub;
     struct node_watch *watch;

@@ -23,6 +23,8 @@ enum {
     KW_BATCH_HEAD_BYTES = 61,
     KW_BATCH_FRAME_BYTES = 12, /* base offset and length: enough to know the size */
     KW_BATCH_BYTES_MAX = INT32_MAX,
+    /* Of a producer's batch. Decompression is streamed, so this bounds time, not memory. */
+    KW_BATCH_UNPACKED_BYTES_MAX = 1 << 30,
 };
 enum kw_batch_attributes {
     KW_BATCH_CODEC_MASK = 7,
@@ -116,6 +118,9 @@ struct kw_records *kw_records_close(struct kw_records *it);
 /* 1 and *ret, whose bytes are valid until the next call; 0 behind the last record; -KB_ECORRUPT for
  * malformed records, a wrong count or bytes left over; -KB_ETOOBIG; -KB_ENOMEM. */
 int kw_records_next(struct kw_records *it, struct kw_record *ret);
+/* The same, but skips value and headers, so a large record takes no memory. ret->value is null or
+ * empty, and headers are neither returned nor checked. Use only one of the two on an iterator. */
+int kw_records_next_key(struct kw_records *it, struct kw_record *ret);
 /* Headers of a record: start with kw_reader_init(rd, headers.data, headers.size) and call
  * header_count times. 0 or -KB_EINVAL. */
 int kw_record_header_next(struct kw_reader *rd, struct kw_record_header *ret);
@@ -138,6 +143,7 @@ int kw_control_parse(const struct kw_record *record, struct kw_control *ret);
 struct kw_batch_rules {
     size_t batch_bytes_max;    /* max.message.bytes */
     uint64_t output_bytes_max; /* of a compressed batch */
+    int32_t record_bytes_max;  /* max.decompressed.message.bytes: in a compressed batch */
     int64_t now_ms;            /* wall clock */
     int64_t before_ms_max;     /* message.timestamp.before.max.ms; INT64_MAX = any */
     int64_t after_ms_max;      /* message.timestamp.after.max.ms; INT64_MAX = any */
@@ -145,12 +151,11 @@ struct kw_batch_rules {
     bool key_required;         /* compacted topic */
     bool zstd_allowed;         /* Produce v7 and up */
 };
-/* Kafka's defaults: no limits but 1048588 bytes and 100 MB of output; now_ms must be set. */
+/* Kafka's defaults: no limits but 1048588 bytes and 1 GiB of output; now_ms must be set. */
 void kw_batch_rules_init(struct kw_batch_rules *rules);
 
 enum {
-    KW_BATCH_BAD_RECORDS_MAX = 16,         /* named one by one */
-    KW_BATCH_RENUMBER_BYTES_MAX = 4 << 20, /* of records, when a batch must be written anew */
+    KW_BATCH_BAD_RECORDS_MAX = 16, /* named one by one */
 };
 struct kw_bad_record {
     int32_t index; /* in the batch */
@@ -162,11 +167,12 @@ struct kw_batch_verdict {
     const char *text;    /* why, static; NULL with KW_NONE */
     struct kw_bad_record bad_records[KW_BATCH_BAD_RECORDS_MAX];
     int32_t bad_records_count;
-    bool renumber; /* some client numbers its records oddly: to be written anew with recode */
+    bool renumber;              /* some client numbers its records oddly: see kw_batch_rewrite */
     struct kw_batch batch;      /* filled when the head could be parsed */
     int64_t log_append_time_ms; /* for the answer: now_ms with append_time, else -1 */
     int64_t max_timestamp;      /* over the records, or now_ms with append_time */
-    uint64_t unpacked_bytes;    /* what was decompressed for it */
+    uint64_t unpacked_bytes;    /* of the records that were read, decompressed */
+    bool output_exceeded;       /* refused because decompression reached its limit */
 };
 /* Is data exactly one batch that a producer may append? Everything Kafka's ProduceRequest and
  * LogValidator check. Compressed batches are decoded once as a stream. 0, also when the batch is
@@ -177,10 +183,25 @@ int kw_batch_check(const void *data, size_t size, const struct kw_batch_rules *r
  * delete horizon. */
 void kw_batch_settle(uint8_t *data, size_t size, const struct kw_batch_rules *rules,
                      const struct kw_batch_verdict *verdict);
-/* The same batch with this codec (compression.type of a topic) and its records numbered 0, 1, 2, …
- * 0 and a new block with the caller's reference, or the failure of kw_records_next. */
-int kw_batch_recode(const struct kw_batch *b, int codec, uint64_t output_bytes_max,
-                    struct kb_block **ret);
+
+/* ---- rewriting ------------------------------------------------------------------------------- */
+
+struct kw_rewrite {
+    int codec;
+    int level;              /* 0 = the codec's default */
+    size_t batch_bytes_max; /* of the result */
+    bool renumber;          /* give the records the offset deltas 0, 1, 2, … */
+    bool set_horizon;
+    int64_t delete_horizon_ms;
+    /* Selects records, as kw_records_next_key gives them; NULL keeps all. May be asked twice about
+     * a record and must give the same result. */
+    bool (*keep)(void *arg, const struct kw_record *record);
+    void *arg;
+};
+/* A copy of the batch with another codec or fewer records. Offset range, producer and timestamps
+ * stay. Memory grows with the result, not with the decompressed size. Returns 0 and a block with
+ * the caller's reference, -KB_ETOOBIG above batch_bytes_max, or an error of kw_records_next. */
+int kw_batch_rewrite(const struct kw_batch *b, const struct kw_rewrite *how, struct kb_block **ret);
 
 /* ---- building -------------------------------------------------------------------------------- */
 

@@ -69,12 +69,12 @@ static void append_base128(struct kb_buf *out, uint64_t v)
     kb_buf_append(out, bytes, size);
 }
 
-static void append_varlong(struct kb_buf *out, int64_t v)
+void kw_record_put_varlong(struct kb_buf *out, int64_t v)
 {
     append_base128(out, ((uint64_t)v << 1) ^ (uint64_t)(v >> 63));
 }
 
-static size_t varlong_size(int64_t v)
+size_t kw_record_varlong_size(int64_t v)
 {
     uint64_t u = ((uint64_t)v << 1) ^ (uint64_t)(v >> 63);
     size_t size = 1;
@@ -88,14 +88,14 @@ static size_t varlong_size(int64_t v)
 /* Varint size and bytes; null as -1. */
 static void append_sized(struct kb_buf *out, const void *data, int32_t size)
 {
-    append_varlong(out, data != NULL ? size : -1);
+    kw_record_put_varlong(out, data != NULL ? size : -1);
     if (data != NULL)
         kb_buf_append(out, data, (size_t)size);
 }
 
 static size_t sized_size(const void *data, int32_t size)
 {
-    return data != NULL ? varlong_size(size) + (size_t)size : 1;
+    return data != NULL ? kw_record_varlong_size(size) + (size_t)size : 1;
 }
 
 /* A record whose headers are in wire form already. */
@@ -107,17 +107,18 @@ static int add_record(struct kw_batch_builder *b, int64_t timestamp_delta, int32
                     (uint64_t)headers.size;
     if (room > KW_BATCH_BYTES_MAX - kw_batch_builder_size(b) || b->record_count_ == INT32_MAX)
         return -KB_ETOOBIG;
-    size_t size = 1 + varlong_size(timestamp_delta) + varlong_size(offset_delta) +
-                  sized_size(key.data, key.size) + sized_size(value.data, value.size) +
-                  varlong_size(header_count) + (size_t)headers.size;
+    size_t size = 1 + kw_record_varlong_size(timestamp_delta) +
+                  kw_record_varlong_size(offset_delta) + sized_size(key.data, key.size) +
+                  sized_size(value.data, value.size) + kw_record_varlong_size(header_count) +
+                  (size_t)headers.size;
     struct kb_buf *out = &b->records_;
-    append_varlong(out, (int64_t)size);
+    kw_record_put_varlong(out, (int64_t)size);
     kb_buf_append(out, "", 1); /* attributes */
-    append_varlong(out, timestamp_delta);
-    append_varlong(out, offset_delta);
+    kw_record_put_varlong(out, timestamp_delta);
+    kw_record_put_varlong(out, offset_delta);
     append_sized(out, key.data, key.size);
     append_sized(out, value.data, value.size);
-    append_varlong(out, header_count);
+    kw_record_put_varlong(out, header_count);
     kb_buf_append(out, headers.data, (size_t)headers.size);
     b->record_count_++;
     return 0;
@@ -224,32 +225,6 @@ int kw_batch_builder_finish(struct kw_batch_builder *b, struct kb_block **ret)
     b->record_count_ = 0;
     *ret = block;
     return 0;
-}
-
-int kw_batch_recode(const struct kw_batch *b, int codec, uint64_t output_bytes_max,
-                    struct kb_block **ret)
-{
-    struct kw_records *records = NULL;
-    int r = kw_records_open(b, output_bytes_max, &records);
-    if (r < 0)
-        return r;
-    struct kw_batch_builder builder;
-    kw_batch_builder_init_like(&builder, b, -1);
-    builder.codec = codec;
-    struct kw_record record;
-    int32_t number = 0;
-    while ((r = kw_records_next(records, &record)) > 0) {
-        record.offset = b->base_offset + number;
-        record.offset_delta = number++;
-        r = kw_batch_builder_keep(&builder, &record);
-        if (r < 0)
-            break;
-    }
-    if (r == 0)
-        r = kw_batch_builder_finish(&builder, ret);
-    kw_batch_builder_release(&builder);
-    (void)kw_records_close(records);
-    return r;
 }
 
 struct kb_block *kw_batch_new_marker(enum kw_control_type type, int32_t coordinator_epoch,

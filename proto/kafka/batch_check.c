@@ -4,7 +4,6 @@
 #include "proto/kafka/record_source.h"
 
 #define DEFAULT_BATCH_BYTES_MAX 1048588
-#define DEFAULT_OUTPUT_BYTES_MAX (UINT64_C(100) * 1024 * 1024)
 #define NO_TIMESTAMP (-1)
 
 enum { LZ4_FLAGS_AT = 4, LZ4_FLAG_DICTIONARY = 1, LZ4_FLAG_INDEPENDENT = 32 }; /* of a frame */
@@ -13,7 +12,8 @@ void kw_batch_rules_init(struct kw_batch_rules *rules)
 {
     *rules = (struct kw_batch_rules){
         .batch_bytes_max = DEFAULT_BATCH_BYTES_MAX,
-        .output_bytes_max = DEFAULT_OUTPUT_BYTES_MAX,
+        .output_bytes_max = KW_BATCH_UNPACKED_BYTES_MAX,
+        .record_bytes_max = INT32_MAX,
         .before_ms_max = INT64_MAX,
         .after_ms_max = INT64_MAX,
         .zstd_allowed = true,
@@ -48,13 +48,12 @@ static int32_t skip_sized(struct kw_source *s, uint64_t record_end, bool nullabl
 struct record_facts {
     int64_t timestamp_delta;
     int32_t offset_delta;
-    bool has_key;
+    int32_t key_size; /* -1 = null */
 };
 
 /* Read one record without keeping it. True when it is well formed. */
-static bool scan_record(struct kw_source *s, struct record_facts *ret)
+static bool scan_record(struct kw_source *s, int32_t size, struct record_facts *ret)
 {
-    int32_t size = kw_source_varint(s);
     if (s->error != 0 || size < 0)
         return false;
     uint64_t record_end = kw_source_position(s) + (uint64_t)size;
@@ -62,7 +61,7 @@ static bool scan_record(struct kw_source *s, struct record_facts *ret)
     (void)kw_source_byte(s); /* attributes: unused */
     ret->timestamp_delta = kw_source_varlong(s);
     ret->offset_delta = kw_source_varint(s);
-    ret->has_key = skip_sized(s, record_end, true, &bad) >= 0;
+    ret->key_size = skip_sized(s, record_end, true, &bad);
     if (!bad)
         (void)skip_sized(s, record_end, true, &bad);
     int32_t header_count = bad ? 0 : kw_source_varint(s);
@@ -91,7 +90,9 @@ static int refuse_source(struct kw_batch_verdict *v, const struct kw_source *s, 
     case -KB_ENOMEM:
         return s->error;
     case -KB_ETOOBIG:
-        return refuse(v, KW_MESSAGE_TOO_LARGE, -1, "The batch is too large when decompressed");
+        v->output_exceeded = true;
+        return refuse(v, KW_MESSAGE_TOO_LARGE, -1,
+                      "The batch is too large when decompressed: send smaller batches");
     case -KB_ECORRUPT:
         return refuse(v, KW_CORRUPT_MESSAGE, -1, "The compressed records are damaged");
     default:
@@ -121,10 +122,16 @@ static int check_records(struct kw_source *s, const struct kw_batch_rules *rules
     v->max_timestamp = NO_TIMESTAMP;
     for (int32_t i = 0; i < b->record_count; i++) {
         struct record_facts facts;
-        if (!scan_record(s, &facts))
+        int32_t size = kw_source_varint(s);
+        if (size > rules->record_bytes_max && s->error == 0 && kw_batch_codec(b) != KW_CODEC_NONE)
+            return refuse(v, KW_INVALID_RECORD, i,
+                          "The record is larger than max.decompressed.message.bytes");
+        if (!scan_record(s, size, &facts))
             return refuse_source(v, s, i);
+        if (facts.key_size > KW_PIECE_BYTES_MAX)
+            return refuse(v, KW_INVALID_RECORD, i, "The record's key is larger than 128 MiB");
         v->renumber |= facts.offset_delta != i;
-        if (rules->key_required && !facts.has_key)
+        if (rules->key_required && facts.key_size < 0)
             blame(v, KW_INVALID_RECORD, i, "A compacted topic cannot take a record without a key");
         int64_t timestamp =
             (int64_t)((uint64_t)b->base_timestamp + (uint64_t)facts.timestamp_delta);
@@ -138,10 +145,6 @@ static int check_records(struct kw_source *s, const struct kw_batch_rules *rules
         return refuse(v, KW_INVALID_RECORD, -1, "There are more records than the batch declares");
     if (s->error != 0)
         return refuse_source(v, s, -1);
-    if (v->error == KW_NONE && v->renumber && kw_source_position(s) > KW_BATCH_RENUMBER_BYTES_MAX)
-        return refuse(v, KW_INVALID_RECORD, -1,
-                      "Record offsets do not count up by one, and the batch is too large to be "
-                      "written anew");
     if (rules->append_time)
         v->max_timestamp = rules->now_ms;
     return 0;
@@ -222,8 +225,7 @@ int kw_batch_check(const void *data, size_t size, const struct kw_batch_rules *r
     if (r < 0)
         return r;
     r = check_records(&source, rules, ret);
-    if (kw_batch_codec(&ret->batch) != KW_CODEC_NONE)
-        ret->unpacked_bytes = kw_source_position(&source);
+    ret->unpacked_bytes = kw_source_position(&source);
     kw_source_close(&source);
     if (r == 0 && ret->error == KW_NONE && rules->append_time)
         ret->log_append_time_ms = rules->now_ms;

@@ -195,7 +195,7 @@ static int read_snappy_block(struct kw_decoder *d)
     if (snappy_uncompressed_length((const char *)data, size, &plain_size) != SNAPPY_OK ||
         plain_size / SNAPPY_RATIO_MAX > size)
         return -KB_ECORRUPT;
-    if (plain_size > d->output_left)
+    if (plain_size > d->output_left || plain_size > KW_PIECE_BYTES_MAX)
         return -KB_ETOOBIG;
     uint8_t *block = realloc(d->block, plain_size + 1);
     if (block == NULL)

@@ -57,6 +57,20 @@ static inline uint64_t kw_source_position(const struct kw_source *s)
     return s->taken - (uint64_t)(s->end - s->next);
 }
 
+/* What kw_records_next_key left unread of its record: the value's bytes and the headers. */
+struct kw_record_rest {
+    int32_t value_size; /* -1 = null */
+    uint64_t bytes;
+};
+struct kw_record_rest kw_records_rest(const struct kw_records *it);
+/* 1 and the next piece of it, valid until the next call; 0 at its end; errors as kw_records_next.
+ */
+int kw_records_read_rest(struct kw_records *it, struct kb_view *ret);
+
+/* The zigzag numbers of a record. */
+void kw_record_put_varlong(struct kb_buf *out, int64_t v);
+size_t kw_record_varlong_size(int64_t v);
+
 /* Write the head of a batch over the 61 bytes at p; b->size bytes at p are the whole batch, whose
  * CRC is computed. */
 void kw_batch_write_head(uint8_t *p, const struct kw_batch *b);

@@ -38,12 +38,37 @@ static int read_records(const struct kw_batch *b, bool *ret_in_order)
     return r;
 }
 
+/* The iterator that skips values must agree with the full one wherever that finds a record. */
+static void compare_keys(const struct kw_batch *b)
+{
+    struct kw_records *full = NULL;
+    struct kw_records *keys = NULL;
+    struct kw_record x, y;
+    if (kw_records_open(b, OUTPUT_MAX, &full) == 0 && kw_records_open(b, OUTPUT_MAX, &keys) == 0) {
+        while (kw_records_next(full, &x) == 1) {
+            must_be(kw_records_next_key(keys, &y), 1);
+            KB_ASSERT(x.offset == y.offset);
+            KB_ASSERT(x.timestamp == y.timestamp);
+            KB_ASSERT((x.key.data == NULL) == (y.key.data == NULL));
+            KB_ASSERT((x.value.data == NULL) == (y.value.data == NULL));
+            must_be(kb_view_equal(kb_view_of(x.key.data, (size_t)x.key.size),
+                                  kb_view_of(y.key.data, (size_t)y.key.size)),
+                    true);
+        }
+        while (kw_records_next_key(keys, &y) == 1)
+            continue;
+    }
+    (void)kw_records_close(full);
+    (void)kw_records_close(keys);
+}
+
 static void check_one(const struct kw_batch *b)
 {
     bool in_order = false;
     int records = read_records(b, &in_order);
     struct kw_batch_rules rules;
     struct kw_batch_verdict verdict;
+    compare_keys(b);
     kw_batch_rules_init(&rules);
     rules.output_bytes_max = OUTPUT_MAX;
     int r = kw_batch_check(b->data, b->size, &rules, &verdict);
@@ -57,7 +82,9 @@ static void check_one(const struct kw_batch *b)
     for (int codec = 0; codec < KW_CODEC_COUNT; codec++) {
         struct kb_block *other = NULL;
         struct kw_batch again;
-        must_be(kw_batch_recode(b, codec, OUTPUT_MAX, &other), 0);
+        struct kw_rewrite as_other = {
+            .codec = codec, .batch_bytes_max = KW_BATCH_BYTES_MAX, .renumber = true};
+        must_be(kw_batch_rewrite(b, &as_other, &other), 0);
         must_be(kw_batch_parse(other->data, other->size, &again), KW_BATCH_WHOLE);
         must_be(kw_batch_crc_ok(&again), true);
         must_be(read_records(&again, &in_order), 0);

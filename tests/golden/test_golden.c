@@ -211,7 +211,9 @@ static void check_rebuilt(const struct kb_buf *bytes)
     struct kw_batch b;
     struct kb_block *block = NULL;
     ck_assert_int_eq(kw_batch_parse(bytes->data, bytes->size, &b), KW_BATCH_WHOLE);
-    ck_assert_int_eq(kw_batch_recode(&b, KW_CODEC_NONE, OUTPUT_MAX, &block), 0);
+    struct kw_rewrite as_block = {
+        .codec = KW_CODEC_NONE, .batch_bytes_max = KW_BATCH_BYTES_MAX, .renumber = true};
+    ck_assert_int_eq(kw_batch_rewrite(&b, &as_block, &block), 0);
     ck_assert_uint_eq(block->size, bytes->size);
     ck_assert_mem_eq(block->data, bytes->data, bytes->size);
     (void)kb_block_unref(block);

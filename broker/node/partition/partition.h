@@ -6,6 +6,7 @@
 
 #include <uthash.h>
 
+#include "broker/node/partition/validate.h"
 #include "broker/node/peer/link.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/topic_config.h"
@@ -85,14 +86,13 @@ struct node_partition {
         uint64_t seen_ms; /* 0: none */
     } gap;                /* in a producer's sequences, that may have another reason (produce.c) */
     bool leads_groups;
-    int8_t compression; /* of the topic, as last looked up; -1 = producer's */
-    bool running;       /* effects are being carried out */
+    bool running; /* effects are being carried out */
     TAILQ_HEAD(, node_pending_fx) pending_fx;
     bool propose;                             /* rep_proposal is to be sent */
     enum rep_report report;                   /* standing report to the controller */
     uint64_t report_ms;                       /* not before */
     bool hand_over;                           /* ask for another leader once */
-    TAILQ_HEAD(, node_append_op) retry_waits; /* appends that wait for space, in order */
+    TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
     TAILQ_HEAD(, node_refused) refused;       /* refused.c */
     size_t refused_count;
     TAILQ_HEAD(, node_delete_op) delete_waits;
@@ -194,13 +194,14 @@ struct node_append_op {
     int64_t last_offset;
     int64_t log_append_time_ms;
     int64_t log_start_offset;
-    uint64_t unpacked_bytes; /* known when node_append returns */
+    uint64_t work_bytes; /* of struct node_validation; known when node_append returns */
     struct kw_bad_record bad_records[KW_BATCH_BAD_RECORDS_MAX];
     int32_t bad_records_count;
     /* Private. */
     int32_t leader_epoch_;
     bool waiting_;
     bool retrying_;
+    struct node_validation_job *validation_; /* NULL once the batch is validated */
     uint64_t deadline_ms_;
     struct kb_block *block_;
     size_t position_;

@@ -29,6 +29,15 @@ static void finish_waiting(struct node_partition *p, struct node_append_op *op, 
         finish(op, error);
 }
 
+/* Take an operation out of the queue of those that are not appended yet. */
+static void dequeue(struct node_partition *p, struct node_append_op *op)
+{
+    TAILQ_REMOVE(&p->retry_waits, op, waits_);
+    op->retrying_ = false;
+    op->validation_ = node_validation_job_cancel(op->validation_);
+    op->block_ = kb_block_unref(op->block_);
+}
+
 /* ---- checks
  * ---------------------------------------------------------------------------------------- */
 
@@ -115,9 +124,7 @@ void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason
     while ((op = TAILQ_FIRST(&p->produce_waits)) != NULL)
         finish_waiting(p, op, error);
     while ((op = TAILQ_FIRST(&p->retry_waits)) != NULL) {
-        TAILQ_REMOVE(&p->retry_waits, op, waits_);
-        op->retrying_ = false;
-        op->block_ = kb_block_unref(op->block_);
+        dequeue(p, op);
         refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
     }
 }
@@ -307,6 +314,11 @@ void node_produce_retry(struct node_partition *p)
     struct node_append_op *op = NULL;
     while ((op = TAILQ_FIRST(&p->retry_waits)) != NULL) {
         struct kb_block *block = op->block_;
+        if (op->validation_ != NULL) {
+            /* Not before it is first, so that no result holds memory behind an unfinished job. */
+            node_validation_job_start(op->validation_);
+            return;
+        }
         TAILQ_REMOVE(&p->retry_waits, op, waits_);
         op->retrying_ = false;
         if (!try_append(p, op)) {
@@ -318,58 +330,60 @@ void node_produce_retry(struct node_partition *p)
     }
 }
 
-/* The topic stores with another codec than the producer used, or the producer numbers its records
- * oddly (LogValidator): a rewritten batch. */
-static enum kw_error recode(struct node_partition *p, const struct kw_batch_verdict *verdict,
-                            const struct kw_batch_rules *rules, struct kb_block **ret_owned)
+/* Copy the results into op. If the batch was rewritten, op->block_ borrows the new one. */
+static enum kw_error take_validation(struct node_append_op *op, const struct node_validation *v)
 {
-    int codec = p->compression >= 0 ? p->compression : kw_batch_codec(&verdict->batch);
-    int r = kw_batch_recode(&verdict->batch, codec, rules->output_bytes_max, ret_owned);
-    if (r < 0)
-        return KW_CORRUPT_MESSAGE;
-    if ((*ret_owned)->size > rules->batch_bytes_max) {
-        *ret_owned = kb_block_unref(*ret_owned);
-        return KW_MESSAGE_TOO_LARGE;
+    op->bad_records_count = v->verdict.bad_records_count;
+    memcpy(op->bad_records, v->verdict.bad_records,
+           (size_t)op->bad_records_count * sizeof(op->bad_records[0]));
+    op->error_text = v->verdict.text;
+    op->log_append_time_ms = v->verdict.log_append_time_ms;
+    if (v->rewritten != NULL) {
+        op->block_ = v->rewritten;
+        op->position_ = 0;
+        op->size_ = v->rewritten->size;
     }
-    return KW_NONE;
+    return v->verdict.error;
 }
 
-/* What LogValidator checks, and the changes a topic asks for. *ret_owned is a rewritten batch or
- * NULL. */
-static enum kw_error check_batch(struct node_partition *p, struct node_append_op *op,
-                                 struct kb_block **ret_owned)
+static void on_validated(void *arg, const struct node_validation *v)
 {
-    struct kw_batch_rules rules;
-    struct kw_batch_verdict verdict;
-    uint8_t *data = op->block->data + op->position;
-    node_partition_batch_rules(p, &rules);
-    rules.zstd_allowed = op->zstd_allowed;
-    if (kw_batch_check(data, op->size, &rules, &verdict) < 0)
-        return KW_UNKNOWN_SERVER_ERROR;
-    op->unpacked_bytes = verdict.unpacked_bytes;
-    op->bad_records_count = verdict.bad_records_count;
-    memcpy(op->bad_records, verdict.bad_records,
-           (size_t)verdict.bad_records_count * sizeof(op->bad_records[0]));
-    op->error_text = verdict.text;
-    op->log_append_time_ms = verdict.log_append_time_ms;
-    if (verdict.error != KW_NONE)
-        return verdict.error;
-    if (kw_batch_is(&verdict.batch, KW_BATCH_TRANSACTIONAL)) {
-        op->error_text = "transactions are not supported";
-        return KW_INVALID_TXN_STATE;
+    struct node_append_op *op = arg;
+    struct node_partition *p = op->partition;
+    op->validation_ = NULL;
+    if (v->rewritten != NULL) /* the queue keeps the reference on the new block instead */
+        (void)kb_block_unref(op->block_);
+    enum kw_error error = take_validation(op, v);
+    if (error != KW_NONE) {
+        dequeue(p, op);
+        finish(op, error);
     }
-    kw_batch_settle(data, op->size, &rules, &verdict);
-    (void)kw_batch_parse(data, op->size, &verdict.batch); /* its times are the stored ones now */
-    if (verdict.renumber ||
-        (p->compression >= 0 && p->compression != kw_batch_codec(&verdict.batch)))
-        return recode(p, &verdict, &rules, ret_owned);
+    node_produce_retry(p);
+}
+
+/* Validate now, or leave a job in op->validation_. */
+static enum kw_error validate(struct node_append_op *op, struct node_validation *v)
+{
+    struct node_partition *p = op->partition;
+    node_partition_batch_rules(p, &v->rules); /* also brings p->config up to date */
+    v->rules.zstd_allowed = op->zstd_allowed;
+    v->codec = (int)p->config.compression;
+    v->level = p->config.compression_level;
+    v->block = op->block;
+    v->position = op->position;
+    v->size = op->size;
+    bool finished = node_validate_inline(v);
+    op->work_bytes = v->work_bytes;
+    if (finished)
+        return take_validation(op, v);
+    op->validation_ = node_validation_job_new(p->node, v, on_validated, op);
     return KW_NONE;
 }
 
 static struct node_sequence sequence_of(const struct node_append_op *op)
 {
     struct log_producer_batch b;
-    /* What cannot be read here is refused by check_batch. */
+    /* What cannot be read here is refused by the validation. */
     if (op->internal || log_producer_batch_parse(op->block->data + op->position, op->size, &b) < 0)
         return (struct node_sequence){.producer_id = -1};
     return (struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence};
@@ -378,14 +392,15 @@ static struct node_sequence sequence_of(const struct node_append_op *op)
 void node_append(struct node_append_op *op)
 {
     struct node_partition *p = op->partition;
-    struct kb_block *owned = NULL;
+    struct node_validation v = {0};
     op->base_offset = -1;
     op->last_offset = -1;
     op->bad_records_count = 0;
     op->error_text = NULL;
     op->log_append_time_ms = -1;
     op->log_start_offset = -1;
-    op->unpacked_bytes = 0;
+    op->work_bytes = 0;
+    op->validation_ = NULL;
     op->waiting_ = false;
     op->retrying_ = false;
     op->sequence_ = sequence_of(op);
@@ -394,33 +409,35 @@ void node_append(struct node_append_op *op)
         refuse(p, op, error);
         return;
     }
+    op->block_ = op->block;
+    op->position_ = op->position;
+    op->size_ = op->size;
     if (!op->internal)
-        error = check_batch(p, op, &owned);
+        error = validate(op, &v);
     if (error != KW_NONE) {
         finish(op, error);
         return;
     }
-    op->block_ = owned != NULL ? owned : op->block;
-    op->position_ = owned != NULL ? 0 : op->position;
-    op->size_ = owned != NULL ? owned->size : op->size;
-    bool must_wait = !TAILQ_EMPTY(&p->retry_waits); /* order is kept */
-    if (must_wait || !try_append(p, op)) {
+    bool first = TAILQ_EMPTY(&p->retry_waits); /* order is kept */
+    if (!first || op->validation_ != NULL || !try_append(p, op)) {
         op->retrying_ = true;
         (void)kb_block_ref(op->block_);
         TAILQ_INSERT_TAIL(&p->retry_waits, op, waits_);
+        if (first && op->validation_ != NULL)
+            node_validation_job_start(op->validation_);
     }
-    (void)kb_block_unref(owned);
+    (void)kb_block_unref(v.rewritten);
 }
 
 void node_append_cancel(struct node_append_op *op)
 {
     struct node_partition *p = op->partition;
+    bool blocked_others = op->validation_ != NULL && op == TAILQ_FIRST(&p->retry_waits);
     if (op->waiting_)
         TAILQ_REMOVE(&p->produce_waits, op, waits_);
-    if (op->retrying_) {
-        TAILQ_REMOVE(&p->retry_waits, op, waits_);
-        op->block_ = kb_block_unref(op->block_);
-    }
+    if (op->retrying_)
+        dequeue(p, op);
     op->waiting_ = false;
-    op->retrying_ = false;
+    if (blocked_others)
+        node_produce_retry(p);
 }

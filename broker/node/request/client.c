@@ -77,6 +77,7 @@ static void answer_forwarder(struct node_request *rq, struct kb_chain *frame, bo
 
 void node_request_free(struct node_request *rq)
 {
+    node_yields_forget(rq);
     answer_forwarder(rq, NULL, false);
     if (rq->client != NULL)
         rq->client->request = NULL;

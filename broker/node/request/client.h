@@ -6,6 +6,7 @@
 #include "broker/node/node.h"
 #include "coordinator/metadata/image.h"
 #include "proto/base/arena.h"
+#include "proto/base/queue.h"
 #include "proto/kafka/api.h"
 #include "proto/kafka/messages.h"
 
@@ -31,6 +32,8 @@ struct node_request {
                        *rq); /* the connection closed: drop what waits, then node_request_free */
     void *forward_;          /* where a forwarded request is answered */
     uint64_t commit_index;   /* set by admin handlers: the answer rests on it (6.11) */
+    void (*resume_)(struct node_request *rq); /* set while it has yielded */
+    TAILQ_ENTRY(node_request) yielded_;
 };
 /* Send the answer and free the request. The response body is written by encode(writer, version,
  * body); header and size are added here. */
@@ -47,6 +50,13 @@ void node_request_retry_later(struct node_request *rq);
  * (rate-limited). */
 void node_request_reject(struct node_request *rq, const char *why);
 void node_request_free(struct node_request *rq);
+/* Continue in a later round of the loop. Pointers into the image and to partitions do not survive
+ * it. If the request is freed first, by its cancel function or with the node, resume does not run.
+ */
+void node_request_yield(struct node_request *rq, void (*resume)(struct node_request *rq));
+enum { NODE_SLICE_ITEMS = 2000 }; /* partitions or groups that a request handles before it yields */
+void node_yields_forget(struct node_request *rq);
+void node_yields_free(struct node *n);
 /* The answer to this Metadata or FindCoordinator lacks a leader. If this broker is out of touch,
  * and the connection has asked for nothing else for a session, it is closed behind the answer:
  * clients keep to a broker that answers, though the others know better. Just after the loss of all

@@ -367,7 +367,9 @@ START_TEST(batch_check__odd_record_offsets_are_written_anew)
         ck_assert_int_eq(kw_batch_check(sent->data, sent->size, &rules, &v), 0);
         ck_assert_int_eq(v.error, KW_NONE);
         ck_assert(v.renumber);
-        ck_assert_int_eq(kw_batch_recode(&v.batch, codec, OUTPUT_MAX, &stored), 0);
+        struct kw_rewrite as_stored = {
+            .codec = codec, .batch_bytes_max = KW_BATCH_BYTES_MAX, .renumber = true};
+        ck_assert_int_eq(kw_batch_rewrite(&v.batch, &as_stored, &stored), 0);
         ck_assert_int_eq(kw_batch_check(stored->data, stored->size, &rules, &v), 0);
         ck_assert_int_eq(v.error, KW_NONE);
         ck_assert(!v.renumber);
@@ -531,12 +533,16 @@ START_TEST(batch_recode__changes_only_the_codec)
             ck_assert_int_eq(kw_batch_parse(block->data, block->size, &b), KW_BATCH_WHOLE);
             struct kb_block *other = NULL;
             struct kb_block *back = NULL;
-            ck_assert_int_eq(kw_batch_recode(&b, to, OUTPUT_MAX, &other), 0);
+            struct kw_rewrite as_other = {
+                .codec = to, .batch_bytes_max = KW_BATCH_BYTES_MAX, .renumber = true};
+            ck_assert_int_eq(kw_batch_rewrite(&b, &as_other, &other), 0);
             struct kw_batch_rules rules = rules_now();
             expect(other, &rules, KW_NONE, -1);
             ck_assert_int_eq(kw_batch_parse(other->data, other->size, &b), KW_BATCH_WHOLE);
             ck_assert_int_eq(kw_batch_codec(&b), to);
-            ck_assert_int_eq(kw_batch_recode(&b, from, OUTPUT_MAX, &back), 0);
+            struct kw_rewrite as_back = {
+                .codec = from, .batch_bytes_max = KW_BATCH_BYTES_MAX, .renumber = true};
+            ck_assert_int_eq(kw_batch_rewrite(&b, &as_back, &back), 0);
             ck_assert_uint_eq(back->size, block->size);
             ck_assert_mem_eq(back->data, block->data, block->size);
             (void)kb_block_unref(block);
