@@ -2,9 +2,10 @@
  * its records are committed. */
 #include "broker/api/internal.h"
 
-/* A command's answer waits for the commit; everything lives in the request's arena. */
+/* A command's answer waits for the commit. On the heap, because it may outlive the request. */
 struct admin_op {
-    struct node_request *rq;
+    struct node_request *rq; /* NULL: it has timed out */
+    struct kb_timer *deadline;
     node_body_write_fn *write;
     void *resp;
 };
@@ -19,10 +20,26 @@ API_WRITER(write_incremental, kw_incremental_alter_configs_response_write,
 API_WRITER(write_elect_leaders, kw_elect_leaders_response_write, kw_elect_leaders_response)
 API_WRITER(write_update_features, kw_update_features_response_write, kw_update_features_response)
 
-static void on_command(void *arg, int result, uint64_t index)
+static void op_free(struct admin_op *op)
+{
+    (void)kb_timer_free(op->deadline);
+    (void)kb_free(op);
+}
+
+static void on_deadline(void *arg)
 {
     struct admin_op *op = arg;
-    struct node_request *rq = op->rq;
+    node_request_time_out(op->rq);
+    op->rq = NULL;
+}
+
+static void on_command(void *arg, int result, uint64_t index)
+{
+    const struct admin_op op = *(struct admin_op *)arg;
+    struct node_request *rq = op.rq;
+    op_free(arg);
+    if (rq == NULL)
+        return;
     rq->op = NULL;
     if (rq->node->freeing) {
         node_request_free(rq);
@@ -33,25 +50,31 @@ static void on_command(void *arg, int result, uint64_t index)
         return;
     }
     rq->commit_index = index;
-    node_request_reply(rq, op->write, op->resp);
+    node_request_reply(rq, op.write, op.resp);
 }
 
 /* handled: what the controller's function returned. */
 static void submit(struct node_request *rq, int handled, struct meta_result *result,
                    node_body_write_fn *write, void *resp)
 {
-    struct admin_op *op = kb_arena_new(&rq->arena, struct admin_op);
-    if (handled < 0 || op == NULL) {
+    if (handled < 0) {
         meta_result_release(result);
         node_request_reject(rq, "it needs too much memory");
         return;
     }
+    struct admin_op *op = kb_new(struct admin_op);
     op->rq = rq;
     op->write = write;
     op->resp = resp;
+    if (rq->client != NULL) { /* a broker that forwarded the request keeps the time itself */
+        op->deadline = kb_timer_new(rq->node->env, on_deadline, op);
+        kb_timer_arm(op->deadline, node_request_time_left_ms(rq));
+    }
     int r = node_controller_command(rq->node, result, on_command, op);
-    if (r < 0)
+    if (r < 0) {
+        op_free(op);
         node_request_retry_later(rq);
+    }
 }
 
 /* Decode into an arena copy of the request, make the response, find the controller; rejects by
@@ -164,6 +187,25 @@ void api_update_features(struct node_request *rq)
 
 /* ---- no controller in time
  * ----------------------------------------------------------------------------- */
+
+/* The timeout follows the arrays, so the whole body is decoded. A malformed one has none. */
+#define TIMEOUT_READER(name)                                                                       \
+    int32_t api_##name##_timeout_ms(struct node_request *rq)                                       \
+    {                                                                                              \
+        struct kw_##name##_request req;                                                            \
+        struct kw_reader rd;                                                                       \
+        struct kb_arena arena;                                                                     \
+        kb_arena_init(&arena, rq->arena.limit_bytes);                                              \
+        kw_reader_init(&rd, rq->body.data, rq->body.size);                                         \
+        int r = kw_##name##_request_read(&rd, rq->header.api_version, &arena, &req);               \
+        kb_arena_release(&arena);                                                                  \
+        return r == 0 ? req.timeout_ms : 0;                                                        \
+    }
+TIMEOUT_READER(create_topics)
+TIMEOUT_READER(delete_topics)
+TIMEOUT_READER(create_partitions)
+TIMEOUT_READER(elect_leaders)
+TIMEOUT_READER(update_features)
 
 static void fail_create_topics(struct node_request *rq, enum kw_error error, const char *text)
 {

@@ -46,6 +46,12 @@ enum {
     API_GROUP_OPERATIONS = 3400, /* Read Delete Describe DescribeConfigs AlterConfigs */
 };
 
+/* For node_api.timeout_ms. */
+int32_t api_create_topics_timeout_ms(struct node_request *rq);
+int32_t api_delete_topics_timeout_ms(struct node_request *rq);
+int32_t api_create_partitions_timeout_ms(struct node_request *rq);
+int32_t api_elect_leaders_timeout_ms(struct node_request *rq);
+int32_t api_update_features_timeout_ms(struct node_request *rq);
 /* Answers an admin command that found no controller in time. */
 void api_admin_fail(struct node_request *rq, int error, const char *text);
 

@@ -7,7 +7,7 @@
 enum {
     SEND_HIGH_BYTES = 1 << 20,
     REQUEST_ARENA_BYTES = 64 << 20, /* and an eighth of the memory limit */
-    FORWARD_TIMEOUT_MS = 10000,
+    FORWARD_TIMEOUT_MS = 10000,     /* of requests that carry none */
     FORWARD_RETRY_MS = 50,
     FORWARDS_MAX = 1000,
     EXPIRE_MAX = 64, /* idle connections closed in one go */
@@ -37,7 +37,7 @@ struct forward {
     struct kb_block *answer; /* waits until its index is applied here */
     struct kb_view payload;
     bool sent;
-    uint64_t deadline_ms;
+    struct kb_timer *deadline;
     uint64_t retry_ms;
     TAILQ_ENTRY(forward) entries;
 };
@@ -214,12 +214,43 @@ static const struct node_api *find_api(const struct node *n, int16_t key)
 /* ---- forwarding to the controller
  * ------------------------------------------------------------------------ */
 
+uint64_t node_request_time_left_ms(struct node_request *rq)
+{
+    uint64_t now_ms = node_now(rq->node);
+    if (rq->deadline_ms_ == 0) {
+        const struct node_api *api = find_api(rq->node, rq->header.api_key);
+        int32_t own_ms = api->timeout_ms != NULL ? api->timeout_ms(rq) : 0;
+        rq->deadline_ms_ = rq->received_us / 1000 +
+                           (uint64_t)(own_ms > 0 ? own_ms : FORWARD_TIMEOUT_MS);
+    }
+    return rq->deadline_ms_ > now_ms ? rq->deadline_ms_ - now_ms : 0;
+}
+
+void node_request_time_out(struct node_request *rq)
+{
+    const struct node_api *api = find_api(rq->node, rq->header.api_key);
+    rq->op = NULL;
+    rq->cancel = NULL;
+    kb_arena_reset(&rq->arena);
+    if (api->fail == NULL || rq->node->freeing)
+        node_request_reject(rq, "no controller answered in time");
+    else if (node_quorum_leader_id(rq->node) >= 0)
+        api->fail(rq, KW_REQUEST_TIMED_OUT,
+                  "a majority of the controllers did not confirm the change within the request's "
+                  "timeout. It may still take effect");
+    else
+        api->fail(rq, KW_REQUEST_TIMED_OUT,
+                  "metadata changes are stopped: no majority of the controllers is up. Partitions "
+                  "that have a leader still serve");
+}
+
 static void forward_free(struct forward *f)
 {
     struct node_client_table *t = f->node->clients;
     TAILQ_REMOVE(&t->forwards, f, entries);
     t->forwards_count--;
     node_quorum_forget(f->node, f);
+    (void)kb_timer_free(f->deadline);
     (void)kb_block_unref(f->answer);
     (void)kb_free(f);
 }
@@ -250,17 +281,19 @@ static void forward_deliver(void *arg, int result)
     }
     f->rq = NULL;
     forward_free(f);
-    if (rq == NULL)
-        return;
-    rq->op = NULL;
-    rq->cancel = NULL;
-    const struct node_api *api = find_api(rq->node, rq->header.api_key);
-    if (api->fail != NULL && !rq->node->freeing)
-        api->fail(rq, KW_REQUEST_TIMED_OUT,
-                  "metadata changes are stopped: no majority of the controllers is up. Partitions "
-                  "that have a leader still serve");
-    else
-        node_request_reject(rq, "no controller answered in time");
+    if (rq != NULL)
+        node_request_time_out(rq);
+}
+
+static void on_forward_deadline(void *arg)
+{
+    struct forward *f = arg;
+    struct node_request *rq = f->rq;
+    f->rq = NULL;
+    if (!f->sent) /* otherwise the response frees it */
+        forward_free(f);
+    if (rq != NULL)
+        node_request_time_out(rq);
 }
 
 static void forward_try(struct forward *f);
@@ -301,7 +334,7 @@ static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, stru
     }
     f->answer = kb_block_ref(frame);
     f->payload = payload;
-    node_quorum_wait_applied(n, answer->forward_response->index, FORWARD_TIMEOUT_MS,
+    node_quorum_wait_applied(n, answer->forward_response->index, node_request_time_left_ms(f->rq),
                              forward_deliver, f);
 }
 
@@ -344,9 +377,7 @@ static void on_forward_timer(void *arg)
     {
         if (f->sent || f->answer != NULL || f->rq == NULL)
             continue;
-        if (now_ms >= f->deadline_ms)
-            forward_deliver(f, -KB_ETIMEDOUT);
-        else if (now_ms >= f->retry_ms)
+        if (now_ms >= f->retry_ms)
             forward_try(f);
         else if (!kb_timer_armed(t->forward_timer))
             kb_timer_arm(t->forward_timer, f->retry_ms - now_ms);
@@ -364,7 +395,8 @@ static void forward_start(struct node_request *rq)
     struct forward *f = kb_new(struct forward);
     f->node = n;
     f->rq = rq;
-    f->deadline_ms = rq->received_us / 1000 + FORWARD_TIMEOUT_MS;
+    f->deadline = kb_timer_new(n->env, on_forward_deadline, f);
+    kb_timer_arm(f->deadline, node_request_time_left_ms(rq));
     rq->op = f;
     rq->cancel = forward_cancel;
     TAILQ_INSERT_TAIL(&t->forwards, f, entries);

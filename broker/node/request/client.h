@@ -32,6 +32,7 @@ struct node_request {
                        *rq); /* the connection closed: drop what waits, then node_request_free */
     void *forward_;          /* where a forwarded request is answered */
     uint64_t commit_index;   /* set by admin handlers: the answer rests on it (6.11) */
+    uint64_t deadline_ms_;   /* 0 until it is needed */
     void (*resume_)(struct node_request *rq); /* set while it has yielded */
     TAILQ_ENTRY(node_request) yielded_;
 };
@@ -46,6 +47,10 @@ void node_request_dispatch(struct node_request *rq);
 /* The active controller cannot take it now, or lost its office: send it on, or back to where it
  * came from. */
 void node_request_retry_later(struct node_request *rq);
+/* For requests that run at the controller: what remains of the request's own timeout (10 s if it
+ * has none), and the response REQUEST_TIMED_OUT, which frees the request. */
+uint64_t node_request_time_left_ms(struct node_request *rq);
+void node_request_time_out(struct node_request *rq);
 /* Malformed or not allowed: close the connection, free the request; counted and logged
  * (rate-limited). */
 void node_request_reject(struct node_request *rq, const char *why);

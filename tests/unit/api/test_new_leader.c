@@ -162,7 +162,34 @@ START_TEST(metadata__lists_the_topic_it_creates)
 }
 END_TEST
 
-UNIT_MAIN("new_leader", request__waits_for_the_log, request__waits_for_the_metadata,
-          request__wrong_client_is_not_kept_waiting, produce__waiting_keeps_the_order,
-          produce__waits_no_longer_than_its_timeout, produce__without_acks_outlives_its_connection,
-          metadata__lists_the_topic_it_creates)
+static void expect_message(void *arg, const void *response)
+{
+    const struct kw_find_coordinator_response *r = response;
+    ck_assert_int_eq(r->error_code, KW_NONE);
+    if (*(int16_t *)arg < 4)
+        ck_assert(kw_str_is(r->error_message, "NONE"));
+    else
+        ck_assert(kw_str_is(r->coordinators[0].error_message, ""));
+}
+
+START_TEST(find_coordinator__succeeds_with_kafkas_message)
+{
+    struct scenario s;
+    struct kw_str group = KW_STR("g");
+    struct kw_find_coordinator_request one = {.key = group};
+    struct kw_find_coordinator_request many = {
+        .key = KW_STR(""), .coordinator_keys = &group, .coordinator_keys_count = 1};
+    scenario_start(&s, 5);
+    for (int16_t version = 1; version <= 4; version++) {
+        sim_client_set_version(s.client, KW_API_FIND_COORDINATOR, version);
+        ck_assert(scenario_call(&s, 1, KW_API_FIND_COORDINATOR, version < 4 ? &one : &many,
+                                expect_message, &version));
+    }
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("new_leader", find_coordinator__succeeds_with_kafkas_message, request__waits_for_the_log,
+          request__waits_for_the_metadata, request__wrong_client_is_not_kept_waiting,
+          produce__waiting_keeps_the_order, produce__waits_no_longer_than_its_timeout,
+          produce__without_acks_outlives_its_connection, metadata__lists_the_topic_it_creates)
