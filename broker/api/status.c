@@ -1,5 +1,6 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/internal.h"
+#include "broker/node/peer/discovery.h"
 
 #include "proto/cluster/status.pb-c.h"
 
@@ -287,8 +288,51 @@ static void fill_voters(struct status_build *b)
     if (!told)
         count = config->voters_count;
     b->resp.voters = array(b, count, sizeof(b->resp.voters[0]));
-    for (size_t i = 0; b->resp.voters != NULL && i < count; i++)
-        b->resp.voters[b->resp.n_voters++] = told ? voters[i].id : config->voters[i].id;
+    for (size_t i = 0; b->resp.voters != NULL && i < count; i++) {
+        int32_t id = told ? voters[i].id : config->voters[i].id;
+        if (id >= 0)
+            b->resp.voters[b->resp.n_voters++] = id;
+    }
+}
+
+static void fill_unknown_servers(struct status_build *b)
+{
+    const struct node_config *config = &b->n->config;
+    b->resp.unknown_servers = pointers(b, config->voters_count);
+    for (size_t i = 0; !b->refused && i < config->voters_count; i++) {
+        Kvorum__StatusBootstrapServer *w = config->voters[i].id < 0 ? array(b, 1, sizeof(*w))
+                                                                    : NULL;
+        if (w == NULL)
+            continue;
+        kvorum__status_bootstrap_server__init(w);
+        w->host = config->voters[i].host;
+        SET(w, port, config->voters[i].port);
+        w->refusal = kc_str(node_discovery_refusal(b->n, i));
+        b->resp.unknown_servers[b->resp.n_unknown_servers++] = w;
+    }
+}
+
+static void fill_features(struct status_build *b)
+{
+    struct meta_supported own = node_config_supported(&b->n->config);
+    if (b->n->cluster_id == NULL)
+        return;
+    b->resp.features = pointers(b, META_FEATURE_COUNT);
+    for (int id = 0; !b->refused && id < META_FEATURE_COUNT; id++) {
+        Kvorum__StatusFeature *w = array(b, 1, sizeof(*w));
+        if (w == NULL)
+            return;
+        kvorum__status_feature__init(w);
+        w->name = kc_str(meta_feature_table[id].name);
+        /* Not the image's: after a restart without a quorum, the log is not replayed. */
+        SET(w, finalized, b->n->required_levels.level[id]);
+        SET(w, level_min, own.range[id].min);
+        SET(w, level_max, own.range[id].max);
+        if (w->finalized < w->level_max)
+            SET(w, blocker,
+                meta_feature_blocker(b->n->image, (enum meta_feature_id)id, own.range[id].max));
+        b->resp.features[b->resp.n_features++] = w;
+    }
 }
 
 static void fill_counters(struct status_build *b)
@@ -437,6 +481,8 @@ void api_status(struct node_request *rq)
     fill_limits(&b);
     fill_raft(&b);
     fill_voters(&b);
+    fill_unknown_servers(&b);
+    fill_features(&b);
     fill_peers(&b);
     fill_brokers(&b);
     fill_partitions(&b);

@@ -2,6 +2,7 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/report/cluster.h"
 #include "broker/cli/report/failover.h"
+#include "broker/cli/report/levels.h"
 
 static const char *absence_text(const struct cli_node *n)
 {
@@ -78,6 +79,7 @@ static void print_json(const struct cli_args *args, const struct cli_cluster *c)
     (void)json_object_set_new(o, "problems", cli_words_problems(c));
     (void)json_object_set_new(o, "warnings", cli_cluster_warnings(c));
     (void)json_object_set_new(o, "conflicts", cli_identity_json(c));
+    (void)json_object_set_new(o, "features", cli_features_json(c));
     (void)json_object_set_new(o, "isr_left", cli_isr_leavers_json(c));
     (void)json_object_set_new(o, "last_failover", cli_last_failover_json(c));
     (void)json_object_set_new(o, "events", cli_events_json(c));
@@ -173,6 +175,8 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     for (size_t i = 0; i < json_array_size(warnings); i++)
         (void)fprintf(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
     json_decref(warnings);
+    if (c->changes)
+        cli_features_print_pending(c, args->out);
 }
 
 static int render_status(const struct cli_args *args, FILE *key)

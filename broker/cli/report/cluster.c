@@ -312,6 +312,7 @@ static void judge(struct cli_cluster *c)
 {
     bool all_up = true;
     bool at_limit = false;
+    bool split = c->conflicts > 0;
     for (size_t i = 0; i < c->best->n_brokers; i++) {
         struct cli_node *n = get_node(c, c->best->brokers[i]->node_id);
         n->registered = true;
@@ -324,6 +325,7 @@ static void judge(struct cli_cluster *c)
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
         at_limit = at_limit || (n->status != NULL && cli_node_at_limit(n->status));
+        split = split || (n->status != NULL && cli_node_refuses_server(n->status));
         c->voters += n->voter;
         c->voters_up += cli_node_votes(n);
         all_up = all_up && strcmp(cli_node_state(n), "running") == 0 &&
@@ -332,7 +334,7 @@ static void judge(struct cli_cluster *c)
     c->changes = c->controller_id >= 0 && c->voters_up > c->voters / 2;
     if (c->leaderless > 0 || c->under_min_isr > 0 || !c->changes)
         c->verdict = CLI_UNAVAILABLE;
-    else if (!all_up || at_limit || c->under_replicated > 0 || c->conflicts > 0)
+    else if (!all_up || at_limit || c->under_replicated > 0 || split)
         c->verdict = CLI_DEGRADED;
     else
         c->verdict = CLI_HEALTHY;

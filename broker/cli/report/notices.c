@@ -53,6 +53,32 @@ static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t
     }
 }
 
+bool cli_node_refuses_server(const Kvorum__StatusResponse *s)
+{
+    for (size_t i = 0; i < s->n_unknown_servers; i++) {
+        if (s->unknown_servers[i]->refusal != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void report_servers(const Kvorum__StatusResponse *s, json_t *list)
+{
+    for (size_t i = 0; i < s->n_unknown_servers; i++) {
+        const Kvorum__StatusBootstrapServer *server = s->unknown_servers[i];
+        struct kb_buf text = {0};
+        if (server->refusal != NULL)
+            kb_buf_printf(&text,
+                          "node %d refuses %s:%u of controller.quorum.bootstrap.servers (%s). List "
+                          "only nodes of this cluster.",
+                          s->node_id, server->host, server->port, server->refusal);
+        else if (s->cluster_id == NULL)
+            kb_buf_printf(&text, "node %d waits for %s:%u of controller.quorum.bootstrap.servers.",
+                          s->node_id, server->host, server->port);
+        cli_sentence_add(list, &text);
+    }
+}
+
 void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
 {
     struct kb_buf text = {0};
@@ -66,6 +92,7 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
                       s->log_dir != NULL ? s->log_dir : "its data directory");
     cli_sentence_add(list, &text);
     report_limits(s, true, list);
+    report_servers(s, list);
 }
 
 static void warn_of_strays(const Kvorum__StatusResponse *s, json_t *list)

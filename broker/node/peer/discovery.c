@@ -2,6 +2,8 @@
  * its node id, incarnation and cluster, and keeps no state for it. */
 #include "broker/node/peer/discovery.h"
 
+#include <stdio.h>
+
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/hello.h"
 
@@ -11,6 +13,7 @@ enum {
     PROBE_RETRY_CONNECTED_MS = 1000,
     PROBE_BYTES_MAX = 1 << 20,
     REPORT_AFTER_MS = 3000, /* nodes that start together need no warning */
+    REFUSAL_KEPT_MS = 5000, /* outlasts the next probe */
     REPORT_EVERY_MS = 30000,
 };
 
@@ -20,6 +23,8 @@ struct probe {
     struct kb_uuid directory;          /* of the node that responded */
     struct kb_conn *conn;
     uint64_t due_ms; /* with conn: its timeout; without: the next attempt */
+    char refusal[NODE_HELLO_REFUSAL_SIZE];
+    uint64_t refused_until_ms;
     struct kb_log_rate unreachable_rate;
     struct kb_log_rate refused_rate;
 };
@@ -35,6 +40,12 @@ struct node_discovery {
 bool node_discovery_complete(const struct node *n)
 {
     return node_configured_voter(n, -1) == NULL;
+}
+
+const char *node_discovery_refusal(struct node *n, size_t index)
+{
+    const struct probe *p = n->discovery != NULL ? &n->discovery->probes[index] : NULL;
+    return p != NULL && node_now(n) < p->refused_until_ms ? p->refusal : NULL;
 }
 
 void node_discovery_connect(struct node *n)
@@ -87,6 +98,8 @@ static bool id_is_taken(const struct probe *p, const Kvorum__PeerHello *h)
 static void report_refused(struct probe *p, const char *why)
 {
     uint64_t suppressed = 0;
+    (void)snprintf(p->refusal, sizeof(p->refusal), "%s", why);
+    p->refused_until_ms = node_now(p->discovery->node) + REFUSAL_KEPT_MS;
     if (kb_log_rate_allow(&p->refused_rate, node_now(p->discovery->node), REPORT_EVERY_MS,
                           &suppressed))
         kb_log_warn(

@@ -16,6 +16,9 @@ void node_discovery_free(struct node *n);
 
 /* Every configured address has its id. */
 bool node_discovery_complete(const struct node *n);
+/* Why the node at node_config.voters[index] was refused in the last few seconds, or NULL. Valid
+ * until the next event. */
+const char *node_discovery_refusal(struct node *n, size_t index);
 /* A cluster exists: link to each node as soon as its id is known. Until then links wait for the
  * whole list, because the hellos that decide a bootstrap must carry it. */
 void node_discovery_connect(struct node *n);

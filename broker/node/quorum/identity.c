@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/node/node_internal.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/quorum/quorum.h"
 
 /* Later formats of the founding file start with this and their number. Format 1 has no header. */
 #define FOUNDING_HEADER "kvorum-founding "
@@ -201,6 +201,8 @@ void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__Peer
     if (h->cluster_id != NULL && n->cluster_id == NULL && !d->joined &&
         d->founding == FOUNDING_NONE) {
         d->joined = true;
+        /* The listed nodes may be in different clusters, whose logs must not mix here. */
+        n->quorum->founding_id = h->founding_id;
         kb_log_info("identity", "event=joining cluster=%.40s through=%d", h->cluster_id, p->id);
         node_quorum_begin(n);
         return;

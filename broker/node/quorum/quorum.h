@@ -92,7 +92,7 @@ struct node_quorum {
     struct log_dir_log *dir_log;
     enum raft_log_state log_state;
     int64_t damaged_from;  /* the log is good below this offset only; -1: all of it */
-    uint64_t founding_id;  /* in the log's first entry, if the start has read that */
+    uint64_t founding_id;  /* of the log's first entry, or of the cluster being joined */
     bool damage_drops;     /* the first operation drops what is damaged: see quorum_ops_run */
     uint64_t bar_sequence; /* hard state that says that this directory may not vote; 0: none yet */
     bool bar_durable;

@@ -1,0 +1,155 @@
+/* kvorum feature ls and kvorum feature upgrade. */
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/report/client_text.h"
+#include "broker/cli/report/levels.h"
+
+static const char FAILURE[] = "cannot finalize";
+
+/* The caller releases ret in any case. */
+static int gather(const struct cli_args *args, struct cli_cluster *ret)
+{
+    struct cli_feature f;
+    int r = cli_cluster_gather(args, false, ret);
+    if (r != CLI_OK || cli_feature_at(ret, 0, &f))
+        return r;
+    cli_error("no node reports feature levels: they run the first release (kvorum.version 1) or "
+              "have not joined a cluster. See: kvorum status");
+    return CLI_FAILED;
+}
+
+static void print_table(const struct cli_args *args, const struct cli_cluster *c)
+{
+    static const char *const columns[] = {"FEATURE", ">FINALIZED", "SUPPORTED", "STATUS", NULL};
+    struct libscols_table *t = cli_table_new(args, columns);
+    struct cli_feature f;
+    for (size_t i = 0; cli_feature_at(c, i, &f); i++) {
+        char status[48] = "up to date";
+        if (f.blocker >= 0)
+            (void)snprintf(status, sizeof(status), "waiting for node %d", f.blocker);
+        else if (f.finalized < f.level_max && !c->changes)
+            (void)snprintf(status, sizeof(status), "waiting for a controller");
+        else if (f.finalized < f.level_max)
+            (void)snprintf(status, sizeof(status), "level %d can be finalized", f.level_max);
+        cli_table_row(t, "%s\t%d\t%d-%d\t%s", f.name, f.finalized, f.level_min, f.level_max,
+                      status);
+    }
+    cli_table_print(t);
+}
+
+int cli_feature_ls(const struct cli_args *args)
+{
+    struct cli_cluster c = {0};
+    int r = gather(args, &c);
+    if (r == CLI_OK && args->json)
+        cli_json_print(args, json_pack("{s:o}", "features", cli_features_json(&c)));
+    else if (r == CLI_OK)
+        print_table(args, &c);
+    cli_cluster_release(&c);
+    return r;
+}
+
+static void add_update(struct kw_update_features_request *rq, struct kw_str name, int64_t level)
+{
+    struct kw_update_features_request_update *u = &rq->feature_updates[rq->feature_updates_count++];
+    kw_update_features_request_update_init(u);
+    u->feature = name;
+    u->max_version_level = (int16_t)level;
+}
+
+static int add_named(const struct cli_args *args, struct kw_update_features_request *rq)
+{
+    for (size_t i = 0; i < args->operands_count; i++) {
+        const char *text = args->operands[i];
+        const char *equals = strchr(text, '=');
+        int64_t level = 0;
+        if (equals == NULL || equals == text ||
+            !cli_parse_number(equals + 1, 1, INT16_MAX, &level)) {
+            cli_error("\"%s\" is not FEATURE=LEVEL, such as kvorum.version=2", text);
+            return CLI_USAGE;
+        }
+        add_update(rq, (struct kw_str){text, (int32_t)(equals - text)}, level);
+    }
+    return CLI_OK;
+}
+
+/* The names are borrowed from the cluster. */
+static int add_pending(const struct cli_cluster *c, struct kw_update_features_request *rq)
+{
+    struct cli_feature f;
+    for (size_t i = 0; i < CLI_OPERANDS_MAX && cli_feature_at(c, i, &f); i++) {
+        if (f.blocker >= 0) {
+            cli_error("%s %s=%d: upgrade and start node %d first", FAILURE, f.name, f.level_max,
+                      f.blocker);
+            return CLI_FAILED;
+        }
+        if (f.finalized < f.level_max)
+            add_update(rq, kw_str_of(f.name), f.level_max);
+    }
+    return CLI_OK;
+}
+
+static int send_updates(struct cli_client *c, struct kb_arena *arena,
+                        struct kw_update_features_request *rq, bool validate_only)
+{
+    struct cli_request call = {.api_key = KW_API_UPDATE_FEATURES, .request = rq};
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the prompt took time */
+    rq->timeout_ms = cli_server_timeout_ms(c);
+    rq->validate_only = validate_only;
+    int r = cli_admin(c, arena, FAILURE, &call);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_update_features_response *got = call.response;
+    return got->error_code == KW_NONE
+               ? CLI_OK
+               : cli_kafka_fail(FAILURE, got->error_code, got->error_message);
+}
+
+static int finalize(struct cli_client *c, struct kb_arena *arena,
+                    struct kw_update_features_request *rq)
+{
+    int r = send_updates(c, arena, rq, true);
+    if (r == CLI_OK)
+        r = cli_confirm(c->args, "After finalizing, no node can go back to an older release.");
+    return r == CLI_OK ? send_updates(c, arena, rq, false) : r;
+}
+
+static void print_finalized(const struct cli_args *args,
+                            const struct kw_update_features_request *rq)
+{
+    json_t *list = json_array();
+    for (int32_t i = 0; i < rq->feature_updates_count; i++) {
+        const struct kw_update_features_request_update *u = &rq->feature_updates[i];
+        (void)json_array_append_new(list, json_pack("{s:o, s:i}", "name", cli_str_json(u->feature),
+                                                    "finalized", u->max_version_level));
+        if (!args->json)
+            (void)fprintf(args->out, "finalized %.*s=%d\n", CLI_STR(u->feature),
+                          u->max_version_level);
+    }
+    if (args->json)
+        cli_json_print(args, json_pack("{s:O}", "features", list));
+    else if (rq->feature_updates_count == 0)
+        (void)fprintf(args->out, "all features are at their newest level\n");
+    json_decref(list);
+}
+
+static int upgrade(struct cli_client *c, struct kb_arena *arena)
+{
+    struct kw_update_features_request_update updates[CLI_OPERANDS_MAX];
+    struct kw_update_features_request rq = {.feature_updates = updates};
+    struct cli_cluster cluster = {0};
+    bool named = c->args->operands_count > 0;
+    int r = named ? add_named(c->args, &rq) : gather(c->args, &cluster);
+    if (r == CLI_OK && !named)
+        r = add_pending(&cluster, &rq);
+    if (r == CLI_OK && rq.feature_updates_count > 0)
+        r = finalize(c, arena, &rq);
+    if (r == CLI_OK)
+        print_finalized(c->args, &rq);
+    cli_cluster_release(&cluster);
+    return r;
+}
+
+int cli_feature_upgrade(const struct cli_args *args)
+{
+    return cli_with_client(args, upgrade);
+}

@@ -1,0 +1,77 @@
+#include "broker/cli/report/levels.h"
+
+/* Grows from release to release. */
+static int64_t level_sum(const Kvorum__StatusResponse *s)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; s != NULL && i < s->n_features; i++)
+        sum += s->features[i]->level_max;
+    return sum;
+}
+
+static bool supports(const Kvorum__StatusResponse *s, const struct cli_feature *f)
+{
+    for (size_t i = 0; i < s->n_features; i++) {
+        if (strcmp(s->features[i]->name, f->name) == 0)
+            return s->features[i]->level_max >= f->level_max;
+    }
+    return false;
+}
+
+bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_feature *ret)
+{
+    const Kvorum__StatusResponse *view = c->best;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (level_sum(c->nodes[i].status) > level_sum(view))
+            view = c->nodes[i].status;
+    }
+    if (view == NULL || index >= view->n_features)
+        return false;
+    const Kvorum__StatusFeature *f = view->features[index];
+    *ret = (struct cli_feature){.name = f->name,
+                                .finalized = f->finalized,
+                                .level_min = f->level_min,
+                                .level_max = f->level_max,
+                                .blocker = f->blocker};
+    /* An old controller records no ranges, so the metadata may blame a node that is upgraded. */
+    for (size_t i = 0; i < c->nodes_count && f->finalized < f->level_max; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        if (s != NULL && s->cluster_id != NULL && !supports(s, ret)) {
+            ret->blocker = c->nodes[i].id;
+            break;
+        }
+    }
+    return true;
+}
+
+json_t *cli_features_json(const struct cli_cluster *c)
+{
+    json_t *list = json_array();
+    struct cli_feature f;
+    for (size_t i = 0; cli_feature_at(c, i, &f); i++)
+        (void)json_array_append_new(
+            list,
+            json_pack("{s:s, s:i, s:i, s:i, s:b, s:o}", "name", f.name, "finalized", f.finalized,
+                      "supported_min", f.level_min, "supported_max", f.level_max, "can_finalize",
+                      c->changes && f.finalized < f.level_max && f.blocker < 0, "waiting_for_node",
+                      f.blocker >= 0 ? json_integer(f.blocker) : json_null()));
+    return list;
+}
+
+void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
+{
+    struct cli_feature f;
+    for (size_t i = 0; cli_feature_at(c, i, &f); i++) {
+        if (f.finalized >= f.level_max)
+            continue;
+        (void)fprintf(out, "upgrade: %s is %d. ", f.name, f.finalized);
+        if (f.blocker >= 0)
+            (void)fprintf(out, "Level %d waits for node %d to run the new release.\n", f.level_max,
+                          f.blocker);
+        else
+            (void)fprintf(
+                out,
+                "Level %d can be finalized, which rules out a rollback: kvorum feature upgrade\n",
+                f.level_max);
+    }
+}

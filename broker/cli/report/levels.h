@@ -1,0 +1,22 @@
+#ifndef CLI_LEVELS_H
+#define CLI_LEVELS_H
+
+#include "broker/cli/report/cluster.h"
+
+/* The cluster's feature levels, as the newest build among the responding nodes sees them. */
+struct cli_feature {
+    const char *name; /* borrowed from the cluster */
+    int32_t finalized;
+    int32_t level_min;
+    int32_t level_max;
+    int32_t blocker; /* a node that keeps level_max from being finalized; -1 = none */
+};
+
+/* False when there is no such feature. The first release reports none. */
+bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_feature *ret);
+/* A new array. */
+json_t *cli_features_json(const struct cli_cluster *c);
+/* One line for each feature with an unfinished upgrade. */
+void cli_features_print_pending(const struct cli_cluster *c, FILE *out);
+
+#endif
