@@ -289,8 +289,24 @@ static void warn_unclean_default(const struct node *n)
             meta_kvorum_at_least(n->image, META_KVORUM_V2) ? "" : " once the upgrade is finalized");
 }
 
+static void warn_of_unreplicated_offsets(const struct node *n)
+{
+    const struct meta_topic *t = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
+    const struct meta_voter *voters = NULL;
+    bool single = t != NULL && t->partitions_count > 0
+                      ? t->partitions[0]->replicas_count == 1
+                      : n->config.offsets_topic_replication_factor == 1;
+    if (single &&
+        (meta_image_voters(n->image, &voters) > 1 || meta_image_brokers_count(n->image) > 1))
+        kb_log_warn("node",
+                    "event=offsets_not_replicated key=offsets.topic.replication.factor why=\"with "
+                    "one replica, losing any broker stops the consumer groups it coordinates; "
+                    "raise the factor before " NODE_OFFSETS_TOPIC " is created\"");
+}
+
 void node_tell_differences(const struct node *n)
 {
+    warn_of_unreplicated_offsets(n);
     if (n->discovery == NULL)
         tell_voters(n);
     else if (!n->config.observer)
