@@ -63,6 +63,10 @@ static void submit(struct node_request *rq, int handled, struct meta_result *res
         return;
     }
     struct admin_op *op = kb_new(struct admin_op);
+    if (result->limit == META_LIMIT_PARTITIONS)
+        node_limit_hit(rq->node, NODE_LIMIT_PARTITIONS, META_PARTITIONS_MAX, NULL);
+    if (result->limit == META_LIMIT_BROKER_REPLICAS)
+        node_limit_hit(rq->node, NODE_LIMIT_BROKER_REPLICAS, META_BROKER_REPLICAS_MAX, NULL);
     op->rq = rq;
     op->write = write;
     op->resp = resp;
@@ -130,6 +134,9 @@ void api_create_topics(struct node_request *rq)
     if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
         return;
     int r = meta_controller_create_topics(c, req, &rq->arena, &result, resp);
+    if (r == 0 && rq->client_host[0] == '\0' &&
+        resp->topics_count == 1) /* a broker's own request */
+        api_auto_create_decided(rq->node, &resp->topics[0]);
     submit(rq, r, &result, write_create_topics, resp);
 }
 

@@ -3,6 +3,7 @@
 enum {
     CREATIONS_MAX = 64,
     CREATION_FORGET_MS = 100,
+    REFUSAL_LOG_MS = 10000,
     PROOF_WAIT_MS = 50,    /* a leader's sign of life */
     CREATE_WAIT_MS = 1000, /* a topic made on demand is waited for this long */
     CREATE_AGAIN_MS = 50,  /* its creation may have been refused: ask again */
@@ -80,6 +81,7 @@ struct creation {
 };
 struct api_creations {
     struct creation items[CREATIONS_MAX];
+    struct kb_log_rate refusal_rate;
 };
 
 static bool creation_begin(struct node *n, const char *topic)
@@ -188,6 +190,35 @@ void api_auto_create(struct node *n, const char *topic)
             created(c, true);
     }
     (void)kb_block_unref(frame);
+}
+
+static const char *key_behind(const char *topic, int16_t error)
+{
+    bool offsets = strcmp(topic, NODE_OFFSETS_TOPIC) == 0;
+    if (error != KW_INVALID_REPLICATION_FACTOR)
+        return "none";
+    return offsets ? "offsets.topic.replication.factor" : "default.replication.factor";
+}
+
+void api_auto_create_decided(struct node *n, const struct kw_create_topics_response_topic *result)
+{
+    char topic[META_TOPIC_NAME_MAX + 1];
+    uint64_t suppressed = 0;
+    if (result->error_code == KW_NONE || result->error_code == KW_TOPIC_ALREADY_EXISTS ||
+        !api_topic_name(result->name, topic))
+        return;
+    if (n->creations == NULL)
+        n->creations = kb_new(struct api_creations);
+    if (!kb_log_rate_allow(&n->creations->refusal_rate, node_now(n), REFUSAL_LOG_MS, &suppressed))
+        return;
+    char *why = kb_strndup(result->error_message.data, (size_t)result->error_message.size);
+    for (char *quote = strchr(why, '"'); quote != NULL; quote = strchr(quote, '"'))
+        *quote = '\'';
+    kb_log_warn("controller",
+                "event=auto_create_refused topic=%s error=%s key=%s why=\"%s\" similar=%llu", topic,
+                kw_error_name((enum kw_error)result->error_code),
+                key_behind(topic, result->error_code), why, (unsigned long long)suppressed);
+    (void)kb_free(why);
 }
 
 /* ---- answers that name leaders

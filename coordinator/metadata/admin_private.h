@@ -12,7 +12,14 @@
 struct meta_verdict {
     int16_t error;
     struct kw_str message; /* null when error is KW_NONE */
+    enum meta_limit limit;
 };
+/* If v is a refusal, this limit caused it. */
+static inline struct meta_verdict meta_at_limit(enum meta_limit limit, struct meta_verdict v)
+{
+    v.limit = v.error != KW_NONE ? limit : META_LIMIT_NONE;
+    return v;
+}
 static inline struct meta_verdict meta_fine(void)
 {
     return (struct meta_verdict){.error = KW_NONE, .message = {NULL, 0}};

@@ -207,9 +207,10 @@ static struct meta_verdict place_chosen(struct creation *cr)
     const struct kw_create_topics_request_topic *req = cr->req;
     if (req->num_partitions < -1 || req->num_partitions == 0 ||
         req->num_partitions > META_PARTITIONS_MAX)
-        return meta_refuse(cr->arena, KW_INVALID_PARTITIONS,
-                           "\"%s\" cannot have %d partitions: 1 to %d are possible", cr->name,
-                           req->num_partitions, META_PARTITIONS_MAX);
+        return meta_at_limit(req->num_partitions > 0 ? META_LIMIT_PARTITIONS : META_LIMIT_NONE,
+                             meta_refuse(cr->arena, KW_INVALID_PARTITIONS,
+                                         "\"%s\" cannot have %d partitions: 1 to %d are possible",
+                                         cr->name, req->num_partitions, META_PARTITIONS_MAX));
     if (req->replication_factor < -1 || req->replication_factor == 0 ||
         req->replication_factor > META_REPLICAS_MAX)
         return meta_refuse(cr->arena, KW_INVALID_REPLICATION_FACTOR,
@@ -338,12 +339,14 @@ static struct meta_verdict prepare(struct creation *cr, size_t partitions_before
     if (v.error == KW_NONE)
         v = cr->req->assignments_count > 0 ? place_given(cr) : place_chosen(cr);
     if (v.error == KW_NONE && partitions_before + cr->partitions > META_REQUEST_PARTITIONS_MAX)
-        v = meta_refuse(cr->arena, KW_POLICY_VIOLATION,
-                        "one request can create %d partitions; send several",
-                        META_REQUEST_PARTITIONS_MAX);
+        v = meta_at_limit(META_LIMIT_PARTITIONS,
+                          meta_refuse(cr->arena, KW_POLICY_VIOLATION,
+                                      "one request can create %d partitions; send several",
+                                      META_REQUEST_PARTITIONS_MAX));
     if (v.error == KW_NONE)
-        v = meta_place_admit(cr->placer, cr->arena, cr->replicas, cr->partitions, cr->rf,
-                             META_REPLICAS_MAX);
+        v = meta_at_limit(META_LIMIT_BROKER_REPLICAS,
+                          meta_place_admit(cr->placer, cr->arena, cr->replicas, cr->partitions,
+                                           cr->rf, META_REPLICAS_MAX));
     return v;
 }
 
@@ -351,6 +354,8 @@ static size_t create_one(struct creation *cr, size_t partitions_before, bool val
                          struct meta_result *result, struct kw_create_topics_response_topic *ret)
 {
     struct meta_verdict v = prepare(cr, partitions_before);
+    if (v.limit != META_LIMIT_NONE)
+        result->limit = v.limit;
     if (v.error == KW_NONE && !validate_only) {
         struct kb_uuid id = new_topic_id(cr->c);
         size_t before = result->records.count;
@@ -376,9 +381,10 @@ static size_t create_one(struct creation *cr, size_t partitions_before, bool val
 static struct meta_verdict check_request(struct creation *cr, enum meta_mention mention, size_t at)
 {
     if (at >= META_REQUEST_PARTITIONS_MAX)
-        return meta_refuse(cr->arena, KW_POLICY_VIOLATION,
-                           "one request can create %d topics; send several",
-                           META_REQUEST_PARTITIONS_MAX);
+        return meta_at_limit(META_LIMIT_PARTITIONS,
+                             meta_refuse(cr->arena, KW_POLICY_VIOLATION,
+                                         "one request can create %d topics; send several",
+                                         META_REQUEST_PARTITIONS_MAX));
     if (mention != META_MENTION_ONCE)
         return meta_refuse(cr->arena, KW_INVALID_REQUEST, "the request names this topic twice");
     return meta_fine();

@@ -174,8 +174,9 @@ static struct meta_verdict check_growth(struct growth *g)
                            "topic \"%s\" has %zu partitions already; the number can only grow",
                            t->name, t->partitions_count);
     if (g->req->count > META_PARTITIONS_MAX)
-        return meta_refuse(g->arena, KW_INVALID_PARTITIONS, "a topic has at most %d partitions",
-                           META_PARTITIONS_MAX);
+        return meta_at_limit(META_LIMIT_PARTITIONS,
+                             meta_refuse(g->arena, KW_INVALID_PARTITIONS,
+                                         "a topic has at most %d partitions", META_PARTITIONS_MAX));
     g->more = (size_t)g->req->count - t->partitions_count;
     g->rf = t->partitions[0]->replicas_count;
     if (g->req->assignments_count >= 0 && (size_t)g->req->assignments_count != g->more)
@@ -208,9 +209,10 @@ static struct meta_verdict grow_one(struct growth *g, size_t made_before)
     if (v.error != KW_NONE)
         return v;
     if (made_before + g->more > META_REQUEST_PARTITIONS_MAX)
-        return meta_refuse(g->arena, KW_POLICY_VIOLATION,
-                           "one request can create %d partitions; send several",
-                           META_REQUEST_PARTITIONS_MAX);
+        return meta_at_limit(META_LIMIT_PARTITIONS,
+                             meta_refuse(g->arena, KW_POLICY_VIOLATION,
+                                         "one request can create %d partitions; send several",
+                                         META_REQUEST_PARTITIONS_MAX));
     g->replicas = kb_arena_new_array(g->arena, int32_t, g->more * g->rf);
     if (g->replicas == NULL)
         return meta_refuse(g->arena, KW_POLICY_VIOLATION, "the request is too large");
@@ -237,8 +239,12 @@ static size_t create_partitions_of(struct growth *g, enum meta_mention mention, 
     else
         v = grow_one(g, made_before);
     if (v.error == KW_NONE)
-        v = meta_place_admit(g->placer, g->arena, g->replicas, g->more, g->rf, g->rf);
+        v = meta_at_limit(
+            META_LIMIT_BROKER_REPLICAS,
+            meta_place_admit(g->placer, g->arena, g->replicas, g->more, g->rf, g->rf));
     ret->name = g->req->name;
+    if (v.limit != META_LIMIT_NONE)
+        result->limit = v.limit;
     if (v.error == KW_NONE && !validate_only) {
         size_t before = result->records.count;
         int32_t epoch = meta_first_leader_epoch(g->c->image, g->topic->name);
