@@ -78,6 +78,9 @@ static void answer_forwarder(struct node_request *rq, struct kb_chain *frame, bo
 void node_request_free(struct node_request *rq)
 {
     node_yields_forget(rq);
+    if (rq->arena.failed && !rq->node->freeing)
+        node_limit_hit(rq->node, NODE_LIMIT_SINGLE_REQUEST_MEMORY, rq->arena.limit_bytes,
+                       rq->client_host);
     answer_forwarder(rq, NULL, false);
     if (rq->client != NULL)
         rq->client->request = NULL;
@@ -389,6 +392,7 @@ static void forward_start(struct node_request *rq)
     struct node *n = rq->node;
     struct node_client_table *t = n->clients;
     if (t->forwards_count >= FORWARDS_MAX) {
+        node_limit_hit(n, NODE_LIMIT_ADMIN_REQUESTS, FORWARDS_MAX, rq->client_host);
         node_request_reject(rq, "too many requests wait for the controller");
         return;
     }
@@ -446,6 +450,7 @@ void node_request_dispatch(struct node_request *rq)
         return;
     }
     if (api->forward && rq->body.size > NODE_COMMAND_BYTES_MAX) {
+        node_limit_hit(n, NODE_LIMIT_ADMIN_REQUEST_SIZE, NODE_COMMAND_BYTES_MAX, rq->client_host);
         node_request_reject(rq, "too large for a request to the controller");
         return;
     }
@@ -536,17 +541,35 @@ static void client_free(struct node_client *c)
     (void)kb_free(c);
 }
 
+static void report_bad_frame(const struct node_client *c, const struct kb_conn *conn)
+{
+    struct node *n = c->node;
+    uint32_t size = 0;
+    (void)kb_conn_partial_frame(conn, &size);
+    const char *protocol = kb_foreign_protocol(size);
+    n->counters.requests_rejected++;
+    if (protocol != NULL) {
+        kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
+                         "event=bad_frame host=%s listener=%s why=\"the client speaks %s, but this "
+                         "port expects a Kafka client with security.protocol=PLAINTEXT\"",
+                         c->host, c->listener->config->name, protocol);
+        return;
+    }
+    kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
+                     "event=bad_frame host=%s why=\"size out of bounds\" size=%d", c->host,
+                     (int32_t)size);
+    if (size <= n->config.request_bytes_max)
+        node_limit_hit(n, NODE_LIMIT_SINGLE_REQUEST_MEMORY, n->client_budget.limit_bytes, c->host);
+    else if (size <= INT32_MAX)
+        node_limit_hit(n, NODE_LIMIT_REQUEST_SIZE, n->config.request_bytes_max, c->host);
+}
+
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
 {
     struct node_client *c = user;
-    struct node *n = c->node;
     struct node_request *rq = c->request;
-    (void)conn;
-    if (reason == KB_CLOSE_BAD_FRAME) {
-        n->counters.requests_rejected++;
-        kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
-                         "event=bad_frame host=%s why=\"size out of bounds\"", c->host);
-    }
+    if (reason == KB_CLOSE_BAD_FRAME)
+        report_bad_frame(c, conn);
     c->conn = NULL;
     c->request = NULL;
     client_free(c);
@@ -571,6 +594,12 @@ static const struct kb_conn_handler client_handler = {
     .on_close = on_close,
 };
 
+static void on_full(void *arg, size_t conns_max)
+{
+    const struct node_listener *l = arg;
+    node_limit_hit(l->node, NODE_LIMIT_DESCRIPTORS, conns_max, NULL);
+}
+
 static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer_port, void *arg)
 {
     struct node_listener *l = arg;
@@ -579,6 +608,9 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     if (t->stopped || t->clients_count >= l->node->config.connections_max) {
         kb_log_rate_warn(&t->rate, node_now(l->node), "client",
                          "event=connection_refused host=%s open=%zu", peer_host, t->clients_count);
+        if (!t->stopped)
+            node_limit_hit(l->node, NODE_LIMIT_CONNECTIONS, l->node->config.connections_max,
+                           peer_host);
         kb_conn_close(conn);
         return;
     }
@@ -628,6 +660,7 @@ int node_clients_start(struct node *n, char **ret_reason)
             .send_high_bytes = SEND_HIGH_BYTES,
             .budget = &n->client_budget,
             .answers = &n->answer_budget,
+            .on_full = on_full,
         };
         if (config->controller)
             continue;
