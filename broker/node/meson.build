@@ -4,6 +4,7 @@ node_lib = static_library('node', files(
     'base/events.c',
     'base/limits.c',
     'base/load.c',
+    'base/storage.c',
     'controller/controller.c',
     'controller/voters.c',
     'coord/groups.c',

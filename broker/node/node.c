@@ -1,4 +1,5 @@
 /* The life of a node: start, clock, stop; and which module a peer message belongs to. */
+#include "broker/node/base/storage.h"
 #include "broker/node/node_internal.h"
 #include "broker/node/peer/discovery.h"
 
@@ -104,6 +105,7 @@ struct node *node_free(struct node *n)
     (void)kb_free(n->creations);
     node_retention_free(n);
     node_scrub_free(n);
+    node_storage_free(n);
     node_groups_free(n);
     node_fetcher_free(n);
     node_partitions_free(n);

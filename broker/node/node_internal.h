@@ -191,6 +191,8 @@ void node_lifecycle_link(
     struct node *n, struct node_peer *peer); /* a control link opened or closed, leader changed */
 void node_lifecycle_tick(struct node *n, uint64_t now_ms);
 void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struct node *));
+/* Unlike disk_full, which heartbeats update, this is also right before the registration. */
+bool node_lifecycle_disk_is_full(const struct node *n);
 void node_lifecycle_disk_failed(struct node *n, int error);
 /* A block of producer ids; fn(first, count) or count 0 on failure. */
 typedef void node_producer_ids_fn(void *arg, int64_t first, int32_t count);
@@ -487,6 +489,7 @@ struct node {
     struct node_validator *validator;
     struct node_retention *retention;
     struct node_scrub *scrub;
+    struct node_storage *storage;
     struct node_watch *watch;
     struct node_counters counters;
     struct node_limit_hits limits[NODE_LIMIT_COUNT_];

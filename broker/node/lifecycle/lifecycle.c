@@ -344,6 +344,11 @@ static bool disk_is_full(const struct node *n)
     return false;
 }
 
+bool node_lifecycle_disk_is_full(const struct node *n)
+{
+    return n->disk_full || disk_is_full(n);
+}
+
 /* Space that comes and goes in small pieces is none: FULL_CLEAR_MS without a refusal. */
 static void note_full(struct node *n, bool full, uint64_t stall_ms)
 {

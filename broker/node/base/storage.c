@@ -1,0 +1,138 @@
+#include "broker/node/base/storage.h"
+
+#include "broker/node/node_internal.h"
+
+/* Belongs to the worker while it runs. */
+struct scan_job {
+    struct kb_job job;
+    struct node *node;
+    const char *root; /* the configuration's, which never changes */
+    struct log_strays removals;
+    struct log_strays found;
+    struct kb_fs_volume volume;
+};
+
+struct node_storage {
+    struct node_storage_report report;
+    struct scan_job *running;
+    uint64_t wanted; /* the highest scan number given out */
+};
+
+static void scan_start(struct node *n);
+
+static struct node_storage *storage_of(struct node *n)
+{
+    if (n->storage == NULL)
+        n->storage = kb_new(struct node_storage);
+    return n->storage;
+}
+
+static struct scan_job *scan_free(struct scan_job *j)
+{
+    if (j == NULL)
+        return NULL;
+    log_strays_release(&j->removals);
+    log_strays_release(&j->found);
+    (void)kb_free(j->volume.path);
+    return kb_free(j);
+}
+
+static int scan_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct scan_job *j = (struct scan_job *)job;
+    for (size_t i = 0; i < j->removals.count; i++) {
+        struct log_stray *s = &j->removals.items[i];
+        s->error = log_stray_remove(fs, j->root, s->name);
+        if (s->error == 0)
+            kb_log_info("dir", "event=stray_removed log=%s", s->name);
+        else
+            kb_log_warn("dir", "event=stray_not_removed log=%s error=%s", s->name,
+                        kb_err_name(s->error));
+    }
+    int r = log_strays_list(fs, j->root, &j->found);
+    return r < 0 ? r : kb_fs_volume(fs, j->root, &j->volume);
+}
+
+/* Marks that were set during the scan carry over, as do errors that a request has yet to read. */
+static void publish(struct node_storage_report *report, struct scan_job *j)
+{
+    for (size_t i = 0; i < j->found.count; i++) {
+        struct log_stray *s = &j->found.items[i];
+        const struct log_stray *before = log_strays_find(&report->strays, s->name);
+        const struct log_stray *tried = log_strays_find(&j->removals, s->name);
+        if (before == NULL)
+            continue;
+        s->remove = before->remove;
+        s->error = tried != NULL ? tried->error : before->error;
+    }
+    log_strays_release(&report->strays);
+    (void)kb_free(report->volume.path);
+    report->strays = j->found;
+    report->volume = j->volume;
+    j->found = (struct log_strays){0};
+    j->volume.path = NULL;
+}
+
+static void scan_done(struct kb_job *job, int result)
+{
+    struct scan_job *j = (struct scan_job *)job;
+    struct node *n = j->node;
+    struct node_storage *s = n->storage;
+    s->report.scan++;
+    s->report.error = result;
+    if (result == 0)
+        publish(&s->report, j);
+    s->running = scan_free(j);
+    if (s->wanted > s->report.scan && n->state != NODE_STOPPED)
+        scan_start(n);
+    node_holds_run(n);
+}
+
+static void scan_start(struct node *n)
+{
+    struct log_strays *known = &n->storage->report.strays;
+    struct scan_job *j = kb_new(struct scan_job);
+    j->job.run = scan_run;
+    j->job.done = scan_done;
+    j->node = n;
+    j->root = n->config.log_dir;
+    for (size_t i = 0; i < known->count; i++) {
+        if (known->items[i].remove)
+            (void)log_strays_add(&j->removals, known->items[i].name);
+        known->items[i].remove = false;
+    }
+    n->storage->running = j;
+    kb_env_job(n->env, &j->job);
+}
+
+const struct node_storage_report *node_storage_report(struct node *n)
+{
+    return &storage_of(n)->report;
+}
+
+uint64_t node_storage_scan(struct node *n)
+{
+    struct node_storage *s = storage_of(n);
+    s->wanted = s->report.scan + (s->running != NULL ? 2 : 1);
+    if (s->running == NULL)
+        scan_start(n);
+    return s->wanted;
+}
+
+void node_storage_mark_for_removal(struct node *n, const char *name)
+{
+    struct log_stray *stray = log_strays_find(&storage_of(n)->report.strays, name);
+    if (stray != NULL)
+        stray->remove = true;
+}
+
+void node_storage_free(struct node *n)
+{
+    struct node_storage *s = n->storage;
+    if (s == NULL)
+        return;
+    (void)scan_free(s->running);
+    log_strays_release(&s->report.strays);
+    (void)kb_free(s->report.volume.path);
+    n->storage = kb_free(s);
+}

@@ -1,0 +1,27 @@
+#ifndef NODE_STORAGE_H
+#define NODE_STORAGE_H
+
+#include "replication/log/dir/stray.h"
+
+/* What operators ask about the data directory: the size of its volume and its stray logs. A
+ * background job scans it on demand. One scan runs at a time, and all requests that arrive
+ * meanwhile share the next one. Delayed operations (node_holds_run) are woken after each. */
+struct node;
+
+struct node_storage_report {
+    uint64_t scan;              /* number of the last finished scan; 0: none yet */
+    int error;                  /* of that scan; the rest is then from an earlier one */
+    struct kb_fs_volume volume; /* its path is NULL until a scan has succeeded */
+    struct log_strays strays;
+};
+
+/* Borrowed until the current event ends. */
+const struct node_storage_report *node_storage_report(struct node *n);
+/* Ask for a scan that starts no earlier than now. Returns its number. */
+uint64_t node_storage_scan(struct node *n);
+/* The next scan first removes this stray log. A name that is not in the report is ignored. */
+void node_storage_mark_for_removal(struct node *n, const char *name);
+/* Only when the environment delivers no more events. */
+void node_storage_free(struct node *n);
+
+#endif
