@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """House rules that a compiler does not check. Each rule is one test; prints what breaks it and a line of counts.
 
-    lint.py BUILD [--tidy]
+    lint.py BUILD [RULE...]
 
---tidy adds the clang analyzer, on what has changed since LINT_BASE; not given: since the branch left main, on main itself in the
-last commit."""
+Without a RULE, all rules but "tidy" run. "tidy" runs clang-tidy on every C file added after the first release, and on up to 40 older
+files that changed since LINT_BASE (default: since the branch left main; on main, in the last commit)."""
 import json
 import os
 import re
@@ -13,8 +13,11 @@ import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
+import new_code
+import sublayers
+
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "replication/log", "replication/replica",
-         "coordinator/raft", "coordinator/metadata", "coordinator/groups", "broker/node", "broker/api",
+         "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups", "broker/node", "broker/api",
          "broker/server", "broker/cli"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")
@@ -186,20 +189,21 @@ def tidy_base():
 
 
 def tidy(build):
-    """The clang analyzer has nothing to say about the files that have changed."""
+    """The clang analyzer has nothing to say about new and changed files."""
     base = tidy_base()
     if base is None:
         print("tidy: no older commit to compare with, nothing has changed")
         return
     changed = set(subprocess.run(["git", "diff", "--name-only", base], capture_output=True, text=True,
                                  check=True).stdout.split("\n"))
-    changed |= set(subprocess.run(["git", "ls-files", "-o", "--exclude-standard"], capture_output=True, text=True,
-                                  check=True).stdout.split("\n"))
+    new = [f for f in new_code.new_files() if f.endswith(".c")]
+    changed -= set(new)
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
         known = {os.path.relpath(os.path.join(c["directory"], c["file"])) for c in json.load(f)}
     # What runs in a broker first.
     chosen = sorted((f for f in changed & known if os.path.exists(f)), key=lambda f: (f.startswith("tests/"), f))
-    print("tidy: %d files changed since %s%s" % (len(chosen), base[:12], "" if len(chosen) <= TIDY_FILES_MAX else
+    print("tidy: %d new files" % len(new))
+    print("tidy: %d older files changed since %s%s" % (len(chosen), base[:12], "" if len(chosen) <= TIDY_FILES_MAX else
                                                  "; not looked at: " + " ".join(chosen[TIDY_FILES_MAX:])))
 
     def check(path):
@@ -211,7 +215,7 @@ def tidy(build):
         return found or ([] if r.returncode == 0 else ["%s: %s" % (path, (r.stderr or r.stdout).strip()[-200:])])
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for found in pool.map(check, chosen[:TIDY_FILES_MAX]):
+        for found in pool.map(check, new + chosen[:TIDY_FILES_MAX]):
             yield from found
 
 
@@ -227,17 +231,19 @@ def unfinished():
 
 
 def main():
-    words = [w for w in sys.argv[1:] if w != "--tidy"]
-    build = words[0] if words else "build"
+    build = sys.argv[1] if len(sys.argv) > 1 else "build"
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
-             ("unfinished", unfinished())]
-    if "--tidy" in sys.argv:
-        rules.append(("tidy", tidy(build)))
+             ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".h"))),
+             ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
+             ("shellcheck", new_code.shellcheck())]
+    if len(sys.argv) > 2:
+        known = dict(rules, tidy=tidy(build))
+        rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]
     passed = failed = 0
     for name, findings in rules:
         findings = list(findings)
-        for f in findings[:40]:
+        for f in findings[:200]:
             print("%s: %s" % (name, f))
         print("%s: %s" % (name, "ok" if not findings else "%d findings" % len(findings)))
         passed, failed = (passed + 1, failed) if not findings else (passed, failed + 1)

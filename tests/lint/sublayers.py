@@ -1,0 +1,74 @@
+"""Sub-folders of a module call and include in one direction, and private headers stay in their folder."""
+import json
+import os
+import re
+import subprocess
+
+# Lowest layer first. "." stands for the files directly in the module's folder.
+ORDER = {
+    "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "."],
+    "broker/server": ["base", "config", "disk", "net", "."],
+    "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
+    "replication/log": ["format", "dir", ".", "compact"],
+}
+PRIVATE = re.compile(r"(^|[/_])(private|internal)\.h$")
+INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
+
+
+def layer_of(path):
+    """(module, folder), or None outside the layered modules."""
+    for module in ORDER:
+        if path.startswith(module + "/"):
+            return module, os.path.relpath(os.path.dirname(path), module)
+    return None
+
+
+def points_up(source, target):
+    a, b = layer_of(source), layer_of(target)
+    if a is None or b is None or a[0] != b[0]:
+        return False
+    order = ORDER[a[0]]
+    return a[1] in order and b[1] in order and order.index(b[1]) > order.index(a[1])
+
+
+def check_includes(paths):
+    for path in paths:
+        layer = layer_of(path)
+        if layer is not None and layer[1] not in ORDER[layer[0]]:
+            yield f"{path}: add its folder to ORDER in tests/lint/sublayers.py"
+        if path.startswith("tests/"):
+            continue
+        with open(path, encoding="utf-8") as f:
+            headers = INCLUDE.findall(f.read())
+        for header in headers:
+            if points_up(path, header):
+                yield f"{path} includes {header}, which is in a higher layer"
+            if not PRIVATE.search(header):
+                continue
+            if os.path.dirname(header) != os.path.dirname(path):
+                yield f"{path} includes {header}, which is private to its folder"
+            elif layer is not None and path.endswith(".h") and not PRIVATE.search(path):
+                yield f"{path} is public and exposes {header}"
+
+
+def check_calls(build):
+    """Reads the object files, so that a prototype in the wrong header hides nothing."""
+    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
+        commands = json.load(f)
+    defined, used = {}, []
+    for command in commands:
+        source = os.path.relpath(os.path.join(command["directory"], command["file"]))
+        if layer_of(source) is None or command["output"].startswith("tests/"):
+            continue
+        table = subprocess.check_output(["nm", "-gP", command["output"]], cwd=command["directory"], text=True)
+        for line in table.splitlines():
+            symbol, kind = line.split()[:2]
+            if kind == "U":
+                used.append((source, symbol))
+            else:
+                defined[symbol] = source
+    for module in ORDER.keys() - {layer_of(source)[0] for source in defined.values()}:
+        yield f"{module}: no object file found in {build}"
+    for source, symbol in used:
+        if symbol in defined and points_up(source, defined[symbol]):
+            yield f"{source} uses {symbol} of {defined[symbol]}, which is in a higher layer"
