@@ -107,6 +107,8 @@ static Kvorum__StatusPeer *make_peer(struct status_build *b, struct node_peer *p
     SET(w, control_open, link_open(p, NODE_CONTROL));
     SET(w, data_open, link_open(p, NODE_DATA));
     SET(w, dead, p->dead);
+    if (p->refusal_ms != 0 && age(b, p->refusal_ms) < b->n->config.times.broker_session)
+        w->refusal = p->refusal;
     if (p->heard_ms != 0)
         SET(w, heard_age_ms, age(b, p->heard_ms));
     if (known != NULL && known->last_ack_ms != 0) {

@@ -6,7 +6,9 @@
 
 static const char *absence_text(const struct cli_node *n)
 {
-    return n->foreign ? "not in this cluster" : cli_result_text(n->result);
+    if (n->foreign)
+        return "not in this cluster";
+    return n->refusal != NULL ? "handshake failed" : cli_result_text(n->result);
 }
 
 static json_t *limits_json(const Kvorum__StatusResponse *s)

@@ -250,6 +250,10 @@ static void merge_peers(struct cli_cluster *c)
                 continue;
             if (n->host == NULL && p->host != NULL)
                 set_address(n, p->host, (uint16_t)p->port);
+            if (p->refusal != NULL) {
+                n->refusal = p->refusal;
+                n->refusal_by = s->node_id;
+            }
             if (p->has_heard_age_ms &&
                 (n->seen_age_ms < 0 || (int64_t)p->heard_age_ms < n->seen_age_ms))
                 n->seen_age_ms = (int64_t)p->heard_age_ms;

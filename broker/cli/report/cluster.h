@@ -21,6 +21,8 @@ struct cli_node {
     bool registered;     /* in the best view */
     bool foreign;        /* the node with this id responded, but from another cluster */
     int64_t seen_age_ms; /* -1 = nobody heard from it */
+    const char *refusal; /* why the handshake of node refusal_by with it fails, or NULL */
+    int32_t refusal_by;
     size_t leaders;
     size_t in_isr;
     size_t assigned;

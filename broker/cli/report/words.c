@@ -140,12 +140,15 @@ static void voteless(const struct cli_cluster *c, const char *before, struct kb_
 void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
 {
     size_t needed = c->voters / 2 + 1;
+    size_t with_space = 0;
     bool *up = kb_new_array(bool, c->nodes_count);
     bool *down = kb_new_array(bool, c->nodes_count);
     for (size_t i = 0; i < c->nodes_count; i++) {
         up[i] = cli_node_votes(&c->nodes[i]);
         /* With a conflict, a missing node may be running under another identity. */
-        down[i] = c->nodes[i].voter && c->nodes[i].status == NULL && c->conflicts == 0;
+        down[i] = c->nodes[i].voter && c->nodes[i].status == NULL && c->conflicts == 0 &&
+                  c->nodes[i].refusal == NULL;
+        with_space += up[i] && !c->nodes[i].status->disk_full;
     }
     if (c->best->cluster_id == NULL) {
         kb_buf_append_str(ret, "metadata changes are stopped: the cluster is not founded yet. "
@@ -155,6 +158,9 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
             (void)list_nodes(c, down, "and", ret);
             kb_buf_append_str(ret, ".");
         }
+    } else if (c->voters_up >= needed && with_space < needed) {
+        kb_buf_append_str(ret, "metadata changes are stopped: no controller can be elected until a "
+                               "majority of the voters has disk space.");
     } else if (c->voters_up >= needed) {
         kb_buf_printf(ret,
                       "metadata changes are stopped: no controller is elected, though %zu of %zu "
@@ -305,8 +311,13 @@ json_t *cli_words_problems(const struct cli_cluster *c)
     struct kb_buf text = {0};
     cli_identity_problems(c, list);
     for (size_t i = 0; i < c->nodes_count; i++) {
-        if (c->nodes[i].status != NULL)
-            cli_node_problems(c->nodes[i].status, list);
+        const struct cli_node *n = &c->nodes[i];
+        if (n->status != NULL)
+            cli_node_problems(n->status, list);
+        if (n->refusal != NULL && !n->foreign && c->verdict != CLI_HEALTHY)
+            kb_buf_printf(&text, "the handshake of node %d with node %d fails: %s.", n->refusal_by,
+                          n->id, n->refusal);
+        cli_sentence_add(list, &text);
     }
     if (!c->changes)
         cli_words_no_quorum(c, &text);

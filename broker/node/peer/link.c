@@ -1,4 +1,6 @@
 /* Links between brokers: dialling, hellos, requests and answers, and the evidence of rule 7.2. */
+#include <stdio.h>
+
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/hello.h"
@@ -325,10 +327,13 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     const char *why = node_hello_refusal(l->node, h, text);
     if (why == NULL && h->node_id != l->peer_id)
         why = "another node id answers at this address";
+    p->refusal_ms = 0;
     if (h->refusal != NULL || why != NULL) {
+        (void)snprintf(p->refusal, sizeof(p->refusal), "%.250s",
+                       h->refusal != NULL ? h->refusal : why);
+        p->refusal_ms = node_now(l->node);
         kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
-                         "event=hello_failed peer=%d why=\"%.250s\"", l->peer_id,
-                         h->refusal != NULL ? h->refusal : why);
+                         "event=hello_failed peer=%d why=\"%s\"", l->peer_id, p->refusal);
         link_close(l);
         return;
     }

@@ -82,6 +82,8 @@ struct node_peer {
     struct meta_supported supported; /* by its last hello; valid if incarnation is not 0 */
     bool wants_vote;                 /* configured as a voter, by its hello */
     uint64_t directory_since_ms;     /* it is the one that speaks */
+    char refusal[256];               /* why our last hello failed, for status */
+    uint64_t refusal_ms;             /* when; 0: it did not fail */
     struct kb_timer *grace;
     void *fetcher;         /* fetcher.c: what we follow there */
     uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */
