@@ -1,3 +1,4 @@
+#include "broker/api/initial_topics.h"
 #include "broker/api/internal.h"
 
 enum {
@@ -141,8 +142,9 @@ static void on_created_there(void *arg, const Kvorum__PeerMessage *answer, struc
                      answer->forward_response->error != KW_NONE);
 }
 
-static struct kb_block *creation_frame(const char *topic)
+static struct kb_block *creation_frame(const struct api_topic_spec *spec)
 {
+    struct kw_create_topics_request_config policy = {.name = KW_STR("cleanup.policy")};
     struct kw_create_topics_request req;
     struct kw_create_topics_request_topic item;
     struct kw_request_header header = {
@@ -151,9 +153,14 @@ static struct kb_block *creation_frame(const char *topic)
     struct kw_writer w;
     kw_create_topics_request_init(&req);
     kw_create_topics_request_topic_init(&item);
-    item.name = kw_str_of(topic);
-    item.num_partitions = -1;
-    item.replication_factor = -1;
+    item.name = kw_str_of(spec->name);
+    item.num_partitions = spec->partitions;
+    item.replication_factor = spec->replicas;
+    if (spec->cleanup_policy != NULL) {
+        policy.value = kw_str_of(spec->cleanup_policy);
+        item.configs = &policy;
+        item.configs_count = 1;
+    }
     req.topics = &item;
     req.topics_count = 1;
     req.timeout_ms = 30000;
@@ -170,10 +177,16 @@ static struct kb_block *creation_frame(const char *topic)
 
 void api_auto_create(struct node *n, const char *topic)
 {
+    api_create_topic(n, &(struct api_topic_spec){.name = topic, .partitions = -1, .replicas = -1});
+}
+
+void api_create_topic(struct node *n, const struct api_topic_spec *spec)
+{
+    const char *topic = spec->name;
     if (strlen(topic) > META_TOPIC_NAME_MAX || !creation_begin(n, topic))
         return;
     struct creation_call *c = kb_new(struct creation_call);
-    struct kb_block *frame = creation_frame(topic);
+    struct kb_block *frame = creation_frame(spec);
     c->node = n;
     memcpy(c->name, topic, strlen(topic) + 1);
     if (node_quorum_is_leader(n)) {

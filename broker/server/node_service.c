@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "broker/api/initial_topics.h"
 #include "broker/node/node.h"
 #include "broker/server/server.h"
 #include "coordinator/metadata/topic_config.h"
@@ -184,6 +185,11 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
 
 /* ---- the service ---- */
 
+struct broker {
+    struct node *node;
+    struct api_initial_topics *topics;
+};
+
 static void *service_open(struct kb_env *env, const struct srv_config *config, void *arg)
 {
     const struct srv_node_apis *apis = arg;
@@ -194,24 +200,37 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
         n.apis = apis->apis;
         n.apis_count = apis->count;
     }
-    struct node *node = node_new(env, &n);
+    struct broker *b = kb_new(struct broker);
+    b->node = node_new(env, &n);
     node_config_release(&n);
-    return node;
+    b->topics = api_initial_topics_new(env, b->node);
+    for (size_t i = 0; i < config->topics_count; i++) {
+        const struct srv_topic_setting *t = &config->topics[i];
+        const struct api_topic_spec spec = {t->name, t->partitions, (int16_t)t->replicas,
+                                            t->cleanup_policy};
+        api_initial_topics_add(b->topics, &spec);
+    }
+    return b;
 }
 
 static void service_start(void *service, srv_started_fn *started, void *arg)
 {
-    node_start(service, started, arg);
+    struct broker *b = service;
+    node_start(b->node, started, arg);
 }
 
 static void service_stop(void *service, uint64_t timeout_ms, srv_stopped_fn *stopped, void *arg)
 {
-    node_stop(service, timeout_ms, stopped, arg);
+    struct broker *b = service;
+    node_stop(b->node, timeout_ms, stopped, arg);
 }
 
 static void service_close(void *service)
 {
-    (void)node_free(service);
+    struct broker *b = service;
+    (void)api_initial_topics_free(b->topics);
+    (void)node_free(b->node);
+    (void)kb_free(b);
 }
 
 const struct srv_service srv_node_service = {

@@ -131,8 +131,6 @@ void srv_config_explain_source(const struct srv_config *c, const char *key, stru
 /* Set a key by name: known ones by precedence, ignored and unknown ones are noted. */
 void srv_config_set(struct srv_config *c, const char *key, const char *value,
                     enum srv_config_source source, const char *where);
-/* The value of a variable, borrowed from environment, or NULL. */
-const char *srv_config_variable(char *const *environment, const char *name);
 /* The environment variable's key in a new string, or NULL when it names none (KAFKA_OPTS, …). */
 char *srv_config_env_key(const char *variable);
 

@@ -103,6 +103,12 @@ const char *srv_config_variable(char *const *environment, const char *name)
     return NULL;
 }
 
+bool srv_config_in_container(char *const *environment)
+{
+    const char *container = srv_config_variable(environment, "KVORUM_CONTAINER");
+    return container != NULL && strcmp(container, "1") == 0;
+}
+
 /* An empty variable is usually an unfilled template and counts as not set. The exceptions are keys
  * for which empty has a meaning, and log.dirs, where falling back would misplace the data. */
 static bool is_unset(const char *key, const char *value)
@@ -131,8 +137,7 @@ static void set_variable(struct srv_config *c, const char *variable, const char 
 
 void srv_config_load_env(struct srv_config *c, char *const *environment)
 {
-    const char *container = srv_config_variable(environment, "KVORUM_CONTAINER");
-    c->container = container != NULL && strcmp(container, "1") == 0;
+    c->container = srv_config_in_container(environment);
     for (; *environment != NULL; environment++) {
         const char *equals = strchr(*environment, '=');
         if (equals == NULL)

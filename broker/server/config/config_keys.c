@@ -128,6 +128,8 @@ static const struct srv_key keys[] = {
      "are not set, as before Kafka 4.0."},
     {"message.max.bytes", SRV_KEY_INT, "1048588", "1048588", 0, INT32_MAX, NULL,
      "Default of the topic key max.message.bytes."},
+    {"max.decompressed.message.bytes", SRV_KEY_INT, "2147483639", "2147483639", 1, 2147483639, NULL,
+     "Default of the topic key max.decompressed.message.bytes."},
     {"compression.type", SRV_KEY_STRING, "producer", "producer", 0, 0,
      "uncompressed|zstd|lz4|snappy|gzip|producer", "Default of the topic key compression.type."},
     {"compression.gzip.level", SRV_KEY_INT, "-1", "-1", -1, 9, NULL,

@@ -179,6 +179,7 @@ static const struct srv_ignored_key keys[] = {
     {"kafka.metrics.*", metrics},
     {"log.local.retention.ms", tiers},
     {"log.local.retention.bytes", tiers},
+    {"log.remote.*", tiers},
     {"remote.*", tiers},
     {"config.providers*", providers},
     {"confluent.*", confluent},

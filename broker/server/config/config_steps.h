@@ -12,6 +12,10 @@ void srv_config_error(struct srv_config *c, const char *format, ...)
 void srv_config_warn(struct srv_config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* The value of a variable, borrowed from environment, or NULL. */
+const char *srv_config_variable(char *const *environment, const char *name);
+bool srv_config_in_container(char *const *environment);
+
 /* srv_config_set for a source that version 1 did not read (see config_upgrade.c). */
 void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
                        enum srv_config_source source, const char *where);

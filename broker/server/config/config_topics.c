@@ -9,6 +9,9 @@
 #define TOPICS "kvorum.create.topics"
 #define SEPARATOR "kvorum.create.topics.separator"
 
+_Static_assert(META_PARTITIONS_MAX == 10000, "named in a message");
+_Static_assert(META_REPLICAS_MAX == 64, "named in a message");
+
 static bool parse_count(const char *text, int64_t max, int32_t *ret)
 {
     int64_t value = -1;
@@ -29,10 +32,10 @@ static const char *add_topic(struct srv_config *c, char *entry)
         return why;
     if (entry == NULL && srv_is_choice("compact|delete", name, strlen(name)))
         return "a cleanup policy with a comma needs another KAFKA_CREATE_TOPICS_SEPARATOR";
-    if (!parse_count(strsep(&entry, ":"), INT32_MAX, &t.partitions))
-        return "the partition count must be a positive number";
-    if (!parse_count(strsep(&entry, ":"), INT16_MAX, &t.replicas))
-        return "the replication factor must be from 1 to 32767";
+    if (!parse_count(strsep(&entry, ":"), META_PARTITIONS_MAX, &t.partitions))
+        return "the partition count must be from 1 to 10000";
+    if (!parse_count(strsep(&entry, ":"), META_REPLICAS_MAX, &t.replicas))
+        return "the replication factor must be from 1 to 64";
     bool has_policy = entry != NULL && *entry != '\0';
     if (has_policy &&
         !srv_is_choice("compact|delete|compact,delete|delete,compact", entry, strlen(entry)))

@@ -14,6 +14,8 @@
 
 static char *full_path(const struct srv_host *h, const char *path)
 {
+    if (path[0] != '/' && h->cwd_pid != 0)
+        return kb_asprintf("%s/proc/%d/cwd/%s", h->root, h->cwd_pid, path);
     return kb_asprintf("%s%s%s", h->root, h->root[0] != '\0' ? "/" : "", path);
 }
 

@@ -12,6 +12,7 @@
 struct srv_host {
     const char *root; /* prefix of every path: "" for this machine, a directory in tests */
     const char *name; /* the host name to advertise; NULL = ask the resolver */
+    int cwd_pid;      /* relative paths start in this process's directory; 0 = in our own */
 };
 
 /* Append the file, and a NUL that to->size does not count. Returns 0 or an errno value (EFBIG above

@@ -1,8 +1,11 @@
 # Unit tests of this room: one executable per module.
-foreach name : ['broker', 'config', 'config_container', 'config_setups',
+foreach name : ['broker', 'config', 'config_container', 'config_local', 'config_setups',
                 'env_dial', 'env_frames', 'env_lanes', 'env_memory', 'env_ranges', 'process']
   test(name, executable('test_server_' + name, 'test_' + name + '.c',
     dependencies: [srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach
 test('transport', executable('test_server_transport', 'test_transport.c',
   dependencies: [srv_dep, check_dep, dependency('libssl')]), suite: 'unit', protocol: 'exitcode')
+
+test('config_reference', executable('config_reference', 'config_reference.c', dependencies: srv_dep),
+  args: meson.project_source_root() / 'deploy/docs/configuration.md', suite: 'unit')

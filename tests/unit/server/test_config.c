@@ -6,6 +6,7 @@
 
 #include "broker/server/config/config.h"
 #include "broker/server/config/properties.h"
+#include "coordinator/metadata/topic_config.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "tests/unit/unit.h"
@@ -379,6 +380,11 @@ START_TEST(keys__table_is_sound)
     ck_assert_msg(c.errors_count == 0, "%s", c.errors_count > 0 ? c.errors[0] : "");
     for (size_t i = 0; i < n_ignored; i++)
         ck_assert_ptr_eq(srv_ignored_key_find(ignored[i].name), &ignored[i]);
+    for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
+        const char *name = meta_topic_key_info((enum meta_topic_key)i)->broker_name;
+        ck_assert_msg(name == NULL || srv_key_find(name) >= 0 || srv_ignored_key_find(name) != NULL,
+                      "%s is not a broker key", name);
+    }
     srv_config_release(&c);
 }
 END_TEST

@@ -1,0 +1,84 @@
+#include "broker/server/config/catalog.h"
+
+#include <string.h>
+
+#include "broker/server/config/config_keys.h"
+#include "coordinator/metadata/topic_config.h"
+
+static json_t *valid_values(const struct srv_key *key)
+{
+    if (key->choices != NULL)
+        return json_string(key->choices);
+    if (key->type == SRV_KEY_DOUBLE)
+        return json_string("0 to 1");
+    if ((key->type != SRV_KEY_INT && key->type != SRV_KEY_LONG) || key->min <= INT32_MIN)
+        return json_null();
+    if (key->max == (key->type == SRV_KEY_INT ? INT32_MAX : INT64_MAX))
+        return json_sprintf("at least %lld", (long long)key->min);
+    return json_sprintf("%lld to %lld", (long long)key->min, (long long)key->max);
+}
+
+static json_t *broker_entry(const struct srv_key *key)
+{
+    const char *ours = key->default_value;
+    int topic_key = meta_topic_key_find_broker(key->name);
+    if (ours == NULL && topic_key >= 0)
+        ours = meta_topic_key_info((enum meta_topic_key)topic_key)->default_value;
+    bool differs = ours != NULL && key->kafka_default != NULL &&
+                   strcmp(ours, key->kafka_default) != 0;
+    return json_pack("{s:s, s:s, s:s, s:s, s:o, s:s?, s:s?}", "kind", "broker", "name", key->name,
+                     "documentation", key->doc, "type", srv_key_type_name(key->type), "values",
+                     valid_values(key), "default", ours, "kafka_default",
+                     differs ? key->kafka_default : NULL);
+}
+
+static json_t *topic_entry(const struct meta_topic_key_info *key)
+{
+    static const char *const types[] = {
+        [META_TYPE_BOOLEAN] = "boolean", [META_TYPE_STRING] = "string", [META_TYPE_INT] = "int",
+        [META_TYPE_LONG] = "long",       [META_TYPE_DOUBLE] = "double", [META_TYPE_LIST] = "list",
+    };
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?}", "kind", "topic", "name", key->name,
+                     "documentation", key->doc, "type", types[key->type], "default",
+                     key->default_value, "broker_key", key->broker_name);
+}
+
+static json_t *refused_if(const struct srv_refused_key *key)
+{
+    switch (key->rule) {
+    case SRV_REFUSED_IF_SET:
+        return json_string("it is not empty");
+    case SRV_REFUSED_IF_ZERO:
+        return json_string("it blocks an address with a limit of 0");
+    case SRV_REFUSED_UNLESS_VALUE:
+        return json_sprintf("it is not %s", key->detail);
+    case SRV_REFUSED_WITHOUT_KEY:
+        return json_sprintf("%s is not set", key->detail);
+    case SRV_REFUSED_BY_CONTEXT:
+        break;
+    }
+    return json_string(key->detail);
+}
+
+json_t *srv_key_catalog(void)
+{
+    json_t *list = json_array();
+    size_t count = 0;
+    const struct srv_key *keys = srv_keys(&count);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, broker_entry(&keys[i]));
+    for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++)
+        (void)json_array_append_new(list, topic_entry(meta_topic_key_info((enum meta_topic_key)i)));
+    const struct srv_refused_key *refused = srv_refused_keys(&count);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list,
+                                    json_pack("{s:s, s:s, s:s+, s:o}", "kind", "refused", "name",
+                                              refused[i].name, "documentation", refused[i].remedy,
+                                              ".", "refused_if", refused_if(&refused[i])));
+    const struct srv_ignored_key *ignored = srv_ignored_keys(&count);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list,
+                                    json_pack("{s:s, s:s, s:s}", "kind", "ignored", "name",
+                                              ignored[i].name, "documentation", ignored[i].doc));
+    return list;
+}

@@ -1,0 +1,101 @@
+#include "broker/server/config/local.h"
+
+#include <dirent.h>
+#include <string.h>
+
+#include "broker/server/config/config_steps.h"
+#include "proto/base/mem.h"
+
+#define WORDS_BYTES_MAX ((size_t)8 << 20)
+
+/* The NUL-separated strings of /proc/PID/cmdline or /proc/PID/environ. */
+struct words {
+    struct kb_buf bytes;
+    char **list; /* ends with NULL */
+    int count;
+};
+
+static bool words_read(const struct srv_host *h, int64_t pid, const char *name, struct words *w)
+{
+    char *path = kb_asprintf("/proc/%lld/%s", (long long)pid, name);
+    int error = srv_host_read(h, path, WORDS_BYTES_MAX, &w->bytes);
+    (void)kb_free(path);
+    w->list = kb_new_array(char *, w->bytes.size + 1);
+    char *text = (char *)w->bytes.data;
+    for (size_t at = 0; at < w->bytes.size; at += strlen(text + at) + 1)
+        w->list[w->count++] = text + at;
+    return error == 0;
+}
+
+static void words_release(struct words *w)
+{
+    kb_buf_release(&w->bytes);
+    (void)kb_free(w->list);
+}
+
+/* False if the process is not the container's broker. Those of `kvorum demo` lack the variable. */
+static bool load_process(struct srv_config *c, struct srv_host *h, int64_t pid, char *const *own)
+{
+    struct words argv = {0};
+    struct words environment = {0};
+    bool found = words_read(h, pid, "cmdline", &argv) && argv.count >= 2 &&
+                 strcmp(basename(argv.list[0]), "kvorum") == 0 &&
+                 strcmp(argv.list[1], "server") == 0;
+    /* Only the command line of another user's process is readable. */
+    bool same_user = found && words_read(h, pid, "environ", &environment);
+    found = found && (!same_user || srv_config_in_container(environment.list));
+    if (found) {
+        h->cwd_pid = same_user ? (int)pid : 0;
+        srv_config_load(c, h, argv.count - 1, argv.list + 1, same_user ? environment.list : own);
+    }
+    words_release(&argv);
+    words_release(&environment);
+    return found;
+}
+
+/* The broker's flags, and the variables that a start script exported, are only visible there. */
+static bool load_running_server(struct srv_config *c, struct srv_host *h, char *const *own)
+{
+    char *path = kb_asprintf("%s/proc", h->root);
+    DIR *proc = opendir(path);
+    bool found = false;
+    (void)kb_free(path);
+    if (proc == NULL)
+        return false;
+    for (struct dirent *e = readdir(proc); e != NULL && !found; e = readdir(proc)) {
+        int64_t pid = 0;
+        found = srv_parse_int(e->d_name, &pid) && load_process(c, h, pid, own);
+    }
+    (void)closedir(proc);
+    return found;
+}
+
+static char *client_address(const struct srv_config *c)
+{
+    if (!srv_config_has(c, "listeners") && !srv_config_has(c, "advertised.listeners") &&
+        !srv_config_has(c, "port") && !srv_config_has(c, "host.name"))
+        return NULL;
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        const struct srv_listener_setting *l = &c->listeners[i];
+        if (!l->controller && l->port != 0)
+            return srv_format_host_port(srv_is_wildcard(l->host) ? "127.0.0.1" : l->host, l->port);
+    }
+    return NULL;
+}
+
+char *srv_local_address(const char *root, char *const *environment)
+{
+    /* A fixed name, so that a health check does not wait for DNS. */
+    struct srv_host host = {.root = root, .name = "localhost"};
+    char name[] = "server";
+    char *const argv[] = {name, NULL};
+    struct srv_config c;
+    srv_config_init(&c);
+    if (!srv_config_in_container(environment) || !load_running_server(&c, &host, environment))
+        srv_config_load(&c, &host, 1, argv, environment);
+    /* Only this step, and despite errors: flags that are not visible here may correct them. */
+    srv_config_finish_listeners(&c);
+    char *address = client_address(&c);
+    srv_config_release(&c);
+    return address;
+}
