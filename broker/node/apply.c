@@ -90,7 +90,10 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
     if (ret->batch_bytes_max > p->node->config.request_bytes_max) /* followers take no more */
         ret->batch_bytes_max = p->node->config.request_bytes_max;
     ret->record_bytes_max = c->max_decompressed_message_bytes;
-    ret->output_bytes_max = p->node->config.request_bytes_max;
+    /* The first release cannot compact a batch that decompresses to more, and coordinators load
+     * their topics on the state loop. */
+    if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V2) || meta_topic_name_internal(p->topic))
+        ret->output_bytes_max = p->node->config.request_bytes_max;
     ret->now_ms = kb_env_wall_ms(p->node->env);
     ret->before_ms_max = c->timestamp_before_max_ms;
     ret->after_ms_max = c->timestamp_after_max_ms;

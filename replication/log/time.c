@@ -4,7 +4,6 @@
 #include "proto/kafka/batch.h"
 #include "replication/log/impl.h"
 
-#define TIME_OUTPUT_MAX ((uint64_t)LOG_BATCH_BYTES_MAX)
 enum { TIME_TRIES_MAX = 5 };
 
 struct time_segment {
@@ -67,10 +66,10 @@ static int search_batch(struct time_search *s, const struct log_head *h, const u
     struct kw_record record;
     int r = kw_batch_parse(bytes, h->size, &b);
     if (r == 0)
-        r = kw_records_open(&b, TIME_OUTPUT_MAX, &records);
+        r = kw_records_open(&b, KW_BATCH_BYTES_MAX, &records);
     if (r != 0)
         return r < 0 ? r : -KB_ECORRUPT;
-    while ((r = kw_records_next(records, &record)) == 1) {
+    while ((r = kw_records_next_key(records, &record)) == 1) {
         if (record.offset < s->op->start_offset || record.timestamp < s->at_least)
             continue;
         if (record.offset >= s->op->bound)

@@ -1,6 +1,7 @@
 /* What logs need from time to time: retention, compaction one log at a time, expiry of idle
  * producers. */
 #include "broker/node/node_internal.h"
+#include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 
@@ -250,7 +251,11 @@ static void compact_config(struct node *n, const struct meta_log_config *m,
         .index_interval_bytes = (uint32_t)m->index_interval_bytes,
         .map_bytes = n->config.cleaner_dedupe_bytes < map_max ? n->config.cleaner_dedupe_bytes
                                                               : map_max,
-        .batch_bytes_max = n->config.request_bytes_max,
+        .batch_bytes_max = n->config.request_bytes_max < LOG_BATCH_BYTES_MAX
+                               ? n->config.request_bytes_max
+                               : LOG_BATCH_BYTES_MAX,
+        .codec = (int)m->compression,
+        .compression_level = m->compression_level,
     };
 }
 

@@ -214,8 +214,8 @@ static int note_keys(struct compact *c, const struct kw_batch *b)
 {
     struct kw_records *it = NULL;
     struct kw_record record;
-    int r = kw_records_open(b, c->in->config.batch_bytes_max, &it);
-    while (r == 0 && (r = kw_records_next(it, &record)) == 1) {
+    int r = kw_records_open(b, KW_BATCH_BYTES_MAX, &it);
+    while (r == 0 && (r = kw_records_next_key(it, &record)) == 1) {
         r = 0;
         if (record.offset >= c->map_end)
             r = MAP_STOP;

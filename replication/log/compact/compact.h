@@ -39,7 +39,9 @@ struct log_compact_config {
     uint64_t segment_bytes; /* neighbours are merged up to this size */
     uint32_t index_interval_bytes;
     uint64_t map_bytes;       /* memory for the key map, 24 bytes a key, 90 % full at most */
-    uint32_t batch_bytes_max; /* a batch, packed or not, above this is taken for damage */
+    uint32_t batch_bytes_max; /* compaction fails if a rewritten batch is larger */
+    int codec;                /* batches keep their codec; those with this one … */
+    int compression_level;    /* … are rewritten at this level; 0 = default */
 };
 
 /* Should this log be compacted now? segments: closed ones in order, whole ones below the high

@@ -136,24 +136,42 @@ static int put_empty(struct compact_cleaner *cl, const struct kw_batch *b, bool 
     return r;
 }
 
-/* Write the batch anew with the records that `keeps` accepts, and maybe a delete horizon. */
 typedef bool keeps_fn(const struct compact *c, const struct kw_batch *b,
                       const struct kw_record *record);
+
+struct filter {
+    const struct compact *compact;
+    const struct kw_batch *batch;
+    keeps_fn *keeps; /* NULL: all */
+};
+
+static bool filter_keeps(void *arg, const struct kw_record *record)
+{
+    const struct filter *f = arg;
+    return f->keeps == NULL || f->keeps(f->compact, f->batch, record);
+}
+
+/* Rewrite the batch with the records that `keeps` accepts, and maybe a delete horizon. */
 static int put_some(struct compact_cleaner *cl, const struct kw_batch *b, int64_t horizon_ms,
                     keeps_fn *keeps)
 {
-    struct compact *c = cl->compact;
-    struct kw_batch_builder builder;
-    struct kw_records *it = NULL;
-    struct kw_record record;
-    kw_batch_builder_init_like(&builder, b, horizon_ms);
-    int r = kw_records_open(b, c->in->config.batch_bytes_max, &it);
-    while (r == 0 && (r = kw_records_next(it, &record)) == 1)
-        r = keeps == NULL || keeps(c, b, &record) ? kw_batch_builder_keep(&builder, &record) : 0;
+    const struct log_compact_config *config = &cl->compact->in->config;
+    struct filter filter = {cl->compact, b, keeps};
+    struct kb_block *block = NULL;
+    struct kw_rewrite how = {
+        .codec = kw_batch_codec(b),
+        .level = kw_batch_codec(b) == config->codec ? config->compression_level : 0,
+        .batch_bytes_max = config->batch_bytes_max,
+        .set_horizon = horizon_ms >= 0,
+        .delete_horizon_ms = horizon_ms,
+        .keep = filter_keeps,
+        .arg = &filter,
+    };
+    int r = kw_batch_rewrite(b, &how, &block);
     if (r == 0)
-        r = put_built(cl, &builder);
-    (void)kw_records_close(it);
-    kw_batch_builder_release(&builder);
+        r = put(cl, block->data, block->size);
+    (void)kb_block_unref(block);
+    cl->changed = true;
     return r;
 }
 
@@ -219,8 +237,8 @@ static int judge(struct compact_cleaner *cl, const struct kw_batch *b, keeps_fn 
     struct judgement j = {0};
     struct kw_records *it = NULL;
     struct kw_record record;
-    int r = kw_records_open(b, c->in->config.batch_bytes_max, &it);
-    while (r == 0 && (r = kw_records_next(it, &record)) == 1) {
+    int r = kw_records_open(b, KW_BATCH_BYTES_MAX, &it);
+    while (r == 0 && (r = kw_records_next_key(it, &record)) == 1) {
         r = 0;
         if (!keeps(c, b, &record))
             continue;

@@ -19,13 +19,31 @@ static struct kb_block *zeros(struct scenario *s, int codec, size_t size)
     return batch;
 }
 
+/* Two records of one key, so that compaction must rewrite the batch. */
+static struct kb_block *second_version(struct scenario *s, int codec, const void *value,
+                                       size_t size)
+{
+    struct kw_batch_builder builder;
+    struct kb_block *batch = NULL;
+    int64_t now_ms = kb_env_wall_ms(sim_env_kb(s->client_env));
+    kw_batch_builder_init(&builder);
+    builder.codec = codec;
+    for (size_t i = 0; i < 2; i++)
+        ck_assert_int_eq(kw_batch_builder_add(&builder, now_ms, kw_bytes_of("a", 1),
+                                              kw_bytes_of(value, i * size)),
+                         0);
+    ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
+    kw_batch_builder_release(&builder);
+    return batch;
+}
+
 /* Compresses better the harder the codec tries. */
 static struct kb_block *text(struct scenario *s, int codec)
 {
     struct kb_buf value = {0};
     for (uint32_t i = 0, x = 1; i < 10000; i++, x = x * 1103515245 + 12345)
         kb_buf_printf(&value, "item-%u of %u;", (x >> 16) % 50, (x >> 24) % 7);
-    struct kb_block *batch = call_batch(s, codec, value.data, value.size);
+    struct kb_block *batch = second_version(s, codec, value.data, value.size);
     kb_buf_release(&value);
     return batch;
 }
@@ -191,7 +209,59 @@ START_TEST(max_decompressed__limits_compressed_records)
 }
 END_TEST
 
-UNIT_MAIN("large_batches", job__others_are_served_and_order_is_kept,
-          job__abandoned_or_rejected_frees_the_queue, job__leadership_ends_meanwhile,
-          job__waits_for_memory_and_charges_its_result, level__applies_to_recompression,
-          max_decompressed__limits_compressed_records)
+/* Compact the topic and return the size of its first batch. */
+static size_t compact(struct scenario *s)
+{
+    struct kb_view segment;
+    struct kw_batch first;
+    scenario_set_config(s, "orders", "segment.ms", "1");
+    scenario_set_config(s, "orders", "cleanup.policy", "compact");
+    ck_assert_int_eq(produce_now(s, NULL), KW_NONE);
+    scenario_run_for(s, 10000);
+    ck_assert_int_eq(sim_disk_view(call_disk(s, 1), SCENARIO_LOG, false, &segment), 0);
+    ck_assert_int_eq(kw_batch_parse(segment.data, segment.size, &first), KW_BATCH_WHOLE);
+    ck_assert_int_eq(first.last_offset_delta, 1);
+    ck_assert_int_eq(first.record_count, 1);
+    return first.size;
+}
+
+START_TEST(level__applies_to_compaction)
+{
+    size_t sizes[2];
+    for (int i = 0; i < 2; i++) {
+        struct scenario s;
+        scenario_start_nodes(&s, 7, 1);
+        scenario_set_config(&s, "orders", "compression.type", "gzip");
+        scenario_set_config(&s, "orders", "compression.gzip.level", i == 0 ? "1" : "9");
+        ck_assert_int_eq(produce_now(&s, text(&s, KW_CODEC_GZIP)), KW_NONE);
+        sizes[i] = compact(&s);
+        scenario_end(&s);
+    }
+    ck_assert_uint_lt(sizes[1], sizes[0] / 10 * 9);
+}
+END_TEST
+
+/* Larger than socket.request.max.bytes and than any stored batch, once decompressed. */
+START_TEST(huge_record__is_accepted_compacted_and_found_by_time)
+{
+    enum { SIZE = 130 << 20 };
+    struct scenario s;
+    struct call search = {
+        .api = KW_API_LIST_OFFSETS, .broker = 1, .topic = "orders", .timestamp = 1};
+    void *value = kb_alloc(SIZE);
+    scenario_start_nodes(&s, 8, 1);
+    ck_assert_int_eq(produce_now(&s, second_version(&s, KW_CODEC_ZSTD, value, SIZE)), KW_NONE);
+    (void)kb_free(value);
+    (void)compact(&s);
+    call_send(&s, s.client, &search);
+    ck_assert_int_eq(call_wait(&s, &search), KW_NONE);
+    ck_assert_int_eq(search.offset, 1);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("large_batches", level__applies_to_compaction,
+          huge_record__is_accepted_compacted_and_found_by_time,
+          job__others_are_served_and_order_is_kept, job__abandoned_or_rejected_frees_the_queue,
+          job__leadership_ends_meanwhile, job__waits_for_memory_and_charges_its_result,
+          level__applies_to_recompression, max_decompressed__limits_compressed_records)

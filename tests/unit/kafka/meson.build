@@ -1,5 +1,5 @@
 # Unit tests of this room: one executable per module.
-foreach name : ['batch', 'codec']
+foreach name : ['batch', 'codec', 'rewrite']
   test(name, executable('test_kafka_' + name, 'test_' + name + '.c',
     dependencies: [kw_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach
