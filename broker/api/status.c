@@ -1,10 +1,13 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
-#include "broker/api/internal.h"
+#include "broker/api/log_dirs.h"
 #include "broker/node/peer/discovery.h"
 
 #include "proto/cluster/status.pb-c.h"
 
-enum { STATUS_PARTITIONS_MAX = 20000 };
+enum {
+    STATUS_PARTITIONS_MAX = 20000,
+    SCAN_WAIT_MS = 100, /* a node whose disk hangs must still respond */
+};
 
 struct status_build {
     struct node_request *rq;
@@ -23,15 +26,6 @@ struct status_build {
         (message)->has_##field = true;                                                             \
         (message)->field = (v);                                                                    \
     } while (0)
-
-static void write_response(struct kw_writer *w, int16_t version, const void *body)
-{
-    struct kb_buf bytes = {0};
-    (void)version;
-    (void)kc_pack(&bytes, body);
-    kw_put_raw(w, bytes.data, bytes.size);
-    kb_buf_release(&bytes);
-}
 
 static uint64_t age(const struct status_build *b, uint64_t at_ms)
 {
@@ -459,20 +453,28 @@ static void fill_self(struct status_build *b)
     r->directory_id = directory;
     SET(r, incarnation, n->incarnation);
     SET(r, wall_ms, kb_env_wall_ms(n->env));
-    SET(r, disk_full, n->disk_full);
+    SET(r, disk_full, node_lifecycle_disk_is_full(n));
 }
 
-void api_status(struct node_request *rq)
+static void fill_storage(struct status_build *b)
+{
+    const struct node_storage_report *report = node_storage_report(b->n);
+    uint64_t bytes = 0;
+    if (report->volume.path == NULL)
+        return;
+    for (size_t i = 0; i < report->strays.count; i++)
+        bytes += report->strays.items[i].size_bytes;
+    SET(&b->resp, stray_logs, (uint32_t)report->strays.count);
+    SET(&b->resp, stray_bytes, bytes);
+    SET(&b->resp, volume_bytes, report->volume.total_bytes);
+    SET(&b->resp, volume_free_bytes, report->volume.free_bytes);
+}
+
+static void respond(struct node_request *rq, const void *request, bool fresh)
 {
     struct status_build b = {.rq = rq, .n = rq->node, .arena = &rq->arena};
-    ProtobufCMessage *message = NULL;
-    const Kvorum__StatusRequest *req = NULL;
-    if (kc_unpack(&kvorum__status_request__descriptor, b.arena, rq->body, KC_FRAME_BYTES_MAX,
-                  &message) < 0) {
-        node_request_reject(rq, "malformed body");
-        return;
-    }
-    req = (const Kvorum__StatusRequest *)message;
+    const Kvorum__StatusRequest *req = request;
+    (void)fresh;
     b.now_ms = node_now(rq->node);
     b.list = req->has_partitions && req->partitions;
     b.events = req->has_events && req->events;
@@ -481,6 +483,7 @@ void api_status(struct node_request *rq)
     fill_self(&b);
     fill_settings(&b);
     fill_limits(&b);
+    fill_storage(&b);
     fill_raft(&b);
     fill_voters(&b);
     fill_unknown_servers(&b);
@@ -493,5 +496,17 @@ void api_status(struct node_request *rq)
     if (b.refused)
         node_request_reject(rq, "its answer needs too much memory");
     else
-        node_request_reply(rq, write_response, &b.resp);
+        node_request_reply(rq, api_write_protobuf, &b.resp);
+}
+
+void api_status(struct node_request *rq)
+{
+    ProtobufCMessage *message = NULL;
+    if (kc_unpack(&kvorum__status_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
+                  &message) < 0)
+        node_request_reject(rq, "malformed body");
+    else if (((const Kvorum__StatusRequest *)message)->storage)
+        api_after_scan(rq, SCAN_WAIT_MS, respond, message);
+    else
+        respond(rq, message, false);
 }

@@ -1,6 +1,7 @@
 #include "broker/api/api.h"
 
 #include "broker/api/internal.h"
+#include "broker/api/log_dirs.h"
 
 /* Versions are those of proto/kafka/api.h; below a schema's minimum only Produce is advertised. */
 static struct node_api table[] = {
@@ -61,6 +62,8 @@ static struct node_api table[] = {
     {.key = KW_API_DELETE_GROUPS, .handle = api_delete_groups},
     {.key = KW_API_DESCRIBE_CLUSTER, .handle = api_describe_cluster},
     {.key = KW_API_KVORUM_STATUS, .handle = api_status},
+    {.key = KW_API_KVORUM_STRAY_LOGS, .handle = api_stray_logs},
+    {.key = KW_API_DESCRIBE_LOG_DIRS, .handle = api_describe_log_dirs},
     {.key = KW_API_DESCRIBE_TOPIC_PARTITIONS, .handle = api_describe_topic_partitions},
 };
 

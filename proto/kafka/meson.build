@@ -2,7 +2,8 @@
 kw_schemas = [
   'alter_configs', 'api_versions', 'consumer_protocol', 'create_partitions', 'create_topics',
   'delete_groups', 'delete_records', 'delete_topics', 'describe_cluster', 'describe_configs',
-  'describe_groups', 'describe_quorum', 'describe_topic_partitions', 'elect_leaders', 'fetch',
+  'describe_groups', 'describe_log_dirs',
+  'describe_quorum', 'describe_topic_partitions', 'elect_leaders', 'fetch',
   'find_coordinator', 'group_records', 'heartbeat', 'incremental_alter_configs',
   'init_producer_id', 'join_group', 'leave_group', 'list_groups', 'list_offsets', 'metadata',
   'offset_commit', 'offset_delete', 'offset_fetch', 'offset_for_leader_epoch', 'produce',

@@ -73,11 +73,17 @@ static void judge_request(struct cstage *s, const void *message, struct cstage_w
     }
 }
 
-static bool read_status(struct kw_reader *rd, struct kb_arena *arena)
+static bool is_private(int16_t api_key)
+{
+    return api_key == KW_API_KVORUM_STATUS || api_key == KW_API_KVORUM_STRAY_LOGS;
+}
+
+static bool read_private(int16_t api_key, struct kw_reader *rd, struct kb_arena *arena)
 {
     ProtobufCMessage *m = NULL;
-    return kc_unpack(&kvorum__status_request__descriptor, arena,
-                     kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) == 0;
+    return kc_unpack(api_key == KW_API_KVORUM_STATUS ? &kvorum__status_request__descriptor
+                                                     : &kvorum__stray_logs_request__descriptor,
+                     arena, kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) == 0;
 }
 
 static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_waiting *ret)
@@ -85,8 +91,8 @@ static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_wai
     const struct kw_message *type = message_of(ret->api_key, KW_MESSAGE_REQUEST);
     struct kb_arena arena;
     kb_arena_init(&arena, ARENA_BYTES);
-    if (ret->api_key == KW_API_KVORUM_STATUS && ret->version == 0) {
-        ret->must_close = !read_status(rd, &arena);
+    if (is_private(ret->api_key) && ret->version == 0) {
+        ret->must_close = !read_private(ret->api_key, rd, &arena);
     } else if (type == NULL || ret->version < type->version_min ||
                ret->version > type->version_max) {
         /* ApiVersions alone answers a version that it does not know. */
@@ -233,9 +239,11 @@ static void read_answer(struct words_handles *h, const struct cstage_waiting *w,
     ProtobufCMessage *status = NULL;
     struct kb_arena arena;
     kb_arena_init(&arena, SIZE_MAX / 2);
-    if (w->api_key == KW_API_KVORUM_STATUS) {
-        int r = kc_unpack(&kvorum__status_response__descriptor, &arena,
-                          kb_view_of(rd->next, kw_reader_left(rd)), SIZE_MAX, &status);
+    if (is_private(w->api_key)) {
+        int r = kc_unpack(w->api_key == KW_API_KVORUM_STATUS
+                              ? &kvorum__status_response__descriptor
+                              : &kvorum__stray_logs_response__descriptor,
+                          &arena, kb_view_of(rd->next, kw_reader_left(rd)), SIZE_MAX, &status);
         KB_ASSERT(r == 0);
     } else {
         void *m = kb_arena_alloc(&arena, type->size);
