@@ -26,6 +26,7 @@ cli_lib = static_library('cli', files(
     'cmd/produce.c',
     'cmd/quorum.c',
     'cmd/status.c',
+    'cmd/stray.c',
     'cmd/topic_describe.c',
     'cmd/topics.c',
     'command.c',

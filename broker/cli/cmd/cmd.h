@@ -25,6 +25,8 @@ int cli_config_get(const struct cli_args *args);
 int cli_config_set(const struct cli_args *args);
 int cli_config_unset(const struct cli_args *args);
 int cli_config_explain(const struct cli_args *args);
+int cli_stray_ls(const struct cli_args *args);
+int cli_stray_rm(const struct cli_args *args);
 int cli_produce(const struct cli_args *args);
 int cli_consume(const struct cli_args *args);
 

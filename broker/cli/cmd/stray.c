@@ -1,0 +1,220 @@
+/* kvorum stray ls|rm: logs that a broker renamed because they were corrupt or of an unknown topic.
+ * Both commands ask each node directly, so they work without a quorum and on a full disk. */
+#include <errno.h>
+
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/report/client_text.h"
+#include "broker/cli/report/cluster.h"
+
+enum {
+    ARENA_BYTES = 512 << 20,
+    REMOVALS_MAX = 10000, /* per request, which may have 4 MiB */
+};
+
+struct stray {
+    const struct cli_node *node;
+    const Kvorum__StrayLog *log;
+    bool removed;
+};
+
+struct strays {
+    const struct cli_args *args;
+    struct cli_cluster cluster;
+    struct kb_arena arena;
+    struct stray *items; /* those that the operands select, by node and name */
+    size_t count;
+    size_t capacity;
+    bool matched[CLI_OPERANDS_MAX];
+    bool failed;
+};
+
+/* NULL after an error, which is printed. */
+static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct cli_node *n,
+                                                  const Kvorum__StrayLogsRequest *request)
+{
+    struct cli_calls calls = {0};
+    struct kb_buf frame = {0};
+    cli_private_frame(KW_API_KVORUM_STRAY_LOGS, &request->base, &frame);
+    struct cli_call *call = cli_calls_add(&calls, n->host, n->port, -1, &frame);
+    cli_calls_run(&calls, cli_now_ms() + (uint64_t)s->args->timeout_ms, NULL, NULL);
+    const Kvorum__StrayLogsResponse *response =
+        cli_private_response(call, &kvorum__stray_logs_response__descriptor, &s->arena);
+    int result = call->result;
+    cli_calls_release(&calls);
+    if (response != NULL && response->error == NULL)
+        return response;
+    if (response != NULL)
+        cli_error("node %d cannot list its stray logs: %s", n->id, response->error);
+    else if (result == -ETIMEDOUT)
+        cli_error("node %d has not finished yet. Check with a longer --timeout: kvorum stray ls",
+                  n->id);
+    else if (n->status->log_dir == NULL)
+        cli_error("node %d is too old for this command. Upgrade it, or look for *-stray in its "
+                  "data directory",
+                  n->id);
+    else
+        cli_error("node %d did not respond: %s", n->id, cli_result_text(result));
+    s->failed = true;
+    return NULL;
+}
+
+/* An operand is the whole name, TOPIC-PARTITION.ID-stray, or its topic. */
+static bool matches(const char *name, const char *operand)
+{
+    const char *dot = strrchr(name, '.');
+    const char *dash = dot != NULL ? memrchr(name, '-', (size_t)(dot - name)) : NULL;
+    size_t size = strlen(operand);
+    return strcmp(name, operand) == 0 ||
+           (dash != NULL && (size_t)(dash - name) == size && memcmp(name, operand, size) == 0);
+}
+
+static void list_node(struct strays *s, const struct cli_node *n)
+{
+    const Kvorum__StrayLogsRequest request = KVORUM__STRAY_LOGS_REQUEST__INIT;
+    const Kvorum__StrayLogsResponse *response = call_node(s, n, &request);
+    for (size_t i = 0; response != NULL && i < response->n_logs; i++) {
+        bool selected = s->args->operands_count == 0;
+        for (size_t k = 0; k < s->args->operands_count; k++) {
+            if (matches(response->logs[i]->name, s->args->operands[k]))
+                selected = s->matched[k] = true;
+        }
+        if (!selected)
+            continue;
+        kb_array_reserve(s->items, s->count, s->capacity);
+        s->items[s->count++] = (struct stray){.node = n, .log = response->logs[i]};
+    }
+}
+
+static int list_all(struct strays *s)
+{
+    int r = cli_cluster_gather(s->args, s->args->local, &s->cluster);
+    if (r != CLI_OK)
+        return r;
+    if (s->cluster.conflicts > 0) {
+        cli_error("the nodes do not form one cluster (see: kvorum status). Choose one with --local "
+                  "-b HOST:PORT");
+        return CLI_FAILED;
+    }
+    for (size_t i = 0; i < s->cluster.nodes_count; i++) {
+        const struct cli_node *n = &s->cluster.nodes[i];
+        if (n->status != NULL) {
+            list_node(s, n);
+        } else if (!s->args->local) {
+            cli_error("node %d is down, so its stray logs are unknown", n->id);
+            s->failed = true;
+        }
+    }
+    for (size_t k = 0; k < s->args->operands_count; k++) {
+        if (s->matched[k])
+            continue;
+        cli_error("no stray log matches \"%s\". See: kvorum stray ls", s->args->operands[k]);
+        r = s->failed ? CLI_FAILED : CLI_NOT_FOUND;
+    }
+    return r;
+}
+
+static int confirm(const struct strays *s)
+{
+    uint64_t bytes = 0;
+    char size[16];
+    for (size_t i = 0; i < s->count; i++)
+        bytes += s->items[i].log->size_bytes;
+    cli_bytes_text(bytes, size);
+    char *question = kb_asprintf(
+        "This deletes %zu stray log%s (%s). A stray log may hold the last copy of its records.",
+        s->count, s->count == 1 ? "" : "s", size);
+    int r = cli_confirm(s->args, question);
+    (void)kb_free(question);
+    return r;
+}
+
+/* Remove items of one node, starting at first. Returns how many were tried. */
+static size_t remove_some(struct strays *s, size_t first)
+{
+    struct stray *items = &s->items[first];
+    Kvorum__StrayLogsRequest request = KVORUM__STRAY_LOGS_REQUEST__INIT;
+    request.remove = kb_new_array(char *, REMOVALS_MAX);
+    for (size_t i = 0; i < REMOVALS_MAX && first + i < s->count && items[i].node == items->node;
+         i++)
+        request.remove[request.n_remove++] = items[i].log->name;
+    const Kvorum__StrayLogsResponse *left = call_node(s, items->node, &request);
+    for (size_t i = 0, k = 0; left != NULL && i < request.n_remove; i++) {
+        const char *name = items[i].log->name;
+        while (k < left->n_logs && strcmp(left->logs[k]->name, name) < 0)
+            k++;
+        items[i].removed = k == left->n_logs || strcmp(left->logs[k]->name, name) != 0;
+        if (items[i].removed)
+            continue;
+        cli_error("node %d kept %s: %s", items->node->id, name,
+                  left->logs[k]->error != NULL ? left->logs[k]->error : "try again");
+        s->failed = true;
+    }
+    (void)kb_free(request.remove);
+    return request.n_remove;
+}
+
+static void print_json(const struct strays *s, bool removing)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < s->count; i++) {
+        const struct stray *item = &s->items[i];
+        json_t *o = json_pack("{s:i, s:o, s:o, s:I}", "node_id", item->node->id, "log_dir",
+                              cli_str_json(kw_str_of(item->node->status->log_dir)), "name",
+                              cli_str_json(kw_str_of(item->log->name)), "size_bytes",
+                              (json_int_t)item->log->size_bytes);
+        if (removing)
+            (void)json_object_set_new(o, "removed", json_boolean(item->removed));
+        (void)json_array_append_new(list, o);
+    }
+    cli_json_print(s->args, json_pack("{s:o, s:b}", "stray_logs", list, "complete", !s->failed));
+}
+
+static void print_table(const struct strays *s, bool removing)
+{
+    const char *const columns[] = {">NODE", ">SIZE", "NAME", removing ? "RESULT" : "DIRECTORY",
+                                   NULL};
+    if (s->count == 0) {
+        if (!s->args->no_headers)
+            (void)fprintf(s->args->out, "no stray logs found\n");
+        return;
+    }
+    struct libscols_table *t = cli_table_new(s->args, columns);
+    for (size_t i = 0; i < s->count; i++) {
+        const struct stray *item = &s->items[i];
+        const char *last = item->node->status->log_dir;
+        char size[16];
+        if (removing)
+            last = item->removed ? "removed" : "failed";
+        cli_bytes_text(item->log->size_bytes, size);
+        cli_table_row(t, "%d\t%s\t%s\t%s", item->node->id, size, item->log->name,
+                      last != NULL ? last : "-");
+    }
+    cli_table_print(t);
+}
+
+static int run(const struct cli_args *args, bool removing)
+{
+    struct strays s = {.args = args};
+    kb_arena_init(&s.arena, ARENA_BYTES);
+    int r = list_all(&s);
+    if (r == CLI_OK && removing && s.count > 0)
+        r = confirm(&s);
+    for (size_t i = 0; r == CLI_OK && removing && i < s.count;)
+        i += remove_some(&s, i);
+    if (r == CLI_OK)
+        (args->json ? print_json : print_table)(&s, removing);
+    (void)kb_free(s.items);
+    kb_arena_release(&s.arena);
+    cli_cluster_release(&s.cluster);
+    return r == CLI_OK && s.failed ? CLI_FAILED : r;
+}
+
+int cli_stray_ls(const struct cli_args *args)
+{
+    return run(args, false);
+}
+
+int cli_stray_rm(const struct cli_args *args)
+{
+    return run(args, true);
+}
