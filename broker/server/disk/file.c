@@ -1,4 +1,4 @@
-#include "broker/server/disk/file.h"
+#include "broker/server/disk/file_private.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "broker/server/disk/fs.h"
+#include "broker/server/disk/fs_private.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/server/disk/file.h"
+#include "broker/server/disk/file_private.h"
 #include "broker/server/disk/sync.h"
 #include "broker/server/base/timer.h"
 #include "proto/base/err.h"

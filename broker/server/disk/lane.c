@@ -6,7 +6,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "broker/server/disk/fs.h"
+#include "broker/server/disk/fs_private.h"
 #include "broker/server/base/thread.h"
 #include "broker/server/base/timer.h"
 #include "proto/base/assert.h"

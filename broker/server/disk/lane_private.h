@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 
-#include "broker/server/disk/file.h"
+#include "broker/server/disk/file_private.h"
 #include "broker/server/disk/completion_private.h"
 #include "broker/server/disk/sync.h"
 #include "proto/base/env.h"

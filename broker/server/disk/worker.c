@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "broker/server/disk/fs.h"
+#include "broker/server/disk/fs_private.h"
 #include "broker/server/base/thread.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/server/disk/file.h"
-#include "broker/server/disk/fs.h"
+#include "broker/server/disk/file_private.h"
+#include "broker/server/disk/fs_private.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

@@ -1,5 +1,5 @@
-#ifndef SRV_FILE_H
-#define SRV_FILE_H
+#ifndef SRV_FILE_PRIVATE_H
+#define SRV_FILE_PRIVATE_H
 
 #include <pthread.h>
 #include <stdatomic.h>

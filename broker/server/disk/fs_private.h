@@ -1,5 +1,5 @@
-#ifndef SRV_FS_H
-#define SRV_FS_H
+#ifndef SRV_FS_PRIVATE_H
+#define SRV_FS_PRIVATE_H
 
 #include "proto/base/env.h"
 
