@@ -164,7 +164,8 @@ static bool must_roll(const struct log *log, const struct log_head *h, int64_t l
     if (s->size_bytes == 0)
         return false;
     if (gap_needs_segment(log, h) || s->size_bytes + h->size > log->config.segment_bytes ||
-        s->size_bytes + h->size > UINT32_MAX || last_offset - s->base_offset > INT32_MAX)
+        s->size_bytes + h->size > UINT32_MAX || last_offset - s->base_offset > INT32_MAX ||
+        log_index_is_full(&log->index, log->config.segment_index_bytes))
         return true;
     int64_t age = s->first_timestamp >= 0 && h->max_timestamp >= 0
                       ? h->max_timestamp - s->first_timestamp
@@ -215,6 +216,8 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
         s->max_timestamp = h->max_timestamp;
         s->max_timestamp_offset = h->last_offset;
     }
+    if (s->max_timestamp < 0)
+        s->written_wall_ms = kb_env_wall_ms(log->env);
     log_index_add(&log->index, (uint32_t)(h->last_offset - s->base_offset), (uint32_t)s->size_bytes,
                   h->size, h->max_timestamp);
     if (log_epochs_assign(&log->epochs, h->epoch, h->base_offset))

@@ -197,7 +197,7 @@ void log_set_start_offset(struct log *log, int64_t offset)
 
 static bool is_expired(const struct log *log, const struct log_segment *s, int64_t wall_ms)
 {
-    int64_t newest = s->max_timestamp >= 0 ? s->max_timestamp : s->made_wall_ms;
+    int64_t newest = log_segment_newest_ms(s);
     return log->config.retention_ms >= 0 && wall_ms > newest &&
            wall_ms - newest > log->config.retention_ms;
 }
@@ -238,7 +238,8 @@ int log_clean_by_retention(struct log *log, int64_t wall_ms, int64_t bound)
     }
     const struct log_segment *last = log_active(log);
     if (count + 1 == log->segment_count && last->size_bytes != 0 && log->end <= bound &&
-        log->config.cleanup_delete && is_expired(log, last, wall_ms) && !log->rolling)
+        log->config.cleanup_delete &&
+        (is_expired(log, last, wall_ms) || log->config.retention_bytes == 0) && !log->rolling)
         log_roll_start(log, NULL, NULL); /* its records go with a later pass */
     if (count != 0)
         clean_front(log, count);

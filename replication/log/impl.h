@@ -20,6 +20,7 @@ struct log_segment {
     int64_t max_timestamp_offset;
     int64_t first_timestamp; /* of the first batch; -1: none */
     int64_t made_wall_ms;    /* when this life first saw it */
+    int64_t written_wall_ms; /* the last append; kept only while max_timestamp is -1 */
     /* Bytes below sound_to and from sound_from on were written or checked in this life. All others
      * are checked before they are given out, resident or not (rule 10.4): a read that found damage
      * further on, and readahead, make pages resident that nobody has looked at. A read that meets
@@ -131,6 +132,7 @@ struct log {
     uint64_t allocated_bytes;
     uint64_t chunk_bytes;
     enum log_space space;
+    bool preallocated; /* the whole segment was requested */
     bool space_wanted; /* an append was refused */
 
     struct kb_timer *cut_timer; /* a cut that met a full disk */
@@ -155,6 +157,11 @@ static inline struct log_segment *log_active(const struct log *log)
 {
     KB_ASSERT(log->segment_count > 0);
     return log->segments[log->segment_count - 1];
+}
+/* The time from which a segment's age counts. */
+static inline int64_t log_segment_newest_ms(const struct log_segment *s)
+{
+    return s->max_timestamp >= 0 ? s->max_timestamp : s->written_wall_ms;
 }
 static inline bool log_is_strong(const struct log *log)
 {

@@ -46,6 +46,7 @@ struct log_segment *log_segment_new(struct log *log, const struct log_segment_fa
         .first_timestamp = facts->first_timestamp,
         .made_wall_ms = kb_env_wall_ms(log->env),
     };
+    s->written_wall_ms = facts->written_wall_ms != 0 ? facts->written_wall_ms : s->made_wall_ms;
     free(path);
     return s;
 }
@@ -437,6 +438,11 @@ int log_failure(const struct log *log)
     return log->failure;
 }
 
+bool log_is_rolling(const struct log *log)
+{
+    return log->rolling;
+}
+
 bool log_is_full(const struct log *log)
 {
     return log->space == LOG_SPACE_FULL;
@@ -531,6 +537,7 @@ struct log_segment_info log_segment_info(const struct log *log, size_t index)
         .size_bytes = s->size_bytes,
         .first_timestamp = s->first_timestamp,
         .max_timestamp = s->max_timestamp,
+        .newest_ms = log_segment_newest_ms(s),
         .active = active,
     };
 }

@@ -38,6 +38,7 @@ struct log_config {
     int64_t segment_jitter_ms; /* already drawn for this log */
     uint32_t index_interval_bytes;
     uint32_t segment_index_bytes;
+    bool preallocate; /* reserve a whole segment at its first append */
     int64_t retention_ms;
     int64_t retention_bytes;
     bool cleanup_delete;    /* cleanup.policy has delete: retention applies */
@@ -293,11 +294,12 @@ void log_set_start_offset(struct log *log, int64_t offset);
 
 /* One retention pass: closed segments below `bound` (HW) that are too old (retention.ms against
  * wall_ms) or too many (retention.bytes), or lie below the start offset, are renamed .deleted and
- * removed after file.delete.delay.ms; an active segment whose time is up is rolled. Start moves up.
+ * removed after file.delete.delay.ms; an active segment that is due too is rolled. Start moves up.
  * Returns how many segments went. wall_ms is the caller's: clamp jumps before. */
 int log_clean_by_retention(struct log *log, int64_t wall_ms, int64_t bound);
 /* Roll the active segment unless it is empty; fn (may be NULL) when done. */
 void log_roll(struct log *log, log_done_fn *fn, void *user);
+bool log_is_rolling(const struct log *log);
 
 struct log_segment_info {
     int64_t base_offset;
@@ -305,6 +307,7 @@ struct log_segment_info {
     uint64_t size_bytes;
     int64_t first_timestamp; /* of the first batch; -1: none, or not known */
     int64_t max_timestamp;   /* -1: none */
+    int64_t newest_ms;       /* max_timestamp, or else the wall time of the last append */
     bool active;
 };
 size_t log_segment_count(const struct log *log);

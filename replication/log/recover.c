@@ -507,6 +507,22 @@ static int suspect_forget(struct kb_fs *fs, const char *dir)
     return r;
 }
 
+static int read_write_times(struct kb_fs *fs, struct log_recovery *rc)
+{
+    int r = 0;
+    for (size_t i = 0; i < rc->segment_count && r == 0; i++) {
+        struct log_segment_facts *s = &rc->segments[i];
+        struct kb_fs_stat st = {0};
+        if (s->max_timestamp >= 0 || s->size_bytes == 0)
+            continue;
+        char *path = log_segment_path(rc->dir, s->base_offset, ".log");
+        r = kb_fs_stat(fs, path, &st);
+        s->written_wall_ms = st.modified_wall_ms;
+        free(path);
+    }
+    return r;
+}
+
 static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool suspect)
 {
     struct log_bases bases = {0};
@@ -537,6 +553,8 @@ static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool susp
         r = recover_once(&t);
         KB_ASSERT(r <= 0);
     }
+    if (r == 0)
+        r = read_write_times(fs, rc);
     if (r == 0)
         judge(rc, &t);
     if (r == 0 && suspect && rc->found.state != LOG_DAMAGED)

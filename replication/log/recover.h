@@ -29,6 +29,7 @@ struct log_segment_facts {
     int64_t max_timestamp; /* -1: none */
     int64_t max_timestamp_offset;
     int64_t first_timestamp; /* newest segment only; -1: none */
+    int64_t written_wall_ms; /* see struct log_segment; 0: now */
 };
 
 struct log_recovery {

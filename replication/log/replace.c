@@ -233,6 +233,8 @@ static void take_old(struct log *log, size_t at, struct replace *w)
     for (size_t i = 0; i < w->count; i++) {
         const struct log_segment *s = log->segments[at + i];
         w->files[i] = kb_file_ref(s->file);
+        if (s->written_wall_ms > f->written_wall_ms)
+            f->written_wall_ms = s->written_wall_ms;
         if (s->max_timestamp > f->max_timestamp) {
             f->max_timestamp = s->max_timestamp;
             f->max_timestamp_offset = s->max_timestamp_offset;

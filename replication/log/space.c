@@ -5,12 +5,16 @@
 #include "proto/base/log.h"
 #include "replication/log/impl.h"
 
+/* A whole segment is reserved only while this many would fit: reservations must not fill a disk. */
+enum { PREALLOCATE_FREE_FACTOR = 8 };
+
 struct space_job {
     struct log_job j;
     char *path;
     char *dir;
     uint64_t position;
     uint64_t size;
+    uint64_t wanted_size; /* instead of size, if the disk has plenty of space; or 0 */
     uint32_t layout;
 };
 
@@ -26,13 +30,16 @@ static int space_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct space_job *s = (struct space_job *)LOG_JOB_OF(job);
     struct kb_fd *fd = NULL;
+    uint64_t free_bytes = 0;
+    if (s->wanted_size > s->size && kb_fs_free_bytes(fs, s->dir, &free_bytes) == 0 &&
+        free_bytes / PREALLOCATE_FREE_FACTOR >= s->wanted_size)
+        s->size = s->wanted_size;
     int r = kb_fs_open(fs, s->path, KB_FS_WRITE, &fd);
     if (r == 0)
         r = kb_fs_allocate(fs, fd, s->position, s->size);
     (void)kb_fs_close(fs, fd);
     if (r == -KB_EUNSUPPORTED) {
         /* No promise, but the best such a file system gives. */
-        uint64_t free_bytes = 0;
         r = kb_fs_free_bytes(fs, s->dir, &free_bytes);
         if (r == 0 && free_bytes < s->size)
             r = -KB_ENOSPC;
@@ -98,6 +105,12 @@ static void space_finish(struct log *log, struct log_job *j, int result)
     log_space_offer(log);
 }
 
+static bool must_preallocate(const struct log *log)
+{
+    return log->config.preallocate && !log->preallocated &&
+           log->allocated_bytes < log->config.segment_bytes;
+}
+
 static void space_start(struct log *log, uint64_t size)
 {
     struct space_job *s = kb_new(struct space_job);
@@ -105,6 +118,10 @@ static void space_start(struct log *log, uint64_t size)
     s->dir = kb_strdup(log->dir);
     s->position = log->allocated_bytes;
     s->size = size;
+    if (must_preallocate(log)) {
+        s->wanted_size = log->config.segment_bytes - log->allocated_bytes;
+        log->preallocated = true;
+    }
     s->layout = log->layout;
     s->j.job.any_order = true; /* it reserves behind all that is written; a cut makes it stale */
     s->j.job.awaited = true;
@@ -138,7 +155,7 @@ enum log_append_result log_space_take(struct log *log, uint64_t size)
         return LOG_APPEND_BUSY;
     }
     left -= size;
-    if (log->space == LOG_SPACE_IDLE && left < log->chunk_bytes / 4) {
+    if (log->space == LOG_SPACE_IDLE && (left < log->chunk_bytes / 4 || must_preallocate(log))) {
         uint64_t step = space_step(log, 0);
         if (step != 0)
             space_start(log, step);
@@ -149,6 +166,7 @@ enum log_append_result log_space_take(struct log *log, uint64_t size)
 void log_space_reset(struct log *log, uint64_t allocated_bytes)
 {
     log->allocated_bytes = allocated_bytes;
+    log->preallocated = false;
     if (log->chunk_bytes < LOG_CHUNK_MIN)
         log->chunk_bytes = LOG_CHUNK_MIN;
     log->layout++;

@@ -65,6 +65,13 @@ void log_index_add(struct log_index *ix, uint32_t relative_last, uint32_t positi
     ix->since_bytes += size;
 }
 
+bool log_index_is_full(const struct log_index *ix, uint32_t size_bytes)
+{
+    /* The time index keeps one entry free for the segment's largest timestamp. */
+    return ix->offset_count > 0 && (ix->offset_count >= size_bytes / LOG_INDEX_ENTRY_SIZE ||
+                                    ix->time_count + 1 >= size_bytes / LOG_INDEX_TIME_SIZE);
+}
+
 uint32_t log_index_lookup(const struct log_index *ix, uint32_t relative_offset)
 {
     size_t low = 0; /* entries below low are <= the offset, those from high on are above */

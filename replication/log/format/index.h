@@ -1,6 +1,7 @@
 #ifndef LOG_INDEX_H
 #define LOG_INDEX_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -37,6 +38,8 @@ void log_index_release(struct log_index *ix);
 /* A batch was appended at position; offsets are relative to the segment's base. */
 void log_index_add(struct log_index *ix, uint32_t relative_last, uint32_t position, uint32_t size,
                    int64_t max_timestamp);
+/* Could another entry make either file larger than size_bytes? An empty index is never full. */
+bool log_index_is_full(const struct log_index *ix, uint32_t size_bytes);
 /* Where to start looking for the batch that holds the offset: a batch's position, at or before. */
 uint32_t log_index_lookup(const struct log_index *ix, uint32_t relative_offset);
 /* The entry from whose batch on to look for the first timestamp >= this; {-1, 0}: from the start.
