@@ -6,6 +6,9 @@
 #include "broker/api/api.h"
 #include "broker/cli/cli.h"
 #include "broker/cli/compat/compat.h"
+#include "broker/cli/util/local.h"
+#include "broker/server/config/catalog.h"
+#include "broker/server/config/local.h"
 #include "broker/server/server.h"
 
 /* The one binary: `kvorum server` is the broker, the other sub-commands administer a cluster. */
@@ -56,10 +59,18 @@ static int run_help(int argc, char *const *argv)
     return 0;
 }
 
+static char *local_address(void)
+{
+    return srv_local_address("", environ);
+}
+
+static const struct cli_local local = {local_address, srv_key_catalog, srv_config_env_key};
+
 int main(int argc, char **argv)
 {
     static char status[] = "status"; /* the command when none is named */
     bool bare = argc < 2;
+    cli_local_set(&local);
     if (argc > 0 && compat_find(argv[0]) != NULL)
         return compat_main(argc, argv);
     if ((bare && !isatty(STDOUT_FILENO)) ||

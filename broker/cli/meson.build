@@ -15,6 +15,7 @@ cli_lib = static_library('cli', files(
     'client/producer_send.c',
     'client/wire.c',
     'client/wire_metadata.c',
+    'cmd/config_builtin.c',
     'cmd/configs.c',
     'cmd/consume.c',
     'cmd/feature.c',

@@ -108,15 +108,6 @@ static void check_line(int argc, char **argv)
     KB_ASSERT(args.help || args.operands_count <= c->operands_max);
 }
 
-/* The words as the environment of the broker beside the command: listeners, what it advertises, the
- * names of controller listeners. */
-static void check_local(char *const *argv)
-{
-    char address[64];
-    if (cli_local_address(argv[0], argv[1], argv[2], address, sizeof(address)))
-        check_address(address);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *argv[WORDS_MAX + 1] = {NULL};
@@ -140,8 +131,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     for (int i = 0; i < argc; i++)
         check_word(argv[i], out);
-    if (argc > 2)
-        check_local(argv);
     if (argc > 0)
         check_line(argc, argv);
     (void)fclose(out);

@@ -2,11 +2,14 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/config_builtin.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
+#include "broker/cli/util/local.h"
 
 enum { TYPE_TOPIC = 2, TYPE_BROKER = 4, OPERATION_SET = 0, OPERATION_DELETE = 1 };
 enum { SOURCE_TOPIC = 1, SOURCE_DEFAULT = 5 };
+enum { EXPLAIN_WAIT_MS = 3000 };
 
 static const char *source_name(int8_t source)
 {
@@ -475,16 +478,28 @@ static int any_broker(struct cli_client *c, struct kb_arena *arena, struct resou
     return r;
 }
 
-static int explain(struct cli_client *c, struct kb_arena *arena)
+/* The meaning of a key is known without a cluster, so the wait for one is short. */
+static bool cluster_responds(struct cli_client *c)
+{
+    uint64_t deadline_ms = c->deadline_ms;
+    if (!CLI_GIVEN(c->args, TIMEOUT))
+        c->deadline_ms = cli_now_ms() + EXPLAIN_WAIT_MS;
+    bool responds = cli_client_refresh(c, NULL, 0) >= 0 && c->metadata->brokers_count > 0;
+    c->deadline_ms = deadline_ms;
+    return responds;
+}
+
+static int explain_key(struct cli_client *c, struct kb_arena *arena, const char *key)
 {
     const struct kw_describe_configs_response_result *all = NULL;
     const struct cli_args *args = c->args;
-    const char *key = args->operands[0];
     struct resource resource;
     if (args->operands_count == 2) {
         cli_error("say topic NAME or broker ID");
         return CLI_USAGE;
     }
+    if (args->operands_count == 1 && !CLI_GIVEN(args, BOOTSTRAP) && !cluster_responds(c))
+        return cli_config_explain_builtin(args, key);
     int r = args->operands_count == 3 ? read_resource(c, 1, &resource)
                                       : any_broker(c, arena, &resource);
     if (r == CLI_OK)
@@ -492,6 +507,8 @@ static int explain(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK)
         return r;
     const struct kw_describe_configs_response_config *w = cli_config_find(all, key);
+    if (w == NULL && args->operands_count == 1)
+        return cli_config_explain_builtin(args, key);
     if (w == NULL) {
         char other[160] = "";
         if (resource.type == TYPE_BROKER)
@@ -503,6 +520,14 @@ static int explain(struct cli_client *c, struct kb_arena *arena)
     }
     print_explained(args, &resource, w);
     return CLI_OK;
+}
+
+static int explain(struct cli_client *c, struct kb_arena *arena)
+{
+    char *key = cli_local_key_name(c->args->operands[0]);
+    int r = explain_key(c, arena, key);
+    (void)kb_free(key);
+    return r;
 }
 
 int cli_config_explain(const struct cli_args *args)

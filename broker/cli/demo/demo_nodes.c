@@ -199,7 +199,8 @@ static void forget_settings(void)
 {
     char **to = environ;
     for (char *const *from = environ; *from != NULL; from++) {
-        if (strncmp(*from, "KAFKA_", 6) != 0 && strncmp(*from, "CLUSTER_ID=", 11) != 0)
+        if (strncmp(*from, "KAFKA_", 6) != 0 && strncmp(*from, "CLUSTER_ID=", 11) != 0 &&
+            strncmp(*from, "KVORUM_CONTAINER=", 17) != 0)
             *to++ = *from;
     }
     *to = NULL;

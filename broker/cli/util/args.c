@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/cli/util/local.h"
+
 enum { TIMEOUT_MS = 5000, NEAREST_BYTES_MAX = 63, LONGS_AT = 256 };
 
 enum option_kind {
@@ -389,9 +391,7 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
     *ret = a;
     /* The broker here has its own say where it is; the list may begin with another one. */
     if (a.local && !CLI_GIVEN(&a, BOOTSTRAP) &&
-        cli_local_address(getenv("KAFKA_LISTENERS"), getenv("KAFKA_ADVERTISED_LISTENERS"),
-                          getenv("KAFKA_CONTROLLER_LISTENER_NAMES"), ret->local_address,
-                          sizeof(ret->local_address)))
+        cli_local_address(ret->local_address, sizeof(ret->local_address)))
         ret->bootstrap = ret->local_address;
     return CLI_OK;
 }

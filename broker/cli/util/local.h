@@ -1,0 +1,25 @@
+#ifndef CLI_LOCAL_H
+#define CLI_LOCAL_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+/* What the admin command needs to know about the broker in the same program. main supplies it, so
+ * that this folder does not depend on the server. Every result is new and owned by the caller. */
+struct cli_local {
+    char *(*address)(void); /* host:port of the local broker; NULL = not configured */
+    json_t *(*keys)(void);  /* as described for srv_key_catalog */
+    char *(*variable_key)(const char *variable); /* NULL = it sets no key */
+};
+/* local must outlive all commands. Without it there is no address and no key. */
+void cli_local_set(const struct cli_local *local);
+
+/* False if there is no address or it does not fit. */
+bool cli_local_address(char *ret, size_t ret_size);
+/* A new array. */
+json_t *cli_local_keys(void);
+/* A new string: the key that word sets if it is an environment variable, else word. */
+char *cli_local_key_name(const char *word);
+
+#endif

@@ -1,0 +1,139 @@
+"""Configuration through real processes: refusals, Bitnami-style variables, topics created at start, the local health check
+and `config explain` without a cluster. Usage: test_config.py BUILD_DIRECTORY. Prints a line per check."""
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
+from brokers import free_ports  # noqa: E402
+
+BINARY = str(Path(sys.argv[1], "broker", "kvorum").resolve())
+WAIT_S = 40
+
+
+def check(name, passed, detail=""):
+    print(f"ok {name}" if passed else f"FAIL {name}: {detail}", flush=True)
+
+
+def kvorum(*args, **env):
+    return subprocess.run([BINARY, *args], env=os.environ | env, capture_output=True, text=True, timeout=60, check=False)
+
+
+def until(condition):
+    deadline = time.monotonic() + WAIT_S
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.05)
+    return True
+
+
+class Broker:
+    """Configured only through KAFKA_CFG_* variables."""
+
+    def __init__(self, name, port, controller_port, **env):
+        self.address = f"127.0.0.1:{port}"
+        self.log = Path(name + ".log")
+        self.env = {"KAFKA_CFG_LISTENERS": f"PLAINTEXT://{self.address},CONTROLLER://127.0.0.1:{controller_port}",
+                    "KAFKA_CFG_LOG_DIRS": name, "KAFKA_CFG_KVORUM_RESERVE_BYTES": "0", **env}
+
+    def __enter__(self):
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen([BINARY, "server"], env=os.environ | self.env, stderr=log)
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+    def logs(self, text):
+        return until(lambda: text in self.log.read_text())
+
+    def ask(self, *args):
+        return json.loads(kvorum(*args, "-b", self.address, "-o", "json").stdout)
+
+    def topic(self, name):
+        """(partitions, replicas, cleanup.policy), once the broker has seen the topic."""
+        if not self.logs(f"event=initial_topic_ready topic={name}"):
+            return None
+        partitions = self.ask("topic", "describe", name)["topics"][0]["partitions"]
+        policy = self.ask("config", "explain", "cleanup.policy", "topic", name)["value"]
+        return len(partitions), len(partitions[0]["replicas"]), policy
+
+
+def check_refusals():
+    for variable, value, words in [("KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP", "OUT : SSL", "PLAINTEXT only"),
+                                   ("KAFKA_LOG_RETENTION_HOURS", "0", "Use -1"),
+                                   ("KAFKA_METADATA_LOG_DIR", "elsewhere", "Remove the setting"),
+                                   ("KAFKA_CREATE_TOPICS", "jobs:x:1", "name:partitions:replicas")]:
+        r = kvorum("server", "--listeners", "OUT://127.0.0.1:0", **{variable: value})
+        check(f"{variable}={value} is refused and nothing is written",
+              r.returncode == 2 and words in r.stderr and not os.listdir(), r)
+
+
+def check_explain(nobody):
+    for key, code, words in [("num.partitions", 0, "default  1"), ("retention.ms", 0, "log.retention.ms"),
+                             ("num.io.threads", 0, "ignored key"), ("listener.name.x.ssl.protocol", 0, "ignored key"),
+                             ("zookeeper.connect", 0, "controller.quorum.voters"),
+                             ("KAFKA_CFG_NODE_ID", 0, "node.id (broker key)"), ("HOSTNAME_COMMAND", 0, "refused key"),
+                             ("num.partiton", 3, 'Did you mean "num.partitions"')]:
+        r = kvorum("config", "explain", key, KVORUM_BOOTSTRAP=nobody)
+        check(f"config explain {key} without a cluster", r.returncode == code and words in r.stdout + r.stderr, r)
+    r = kvorum("config", "explain", "retention.ms", "-o", "json", KVORUM_BOOTSTRAP=nobody)
+    check("config explain as JSON without a cluster", json.loads(r.stdout)["default"] == "604800000", r)
+    r = kvorum("config", "explain", "num.partitions", "-b", nobody)
+    check("config explain fails if the broker it was told to ask is down", r.returncode == 4, r)
+
+
+def check_cluster(nobody):
+    ports = free_ports(8)
+    a, b, c, late = (Broker(f"node{i}", ports[i], ports[4 + i], KAFKA_CFG_NODE_ID=str(i), KAFKA_KRAFT_CLUSTER_ID="shop",
+                            KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=",".join(f"127.0.0.1:{p}" for p in ports[4:7]),
+                            KAFKA_CFG_PROCESS_ROLES="broker,controller" if i < 3 else "broker",
+                            KAFKA_CREATE_TOPICS="jobs:5:3,prices:1:2:compact,wide:2:4") for i in range(4))
+    with a, b, c:
+        got = [c.topic("jobs"), a.topic("prices")]
+        check("bootstrap servers form one cluster with its topics", got == [(5, 3, "delete"), (1, 2, "compact")], got)
+        check("the cluster has the configured id", b.ask("status")["cluster_id"] == "shop")
+        r = kvorum("health", "--local", "--wait", KVORUM_BOOTSTRAP=nobody, **b.env)
+        check("health --local finds the listener", r.returncode == 0 and "node 1" in r.stdout, r)
+        check("a topic that needs more brokers is reported", a.logs("event=initial_topic_waiting topic=wide replicas=4"))
+        late.env["KAFKA_CREATE_TOPICS"] = "jobs:9:1:compact"
+        with late:
+            check("it is created when the missing broker joins", a.topic("wide") == (2, 4, "delete"))
+            check("an existing topic is not changed", late.topic("jobs") == (5, 3, "delete"))
+
+
+def check_directory_marker():
+    broker = Broker("single", *free_ports(2), KAFKA_CFG_LOG_RETENTION_HOURS="1", KAFKA_CREATE_TOPICS="t",
+                    KAFKA_CFG_UNCLEAN_LEADER_ELECTION_ENABLE="true")
+
+    def after_start(key):
+        with broker:
+            broker.topic("t")
+            return broker.ask("config", "explain", key, "topic", "t")["value"]
+
+    check("the default for unclean elections reaches topics", after_start("unclean.leader.election.enable") == "true")
+    check("a short retention applies after a restart", after_start("retention.ms") == "3600000")
+    Path("single", "kvorum.settings").unlink()
+    check("it is held back on a directory of version 1", [after_start("retention.ms") for _ in range(2)] == ["604800000"] * 2)
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="kvorum-") as directory, socket.socket() as closed:
+        os.chdir(directory)
+        closed.bind(("127.0.0.1", 0))
+        nobody = f"127.0.0.1:{closed.getsockname()[1]}"
+        check_refusals()
+        check_explain(nobody)
+        check_cluster(nobody)
+        check_directory_marker()
+
+
+if __name__ == "__main__":
+    main()
