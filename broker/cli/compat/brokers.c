@@ -1,4 +1,6 @@
 /* kafka-broker-api-versions and kafka-cluster, the usual health checks of Kafka containers. */
+#include <stdlib.h>
+
 #include "broker/cli/compat/private.h"
 
 enum { CLUSTER_ID = 1, LIST_ENDPOINTS = 2, API_VERSIONS_CAP = 2 };
@@ -21,6 +23,13 @@ static void print_api(const struct kw_api_versions_response_api_key *k)
                      k->max_version < api->version_max ? k->max_version : api->version_max);
 }
 
+static int by_key(const void *a, const void *b)
+{
+    const struct kw_api_versions_response_api_key *x = a;
+    const struct kw_api_versions_response_api_key *y = b;
+    return x->api_key - y->api_key;
+}
+
 static void print_broker(const struct kw_metadata_response_broker *b, const struct cli_request *r)
 {
     const struct kw_api_versions_response *got = r->response;
@@ -33,6 +42,8 @@ static void print_broker(const struct kw_metadata_response_broker *b, const stru
                      got == NULL ? cli_result_text(r->result) : kw_error_name(got->error_code));
         return;
     }
+    if (got->api_keys_count > 0)
+        qsort(got->api_keys, (size_t)got->api_keys_count, sizeof(got->api_keys[0]), by_key);
     (void)puts("(");
     for (int32_t i = 0; i < got->api_keys_count; i++) {
         print_api(&got->api_keys[i]);

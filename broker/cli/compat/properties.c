@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "broker/cli/compat/private.h"
+#include "proto/base/properties.h"
 
 enum { VALUE_BYTES_MAX = INT16_MAX }; /* the longest string in a request */
 
@@ -84,12 +85,38 @@ static int set(struct compat_line *line, const struct compat_property *p, const 
     return CLI_OK;
 }
 
+static int on_file_property(void *arg, const char *key, const char *value, unsigned number)
+{
+    struct compat_line *line = arg;
+    char *where = kb_asprintf("%s:%u", compat_value(line, "command-config"), number);
+    int r = set(line, compat_client_properties, where, key, value);
+    (void)kb_free(where);
+    return r;
+}
+
 int compat_properties_load(struct compat_line *line)
 {
-    if (!compat_has(line, "command-config"))
+    const char *path = compat_value(line, "command-config");
+    unsigned number = 0;
+    int r = CLI_USAGE;
+    if (path == NULL)
         return CLI_OK;
-    cli_error("client property files are not supported");
-    return CLI_USAGE;
+    char *text = kb_new_array(char, KB_PROPERTIES_BYTES_MAX + 1);
+    FILE *f = fopen(path, "re");
+    size_t size = f != NULL ? fread(text, 1, KB_PROPERTIES_BYTES_MAX + 1, f) : 0;
+    size_t bom = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    if (f == NULL || ferror(f))
+        cli_error("cannot read %s: %s", path, strerror(errno));
+    else if (size > KB_PROPERTIES_BYTES_MAX)
+        cli_error("%s is larger than %zu bytes", path, KB_PROPERTIES_BYTES_MAX);
+    else
+        r = kb_properties_parse(text + bom, size - bom, on_file_property, line, &number);
+    if (r < 0)
+        cli_error("%s:%u: not a properties file in UTF-8", path, number);
+    if (f != NULL)
+        (void)fclose(f);
+    (void)kb_free(text);
+    return r == CLI_OK ? CLI_OK : CLI_USAGE;
 }
 
 /* Each KEY=VALUE that was given with this flag. */

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "broker/server/config/config_steps.h"
-#include "broker/server/config/properties.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/properties.h"
 
 /* Where values come from: files and flags. The environment is in config_env.c. */
 
@@ -43,7 +43,7 @@ static void load_text(struct srv_config *c, const char *name, const char *text, 
         return;
     if (memchr(text, '\0', size < 4 ? size : 4) != NULL)
         srv_config_error(c, "%s is UTF-16 or binary. Save it as UTF-8 text", name);
-    else if (srv_properties_parse(text + mark, size - mark, on_property, &arg, &line) < 0)
+    else if (kb_properties_parse(text + mark, size - mark, on_property, &arg, &line) < 0)
         srv_config_error(c, "%s:%u: malformed \\uXXXX escape, or a NUL byte", name, line);
 }
 
@@ -55,7 +55,7 @@ void srv_config_load_text(struct srv_config *c, const char *name, const char *te
 static void load_file(struct srv_config *c, const char *path, bool mounted)
 {
     struct kb_buf text = {0};
-    int error = srv_host_read(c->host, path, SRV_PROPERTIES_BYTES_MAX, &text);
+    int error = srv_host_read(c->host, path, KB_PROPERTIES_BYTES_MAX, &text);
     if (error == EFBIG)
         srv_config_error(c, "the configuration %s is larger than 1 MiB", path);
     else if (error != 0)

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "broker/server/config/config_steps.h"
-#include "broker/server/config/properties.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/properties.h"
 
 #define MARKER "kvorum.settings"
 #define MARKER_TEXT "# While this file exists, all configuration sources apply to this directory.\n"
@@ -105,15 +105,15 @@ void srv_config_keep_v1_retention(struct srv_config *c)
 
 /* ---- identity ---- */
 
-static void read_properties(const struct srv_config *c, const char *name, srv_property_fn *fn,
+static void read_properties(const struct srv_config *c, const char *name, kb_property_fn *fn,
                             void *arg)
 {
     struct kb_buf text = {0};
     unsigned line = 0;
     char *path = kb_asprintf("%s/%s", c->log_dir, name);
     /* The node reports files that are unreadable or corrupt. */
-    if (srv_host_read(c->host, path, SRV_PROPERTIES_BYTES_MAX, &text) == 0)
-        (void)srv_properties_parse((const char *)text.data, text.size, fn, arg, &line);
+    if (srv_host_read(c->host, path, KB_PROPERTIES_BYTES_MAX, &text) == 0)
+        (void)kb_properties_parse((const char *)text.data, text.size, fn, arg, &line);
     kb_buf_release(&text);
     (void)kb_free(path);
 }

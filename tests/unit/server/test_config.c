@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "broker/server/config/config.h"
-#include "broker/server/config/properties.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/properties.h"
 #include "tests/unit/unit.h"
 
 /* ---- properties ---- */
@@ -24,7 +24,7 @@ static void check_properties(const char *text, int expected_result, const char *
     struct kb_buf out = {0};
     unsigned line = 0;
     kb_buf_append(&out, "", 0);
-    ck_assert_int_eq(srv_properties_parse(text, strlen(text), collect, &out, &line),
+    ck_assert_int_eq(kb_properties_parse(text, strlen(text), collect, &out, &line),
                      expected_result);
     kb_buf_append(&out, "", 1);
     ck_assert_str_eq((char *)out.data, expected);

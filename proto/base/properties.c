@@ -1,4 +1,4 @@
-#include "broker/server/config/properties.h"
+#include "proto/base/properties.h"
 
 #include <stdbool.h>
 #include <string.h>
@@ -173,8 +173,8 @@ static int read_pair(struct reader *r, struct kb_buf *key, struct kb_buf *value)
     return e;
 }
 
-int srv_properties_parse(const char *text, size_t size, srv_property_fn *fn, void *arg,
-                         unsigned *ret_line)
+int kb_properties_parse(const char *text, size_t size, kb_property_fn *fn, void *arg,
+                        unsigned *ret_line)
 {
     struct reader r = {.text = text, .size = size, .line = 1};
     struct kb_buf key = {0};
