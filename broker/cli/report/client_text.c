@@ -147,15 +147,16 @@ int32_t cli_server_timeout_ms(const struct cli_client *c)
 int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
               struct cli_request *request)
 {
+    /* The broker's own timeout ends a little before ours, and deserves the same explanation. */
+    uint64_t late_ms = cli_now_ms() + (uint64_t)cli_server_timeout_ms(c) / 10 * 9;
     int r = cli_client_ask(c, arena, request);
-    if (r == 0)
-        return CLI_OK;
-    if (r == -ETIMEDOUT && cli_tell_no_quorum(c->args)) {
+    bool late = r == -ETIMEDOUT || (r == 0 && cli_now_ms() >= late_ms);
+    if (late && cli_tell_no_quorum(c->args)) {
         cli_error("%s: not done within %.3g s (REQUEST_TIMED_OUT)", what,
                   (double)c->args->timeout_ms / 1000);
         return CLI_TIMEOUT;
     }
-    return cli_client_fail(c, what, request);
+    return r == 0 ? CLI_OK : cli_client_fail(c, what, request);
 }
 
 int cli_confirm(const struct cli_args *args, const char *question)
