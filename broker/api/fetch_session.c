@@ -107,18 +107,20 @@ static bool make_room(struct node *n, const struct fetch_session *by)
 {
     struct api_fetch_sessions *t = sessions_of(n);
     uint64_t now_ms = node_now(n);
+    size_t slots = n->config.fetch_sessions_max;
     size_t count = t->count + (by->id == 0 ? 1 : 0);
     size_t bytes = t->bytes + (by->id == 0 ? by->bytes : 0);
+    if (slots == 0)
+        return false; /* turned off */
     struct fetch_session *end = TAILQ_FIRST(&t->lru);
-    for (; count > FETCH_SESSIONS_MAX || bytes > kept_bytes_max(n); end = TAILQ_NEXT(end, lru)) {
+    for (; count > slots || bytes > kept_bytes_max(n); end = TAILQ_NEXT(end, lru)) {
         if (end == NULL) {
             kb_log_rate_warn(&t->rate, now_ms, "client",
                              "event=fetch_sessions_full sessions=%zu bytes=%zu key=%s why=\"more "
                              "consumers must send full fetch requests\"",
                              t->count, t->bytes,
-                             count > FETCH_SESSIONS_MAX
-                                 ? "max.incremental.fetch.session.cache.slots"
-                                 : "kvorum.memory.max.bytes");
+                             count > slots ? "max.incremental.fetch.session.cache.slots"
+                                           : "kvorum.memory.max.bytes");
             return false;
         }
         if (may_evict(end, by, now_ms)) {

@@ -9,7 +9,6 @@
  * with full requests. */
 
 enum {
-    FETCH_SESSIONS_MAX = 1000,            /* max.incremental.fetch.session.cache.slots */
     FETCH_SESSION_PARTITIONS_MAX = 10000, /* of one session; larger requests get no session */
     FETCH_SESSIONS_SHARE_PERCENT = 4,     /* of the memory limit: all that are kept */
     FETCH_SESSION_PROTECTED_MS = 120000,

@@ -102,6 +102,7 @@ struct node_config {
 
     uint64_t memory_max_bytes;    /* kvorum.memory.max.bytes: frames, caches and parked requests */
     uint32_t request_bytes_max;   /* socket.request.max.bytes */
+    uint32_t fetch_sessions_max;  /* max.incremental.fetch.session.cache.slots */
     uint32_t fetch_bytes_max;     /* fetch.max.bytes */
     uint32_t connections_max;     /* client connections; further ones are closed */
     uint64_t connections_idle_ms; /* connections.max.idle.ms; 0 = they may be idle for ever */

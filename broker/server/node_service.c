@@ -125,6 +125,7 @@ static void copy_numbers(const struct srv_config *c, struct node_config *n)
 {
     n->memory_max_bytes = (uint64_t)srv_config_int(c, "kvorum.memory.max.bytes");
     n->request_bytes_max = u32(c, "socket.request.max.bytes");
+    n->fetch_sessions_max = u32(c, "max.incremental.fetch.session.cache.slots");
     n->fetch_bytes_max = u32(c, "fetch.max.bytes");
     n->connections_max = u32(c, "max.connections");
     int64_t idle_ms = srv_config_int(c, "connections.max.idle.ms");

@@ -10,6 +10,7 @@ import time
 import traceback
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import faults_batches  # noqa: E402
 import faults_crash  # noqa: E402
 import faults_defaults  # noqa: E402
 import faults_disk  # noqa: E402
@@ -23,7 +24,7 @@ from load import Failure  # noqa: E402
 
 TESTS = faults_crash.TESTS + faults_disk.TESTS + faults_groups.TESTS + faults_input.TESTS + faults_memory.TESTS + faults_start.TESTS
 TESTS += faults_defaults.TESTS
-TESTS += faults_new_topic.TESTS
+TESTS += faults_batches.TESTS + faults_new_topic.TESTS
 
 
 def run(args, name, test):

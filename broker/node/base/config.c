@@ -29,6 +29,7 @@ void node_config_init(struct node_config *c)
         .node_id = 1,
         .memory_max_bytes = 256U << 20,
         .request_bytes_max = 100U << 20,
+        .fetch_sessions_max = 1000,
         .fetch_bytes_max = 55U << 20,
         .connections_max = 10000,
         .connections_idle_ms = 600000,

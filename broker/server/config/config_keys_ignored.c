@@ -102,7 +102,6 @@ static const struct srv_ignored_key keys[] = {
     {"queued.max.request.bytes", memory},
     {"log.cleaner.io.buffer.size", memory},
     {"log.cleaner.io.buffer.load.factor", memory},
-    {"max.incremental.fetch.session.cache.slots", memory},
     {"fetch.purgatory.purge.interval.requests", memory},
     {"producer.purgatory.purge.interval.requests", memory},
     {"offsets.load.buffer.size", memory},
