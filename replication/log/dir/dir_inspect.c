@@ -51,7 +51,27 @@ static bool is_neutral(const char *name, enum kb_fs_type type)
                                   starts_with(name, "README") || ends_with(name, ".properties"));
 }
 
+static int reject_entry(void *arg, const char *name, enum kb_fs_type type)
+{
+    return -KB_EEXIST;
+}
+
+/* Docker copies an image's empty mount points into a new volume: one that is mounted on
+ * /var/lib/kafka starts with an empty "data" in it. */
+static bool is_mount_placeholder(struct kb_fs *fs, const char *parent, const char *name)
+{
+    if (strcmp(name, "data") != 0 && strcmp(name, "kafka-logs") != 0 &&
+        strcmp(name, "kraft-combined-logs") != 0)
+        return false;
+    char *path = dir_join(parent, name);
+    bool empty = kb_fs_list(fs, path, reject_entry, NULL) == 0;
+    (void)kb_free(path);
+    return empty;
+}
+
 struct owner {
+    struct kb_fs *fs;
+    const char *path;
     bool kvorum, kafka;
     char *foreign; /* the first entry that is not neutral */
 };
@@ -65,7 +85,8 @@ static int owner_entry(void *arg, const char *name, enum kb_fs_type type)
     else if (strcmp(name, DIR_FILE_META) == 0 || strcmp(name, DIR_FILE_MARKER) == 0 ||
              strcmp(name, dir_mark_file(LOG_DIR_DURABLE)) == 0)
         o->kafka = true;
-    else if (o->foreign == NULL && !is_neutral(name, type))
+    else if (o->foreign == NULL && !is_neutral(name, type) &&
+             !is_mount_placeholder(o->fs, o->path, name))
         o->foreign = printable(name);
     return 0;
 }
@@ -89,7 +110,7 @@ static bool meta_is_ours(struct dir_start *s, struct kb_fs *fs)
 
 int dir_inspect_owner(struct dir_start *s, struct kb_fs *fs)
 {
-    struct owner o = {0};
+    struct owner o = {.fs = fs, .path = s->path};
     int r = kb_fs_list(fs, s->path, owner_entry, &o);
     if (r == -KB_ENOENT || o.kvorum || (o.kafka && meta_is_ours(s, fs))) {
         r = 0;
@@ -242,7 +263,7 @@ static int root_entry(void *arg, const char *name, enum kb_fs_type type)
     } else if (dir_log_name_is_aside(name, DIR_SUFFIX_STRAY)) {
         kb_array_reserve(s->strays, s->stray_count, s->stray_capacity);
         s->strays[s->stray_count++] = dir_join(s->path, name);
-    } else if (!is_neutral(name, type)) {
+    } else if (!is_neutral(name, type) && !is_mount_placeholder(w->fs, s->path, name)) {
         return foreign_directory(s, name);
     }
     return 0;
