@@ -1,4 +1,5 @@
 """Apache Kafka's own command line tools, unmodified, judged by what they print. Each function is one test."""
+import glob
 import json
 import os
 import re
@@ -244,6 +245,21 @@ def api_versions(t):
     return "three brokers; Produce, JoinGroup usable"
 
 
+def log_dirs(t):
+    """kafka-log-dirs --describe"""
+    out = t.run(TOOLS + "LogDirsCommand", "--describe", "--topic-list", TOPIC)
+    brokers = json.loads(has(out, r"^\{.*\}$").group(0))["brokers"]
+    require(sorted(b["broker"] for b in brokers) == [1, 2, 3], "brokers in: %s", out)
+    for b in brokers:
+        data = t.cluster.broker(b["broker"]).dir
+        require([(d["logDir"], d["error"]) for d in b["logDirs"]] == [(data, None)], "directories in: %s", out)
+        sizes = {p["partition"]: p["size"] for p in b["logDirs"][0]["partitions"]}
+        on_disk = {os.path.basename(log): sum(map(os.path.getsize, glob.glob(log + "/*.log")))
+                   for log in glob.glob(os.path.join(data, TOPIC + "-[0-9]*"))}
+        require(sizes == on_disk and sum(sizes.values()) > 0, "reported %s, on disk %s", sizes, on_disk)
+    return "three brokers; sizes equal those of the segment files"
+
+
 def performance(t):
     """kafka-producer-perf-test, kafka-consumer-perf-test; fills a topic whose segments close early"""
     t.topics("--create", "--topic", "tools-segments", "--partitions", "1", "--config", "segment.bytes=1048576")
@@ -291,4 +307,4 @@ def with_a_dead_broker(t):
 
 # In this order: each builds on those before it.
 ALL = [topics_create, topics_errors, topics_under_replicated, topics_alter, configs, console, get_offsets, groups_describe,
-       groups_all, groups_reset, quorum, elections, delete_records, api_versions, performance, verifiable]
+       groups_all, groups_reset, log_dirs, quorum, elections, delete_records, api_versions, performance, verifiable]
