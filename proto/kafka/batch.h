@@ -173,6 +173,7 @@ struct kw_batch_verdict {
     int64_t max_timestamp;      /* over the records, or now_ms with append_time */
     uint64_t unpacked_bytes;    /* of the records that were read, decompressed */
     bool output_exceeded;       /* refused because decompression reached its limit */
+    bool record_exceeded;       /* refused because of record_bytes_max */
 };
 /* Is data exactly one batch that a producer may append? Everything Kafka's ProduceRequest and
  * LogValidator check. Compressed batches are decoded once as a stream. 0, also when the batch is

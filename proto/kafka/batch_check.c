@@ -123,7 +123,9 @@ static int check_records(struct kw_source *s, const struct kw_batch_rules *rules
     for (int32_t i = 0; i < b->record_count; i++) {
         struct record_facts facts;
         int32_t size = kw_source_varint(s);
-        if (size > rules->record_bytes_max && s->error == 0 && kw_batch_codec(b) != KW_CODEC_NONE)
+        v->record_exceeded = size > rules->record_bytes_max && s->error == 0 &&
+                             kw_batch_codec(b) != KW_CODEC_NONE;
+        if (v->record_exceeded)
             return refuse(v, KW_INVALID_RECORD, i,
                           "The record is larger than max.decompressed.message.bytes");
         if (!scan_record(s, size, &facts))

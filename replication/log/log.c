@@ -5,8 +5,6 @@
 #include "proto/base/log.h"
 #include "replication/log/impl.h"
 
-#define LOG_PRODUCERS_MAX 100000
-
 void log_config_init(struct log_config *c)
 {
     *c = (struct log_config){

@@ -179,6 +179,7 @@ void log_epochs_tell(const struct log *log, int64_t from, int64_t to, int32_t ab
 void log_durable_mark_saved(struct log *log, uint32_t generation);
 /* Nothing that was committed is missing behind an earlier cut: the log is whole again. */
 void log_forget_cut(struct log *log);
+#define LOG_PRODUCERS_MAX 100000 /* per log; beyond it the longest idle one is forgotten */
 /* NULL unless options.producers. Follows the log by itself: append, truncation, recovery. */
 struct log_producers *log_producers(struct log *log);
 const struct log_config *log_get_config(const struct log *log);

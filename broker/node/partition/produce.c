@@ -1,6 +1,7 @@
 /* Appends of clients and of this broker's own coordinators: checks, the append, and who waits for
  * what. */
 #include "broker/node/node_internal.h"
+#include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
@@ -161,12 +162,18 @@ static bool append_now(struct node_partition *p, struct node_append_op *op)
         refuse(p, op, KW_KAFKA_STORAGE_ERROR);
         return true;
     case LOG_APPEND_TOO_LARGE:
+        node_limit_hit(p->node, NODE_LIMIT_SEGMENT_SIZE,
+                       op->size_ > LOG_BATCH_BYTES_MAX ? LOG_BATCH_BYTES_MAX
+                                                       : (uint64_t)p->config.segment_bytes,
+                       p->topic);
         finish(op, KW_RECORD_LIST_TOO_LARGE);
         return true;
     default:
         finish(op, KW_KAFKA_STORAGE_ERROR);
         return true;
     }
+    if (log_producers_count(log_producers(p->log)) >= LOG_PRODUCERS_MAX)
+        node_limit_hit(p->node, NODE_LIMIT_PRODUCERS, LOG_PRODUCERS_MAX, p->topic);
     op->base_offset = appended.first_offset;
     op->last_offset = appended.last_offset;
     op->leader_epoch_ = rep_leader_epoch(p->rep);
@@ -330,9 +337,22 @@ void node_produce_retry(struct node_partition *p)
     }
 }
 
+static void report_limit(const struct node_partition *p, const struct node_validation *v)
+{
+    if (v->verdict.output_exceeded)
+        node_limit_hit(p->node, NODE_LIMIT_DECOMPRESSED_BATCH_SIZE, v->rules.output_bytes_max,
+                       p->topic);
+    else if (v->verdict.record_exceeded)
+        node_limit_hit(p->node, NODE_LIMIT_DECOMPRESSED_RECORD_SIZE,
+                       (uint64_t)v->rules.record_bytes_max, p->topic);
+    else if (v->verdict.error == KW_MESSAGE_TOO_LARGE)
+        node_limit_hit(p->node, NODE_LIMIT_BATCH_SIZE, v->rules.batch_bytes_max, p->topic);
+}
+
 /* Copy the results into op. If the batch was rewritten, op->block_ borrows the new one. */
 static enum kw_error take_validation(struct node_append_op *op, const struct node_validation *v)
 {
+    report_limit(op->partition, v);
     op->bad_records_count = v->verdict.bad_records_count;
     memcpy(op->bad_records, v->verdict.bad_records,
            (size_t)op->bad_records_count * sizeof(op->bad_records[0]));

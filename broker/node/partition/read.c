@@ -50,6 +50,7 @@ static void log_result(struct node_read_op *op, int result)
         finish(op, KW_OFFSET_OUT_OF_RANGE);
         return;
     case -KB_ELIMIT:
+        node_limit_hit(p->node, NODE_LIMIT_READ_MEMORY, p->node->read_budget.limit_bytes, p->topic);
         op->no_memory = true;
         finish(op, KW_NONE);
         return;
