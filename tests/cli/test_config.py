@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-from brokers import free_ports  # noqa: E402
+from brokers import free_ports
 
 BINARY = str(Path(sys.argv[1], "broker", "kvorum").resolve())
 WAIT_S = 40

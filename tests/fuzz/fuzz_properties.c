@@ -1,37 +1,82 @@
-/* Any bytes as server.properties: parsed, checked, its listeners and voters read. The same bytes
- * must give the same verdict twice. */
+/* Any bytes as server.properties, and as a container's environment with one variable per line.
+ * The verdict must be repeatable, messages printable, and an accepted configuration usable. */
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "broker/server/config/config.h"
 #include "proto/base/assert.h"
+#include "proto/base/mem.h"
 #include "tests/fuzz/input.h"
 
-static size_t verdict(const uint8_t *data, size_t size, size_t *ret_warnings)
+static void load_environment(struct srv_config *c, const uint8_t *data, size_t size)
+{
+    char *text = kb_strndup((const char *)data, size);
+    char container[] = "KVORUM_CONTAINER=1";
+    char **environment = kb_new_array(char *, size + 3);
+    size_t count = 0;
+    environment[count++] = container;
+    for (char *rest = text; rest != NULL;)
+        environment[count++] = strsep(&rest, "\n");
+    srv_config_load_env(c, environment);
+    (void)kb_free(environment);
+    (void)kb_free(text);
+}
+
+static void check_printable(char *const *messages, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        for (const char *at = messages[i]; *at != '\0'; at++)
+            KB_ASSERT(*at >= ' ' && *at <= '~');
+    }
+}
+
+static void check_usable(const struct srv_config *c)
+{
+    size_t controllers = 0;
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        controllers += c->listeners[i].controller;
+        KB_ASSERT(c->listeners[i].advertised_host[0] != '\0');
+    }
+    for (size_t i = 0; i < c->topics_count; i++)
+        KB_ASSERT(c->topics[i].partitions != 0 && c->topics[i].replicas != 0);
+    KB_ASSERT(controllers == 1);
+    KB_ASSERT(c->listeners_count >= 2);
+    KB_ASSERT(c->voters_count == 0 || c->voters_count % 2 == 1 ||
+              (c->observer && c->voters[0].id < 0));
+    KB_ASSERT(c->node_id >= 0);
+    KB_ASSERT(c->log_dir[0] != '\0');
+}
+
+static size_t verdict(const uint8_t *data, size_t size, bool environment, size_t *ret_warnings)
 {
     struct srv_config c;
     srv_config_init(&c);
-    srv_config_load_text(&c, "fuzz", (const char *)data, size);
+    if (environment)
+        load_environment(&c, data, size);
+    else
+        srv_config_load_text(&c, "fuzz", (const char *)data, size);
     srv_config_finish(&c);
     size_t errors = c.errors_count;
     *ret_warnings = c.warnings_count;
-    if (errors == 0) {
-        KB_ASSERT(c.listeners_count >= 2);
-        KB_ASSERT(c.voters_count == 0 || c.voters_count % 2 == 1);
-        KB_ASSERT(c.node_id >= 0);
-    }
+    check_printable(c.errors, c.errors_count);
+    check_printable(c.warnings, c.warnings_count);
+    if (errors == 0)
+        check_usable(&c);
     srv_config_release(&c);
     return errors;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    size_t warnings = 0;
-    size_t warnings_again = 0;
     if (size > 65536)
         return 0;
-    size_t errors = verdict(data, size, &warnings);
-    KB_ASSERT(verdict(data, size, &warnings_again) == errors);
-    KB_ASSERT(warnings == warnings_again);
+    for (int environment = 0; environment < 2; environment++) {
+        size_t warnings = 0;
+        size_t warnings_again = 0;
+        size_t errors = verdict(data, size, environment, &warnings);
+        KB_ASSERT(verdict(data, size, environment, &warnings_again) == errors);
+        KB_ASSERT(warnings == warnings_again);
+    }
     return 0;
 }

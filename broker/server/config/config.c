@@ -10,7 +10,9 @@
 #include "proto/base/mem.h"
 
 #define UNKNOWN_KEYS_NAMED 20
+#define UNKNOWN_KEYS_COMPARED 200
 #define OTHER_KEYS_MAX 2000
+#define LIST_BYTES_MAX 1500 /* of one warning, which must fit a log line */
 
 static const char *const source_names[] = {
     [SRV_FROM_DEFAULT] = "default",
@@ -183,18 +185,19 @@ static bool is_harmful_typo(const char *nearest, const char *value)
 static void note_unknown(struct srv_config *c, const char *key, const char *value,
                          const char *where)
 {
-    if (++c->unknown_count > UNKNOWN_KEYS_NAMED)
+    if (++c->unknown_count > UNKNOWN_KEYS_COMPARED) /* the search for similar names is slow */
         return;
     const char *nearest = srv_key_nearest(key);
-    if (nearest == NULL)
-        srv_config_warn(c, "%s: unknown key %s is ignored", where, key);
-    else if (is_harmful_typo(nearest, value))
+    bool named = c->unknown_count <= UNKNOWN_KEYS_NAMED;
+    if (nearest != NULL && is_harmful_typo(nearest, value))
         srv_config_error(
             c,
             "%s: unknown key %s looks like %s, which is not safe to ignore. Correct or remove it",
             where, key, nearest);
-    else
+    else if (named && nearest != NULL)
         srv_config_warn(c, "%s: unknown key %s is ignored. Did you mean %s?", where, key, nearest);
+    else if (named)
+        srv_config_warn(c, "%s: unknown key %s is ignored", where, key);
 }
 
 /* The order of variables is arbitrary, so two that disagree are always reported. */
@@ -332,11 +335,14 @@ static void warn_of_unused_keys(struct srv_config *c)
         const char *name = c->others[i].key;
         if (srv_refused_key_find(name) == NULL)
             name = srv_ignored_key_find(name)->name;
-        if (i == 0 || strchr(name, '*') == NULL || strstr((const char *)list.data, name) == NULL)
-            kb_buf_printf(&list, "%s%s", i > 0 ? ", " : "", name);
+        if (list.size == 0 || strchr(name, '*') == NULL ||
+            strstr((const char *)list.data, name) == NULL)
+            kb_buf_printf(&list, "%s%s", list.size > 0 ? ", " : "", name);
+        if (list.size > LIST_BYTES_MAX || i + 1 == c->others_count) {
+            srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);
+            list.size = 0;
+        }
     }
-    if (list.size > 0)
-        srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);
     kb_buf_release(&list);
 }
 

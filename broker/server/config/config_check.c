@@ -29,7 +29,8 @@ static void check_number(struct srv_config *c, const struct srv_key *key, const 
 {
     int64_t v = 0;
     if (!srv_parse_int(text, &v))
-        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"", where, key->name, text);
+        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"%s", where, key->name, text,
+                         srv_template_hint(text));
     else if (v < key->min || v > key->max)
         srv_config_error(c, "%s: %s is %lld but must be from %lld to %lld", where, key->name,
                          (long long)v, (long long)key->min, (long long)key->max);
@@ -59,8 +60,8 @@ static void check_value(struct srv_config *c, const struct srv_key *key,
     case SRV_KEY_STRING:
     case SRV_KEY_LIST:
         if (!items_fit(key, v->text))
-            srv_config_error(c, "%s: %s is \"%s\" but must be of: %s", v->where, key->name, v->text,
-                             key->choices);
+            srv_config_error(c, "%s: %s is \"%s\" but must be of: %s%s", v->where, key->name,
+                             v->text, key->choices, srv_template_hint(v->text));
         break;
     }
 }

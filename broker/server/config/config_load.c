@@ -19,12 +19,14 @@ struct file_arg {
     struct srv_config *config;
     const char *name;
     unsigned v2_lines; /* version 1 did not read this many leading lines */
+    size_t count;
 };
 
 static int on_property(void *arg, const char *key, const char *value, unsigned line)
 {
     struct file_arg *f = arg;
     char *where = kb_asprintf("%s:%u", f->name, line);
+    f->count++;
     if (line <= f->v2_lines)
         srv_config_set_v2(f->config, key, value, SRV_FROM_FILE, where);
     else
@@ -39,12 +41,12 @@ static void load_text(struct srv_config *c, const char *name, const char *text, 
     size_t mark = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
     struct file_arg arg = {c, name, mounted ? UINT_MAX : mark > 0};
     unsigned line = 0;
-    if (size == 0)
-        return;
-    if (memchr(text, '\0', size < 4 ? size : 4) != NULL)
+    if (size > 0 && memchr(text, '\0', size < 4 ? size : 4) != NULL)
         srv_config_error(c, "%s is UTF-16 or binary. Save it as UTF-8 text", name);
     else if (kb_properties_parse(text + mark, size - mark, on_property, &arg, &line) < 0)
         srv_config_error(c, "%s:%u: malformed \\uXXXX escape, or a NUL byte", name, line);
+    else if (arg.count == 0)
+        srv_config_warn(c, "%s contains no settings", name);
 }
 
 void srv_config_load_text(struct srv_config *c, const char *name, const char *text, size_t size)

@@ -70,7 +70,7 @@ static const struct {
      "| Key | Stops the start if | Reason and remedy |\n|---|---|---|",
      refused_row},
     {"ignored",
-     "Ignored keys\n\nThese keys are accepted and have no effect. One warning at start lists those "
+     "Ignored keys\n\nThese keys are accepted and have no effect. A warning at start lists those "
      "that are set.\n\n"
      "| Keys | Reason |\n|---|---|",
      ignored_row},

@@ -34,6 +34,8 @@ START_TEST(values__are_trimmed_and_empty_variables_are_unset)
     check_env("KAFKA_LOG_DIRS=", "error: log.dirs is empty");
     check_env("KAFKA_LOG_DIRS=\"/data\"", "error|Quotes are part of the value");
     check_file("log.dirs=/data # the volume", "error|A comment needs a line");
+    check_file("num.partitions=\"3\"", "error|Quotes are part of the value");
+    check_file("", "warning: f contains no settings");
     check_file("log.dirs=${DATA}", "error|not expanded");
     check_file("\xef\xbb\xbfnode.id=7\n", "node 7;|!warning");
     CHECK_SETUP(.args = "--set|num.partitions= 4 ", .expect = "[num.partitions=4]");
