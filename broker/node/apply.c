@@ -34,6 +34,7 @@ static void to_log_config(const struct node *n, const struct meta_log_config *c,
     ret->segment_jitter_ms = 0;
     ret->index_interval_bytes = (uint32_t)c->index_interval_bytes;
     ret->segment_index_bytes = (uint32_t)c->segment_index_bytes;
+    ret->preallocate = c->preallocate;
     ret->retention_ms = c->retention_ms;
     ret->retention_bytes = c->retention_bytes;
     ret->cleanup_delete = c->cleanup_delete;

@@ -146,6 +146,9 @@ struct node_config {
  * frees. */
 void node_config_init(struct node_config *c);
 void node_config_release(struct node_config *c);
+/* Bytes that a compaction may use: cleaner_dedupe_bytes, capped at its share of the memory limit.
+ */
+uint64_t node_config_cleaner_bytes(const struct node_config *c);
 /* Deep copy. */
 void node_config_copy(struct node_config *to, const struct node_config *from);
 

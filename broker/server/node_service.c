@@ -94,7 +94,10 @@ static void copy_lines(const struct srv_config *c, struct node_config *n)
                                                 .default_value = keys[i].default_value,
                                                 .doc = keys[i].doc,
                                                 .type = types[keys[i].type]};
-        if (c->values[i].text != NULL) /* set, or derived from other settings */
+        if (strcmp(keys[i].name, "log.cleaner.dedupe.buffer.size") == 0) /* the size in effect */
+            n->lines[i].value = kb_asprintf("%llu",
+                                            (unsigned long long)node_config_cleaner_bytes(n));
+        else if (c->values[i].text != NULL) /* set, or derived from other settings */
             n->lines[i].value = kb_strdup(srv_config_text(c, keys[i].name));
     }
 }

@@ -5,6 +5,7 @@ log_lib = static_library('log', files(
     'compact/compact.c',
     'compact/compact_clean.c',
     'compact/compact_map.c',
+    'compact/compact_superseded.c',
     'compact/compact_swap.c',
     'cut.c',
     'dir/dir.c',

@@ -86,6 +86,13 @@ void node_config_release(struct node_config *c)
     *c = (struct node_config){0};
 }
 
+uint64_t node_config_cleaner_bytes(const struct node_config *c)
+{
+    enum { CLEANER_SHARE_PERCENT = 3 };
+    uint64_t share = c->memory_max_bytes / 100 * CLEANER_SHARE_PERCENT;
+    return c->cleaner_dedupe_bytes < share ? c->cleaner_dedupe_bytes : share;
+}
+
 static char *copy_text(const char *s)
 {
     return s != NULL ? kb_strdup(s) : NULL;

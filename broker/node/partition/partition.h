@@ -109,6 +109,7 @@ struct node_partition {
         uint64_t first_ms, last_ms; /* last_ms 0: none */
     } unreadable;                   /* where the leader's reads fail (scrub.c) */
     uint32_t scrub_round;           /* the last one that met it */
+    bool compaction_unfinished;     /* the last run ended because its map was full */
     bool compaction_failed;         /* the last one: others come first */
     bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
     uint32_t retention_round;       /* likewise */

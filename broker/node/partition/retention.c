@@ -4,12 +4,12 @@
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
+#include "replication/log/format/index.h"
 
 enum {
     EXPIRE_CHECK_MS = 60000,
     ROUND_TICKS_MS = 100,      /* two ticks: a round is through in half its time */
     RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
-    MAP_SHARE_PERCENT = 3,     /* of the memory limit: the map of a compaction */
     WALL_JUMP_MS = 60000,      /* a larger difference to the wall clock is worth a word */
 };
 
@@ -73,10 +73,10 @@ static void retain(struct node_partition *p, int64_t wall_ms)
 {
     int64_t start = log_start_offset(p->log);
     int removed = log_clean_by_retention(p->log, wall_ms, rep_hw(p->rep));
-    p->retention_goes_on = removed > 0;
+    p->retention_goes_on = removed > 0 || log_is_rolling(p->log);
+    if (p->retention_goes_on && p->node->retention->go_on_ms == 0)
+        p->node->retention->go_on_ms = node_now(p->node) + RETENTION_PAUSE_MS;
     if (removed > 0) {
-        if (p->node->retention->go_on_ms == 0)
-            p->node->retention->go_on_ms = node_now(p->node) + RETENTION_PAUSE_MS;
         kb_log_info("retention", "event=segments_removed tp=%s-%d count=%d start=%lld", p->topic,
                     p->index, removed, (long long)log_start_offset(p->log));
     }
@@ -137,6 +137,18 @@ static int cleaner_run(struct kb_job *job, struct kb_fs *fs)
 
 static void cleaner_next_group(struct cleaner *c);
 
+static void log_map_limit(const struct cleaner *c, const struct node_partition *p)
+{
+    uint64_t bytes = c->input.config.map_bytes;
+    bool capped = bytes < c->node->config.cleaner_dedupe_bytes;
+    kb_log_warn("cleaner",
+                "event=compaction_map_full tp=%s-%d map_bytes=%llu passes=%u finished=%d key=%s "
+                "hint=\"raise this key to compact in fewer passes\"",
+                p->topic, p->index, (unsigned long long)bytes, c->result.passes,
+                !c->result.map_full,
+                capped ? "kvorum.memory.max.bytes" : "log.cleaner.dedupe.buffer.size");
+}
+
 static void cleaner_end(struct cleaner *c, bool complete)
 {
     struct node *n = c->node;
@@ -151,6 +163,9 @@ static void cleaner_end(struct cleaner *c, bool complete)
         n->retention->compact_ms = 0; /* another log may wait for its turn */
     if (complete && p != NULL && p->dir_log != NULL) {
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_CLEANER, c->result.first_dirty);
+        p->compaction_unfinished = c->result.map_full;
+        if (c->result.map_full || c->result.passes > 1)
+            log_map_limit(c, p);
         kb_log_info(
             "cleaner",
             "event=compacted tp=%s-%d read=%llu kept=%llu bytes_read=%llu bytes_written=%llu",
@@ -236,21 +251,29 @@ static void cleaner_done(struct kb_job *job, int result)
     cleaner_next_group(c);
 }
 
+/* Segments are merged only as far as their indexes stay within segment.index.bytes. */
+static uint64_t merged_bytes_max(const struct meta_log_config *m)
+{
+    int64_t entries = m->segment_index_bytes / LOG_INDEX_TIME_SIZE;
+    int64_t bytes = entries * (m->index_interval_bytes > KW_BATCH_HEAD_BYTES
+                                   ? m->index_interval_bytes
+                                   : KW_BATCH_HEAD_BYTES);
+    return (uint64_t)(entries > LOG_INDEX_ENTRIES_MAX || bytes > m->segment_bytes ? m->segment_bytes
+                                                                                  : bytes);
+}
+
 static void compact_config(struct node *n, const struct meta_log_config *m,
                            struct log_compact_config *ret)
 {
-    /* With less it takes more passes. */
-    uint64_t map_max = n->config.memory_max_bytes / 100 * MAP_SHARE_PERCENT;
     *ret = (struct log_compact_config){
         .delete_retention_ms = (uint64_t)m->delete_retention_ms,
         .min_compaction_lag_ms = (uint64_t)m->min_compaction_lag_ms,
         .max_compaction_lag_ms =
             m->max_compaction_lag_ms == INT64_MAX ? UINT64_MAX : (uint64_t)m->max_compaction_lag_ms,
         .min_cleanable_ratio = m->min_cleanable_dirty_ratio,
-        .segment_bytes = (uint64_t)m->segment_bytes,
+        .segment_bytes = merged_bytes_max(m),
         .index_interval_bytes = (uint32_t)m->index_interval_bytes,
-        .map_bytes = n->config.cleaner_dedupe_bytes < map_max ? n->config.cleaner_dedupe_bytes
-                                                              : map_max,
+        .map_bytes = node_config_cleaner_bytes(&n->config),
         .batch_bytes_max = n->config.request_bytes_max < LOG_BATCH_BYTES_MAX
                                ? n->config.request_bytes_max
                                : LOG_BATCH_BYTES_MAX,
@@ -274,7 +297,7 @@ static size_t closed_segments(struct node_partition *p, struct log_compact_segme
         s[count].base_offset = info.base_offset;
         s[count].size_bytes = info.size_bytes;
         s[count].first_timestamp = info.first_timestamp;
-        s[count].max_timestamp = info.max_timestamp;
+        s[count].max_timestamp = info.newest_ms;
         count++;
         *ret_end = info.next_offset;
     }
@@ -309,6 +332,8 @@ static void consider(struct node_partition *p, int64_t wall_ms, struct candidate
     if (!m.cleanup_compact)
         return;
     compact_config(p->node, &m, &config);
+    if (p->compaction_unfinished) /* the result must not depend on the size of the map */
+        config.min_cleanable_ratio = 0;
     size_t count = closed_segments(p, &segments, &end);
     log_compact_plan(segments, count, end, log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), &config,
                      wall_ms, &plan);

@@ -208,7 +208,11 @@ static int find_txns(struct compact *c, int64_t *ret_decided_end)
 
 /* ---- the map ---- */
 
-enum { MAP_STOP = 1 };
+enum {
+    MAP_STOP = 1,
+    PASSES_MAX = 16,     /* a run cannot be interrupted, and each pass reads more than the last */
+    BITMAP_FRACTION = 8, /* of map_bytes */
+};
 
 static int note_keys(struct compact *c, const struct kw_batch *b)
 {
@@ -219,7 +223,7 @@ static int note_keys(struct compact *c, const struct kw_batch *b)
         r = 0;
         if (record.offset >= c->map_end)
             r = MAP_STOP;
-        else if (record.key.data == NULL || record.offset < c->in->first_dirty)
+        else if (record.key.data == NULL || record.offset < c->map_start)
             continue;
         else if (!compact_map_put(&c->map, kb_view_of(record.key.data, (size_t)record.key.size),
                                   record.offset)) {
@@ -239,7 +243,7 @@ static int note_batch(void *arg, const struct log_head *h, const uint8_t *data, 
     (void)position;
     if (h->base_offset >= c->map_end)
         return MAP_STOP;
-    if (h->last_offset < c->in->first_dirty || (h->attributes & KW_BATCH_CONTROL) != 0)
+    if (h->last_offset < c->map_start || (h->attributes & KW_BATCH_CONTROL) != 0)
         return 0;
     if (kw_batch_parse(data, h->size, &b) != KW_BATCH_WHOLE)
         return -KB_ECORRUPT;
@@ -251,9 +255,28 @@ static int build_map(struct compact *c)
     const struct log_compact_input *in = c->in;
     int r = 0;
     for (size_t i = 0; i < in->segment_count && r == 0; i++)
-        if (segment_end(in, i) > in->first_dirty)
+        if (segment_end(in, i) > c->map_start)
             r = compact_scan(c, &in->segments[i], true, note_batch, c);
     return r == MAP_STOP ? 0 : r;
+}
+
+/* Lowers map_end to where the passes got. */
+static int find_superseded(struct compact *c)
+{
+    int64_t end = c->map_end;
+    for (;;) {
+        bool marked = false;
+        int r = build_map(c);
+        c->result->passes++;
+        if (r == 0 && c->result->map_full && c->result->passes < PASSES_MAX)
+            r = compact_superseded_mark(c, &marked);
+        if (r < 0 || !marked)
+            return r;
+        compact_map_clear(&c->map);
+        c->result->map_full = false;
+        c->map_start = c->map_end;
+        c->map_end = end;
+    }
 }
 
 /* ---- groups ---- */
@@ -315,13 +338,15 @@ int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
                     struct log_compact_result *ret)
 {
     struct log_compact_result result = {.first_dirty = in->first_dirty, .damaged_from = -1};
-    struct compact c = {.fs = fs, .in = in, .result = &result};
-    compact_map_init(&c.map, in->config.map_bytes, in->hash_seed);
+    struct compact c = {.fs = fs, .in = in, .result = &result, .map_start = in->first_dirty};
+    c.superseded.size_bytes = in->config.map_bytes / BITMAP_FRACTION;
+    compact_map_init(&c.map, in->config.map_bytes - c.superseded.size_bytes,
+                     (uint64_t)in->end_offset - (uint64_t)in->first_dirty, in->hash_seed);
     int r = compact_wrote(&c, compact_clear_cleaned(fs, in->dir));
     if (r == 0)
         r = find_txns(&c, &c.map_end);
     if (r == 0)
-        r = build_map(&c);
+        r = find_superseded(&c);
     if (r == 0 && c.map_end > in->first_dirty) {
         result.first_dirty = c.map_end;
         r = clean_groups(&c);
@@ -331,6 +356,7 @@ int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
     if (r < 0 && r != -KB_ECRASHED)
         (void)compact_wrote(&c, compact_clear_cleaned(fs, in->dir));
     compact_map_release(&c.map);
+    (void)kb_free(c.superseded.bits);
     (void)kb_free(c.aborted);
     if (r < 0) {
         const struct log_compact_result why = {

@@ -38,7 +38,7 @@ struct log_compact_config {
     double min_cleanable_ratio;
     uint64_t segment_bytes; /* neighbours are merged up to this size */
     uint32_t index_interval_bytes;
-    uint64_t map_bytes;       /* memory for the key map, 24 bytes a key, 90 % full at most */
+    uint64_t map_bytes;       /* for the key map and its bitmap: about 34 bytes a key */
     uint32_t batch_bytes_max; /* compaction fails if a rewritten batch is larger */
     int codec;                /* batches keep their codec; those with this one … */
     int compression_level;    /* … are rewritten at this level; 0 = default */
@@ -94,7 +94,8 @@ struct log_compact_result {
     int64_t first_dirty;  /* for the checkpoint, once all groups are swapped in */
     int64_t purged_below; /* above every tombstone and marker that was purged; 0: none was */
     uint64_t records_read, records_kept, bytes_read, bytes_written;
-    bool map_full;        /* more is dirty than the map could hold: run again */
+    uint32_t passes;      /* how often the map was filled */
+    bool map_full;        /* more is dirty than all passes could hold: run again */
     int64_t damaged_from; /* with -KB_ECORRUPT: the first offset that cannot be read; -1: none */
     bool disk_failed;     /* with an error: a write, sync or removal failed (9.3), not a read */
 };

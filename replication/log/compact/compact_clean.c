@@ -186,8 +186,7 @@ static bool keeps_committed(const struct compact *c, const struct kw_batch *b,
         return false;
     if (KB_MUTANT("compaction-drops-last"))
         return false;
-    return compact_map_get(&c->map, kb_view_of(record->key.data, (size_t)record->key.size)) <=
-           record->offset;
+    return !compact_is_superseded(c, record);
 }
 
 static bool keeps_aborted(const struct compact *c, const struct kw_batch *b,
@@ -282,6 +281,7 @@ static int clean_batch(void *arg, const struct log_head *h, const uint8_t *data,
     struct compact *c = cl->compact;
     struct kw_batch b;
     c->result->bytes_read += h->size;
+    compact_superseded_enter(&c->superseded, h);
     if (h->base_offset >= c->map_end)
         return put(cl, data, h->size);
     if (kw_batch_parse(data, h->size, &b) != KW_BATCH_WHOLE)

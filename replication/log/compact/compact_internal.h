@@ -30,15 +30,32 @@ struct compact_open *compact_open_find(struct compact_open_list *list, int64_t p
 void compact_open_add(struct compact_open_list *list, int64_t producer_id, int64_t first_offset);
 void compact_open_remove(struct compact_open_list *list, struct compact_open *open);
 
+/* One bit per offset of each batch, in log order. Gaps between batches take none. */
+struct compact_superseded {
+    uint8_t *bits; /* NULL until the map is first full */
+    uint64_t size_bytes;
+    uint64_t batch_bit, next_bit; /* the range of the current batch */
+    int64_t batch_offset;
+};
+/* A scan from the first segment on calls this for every batch. */
+void compact_superseded_enter(struct compact_superseded *s, const struct log_head *h);
+
 struct compact {
     struct kb_fs *fs;
     const struct log_compact_input *in;
     struct log_compact_result *result;
     struct compact_map map;
-    int64_t map_end;                 /* records below it are judged; the rest stays as it is */
-    struct compact_aborted *aborted; /* by producer, then marker */
+    struct compact_superseded superseded; /* by keys of earlier passes */
+    int64_t map_start;                    /* the map has the keys from here on */
+    int64_t map_end;                      /* records below it are judged; the rest stays as it is */
+    struct compact_aborted *aborted;      /* by producer, then marker */
     size_t aborted_count, aborted_capacity;
 };
+/* Does a later record below map_end have the key of this one, which is in the current batch? */
+bool compact_is_superseded(const struct compact *c, const struct kw_record *record);
+/* Set the bits of all records that the map supersedes. 0 or a read error. *ret_complete: the bitmap
+ * was large enough, so the map may be cleared. */
+int compact_superseded_mark(struct compact *c, bool *ret_complete);
 /* What a call that changes the disk returned: notes whether the disk failed. */
 int compact_wrote(struct compact *c, int result);
 /* Does this data batch belong to an aborted transaction? */

@@ -7,25 +7,27 @@
 
 enum { MAP_CAPACITY_MIN = 64 };
 
-static struct compact_slot *slots_new(size_t capacity)
+void compact_map_init(struct compact_map *m, uint64_t bytes_max, uint64_t keys_max,
+                      const uint64_t seed[2])
 {
-    struct compact_slot *slots = kb_new_array(struct compact_slot, capacity);
-    for (size_t i = 0; i < capacity; i++)
-        slots[i].offset = -1;
-    return slots;
-}
-
-void compact_map_init(struct compact_map *m, uint64_t bytes_max, const uint64_t seed[2])
-{
-    size_t max = MAP_CAPACITY_MIN;
-    while (max * 2 * sizeof(struct compact_slot) <= bytes_max)
-        max *= 2;
+    uint64_t capacity = bytes_max / sizeof(struct compact_slot);
+    if (keys_max < capacity / 2)
+        capacity = keys_max * 2;
+    if (capacity < MAP_CAPACITY_MIN)
+        capacity = MAP_CAPACITY_MIN;
     *m = (struct compact_map){
         .seed = {seed[0], seed[1]},
-        .capacity = MAP_CAPACITY_MIN,
-        .capacity_max = max,
-        .slots = slots_new(MAP_CAPACITY_MIN),
+        .capacity = capacity,
+        .slots = kb_new_array(struct compact_slot, capacity),
     };
+    compact_map_clear(m);
+}
+
+void compact_map_clear(struct compact_map *m)
+{
+    for (size_t i = 0; i < m->capacity; i++)
+        m->slots[i].offset = -1;
+    m->count = 0;
 }
 
 void compact_map_release(struct compact_map *m)
@@ -37,22 +39,10 @@ void compact_map_release(struct compact_map *m)
 static struct compact_slot *slot_of(struct compact_slot *slots, size_t capacity,
                                     const uint64_t hash[2])
 {
-    size_t i = (size_t)hash[0] & (capacity - 1);
+    size_t i = (size_t)hash[0] % capacity;
     while (slots[i].offset >= 0 && (slots[i].hash[0] != hash[0] || slots[i].hash[1] != hash[1]))
-        i = (i + 1) & (capacity - 1);
+        i = i + 1 < capacity ? i + 1 : 0;
     return &slots[i];
-}
-
-static void map_grow(struct compact_map *m)
-{
-    size_t capacity = m->capacity * 2;
-    struct compact_slot *slots = slots_new(capacity);
-    for (size_t i = 0; i < m->capacity; i++)
-        if (m->slots[i].offset >= 0)
-            *slot_of(slots, capacity, m->slots[i].hash) = m->slots[i];
-    (void)kb_free(m->slots);
-    m->slots = slots;
-    m->capacity = capacity;
 }
 
 bool compact_map_put(struct compact_map *m, struct kb_view key, int64_t offset)
@@ -61,12 +51,8 @@ bool compact_map_put(struct compact_map *m, struct kb_view key, int64_t offset)
     kb_siphash(m->seed, key, hash);
     struct compact_slot *s = slot_of(m->slots, m->capacity, hash);
     if (s->offset < 0) {
-        if (m->count >= m->capacity / 10 * 9) {
-            if (m->capacity == m->capacity_max)
-                return false;
-            map_grow(m);
-            s = slot_of(m->slots, m->capacity, hash);
-        }
+        if (m->count >= m->capacity * 4 / 5)
+            return false;
         m->count++;
         s->hash[0] = hash[0];
         s->hash[1] = hash[1];

@@ -373,12 +373,12 @@ END_TEST
 START_TEST(run__small_map_goes_on_where_it_stopped)
 {
     size_t seen[SEEN_COUNT] = {0};
-    for (uint64_t seed = 21; seed <= 24; seed++)
-        run_twin(seed, seed % 2 == 0, 1000, seen);
+    for (uint64_t seed = 21; seed <= 26; seed++) /* with 200 bytes the bitmap fills up, too */
+        run_twin(seed, seed % 2 == 0, seed <= 24 ? 1000 : 200, seen);
     /* Until all is clean: then each key is there once. */
     struct bench b;
     bench_init(&b, 25);
-    b.config.map_bytes = 1000;
+    b.config.map_bytes = 200;
     b.writer.key_count = 300;
     for (int i = 0; i < 300; i++) {
         kit_write_batch(&b.writer);

@@ -44,7 +44,7 @@ START_TEST(map__newest_offset_of_each_key_until_full)
     struct compact_map m;
     const uint64_t seed[2] = {3, 4};
     char key[20];
-    compact_map_init(&m, 24 * 1024, seed);
+    compact_map_init(&m, 24 * 1024, UINT64_MAX, seed);
     int fits = 0;
     for (;; fits++) {
         snprintf(key, sizeof(key), "key-%d", fits);

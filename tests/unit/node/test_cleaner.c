@@ -11,7 +11,8 @@ static void read_produced(void *arg, const void *response)
     *(int *)arg = r != NULL ? r->responses[0].partition_responses[0].error_code : -1;
 }
 
-static int produce_value(struct scenario *s, const char *topic, struct kw_bytes value)
+static int produce_keyed(struct scenario *s, const char *topic, struct kw_bytes key,
+                         struct kw_bytes value)
 {
     struct kw_produce_request rq;
     struct kw_produce_request_topic t;
@@ -20,9 +21,8 @@ static int produce_value(struct scenario *s, const char *topic, struct kw_bytes 
     struct kb_block *batch = NULL;
     int error = -1;
     kw_batch_builder_init(&builder);
-    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(sim_env_kb(s->client_env)),
-                                          kw_bytes_of("k", 1), value),
-                     0);
+    ck_assert_int_eq(
+        kw_batch_builder_add(&builder, kb_env_wall_ms(sim_env_kb(s->client_env)), key, value), 0);
     ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
     kw_batch_builder_release(&builder);
     kw_produce_request_init(&rq);
@@ -39,6 +39,11 @@ static int produce_value(struct scenario *s, const char *topic, struct kw_bytes 
     (void)scenario_call(s, 1, KW_API_PRODUCE, &rq, read_produced, &error);
     (void)kb_block_unref(batch);
     return error;
+}
+
+static int produce_value(struct scenario *s, const char *topic, struct kw_bytes value)
+{
+    return produce_keyed(s, topic, kw_bytes_of("k", 1), value);
 }
 
 static int produce(struct scenario *s, const char *topic)
@@ -283,10 +288,53 @@ START_TEST(compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstone
 }
 END_TEST
 
+static struct kb_buf cleaner_lines;
+
+static void keep_cleaner_line(void *arg, enum kb_log_level level, const char *component,
+                              const char *text)
+{
+    if (strcmp(component, "cleaner") == 0)
+        kb_buf_printf(&cleaner_lines, "%s\n", text);
+}
+
+/* Each key is written twice. With the larger map one run rewrites the log once. The smaller one
+ * needs many runs, and they go on although the dirty ratio falls below its minimum. */
+START_TEST(compaction__of_more_keys_than_the_map_holds_completes)
+{
+    enum { RECORDS = 600 };
+    for (int larger = 0; larger < 2; larger++) {
+        struct scenario s;
+        scenario_start_nodes(&s, 710, 1);
+        struct node *n = sim_cluster_node(s.cluster, 0);
+        n->config.cleaner_enable = false;
+        n->config.cleaner_dedupe_bytes = larger ? 1600 : 100;
+        make_compacted(&s, "keys");
+        for (int i = 0; i <= RECORDS; i++) {
+            int key = i % (RECORDS / 2);
+            scenario_run_for(&s, 2);
+            ck_assert_int_eq(
+                produce_keyed(&s, "keys", kw_bytes_of(&key, sizeof(key)), kw_bytes_of("v", 1)),
+                KW_NONE);
+        }
+        kb_log_set_sink(keep_cleaner_line, NULL, KB_LOG_INFO);
+        n->config.cleaner_enable = true;
+        scenario_run_for(&s, 30000);
+        ck_assert_int_eq(clean_to(&s, "keys"), RECORDS);
+        kb_buf_append(&cleaner_lines, "", 1);
+        const char *lines = (const char *)cleaner_lines.data;
+        ck_assert_ptr_nonnull(strstr(lines, larger ? " read=600 kept=300 " : " kept=300 "));
+        ck_assert_ptr_nonnull(strstr(lines, "key=log.cleaner.dedupe.buffer.size"));
+        kb_buf_release(&cleaner_lines);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 UNIT_MAIN("node_cleaner", segment__jitter_is_another_one_for_each_log,
           compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
           retention__forgets_a_clock_that_was_wrong_at_the_start,
           compaction__of_a_log_that_was_set_aside_is_dropped,
           compaction__goes_on_while_logs_are_due, compaction__that_fails_holds_up_no_other_log,
-          compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstones)
+          compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstones,
+          compaction__of_more_keys_than_the_map_holds_completes)
