@@ -1,42 +1,31 @@
 #ifndef CLI_CLIENT_H
 #define CLI_CLIENT_H
 
-#include "broker/cli/client/net.h"
+#include "broker/cli/client/wire.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
 
-/* A Kafka client for one command: finds brokers from the bootstrap list, learns from each which
- * versions it speaks, and sends requests side by side to the nodes they belong to. Synchronous: a
- * call returns when all of its requests are answered, failed or out of time. Works with Apache
- * Kafka as well. */
+/* A blocking wrapper over wire.h. It sends requests in parallel, each to the broker it belongs to,
+ * and returns when all have a response, have failed or have timed out. It prints nothing;
+ * report/client_text.h turns its results into messages. Works with Apache Kafka as well. */
 
 enum {
     CLI_ANY_NODE = -1,  /* of a request: whichever answers */
-    CLI_API_KEYS = 128, /* of Kafka; ours is beyond */
     CLI_RETRY_MS = 100, /* between attempts */
     CLI_ARENA_BYTES = 512 << 20,
 };
 
-/* One address. */
-struct cli_link {
-    char *host;
-    uint16_t port;
-    int32_t id; /* -1: of the bootstrap list */
-    int fd;     /* -1: not connected */
-    int result; /* negative errno of the last failure */
-    int16_t version_min[CLI_API_KEYS];
-    int16_t version_max[CLI_API_KEYS]; /* -1: not spoken */
-};
+struct wire_peer;
 
+/* Must not be moved once it is open. */
 struct cli_client {
     const struct cli_args *args;
     uint64_t deadline_ms; /* of the operation; long-lived commands set it anew for each call */
     const struct kw_metadata_response *metadata; /* of the last refresh; NULL before */
+    struct cli_wire *wire;
     /* Private. */
-    struct cli_link *links_;
-    size_t links_count_;
-    size_t links_capacity_;
-    size_t any_; /* the link of the last CLI_ANY_NODE request */
+    struct cli_loop loop_;
+    struct wire_peer *any_; /* served the last CLI_ANY_NODE request */
     struct kb_arena metadata_arena_;
 };
 
@@ -49,21 +38,21 @@ struct cli_request {
     unsigned tries;  /* more than 1: an earlier one may have been carried out */
     int result;      /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
     int16_t version; /* that was used; set by prepare as well */
-    void *response;  /* struct kw_X_response in the arena of the call; NULL unless result is 0 */
+    const void
+        *response; /* struct kw_X_response in the arena of the call; NULL unless result is 0 */
     /* Private. */
-    size_t link_;
-    bool done_;
+    struct wire_peer *peer_;
 };
 
-/* Read the bootstrap list; nothing is sent yet. CLI_OK or CLI_USAGE, told on stderr. The deadline
- * is --timeout from now. */
-int cli_client_init(struct cli_client *c, const struct cli_args *args);
+/* Read the bootstrap list; nothing is sent yet. The deadline is --timeout from now. 0, or -EINVAL
+ * for a malformed list. Release the client in both cases. */
+int cli_client_open(struct cli_client *c, const struct cli_args *args);
 void cli_client_release(struct cli_client *c);
 
 /* Connect to the nodes of these requests and choose versions, for requests whose contents depend on
  * them. Requests that failed have a negative result. */
 void cli_client_prepare(struct cli_client *c, struct cli_request *requests, size_t count);
-/* Send all of them, several to one node one after the other. 0, or the first negative result. What
+/* Send all of them, several to one node in order. 0, or the first negative result. What
  * fails is not sent again. */
 int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
                     size_t count);

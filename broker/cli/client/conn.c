@@ -2,6 +2,7 @@
 #include "broker/cli/client/conn.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -304,4 +305,26 @@ void cli_conn_send(struct cli_conn *c, struct kb_chain *chain)
 size_t cli_conn_unsent(const struct cli_conn *c)
 {
     return c->out.size - c->out_sent;
+}
+
+const char *cli_result_text(int result)
+{
+    switch (-result) {
+    case 0:
+        return "ok";
+    case ECONNREFUSED:
+        return "refused";
+    case ETIMEDOUT:
+        return "timed out";
+    case ECANCELED:
+        return "not used";
+    case ENOENT:
+        return "unknown host";
+    case ENOTCONN:
+        return "no client address known";
+    case ECONNRESET:
+        return "closed the connection";
+    default:
+        return strerror(-result);
+    }
 }

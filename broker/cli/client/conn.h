@@ -1,11 +1,17 @@
 #ifndef CLI_CONN_H
 #define CLI_CONN_H
 
-#include "broker/cli/client/net.h"
 #include "broker/cli/client/loop.h"
+#include "broker/cli/util/util.h"
 
 /* A connection that carries frames (int32 size, then bytes) on a loop. Never blocks: names are
  * looked up in the background, each address of a host is tried in turn. */
+
+enum {
+    CLI_NODE_TIMEOUT_MS = 1000, /* a dead node must not slow the command */
+    CLI_ADDRESS_MS = 300,       /* for an address of a host that has others */
+    CLI_ANSWER_BYTES_MAX = 128 << 20,
+};
 
 struct cli_conn;
 struct cli_conn_handler {
@@ -24,5 +30,7 @@ struct cli_conn *cli_conn_free(struct cli_conn *c);
 /* Queue bytes; the chain (blocks only) is emptied. */
 void cli_conn_send(struct cli_conn *c, struct kb_chain *chain);
 size_t cli_conn_unsent(const struct cli_conn *c);
+/* A result of the client in words: "refused", "timed out", … */
+const char *cli_result_text(int result);
 
 #endif

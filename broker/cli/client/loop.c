@@ -1,4 +1,4 @@
-/* poll(2), timers and signals for the commands that go on for a while. */
+/* poll(2), timers and signals. */
 #include "broker/cli/client/loop.h"
 
 #include <errno.h>
@@ -119,11 +119,11 @@ static bool run_due(struct cli_loop *l)
     return true;
 }
 
-static int wait_ms(const struct cli_loop *l)
+static int wait_ms(const struct cli_loop *l, uint64_t deadline_ms)
 {
     const struct cli_timer *t = NULL;
     uint64_t now_ms = cli_now_ms();
-    uint64_t at_ms = now_ms + WAIT_MS_MAX;
+    uint64_t at_ms = deadline_ms < now_ms + WAIT_MS_MAX ? deadline_ms : now_ms + WAIT_MS_MAX;
     LIST_FOREACH(t, &l->timers_, entries_)
     {
         if (t->at_ms_ < at_ms)
@@ -132,7 +132,7 @@ static int wait_ms(const struct cli_loop *l)
     return at_ms > now_ms ? (int)(at_ms - now_ms) : 0;
 }
 
-static void dispatch(struct cli_loop *l)
+static void dispatch(struct cli_loop *l, uint64_t deadline_ms)
 {
     struct cli_watch *w = NULL;
     l->polled_count_ = 0;
@@ -145,7 +145,7 @@ static void dispatch(struct cli_loop *l)
     struct pollfd *fds = kb_new_array(struct pollfd, l->polled_count_);
     for (size_t i = 0; i < l->polled_count_; i++)
         fds[i] = (struct pollfd){.fd = l->polled_[i]->fd, .events = l->polled_[i]->events};
-    int n = poll(fds, l->polled_count_, wait_ms(l));
+    int n = poll(fds, l->polled_count_, wait_ms(l, deadline_ms));
     for (size_t i = 0; n > 0 && i < l->polled_count_; i++) {
         w = l->polled_[i];
         if (w != NULL && fds[i].revents != 0)
@@ -155,12 +155,17 @@ static void dispatch(struct cli_loop *l)
     (void)kb_free(fds);
 }
 
+bool cli_loop_step(struct cli_loop *l, uint64_t deadline_ms)
+{
+    dispatch(l, deadline_ms);
+    /* Timers that arm themselves again without a delay must not starve the files. */
+    for (int i = 0; i < 64 && !l->stop && run_due(l); i++)
+        continue;
+    return cli_now_ms() < deadline_ms;
+}
+
 void cli_loop_run(struct cli_loop *l)
 {
-    while (!l->stop) {
-        dispatch(l);
-        /* Timers that arm themselves again without a delay must not starve the files. */
-        for (int i = 0; i < 64 && !l->stop && run_due(l); i++)
-            continue;
-    }
+    while (!l->stop)
+        (void)cli_loop_step(l, UINT64_MAX);
 }

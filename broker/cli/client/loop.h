@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-/* One thread that waits for files, timers and signals, for the commands that go on for a while
- * (produce, consume, demo). Everything runs on it; callbacks may add and remove at will. */
+/* One thread that waits for files, timers and signals. Everything runs on it; callbacks may add and
+ * remove at will. */
 
 struct cli_watch {
     int fd;
@@ -54,6 +54,8 @@ void cli_timer_arm(struct cli_loop *l, struct cli_timer *t, uint64_t ms);
 /* The same, but an earlier time that is armed already stands. */
 void cli_timer_arm_sooner(struct cli_loop *l, struct cli_timer *t, uint64_t ms);
 void cli_timer_cancel(struct cli_timer *t);
+/* Wait for events once, at most until the deadline, and handle them. False: it has passed. */
+bool cli_loop_step(struct cli_loop *l, uint64_t deadline_ms);
 /* Until stop is set. */
 void cli_loop_run(struct cli_loop *l);
 

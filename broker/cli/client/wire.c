@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
-#include "proto/kafka/messages_table.h"
 
 enum {
     RETRY_MS_FIRST = 20,
@@ -25,21 +24,10 @@ static const struct {
     {KW_API_OFFSET_COMMIT, 0, 9}, {KW_API_OFFSET_FETCH, 0, 7}, {KW_API_JOIN_GROUP, 0, 9},
 };
 
-static const struct kw_message *message_of(int16_t api_key, enum kw_message_kind kind)
-{
-    size_t count = 0;
-    const struct kw_message *table = kw_message_table(&count);
-    for (size_t i = 0; i < count; i++) {
-        if (table[i].api_key == api_key && table[i].kind == kind)
-            return &table[i];
-    }
-    KB_UNREACHABLE();
-}
-
 struct wire_peer *wire_peer_find(const struct cli_wire *w, int32_t id)
 {
     struct wire_peer *p = NULL;
-    LIST_FOREACH(p, &w->peers, entries)
+    TAILQ_FOREACH(p, &w->peers, entries)
     {
         if (p->id == id)
             return p;
@@ -58,7 +46,7 @@ static void call_end(struct wire_call *call, int result, const void *response)
 }
 
 /* The connection is gone first, so that whoever is told may send elsewhere at once. */
-static void peer_lost(struct wire_peer *p, int result)
+void wire_peer_close(struct wire_peer *p, int result)
 {
     struct wire_calls calls = TAILQ_HEAD_INITIALIZER(calls);
     struct wire_call *call = NULL;
@@ -80,67 +68,69 @@ static void peer_lost(struct wire_peer *p, int result)
 
 static void on_close(void *arg, int result)
 {
-    peer_lost(arg, result);
+    wire_peer_close(arg, result);
+}
+
+static int decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *scratch,
+                  void **ret_response)
+{
+    if (call->arena == NULL)
+        return wire_decode(call, frame, scratch, ret_response);
+    frame.data = kb_arena_memdup(call->arena, frame.data, frame.size);
+    return frame.data != NULL ? wire_decode(call, frame, call->arena, ret_response) : -ENOMEM;
 }
 
 static void on_frame(void *arg, const uint8_t *data, size_t size)
 {
     struct wire_peer *p = arg;
     struct wire_call *call = TAILQ_FIRST(&p->calls);
-    struct kw_reader rd;
-    struct kb_arena arena;
-    int32_t correlation = -1;
-    int r = -EPROTO;
+    struct kb_arena scratch;
     void *response = NULL;
-    kb_arena_init(&arena, ANSWER_ARENA_BYTES);
-    kw_reader_init(&rd, data, size);
-    if (call != NULL) {
-        const struct kw_message *m = message_of(call->api_key, KW_MESSAGE_RESPONSE);
-        response = kb_arena_alloc(&arena, m->size);
-        r = kw_response_header_read(&rd, call->api_key, call->version, &correlation);
-        if (r == 0 && response != NULL)
-            r = m->read(&rd, call->version, &arena, response);
+    kb_arena_init(&scratch, ANSWER_ARENA_BYTES);
+    int r = call != NULL ? decode(call, kb_view_of(data, size), &scratch, &response) : -EPROTO;
+    if (r < 0) {
+        wire_peer_close(p, r);
+    } else {
+        TAILQ_REMOVE(&p->calls, call, entries);
+        p->wire->reached = true;
+        call_end(call, 0, response);
+        cli_wire_poke(p->wire);
     }
-    if (r < 0 || response == NULL || correlation != call->correlation_id) {
-        kb_arena_release(&arena);
-        peer_lost(p, -EPROTO);
-        return;
-    }
-    TAILQ_REMOVE(&p->calls, call, entries);
-    p->wire->reached = true;
-    call_end(call, 0, response);
-    kb_arena_release(&arena);
-    cli_wire_poke(p->wire);
+    kb_arena_release(&scratch);
 }
 
+int wire_send(struct wire_peer *p, const struct wire_call *call, const void *request)
+{
+    struct kb_chain chain = {0};
+    struct wire_call *pending = kb_new(struct wire_call);
+    *pending = *call;
+    pending->correlation_id = p->correlation;
+    p->correlation = p->correlation < INT32_MAX ? p->correlation + 1 : 0;
+    int r = wire_encode(pending, p->wire->options.client_id, request, &chain);
+    if (r == 0)
+        cli_conn_send(p->conn, &chain);
+    else
+        kb_chain_release(&chain);
+    if (r < 0 || call->fn == NULL) {
+        (void)kb_free(pending);
+        return r;
+    }
+    TAILQ_INSERT_TAIL(&p->calls, pending, entries);
+    cli_timer_arm_sooner(p->wire->options.loop, &p->wire->check, CHECK_MS);
+    return 0;
+}
+
+/* For requests that this version is known to express. */
 static void send_call(struct wire_peer *p, int16_t api_key, int16_t version, const void *request,
                       uint64_t timeout_ms, cli_answer_fn *fn, void *arg)
 {
-    struct kb_chain chain = {0};
-    struct kw_writer writer;
-    struct kw_request_header header = {.api_key = api_key,
-                                       .api_version = version,
-                                       .correlation_id = ++p->wire->correlation,
-                                       .client_id = kw_str_of(p->wire->options.client_id)};
-    kw_writer_init(&writer, &chain);
-    kw_frame_begin(&writer);
-    kw_request_header_write(&writer, &header);
-    message_of(api_key, KW_MESSAGE_REQUEST)->write(&writer, version, request);
-    kw_frame_end(&writer);
-    int r = kw_writer_finish(&writer);
+    const struct wire_call call = {.api_key = api_key,
+                                   .version = version,
+                                   .deadline_ms = cli_now_ms() + timeout_ms,
+                                   .fn = fn,
+                                   .arg = arg};
+    int r = wire_send(p, &call, request);
     KB_ASSERT(r == 0);
-    cli_conn_send(p->conn, &chain);
-    if (fn == NULL)
-        return;
-    struct wire_call *call = kb_new(struct wire_call);
-    call->correlation_id = header.correlation_id;
-    call->api_key = api_key;
-    call->version = version;
-    call->deadline_ms = cli_now_ms() + timeout_ms;
-    call->fn = fn;
-    call->arg = arg;
-    TAILQ_INSERT_TAIL(&p->calls, call, entries);
-    cli_timer_arm_sooner(p->wire->options.loop, &p->wire->check, CHECK_MS);
 }
 
 void cli_wire_send(struct cli_wire *w, int32_t broker, int16_t api_key, const void *request,
@@ -157,7 +147,7 @@ void cli_wire_forget(struct cli_wire *w, const void *arg)
 {
     struct wire_peer *p = NULL;
     struct wire_call *call = NULL;
-    LIST_FOREACH(p, &w->peers, entries)
+    TAILQ_FOREACH(p, &w->peers, entries)
     {
         TAILQ_FOREACH(call, &p->calls, entries)
         {
@@ -177,7 +167,7 @@ size_t cli_wire_unsent_all(const struct cli_wire *w)
 {
     const struct wire_peer *p = NULL;
     size_t bytes = 0;
-    LIST_FOREACH(p, &w->peers, entries)
+    TAILQ_FOREACH(p, &w->peers, entries)
     bytes += p->conn != NULL ? cli_conn_unsent(p->conn) : 0;
     return bytes;
 }
@@ -189,14 +179,14 @@ static void on_check(void *arg)
     struct wire_peer *p = NULL;
     uint64_t now_ms = cli_now_ms();
     bool waits = false;
-    LIST_FOREACH(p, &w->peers, entries)
+    TAILQ_FOREACH(p, &w->peers, entries)
     {
         struct wire_call *call = NULL;
         bool late = false;
         TAILQ_FOREACH(call, &p->calls, entries)
         late |= call->deadline_ms <= now_ms;
         if (late)
-            peer_lost(p, -ETIMEDOUT);
+            wire_peer_close(p, -ETIMEDOUT);
         waits |= !TAILQ_EMPTY(&p->calls);
     }
     if (waits)
@@ -221,6 +211,15 @@ static bool speaks_enough(const struct wire_peer *p)
     return true;
 }
 
+/* Every connection of the admin command passes here before its first request. */
+static void handshake_done(struct wire_peer *p)
+{
+    p->ready = true;
+    p->retry_ms = 0;
+    p->result = 0;
+    cli_wire_poke(p->wire);
+}
+
 static void on_versions(void *arg, int result, const void *response)
 {
     struct wire_peer *p = arg;
@@ -231,19 +230,22 @@ static void on_versions(void *arg, int result, const void *response)
     for (int32_t i = 0; i < r->api_keys_count && p->versions_count < WIRE_APIS_MAX; i++)
         p->versions[p->versions_count++] = (struct wire_version){
             r->api_keys[i].api_key, r->api_keys[i].min_version, r->api_keys[i].max_version};
-    if (!speaks_enough(p)) {
-        peer_lost(p, -EPROTO);
+    if (r->error_code != KW_NONE ||
+        (p->wire->options.use == CLI_WIRE_RECORDS && !speaks_enough(p))) {
+        wire_peer_close(p, -EPROTO);
         return;
     }
-    p->ready = true;
-    p->retry_ms = 0;
-    p->result = 0;
+    handshake_done(p);
 }
 
 static void on_open(void *arg)
 {
     struct wire_peer *p = arg;
     struct kw_api_versions_request rq;
+    if (p->wire->options.use == CLI_WIRE_PRIVATE) {
+        handshake_done(p);
+        return;
+    }
     kw_api_versions_request_init(&rq);
     send_call(p, KW_API_API_VERSIONS, 0, &rq, VERSIONS_TIMEOUT_MS, on_versions, p);
 }
@@ -251,15 +253,20 @@ static void on_open(void *arg)
 static const struct cli_conn_handler conn_handler = {
     .on_open = on_open, .on_frame = on_frame, .on_close = on_close};
 
+void wire_peer_open(struct wire_peer *p)
+{
+    if (p->conn == NULL)
+        p->conn = cli_conn_new(p->wire->options.loop, p->host, p->port,
+                               p->wire->options.connect_timeout_ms, &conn_handler, p);
+}
+
 static void peer_connect(struct wire_peer *p)
 {
     uint64_t now_ms = cli_now_ms();
-    if (p->conn == NULL && now_ms < p->retry_at_ms)
+    if (now_ms >= p->retry_at_ms)
+        wire_peer_open(p);
+    else if (p->conn == NULL)
         cli_wire_poke_in(p->wire, p->retry_at_ms - now_ms);
-    if (p->conn != NULL || now_ms < p->retry_at_ms)
-        return;
-    p->conn = cli_conn_new(p->wire->options.loop, p->host, p->port,
-                           p->wire->options.connect_timeout_ms, &conn_handler, p);
 }
 
 bool cli_wire_ready(struct cli_wire *w, int32_t broker)
@@ -283,14 +290,14 @@ int32_t cli_wire_any(struct cli_wire *w)
 {
     struct wire_peer *p = NULL;
     const struct wire_peer *best = NULL;
-    LIST_FOREACH(p, &w->peers, entries)
+    TAILQ_FOREACH(p, &w->peers, entries)
     {
         /* One with nothing under way first: answers come in order, and a fetch waits. */
         if (p->ready && (best == NULL || is_idler(p, best)))
             best = p;
     }
     if (best == NULL) {
-        LIST_FOREACH(p, &w->peers, entries)
+        TAILQ_FOREACH(p, &w->peers, entries)
         peer_connect(p);
         return -1;
     }
@@ -310,7 +317,12 @@ int16_t cli_wire_version(const struct cli_wire *w, int32_t broker, int16_t api_k
         min = version_limits[i].min > min ? version_limits[i].min : min;
         max = version_limits[i].max < max ? version_limits[i].max : max;
     }
-    for (size_t i = 0; p != NULL && i < p->versions_count; i++) {
+    return p != NULL ? wire_peer_version(p, api_key, min, max) : -1;
+}
+
+int16_t wire_peer_version(const struct wire_peer *p, int16_t api_key, int16_t min, int16_t max)
+{
+    for (size_t i = 0; i < p->versions_count; i++) {
         const struct wire_version *v = &p->versions[i];
         if (v->key != api_key)
             continue;
@@ -330,9 +342,10 @@ struct wire_peer *wire_peer_add(struct cli_wire *w, int32_t id, const char *host
         p->wire = w;
         p->id = id;
         TAILQ_INIT(&p->calls);
-        LIST_INSERT_HEAD(&w->peers, p, entries);
+        TAILQ_INSERT_TAIL(&w->peers, p, entries);
+        w->peers_count++;
     } else if (p->conn != NULL) {
-        peer_lost(p, -ECONNRESET); /* it has moved */
+        wire_peer_close(p, -ECONNRESET); /* it has moved */
     }
     (void)kb_free(p->host);
     p->host = kb_strdup(host);
@@ -346,18 +359,26 @@ bool cli_wire_reached(const struct cli_wire *w)
     return w->reached;
 }
 
-void cli_wire_tell_unreachable(const struct cli_wire *w)
+void cli_wire_states(const struct cli_wire *w, struct kb_buf *ret)
 {
-    struct kb_buf text = {0};
     const struct wire_peer *p = NULL;
-    LIST_FOREACH(p, &w->peers, entries)
+    TAILQ_FOREACH(p, &w->peers, entries)
     {
-        kb_buf_printf(&text, "%s%s:%u %s", text.size > 0 ? ", " : "", p->host, p->port,
-                      cli_result_text(p->result != 0 ? p->result : -ETIMEDOUT));
+        const char *state = cli_result_text(p->result);
+        if (p->result == 0 && !p->ready)
+            state = p->conn != NULL ? cli_result_text(-ETIMEDOUT) : "not tried";
+        kb_buf_printf(ret, "%s%s:%u %s", p != TAILQ_FIRST(&w->peers) ? ", " : "", p->host, p->port,
+                      state);
     }
-    cli_error("cannot reach any node: %.*s. Is the cluster up?", (int)text.size,
-              (const char *)text.data);
-    kb_buf_release(&text);
+}
+
+const char *cli_wire_address(const struct cli_wire *w, int32_t id, uint16_t *ret_port)
+{
+    const struct wire_peer *p = wire_peer_find(w, id);
+    if (p == NULL)
+        return NULL;
+    *ret_port = p->port;
+    return p->host;
 }
 
 /* ---- life --------------------------------------------------------------------------------------
@@ -367,7 +388,8 @@ static void on_poke(void *arg)
 {
     struct cli_wire *w = arg;
     wire_metadata_pump(w);
-    w->options.on_change(w->options.arg);
+    if (w->options.on_change != NULL)
+        w->options.on_change(w->options.arg);
 }
 
 void cli_wire_poke(struct cli_wire *w)
@@ -390,18 +412,14 @@ struct cli_wire *cli_wire_new(const struct cli_wire_options *options)
         w->options.client_id = "kvorum";
     w->poke = (struct cli_timer){.fn = on_poke, .arg = w};
     w->check = (struct cli_timer){.fn = on_check, .arg = w};
-    LIST_INIT(&w->peers);
-    while (*at != '\0') {
-        size_t size = strcspn(at, ",");
+    TAILQ_INIT(&w->peers);
+    while (at != NULL && (*at != '\0' || w->peers_count == 0)) {
         char *host = NULL;
         uint16_t port = 0;
-        if (cli_address_parse(at, size, &host, &port) < 0) {
-            cli_error("\"%.*s\" is not HOST:PORT", (int)size, at);
+        if (cli_address_next(&at, &host, &port) < 0)
             return cli_wire_free(w);
-        }
         (void)wire_peer_add(w, id--, host, port);
         (void)kb_free(host);
-        at += size + (at[size] == ',');
     }
     cli_wire_poke(w);
     return w;
@@ -413,8 +431,8 @@ struct cli_wire *cli_wire_free(struct cli_wire *w)
     struct wire_call *call = NULL;
     if (w == NULL)
         return NULL;
-    while ((p = LIST_FIRST(&w->peers)) != NULL) {
-        LIST_REMOVE(p, entries);
+    while ((p = TAILQ_FIRST(&w->peers)) != NULL) {
+        TAILQ_REMOVE(&w->peers, p, entries);
         while ((call = TAILQ_FIRST(&p->calls)) != NULL) {
             TAILQ_REMOVE(&p->calls, call, entries);
             call_end(call, -ECANCELED, NULL);

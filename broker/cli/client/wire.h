@@ -5,25 +5,33 @@
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
 
-/* A Kafka client on a loop, for the commands that go on for a while: connections to brokers that
- * stay open, versions by what each broker offers, and who leads which partition. It does not retry:
- * its users are "pumps" that look at the state and send what can be sent, again after every change
- * (on_change). */
+/* The Kafka client, on a loop (client.h and calls.h are blocking wrappers): connections to brokers
+ * that stay open, versions by what each broker offers, and who leads which partition. It does not
+ * retry: its users are "pumps" that look at the state and send what can be sent, again after every
+ * change (on_change). */
 
 struct cli_wire;
 
+/* What a new connection must establish before it is ready. */
+enum cli_wire_use {
+    CLI_WIRE_RECORDS, /* the broker supports every API that producers and consumers use */
+    CLI_WIRE_ADMIN,   /* the broker's API versions are known */
+    CLI_WIRE_PRIVATE, /* nothing: Kvorum's own requests have one version */
+};
+
 struct cli_wire_options {
+    enum cli_wire_use use;
     struct cli_loop *loop;
-    const char *bootstrap; /* HOST:PORT,… */
+    const char *bootstrap; /* HOST:PORT,…; NULL: none */
     const char *client_id; /* borrowed; NULL: "kvorum" */
     uint64_t connect_timeout_ms;
     bool auto_create; /* asking for a topic may make it */
     /* Something changed: a connection, an answer, the metadata. Called from a timer of its own,
-     * never from inside a call into the wire. */
+     * never from inside a call into the wire. May be NULL. */
     void (*on_change)(void *arg);
     void *arg;
 };
-/* NULL and a sentence on stderr when the bootstrap list is malformed. */
+/* NULL if the bootstrap list is empty or malformed. */
 struct cli_wire *cli_wire_new(const struct cli_wire_options *options);
 /* Whoever waits for an answer hears -ECANCELED: users are freed after it. NULL accepted. */
 struct cli_wire *cli_wire_free(struct cli_wire *w);
@@ -83,8 +91,10 @@ void cli_wire_refresh(struct cli_wire *w);
 uint64_t cli_wire_metadata_age_ms(const struct cli_wire *w); /* UINT64_MAX = never came */
 /* Some broker answered at some time. */
 bool cli_wire_reached(const struct cli_wire *w);
-/* "cannot reach any node: …" */
-void cli_wire_tell_unreachable(const struct cli_wire *w);
+/* Append every known address with its state: "a:9092 refused, b:9092 timed out". */
+void cli_wire_states(const struct cli_wire *w, struct kb_buf *ret);
+/* The broker's host, borrowed until the next metadata response; NULL if the id is unknown. */
+const char *cli_wire_address(const struct cli_wire *w, int32_t id, uint16_t *ret_port);
 /* A broker that an answer names. */
 void cli_wire_learn_broker(struct cli_wire *w, int32_t id, struct kw_str host, int32_t port);
 /* The id under which a group's coordinator is connected a second time: what is asked of it must not

@@ -39,6 +39,8 @@ void cli_wire_learn_broker(struct cli_wire *w, int32_t id, struct kw_str host, i
     char text[HOST_BYTES_MAX];
     if (id < 0 || host.size <= 0 || host.size >= HOST_BYTES_MAX || port <= 0 || port > UINT16_MAX)
         return;
+    if (w->peers_count >= WIRE_PEERS_MAX && wire_peer_find(w, id) == NULL)
+        return;
     (void)snprintf(text, sizeof(text), "%.*s", host.size, host.data);
     (void)wire_peer_add(w, id, text, (uint16_t)port);
 }

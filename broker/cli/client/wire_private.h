@@ -3,9 +3,9 @@
 
 #include "broker/cli/client/wire.h"
 
-/* What wire.c and wire_metadata.c share. */
+/* What the files of the wire and its blocking wrappers share. */
 
-enum { WIRE_APIS_MAX = 128, WIRE_BOOTSTRAP_ID = -2 /* and below */ };
+enum { WIRE_APIS_MAX = 128, WIRE_PEERS_MAX = 4096, WIRE_BOOTSTRAP_ID = -2 /* and below */ };
 
 struct wire_call {
     TAILQ_ENTRY(wire_call) entries;
@@ -13,7 +13,8 @@ struct wire_call {
     int16_t api_key;
     int16_t version;
     uint64_t deadline_ms;
-    cli_answer_fn *fn; /* NULL: forgotten */
+    struct kb_arena *arena; /* keeps the response; NULL: it is borrowed while fn runs */
+    cli_answer_fn *fn;      /* NULL: forgotten */
     void *arg;
 };
 TAILQ_HEAD(wire_calls, wire_call);
@@ -24,14 +25,15 @@ struct wire_version {
 
 /* A broker, or an address of the bootstrap list. */
 struct wire_peer {
-    LIST_ENTRY(wire_peer) entries;
+    TAILQ_ENTRY(wire_peer) entries;
     struct cli_wire *wire;
     int32_t id;
     char *host;
     uint16_t port;
     struct cli_conn *conn;
-    bool ready; /* open, and its versions are known */
-    int result; /* why it was lost last */
+    bool ready;          /* open, and its versions are known */
+    int result;          /* why it was lost last */
+    int32_t correlation; /* of its next request */
     uint64_t retry_at_ms;
     uint64_t retry_ms;
     uint64_t asked; /* number of the last metadata request it was sent */
@@ -39,12 +41,12 @@ struct wire_peer {
     size_t versions_count;
     struct wire_calls calls;
 };
-LIST_HEAD(wire_peers, wire_peer);
+TAILQ_HEAD(wire_peers, wire_peer);
 
 struct cli_wire {
     struct cli_wire_options options;
     struct wire_peers peers;
-    int32_t correlation;
+    size_t peers_count;
     bool reached;
     struct cli_timer poke;
     struct cli_timer check;
@@ -60,6 +62,24 @@ struct cli_wire {
 
 struct wire_peer *wire_peer_find(const struct cli_wire *w, int32_t id);
 struct wire_peer *wire_peer_add(struct cli_wire *w, int32_t id, const char *host, uint16_t port);
+/* Start connecting now, unless there is a connection. Ignores the retry backoff. */
+void wire_peer_open(struct wire_peer *p);
+/* Drop the connection; its pending calls fail with this result. */
+void wire_peer_close(struct wire_peer *p, int result);
+/* The newest version from min to max that the peer supports, or -1. */
+int16_t wire_peer_version(const struct wire_peer *p, int16_t api_key, int16_t min, int16_t max);
+/* Send a request on an open connection. `call` is copied and gets a correlation id. 0, or the
+ * error of wire_encode, and then call->fn never runs. */
+int wire_send(struct wire_peer *p, const struct wire_call *call, const void *request);
+
+/* Messages are kw_… structs, or for Kvorum's own API keys a struct kb_view of the body. */
+/* Append the frame. 0, or -EPROTONOSUPPORT if this version cannot express the request. */
+int wire_encode(const struct wire_call *call, const char *client_id, const void *request,
+                struct kb_chain *ret);
+/* The response points into the frame and the arena. 0, -EPROTO or -ENOMEM. */
+int wire_decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *arena,
+                void **ret_response);
+
 void wire_metadata_pump(struct cli_wire *w);
 void wire_metadata_free(struct cli_wire *w);
 

@@ -188,10 +188,8 @@ static void end_if_idle(struct consume *c)
         cli_wire_poke_in(c->wire, (uint64_t)left_ms);
         return;
     }
-    if (!cli_wire_reached(c->wire)) {
-        cli_wire_tell_unreachable(c->wire);
-        c->code = CLI_NO_NODE;
-    }
+    if (!cli_wire_reached(c->wire))
+        c->code = cli_unreachable_fail(c->wire);
     end(c);
 }
 
@@ -285,7 +283,7 @@ static void start(struct consume *c)
                                         .arg = c};
     c->wire = cli_wire_new(&wo);
     if (c->wire == NULL) {
-        c->code = CLI_USAGE;
+        c->code = cli_bootstrap_fail(c->args->bootstrap);
         return;
     }
     for (size_t i = 0; i < c->args->operands_count; i++)

@@ -10,6 +10,7 @@
 #include "broker/cli/client/partitioner.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/records.h"
+#include "broker/cli/report/client_text.h"
 #include "broker/cli/report/produce_words.h"
 #include "broker/cli/util/format.h"
 
@@ -309,7 +310,7 @@ static void start(struct produce *p, struct cli_producer_options *o)
                                         .arg = p};
     p->wire = cli_wire_new(&wo);
     if (p->wire == NULL) {
-        p->code = CLI_USAGE;
+        p->code = cli_bootstrap_fail(p->args->bootstrap);
         return;
     }
     cli_loop_signals(&p->loop, signals);

@@ -33,12 +33,11 @@ static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct
                                                   const Kvorum__StrayLogsRequest *request)
 {
     struct cli_calls calls = {0};
-    struct kb_buf frame = {0};
-    cli_private_frame(KW_API_KVORUM_STRAY_LOGS, &request->base, &frame);
-    struct cli_call *call = cli_calls_add(&calls, n->host, n->port, -1, &frame);
+    struct cli_call *call = cli_calls_add(&calls, n->host, n->port, KW_API_KVORUM_STRAY_LOGS,
+                                          &request->base);
     cli_calls_run(&calls, cli_now_ms() + (uint64_t)s->args->timeout_ms, NULL, NULL);
     const Kvorum__StrayLogsResponse *response =
-        cli_private_response(call, &kvorum__stray_logs_response__descriptor, &s->arena);
+        cli_call_response(call, &kvorum__stray_logs_response__descriptor, &s->arena);
     int result = call->result;
     cli_calls_release(&calls);
     if (response != NULL && response->error == NULL)

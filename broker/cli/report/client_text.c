@@ -7,40 +7,62 @@
 
 enum { REFRESH_TRIES_MAX = 3 };
 
+int cli_bootstrap_fail(const char *list)
+{
+    const char *at = list;
+    char *host = NULL;
+    uint16_t port = 0;
+    int r = 0;
+    while ((r = cli_address_next(&at, &host, &port)) == 0)
+        (void)kb_free(host);
+    if (*list == '\0')
+        cli_error("the list of brokers is empty");
+    else if (r == -EPROTONOSUPPORT)
+        cli_error("\"%.*s\" asks for TLS or SASL, which this command does not support. Give "
+                  "HOST:PORT of a plaintext listener",
+                  (int)strcspn(at, ","), at);
+    else
+        cli_error("\"%.*s\" is not HOST:PORT", (int)strcspn(at, ","), at);
+    return CLI_USAGE;
+}
+
+int cli_client_init(struct cli_client *c, const struct cli_args *args)
+{
+    return cli_client_open(c, args) == 0 ? CLI_OK : cli_bootstrap_fail(args->bootstrap);
+}
+
 const char *cli_client_name(const struct cli_client *c, int32_t node_id)
 {
     static char text[320];
-    for (size_t i = 0; i < c->links_count_; i++) {
-        if (c->links_[i].id == node_id) {
-            (void)snprintf(text, sizeof(text), "node %d (%s:%u)", node_id, c->links_[i].host,
-                           c->links_[i].port);
-            return text;
-        }
-    }
-    (void)snprintf(text, sizeof(text), "node %d", node_id);
+    uint16_t port = 0;
+    const char *host = cli_wire_address(c->wire, node_id, &port);
+    if (host != NULL)
+        (void)snprintf(text, sizeof(text), "node %d (%s:%u)", node_id, host, port);
+    else
+        (void)snprintf(text, sizeof(text), "node %d", node_id);
     return text;
 }
 
-/* "localhost:19092 refused, localhost:29092 timed out after 1 s" */
-static void name_all(const struct cli_client *c, struct kb_buf *text)
+int cli_unreachable_fail(const struct cli_wire *wire)
 {
-    for (size_t i = 0; i < c->links_count_; i++)
-        kb_buf_printf(text, "%s%s:%u %s", i > 0 ? ", " : "", c->links_[i].host, c->links_[i].port,
-                      cli_result_text(c->links_[i].result));
+    struct kb_buf text = {0};
+    cli_wire_states(wire, &text);
+    cli_error("cannot reach any node: %.*s. Is the cluster up?", (int)text.size,
+              (const char *)text.data);
+    kb_buf_release(&text);
+    return CLI_NO_NODE;
 }
 
 static int fail_any(struct cli_client *c, const char *what, int result)
 {
     struct kb_buf text = {0};
-    name_all(c, &text);
-    kb_buf_append(&text, "", 1);
-    if (result == -ETIMEDOUT)
-        cli_error("%s: no answer within %.3g s (%s)", what, (double)c->args->timeout_ms / 1000,
-                  (const char *)text.data);
-    else
-        cli_error("cannot reach any node: %s. Is the cluster up?", (const char *)text.data);
+    if (result != -ETIMEDOUT)
+        return cli_unreachable_fail(c->wire);
+    cli_wire_states(c->wire, &text);
+    cli_error("%s: no answer within %.3g s (%.*s)", what, (double)c->args->timeout_ms / 1000,
+              (int)text.size, (const char *)text.data);
     kb_buf_release(&text);
-    return result == -ETIMEDOUT ? CLI_TIMEOUT : CLI_NO_NODE;
+    return CLI_TIMEOUT;
 }
 
 int cli_client_fail(struct cli_client *c, const char *what, const struct cli_request *request)

@@ -5,6 +5,8 @@
 
 /* Client calls that print their errors on stderr and return an exit code. */
 
+/* cli_client_open. CLI_OK or CLI_USAGE; release the client in both cases. */
+int cli_client_init(struct cli_client *c, const struct cli_args *args);
 /* All topics and brokers; when one of these names is missing, once more a little later: another
  * node may just have created it. CLI_OK, or the exit code, told on stderr. */
 int cli_refresh_for(struct cli_client *c, const char *what, const char *const *names, size_t count);
@@ -14,7 +16,11 @@ int cli_with_client(const struct cli_args *args, cli_client_fn *run);
 
 /* ---- describing what failed ---- */
 
-/* "node 2 (host:port)", or the list of all nodes for CLI_ANY_NODE. Valid until the next call. */
+/* Print why this bootstrap list was refused. Returns CLI_USAGE. */
+int cli_bootstrap_fail(const char *list);
+/* Print why each address failed. Returns CLI_NO_NODE. */
+int cli_unreachable_fail(const struct cli_wire *wire);
+/* "node 2 (host:port)". Valid until the next call. */
 const char *cli_client_name(const struct cli_client *c, int32_t node_id);
 /* Tell on stderr why this request failed, and give the exit code. what: "cannot list topics". */
 int cli_client_fail(struct cli_client *c, const char *what, const struct cli_request *request);

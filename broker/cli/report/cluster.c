@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/cli/report/client_text.h"
 #include "broker/cli/report/cluster.h"
 
 enum { ARENA_BYTES = 512 << 20, NODES_MAX = 512 };
@@ -13,37 +13,11 @@ const char *cli_verdict_name(enum cli_verdict v)
     return names[v];
 }
 
-const void *cli_private_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
-                                 struct kb_arena *arena)
-{
-    ProtobufCMessage *message = NULL;
-    if (call->result == 0 &&
-        (call->in.size < 8 ||
-         kc_unpack(type, arena, kb_view_of(call->in.data + 8, call->in.size - 8),
-                   CLI_ANSWER_BYTES_MAX, &message) < 0))
-        call->result = -EPROTO;
-    return call->result == 0 ? message : NULL;
-}
-
-void cli_private_frame(int16_t api_key, const ProtobufCMessage *request, struct kb_buf *ret)
-{
-    uint8_t head[4 + 10] = {0};
-    struct kb_buf body = {0};
-    (void)kc_pack(&body, request);
-    kb_put_be32(head, (uint32_t)(sizeof(head) - 4 + body.size));
-    kb_put_be16(head + 4, (uint16_t)api_key);
-    kb_put_be16(head + 12, UINT16_MAX); /* no client id */
-    kb_buf_append(ret, head, sizeof(head));
-    kb_buf_append(ret, body.data, body.size);
-    kb_buf_release(&body);
-}
-
 /* ---- asking -----------------------------------------------------------------------------------
  */
 
 static void ask(struct cli_cluster *c, const char *host, uint16_t port)
 {
-    struct kb_buf frame = {0};
     for (size_t i = 0; i < c->calls_.count; i++) {
         if (c->calls_.calls[i]->port == port && strcmp(c->calls_.calls[i]->host, host) == 0)
             return;
@@ -56,8 +30,7 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port)
     q.partitions = q.events = !c->local_;
     q.storage = c->storage;
     q.topic = kc_str(c->topic);
-    cli_private_frame(KW_API_KVORUM_STATUS, &q.base, &frame);
-    cli_calls_add(&c->calls_, host, port, -1, &frame)->tag = order;
+    cli_calls_add(&c->calls_, host, port, KW_API_KVORUM_STATUS, &q.base)->tag = order;
 }
 
 static struct cli_node *find_node(struct cli_cluster *c, int32_t id)
@@ -158,8 +131,8 @@ static void add_response(struct cli_cluster *c, const struct cli_call *call,
 static void on_answer(void *arg, struct cli_call *call)
 {
     struct cli_cluster *c = arg;
-    const Kvorum__StatusResponse *s =
-        cli_private_response(call, &kvorum__status_response__descriptor, &c->arena_);
+    const Kvorum__StatusResponse *s = cli_call_response(call, &kvorum__status_response__descriptor,
+                                                        &c->arena_);
     if (s == NULL)
         return;
     if (!is_whole(s)) {
@@ -387,8 +360,8 @@ static bool tell_foreign(const struct cli_args *args, const struct cli_cluster *
         int result = c->calls_.calls[i]->result;
         closed = result == -ECONNRESET || result == -EPROTO ? c->calls_.calls[i] : NULL;
     }
-    if (closed != NULL && cli_client_init(&client, args) == CLI_OK) {
-        foreign = cli_client_refresh(&client, NULL, 0) == 0;
+    if (closed != NULL) {
+        foreign = cli_client_open(&client, args) == 0 && cli_client_refresh(&client, NULL, 0) == 0;
         cli_client_release(&client);
     }
     if (foreign)
@@ -422,18 +395,14 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
     c->local_ = local;
     kb_arena_init(&c->arena_, ARENA_BYTES);
     while (*at != '\0') {
-        size_t size = strcspn(at, ",");
         char *host = NULL;
         uint16_t port = 0;
-        if (cli_address_parse(at, size, &host, &port) < 0) {
-            cli_error("\"%.*s\" is not HOST:PORT", (int)size, at);
-            return CLI_USAGE;
-        }
+        if (cli_address_next(&at, &host, &port) < 0)
+            return cli_bootstrap_fail(args->bootstrap);
         ask(c, host, port);
         (void)kb_free(host);
         if (local)
             break;
-        at += size + (at[size] == ',');
     }
     c->listed_ = c->calls_.count;
     cli_calls_run(&c->calls_, cli_now_ms() + CLI_NODE_TIMEOUT_MS, on_answer, c);

@@ -1,7 +1,7 @@
 #ifndef CLI_CLUSTER_H
 #define CLI_CLUSTER_H
 
-#include "broker/cli/client/net.h"
+#include "broker/cli/client/calls.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/cluster/unpack.h"
 
@@ -88,11 +88,6 @@ void cli_cluster_key(const struct cli_cluster *c, FILE *key);
 typedef void cli_cluster_print_fn(const struct cli_args *args, const struct cli_cluster *c);
 int cli_cluster_render(const struct cli_args *args, FILE *key, cli_cluster_print_fn *json,
                        cli_cluster_print_fn *table);
-/* Append the frame of one of Kvorum's own requests. */
-void cli_private_frame(int16_t api_key, const ProtobufCMessage *request, struct kb_buf *ret);
-/* Decode its response into the arena. NULL if the call failed; call->result says why. */
-const void *cli_private_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
-                                 struct kb_arena *arena);
 
 /* ---- identity.c: responses from several clusters, duplicate node ids ---- */
 

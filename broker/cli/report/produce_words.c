@@ -50,10 +50,8 @@ int cli_topic_wait(const struct cli_args *args, struct cli_wire *wire, size_t to
     if (is_final(t->error) || (t->error == KW_UNKNOWN_TOPIC_OR_PARTITION &&
                                (late || now_ms - t->error_ms >= UNKNOWN_TOPIC_MS)))
         return tell_topic(args, t);
-    if (late && !cli_wire_reached(wire)) {
-        cli_wire_tell_unreachable(wire);
-        return CLI_NO_NODE;
-    }
+    if (late && !cli_wire_reached(wire))
+        return cli_unreachable_fail(wire);
     if (late && t->error > 0)
         return tell_topic(args, t);
     if (late) {

@@ -54,6 +54,15 @@ int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *
     return parse_host_port((const char *)rest.data, (size_t)rest.size, ret_host, ret_port);
 }
 
+int cli_address_next(const char **list, char **ret_host, uint16_t *ret_port)
+{
+    size_t size = strcspn(*list, ",");
+    int r = cli_address_parse(*list, size, ret_host, ret_port);
+    if (r == 0)
+        *list += size + ((*list)[size] == ',');
+    return r;
+}
+
 bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_bytes *ret_field)
 {
     const uint8_t *at = memmem(rest->data, (size_t)rest->size, separator.data,

@@ -26,6 +26,8 @@ uint64_t cli_now_ms(void);
 /* "host:port", "host" or "[::1]:9092", optionally after a listener name ("PLAINTEXT://"); the port
  * is 9092 unless given. 0; -EPROTONOSUPPORT if the name says TLS or SASL; or -KB_EINVAL. */
 int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port);
+/* The same for the first address of a comma-separated list. On success *list moves to the next. */
+int cli_address_next(const char **list, char **ret_host, uint16_t *ret_port);
 /* "2026-01-31T12:00:00", with ".123", and "Z", "+01:00" or nothing (UTC) behind it. A date alone is
  * its midnight. */
 bool cli_parse_datetime(const char *text, int64_t *ret_ms);

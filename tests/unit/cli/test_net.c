@@ -1,12 +1,14 @@
 /* Connecting to a host of two addresses, the first of which swallows what is sent to it: as IPv6
  * does where packets find no way back. */
 #include <arpa/inet.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/cli/client/conn.h"
+#include "broker/cli/client/calls.h"
+#include "proto/cluster/status.pb-c.h"
 #include "tests/unit/unit.h"
 
 /* In place of libc's: every name has the addresses 127.0.0.1 and 127.0.0.2, and they are known at
@@ -71,14 +73,17 @@ static void host_close(struct host *h)
     (void)close(h->good);
 }
 
-/* One request, answered with an empty frame. */
+/* One request, answered with an empty response. */
 static void *serve(void *arg)
 {
-    static const uint8_t empty[4] = {0};
+    static const uint8_t empty[8] = {0, 0, 0, 4};
     struct host *h = arg;
-    uint8_t request[4];
+    uint8_t request[64];
     int fd = accept(h->good, NULL, NULL);
-    ck_assert_int_eq(recv(fd, request, sizeof(request), MSG_WAITALL), sizeof(request));
+    ck_assert_int_eq(recv(fd, request, 4, MSG_WAITALL), 4);
+    size_t size = kb_get_be32(request);
+    ck_assert_uint_le(size, sizeof(request));
+    ck_assert_int_eq(recv(fd, request, size, MSG_WAITALL), (ssize_t)size);
     ck_assert_int_eq(send(fd, empty, sizeof(empty), MSG_NOSIGNAL), sizeof(empty));
     (void)close(fd);
     return NULL;
@@ -88,12 +93,12 @@ START_TEST(calls__leave_time_for_the_next_address)
 {
     struct host h;
     struct cli_calls calls = {0};
-    struct kb_buf frame = {0};
+    Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
     pthread_t server;
     host_open(&h);
     ck_assert_int_eq(pthread_create(&server, NULL, serve, &h), 0);
-    kb_buf_append(&frame, "\0\0\0\0", 4);
-    struct cli_call *call = cli_calls_add(&calls, "two-addresses.test", h.port, -1, &frame);
+    struct cli_call *call = cli_calls_add(&calls, "two-addresses.test", h.port,
+                                          KW_API_KVORUM_STATUS, &request.base);
     cli_calls_run(&calls, cli_now_ms() + CLI_NODE_TIMEOUT_MS, NULL, NULL);
     ck_assert_int_eq(call->result, 0);
     ck_assert_int_eq(pthread_join(server, NULL), 0);

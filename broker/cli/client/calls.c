@@ -1,0 +1,101 @@
+/* Kvorum's own requests to many addresses at once. */
+#include "broker/cli/client/calls.h"
+
+#include <errno.h>
+
+#include "broker/cli/client/wire_private.h"
+
+struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t port,
+                               int16_t api_key, const ProtobufCMessage *request)
+{
+    if (set->wire_ == NULL) {
+        const struct cli_wire_options options = {.use = CLI_WIRE_PRIVATE,
+                                                 .loop = &set->loop_,
+                                                 .connect_timeout_ms = CLI_NODE_TIMEOUT_MS};
+        cli_loop_init(&set->loop_);
+        set->wire_ = cli_wire_new(&options);
+    }
+    struct wire_peer *p = wire_peer_add(set->wire_, WIRE_BOOTSTRAP_ID - (int32_t)set->count, host,
+                                        port);
+    struct cli_call *call = kb_new(struct cli_call);
+    *call = (struct cli_call){
+        .host = p->host, .port = port, .result = -EINPROGRESS, .peer_ = p, .api_key_ = api_key};
+    (void)kc_pack(&call->request_, request);
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
+    kb_array_reserve(set->calls, set->count, set->capacity);
+    set->calls[set->count++] = call;
+    wire_peer_open(p);
+    return call;
+}
+
+static void on_response(void *arg, int result, const void *response)
+{
+    struct cli_call *call = arg;
+    const struct kb_view *body = response;
+    call->result = result;
+    if (result == 0)
+        kb_buf_append(&call->response_, body->data, body->size);
+}
+
+static void advance(struct cli_call *call, uint64_t deadline_ms)
+{
+    struct wire_peer *p = call->peer_;
+    if (p->conn != NULL && cli_now_ms() >= deadline_ms)
+        wire_peer_close(p, -ETIMEDOUT);
+    if (p->conn == NULL) {
+        call->result = p->result;
+    } else if (p->ready && !call->sent_) {
+        const struct wire_call pending = {
+            .api_key = call->api_key_, .deadline_ms = deadline_ms, .fn = on_response, .arg = call};
+        struct kb_view body = kb_view_of(call->request_.data, call->request_.size);
+        int r = wire_send(p, &pending, &body);
+        call->result = r < 0 ? r : -EINPROGRESS;
+        call->sent_ = true;
+    }
+}
+
+void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *done, void *arg)
+{
+    for (;;) {
+        bool pending = false;
+        for (size_t i = 0; i < set->count; i++) {
+            struct cli_call *call = set->calls[i];
+            if (call->result == -EINPROGRESS)
+                advance(call, deadline_ms);
+            if (call->result == -EINPROGRESS) {
+                pending = true;
+            } else if (!call->reported_ && done != NULL) {
+                call->reported_ = true;
+                done(arg, call);
+            }
+        }
+        if (!pending)
+            return;
+        (void)cli_loop_step(&set->loop_, deadline_ms);
+    }
+}
+
+const void *cli_call_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
+                              struct kb_arena *arena)
+{
+    ProtobufCMessage *message = NULL;
+    struct kb_view body = kb_view_of(call->response_.data, call->response_.size);
+    if (call->result == 0 && kc_unpack(type, arena, body, CLI_ANSWER_BYTES_MAX, &message) < 0)
+        call->result = -EPROTO;
+    return call->result == 0 ? message : NULL;
+}
+
+void cli_calls_release(struct cli_calls *set)
+{
+    if (set->wire_ != NULL) {
+        (void)cli_wire_free(set->wire_);
+        cli_loop_release(&set->loop_);
+    }
+    for (size_t i = 0; i < set->count; i++) {
+        kb_buf_release(&set->calls[i]->request_);
+        kb_buf_release(&set->calls[i]->response_);
+        (void)kb_free(set->calls[i]);
+    }
+    (void)kb_free(set->calls);
+    *set = (struct cli_calls){0};
+}

@@ -1,0 +1,47 @@
+#ifndef CLI_CALLS_H
+#define CLI_CALLS_H
+
+#include "broker/cli/client/wire.h"
+#include "proto/cluster/unpack.h"
+
+/* Kvorum's own requests, sent in parallel by address: a blocking wrapper over wire.h that needs no
+ * metadata. Dead nodes cost one deadline in total. Nothing is retried or printed. */
+
+struct wire_peer;
+
+struct cli_call {
+    const char *host;
+    uint16_t port;
+    int result; /* 0 or a negative errno; -EINPROGRESS until it is done */
+    size_t tag; /* the caller's */
+    /* Private. */
+    struct wire_peer *peer_;
+    int16_t api_key_;
+    struct kb_buf request_;
+    struct kb_buf response_;
+    bool sent_;
+    bool reported_;
+};
+/* Zero-initialise to start. Owns its calls, and must not be moved once it has one. */
+struct cli_calls {
+    struct cli_call **calls;
+    size_t count;
+    size_t capacity;
+    /* Private. */
+    struct cli_loop loop_;
+    struct cli_wire *wire_;
+};
+/* Start a call on a connection of its own. The request is copied. */
+struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t port,
+                               int16_t api_key, const ProtobufCMessage *request);
+/* Wait until all calls are done; at the deadline the rest fail with -ETIMEDOUT. `done` runs once
+ * for each call and may add calls; it may be NULL. */
+typedef void cli_done_fn(void *arg, struct cli_call *call);
+void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *done, void *arg);
+/* The response, in the arena. NULL if the call failed or the response is malformed; call->result
+ * then says why. */
+const void *cli_call_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
+                              struct kb_arena *arena);
+void cli_calls_release(struct cli_calls *set);
+
+#endif

@@ -1,0 +1,73 @@
+"""Runs the admin command and the Kafka front ends against a cluster, and reports checks."""
+import json
+import os
+import shlex
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
+from brokers import Cluster  # noqa: E402
+
+WAIT_S = 60
+
+
+class Shell:
+    """In a command line, @ stands for the bootstrap list. Programs are symlinks to the binary."""
+
+    def __init__(self, build, nodes):
+        self.binary = os.path.join(os.path.abspath(build), "broker", "kvorum")
+        self.cluster = Cluster(self.binary, nodes, {"group.initial.rebalance.delay.ms": 0})
+        self.processes = []
+        self.failed = 0
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for process in self.processes:
+            process.kill()
+            process.wait()
+        self.cluster.remove()
+
+    def write(self, name, data):
+        with open(os.path.join(self.cluster.dir, name), "wb") as f:
+            f.write(data)
+
+    def start(self, line):
+        name, *args = shlex.split(line.replace("@", self.cluster.bootstrap()))
+        link = os.path.join(self.cluster.dir, name)
+        if not os.path.exists(link):
+            os.symlink(self.binary, link)
+        env = dict(os.environ, KVORUM_BOOTSTRAP=self.cluster.bootstrap())
+        pipe = subprocess.PIPE
+        process = subprocess.Popen([link, *args], cwd=self.cluster.dir, env=env, stdin=pipe, stdout=pipe, stderr=pipe)
+        self.processes.append(process)
+        return process
+
+    def finish(self, process, stdin=b""):
+        """Returns the exit code, stdout and stderr."""
+        out, err = process.communicate(stdin, WAIT_S)
+        return process.returncode, out.decode(), err.decode()
+
+    def run(self, line, stdin=b""):
+        return self.finish(self.start(line), stdin)
+
+    def out(self, line, stdin=b""):
+        code, out, err = self.run(line, stdin)
+        assert code == 0, (line, code, out, err)
+        return out
+
+    def records(self, topic):
+        return [json.loads(line) for line in self.out(f"kvorum consume {topic} -e -o jsonl").splitlines()]
+
+    def check(self, name, condition, detail):
+        self.failed += not condition
+        print(f"ok {name}" if condition else f"FAIL {name}\n  {detail!r:.1500}", flush=True)
+
+    def equal(self, name, got, expected):
+        self.check(name, got == expected, got)
+
+    def expect(self, line, out="", code=0, err="", stdin=b""):
+        """The exit code and stdout must be exact; stderr must contain err."""
+        got = self.run(line, stdin)
+        self.check(line, got[:2] == (code, out) and err in got[2], got)
