@@ -1,6 +1,6 @@
-# Three brokers in containers, built from this source:
-#   docker-compose -f deploy/docker-compose.yml up -d --build
-#   docker-compose -f deploy/docker-compose.yml run --rm cli status
+# Three brokers in containers, built from this source (docker-compose 1.29 works too):
+#   docker compose -f deploy/docker-compose.yml up -d --build
+#   docker compose -f deploy/docker-compose.yml run --rm cli status
 # From this machine they are at localhost:19092, localhost:29092 and localhost:39092 (KVORUM_PORT_1, _2, _3),
 # from containers of the same network at kvorum-1:9092, kvorum-2:9092 and kvorum-3:9092.
 x-env: &env
@@ -12,7 +12,6 @@ x-env: &env
   KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 3
 x-image: &image
   image: ${KVORUM_IMAGE:-kvorum:latest}
-  build: {context: .., dockerfile: deploy/Dockerfile}
   read_only: true
 x-broker: &broker
   <<: *image
@@ -22,24 +21,29 @@ x-broker: &broker
 services:
   kvorum-1:
     <<: *broker
+    # Only this broker builds the shared image: Compose v2 would run three builds of one tag at once.
+    build: &build {context: .., dockerfile: deploy/Dockerfile}
     hostname: kvorum-1
     ports: ["${KVORUM_PORT_1:-19092}:19092"]
     volumes: ["kvorum-1:/var/lib/kvorum"]
     environment: {<<: *env, KAFKA_NODE_ID: 1, KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-1:9092,EXTERNAL://localhost:${KVORUM_PORT_1:-19092}"}
   kvorum-2:
     <<: *broker
+    pull_policy: never
     hostname: kvorum-2
     ports: ["${KVORUM_PORT_2:-29092}:19092"]
     volumes: ["kvorum-2:/var/lib/kvorum"]
     environment: {<<: *env, KAFKA_NODE_ID: 2, KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-2:9092,EXTERNAL://localhost:${KVORUM_PORT_2:-29092}"}
   kvorum-3:
     <<: *broker
+    pull_policy: never
     hostname: kvorum-3
     ports: ["${KVORUM_PORT_3:-39092}:19092"]
     volumes: ["kvorum-3:/var/lib/kvorum"]
     environment: {<<: *env, KAFKA_NODE_ID: 3, KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-3:9092,EXTERNAL://localhost:${KVORUM_PORT_3:-39092}"}
-  cli:                               # the admin command: docker-compose run --rm cli status
+  cli:                               # the admin command: docker compose run --rm cli status
     <<: *image
+    build: *build
     profiles: ["cli"]
     healthcheck: {disable: true}
     environment: {KVORUM_BOOTSTRAP: "kvorum-1:9092,kvorum-2:9092,kvorum-3:9092"}
