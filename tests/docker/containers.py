@@ -2,6 +2,7 @@
 import json
 import os
 import select
+import shlex
 import shutil
 import subprocess
 import sys
@@ -14,6 +15,9 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 from brokers import free_ports  # noqa: E402
 
 IMAGE = "kvorum:test"
+COMPAT_IMAGE = "kvorum:test-compat"
+# Compose v2 first, if tests/docker/run found it.
+COMPOSE_COMMANDS = [words for words in (shlex.split(os.environ.get("COMPOSE_V2", "")), ["docker-compose"]) if words]
 COMMAND_S = 120
 
 
@@ -41,16 +45,16 @@ class Death(threading.Thread):
 
 
 class Compose:
-    def __init__(self, project):
+    def __init__(self, project, file="deploy/docker-compose.yml", command=COMPOSE_COMMANDS[0]):
         self.project = project
+        self.command = command + ["-p", project, "-f", str(file)]
         self.ports = free_ports(3)
         self.env = dict(os.environ, KVORUM_IMAGE=IMAGE, COMPOSE_ANSI="never")
         for i, port in enumerate(self.ports):
             self.env["KVORUM_PORT_%d" % (i + 1)] = str(port)
 
     def __call__(self, *words, timeout=COMMAND_S):
-        return run(["docker-compose", "-p", self.project, "-f", "deploy/docker-compose.yml"] + list(words),
-                   timeout=timeout, env=self.env)
+        return run(self.command + list(words), timeout=timeout, env=self.env)
 
     def must(self, *words, timeout=COMMAND_S):
         status, out, err = self(*words, timeout=timeout)
@@ -61,8 +65,13 @@ class Compose:
     def cli(self, *words):
         return self("run", "--rm", "-T", "cli", *words)
 
+    def container(self, service):
+        """Found by its labels, because the two versions of Compose name containers differently."""
+        return run(["docker", "ps", "-aq", "-f", "label=com.docker.compose.project=" + self.project,
+                    "-f", "label=com.docker.compose.service=" + service])[1].strip()
+
     def name(self, node):
-        return "%s_kvorum-%d_1" % (self.project, node)
+        return self.container("kvorum-%d" % node)
 
     def network(self):
         return self.project + "_default"

@@ -144,8 +144,8 @@ def check_refusals(check, compose):
             "belongs to node 1, but node.id is 5")
     refusal(check, "a directory it may not write", ["--data", "/data"], ["--tmpfs", "/data:uid=0,mode=755"],
             "This process is user 10001")
-    refusal(check, "a directory on a read-only file system", ["--data", "/data"], ["--read-only"],
-            "/data: the data directory cannot be made")
+    refusal(check, "a directory on a read-only file system", ["--data", "/absent"], ["--read-only"],
+            "/absent: the data directory cannot be made")
 
 
 def check_port_taken(check, compose):
