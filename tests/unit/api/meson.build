@@ -5,3 +5,6 @@ foreach name : ['new_leader', 'large_batches', 'wide_requests', 'fetch_sessions'
     link_with: api_calls_lib, dependencies: [scenario_dep]),
     suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
+
+test('api_reference', executable('api_reference', 'api_reference.c', dependencies: api_dep),
+  args: meson.project_source_root() / 'deploy/docs/api.md', suite: 'unit')
