@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
+#include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -161,6 +162,7 @@ static struct candidate *pick(struct meta_placer *p, bool leader, struct success
             (leader ? leader_order(c, best) : follower_order(p, successors, c, best)) < 0)
             best = c;
     }
+    KB_ASSERT(best != NULL);
     best->chosen = true;
     best->replicas++;
     best->own_replicas++;
