@@ -103,11 +103,6 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
     ret->zstd_allowed = true;
 }
 
-bool node_image_has_topic(struct node *n, const struct kb_uuid *topic_id)
-{
-    return meta_image_topic_by_id(n->image, topic_id) != NULL;
-}
-
 bool node_image_assigns(struct node *n, const struct kb_uuid *topic_id, int32_t index)
 {
     const struct meta_partition *p = meta_image_partition(n->image, topic_id, index);

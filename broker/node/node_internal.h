@@ -41,7 +41,7 @@
 #include "replication/replica/replica.h"
 
 #define NODE_OFFSETS_TOPIC "__consumer_offsets"
-#define NODE_FOUNDING_FILE "kvorum.founding"
+#define NODE_FOUNDING_FILE LOG_DIR_FILE_FOUNDING
 /* Follows the name of a file or record. */
 #define NODE_NEWER_FORMAT                                                                          \
     "was written by a newer release of Kvorum; run that release or a later one"
@@ -266,7 +266,6 @@ void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
                            struct meta_log_config *ret);
 void node_partition_log_config(struct node_partition *p, struct log_config *ret);
 void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules *ret);
-bool node_image_has_topic(struct node *n, const struct kb_uuid *topic_id);
 bool node_image_assigns(struct node *n, const struct kb_uuid *topic_id, int32_t index);
 typedef void node_assigned_fn(void *arg, const char *topic, const struct kb_uuid *topic_id,
                               int32_t index);

@@ -5,6 +5,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
+#include "replication/log/format/names.h"
 
 #define VOTE_FILE "quorum-state"
 #define SNAPSHOT_SUFFIX ".checkpoint"
@@ -223,7 +224,7 @@ static bool is_snapshot(const char *name, enum kb_fs_type type)
 {
     size_t size = strlen(name);
     size_t suffix = strlen(SNAPSHOT_SUFFIX);
-    return type == KB_FS_FILE && size > suffix &&
+    return type == KB_FS_FILE && log_file_is_ours(name) && size > suffix &&
            strcmp(name + size - suffix, SNAPSHOT_SUFFIX) == 0;
 }
 

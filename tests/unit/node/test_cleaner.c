@@ -330,6 +330,55 @@ START_TEST(compaction__of_more_keys_than_the_map_holds_completes)
 }
 END_TEST
 
+static int count_copies(void *arg, const char *name, enum kb_fs_type type)
+{
+    *(int *)arg += strstr(name, "orders-0-2024") != NULL;
+    return 0;
+}
+
+/* An operator's copy whose name reads as another partition of a known topic. */
+START_TEST(copy__of_a_partition_is_never_deleted)
+{
+    struct scenario s;
+    struct kb_buf id = {0};
+    int copies = 0;
+    scenario_start_nodes(&s, 711, 1);
+    struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, 0));
+    ck_assert_int_eq(produce(&s, "orders"), KW_NONE);
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 100);
+    ck_assert_int_eq(sim_disk_read(disk, "/data/orders-0/partition.metadata", &id), 0);
+    sim_disk_put(disk, "/data/orders-0-2024/partition.metadata", id.data, id.size);
+    sim_cluster_start(s.cluster, 0);
+    scenario_run_for(&s, 5000);
+    ck_assert(scenario_all_running(&s));
+    ck_assert_int_eq(sim_disk_list(disk, "/data", false, count_copies, &copies), 0);
+    ck_assert_int_eq(copies, 1);
+    kb_buf_release(&id);
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(topic_settings__preallocate_and_retention_bytes_reach_the_log)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 712, 1);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, 0));
+    ck_assert_int_eq(scenario_create(&s, "t"), KW_NONE);
+    scenario_set_config(&s, "t", "segment.bytes", "4000000");
+    scenario_set_config(&s, "t", "preallocate", "true");
+    uint64_t used = sim_disk_used_bytes(disk);
+    ck_assert_int_eq(produce(&s, "t"), KW_NONE);
+    scenario_run_for(&s, 100);
+    ck_assert_uint_gt(sim_disk_used_bytes(disk), used + 3900000);
+    scenario_set_config(&s, "t", "retention.bytes", "0");
+    scenario_run_for(&s, n->config.retention_check_ms + 2000);
+    ck_assert_int_eq(log_start_offset(node_partition_find_named(n, KW_STR("t"), 0)->log), 1);
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_cleaner", segment__jitter_is_another_one_for_each_log,
           compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
@@ -337,4 +386,6 @@ UNIT_MAIN("node_cleaner", segment__jitter_is_another_one_for_each_log,
           compaction__of_a_log_that_was_set_aside_is_dropped,
           compaction__goes_on_while_logs_are_due, compaction__that_fails_holds_up_no_other_log,
           compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstones,
-          compaction__of_more_keys_than_the_map_holds_completes)
+          compaction__of_more_keys_than_the_map_holds_completes,
+          copy__of_a_partition_is_never_deleted,
+          topic_settings__preallocate_and_retention_bytes_reach_the_log)

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "broker/api/api.h"
+#include "broker/node/node_internal.h"
 #include "broker/server/server.h"
 #include "proto/kafka/batch.h"
 #include "tests/unit/server/service.h"
@@ -199,4 +200,19 @@ START_TEST(produce__without_acks_outlives_its_connection)
 }
 END_TEST
 
-UNIT_MAIN("broker", produce__without_acks_outlives_its_connection)
+START_TEST(config__reports_the_dedupe_buffer_size_in_effect)
+{
+    struct broker b;
+    const char *reported = NULL;
+    broker_open(&b);
+    const struct node_config *c = &((struct node *)b.node)->config;
+    for (size_t i = 0; i < c->lines_count; i++)
+        if (strcmp(c->lines[i].name, "log.cleaner.dedupe.buffer.size") == 0)
+            reported = c->lines[i].value;
+    ck_assert_pstr_eq(reported, "8053062"); /* 3 % of 256 MiB */
+    broker_close(&b);
+}
+END_TEST
+
+UNIT_MAIN("broker", produce__without_acks_outlives_its_connection,
+          config__reports_the_dedupe_buffer_size_in_effect)
