@@ -209,7 +209,7 @@ void cli_membership_close(struct cli_membership *g)
 {
     if (g->state == GROUP_CLOSED || g->state == GROUP_LEAVING)
         return;
-    g->close_by_ms = cli_now_ms() + GROUP_COMMIT_MS;
+    g->close_by_ms = cli_now_ms() + GROUP_ANSWER_MS;
     membership_set_state(g, *g->member_id == '\0' ? GROUP_CLOSED : GROUP_LEAVING);
 }
 

@@ -10,6 +10,11 @@ struct cli_consumer *cli_consumer_new(const struct cli_consumer_options *options
     return c;
 }
 
+void cli_consumer_stop(struct cli_consumer *c)
+{
+    c->stopped = true;
+}
+
 void cli_consumer_clear(struct cli_consumer *c)
 {
     for (size_t i = 0; i < c->parts_count; i++)

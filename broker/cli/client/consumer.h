@@ -46,6 +46,8 @@ struct cli_consumer *cli_consumer_free(struct cli_consumer *c);
 void cli_consumer_add(struct cli_consumer *c, size_t topic, int32_t partition,
                       struct cli_start start);
 void cli_consumer_clear(struct cli_consumer *c); /* no partitions any more */
+/* Deliver no more records, not even of fetches in flight. */
+void cli_consumer_stop(struct cli_consumer *c);
 void cli_consumer_pump(struct cli_consumer *c);
 
 size_t cli_consumer_count(const struct cli_consumer *c);

@@ -152,6 +152,9 @@ static void begin(struct consume *c)
 static void end(struct consume *c)
 {
     c->ending = true;
+    /* Output must be complete before the time for the last commit starts. */
+    cli_consumer_stop(c->consumer);
+    flush(c);
     if (c->group == NULL || !c->begun)
         c->loop.stop = true;
     else
