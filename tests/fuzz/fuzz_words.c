@@ -1,6 +1,7 @@
 /* Any bytes as what a person types to `kvorum`: a command line (words end with a byte 0 or 10), and
  * each word as an address, a time, a number, a topic with partitions, a config, a format of consume
- * and what a record in that format looks like. Nothing is sent anywhere. */
+ * and what a record in that format looks like. If the first word names a Kafka front end, that
+ * parses the line. Nothing is sent anywhere. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "broker/cli/cmd/group.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/command.h"
+#include "broker/cli/compat/private.h"
 #include "broker/cli/util/args.h"
 #include "broker/cli/util/format.h"
 #include "proto/base/assert.h"
@@ -73,6 +75,34 @@ static void check_record(const char *word, FILE *out)
     (void)kb_block_unref(block);
 }
 
+static void check_text(const char *word)
+{
+    struct kb_buf b = {0};
+    cli_unescape(word, &b);
+    KB_ASSERT(b.size <= strlen(word));
+    b.size = 0;
+    cli_escape_controls(kw_str_of(word), &b);
+    for (size_t i = 0; i < b.size; i++)
+        KB_ASSERT(b.data[i] >= ' ');
+    b.size = 0;
+    if (compat_pattern_translate(word, &b))
+        KB_ASSERT(strlen((const char *)b.data) + 1 == b.size);
+    kb_buf_release(&b);
+}
+
+static void check_front_end(const struct compat_tool *tool, int argc, char **argv)
+{
+    struct compat_line line;
+    if (compat_parse(tool, argc, argv, &line) == CLI_OK &&
+        compat_properties_from_flags(&line) == CLI_OK) {
+        KB_ASSERT(line.count < (size_t)argc);
+        KB_ASSERT((line.action & (line.action - 1)) == 0);
+        KB_ASSERT(strcmp(compat_text(&line, "security.protocol", "PLAINTEXT"), "PLAINTEXT") == 0);
+        KB_ASSERT(compat_millis(&line, "default.api.timeout.ms", 0) >= 0);
+    }
+    compat_line_release(&line);
+}
+
 static void check_word(const char *word, FILE *out)
 {
     struct kw_str name;
@@ -92,6 +122,7 @@ static void check_word(const char *word, FILE *out)
     KB_ASSERT(json_is_string(text));
     json_decref(text);
     check_record(word, out);
+    check_text(word);
 }
 
 static void check_line(int argc, char **argv)
@@ -131,7 +162,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     for (int i = 0; i < argc; i++)
         check_word(argv[i], out);
-    if (argc > 0)
+    const struct compat_tool *tool = argc > 0 ? compat_find(argv[0]) : NULL;
+    if (tool != NULL)
+        check_front_end(tool, argc, argv);
+    else if (argc > 0)
         check_line(argc, argv);
     (void)fclose(out);
     free(shown);

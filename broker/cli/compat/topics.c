@@ -2,6 +2,7 @@
 #include "broker/cli/compat/private.h"
 
 enum { LIST = 1, CREATE = 2, DESCRIBE = 4, ALTER = 8, DELETE = 16 };
+enum { REGISTRATION_WAIT_MS = 3000 };
 
 /* Scripts search stdout for this prefix and for "already exists" or "does not exist". */
 #define ERROR_PREFIX "Error while executing topic command : "
@@ -38,6 +39,17 @@ static const struct compat_flag flags[] = {
      .actions = DESCRIBE},
     {{NULL}},
 };
+
+/* An init container starts along with the brokers. Without a JVM's start time it can find the first
+ * of them in service before the others. */
+static void wait_for_replicas(struct cli_client *c)
+{
+    uint64_t until_ms = cli_now_ms() + REGISTRATION_WAIT_MS;
+    while (c->metadata->brokers_count < c->args->replication && cli_now_ms() < until_ms) {
+        if (!cli_client_pause(c) || cli_client_refresh(c, NULL, 0) < 0)
+            return;
+    }
+}
 
 static int create(const struct compat_line *line, struct cli_args *args)
 {
@@ -215,7 +227,9 @@ static int run(const struct compat_line *line, struct cli_args *args)
         return CLI_USAGE;
     json_t *names = json_array();
     int r = compat_connect(&c, args);
-    if (r == CLI_OK && line->action != CREATE)
+    if (r == CLI_OK && line->action == CREATE)
+        wait_for_replicas(&c);
+    else if (r == CLI_OK)
         r = select_topics(line, &c, names);
     cli_client_release(&c);
     if (r == CLI_OK)
