@@ -1,4 +1,5 @@
 /* The table of sub-commands. Help pages come from it. */
+#include <ctype.h>
 #include <locale.h>
 
 #include "broker/cli/cli.h"
@@ -11,9 +12,9 @@
 #define B(option) CLI_BIT(option)
 static const struct cli_command commands[] = {
     {"status", NULL, NULL, cli_status, CLI_ONLINE | B(WATCH), "", 0, 0,
-     "what all nodes believe, at one glance"},
+     "show the state of every node and the cluster's health"},
     {"health", NULL, NULL, cli_health, CLI_ONLINE | B(LOCAL) | B(QUIET) | B(WATCH) | B(WAIT), "", 0,
-     0, "exit code 0 when all is well, 10 when not, 4 when no node answers"},
+     0, "exit with 0 if healthy, 10 if not, 4 if no node responds"},
     {"topic", "ls", "list", cli_topic_ls, CLI_ONLINE | B(INTERNAL), "", 0, 0, "list topics"},
     {"topic", "create", NULL, cli_topic_create,
      CLI_ONLINE | B(PARTITIONS) | B(REPLICATION) | B(CONFIG) | B(IF_NOT_EXISTS), "TOPIC…", 1,
@@ -21,36 +22,36 @@ static const struct cli_command commands[] = {
     {"topic", "describe", "info", cli_topic_describe,
      CLI_ONLINE | B(WATCH) | B(INTERNAL) | B(UNDER_REPLICATED) | B(UNAVAILABLE) | B(UNDER_MIN_ISR) |
          B(AT_MIN_ISR),
-     "[TOPIC…]", 0, CLI_OPERANDS_MAX, "leaders, replicas, offsets and configs of topics"},
+     "[TOPIC…]", 0, CLI_OPERANDS_MAX, "show leaders, replicas, offsets and configs of topics"},
     {"topic", "alter", NULL, cli_topic_alter, CLI_ONLINE | B(PARTITIONS) | B(CONFIG), "TOPIC", 1, 1,
-     "more partitions, other configs"},
+     "add partitions or set configs"},
     {"topic", "rm", "delete", cli_topic_rm, CLI_ONLINE | B(YES) | B(IF_EXISTS), "TOPIC…", 1,
      CLI_OPERANDS_MAX, "delete topics with all their records"},
     {"config", "get", "describe", cli_config_get, CLI_ONLINE, "topic NAME|broker ID [KEY…]", 2,
-     CLI_OPERANDS_MAX, "configs with where they come from"},
+     CLI_OPERANDS_MAX, "show configs and their sources"},
     {"config", "set", NULL, cli_config_set, CLI_ONLINE, "topic NAME KEY=VALUE…", 3,
      CLI_OPERANDS_MAX, "change configs of a topic"},
     {"config", "unset", NULL, cli_config_unset, CLI_ONLINE, "topic NAME KEY…", 3, CLI_OPERANDS_MAX,
-     "back to the default"},
+     "reset configs of a topic to their defaults"},
     {"config", "explain", NULL, cli_config_explain, CLI_ONLINE, "KEY [topic NAME|broker ID]", 1, 3,
-     "value, source, default and meaning of a config"},
+     "show the meaning, default and value of a config; works without a cluster"},
     {"group", "ls", "list", cli_group_ls, CLI_ONLINE, "", 0, 0, "list consumer groups"},
     {"group", "describe", "info", cli_group_describe, CLI_ONLINE | B(WATCH), "GROUP…", 1,
-     CLI_OPERANDS_MAX, "members, offsets and lag of groups"},
+     CLI_OPERANDS_MAX, "show members, offsets and lag of groups"},
     {"group", "reset", NULL, cli_group_reset,
      CLI_ONLINE | B(YES) | B(TOPIC) | B(TO_EARLIEST) | B(TO_LATEST) | B(TO_OFFSET) |
          B(TO_DATETIME) | B(SHIFT_BY),
-     "GROUP", 1, 1, "set the offsets of a group that nobody uses; prints the plan, --yes does it"},
+     "GROUP", 1, 1, "plan new offsets for a group without members; --yes commits them"},
     {"group", "rm", "delete", cli_group_rm, CLI_ONLINE | B(YES), "GROUP…", 1, CLI_OPERANDS_MAX,
      "delete groups with their offsets"},
     {"quorum", "status", NULL, cli_quorum_status, CLI_ONLINE | B(WATCH), "", 0, 0,
-     "what each node believes about the metadata log; works without a quorum"},
+     "show each node's view of the metadata log; works without a quorum"},
     {"quorum", "replication", NULL, cli_quorum_replication, CLI_ONLINE, "", 0, 0,
-     "what the leader knows of voters and observers"},
+     "show how far voters and observers have replicated the metadata log"},
     {"leader", "elect", NULL, cli_leader_elect, CLI_ONLINE | B(UNCLEAN) | B(YES), "[TOPIC[:P,…]…]",
-     0, CLI_OPERANDS_MAX, "back to the preferred leaders, or --unclean: any that is left"},
+     0, CLI_OPERANDS_MAX, "elect preferred leaders, or with --unclean any live replica"},
     {"feature", "ls", "list", cli_feature_ls, CLI_ONLINE, "", 0, 0,
-     "finalized and supported feature levels"},
+     "list finalized and supported feature levels"},
     {"feature", "upgrade", NULL, cli_feature_upgrade, CLI_ONLINE | B(YES), "[FEATURE=LEVEL…]", 0,
      CLI_OPERANDS_MAX, "finalize an upgrade; by default to the newest levels"},
     {"stray", "ls", "list", cli_stray_ls, CLI_ONLINE | B(LOCAL), "[TOPIC|NAME…]", 0,
@@ -67,7 +68,7 @@ static const struct cli_command commands[] = {
          B(FORMAT) | B(QUIET),
      "TOPIC…", 1, CLI_OPERANDS_MAX, "print records, alone or as a member of a group"},
     {"demo", NULL, NULL, cli_demo, B(SCRIPT) | B(ROUNDS) | B(MAX_FAILOVER) | B(KEEP) | B(QUIET), "",
-     0, 0, "three local brokers with load in this terminal, and keys to kill them"},
+     0, 0, "run three local brokers under load, with keys to kill them"},
 };
 #define COMMANDS (sizeof(commands) / sizeof(commands[0]))
 /* Of broker/main.c. */
@@ -117,6 +118,24 @@ void cli_print_commands(FILE *out)
 {
     for (size_t i = 0; i < COMMANDS; i++)
         print_command(&commands[i], out);
+}
+
+void cli_print_reference(FILE *out)
+{
+    (void)fputs("\nEvery command takes these options:\n", out);
+    cli_args_print_options(CLI_ALWAYS, true, out);
+    (void)fputs("\nCommands that connect to a cluster also take these:\n", out);
+    cli_args_print_options(CLI_ONLINE, true, out);
+    for (size_t i = 0; i < COMMANDS; i++) {
+        const struct cli_command *c = &commands[i];
+        (void)fprintf(out, "\n### `kvorum %s%s%s%s%s`\n\n", c->noun, c->verb != NULL ? " " : "",
+                      c->verb != NULL ? c->verb : "", *c->operands != '\0' ? " " : "", c->operands);
+        (void)fprintf(out, "%c%s.", toupper((unsigned char)c->doc[0]), c->doc + 1);
+        if (c->alias != NULL)
+            (void)fprintf(out, " Alias: `%s %s`.", c->noun, c->alias);
+        (void)fputc('\n', out);
+        cli_args_print_options(c->options & ~CLI_ONLINE, true, out);
+    }
 }
 
 static int print_verbs(const char *noun, FILE *out, int code)

@@ -5,5 +5,7 @@
 
 /* The command that the words name; NULL when there is none. *ret_words: how many words name it. */
 const struct cli_command *cli_command_find(int argc, char *const *argv, int *ret_words);
+/* All commands and their options, as Markdown. */
+void cli_print_reference(FILE *out);
 
 #endif

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/cli/util/local.h"
+#include "broker/cli/util/util.h"
 
 enum { TIMEOUT_MS = 5000, NEAREST_BYTES_MAX = 63, LONGS_AT = 256 };
 
@@ -34,94 +35,97 @@ static const struct {
     int64_t max;
     const char *doc;
 } options[CLI_OPT_COUNT_] = {
-    [CLI_OPT_OUTPUT] = {'o', "output", "table|json|jsonl", OUTPUT, 0, 0, 0, "how to print"},
+    [CLI_OPT_OUTPUT] = {'o', "output", "table|json|jsonl", OUTPUT, 0, 0, 0,
+                        "output format (default table)"},
     [CLI_OPT_NO_HEADERS] = {0, "no-headers", NULL, SWITCH, AT(no_headers), 0, 0,
-                            "tables without their first line"},
+                            "leave out the header row of tables"},
     [CLI_OPT_NO_COLOR] = {0, "no-color", NULL, SWITCH, AT(no_color), 0, 0,
-                          "no colours on a terminal either (NO_COLOR)"},
+                          "never use colours (or set NO_COLOR)"},
     [CLI_OPT_HELP] = {'h', "help", NULL, SWITCH, AT(help), 0, 0, "print this page"},
     [CLI_OPT_BOOTSTRAP] = {'b', "bootstrap-server", "LIST", TEXT, AT(bootstrap), 0, 0,
-                           "brokers to begin with (KVORUM_BOOTSTRAP, localhost:9092)"},
+                           "brokers to connect to (default $KVORUM_BOOTSTRAP or localhost:9092)"},
     [CLI_OPT_TIMEOUT] = {0, "timeout", "TIME", MILLIS, AT(timeout_ms), 0, 0,
-                         "give up after that time: 5s, 500ms, 2m (5s)"},
+                         "give up after this time, such as 500ms or 2m (default 5s)"},
     [CLI_OPT_QUIET] = {'q', "quiet", NULL, SWITCH, AT(quiet), 0, 0,
-                       "print nothing, only the exit code counts"},
+                       "print no progress or status messages"},
     [CLI_OPT_LOCAL] = {'L', "local", NULL, SWITCH, AT(local), 0, 0,
-                       "only the broker here (KAFKA_LISTENERS), or the first of the list"},
+                       "only the local broker, or the first address of -b"},
     [CLI_OPT_WATCH] = {'w', "watch", NULL, SWITCH, AT(watch), 0, 0,
-                       "again and again; not on a terminal: each time something changed"},
+                       "keep running and show changes"},
     [CLI_OPT_WAIT] = {0, "wait", NULL, SWITCH, AT(wait), 0, 0,
-                      "until all is well, or the time is over"},
-    [CLI_OPT_YES] = {'y', "yes", NULL, SWITCH, AT(yes), 0, 0, "do it without asking"},
+                      "wait until healthy, at most for --timeout"},
+    [CLI_OPT_YES] = {'y', "yes", NULL, SWITCH, AT(yes), 0, 0, "make the change without asking"},
     [CLI_OPT_PARTITIONS] = {'p', "partitions", "N", NUMBER, AT(partitions), 1, INT32_MAX,
                             "number of partitions"},
     [CLI_OPT_REPLICATION] = {'r', "replication-factor", "N", NUMBER, AT(replication), 1, INT16_MAX,
                              "number of replicas"},
     [CLI_OPT_CONFIG] = {'c', "config", "NAME=VALUE", CONFIGS, 0, 0, 0,
-                        "a configuration of the topic; may be repeated"},
+                        "a topic config; may be repeated"},
     [CLI_OPT_IF_NOT_EXISTS] = {0, "if-not-exists", NULL, SWITCH, AT(if_not_exists), 0, 0,
-                               "an existing topic is no error"},
+                               "succeed if the topic exists"},
     [CLI_OPT_IF_EXISTS] = {0, "if-exists", NULL, SWITCH, AT(if_exists), 0, 0,
-                           "what does not exist is no error"},
-    [CLI_OPT_INTERNAL] = {'i', "internal", NULL, SWITCH, AT(internal), 0, 0, "internal topics too"},
+                           "succeed if the topic does not exist"},
+    [CLI_OPT_INTERNAL] = {'i', "internal", NULL, SWITCH, AT(internal), 0, 0,
+                          "include internal topics"},
     [CLI_OPT_UNDER_REPLICATED] = {0, "under-replicated", NULL, SWITCH, AT(under_replicated), 0, 0,
                                   "only partitions with replicas out of the ISR"},
     [CLI_OPT_UNAVAILABLE] = {0, "unavailable", NULL, SWITCH, AT(unavailable), 0, 0,
                              "only partitions without a leader"},
     [CLI_OPT_UNDER_MIN_ISR] = {0, "under-min-isr", NULL, SWITCH, AT(under_min_isr), 0, 0,
-                               "only partitions whose ISR is too small for acks=all"},
+                               "only partitions below min.insync.replicas"},
     [CLI_OPT_AT_MIN_ISR] = {0, "at-min-isr", NULL, SWITCH, AT(at_min_isr), 0, 0,
-                            "only partitions that can lose no more of their ISR"},
+                            "only partitions at min.insync.replicas"},
     [CLI_OPT_TOPIC] = {0, "topic", "T[:P,…]", TOPICS, 0, 0, 0,
                        "only this topic, or these partitions of it; may be repeated"},
     [CLI_OPT_TO_EARLIEST] = {0, "to-earliest", NULL, SWITCH, AT(to_earliest), 0, 0,
-                             "to the first record there is"},
-    [CLI_OPT_TO_LATEST] = {0, "to-latest", NULL, SWITCH, AT(to_latest), 0, 0,
-                           "to the end: only records to come"},
+                             "reset to the first record"},
+    [CLI_OPT_TO_LATEST] = {0, "to-latest", NULL, SWITCH, AT(to_latest), 0, 0, "reset to the end"},
     [CLI_OPT_TO_OFFSET] = {0, "to-offset", "N", NUMBER, AT(to_offset), 0, INT64_MAX,
-                           "to this offset"},
+                           "reset to this offset"},
     [CLI_OPT_TO_DATETIME] = {0, "to-datetime", "TIME", TEXT, AT(to_datetime), 0, 0,
-                             "to the first record of 2026-01-31T12:00:00[.123][Z|+01:00] or later"},
+                             "reset to a time: 2026-01-31T12:00:00[.123][Z|+01:00]"},
     [CLI_OPT_SHIFT_BY] = {0, "shift-by", "N", NUMBER, AT(shift_by), INT64_MIN, INT64_MAX,
-                          "that many records on, or back when negative"},
+                          "move forward by N records, or back if negative"},
     [CLI_OPT_UNCLEAN] = {0, "unclean", NULL, SWITCH, AT(unclean), 0, 0,
-                         "let a replica lead that may lack acknowledged records"},
-    [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "each record, not only batches"},
+                         "allow a leader that may lack acknowledged records"},
+    [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "print records as well as batches"},
     [CLI_OPT_VERIFY] = {0, "verify", NULL, SWITCH, AT(verify), 0, 0,
-                        "print only what is wrong; exit code 1 if anything is"},
+                        "print only problems; exit with 1 if there are any"},
     [CLI_OPT_PARTITION] = {'P', "partition", "N", NUMBER, AT(partition), 0, INT32_MAX,
                            "only this partition"},
     [CLI_OPT_OFFSET] = {'O', "offset", "beginning|end|N|-N", OFFSET, AT(offset), 0, INT64_MAX,
-                        "where to begin; -N: N records before the end"},
+                        "where to start; -N is N records before the end (default beginning)"},
     [CLI_OPT_COUNT] = {'n', "count", "N", NUMBER, AT(count), 1, INT64_MAX,
-                       "stop after that many records"},
+                       "exit after this many records"},
     [CLI_OPT_EXIT] = {'e', "exit", NULL, SWITCH, AT(stop_at_end), 0, 0,
-                      "stop at the end of the partitions"},
+                      "exit at the end of the partitions"},
     [CLI_OPT_FORMAT] = {'f', "format", "TEXT", TEXT, AT(format), 0, 0,
-                        "%t topic, %p partition, %o offset, %k key, %v value, %d time, %h"},
-    [CLI_OPT_KEY_SEPARATOR] = {'K', "key-separator", "TEXT", TEXT, AT(key_separator), 0, 0,
-                               "lines are KEY, this text, VALUE"},
+                        "%t topic, %p partition, %o offset, %k key, %v value, %d time, %h headers"},
+    [CLI_OPT_KEY_SEPARATOR] =
+        {'K', "key-separator", "TEXT", TEXT, AT(key_separator), 0, 0,
+         "split lines into key and value at this text; \\t, \\0 and \\xHH work"},
     [CLI_OPT_RAW] = {0, "raw", NULL, SWITCH, AT(raw), 0, 0,
                      "keep a CR at the end of a line and a byte order mark"},
     [CLI_OPT_ACKS] = {'a', "acks", "all|1|0", ACKS, AT(acks), -1, 1,
-                      "who must have a record before it counts (all; others: not idempotent)"},
+                      "replicas that must acknowledge (default all; only all is idempotent)"},
     [CLI_OPT_INTO] = {'p', "partition", "N", NUMBER, AT(partition), 0, INT32_MAX,
-                      "into this partition"},
+                      "write to this partition"},
     [CLI_OPT_CODEC] = {0, "codec", "none|gzip|snappy|lz4|zstd", TEXT, AT(codec), 0, 0,
-                       "how batches are compressed"},
+                       "compression (default none)"},
     [CLI_OPT_HEADER] = {'H', "header", "NAME=VALUE", HEADERS, 0, 0, 0,
-                        "a header of every record; may be repeated"},
+                        "add this header to every record; may be repeated"},
     [CLI_OPT_FROM_TIMESTAMP] = {0, "from-timestamp", "MS|TIME", TEXT, AT(from_timestamp), 0, 0,
-                                "from the first record that is not older"},
+                                "start at the first record at or after this time"},
     [CLI_OPT_GROUP] = {'G', "group", "NAME", TEXT, AT(group), 0, 0,
-                       "share the partitions with the group's other members, commit offsets"},
+                       "join this consumer group and commit offsets"},
     [CLI_OPT_SCRIPT] = {0, "script", "kill-leader", TEXT, AT(script), 0, 0,
-                        "no screen: do this, judge it, print what came of it"},
-    [CLI_OPT_ROUNDS] = {0, "rounds", "N", NUMBER, AT(rounds), 1, 10000, "how often (3)"},
+                        "run this scenario without the screen and check the result"},
+    [CLI_OPT_ROUNDS] = {0, "rounds", "N", NUMBER, AT(rounds), 1, 10000,
+                        "how often the script kills a leader (default 3)"},
     [CLI_OPT_MAX_FAILOVER] = {0, "max-failover-ms", "N", NUMBER, AT(max_failover_ms), 1, INT32_MAX,
-                              "a recovery that takes longer fails the script (500)"},
+                              "fail the script if a failover takes longer (default 500)"},
     [CLI_OPT_KEEP] = {0, "keep", "DIR", TEXT, AT(keep), 0, 0,
-                      "data and logs of the nodes go there and stay"},
+                      "keep the brokers' data and logs in this directory"},
 };
 
 /* ---- similar words ----------------------------------------------------------------------------
@@ -396,21 +400,28 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
     return CLI_OK;
 }
 
+void cli_args_print_options(uint64_t mask, bool markdown, FILE *out)
+{
+    if (markdown && mask != 0)
+        (void)fputs("\n| Option | Meaning |\n|---|---|\n", out);
+    for (size_t i = 0; i < CLI_OPT_COUNT_; i++) {
+        char letter[5] = "    ";
+        if ((mask >> i & 1) == 0)
+            continue;
+        if (options[i].letter != 0)
+            (void)snprintf(letter, sizeof(letter), "-%c, ", options[i].letter);
+        char *name = kb_asprintf("%s--%s%s%s", letter, options[i].name,
+                                 options[i].value != NULL ? " " : "",
+                                 options[i].value != NULL ? options[i].value : "");
+        cli_help_row(out, markdown, name, options[i].doc);
+        (void)kb_free(name);
+    }
+}
+
 void cli_args_help(const struct cli_command *command, FILE *out)
 {
     (void)fprintf(out, "usage: kvorum %s%s%s [OPTION…] %s\n%s\n\n", command->noun,
                   command->verb != NULL ? " " : "", command->verb != NULL ? command->verb : "",
                   command->operands, command->doc);
-    for (size_t i = 0; i < CLI_OPT_COUNT_; i++) {
-        char name[64];
-        char letter[5] = "    ";
-        if ((taken_by(command) >> i & 1) == 0)
-            continue;
-        if (options[i].letter != 0)
-            (void)snprintf(letter, sizeof(letter), "-%c, ", options[i].letter);
-        (void)snprintf(name, sizeof(name), "%s%s%s", options[i].name,
-                       options[i].value != NULL ? " " : "",
-                       options[i].value != NULL ? options[i].value : "");
-        (void)fprintf(out, "  %s--%-28s %s\n", letter, name, options[i].doc);
-    }
+    cli_args_print_options(taken_by(command), false, out);
 }

@@ -154,6 +154,8 @@ void cli_args_init(struct cli_args *args);
 int cli_args_parse(const struct cli_command *command, int argc, char *const *argv,
                    struct cli_args *ret);
 void cli_args_help(const struct cli_command *command, FILE *out);
+/* The options whose CLI_BIT is in the mask, as help rows or as a Markdown table. */
+void cli_args_print_options(uint64_t mask, bool markdown, FILE *out);
 /* "5s", "500ms", "2m", "5" (seconds). */
 bool cli_parse_millis(const char *text, int64_t *ret);
 /* A whole decimal number within these bounds. */

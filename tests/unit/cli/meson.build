@@ -5,3 +5,6 @@ foreach name : ['args', 'cluster', 'data', 'failover', 'text', 'words', 'net']
 endforeach
 test('cli_dump', executable('test_cli_dump', 'test_dump.c', link_with: log_world,
   dependencies: [cli_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+
+test('cli_reference', executable('cli_reference', 'reference.c', dependencies: cli_dep),
+  args: meson.project_source_root() / 'deploy/docs/admin-command.md', suite: 'unit')
