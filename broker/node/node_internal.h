@@ -415,10 +415,11 @@ struct node {
     struct kb_pool *read_pool;
     size_t epoch_saves; /* logs that write their epoch file now */
 
-    struct kb_budget client_budget; /* client frames */
-    struct kb_budget data_budget;   /* data-link frames */
-    struct kb_budget read_budget;   /* what clients' reads brought into memory */
-    struct kb_budget answer_budget; /* requests in work, answers until they are sent */
+    struct kb_budget client_budget;  /* client frames */
+    struct kb_budget rewrite_budget; /* counts batches that validation jobs have rewritten */
+    struct kb_budget data_budget;    /* data-link frames */
+    struct kb_budget read_budget;    /* what clients' reads brought into memory */
+    struct kb_budget answer_budget;  /* requests in work, answers until they are sent */
 
     /* links */
     struct kb_map peers; /* id -> struct node_peer */

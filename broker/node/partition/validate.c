@@ -6,6 +6,7 @@ enum {
     INLINE_BYTES = 2 << 20, /* of a batch, compressed or not */
     REWRITE_COST = 64,      /* compressing a byte may take this many times longer than reading it */
     CODEC_SETUP_BYTES = 16 << 10,
+    RESULTS_PERCENT = 10, /* of the memory limit */
     MEMORY_RETRY_MS = 20,
 };
 
@@ -127,14 +128,13 @@ static void job_free(struct node_validation_job *j)
 
 static void run_next(struct node_validator *t, struct queue *q)
 {
-    const struct kb_budget *budget = &t->node->client_budget;
     struct node_validation_job *j = TAILQ_FIRST(&q->waiting);
     if (j == NULL || q->running != NULL || t->node->freeing)
         return;
     /* Results may be far larger than their requests, so jobs pause until the disk has taken them.
-     * Waiting requests may fill the budget themselves and results stay in the log cache: without
-     * a margin larger than that cache the pause might never end. */
-    if (budget->used_bytes > budget->limit_bytes + budget->limit_bytes / 4) {
+     * Results stay charged in the log cache, so the limit must lie above the size of that cache. */
+    if (t->node->rewrite_budget.used_bytes >
+        t->node->config.memory_max_bytes / 100 * RESULTS_PERCENT) {
         kb_timer_arm(t->retry, MEMORY_RETRY_MS);
         return;
     }
@@ -157,7 +157,7 @@ static void job_done(struct kb_job *job, int result)
     (void)result;
     j->queue->running = NULL;
     if (j->v.rewritten != NULL) {
-        j->v.rewritten->budget = &t->node->client_budget;
+        j->v.rewritten->budget = &t->node->rewrite_budget;
         kb_budget_charge(j->v.rewritten->budget, j->v.rewritten->capacity);
     }
     if (j->done != NULL) {
