@@ -56,7 +56,7 @@ static int refuse_damage(struct kb_fs *fs, struct kb_fd *fd, const struct cut_jo
     log_scan_trust(&scan);
     scan.gaps_below = c->gaps_below;
     int r = log_scan_run(fs, fd, &scan);
-    if (r < 0 || (!scan.bad && scan.position < scan.file_size))
+    if (r < 0 || scan.next_offset >= c->offset || (!scan.bad && scan.position < scan.file_size))
         return r;
     return report_damage(fs, c->dir, scan.next_offset);
 }
@@ -75,7 +75,9 @@ static int cut_file(struct kb_fs *fs, struct cut_job *c)
     c->rebuild.scan.gaps_below = c->gaps_below;
     if (r == 0)
         r = log_rebuild_run(fs, fd, &c->rebuild);
-    if (r == 0 && !c->check_crc && c->rebuild.scan.next_offset < c->offset)
+    /* A corrupt offset delta can make an early batch end at the offset. The next one looks bad
+     * then. */
+    if (r == 0 && !c->check_crc && (c->rebuild.scan.next_offset < c->offset || c->rebuild.scan.bad))
         r = refuse_damage(fs, fd, c);
     /* The offset lies inside a batch: marks are void from where the log ends now. */
     if (r == 0 && c->rebuild.scan.next_offset < c->limit) {
