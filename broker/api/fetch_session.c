@@ -7,7 +7,6 @@ struct api_fetch_sessions {
     TAILQ_HEAD(, fetch_session) lru; /* least recently used first */
     size_t count;
     size_t bytes; /* of all of them */
-    struct kb_log_rate rate;
 };
 
 enum { PARTITION_BYTES_MORE = 64 }; /* hash table, allocator */
@@ -112,15 +111,17 @@ static bool make_room(struct node *n, const struct fetch_session *by)
     size_t bytes = t->bytes + (by->id == 0 ? by->bytes : 0);
     if (slots == 0)
         return false; /* turned off */
+    if (by->count > FETCH_SESSION_PARTITIONS_MAX) {
+        node_limit_hit(n, NODE_LIMIT_FETCH_SESSION_PARTITIONS, FETCH_SESSION_PARTITIONS_MAX, NULL);
+        return false;
+    }
     struct fetch_session *end = TAILQ_FIRST(&t->lru);
     for (; count > slots || bytes > kept_bytes_max(n); end = TAILQ_NEXT(end, lru)) {
         if (end == NULL) {
-            kb_log_rate_warn(&t->rate, now_ms, "client",
-                             "event=fetch_sessions_full sessions=%zu bytes=%zu key=%s why=\"more "
-                             "consumers must send full fetch requests\"",
-                             t->count, t->bytes,
-                             count > slots ? "max.incremental.fetch.session.cache.slots"
-                                           : "kvorum.memory.max.bytes");
+            if (count > slots)
+                node_limit_hit(n, NODE_LIMIT_FETCH_SESSIONS, slots, NULL);
+            else
+                node_limit_hit(n, NODE_LIMIT_FETCH_SESSION_MEMORY, kept_bytes_max(n), NULL);
             return false;
         }
         if (may_evict(end, by, now_ms)) {
@@ -233,7 +234,7 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
     s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
     size_t before = s->bytes;
     forget(s, rq, req);
-    bool good = take_all(s, rq, req) && s->count <= FETCH_SESSION_PARTITIONS_MAX;
+    bool good = take_all(s, rq, req);
     t->bytes = t->bytes - before + s->bytes;
     s->in_use = true; /* and stays when room is made */
     good = good && make_room(n, s);
@@ -266,8 +267,7 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
         session_free(n, s);
         return KW_UNKNOWN_SERVER_ERROR;
     }
-    if (rq->header.api_version >= 7 && req->session_epoch == 0 && s->count > 0 &&
-        s->count <= FETCH_SESSION_PARTITIONS_MAX)
+    if (rq->header.api_version >= 7 && req->session_epoch == 0 && s->count > 0)
         session_keep(n, s);
     if (s->id == 0) {
         s->charged_bytes = s->bytes;

@@ -339,7 +339,9 @@ void node_produce_retry(struct node_partition *p)
 
 static void report_limit(const struct node_partition *p, const struct node_validation *v)
 {
-    if (v->verdict.output_exceeded)
+    if (v->verdict.output_exceeded && v->rules.output_bytes_max != KW_BATCH_UNPACKED_BYTES_MAX)
+        node_limit_hit(p->node, NODE_LIMIT_REQUEST_SIZE, v->rules.output_bytes_max, p->topic);
+    else if (v->verdict.output_exceeded)
         node_limit_hit(p->node, NODE_LIMIT_DECOMPRESSED_BATCH_SIZE, v->rules.output_bytes_max,
                        p->topic);
     else if (v->verdict.record_exceeded)

@@ -141,12 +141,8 @@ static void log_map_limit(const struct cleaner *c, const struct node_partition *
 {
     uint64_t bytes = c->input.config.map_bytes;
     bool capped = bytes < c->node->config.cleaner_dedupe_bytes;
-    kb_log_warn("cleaner",
-                "event=compaction_map_full tp=%s-%d map_bytes=%llu passes=%u finished=%d key=%s "
-                "hint=\"raise this key to compact in fewer passes\"",
-                p->topic, p->index, (unsigned long long)bytes, c->result.passes,
-                !c->result.map_full,
-                capped ? "kvorum.memory.max.bytes" : "log.cleaner.dedupe.buffer.size");
+    node_limit_hit(c->node, capped ? NODE_LIMIT_COMPACTION_MEMORY : NODE_LIMIT_COMPACTION_BUFFER,
+                   bytes, p->topic);
 }
 
 static void cleaner_end(struct cleaner *c, bool complete)
