@@ -12,9 +12,9 @@ import traceback
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-import wire  # noqa: E402
-from brokers import Cluster  # noqa: E402
-from volumes import Volume  # noqa: E402
+import wire
+from brokers import Cluster
+from volumes import Volume
 
 BINARY = os.path.join(os.path.abspath(sys.argv[1]), "broker", "kvorum")
 WAIT_S = 40

@@ -40,6 +40,12 @@ static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct
         cli_call_response(call, &kvorum__stray_logs_response__descriptor, &s->arena);
     int result = call->result;
     cli_calls_release(&calls);
+    for (size_t i = 0; response != NULL && i < response->n_logs; i++) {
+        if (response->logs[i]->name == NULL) {
+            response = NULL;
+            result = -EPROTO;
+        }
+    }
     if (response != NULL && response->error == NULL)
         return response;
     if (response != NULL)
@@ -173,7 +179,7 @@ static void print_table(const struct strays *s, bool removing)
     const char *const columns[] = {">NODE", ">SIZE", "NAME", removing ? "RESULT" : "DIRECTORY",
                                    NULL};
     if (s->count == 0) {
-        if (!s->args->no_headers)
+        if (!s->args->no_headers && !s->failed)
             (void)fprintf(s->args->out, "no stray logs found\n");
         return;
     }

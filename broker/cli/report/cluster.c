@@ -105,6 +105,12 @@ static bool is_whole(const Kvorum__StatusResponse *s)
     bool whole = s->state != NULL;
     for (size_t i = 0; i < s->n_partitions; i++)
         whole = whole && s->partitions[i]->topic != NULL;
+    for (size_t i = 0; i < s->n_limits; i++)
+        whole = whole && s->limits[i]->name != NULL && s->limits[i]->effect != NULL;
+    for (size_t i = 0; i < s->n_features; i++)
+        whole = whole && s->features[i]->name != NULL;
+    for (size_t i = 0; i < s->n_unknown_servers; i++)
+        whole = whole && s->unknown_servers[i]->host != NULL;
     return whole;
 }
 

@@ -181,11 +181,11 @@ static void report_clusters(const struct cli_cluster *c, json_t *list)
     }
     kb_buf_append_str(&text, ". This report covers the first. ");
     if (formed > 1)
-        kb_buf_append_str(
-            &text,
-            "They share no data and cannot be merged. If they should be one cluster, give each "
-            "node its own node.id and the same controller.quorum.voters and cluster.id, and start "
-            "the nodes that must move with new, empty data directories.");
+        kb_buf_append_str(&text,
+                          "They share no data and cannot be merged. If a node was started without "
+                          "its volume, mount that. Otherwise, to form one cluster, give each node "
+                          "its own node.id and the same controller.quorum.voters and cluster.id, "
+                          "and start the nodes that must move with new, empty data directories.");
     else
         kb_buf_append_str(
             &text,

@@ -264,6 +264,8 @@ START_TEST(limits__fade_from_problem_to_warning)
         struct cli_cluster c = {0};
         cluster_init(&w, 3, 3, three, 3, "shop");
         limit.has_outage = limit.outage = limit.has_age_ms = true;
+        limit.name = kc_str("connections");
+        limit.effect = kc_str("new connections are closed");
         limit.age_ms = ages_ms[i];
         w.nodes[1].limits = &list;
         w.nodes[1].n_limits = 1;
