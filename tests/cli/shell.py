@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
-from brokers import Cluster  # noqa: E402
+from brokers import Cluster
 
 WAIT_S = 60
 

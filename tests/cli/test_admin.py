@@ -255,7 +255,7 @@ def configs(k):
           e["source"] == "DYNAMIC_TOPIC_CONFIG" and len(e["documentation"]) > 10, str(r))
     expect("config explain of a broker", k("config", "explain", "log.retention.ms"), 0, "default +604800000", "doc +")
     expect("config explain of a broker's own key", k("config", "explain", "node.id", "broker", "2"), 0, "node.id = 2",
-           "STATIC_BROKER_CONFIG", "server.properties", "doc +id of the node")
+           "STATIC_BROKER_CONFIG", "server.properties", "doc +The id of this node")
     expect("config explain of a topic's key without a topic", k("config", "explain", "flush.messages"), 0,
            "kvorum config explain flush.messages topic NAME")
     expect("config explain unknown", k("config", "explain", "log.retenton.ms"), 3, 'Did you mean "log.retention.ms"')

@@ -29,7 +29,7 @@ def lines(sh):
     for number, (name, flags, data, records, code, err) in enumerate(CASES):
         sh.out(f"kvorum topic create t{number} -p 1")
         got = sh.run(f"kvorum produce t{number} {flags}", data)
-        stored = [(r["key"], r["value"]) for r in sh.records(f"t{number}")]
+        stored = [(r["key"], r.get("value")) for r in sh.records(f"t{number}")]
         sh.check(f"produce: {name}", got[0] == code and re.fullmatch(err, got[2]) and stored == records, (got, stored))
 
 
@@ -42,12 +42,18 @@ def bootstrap(sh):
             sh.expect(f"kvorum {command} -b {scheme}://@", code=2, err="TLS or SASL")
 
 
+def long_names(sh):
+    for line, code in (("kvorum produce", 2), ("kvorum consume t0 -G", 2), ("kafka-console-producer -b @ --topic", 1)):
+        sh.equal(f"{line}: a name too long for a request", sh.run(f"{line} {'x' * 32768}")[0], code)
+
+
 def main(build):
     with Shell(build, nodes=1) as sh:
         sh.cluster.start()
         sh.out("kvorum health --wait --timeout 60s")
         lines(sh)
         bootstrap(sh)
+        long_names(sh)
     return 1 if sh.failed else 0
 
 

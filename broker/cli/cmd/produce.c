@@ -60,8 +60,7 @@ static void print_acks(struct produce *p, const struct cli_delivery *d)
         json_t *o = json_pack("{s:i, s:I, s:s, s:i, s:o}", "schema_version", CLI_SCHEMA_VERSION,
                               "line", (json_int_t)d->tags[i], "topic", p->args->operands[0],
                               "partition", (int)d->partition, "offset",
-                              d->base_offset >= 0 ? json_integer((json_int_t)(d->base_offset + i))
-                                                  : json_null());
+                              d->base_offset >= 0 ? json_integer(d->base_offset + i) : json_null());
         (void)json_dumpf(o, p->args->out, JSON_COMPACT);
         (void)fputc('\n', p->args->out);
         json_decref(o);

@@ -104,6 +104,8 @@ static int take_flag(struct compat_line *line, int argc, char *const *argv, int 
         problem = "needs a value";
     else if (f->value != NULL && f->kind != COMPAT_REPEATED && compat_has(line, f->names[0]))
         problem = "may be given only once";
+    else if (value != NULL && strlen(value) > CLI_NAME_BYTES_MAX)
+        problem = "takes a value of less than 32 KiB";
     if (problem != NULL) {
         cli_error("--%s %s", f->names[0], problem);
         return CLI_USAGE;

@@ -5,8 +5,6 @@
 #include "broker/cli/compat/private.h"
 #include "proto/base/properties.h"
 
-enum { VALUE_BYTES_MAX = INT16_MAX }; /* the longest string in a request */
-
 /* One file often serves several tools, so each tool accepts the whole table. */
 const struct compat_property compat_client_properties[] = {
     {"bootstrap.servers", "TEXT", "brokers to connect to"},
@@ -72,8 +70,8 @@ static int set(struct compat_line *line, const struct compat_property *p, const 
                   key, cli_nearest_text(&near), line->tool->name);
         return CLI_USAGE;
     }
-    if (strlen(value) > VALUE_BYTES_MAX) {
-        cli_error("%s: %s is longer than %d bytes", where, key, VALUE_BYTES_MAX);
+    if (strlen(value) > CLI_NAME_BYTES_MAX) {
+        cli_error("%s: %s is longer than %d bytes", where, key, CLI_NAME_BYTES_MAX);
         return CLI_USAGE;
     }
     json_t *checked = checked_value(p, value);

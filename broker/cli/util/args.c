@@ -346,6 +346,14 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
     return CLI_OK;
 }
 
+static bool names_fit(const struct cli_args *a)
+{
+    bool fit = a->group == NULL || strlen(a->group) <= CLI_NAME_BYTES_MAX;
+    for (size_t i = 0; i < a->operands_count; i++)
+        fit = fit && strlen(a->operands[i]) <= CLI_NAME_BYTES_MAX;
+    return fit;
+}
+
 void cli_args_init(struct cli_args *args)
 {
     *args = (struct cli_args){.out = stdout,
@@ -377,6 +385,10 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
             return usage(command);
         }
         a.operands[a.operands_count++] = argv[i];
+    }
+    if (!names_fit(&a)) {
+        cli_error("a name is longer than %d bytes", CLI_NAME_BYTES_MAX);
+        return usage(command);
     }
     if (!a.help && a.operands_count < command->operands_min) {
         cli_error("something is missing: kvorum %s%s%s %s", command->noun,

@@ -14,6 +14,7 @@
 enum {
     CLI_CONFIGS_MAX = 64,
     CLI_OPERANDS_MAX = 64,
+    CLI_NAME_BYTES_MAX = INT16_MAX, /* the longest string in a request */
 };
 
 enum cli_option {
