@@ -293,7 +293,7 @@ static struct kb_buf cleaner_lines;
 static void keep_cleaner_line(void *arg, enum kb_log_level level, const char *component,
                               const char *text)
 {
-    if (strcmp(component, "cleaner") == 0)
+    if (strcmp(component, "cleaner") == 0 || strstr(text, "event=limit_reached") != NULL)
         kb_buf_printf(&cleaner_lines, "%s\n", text);
 }
 
