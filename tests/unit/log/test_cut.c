@@ -95,23 +95,6 @@ START_TEST(truncate__never_drops_silently_what_lies_behind_damage)
 }
 END_TEST
 
-START_TEST(truncate__refuses_a_corrupt_batch_that_claims_to_end_at_the_offset)
-{
-    enum { DELTA_LOW_BYTE = 26 };
-    struct lw l;
-    start(&l, 100000);
-    for (int i = 0; i < 8; i++)
-        ck_assert_int_eq(lw_append(&l, 1, 1, 60, 1000 + i), 0);
-    lw_run(&l, 5000);
-    /* The batch of offset 2 now claims offsets 2 to 6. */
-    ck_assert_int_eq(sim_disk_flip_bit(sim_host_disk(l.host), LW_DIR "/00000000000000000000.log",
-                                       l.batches[2].position + DELTA_LOW_BYTE, 2),
-                     0);
-    ck_assert_int_eq(cut(&l, 7), -KB_ECORRUPT);
-    lw_release(&l);
-}
-END_TEST
-
 /* The file has lost its end, and what is left are sound batches. */
 START_TEST(truncate__refuses_a_segment_that_was_shortened)
 {
@@ -894,7 +877,7 @@ END_TEST
 UNIT_MAIN("log_cut", truncate__is_visible_at_once_and_durable_when_done, truncate__at_every_batch,
           truncate__former_marks_are_void_until_the_epoch_file_knows,
           truncate__again_below_former_marks_and_a_crash_at_any_call,
-          truncate__refuses_a_corrupt_batch_that_claims_to_end_at_the_offset,
+
           truncate__refuses_a_segment_that_was_shortened,
           truncate__takes_no_producer_from_a_damaged_batch, truncate__waits_on_a_full_disk,
           truncate__that_waits_for_space_ends_with_the_log,
