@@ -66,8 +66,8 @@ START_TEST(stalled_disk__under_a_roll_costs_the_lead)
         NULL, NULL);
     scenario_send(&s, leader, &record, ignore_answer, NULL);
     scenario_run_for(&s, 10000); /* it may be the controller, too */
-    ck_assert_int_ne(scenario_leader(&s), leader);
-    ck_assert(produces(&s));
+    ck_assert_int_ne(sim_cluster_leader(s.cluster, 0), (int32_t)victim);
+    scenario_until(&s, produces, 100, "the new leader takes records");
     scenario_until(&s, running_in_sync, 60000, "the replica is in sync again");
     scenario_end(&s);
 }
@@ -519,7 +519,7 @@ START_TEST(start__told_to_a_busy_follower_is_told_again)
         scenario_until(&s, produces, 20000, "the others take records");
         scenario_run_for(&s, 1500);
     }
-    w.leader = (uint32_t)scenario_leader(&s) - 1;
+    w.leader = (uint32_t)sim_cluster_leader(s.cluster, 0);
     ck_assert(!scenario_isr_full(&s));
     sim_cluster_on_event(s.cluster, move_start, &w);
     scenario_isolate(&s, w.follower, false);
