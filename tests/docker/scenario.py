@@ -142,7 +142,7 @@ def check_refusals(check, compose):
             ["-v", volume + ":/var/lib/kvorum"], "belongs to cluster MkU3OEVBNTcwNTJENDM2Qk, but cluster.id (CLUSTER_ID) is")
     refusal(check, "a directory of another node", ["--node-id", "5"], ["-v", volume + ":/var/lib/kvorum"],
             "belongs to node 1, but node.id is 5")
-    refusal(check, "a directory it may not write", ["--data", "/data"], ["--tmpfs", "/data:uid=0,mode=755"],
+    refusal(check, "a directory it may not write", ["--data", "/locked"], ["--tmpfs", "/locked:uid=0,mode=755"],
             "This process is user 10001")
     refusal(check, "a directory on a read-only file system", ["--data", "/absent"], ["--read-only"],
             "/absent: the data directory cannot be made")
