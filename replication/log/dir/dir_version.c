@@ -84,7 +84,8 @@ int dir_format_version(const struct dir_format *f, struct kb_view head)
         if (version > VERSION_MAX)
             return -1;
     }
-    bool ends = at == head.size || memchr("\r\n,}", head.data[at], 4) != NULL;
+    int next = at < head.size ? head.data[at] : '\n';
+    bool ends = next == '\n' || next == '\r' || next == ',' || next == '}';
     return at > first && ends ? version : -1;
 }
 
