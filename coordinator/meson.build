@@ -1,3 +1,4 @@
 subdir('raft')
 subdir('metadata')
+subdir('common')
 subdir('groups')

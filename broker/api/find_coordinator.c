@@ -2,7 +2,7 @@
  * demand and waited for; a leader whose link closed is not named until the controller has decided
  * (rule 10.5). */
 #include "broker/api/internal.h"
-#include "coordinator/groups/shard.h"
+#include "broker/node/coord/runtime.h"
 
 API_WRITER(write_response, kw_find_coordinator_response_write, kw_find_coordinator_response)
 
@@ -10,6 +10,7 @@ struct find_op {
     struct api_wait wait; /* first */
     struct kw_find_coordinator_request req;
     struct api_question question;
+    const struct coord_type *type; /* NULL: an unsupported key type */
     int32_t count;
 };
 
@@ -23,25 +24,17 @@ static struct kw_str key_at(const struct find_op *op, int32_t i)
     return asks_many(op) ? op->req.coordinator_keys[i] : op->req.key;
 }
 
-/* NULL when there is no offsets topic, or the key is no group. The empty name is a group, too. */
-static const struct meta_partition *partition_of(const struct find_op *op, struct kw_str key)
-{
-    const struct meta_topic *t = meta_image_topic(op->wait.rq->node->image, NODE_OFFSETS_TOPIC);
-    if (t == NULL || op->req.key_type != 0)
-        return NULL;
-    return meta_topic_partition(t, group_partition_for(key, (int32_t)t->partitions_count));
-}
-
 static uint64_t wait_until(struct api_wait *w)
 {
     struct find_op *op = (struct find_op *)w;
     uint64_t until = 0;
-    if (op->req.key_type != 0)
+    if (op->type == NULL)
         return 0;
-    if (meta_image_topic(op->wait.rq->node->image, NODE_OFFSETS_TOPIC) == NULL)
-        return api_creation_until(&op->question, NODE_OFFSETS_TOPIC);
+    if (meta_image_topic(op->wait.rq->node->image, op->type->topic) == NULL)
+        return api_creation_until(&op->question, op->type->topic);
     for (int32_t i = 0; i < op->count; i++) {
-        const struct meta_partition *p = partition_of(op, key_at(op, i));
+        const struct meta_partition *p = coord_partition_of(op->question.node, op->type,
+                                                            key_at(op, i));
         uint64_t u = p != NULL ? api_leader_until(&op->question, p->leader) : 0;
         until = u > until ? u : until;
     }
@@ -56,11 +49,11 @@ static enum kw_error find_one(struct find_op *op, struct kw_str key,
     ret->key = key;
     ret->node_id = -1;
     ret->port = -1;
-    if (op->req.key_type != 0) {
+    if (op->type == NULL) {
         ret->error_message = KW_STR("only consumer groups have coordinators here");
         return KW_INVALID_REQUEST;
     }
-    const struct meta_partition *p = partition_of(op, key);
+    const struct meta_partition *p = coord_partition_of(op->question.node, op->type, key);
     if (p == NULL || p->leader < 0 || node_leader_dead(rq->node, p->leader) ||
         node_leader_doubtful(rq->node, p)) {
         node_request_note_no_leader(rq);
@@ -114,6 +107,7 @@ void api_find_coordinator(struct node_request *rq)
     }
     API_DECODE(rq, kw_find_coordinator_request_read, &op->req);
     op->wait.rq = rq;
+    op->type = coord_type_of_key(rq->node, op->req.key_type);
     op->count = asks_many(op) ? op->req.coordinator_keys_count : 1;
     api_question_init(&op->question, rq->node);
     api_wait_start(&op->wait, rq, wait_until, answer);

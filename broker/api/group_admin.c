@@ -2,6 +2,8 @@
 #include "broker/api/internal.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
+#include "broker/node/coord/group.h"
+#include "broker/node/coord/gather.h"
 
 API_WRITER(write_describe, kw_describe_groups_response_write, kw_describe_groups_response)
 API_WRITER(write_list, kw_list_groups_response_write, kw_list_groups_response)
@@ -23,20 +25,20 @@ static void fail_describe(struct node_request *rq, enum kw_error error)
     node_request_reply(rq, write_describe, &resp);
 }
 
-static int describe_part(struct node_request *rq, const struct api_settle *s, int32_t i,
-                         struct node_group **ret)
+static int describe_part(struct node_request *rq, const struct coord_gather *s, int32_t i,
+                         struct coord_shard **ret)
 {
     const struct kw_describe_groups_request *req = s->request;
     struct kw_describe_groups_response *resp = s->body;
     struct kw_describe_groups_response_group *w = &resp->groups[i];
     enum kw_error error = KW_NONE;
-    *ret = node_group_of(rq->node, req->groups[i], &error);
+    *ret = coord_find(rq->node, &coord_groups, req->groups[i], &error);
     kw_describe_groups_response_group_init(w);
     w->group_id = req->groups[i];
     w->error_code = (int16_t)error;
     if (*ret == NULL)
         return 0;
-    int r = group_shard_describe(node_group_shard(*ret), rq->header.api_version, req->groups[i],
+    int r = group_shard_describe(coord_machine(*ret), rq->header.api_version, req->groups[i],
                                  &rq->arena, w);
     if (req->include_authorized_operations)
         w->authorized_operations = API_GROUP_OPERATIONS;
@@ -66,14 +68,15 @@ void api_describe_groups(struct node_request *rq)
         node_request_reject(rq, "its answer needs too much memory");
         return;
     }
-    struct api_settle s = {.count = req->groups_count,
-                           .part = describe_part,
-                           .group_id = describe_group_id,
-                           .request = req,
-                           .body = resp,
-                           .write = write_describe,
-                           .fail = fail_describe};
-    api_settle(rq, &s);
+    struct coord_gather s = {.type = &coord_groups,
+                             .count = req->groups_count,
+                             .part = describe_part,
+                             .key = describe_group_id,
+                             .request = req,
+                             .body = resp,
+                             .write = write_describe,
+                             .fail = fail_describe};
+    coord_gather(rq, &s);
 }
 
 /* ---- ListGroups: the shards led here, in the order of their partitions
@@ -91,20 +94,20 @@ static void fail_list(struct node_request *rq, enum kw_error error)
     node_request_reply(rq, write_list, &resp);
 }
 
-static int list_part(struct node_request *rq, const struct api_settle *s, int32_t i,
-                     struct node_group **ret)
+static int list_part(struct node_request *rq, const struct coord_gather *s, int32_t i,
+                     struct coord_shard **ret)
 {
     struct kw_list_groups_response *resp = s->body;
     const struct meta_topic *t = meta_image_topic(rq->node->image, NODE_OFFSETS_TOPIC);
     struct node_partition *p = t != NULL ? node_partition_find(rq->node, &t->id, i) : NULL;
-    if (p == NULL || p->group == NULL)
+    if (p == NULL || p->shard == NULL)
         return 0;
-    struct group_shard *shard = node_group_ready_shard(p->group);
+    struct group_shard *shard = coord_machine(p->shard);
     if (shard == NULL) {
         resp->error_code = KW_COORDINATOR_LOAD_IN_PROGRESS;
         return 0;
     }
-    *ret = p->group;
+    *ret = p->shard;
     return group_shard_list(shard, s->request, &rq->arena, &resp->groups, &resp->groups_count);
 }
 
@@ -123,13 +126,14 @@ void api_list_groups(struct node_request *rq)
         return;
     }
     kw_list_groups_response_init(resp);
-    struct api_settle s = {.count = t != NULL ? (int32_t)t->partitions_count : 0,
-                           .part = list_part,
-                           .request = req,
-                           .body = resp,
-                           .write = write_list,
-                           .fail = fail_list};
-    api_settle(rq, &s);
+    struct coord_gather s = {.type = &coord_groups,
+                             .count = t != NULL ? (int32_t)t->partitions_count : 0,
+                             .part = list_part,
+                             .request = req,
+                             .body = resp,
+                             .write = write_list,
+                             .fail = fail_list};
+    coord_gather(rq, &s);
 }
 
 /* ---- DeleteGroups: one append per group; the answer waits for all
@@ -151,21 +155,21 @@ static void fail_deletes(struct node_request *rq, enum kw_error error)
     node_request_reply(rq, write_delete, &resp);
 }
 
-static int delete_part(struct node_request *rq, const struct api_settle *s, int32_t i,
-                       struct node_group **ret)
+static int delete_part(struct node_request *rq, const struct coord_gather *s, int32_t i,
+                       struct coord_shard **ret)
 {
     const struct kw_delete_groups_request *req = s->request;
     struct kw_delete_groups_response *resp = s->body;
     struct kw_delete_groups_response_result *w = &resp->results[i];
-    struct group_effects fx;
+    struct coord_effects fx;
     enum kw_error error = KW_NONE;
-    *ret = node_group_to_write(rq->node, req->groups_names[i], &error);
+    *ret = coord_find_writable(rq->node, &coord_groups, req->groups_names[i], &error);
     kw_delete_groups_response_result_init(w);
     w->group_id = req->groups_names[i];
     if (*ret != NULL) {
-        group_effects_init(&fx);
-        error = group_shard_delete(node_group_shard(*ret), req->groups_names[i], &fx);
-        node_group_submit(*ret, &fx, NULL, NULL, NULL, NULL);
+        coord_effects_init(&fx);
+        error = group_shard_delete(coord_machine(*ret), req->groups_names[i], &fx);
+        coord_submit(*ret, &fx);
     }
     w->error_code = (int16_t)error;
     return 0;
@@ -195,12 +199,13 @@ void api_delete_groups(struct node_request *rq)
         node_request_reject(rq, "its answer needs too much memory");
         return;
     }
-    struct api_settle s = {.count = req->groups_names_count,
-                           .part = delete_part,
-                           .group_id = delete_group_id,
-                           .request = req,
-                           .body = resp,
-                           .write = write_delete,
-                           .fail = fail_deletes};
-    api_settle(rq, &s);
+    struct coord_gather s = {.type = &coord_groups,
+                             .count = req->groups_names_count,
+                             .part = delete_part,
+                             .key = delete_group_id,
+                             .request = req,
+                             .body = resp,
+                             .write = write_delete,
+                             .fail = fail_deletes};
+    coord_gather(rq, &s);
 }

@@ -2,6 +2,8 @@
 #include "broker/api/internal.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
+#include "broker/node/coord/group.h"
+#include "broker/node/coord/gather.h"
 
 API_WRITER(write_commit, kw_offset_commit_response_write, kw_offset_commit_response)
 API_WRITER(write_fetch, kw_offset_fetch_response_write, kw_offset_fetch_response)
@@ -25,11 +27,11 @@ static void fail_commit(struct node_request *rq, enum kw_error error)
 /* TCP still delivers what a client gave up during a cut or behind a JoinGroup, to commit further
  * on another connection. Nobody waits for that answer; who does mean to go back connects anew and
  * asks again. */
-static bool is_overtaken(struct node_request *rq, struct node_group *g,
+static bool is_overtaken(struct node_request *rq, struct coord_shard *g,
                          const struct kw_offset_commit_request *req)
 {
-    struct group_shard *s = node_group_shard(g);
-    bool was_away = node_request_note_commit(rq, node_group_partition(g));
+    struct group_shard *s = coord_machine(g);
+    bool was_away = node_request_note_commit(rq, coord_partition(g));
     return (was_away || group_shard_has_moved_on(s, req, node_request_connection(rq))) &&
            group_shard_rewinds(s, rq->header.api_version, req);
 }
@@ -39,17 +41,16 @@ void api_offset_commit(struct node_request *rq)
     struct kw_offset_commit_request req;
     struct kw_offset_commit_response *resp = kb_arena_new(&rq->arena,
                                                           struct kw_offset_commit_response);
-    struct group_effects fx;
-    struct group_now now;
+    struct coord_effects fx;
     enum kw_error error = KW_NONE;
     if (resp == NULL) {
         node_request_reject(rq, "out of memory");
         return;
     }
     API_DECODE(rq, kw_offset_commit_request_read, &req);
-    struct node_group *g = node_group_to_write(rq->node, req.group_id, &error);
+    struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req.group_id, &error);
     if (g == NULL) {
-        if (!api_group_wait(rq, req.group_id, error))
+        if (!coord_wait_for_load(rq, &coord_groups, req.group_id, error))
             fail_commit(rq, error);
         return;
     }
@@ -57,17 +58,17 @@ void api_offset_commit(struct node_request *rq)
         node_request_reject(rq, "its offsets were overtaken on another connection");
         return;
     }
-    group_shard_note_connection(node_group_shard(g), &req, node_request_connection(rq));
+    group_shard_note_connection(coord_machine(g), &req, node_request_connection(rq));
     kw_offset_commit_response_init(resp);
-    node_group_now(g, &now.mono_ms, &now.wall_ms);
-    group_effects_init(&fx);
-    if (group_shard_commit(node_group_shard(g), now, rq->header.api_version, &req, &rq->arena, resp,
+    struct coord_now now = coord_time(g);
+    coord_effects_init(&fx);
+    if (group_shard_commit(coord_machine(g), now, rq->header.api_version, &req, &rq->arena, resp,
                            &fx) < 0) {
-        group_effects_release(&fx);
+        coord_effects_release(&fx);
         node_request_reject(rq, "its answer needs too much memory");
         return;
     }
-    node_group_submit(g, &fx, rq, write_commit, resp, fail_commit);
+    coord_respond(g, &fx, rq, write_commit, resp, fail_commit);
 }
 
 /* ---- OffsetFetch
@@ -75,16 +76,16 @@ void api_offset_commit(struct node_request *rq)
 
 /* *ret: its shard, when it was asked. */
 static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_request_group *q,
-                     struct kw_offset_fetch_response_group *answer, struct node_group **ret)
+                     struct kw_offset_fetch_response_group *answer, struct coord_shard **ret)
 {
     enum kw_error error = KW_NONE;
-    *ret = node_group_to_write(rq->node, q->group_id, &error);
+    *ret = coord_find_writable(rq->node, &coord_groups, q->group_id, &error);
     kw_offset_fetch_response_group_init(answer);
     answer->group_id = q->group_id;
     answer->error_code = (int16_t)error;
     if (*ret == NULL)
         return 0;
-    return group_shard_fetch(node_group_shard(*ret), q, rq->header.api_version >= 10, &rq->arena,
+    return group_shard_fetch(coord_machine(*ret), q, rq->header.api_version >= 10, &rq->arena,
                              answer);
 }
 
@@ -190,8 +191,8 @@ static void fail_fetch(struct node_request *rq, enum kw_error error)
         node_request_reject(rq, "its answer needs too much memory");
 }
 
-static int fetch_part(struct node_request *rq, const struct api_settle *s, int32_t i,
-                      struct node_group **ret)
+static int fetch_part(struct node_request *rq, const struct coord_gather *s, int32_t i,
+                      struct coord_shard **ret)
 {
     const struct kw_offset_fetch_request *req = s->request;
     struct kw_offset_fetch_response *resp = s->body;
@@ -219,7 +220,8 @@ static bool fetch_waits(struct node_request *rq, const struct kw_offset_fetch_re
     for (int32_t i = 0; i < count; i++) {
         enum kw_error error = KW_NONE;
         struct kw_str id = many ? req->groups[i].group_id : req->group_id;
-        if (node_group_to_write(rq->node, id, &error) == NULL && api_group_wait(rq, id, error))
+        if (coord_find_writable(rq->node, &coord_groups, id, &error) == NULL &&
+            coord_wait_for_load(rq, &coord_groups, id, error))
             return true;
     }
     return false;
@@ -246,15 +248,16 @@ void api_offset_fetch(struct node_request *rq)
             return;
         }
     }
-    struct api_settle s = {.count = rq->header.api_version >= 8 ? req->groups_count : 1,
-                           .prove = true,
-                           .part = fetch_part,
-                           .group_id = rq->header.api_version >= 8 ? fetch_group_id : NULL,
-                           .request = req,
-                           .body = resp,
-                           .write = write_fetch,
-                           .fail = fail_fetch};
-    api_settle(rq, &s);
+    struct coord_gather s = {.type = &coord_groups,
+                             .count = rq->header.api_version >= 8 ? req->groups_count : 1,
+                             .confirm = true,
+                             .part = fetch_part,
+                             .key = rq->header.api_version >= 8 ? fetch_group_id : NULL,
+                             .request = req,
+                             .body = resp,
+                             .write = write_fetch,
+                             .fail = fail_fetch};
+    coord_gather(rq, &s);
 }
 
 /* ---- OffsetDelete
@@ -330,7 +333,7 @@ void api_offset_delete(struct node_request *rq)
     struct kw_offset_delete_request known;
     struct kw_offset_delete_response *resp = kb_arena_new(&rq->arena,
                                                           struct kw_offset_delete_response);
-    struct group_effects fx;
+    struct coord_effects fx;
     enum kw_error error = KW_NONE;
     if (resp == NULL) {
         node_request_reject(rq, "out of memory");
@@ -341,20 +344,20 @@ void api_offset_delete(struct node_request *rq)
         fail_delete(rq, KW_INVALID_GROUP_ID);
         return;
     }
-    struct node_group *g = node_group_to_write(rq->node, req.group_id, &error);
+    struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req.group_id, &error);
     if (g == NULL) {
-        if (!api_group_wait(rq, req.group_id, error))
+        if (!coord_wait_for_load(rq, &coord_groups, req.group_id, error))
             fail_delete(rq, error);
         return;
     }
     kw_offset_delete_response_init(resp);
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     if (take_known(rq, &req, &known) < 0 ||
-        group_shard_delete_offsets(node_group_shard(g), &known, &rq->arena, resp, &fx) < 0 ||
+        group_shard_delete_offsets(coord_machine(g), &known, &rq->arena, resp, &fx) < 0 ||
         add_unknown(rq, &req, &known, resp) < 0) {
-        group_effects_release(&fx);
+        coord_effects_release(&fx);
         node_request_reject(rq, "its answer needs too much memory");
         return;
     }
-    node_group_submit(g, &fx, rq, write_delete, resp, fail_delete);
+    coord_respond(g, &fx, rq, write_delete, resp, fail_delete);
 }

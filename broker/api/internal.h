@@ -134,33 +134,6 @@ void api_create_topic(struct node *n, const struct api_topic_spec *spec);
 /* At the controller: log a refusal of such a request, which no client gets to see. */
 void api_auto_create_decided(struct node *n, const struct kw_create_topics_response_topic *result);
 
-/* The group's shard is being loaded here: run the request again when it is, for a second at most,
- * instead of sending the client away (which asks again seconds later). group_id points into the
- * frame. false: answer the error. */
-bool api_group_wait(struct node_request *rq, struct kw_str group_id, enum kw_error error);
-
-/* An answer whose parts come from several group shards. One shard after the other: its parts are
- * filled in, then everything that it had replayed must be committed (6.3) - with prove set, in a
- * batch that shows it still led afterwards (6.10) - before the next one. All pointers into the
- * request's arena. */
-struct api_settle_part;
-struct api_settle {
-    int32_t count;
-    bool prove;
-    /* Fill part i of body. *ret: the shard to wait for; NULL: nothing was read. -KB_ENOMEM. */
-    int (*part)(struct node_request *rq, const struct api_settle *s, int32_t i,
-                struct node_group **ret);
-    /* The group that part i is about; NULL: each part is a shard of its own. */
-    struct kw_str (*group_id)(const void *request, int32_t i);
-    const void *request;
-    void *body;
-    node_body_write_fn *write;
-    node_group_fail_fn *fail;
-    struct api_settle_part *parts_; /* by shard */
-    int32_t next_;
-};
-void api_settle(struct node_request *rq, const struct api_settle *what);
-
 /* Elements of a response array in the request's arena; rejects nothing: NULL on refusal. */
 #define api_new_array(rq, type, count) kb_arena_new_array(&(rq)->arena, type, (size_t)(count))
 

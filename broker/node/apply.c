@@ -366,7 +366,7 @@ void node_applied(struct node *n, const struct meta_delta *delta)
         node_partitions_refresh_topics(n, delta);
         refresh_changed(n, delta);
     }
-    node_groups_applied(n, delta);
+    coord_metadata_changed(n, delta);
     node_clients_applied(n, delta);
     node_lifecycle_committed(n);
     node_watch_applied(n, delta);

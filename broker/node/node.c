@@ -59,6 +59,8 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     n->fenced = true;
     n->configs_changed = 1;
     node_watch_init(n);
+    coord_runtime_init(n);
+    coord_register(n, &coord_groups);
     LIST_INIT(&n->accepted_links);
     TAILQ_INIT(&n->creating_line);
     TAILQ_INIT(&n->leaving_line);
@@ -106,7 +108,7 @@ struct node *node_free(struct node *n)
     node_retention_free(n);
     node_scrub_free(n);
     node_storage_free(n);
-    node_groups_free(n);
+    coord_runtime_free(n);
     node_fetcher_free(n);
     node_partitions_free(n);
     node_controller_free(n);
@@ -158,7 +160,7 @@ void node_panic_disk(struct node *n, const char *what, int err)
 
 int64_t node_wall_ms(struct node *n)
 {
-    return group_clock_read(&n->clock, node_now(n), kb_env_wall_ms(n->env));
+    return coord_clock_read(&n->clock, node_now(n), kb_env_wall_ms(n->env));
 }
 
 int64_t node_due_ms(struct node *n)

@@ -14,7 +14,7 @@
 #include "broker/node/peer/link.h"
 #include "broker/node/node.h"
 #include "broker/node/partition/partition.h"
-#include "coordinator/groups/clock.h"
+#include "coordinator/common/clock.h"
 #include "coordinator/metadata/controller.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/query.h"
@@ -39,8 +39,8 @@
 #include "replication/log/log.h"
 #include "replication/log/format/producers.h"
 #include "replication/replica/replica.h"
+#include "broker/node/coord/group.h"
 
-#define NODE_OFFSETS_TOPIC "__consumer_offsets"
 #define NODE_FOUNDING_FILE LOG_DIR_FILE_FOUNDING
 /* Follows the name of a file or record. */
 #define NODE_NEWER_FORMAT                                                                          \
@@ -215,47 +215,6 @@ void node_report_disk_full(struct node_partition *p);
 /* The same wish for another reason. The replica stays in the ISR. */
 void node_hand_over(struct node_partition *p);
 
-/* ---- groups.c: consumer group shards
- * ---------------------------------------------------------------- */
-
-void node_groups_leader(struct node_partition *p, bool leading); /* load or free the shard */
-void node_groups_committed(struct node_partition *p);            /* HW moved */
-void node_groups_free(struct node *n);
-void node_groups_applied(struct node *n, const struct meta_delta *delta); /* topics are gone */
-
-/* The shard that coordinates a group, ready to be asked; NULL and the error to answer otherwise:
- * COORDINATOR_NOT_AVAILABLE (no offsets topic yet), NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
- */
-struct group_shard;
-struct group_effects;
-struct node_group *node_group_of(struct node *n, struct kw_str group_id, enum kw_error *ret_error);
-/* The same for what may append: COORDINATOR_NOT_AVAILABLE while too few replicas are there (3.6).
- */
-struct node_group *node_group_to_write(struct node *n, struct kw_str group_id,
-                                       enum kw_error *ret_error);
-struct group_shard *node_group_shard(struct node_group *g);
-const struct node_partition *node_group_partition(const struct node_group *g);
-/* NULL while it is loading. */
-struct group_shard *node_group_ready_shard(struct node_group *g);
-void node_group_now(struct node_group *g, uint64_t *ret_mono_ms, int64_t *ret_wall_ms);
-/* The request is answered by the shard, now or later. */
-void node_group_join(struct node_group *g, struct node_request *rq,
-                     const struct kw_join_group_request *req);
-void node_group_sync(struct node_group *g, struct node_request *rq,
-                     const struct kw_sync_group_request *req);
-/* Carry a handler's effects out (fx is released) and answer with body (in the request's arena) once
- * they are committed, or through fail when they cannot be. */
-typedef void node_group_fail_fn(struct node_request *rq, enum kw_error error);
-void node_group_submit(struct node_group *g, struct group_effects *fx, struct node_request *rq,
-                       node_body_write_fn *write, const void *body, node_group_fail_fn *fail);
-/* done runs when all that the shard has replayed is committed (6.3), or with the error to answer.
- * prove: and this broker was its coordinator later than now (6.10), shown by the commit of a batch
- * that changes nothing; found by node_group_to_write. done never runs before this returns; false:
- * there is nothing to wait for, and it will not run. */
-typedef void node_group_done_fn(struct node_request *rq, enum kw_error error);
-bool node_group_settle(struct node_group *g, bool prove, struct node_request *rq,
-                       node_group_done_fn *done);
-
 /* ---- apply.c: the committed image moves
  * --------------------------------------------------------------- */
 
@@ -371,7 +330,6 @@ struct node_control;
 struct node_lifecycle;
 struct node_proposals;
 struct node_client_table;
-struct node_group_table;
 struct api_creations;
 struct api_producer_ids;
 struct node_yields;
@@ -399,7 +357,7 @@ struct node {
     char *fail_reason;
     uint64_t incarnation;
     uint64_t started_ms;
-    struct group_clock clock; /* read by node_wall_ms */
+    struct coord_clock clock; /* read by node_wall_ms */
 
     struct log_dir *dir; /* identity, lock, checkpoints */
     struct kb_uuid directory_id;
@@ -477,7 +435,7 @@ struct node {
     struct node_lifecycle *lifecycle;
     struct node_proposals *proposals;
     struct node_client_table *clients;
-    struct node_group_table *groups;
+    struct coord_runtime *coord;
     struct node_hold_table *holds;
     uint64_t proof_sequence;                   /* of the last ping that asked for a sign of life */
     struct api_creations *creations;           /* broker/api's: topics being created on demand */

@@ -143,7 +143,7 @@ int group_shard_list(struct group_shard *s, const struct kw_list_groups_request 
  * ---------------------------------------------------------------------------- */
 
 enum kw_error group_shard_delete(struct group_shard *s, struct kw_str group_id,
-                                 struct group_effects *fx)
+                                 struct coord_effects *fx)
 {
     struct group *g = group_find(s, group_id);
     group_handler_begin(s);

@@ -61,7 +61,7 @@ static bool orphaned(const struct present *p, const struct group_offset *o)
 
 /* Returns how many are left. */
 static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
-                             struct group_effects *fx)
+                             struct coord_effects *fx)
 {
     struct group_subscriptions subs;
     size_t left = g->offsets_count;
@@ -84,7 +84,7 @@ static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
 }
 
 /* An empty group without offsets goes too, when it was so for one interval. */
-static void expire_group(struct group *g, struct group_now now, struct group_effects *fx)
+static void expire_group(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     size_t left = expire_offsets(g, base_of(g), now.due_ms, fx);
     if (left == 0 && g->image != NULL && g->state == GROUP_EMPTY && g->pending == NULL &&
@@ -94,7 +94,7 @@ static void expire_group(struct group *g, struct group_now now, struct group_eff
     }
 }
 
-void group_expiry_tick(struct group_shard *s, struct group_now now, struct group_effects *fx)
+void group_expiry_tick(struct group_shard *s, struct coord_now now, struct coord_effects *fx)
 {
     struct group *g = s->expiry_next;
     size_t seen = 0;
@@ -112,7 +112,7 @@ void group_expiry_tick(struct group_shard *s, struct group_now now, struct group
     s->expiry_deadline_ms = g != NULL ? now.mono_ms : now.mono_ms + s->options.expiry_interval_ms;
 }
 
-void group_shard_topics_changed(struct group_shard *s, struct group_now now)
+void group_shard_topics_changed(struct group_shard *s, struct coord_now now)
 {
     group_handler_begin(s);
     s->expiry_next = NULL;
@@ -120,7 +120,7 @@ void group_shard_topics_changed(struct group_shard *s, struct group_now now)
 }
 
 void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const struct kb_uuid *id,
-                               struct group_effects *fx)
+                               struct coord_effects *fx)
 {
     struct group *g = NULL;
     group_handler_begin(s);

@@ -214,18 +214,15 @@ void group_heap_release(struct group_shard *s);
  * ------------------------------------------------------------------------------------- */
 
 /* Record that this call hit a limit. Returns the error that the client gets for it. */
-enum kw_error group_limit_hit(struct group_effects *fx, enum group_limit limit, uint64_t value);
-/* Takes the chain: key, then value. */
-void group_effects_add(struct group_effects *fx, struct kb_chain *record, size_t key_size,
-                       bool tombstone);
-struct group_reply *group_reply_new(struct group_effects *fx, enum group_reply_kind kind,
+enum kw_error group_limit_hit(struct coord_effects *fx, enum group_limit limit, uint64_t value);
+struct group_reply *group_reply_new(struct coord_effects *fx, enum group_reply_kind kind,
                                     uint64_t token);
 struct kw_str group_reply_str(struct group_reply *r, struct kw_str s);
 struct kw_bytes group_reply_bytes(struct group_reply *r, struct kw_bytes b);
 /* fx NULL: nobody is answered. */
-void group_reply_join_error(struct group_effects *fx, uint64_t token, struct kw_str member_id,
+void group_reply_join_error(struct coord_effects *fx, uint64_t token, struct kw_str member_id,
                             enum kw_error error);
-void group_reply_sync_error(struct group_effects *fx, uint64_t token, enum kw_error error);
+void group_reply_sync_error(struct coord_effects *fx, uint64_t token, enum kw_error error);
 
 /* ---- records.c
  * ------------------------------------------------------------------------------------- */
@@ -245,14 +242,14 @@ struct group_record_source {
     int64_t wall_ms;
 };
 void group_record_metadata(struct group *g, const struct group_record_source *source,
-                           struct group_effects *fx);
-void group_record_metadata_tombstone(struct group *g, struct group_effects *fx);
+                           struct coord_effects *fx);
+void group_record_metadata_tombstone(struct group *g, struct coord_effects *fx);
 void group_record_offset(struct group *g, struct kw_str topic, const struct group_offset *o,
-                         struct group_effects *fx);
+                         struct coord_effects *fx);
 void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t partition,
-                                   struct group_effects *fx);
+                                   struct coord_effects *fx);
 /* Tombstones for all offsets of the group. */
-void group_record_offsets_tombstones(struct group *g, struct group_effects *fx);
+void group_record_offsets_tombstones(struct group *g, struct coord_effects *fx);
 
 /* ---- image.c, offset_table.c
  * --------------------------------------------------------------------------------------- */
@@ -286,19 +283,19 @@ struct group_member *group_member_load(struct group *g, const struct group_image
 void group_member_update(struct group_member *m, int16_t version,
                          const struct kw_join_group_request *req);
 /* Parked requests of the member are answered with error. */
-void group_member_remove(struct group_member *m, enum kw_error error, struct group_effects *fx);
+void group_member_remove(struct group_member *m, enum kw_error error, struct coord_effects *fx);
 /* The same static member under a new id; whoever waits under the old one is fenced. */
 void group_member_replace(struct group_member *m, struct kw_str new_id,
-                          const struct group_caller *caller, struct group_effects *fx);
+                          const struct group_caller *caller, struct coord_effects *fx);
 /* Same protocols in the same order with the same metadata. */
 bool group_member_matches(const struct group_member *m, const struct kw_join_group_request *req);
 const struct group_protocol *group_member_protocol(const struct group_member *m,
                                                    struct kw_str name);
-void group_member_session_restart(struct group_member *m, struct group_now now);
+void group_member_session_restart(struct group_member *m, struct coord_now now);
 /* The member is alive as long as it waits for us. */
 bool group_member_waits(const struct group_member *m);
 void group_member_park(struct group_member *m, enum group_reply_kind kind, uint64_t token,
-                       struct group_effects *fx);
+                       struct coord_effects *fx);
 uint64_t group_member_unpark(struct group_member *m, enum group_reply_kind kind);
 /* UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or KW_NONE. */
 enum kw_error group_member_check(const struct group *g, struct kw_str id,
@@ -312,35 +309,35 @@ size_t group_protocols_bytes(const struct kw_join_group_request *req);
 struct group_pending *group_pending_find(const struct group *g, struct kw_str id);
 void group_pending_add(struct group *g, struct kw_str id, uint64_t deadline_ms);
 void group_pending_remove(struct group *g, struct group_pending *p);
-void group_live_release(struct group *g, enum kw_error error, struct group_effects *fx);
+void group_live_release(struct group *g, enum kw_error error, struct coord_effects *fx);
 
 /* ---- rebalance.c
  * ----------------------------------------------------------------------------------- */
 
 /* Begin a rebalance, unless one has begun. */
-void group_rebalance(struct group *g, struct group_now now, const char *reason,
-                     struct group_effects *fx);
+void group_rebalance(struct group *g, struct coord_now now, const char *reason,
+                     struct coord_effects *fx);
 /* The end of each handler that touched the members: end the join phase if everybody is there. */
-void group_settle(struct group *g, struct group_now now, struct group_effects *fx);
+void group_settle(struct group *g, struct coord_now now, struct coord_effects *fx);
 /* A member is gone: the others must share anew. */
-void group_member_gone(struct group *g, struct group_now now, const char *reason,
-                       struct group_effects *fx);
+void group_member_gone(struct group *g, struct coord_now now, const char *reason,
+                       struct coord_effects *fx);
 void group_set_state(struct group *g, enum group_state to);
 /* Whatever is due by now. */
-void group_timers_run(struct group *g, struct group_now now, struct group_effects *fx);
+void group_timers_run(struct group *g, struct coord_now now, struct coord_effects *fx);
 /* After a load. */
-void group_start(struct group *g, struct group_now now, struct group_effects *fx);
+void group_start(struct group *g, struct coord_now now, struct coord_effects *fx);
 /* All that want to sync have done so. */
 void group_sync_received(struct group_member *m);
 /* A successful JoinGroup answer. with_members: it leads and gets the list. */
 struct group_reply *group_answer_join(const struct group_member *m, uint64_t token,
                                       int32_t generation, struct kw_str protocol, bool with_members,
-                                      struct group_effects *fx);
+                                      struct coord_effects *fx);
 
 /* ---- expire.c
  * -------------------------------------------------------------------------------------- */
 
-void group_expiry_tick(struct group_shard *s, struct group_now now, struct group_effects *fx);
+void group_expiry_tick(struct group_shard *s, struct coord_now now, struct coord_effects *fx);
 
 /* ---- subscription.c
  * -------------------------------------------------------------------------------- */

@@ -6,10 +6,10 @@
 struct join {
     struct group_shard *shard;
     struct group *group;
-    struct group_now now;
+    struct coord_now now;
     const struct group_caller *caller;
     const struct kw_join_group_request *req;
-    struct group_effects *fx;
+    struct coord_effects *fx;
 };
 
 static void refuse(struct join *j, struct kw_str member_id, enum kw_error error)
@@ -260,9 +260,9 @@ static enum kw_error check_request(const struct join *j)
     return KW_NONE;
 }
 
-void group_shard_join(struct group_shard *s, struct group_now now,
+void group_shard_join(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_join_group_request *req,
-                      struct group_effects *fx)
+                      struct coord_effects *fx)
 {
     struct join j = {.shard = s, .now = now, .caller = caller, .req = req, .fx = fx};
     group_handler_begin(s);

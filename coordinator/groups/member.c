@@ -244,7 +244,7 @@ struct group_member *group_member_load(struct group *g, const struct group_image
     return m;
 }
 
-static void answer_parked(struct group_member *m, enum kw_error error, struct group_effects *fx)
+static void answer_parked(struct group_member *m, enum kw_error error, struct coord_effects *fx)
 {
     uint64_t token = group_member_unpark(m, GROUP_REPLY_JOIN);
     if (token != 0)
@@ -264,7 +264,7 @@ static void take_out(struct group_member *m)
         HASH_DELETE(hh_instance, g->statics, m);
 }
 
-void group_member_remove(struct group_member *m, enum kw_error error, struct group_effects *fx)
+void group_member_remove(struct group_member *m, enum kw_error error, struct coord_effects *fx)
 {
     struct group *g = m->group;
     answer_parked(m, error, fx);
@@ -282,7 +282,7 @@ void group_member_remove(struct group_member *m, enum kw_error error, struct gro
 }
 
 void group_member_replace(struct group_member *m, struct kw_str new_id,
-                          const struct group_caller *caller, struct group_effects *fx)
+                          const struct group_caller *caller, struct coord_effects *fx)
 {
     struct group *g = m->group;
     bool leads = g->leader == m;
@@ -307,7 +307,7 @@ bool group_member_waits(const struct group_member *m)
     return !m->is_new && (m->join_token != 0 || m->sync_token != 0);
 }
 
-void group_member_session_restart(struct group_member *m, struct group_now now)
+void group_member_session_restart(struct group_member *m, struct coord_now now)
 {
     uint32_t ms = m->is_new ? m->group->shard->options.new_member_join_ms
                             : (uint32_t)m->session_timeout_ms;
@@ -316,7 +316,7 @@ void group_member_session_restart(struct group_member *m, struct group_now now)
 }
 
 void group_member_park(struct group_member *m, enum group_reply_kind kind, uint64_t token,
-                       struct group_effects *fx)
+                       struct coord_effects *fx)
 {
     struct group *g = m->group;
     struct group_parked *p = kb_new(struct group_parked);
@@ -380,7 +380,7 @@ void group_pending_remove(struct group *g, struct group_pending *p)
     (void)kb_free(p);
 }
 
-void group_live_release(struct group *g, enum kw_error error, struct group_effects *fx)
+void group_live_release(struct group *g, enum kw_error error, struct coord_effects *fx)
 {
     while (g->members != NULL)
         group_member_remove(g->members, error, fx);

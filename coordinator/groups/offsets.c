@@ -55,10 +55,10 @@ static size_t commit_bytes(const struct kw_offset_commit_request *req)
 struct commit {
     struct group_shard *shard;
     struct group *group;
-    struct group_now now;
+    struct coord_now now;
     int16_t version;
     int64_t expire_wall_ms;
-    struct group_effects *fx;
+    struct coord_effects *fx;
 };
 
 static enum kw_error commit_partition(struct commit *c, struct kw_str topic,
@@ -204,7 +204,7 @@ void group_shard_note_connection(struct group_shard *s, const struct kw_offset_c
 
 static enum kw_error check_commit(struct group_shard *s, const struct group *g, int16_t version,
                                   const struct kw_offset_commit_request *req,
-                                  struct group_effects *fx)
+                                  struct coord_effects *fx)
 {
     size_t bytes = commit_bytes(req);
     if (req->group_id.data == NULL)
@@ -222,9 +222,9 @@ static enum kw_error check_commit(struct group_shard *s, const struct group *g, 
     return KW_NONE;
 }
 
-int group_shard_commit(struct group_shard *s, struct group_now now, int16_t version,
+int group_shard_commit(struct group_shard *s, struct coord_now now, int16_t version,
                        const struct kw_offset_commit_request *req, struct kb_arena *arena,
-                       struct kw_offset_commit_response *ret, struct group_effects *fx)
+                       struct kw_offset_commit_response *ret, struct coord_effects *fx)
 {
     struct group *g = group_find(s, req->group_id);
     struct commit c = {.shard = s, .now = now, .version = version, .fx = fx};
@@ -422,7 +422,7 @@ static int delete_topic(struct group *g, const struct kw_offset_delete_request_t
 }
 
 static void delete_records(struct group *g, const struct kw_offset_delete_response *resp,
-                           struct group_effects *fx)
+                           struct coord_effects *fx)
 {
     for (int32_t i = 0; i < resp->topics_count; i++) {
         const struct kw_offset_delete_response_topic *t = &resp->topics[i];
@@ -437,7 +437,7 @@ static void delete_records(struct group *g, const struct kw_offset_delete_respon
 
 int group_shard_delete_offsets(struct group_shard *s, const struct kw_offset_delete_request *req,
                                struct kb_arena *arena, struct kw_offset_delete_response *ret,
-                               struct group_effects *fx)
+                               struct coord_effects *fx)
 {
     struct group *g = group_find(s, req->group_id);
     struct group_subscriptions subs;

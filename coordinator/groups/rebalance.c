@@ -29,7 +29,7 @@ void group_set_state(struct group *g, enum group_state to)
  * ------------------------------------------------------------------- */
 
 /* Whoever waits for an assignment of this generation will not get one. */
-static void cancel_syncs(struct group *g, struct group_now now, struct group_effects *fx)
+static void cancel_syncs(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     for (struct group_member *m = g->members; m != NULL; m = m->hh.next) {
         uint64_t token = group_member_unpark(m, GROUP_REPLY_SYNC);
@@ -48,8 +48,8 @@ static void join_timer(struct group *g, uint64_t deadline_ms)
     group_heap_want(g, deadline_ms);
 }
 
-void group_rebalance(struct group *g, struct group_now now, const char *reason,
-                     struct group_effects *fx)
+void group_rebalance(struct group *g, struct coord_now now, const char *reason,
+                     struct coord_effects *fx)
 {
     uint32_t delay_ms = g->shard->options.initial_delay_ms;
     uint32_t timeout_ms = (uint32_t)group_rebalance_timeout_ms(g);
@@ -76,7 +76,8 @@ void group_rebalance(struct group *g, struct group_now now, const char *reason,
 static void fill_members(const struct group *g, struct kw_str protocol, struct group_reply *r)
 {
     size_t count = group_members_count(g);
-    r->join.members = kb_arena_new_array(&r->arena, struct kw_join_group_response_member, count);
+    r->join.members = kb_arena_new_array(&r->base.arena, struct kw_join_group_response_member,
+                                         count);
     KB_ASSERT(r->join.members != NULL);
     for (const struct group_member *m = g->members; m != NULL; m = m->hh.next) {
         const struct group_protocol *p = group_member_protocol(m, protocol);
@@ -90,7 +91,7 @@ static void fill_members(const struct group *g, struct kw_str protocol, struct g
 
 struct group_reply *group_answer_join(const struct group_member *m, uint64_t token,
                                       int32_t generation, struct kw_str protocol, bool with_members,
-                                      struct group_effects *fx)
+                                      struct coord_effects *fx)
 {
     struct group *g = m->group;
     struct group_reply *r = group_reply_new(fx, GROUP_REPLY_JOIN, token);
@@ -105,7 +106,7 @@ struct group_reply *group_answer_join(const struct group_member *m, uint64_t tok
 }
 
 /* Dynamic members that did not rejoin are out; static ones stay until their session ends. */
-static void drop_absent(struct group *g, struct group_effects *fx)
+static void drop_absent(struct group *g, struct coord_effects *fx)
 {
     struct group_member *m = NULL;
     struct group_member *next = NULL;
@@ -134,7 +135,7 @@ static int32_t next_generation(const struct group *g)
     return group_generation(g) < INT32_MAX ? group_generation(g) + 1 : 1;
 }
 
-static void become_empty(struct group *g, struct group_now now, struct group_effects *fx)
+static void become_empty(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     struct group_record_source source = {
         .assignments = GROUP_ASSIGN_NONE, .generation = next_generation(g), .wall_ms = now.wall_ms};
@@ -144,7 +145,7 @@ static void become_empty(struct group *g, struct group_now now, struct group_eff
         group_record_metadata(g, &source, fx);
 }
 
-static void begin_generation(struct group *g, struct group_now now, struct group_effects *fx)
+static void begin_generation(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     struct kw_str protocol = group_select_protocol(g);
     struct group_record_source source = {
@@ -171,7 +172,7 @@ static void begin_generation(struct group *g, struct group_now now, struct group
     group_heap_want(g, g->sync_deadline_ms);
 }
 
-static void complete_join(struct group *g, struct group_now now, struct group_effects *fx)
+static void complete_join(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     drop_absent(g, fx);
     if (g->members != NULL && !elect_leader(g)) {
@@ -190,7 +191,7 @@ static void complete_join(struct group *g, struct group_now now, struct group_ef
         begin_generation(g, now, fx);
 }
 
-void group_settle(struct group *g, struct group_now now, struct group_effects *fx)
+void group_settle(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     if (g->state != GROUP_PREPARING || g->initial)
         return;
@@ -198,8 +199,8 @@ void group_settle(struct group *g, struct group_now now, struct group_effects *f
         complete_join(g, now, fx);
 }
 
-void group_member_gone(struct group *g, struct group_now now, const char *reason,
-                       struct group_effects *fx)
+void group_member_gone(struct group *g, struct coord_now now, const char *reason,
+                       struct coord_effects *fx)
 {
     if (g->state == GROUP_STABLE || g->state == GROUP_COMPLETING)
         group_rebalance(g, now, reason, fx);
@@ -231,7 +232,7 @@ static void expire_pending(struct group *g, uint64_t now_ms)
     }
 }
 
-static void expire_sessions(struct group *g, struct group_now now, struct group_effects *fx)
+static void expire_sessions(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     struct group_member *m = NULL;
     struct group_member *next = NULL;
@@ -251,7 +252,7 @@ static void expire_sessions(struct group *g, struct group_now now, struct group_
 }
 
 /* Members that were told the generation and never asked for their assignment. */
-static void expire_syncs(struct group *g, struct group_now now, struct group_effects *fx)
+static void expire_syncs(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     struct group_member *m = NULL;
     struct group_member *next = NULL;
@@ -268,7 +269,7 @@ static void expire_syncs(struct group *g, struct group_now now, struct group_eff
         group_member_gone(g, now, "members did not sync", fx);
 }
 
-static void end_initial(struct group *g, struct group_now now, struct group_effects *fx)
+static void end_initial(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     uint32_t delay_ms = g->shard->options.initial_delay_ms;
     if (!g->new_member_added || g->initial_left_ms == 0) {
@@ -296,7 +297,7 @@ static uint64_t next_deadline(const struct group *g)
     return d;
 }
 
-void group_timers_run(struct group *g, struct group_now now, struct group_effects *fx)
+void group_timers_run(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     expire_pending(g, now.mono_ms);
     expire_sessions(g, now, fx);
@@ -324,7 +325,7 @@ static bool has_assignments(const struct group_image *im)
     return false;
 }
 
-void group_start(struct group *g, struct group_now now, struct group_effects *fx)
+void group_start(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     const struct group_image_member *im = NULL;
     g->empty_since_ms = now.mono_ms;

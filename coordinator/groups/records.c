@@ -12,11 +12,11 @@ enum {
 };
 
 static void finish(struct kw_writer *w, struct kb_chain *chain, size_t key_size, bool tombstone,
-                   struct group *g, struct group_effects *fx)
+                   struct group *g, struct coord_effects *fx)
 {
     int r = kw_writer_finish(w);
     KB_ASSERT(r == 0); /* all strings came through the protocol */
-    group_effects_add(fx, chain, key_size, tombstone);
+    coord_effects_add(fx, chain, key_size, tombstone);
     g->shard->owed_records++;
 }
 
@@ -56,7 +56,7 @@ static void fill_member(const struct group_member *m, const struct group_record_
 }
 
 void group_record_metadata(struct group *g, const struct group_record_source *source,
-                           struct group_effects *fx)
+                           struct coord_effects *fx)
 {
     struct kw_group_metadata_value value;
     struct kb_chain chain = {0};
@@ -82,7 +82,7 @@ void group_record_metadata(struct group *g, const struct group_record_source *so
     (void)kb_free(members);
 }
 
-void group_record_metadata_tombstone(struct group *g, struct group_effects *fx)
+void group_record_metadata_tombstone(struct group *g, struct coord_effects *fx)
 {
     struct kb_chain chain = {0};
     struct kw_writer w;
@@ -91,7 +91,7 @@ void group_record_metadata_tombstone(struct group *g, struct group_effects *fx)
     finish(&w, &chain, key_size, true, g, fx);
 }
 
-void group_shard_prove(struct group_shard *s, struct group_effects *fx)
+void group_shard_prove(struct group_shard *s, struct coord_effects *fx)
 {
     struct group nobody = {.shard = s, .id = KW_STR("")};
     group_handler_begin(s);
@@ -115,7 +115,7 @@ static int16_t offset_version(const struct group_offset *o)
 }
 
 void group_record_offset(struct group *g, struct kw_str topic, const struct group_offset *o,
-                         struct group_effects *fx)
+                         struct coord_effects *fx)
 {
     struct kw_offset_commit_value value;
     struct kb_chain chain = {0};
@@ -136,7 +136,7 @@ void group_record_offset(struct group *g, struct kw_str topic, const struct grou
 }
 
 void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t partition,
-                                   struct group_effects *fx)
+                                   struct coord_effects *fx)
 {
     struct kb_chain chain = {0};
     struct kw_writer w;
@@ -145,7 +145,7 @@ void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t
     finish(&w, &chain, key_size, true, g, fx);
 }
 
-void group_record_offsets_tombstones(struct group *g, struct group_effects *fx)
+void group_record_offsets_tombstones(struct group *g, struct coord_effects *fx)
 {
     for (struct group_topic *t = g->topics; t != NULL; t = t->hh.next) {
         for (size_t i = 0; i < t->count; i++)
@@ -232,12 +232,12 @@ int group_shard_replay(struct group_shard *s, struct kb_view key, struct kb_view
     return r;
 }
 
-void group_effects_replay(struct group_shard *s, const struct group_effects *fx)
+void group_effects_replay(struct group_shard *s, const struct coord_effects *fx)
 {
     for (size_t i = 0; i < fx->records_count; i++) {
         struct kb_view key;
         struct kb_view value;
-        group_effects_record(fx, i, &key, &value);
+        coord_effects_record(fx, i, &key, &value);
         int r = group_shard_replay(s, key, value);
         KB_ASSERT(r == GROUP_REPLAY_DONE);
     }

@@ -94,7 +94,7 @@ struct group *group_find_or_add(struct group_shard *s, struct kw_str id)
     return g != NULL ? g : group_add(s, id);
 }
 
-static void group_free(struct group *g, enum kw_error error, struct group_effects *fx)
+static void group_free(struct group *g, enum kw_error error, struct coord_effects *fx)
 {
     struct group_shard *s = g->shard;
     group_live_release(g, error, fx);
@@ -118,7 +118,7 @@ void group_drop_if_nothing(struct group *g)
 }
 
 struct group_shard *group_shard_free(struct group_shard *s, enum kw_error error,
-                                     struct group_effects *fx)
+                                     struct coord_effects *fx)
 {
     if (s == NULL)
         return NULL;
@@ -184,7 +184,7 @@ bool group_has_room_for_members(struct group_shard *s, const struct group *g, si
 /* ---- time
  * ------------------------------------------------------------------------------------ */
 
-void group_shard_loaded(struct group_shard *s, struct group_now now, struct group_effects *fx)
+void group_shard_loaded(struct group_shard *s, struct coord_now now, struct coord_effects *fx)
 {
     struct group *g = NULL;
     KB_ASSERT(!s->loaded);
@@ -203,7 +203,7 @@ void group_shard_loaded(struct group_shard *s, struct group_now now, struct grou
         s->options.memory->floor_bytes = s->options.memory->used_bytes;
 }
 
-void group_shard_tick(struct group_shard *s, struct group_now now, struct group_effects *fx)
+void group_shard_tick(struct group_shard *s, struct coord_now now, struct coord_effects *fx)
 {
     struct group *g = NULL;
     group_handler_begin(s);

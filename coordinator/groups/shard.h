@@ -11,6 +11,7 @@
 #include "proto/base/uuid.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
+#include "coordinator/common/clock.h"
 
 /* The classic consumer groups and offsets of one led partition of __consumer_offsets. Pure: no
  * clock, I/O, threads or rand. One owner; not thread-safe.
@@ -32,15 +33,6 @@
  * Strings and bytes of requests are borrowed for the call. Member metadata and assignments are
  * opaque and handed on as they came. */
 struct group_shard;
-
-/* Both clocks; wall_ms goes into records. Of group_shard_tick also the time by which offsets are
- * old, which takes no jumps ahead (clock.h). Where the time is in doubt, wall_ms is the latest it
- * may be and due_ms the earliest. */
-struct group_now {
-    uint64_t mono_ms;
-    int64_t wall_ms;
-    int64_t due_ms;
-};
 
 /* Find the topic by *name, or by *id when name is null; fill in the other and the number of its
  * partitions. The name is valid until the handler returns. False: there is no such topic. */
@@ -84,7 +76,7 @@ struct group_shard *group_shard_new(const struct group_options *options);
 /* Free. Everything parked is answered with error in fx->replies (fx NULL: without an answer). NULL
  * accepted; returns NULL. */
 struct group_shard *group_shard_free(struct group_shard *s, enum kw_error error,
-                                     struct group_effects *fx);
+                                     struct coord_effects *fx);
 
 enum group_replay_result {
     GROUP_REPLAY_DONE = 0,
@@ -94,12 +86,12 @@ enum group_replay_result {
  * NULL deletes. A group_replay_result, or -KB_ECORRUPT (nothing changed). */
 int group_shard_replay(struct group_shard *s, struct kb_view key, struct kb_view value);
 /* The log is replayed up to its end: sessions start, timers run, handlers may be called. */
-void group_shard_loaded(struct group_shard *s, struct group_now now, struct group_effects *fx);
+void group_shard_loaded(struct group_shard *s, struct coord_now now, struct coord_effects *fx);
 /* Replay the records of fx in order (step 2 above). */
-void group_effects_replay(struct group_shard *s, const struct group_effects *fx);
+void group_effects_replay(struct group_shard *s, const struct coord_effects *fx);
 
 /* Timers. Call at or after group_shard_deadline; work is sliced: the next deadline may be now. */
-void group_shard_tick(struct group_shard *s, struct group_now now, struct group_effects *fx);
+void group_shard_tick(struct group_shard *s, struct coord_now now, struct coord_effects *fx);
 /* Monotonic; UINT64_MAX = none. */
 uint64_t group_shard_deadline(const struct group_shard *s);
 
@@ -113,29 +105,29 @@ struct group_caller {
     struct kw_str client_host;
 };
 /* The answer comes in fx->replies of this or of a later call, exactly once per token. */
-void group_shard_join(struct group_shard *s, struct group_now now,
+void group_shard_join(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_join_group_request *req,
-                      struct group_effects *fx);
-void group_shard_sync(struct group_shard *s, struct group_now now,
+                      struct coord_effects *fx);
+void group_shard_sync(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_sync_group_request *req,
-                      struct group_effects *fx);
+                      struct coord_effects *fx);
 /* Nobody waits for this token any more (its connection closed). The member stays, with its session
  * counting from now. No reply will come. */
-void group_shard_forget(struct group_shard *s, struct group_now now, uint64_t token,
-                        struct group_effects *fx);
-enum kw_error group_shard_heartbeat(struct group_shard *s, struct group_now now,
+void group_shard_forget(struct group_shard *s, struct coord_now now, uint64_t token,
+                        struct coord_effects *fx);
+enum kw_error group_shard_heartbeat(struct group_shard *s, struct coord_now now,
                                     const struct kw_heartbeat_request *req);
 /* Fills *ret for req's version. 0, or -KB_ENOMEM when the arena refused: nothing happened. */
-int group_shard_leave(struct group_shard *s, struct group_now now, int16_t version,
+int group_shard_leave(struct group_shard *s, struct coord_now now, int16_t version,
                       const struct kw_leave_group_request *req, struct kb_arena *arena,
-                      struct kw_leave_group_response *ret, struct group_effects *fx);
+                      struct kw_leave_group_response *ret, struct coord_effects *fx);
 
 /* ---- offsets --------------------------------------------------------------------------------- */
 
 /* Fills *ret; topics by name or, from v10, by id. 0, or -KB_ENOMEM: nothing happened. */
-int group_shard_commit(struct group_shard *s, struct group_now now, int16_t version,
+int group_shard_commit(struct group_shard *s, struct coord_now now, int16_t version,
                        const struct kw_offset_commit_request *req, struct kb_arena *arena,
-                       struct kw_offset_commit_response *ret, struct group_effects *fx);
+                       struct kw_offset_commit_response *ret, struct coord_effects *fx);
 /* Connections are numbered in the order of their opening. True when the member that sent req may
  * have given this one up: it has committed on a later one, or it came with the load, as this one is
  * from before, and has not committed since. False for who is no member. Changes nothing. */
@@ -157,17 +149,17 @@ int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_reques
                       struct kw_offset_fetch_response_group *ret);
 int group_shard_delete_offsets(struct group_shard *s, const struct kw_offset_delete_request *req,
                                struct kb_arena *arena, struct kw_offset_delete_response *ret,
-                               struct group_effects *fx);
+                               struct coord_effects *fx);
 /* A record that changes nothing (it deletes the metadata of the group "", which cannot exist): its
  * commit proves that this coordinator still led after it was appended (rule 6.10). */
-void group_shard_prove(struct group_shard *s, struct group_effects *fx);
+void group_shard_prove(struct group_shard *s, struct coord_effects *fx);
 /* The topic is gone: its offsets go too, in all groups. id zero: whatever its id. What was deleted
  * while nobody coordinated is found by the pass over the offsets that a load begins with. */
 void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const struct kb_uuid *id,
-                               struct group_effects *fx);
+                               struct coord_effects *fx);
 /* The same later, when records cannot be appended now: a pass over all offsets begins at the next
  * tick, which is due now. */
-void group_shard_topics_changed(struct group_shard *s, struct group_now now);
+void group_shard_topics_changed(struct group_shard *s, struct coord_now now);
 
 /* ---- administration -------------------------------------------------------------------------- */
 
@@ -179,7 +171,7 @@ int group_shard_list(struct group_shard *s, const struct kw_list_groups_request 
                      int32_t *count);
 /* KW_NONE: the group and its offsets go with the records of fx. */
 enum kw_error group_shard_delete(struct group_shard *s, struct kw_str group_id,
-                                 struct group_effects *fx);
+                                 struct coord_effects *fx);
 
 /* ---- inspection ------------------------------------------------------------------------------ */
 
@@ -193,9 +185,5 @@ struct group_shard_stats {
 void group_shard_stats(const struct group_shard *s, struct group_shard_stats *ret);
 /* The replicated state as text, groups in order of their ids, for tests and `log dump`. */
 void group_shard_dump(const struct group_shard *s, struct kb_buf *ret);
-
-/* The partition of __consumer_offsets a group belongs to: abs(String.hashCode) mod count, as Java
- * computes it over UTF-16 units. partitions > 0. */
-int32_t group_partition_for(struct kw_str group_id, int32_t partitions);
 
 #endif

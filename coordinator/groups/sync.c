@@ -6,7 +6,7 @@
  * ------------------------------------------------------------------------------- */
 
 static void answer_sync(const struct group *g, uint64_t token, struct kw_bytes assignment,
-                        struct group_effects *fx)
+                        struct coord_effects *fx)
 {
     struct group_reply *r = group_reply_new(fx, GROUP_REPLY_SYNC, token);
     r->sync.protocol_type = group_reply_str(r, g->protocol_type);
@@ -41,8 +41,8 @@ static size_t assignments_bytes(const struct kw_sync_group_request *req)
 }
 
 /* What the leader sends is the generation's; members it left out have nothing. */
-static void assign(struct group *g, struct group_now now, const struct kw_sync_group_request *req,
-                   struct group_effects *fx)
+static void assign(struct group *g, struct coord_now now, const struct kw_sync_group_request *req,
+                   struct coord_effects *fx)
 {
     struct group_member *m = NULL;
     struct group_record_source source = {.assignments = GROUP_ASSIGN_FRESH,
@@ -69,7 +69,7 @@ static void assign(struct group *g, struct group_now now, const struct kw_sync_g
     }
 }
 
-static enum kw_error check_room(const struct group *g, size_t bytes, struct group_effects *fx)
+static enum kw_error check_room(const struct group *g, size_t bytes, struct coord_effects *fx)
 {
     const struct group_options *o = &g->shard->options;
     if (bytes > o->group_bytes_max)
@@ -79,8 +79,8 @@ static enum kw_error check_room(const struct group *g, size_t bytes, struct grou
     return KW_NONE;
 }
 
-static void sync_completing(struct group_member *m, struct group_now now, uint64_t token,
-                            const struct kw_sync_group_request *req, struct group_effects *fx)
+static void sync_completing(struct group_member *m, struct coord_now now, uint64_t token,
+                            const struct kw_sync_group_request *req, struct coord_effects *fx)
 {
     struct group *g = m->group;
     size_t bytes = assignments_bytes(req);
@@ -97,9 +97,9 @@ static void sync_completing(struct group_member *m, struct group_now now, uint64
         assign(g, now, req, fx);
 }
 
-void group_shard_sync(struct group_shard *s, struct group_now now,
+void group_shard_sync(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_sync_group_request *req,
-                      struct group_effects *fx)
+                      struct coord_effects *fx)
 {
     const struct group *g = group_find(s, req->group_id);
     enum kw_error error = KW_UNKNOWN_MEMBER_ID;
@@ -131,7 +131,7 @@ void group_shard_sync(struct group_shard *s, struct group_now now,
 /* ---- Heartbeat
  * ------------------------------------------------------------------------------- */
 
-enum kw_error group_shard_heartbeat(struct group_shard *s, struct group_now now,
+enum kw_error group_shard_heartbeat(struct group_shard *s, struct coord_now now,
                                     const struct kw_heartbeat_request *req)
 {
     const struct group *g = group_find(s, req->group_id);
@@ -156,7 +156,7 @@ enum kw_error group_shard_heartbeat(struct group_shard *s, struct group_now now,
 
 /* *ret_gone: the rest of the group must be told. */
 static enum kw_error leave_one(struct group *g, struct kw_str id, struct kw_str instance_id,
-                               struct group_effects *fx, bool *ret_gone)
+                               struct coord_effects *fx, bool *ret_gone)
 {
     struct group_member *m = NULL;
     struct group_pending *p = group_pending_find(g, id);
@@ -180,9 +180,9 @@ static enum kw_error leave_one(struct group *g, struct kw_str id, struct kw_str 
     return KW_NONE;
 }
 
-static void leave_all(struct group *g, struct group_now now, int16_t version,
+static void leave_all(struct group *g, struct coord_now now, int16_t version,
                       const struct kw_leave_group_request *req, struct kw_leave_group_response *ret,
-                      struct group_effects *fx)
+                      struct coord_effects *fx)
 {
     bool gone = false;
     if (version < 3) {
@@ -206,9 +206,9 @@ static void leave_all(struct group *g, struct group_now now, int16_t version,
     }
 }
 
-int group_shard_leave(struct group_shard *s, struct group_now now, int16_t version,
+int group_shard_leave(struct group_shard *s, struct coord_now now, int16_t version,
                       const struct kw_leave_group_request *req, struct kb_arena *arena,
-                      struct kw_leave_group_response *ret, struct group_effects *fx)
+                      struct kw_leave_group_response *ret, struct coord_effects *fx)
 {
     group_handler_begin(s);
     kw_leave_group_response_init(ret);
@@ -230,8 +230,8 @@ int group_shard_leave(struct group_shard *s, struct group_now now, int16_t versi
 /* ---- a connection closed
  * --------------------------------------------------------------------- */
 
-void group_shard_forget(struct group_shard *s, struct group_now now, uint64_t token,
-                        struct group_effects *fx)
+void group_shard_forget(struct group_shard *s, struct coord_now now, uint64_t token,
+                        struct coord_effects *fx)
 {
     struct group_parked *p = kb_map_get(&s->parked, token);
     (void)fx;

@@ -134,14 +134,14 @@ static bool all_taken(const struct log_of *log)
 
 /* ---- serving ---- */
 
-static void carry_out(struct group_shard *s, struct group_effects *fx)
+static void carry_out(struct group_shard *s, struct coord_effects *fx)
 {
     group_effects_replay(s, fx);
-    group_effects_release(fx);
-    group_effects_init(fx);
+    coord_effects_release(fx);
+    coord_effects_init(fx);
 }
 
-static void ask(struct group_shard *s, struct kw_str id, struct group_effects *fx)
+static void ask(struct group_shard *s, struct kw_str id, struct coord_effects *fx)
 {
     struct kb_arena arena;
     struct kw_describe_groups_response_group about;
@@ -162,7 +162,7 @@ static void ask(struct group_shard *s, struct kw_str id, struct group_effects *f
     kb_arena_release(&arena);
 }
 
-static void join(struct group_shard *s, struct group_now now, struct group_effects *fx)
+static void join(struct group_shard *s, struct coord_now now, struct coord_effects *fx)
 {
     struct kw_join_group_request_protocol protocol = {KW_STR("range"), kw_bytes_of("x", 1)};
     struct kw_join_group_request q;
@@ -179,13 +179,13 @@ static void join(struct group_shard *s, struct group_now now, struct group_effec
 
 static void serve(struct group_shard *s)
 {
-    struct group_effects fx;
-    struct group_now now = {1000, 1000000, 1000000};
+    struct coord_effects fx;
+    struct coord_now now = {1000, 1000000, 1000000};
     struct kb_arena arena;
     struct kw_list_groups_response_group *groups = NULL;
     struct kw_list_groups_request every;
     int32_t count = 0;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_loaded(s, now, &fx);
     carry_out(s, &fx);
     join(s, now, &fx);
@@ -205,7 +205,7 @@ static void serve(struct group_shard *s)
         ask(s, groups[i].group_id, &fx);
     kb_arena_release(&arena);
     (void)group_shard_free(s, KW_NOT_COORDINATOR, &fx);
-    group_effects_release(&fx);
+    coord_effects_release(&fx);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

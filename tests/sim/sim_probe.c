@@ -11,6 +11,7 @@
 #include "replication/log/dir/dir_text.h"
 #include "replication/log/impl.h"
 #include "replication/replica/internal.h"
+#include "broker/node/coord/group.h"
 
 static void take_set(const struct raft_voters *from, struct sim_voter_set *ret)
 {
@@ -462,7 +463,7 @@ bool sim_probe_has_others(const struct node *n, const char *topic, int32_t parti
 bool sim_probe_coordinates(const struct node *n, int32_t partition)
 {
     const struct node_partition *p = find_open(n, NODE_OFFSETS_TOPIC, partition);
-    return p != NULL && p->group != NULL && node_group_ready_shard(p->group) != NULL;
+    return p != NULL && p->shard != NULL && coord_machine(p->shard) != NULL;
 }
 
 bool sim_probe_may_coordinate(const struct node *n, int32_t partition)

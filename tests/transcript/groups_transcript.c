@@ -355,10 +355,10 @@ static void do_delete_offset(struct stage *s)
         .name = kw_str_of(topic), .partitions = &p, .partitions_count = 1};
     struct kw_offset_delete_request req;
     struct kw_offset_delete_response resp;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     kw_offset_delete_request_init(&req);
     req.group_id = kw_str_of(word(s, 1));
     req.topics = &q;
@@ -397,8 +397,8 @@ static void do_set(struct stage *s)
 
 static void do_delete(struct stage *s)
 {
-    struct group_effects fx;
-    group_effects_init(&fx);
+    struct coord_effects fx;
+    coord_effects_init(&fx);
     enum kw_error e = group_shard_delete(s->toy.shard, kw_str_of(word(s, 1)), &fx);
     say(s, "delete: %s", e == KW_NONE ? "ok" : kw_error_name((int16_t)e));
     toy_run(&s->toy, &fx);
@@ -407,8 +407,8 @@ static void do_delete(struct stage *s)
 static void do_topic_deleted(struct stage *s)
 {
     struct kb_uuid none = {{0}};
-    struct group_effects fx;
-    group_effects_init(&fx);
+    struct coord_effects fx;
+    coord_effects_init(&fx);
     group_shard_topic_deleted(s->toy.shard, kw_str_of(word(s, 1)), &none, &fx);
     toy_run(&s->toy, &fx);
 }

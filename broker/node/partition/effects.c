@@ -208,9 +208,9 @@ static void run_role(struct node_partition *p)
     start_fallen(p);
     node_fetcher_assign(p);
     node_replicate_forget(p);
-    if (p->leads_groups != leads && strcmp(p->topic, NODE_OFFSETS_TOPIC) == 0) {
-        p->leads_groups = leads;
-        node_groups_leader(p, leads);
+    if (p->leading != leads) {
+        p->leading = leads;
+        coord_leadership_changed(p, leads);
     }
     node_partition_wake(p);
     if (rep_leader(p->rep) != p->last_leader) {
@@ -231,9 +231,9 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
     if (flags & REP_FX_FAIL_PARKED) {
         node_produce_fail_all(p, fx->fail);
         node_deletes_fail_all(p);
-        if (fx->fail != REP_FAIL_CUT_OFF && p->leads_groups) {
-            p->leads_groups = false;
-            node_groups_leader(p, false);
+        if (fx->fail != REP_FAIL_CUT_OFF && p->leading) {
+            p->leading = false;
+            coord_leadership_changed(p, false);
         }
     }
     if (flags & REP_FX_ROLE)
@@ -256,8 +256,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         if (log_producers(p->log) != NULL)
             log_producers_settle(log_producers(p->log), fx->high_watermark);
         node_produce_check(p);
-        if (p->group != NULL)
-            node_groups_committed(p);
+        coord_high_watermark_advanced(p);
         node_partition_wake(p);
         node_replicate_wake(p);
     }

@@ -19,7 +19,7 @@
 #include "replication/replica/replica.h"
 
 struct node_fetcher_entry;
-struct node_group;
+struct coord_shard;
 
 /* ---- partition.c, produce.c, read.c ---- */
 
@@ -85,8 +85,8 @@ struct node_partition {
         int64_t producer_id;
         uint64_t seen_ms; /* 0: none */
     } gap;                /* in a producer's sequences, that may have another reason (produce.c) */
-    bool leads_groups;
-    bool running; /* effects are being carried out */
+    bool leading;         /* as last reported to the layers above */
+    bool running;         /* effects are being carried out */
     TAILQ_HEAD(, node_pending_fx) pending_fx;
     bool propose;                             /* rep_proposal is to be sent */
     enum rep_report report;                   /* standing report to the controller */
@@ -101,7 +101,7 @@ struct node_partition {
     TAILQ_HEAD(, node_append_op)
     produce_waits; /* by last offset, acks waiting for durability or HW */
     TAILQ_HEAD(, node_fetch_wait) fetch_waits; /* client fetches parked on this partition */
-    struct node_group *group; /* groups.c: shard, when this is a led __consumer_offsets partition */
+    struct coord_shard *shard; /* owned by coord/; NULL unless a coordinator runs here */
     struct node_fetcher_entry *fetch_entry; /* fetcher.c */
     struct {
         int64_t offset;

@@ -28,7 +28,7 @@ static enum group_limit commit(struct group_shard *s, size_t group, int32_t coun
         .name = KW_STR("orders"), .partitions = partitions, .partitions_count = count};
     struct kw_offset_commit_request req;
     struct kw_offset_commit_response resp;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct kb_arena arena;
     char id[32];
     (void)snprintf(id, sizeof(id), "group-%zu", group);
@@ -41,14 +41,14 @@ static enum group_limit commit(struct group_shard *s, size_t group, int32_t coun
     req.group_id = kw_str_of(id);
     req.topics = &topic;
     req.topics_count = 1;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     kb_arena_init(&arena, 1 << 20);
-    ck_assert_int_eq(group_shard_commit(s, (struct group_now){0}, 8, &req, &arena, &resp, &fx), 0);
+    ck_assert_int_eq(group_shard_commit(s, (struct coord_now){0}, 8, &req, &arena, &resp, &fx), 0);
     group_effects_replay(s, &fx);
     enum group_limit limit = fx.limit;
     ck_assert_int_eq(resp.topics[0].partitions[0].error_code,
                      limit == GROUP_LIMIT_NONE ? KW_NONE : KW_COORDINATOR_NOT_AVAILABLE);
-    group_effects_release(&fx);
+    coord_effects_release(&fx);
     kb_arena_release(&arena);
     return limit;
 }
@@ -58,14 +58,14 @@ static size_t fill(int32_t partitions, const char *metadata)
 {
     struct group_memory memory = {.limit_bytes = DEFAULT_SHARE_BYTES};
     struct group_options options;
-    struct group_effects fx;
+    struct coord_effects fx;
     size_t groups = 0;
     group_options_init(&options);
     options.memory = &memory;
     struct group_shard *s = group_shard_new(&options);
-    group_effects_init(&fx);
-    group_shard_loaded(s, (struct group_now){0}, &fx);
-    group_effects_release(&fx);
+    coord_effects_init(&fx);
+    group_shard_loaded(s, (struct coord_now){0}, &fx);
+    coord_effects_release(&fx);
     size_t before = heap_bytes();
     while (commit(s, groups, partitions, metadata) == GROUP_LIMIT_NONE)
         groups++;

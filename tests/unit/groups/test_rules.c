@@ -4,29 +4,30 @@
 
 #include "tests/unit/groups/toy.h"
 #include "tests/unit/unit.h"
+#include "coordinator/common/partition.h"
 
 START_TEST(group_partition_for__is_javas_hash)
 {
-    ck_assert_int_eq(group_partition_for(KW_STR(""), 50), 0);
-    ck_assert_int_eq(group_partition_for(KW_STR("a"), 50), 97 % 50);
-    ck_assert_int_eq(group_partition_for(KW_STR("hello"), 1000), 99162322 % 1000);
+    ck_assert_int_eq(coord_partition_for(KW_STR(""), 50), 0);
+    ck_assert_int_eq(coord_partition_for(KW_STR("a"), 50), 97 % 50);
+    ck_assert_int_eq(coord_partition_for(KW_STR("hello"), 1000), 99162322 % 1000);
     /* hashCode is Integer.MIN_VALUE, which has no absolute value */
-    ck_assert_int_eq(group_partition_for(KW_STR("polygenelubricants"), 50), 0);
+    ck_assert_int_eq(coord_partition_for(KW_STR("polygenelubricants"), 50), 0);
     /* two bytes of UTF-8, one unit; four bytes, a pair of surrogates */
-    ck_assert_int_eq(group_partition_for(KW_STR("\xc3\xa9"), 1000), 0xe9);
-    ck_assert_int_eq(group_partition_for(KW_STR("\xf0\x9f\x98\x80"), 1000),
+    ck_assert_int_eq(coord_partition_for(KW_STR("\xc3\xa9"), 1000), 0xe9);
+    ck_assert_int_eq(coord_partition_for(KW_STR("\xf0\x9f\x98\x80"), 1000),
                      (0xd83d * 31 + 0xde00) % 1000);
 }
 END_TEST
 
 START_TEST(group_clock_read__takes_no_jumps)
 {
-    struct group_clock c = {0};
-    ck_assert_int_eq(group_clock_read(&c, 100, 5000), 5000);
-    ck_assert_int_le(group_clock_read(&c, 1100, 90000000), 6001);
-    ck_assert_int_ge(group_clock_read(&c, 2100, -90000000), 6999);
-    int64_t before = group_clock_read(&c, 2100, 0);
-    ck_assert_int_eq(group_clock_read(&c, 2100, 90000000), before);
+    struct coord_clock c = {0};
+    ck_assert_int_eq(coord_clock_read(&c, 100, 5000), 5000);
+    ck_assert_int_le(coord_clock_read(&c, 1100, 90000000), 6001);
+    ck_assert_int_ge(coord_clock_read(&c, 2100, -90000000), 6999);
+    int64_t before = coord_clock_read(&c, 2100, 0);
+    ck_assert_int_eq(coord_clock_read(&c, 2100, 90000000), before);
 }
 END_TEST
 
@@ -74,10 +75,10 @@ END_TEST
 START_TEST(prove__changes_nothing)
 {
     struct toy t;
-    struct group_effects fx;
+    struct coord_effects fx;
     toy_init(&t);
     ck_assert_int_eq(toy_commit(&t, toy_client(&t, "c"), "t", 7, 5, "m"), KW_NONE);
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_prove(t.shard, &fx);
     ck_assert_uint_eq(fx.records_count, 1);
     toy_run(&t, &fx);
@@ -272,7 +273,7 @@ START_TEST(commit__kept_for_ever)
         .name = KW_STR("t"), .partitions = &p, .partitions_count = 1};
     struct kw_offset_commit_request req;
     struct kw_offset_commit_response resp;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct kb_arena arena;
     struct toy t;
     toy_init(&t);
@@ -285,7 +286,7 @@ START_TEST(commit__kept_for_ever)
     req.retention_time_ms = INT64_MAX;
     req.topics = &q;
     req.topics_count = 1;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     ck_assert_int_eq(group_shard_commit(t.shard, toy_now(&t), 2, &req, &arena, &resp, &fx), 0);
     toy_run(&t, &fx);
     toy_wait(&t, UINT64_C(8) * 24 * 3600 * 1000);
@@ -345,14 +346,14 @@ static enum kw_error delete_offset(struct toy *t, const char *topic)
         .name = kw_str_of(topic), .partitions = &partition, .partitions_count = 1};
     struct kw_offset_delete_request req;
     struct kw_offset_delete_response resp;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
     kw_offset_delete_request_init(&req);
     req.group_id = KW_STR("g");
     req.topics = &asked;
     req.topics_count = 1;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     ck_assert_int_eq(group_shard_delete_offsets(t->shard, &req, &arena, &resp, &fx), 0);
     ck_assert_int_eq(resp.error_code, KW_NONE);
     enum kw_error error = (enum kw_error)resp.topics[0].partitions[0].error_code;
@@ -368,7 +369,7 @@ START_TEST(subscription__later_fields_do_not_matter)
     struct kw_join_group_request_protocol range = {.name = KW_STR("range"),
                                                    .metadata = kw_bytes_of(text, sizeof(text))};
     struct kw_join_group_request req;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct toy t;
     toy_init(&t);
     struct toy_client *c = toy_client(&t, "c");
@@ -384,7 +385,7 @@ START_TEST(subscription__later_fields_do_not_matter)
     req.protocol_type = KW_STR("consumer");
     req.protocols = &range;
     req.protocols_count = 1;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_join(t.shard, toy_now(&t), &caller, &req, &fx);
     toy_run(&t, &fx);
     toy_wait(&t, 5000);

@@ -7,11 +7,11 @@
 
 enum { WALL_START_MS = 1000000 };
 
-struct group_now toy_now(struct toy *t)
+struct coord_now toy_now(struct toy *t)
 {
     int64_t wall_ms = WALL_START_MS + (int64_t)t->now_ms + t->wall_off_ms;
-    wall_ms = group_clock_read(&t->clock, t->now_ms, wall_ms);
-    return (struct group_now){t->now_ms, wall_ms, wall_ms};
+    wall_ms = coord_clock_read(&t->clock, t->now_ms, wall_ms);
+    return (struct coord_now){t->now_ms, wall_ms, wall_ms};
 }
 
 void toy_init(struct toy *t)
@@ -69,7 +69,7 @@ static void deliver(struct toy *t, struct group_reply *r)
 {
     struct toy_client *c = NULL;
     for (size_t i = 0; i < t->clients_count && c == NULL; i++) {
-        if (t->clients[i].waiting == r->token)
+        if (t->clients[i].waiting == r->base.token)
             c = &t->clients[i];
     }
     KB_ASSERT(c != NULL); /* each token is answered once */
@@ -99,23 +99,23 @@ static void log_record(struct toy *t, struct kb_view key, struct kb_view value)
         t->recorded(t->arg, r);
 }
 
-void toy_run(struct toy *t, struct group_effects *fx)
+void toy_run(struct toy *t, struct coord_effects *fx)
 {
-    struct group_reply *r = NULL;
+    struct coord_reply *r = NULL;
     for (size_t i = 0; i < fx->records_count; i++) {
         struct kb_view key;
         struct kb_view value;
-        group_effects_record(fx, i, &key, &value);
+        coord_effects_record(fx, i, &key, &value);
         log_record(t, key, value);
     }
     if (t->shard != NULL)
         group_effects_replay(t->shard, fx);
     while ((r = TAILQ_FIRST(&fx->replies)) != NULL) {
         TAILQ_REMOVE(&fx->replies, r, entries);
-        deliver(t, r);
-        (void)group_reply_free(r);
+        deliver(t, (struct group_reply *)r);
+        (void)coord_reply_free(r);
     }
-    group_effects_release(fx);
+    coord_effects_release(fx);
 }
 
 /* ---- time
@@ -126,13 +126,13 @@ void toy_wait(struct toy *t, uint64_t ms)
     uint64_t until = t->now_ms + ms;
     int rounds = 0;
     while (group_shard_deadline(t->shard) <= until) {
-        struct group_effects fx;
+        struct coord_effects fx;
         uint64_t d = group_shard_deadline(t->shard);
         rounds = d > t->now_ms ? 0 : rounds + 1;
         KB_ASSERT(rounds < 1000); /* a timer that never goes off */
         if (d > t->now_ms)
             t->now_ms = d;
-        group_effects_init(&fx);
+        coord_effects_init(&fx);
         group_shard_tick(t->shard, toy_now(t), &fx);
         toy_run(t, &fx);
     }
@@ -153,13 +153,13 @@ static struct group_shard *replayed(struct toy *t)
 
 void toy_take_over(struct toy *t)
 {
-    struct group_effects fx;
-    group_effects_init(&fx);
+    struct coord_effects fx;
+    coord_effects_init(&fx);
     t->shard = group_shard_free(t->shard, KW_NOT_COORDINATOR, &fx);
     toy_run(t, &fx);
     t->options.seed++;
     t->shard = replayed(t);
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_loaded(t->shard, toy_now(t), &fx);
     toy_run(t, &fx);
 }
@@ -258,7 +258,7 @@ void toy_join(struct toy *t, struct toy_client *c)
 {
     struct kw_join_group_request_protocol protocols[8];
     struct kw_join_group_request req;
-    struct group_effects fx;
+    struct coord_effects fx;
     char text[sizeof(c->protocols)];
     memcpy(text, c->protocols, sizeof(text));
     kw_join_group_request_init(&req);
@@ -271,7 +271,7 @@ void toy_join(struct toy *t, struct toy_client *c)
     req.protocols = protocols;
     req.protocols_count = (int32_t)split_protocols(text, protocols, 8);
     struct group_caller caller = caller_of(t, c);
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_join(t->shard, toy_now(t), &caller, &req, &fx);
     toy_run(t, &fx);
 }
@@ -305,7 +305,7 @@ void toy_sync(struct toy *t, struct toy_client *c, const char *give)
 {
     struct kw_sync_group_request_assignment assignments[TOY_MEMBERS_MAX];
     struct kw_sync_group_request req;
-    struct group_effects fx;
+    struct coord_effects fx;
     char texts[TOY_MEMBERS_MAX][32];
     char *copied = give != NULL ? kb_strdup(give) : NULL;
     kw_sync_group_request_init(&req);
@@ -317,7 +317,7 @@ void toy_sync(struct toy *t, struct toy_client *c, const char *give)
     req.assignments_count = (int32_t)assignments_of(c, copied, texts, assignments);
     struct group_caller caller = caller_of(t, c);
     caller.version = 5;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_sync(t->shard, toy_now(t), &caller, &req, &fx);
     toy_run(t, &fx);
     free(copied);
@@ -340,14 +340,14 @@ enum kw_error toy_leave(struct toy *t, struct toy_client *c)
                                                    .group_instance_id = instance_of(c)};
     struct kw_leave_group_request req;
     struct kw_leave_group_response resp;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
     kw_leave_group_request_init(&req);
     req.group_id = kw_str_of(c->group);
     req.members = &member;
     req.members_count = 1;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     int r = group_shard_leave(t->shard, toy_now(t), 5, &req, &arena, &resp, &fx);
     KB_ASSERT(r == 0);
     enum kw_error error = (enum kw_error)resp.error_code;
@@ -360,10 +360,10 @@ enum kw_error toy_leave(struct toy *t, struct toy_client *c)
 
 void toy_crash(struct toy *t, struct toy_client *c)
 {
-    struct group_effects fx;
+    struct coord_effects fx;
     if (c->waiting == 0)
         return;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     group_shard_forget(t->shard, toy_now(t), c->waiting, &fx);
     c->waiting = 0;
     toy_run(t, &fx);
@@ -377,7 +377,7 @@ enum kw_error toy_commit(struct toy *t, struct toy_client *c, const char *topic,
         .name = kw_str_of(topic), .partitions = &p, .partitions_count = 1};
     struct kw_offset_commit_request req;
     struct kw_offset_commit_response resp;
-    struct group_effects fx;
+    struct coord_effects fx;
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
     kw_offset_commit_request_init(&req);
@@ -391,7 +391,7 @@ enum kw_error toy_commit(struct toy *t, struct toy_client *c, const char *topic,
     req.generation_id_or_member_epoch = c->generation;
     req.topics = &q;
     req.topics_count = 1;
-    group_effects_init(&fx);
+    coord_effects_init(&fx);
     int r = group_shard_commit(t->shard, toy_now(t), 9, &req, &arena, &resp, &fx);
     KB_ASSERT(r == 0);
     enum kw_error error = (enum kw_error)resp.topics[0].partitions[0].error_code;

@@ -1,7 +1,7 @@
 #ifndef TESTS_GROUPS_TOY_H
 #define TESTS_GROUPS_TOY_H
 
-#include "coordinator/groups/clock.h"
+#include "coordinator/common/clock.h"
 #include "coordinator/groups/shard.h"
 
 /* The caller of one shard, in virtual time: keeps its log, replays at once, hands replies to the
@@ -42,7 +42,7 @@ struct toy_client {
 struct toy {
     struct group_options options;
     struct group_shard *shard;
-    struct group_clock clock;
+    struct coord_clock clock;
     uint64_t now_ms;
     int64_t wall_off_ms; /* wall = 1,000,000 + now + off */
     struct toy_record *log;
@@ -60,9 +60,9 @@ struct toy {
 
 void toy_init(struct toy *t);
 void toy_release(struct toy *t);
-struct group_now toy_now(struct toy *t);
+struct coord_now toy_now(struct toy *t);
 /* Carry out effects: log, replay, answer; released. */
-void toy_run(struct toy *t, struct group_effects *fx);
+void toy_run(struct toy *t, struct coord_effects *fx);
 /* Let time pass, timers included. */
 void toy_wait(struct toy *t, uint64_t ms);
 /* Another coordinator takes over: a new shard from the log; who waits gets NOT_COORDINATOR. */

@@ -4,6 +4,8 @@
 #include "broker/node/node_internal.h"
 #include "coordinator/groups/shard.h"
 #include "tests/unit/node/scenario.h"
+#include "coordinator/common/partition.h"
+#include "broker/node/coord/group.h"
 
 static void read_coordinator(void *arg, const void *response)
 {
@@ -248,7 +250,7 @@ static int32_t loading_node(struct scenario *s)
         struct node *n = sim_cluster_node(s->cluster, i);
         if (n == NULL)
             continue;
-        (void)node_group_of(n, KW_STR("g"), &error);
+        (void)coord_find(n, &coord_groups, KW_STR("g"), &error);
         if (error == KW_COORDINATOR_LOAD_IN_PROGRESS)
             return (int32_t)i + 1;
     }
@@ -367,11 +369,11 @@ static size_t offsets_held(struct scenario *s, int32_t id)
 {
     struct group_shard_stats stats;
     enum kw_error error = KW_NONE;
-    struct node_group *g = node_group_of(sim_cluster_node(s->cluster, (uint32_t)id - 1),
-                                         KW_STR("g"), &error);
+    struct coord_shard *g = coord_find(sim_cluster_node(s->cluster, (uint32_t)id - 1),
+                                       &coord_groups, KW_STR("g"), &error);
     if (g == NULL)
         return 0;
-    group_shard_stats(node_group_shard(g), &stats);
+    group_shard_stats(coord_machine(g), &stats);
     return stats.offsets;
 }
 
@@ -388,7 +390,8 @@ static int gaps(struct scenario *s, int32_t id, int ms)
     int count = 0;
     for (; ms > 0; ms -= 10) {
         scenario_run_for(s, 10);
-        (void)node_group_of(sim_cluster_node(s->cluster, (uint32_t)id - 1), KW_STR("g"), &error);
+        (void)coord_find(sim_cluster_node(s->cluster, (uint32_t)id - 1), &coord_groups, KW_STR("g"),
+                         &error);
         count += error != KW_NONE;
     }
     return count;
@@ -399,7 +402,7 @@ static bool isr_is_small(struct scenario *s)
     struct node *n = sim_cluster_node(s->cluster, (uint32_t)sim_cluster_controller(s->cluster));
     const struct meta_topic *t = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
     const struct meta_partition *p =
-        meta_topic_partition(t, group_partition_for(KW_STR("g"), (int32_t)t->partitions_count));
+        meta_topic_partition(t, coord_partition_for(KW_STR("g"), (int32_t)t->partitions_count));
     return p->isr_count == 2;
 }
 
@@ -697,7 +700,7 @@ START_TEST(offsets_topic__does_not_grow)
     rq.topics = &topic;
     rq.topics_count = 1;
     rq.timeout_ms = 5000;
-    ck_assert_int_eq(group_partition_for(KW_STR("g"), topic.count), 1);
+    ck_assert_int_eq(coord_partition_for(KW_STR("g"), topic.count), 1);
     ck_assert(scenario_call(&s, sim_cluster_controller(s.cluster) + 1, KW_API_CREATE_PARTITIONS,
                             &rq, read_grown, &error));
     scenario_run_for(&s, 1000);

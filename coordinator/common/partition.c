@@ -1,5 +1,4 @@
-/* Which partition of __consumer_offsets a group belongs to. */
-#include "coordinator/groups/shard.h"
+#include "coordinator/common/partition.h"
 
 /* The next code point of UTF-8; a malformed byte reads as U+FFFD, as Java decodes it. */
 static uint32_t next_code_point(const uint8_t **p, const uint8_t *end)
@@ -23,10 +22,10 @@ static uint32_t next_code_point(const uint8_t **p, const uint8_t *end)
     return code;
 }
 
-int32_t group_partition_for(struct kw_str group_id, int32_t partitions)
+int32_t coord_partition_for(struct kw_str key, int32_t partitions)
 {
-    const uint8_t *p = (const uint8_t *)group_id.data;
-    const uint8_t *end = p + group_id.size;
+    const uint8_t *p = (const uint8_t *)key.data;
+    const uint8_t *end = p + key.size;
     uint32_t hash = 0;
     while (p < end) {
         uint32_t code = next_code_point(&p, end);

@@ -1,11 +1,11 @@
-#include "coordinator/groups/clock.h"
+#include "coordinator/common/clock.h"
 
 #include "proto/base/mutant.h"
 
-int64_t group_clock_read(struct group_clock *c, uint64_t mono_ms, int64_t wall_ms)
+int64_t coord_clock_read(struct coord_clock *c, uint64_t mono_ms, int64_t wall_ms)
 {
     if (!c->started || KB_MUTANT("expiry-by-wall-clock")) {
-        *c = (struct group_clock){.clock_us = wall_ms * 1000, .mono_ms = mono_ms, .started = 1};
+        *c = (struct coord_clock){.clock_us = wall_ms * 1000, .mono_ms = mono_ms, .started = 1};
         return wall_ms;
     }
     if (mono_ms > c->mono_ms) {

@@ -1,0 +1,243 @@
+/* Appends a shard's records and delays responses until they are committed (rule 6.3). */
+#include "broker/node/coord/private.h"
+#include "proto/base/mutant.h"
+
+enum {
+    BATCH_BYTES_LEAST = 512 << 10, /* half of the smallest segment */
+    BATCH_BYTES_MOST = 32 << 20,
+};
+
+/* An uncommitted batch and the responses that depend on it. */
+struct coord_batch {
+    struct node_append_op append; /* first */
+    struct coord_shard *shard;
+    struct kb_block *block;
+    bool done;
+    uint64_t deadline_ms;
+    struct coord_replies replies;
+    TAILQ_HEAD(, coord_waiter) waiters;
+    TAILQ_ENTRY(coord_batch) entries;
+};
+
+/* ---- responses ---- */
+
+static void send_replies(struct coord_shard *s, struct coord_replies *replies, enum kw_error error)
+{
+    struct coord_reply *r = NULL;
+    while ((r = TAILQ_FIRST(replies)) != NULL) {
+        TAILQ_REMOVE(replies, r, entries);
+        struct node_request *rq = kb_map_remove(&s->parked, r->token);
+        if (error != KW_NONE)
+            s->type->fail_reply(r, error);
+        if (rq != NULL) {
+            rq->op = NULL;
+            rq->cancel = NULL;
+            if (s->node->freeing)
+                node_request_free(rq);
+            else
+                node_request_reply(rq, s->type->write_reply, r);
+        }
+        (void)coord_reply_free(r);
+    }
+}
+
+static void complete(struct coord_shard *s, const struct coord_waiter *w, enum kw_error error)
+{
+    if (s->node->freeing)
+        node_request_free(w->rq);
+    else if (error == KW_NONE && w->write != NULL)
+        node_request_reply(w->rq, w->write, w->body);
+    else
+        w->done(w->rq, error);
+}
+
+static void batch_respond(struct coord_batch *b, enum kw_error error)
+{
+    struct coord_waiter *w = NULL;
+    send_replies(b->shard, &b->replies, error);
+    while ((w = TAILQ_FIRST(&b->waiters)) != NULL) {
+        TAILQ_REMOVE(&b->waiters, w, entries);
+        complete(b->shard, w, error);
+        (void)kb_free(w);
+    }
+}
+
+static void batch_finish(struct coord_shard *s, struct coord_batch *b, enum kw_error error)
+{
+    KB_ASSERT(b == TAILQ_FIRST(&s->batches));
+    TAILQ_REMOVE(&s->batches, b, entries);
+    batch_respond(b, error);
+    (void)kb_block_unref(b->block);
+    (void)kb_free(b);
+}
+
+void coord_commit_abort(struct coord_shard *s, struct coord_replies *replies, enum kw_error error)
+{
+    struct coord_batch *b = NULL;
+    send_replies(s, replies, KW_NONE);
+    while ((b = TAILQ_FIRST(&s->batches)) != NULL) {
+        if (!b->done)
+            node_append_cancel(&b->append);
+        batch_finish(s, b, error);
+    }
+}
+
+void coord_commit_poll(struct coord_shard *s)
+{
+    struct coord_batch *b = NULL;
+    /* A completed request may submit again, and that append may fail at once. */
+    while (!s->failed && (b = TAILQ_FIRST(&s->batches)) != NULL && b->done)
+        batch_finish(s, b, KW_NONE);
+    /* An overdue batch stays: it is in the log and replayed, so later responses depend on it. */
+    uint64_t now_ms = node_now(s->node);
+    TAILQ_FOREACH(b, &s->batches, entries)
+    {
+        if (b->deadline_ms > now_ms)
+            return;
+        batch_respond(b, KW_COORDINATOR_NOT_AVAILABLE);
+    }
+}
+
+uint64_t coord_commit_deadline(const struct coord_shard *s)
+{
+    const struct coord_batch *b = TAILQ_FIRST(&s->batches);
+    if (b != NULL && b->done)
+        return 0;
+    TAILQ_FOREACH(b, &s->batches, entries)
+    {
+        if (!TAILQ_EMPTY(&b->waiters) || !TAILQ_EMPTY(&b->replies))
+            return b->deadline_ms;
+    }
+    return UINT64_MAX;
+}
+
+bool coord_commit_is_stuck(const struct coord_shard *s)
+{
+    const struct coord_batch *b = TAILQ_FIRST(&s->batches);
+    return b != NULL && !b->done && b->deadline_ms <= node_now(s->node);
+}
+
+/* ---- appends ---- */
+
+static void on_appended(struct node_append_op *op)
+{
+    struct coord_batch *b = (struct coord_batch *)op;
+    struct coord_shard *s = b->shard;
+    b->done = true;
+    if (op->error == KW_NONE) {
+        kb_timer_arm(s->timer, 0); /* respond outside the partition's effects */
+        return;
+    }
+    kb_log_warn(s->type->name, "event=append_failed tp=%s-%d error=%s", s->partition->topic,
+                s->partition->index, kw_error_name(op->error));
+    coord_shard_fail(s, 0);
+}
+
+/* One command can exceed a segment, for example the tombstones of a group with many offsets. */
+static size_t batch_bytes_max(struct coord_shard *s, const struct coord_effects *fx)
+{
+    struct meta_log_config config;
+    if (coord_effects_bytes(fx) <= BATCH_BYTES_LEAST)
+        return SIZE_MAX;
+    node_topic_log_config(s->node, &s->partition->topic_id, &config);
+    size_t half = (size_t)config.segment_bytes / 2;
+    return half < BATCH_BYTES_MOST ? half : BATCH_BYTES_MOST;
+}
+
+/* Encode records from *next on, up to bytes_max. NULL if they do not fit the batch format. */
+static struct kb_block *encode(struct coord_shard *s, const struct coord_effects *fx,
+                               size_t bytes_max, size_t *next)
+{
+    struct kw_batch_builder builder;
+    struct kb_block *block = NULL;
+    size_t bytes = 0;
+    int r = 0;
+    kw_batch_builder_init(&builder);
+    while (*next < fx->records_count && r == 0) {
+        struct kb_view key;
+        struct kb_view value;
+        coord_effects_record(fx, *next, &key, &value);
+        if (bytes > 0 && bytes + key.size + value.size > bytes_max)
+            break;
+        bytes += key.size + value.size;
+        r = kw_batch_builder_add(&builder, kb_env_wall_ms(s->node->env),
+                                 kw_bytes_of(key.data, key.size),
+                                 (struct kw_bytes){value.data, (int32_t)value.size});
+        ++*next;
+    }
+    if (r == 0)
+        r = kw_batch_builder_finish(&builder, &block);
+    kw_batch_builder_release(&builder);
+    return r == 0 ? block : NULL;
+}
+
+/* Returns the first new batch; NULL without records. */
+static struct coord_batch *queue_batches(struct coord_shard *s, const struct coord_effects *fx)
+{
+    struct coord_batch *first = NULL;
+    size_t bytes_max = batch_bytes_max(s, fx);
+    for (size_t next = 0; next < fx->records_count;) {
+        struct coord_batch *b = kb_new(struct coord_batch);
+        b->shard = s;
+        b->deadline_ms = node_now(s->node) + s->node->config.group_commit_timeout_ms;
+        b->block = encode(s, fx, bytes_max, &next);
+        TAILQ_INIT(&b->replies);
+        TAILQ_INIT(&b->waiters);
+        TAILQ_INSERT_TAIL(&s->batches, b, entries);
+        first = first != NULL ? first : b;
+        if (b->block == NULL)
+            break;
+    }
+    return first;
+}
+
+static void batch_append(struct coord_batch *b)
+{
+    if (b->block == NULL) {
+        b->append.error = KW_UNKNOWN_SERVER_ERROR;
+        on_appended(&b->append);
+        return;
+    }
+    b->append.partition = b->shard->partition;
+    b->append.block = b->block;
+    b->append.size = b->block->size;
+    b->append.acks = -1;
+    b->append.internal = true;
+    b->append.done = on_appended;
+    node_append(&b->append);
+}
+
+static void replay(struct coord_shard *s, const struct coord_effects *fx)
+{
+    for (size_t i = 0; i < fx->records_count; i++) {
+        struct kb_view key;
+        struct kb_view value;
+        coord_effects_record(fx, i, &key, &value);
+        int r = s->type->replay(s->machine, key, value);
+        KB_ASSERT(r == 0); /* the machine has just written this record */
+    }
+}
+
+void coord_commit_start(struct coord_shard *s, struct coord_effects *fx,
+                        const struct coord_waiter *waiter)
+{
+    struct coord_batch *first = queue_batches(s, fx);
+    struct coord_batch *last = TAILQ_LAST(&s->batches, coord_batches);
+    if (last == NULL || (first == NULL && KB_MUTANT("group-reads-before-commit")) ||
+        (first != NULL && KB_MUTANT("group-answers-before-commit"))) {
+        send_replies(s, &fx->replies, KW_NONE);
+        if (waiter != NULL)
+            complete(s, waiter, KW_NONE);
+    } else {
+        TAILQ_CONCAT(&last->replies, &fx->replies, entries);
+        if (waiter != NULL) {
+            struct coord_waiter *copy = kb_new(struct coord_waiter);
+            *copy = *waiter;
+            TAILQ_INSERT_TAIL(&last->waiters, copy, entries);
+        }
+    }
+    replay(s, fx);
+    coord_effects_release(fx);
+    for (struct coord_batch *b = first; b != NULL; b = TAILQ_NEXT(b, entries))
+        batch_append(b);
+}

@@ -1,0 +1,212 @@
+/* Connects coordinator/groups to the coordinator runtime. */
+#include "broker/node/coord/group.h"
+
+#include "broker/node/node_internal.h"
+
+enum {
+    DELETED_AT_ONCE = 8,      /* topics whose offsets are deleted in the same event */
+    GROUPS_SHARE_PERCENT = 7, /* of the memory limit: groups and offsets of all shards */
+};
+
+static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {
+    [GROUP_LIMIT_MEMORY] = NODE_LIMIT_GROUP_MEMORY,
+    [GROUP_LIMIT_GROUPS] = NODE_LIMIT_GROUPS,
+    [GROUP_LIMIT_JOINS] = NODE_LIMIT_GROUP_JOINS,
+    [GROUP_LIMIT_MEMBERS] = NODE_LIMIT_GROUP_MEMBERS,
+    [GROUP_LIMIT_METADATA] = NODE_LIMIT_GROUP_METADATA,
+    [GROUP_LIMIT_PROTOCOLS] = NODE_LIMIT_GROUP_PROTOCOLS,
+    [GROUP_LIMIT_SESSION_MIN] = NODE_LIMIT_GROUP_SESSION_MIN,
+    [GROUP_LIMIT_SESSION_MAX] = NODE_LIMIT_GROUP_SESSION_MAX,
+    [GROUP_LIMIT_OFFSET_METADATA] = NODE_LIMIT_OFFSET_METADATA,
+    [GROUP_LIMIT_COMMIT_SIZE] = NODE_LIMIT_OFFSET_COMMIT_SIZE,
+};
+
+static bool find_topic(void *arg, struct kw_str *name, struct kb_uuid *id, int32_t *ret_partitions)
+{
+    struct node *n = arg;
+    char text[META_TOPIC_NAME_MAX + 1];
+    const struct meta_topic *t = NULL;
+    if (name->data == NULL) {
+        t = meta_image_topic_by_id(n->image, id);
+    } else if (name->size <= META_TOPIC_NAME_MAX) {
+        memcpy(text, name->data, (size_t)name->size);
+        text[name->size] = '\0';
+        t = meta_image_topic(n->image, text);
+    }
+    if (t == NULL)
+        return false;
+    *name = kw_str_of(t->name);
+    *id = t->id;
+    *ret_partitions = (int32_t)t->partitions_count;
+    return true;
+}
+
+static void *create(struct node *n, void *shared)
+{
+    struct group_options o;
+    group_options_init(&o);
+    o.memory = shared;
+    o.memory->limit_bytes = (size_t)(n->config.memory_max_bytes / 100 * GROUPS_SHARE_PERCENT);
+    o.shard_bytes_max = o.memory->limit_bytes;
+    o.session_min_ms = n->config.group_session_min_ms;
+    o.session_max_ms = n->config.group_session_max_ms;
+    o.initial_delay_ms = n->config.group_initial_delay_ms;
+    o.members_max = n->config.group_members_max;
+    o.offset_retention_ms = n->config.offsets_retention_ms;
+    o.expiry_interval_ms = n->config.offsets_retention_check_ms;
+    o.offset_metadata_max = n->config.offset_metadata_bytes_max;
+    o.seed = kb_env_random_u64(n->env);
+    o.topic = find_topic;
+    o.topic_arg = n;
+    o.first_connection = node_clients_accepted(n) + 1;
+    return group_shard_new(&o);
+}
+
+static void destroy(void *machine, enum kw_error error, struct coord_effects *fx)
+{
+    (void)group_shard_free(machine, error, fx);
+}
+
+static int replay(void *machine, struct kb_view key, struct kb_view value)
+{
+    return group_shard_replay(machine, key, value);
+}
+
+static void no_op(void *machine, struct coord_effects *fx)
+{
+    group_shard_prove(machine, fx);
+}
+
+static void loaded(void *machine, struct coord_now now, struct coord_effects *fx)
+{
+    group_shard_loaded(machine, now, fx);
+}
+
+static uint64_t deadline(const void *machine)
+{
+    return group_shard_deadline(machine);
+}
+
+static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
+{
+    group_shard_tick(machine, now, fx);
+}
+
+/* Many topics at once, or a shard that cannot append now, leave it to a pass over all offsets. */
+static void delete_offsets(struct coord_shard *s, const struct meta_delta *delta, size_t removed)
+{
+    for (size_t i = 0; i < delta->topics_count && coord_machine(s) != NULL; i++) {
+        const struct meta_delta_topic *t = &delta->topics[i];
+        struct coord_effects fx;
+        if ((t->changes & META_TOPIC_REMOVED) == 0)
+            continue;
+        bool later = removed > DELETED_AT_ONCE || !coord_is_writable(s);
+        coord_effects_init(&fx);
+        if (later)
+            group_shard_topics_changed(coord_machine(s), coord_time(s));
+        else
+            group_shard_topic_deleted(coord_machine(s), kw_str_of(t->name), &t->id, &fx);
+        coord_submit(s, &fx);
+        if (later)
+            return;
+    }
+}
+
+static void metadata_changed(struct node *n, const struct meta_delta *delta)
+{
+    struct coord_shard *s = NULL;
+    size_t removed = 0;
+    for (size_t i = 0; i < delta->topics_count; i++)
+        removed += (delta->topics[i].changes & META_TOPIC_REMOVED) != 0;
+    while (removed > 0 && (s = coord_next(n, &coord_groups, s)) != NULL)
+        delete_offsets(s, delta, removed);
+}
+
+/* ---- JoinGroup and SyncGroup ---- */
+
+static void cancel(void *machine, struct coord_now now, uint64_t token, struct coord_effects *fx)
+{
+    group_shard_forget(machine, now, token, fx);
+}
+
+static void write_reply(struct kw_writer *w, int16_t version, const void *body)
+{
+    const struct group_reply *r = body;
+    if (r->kind == GROUP_REPLY_SYNC) {
+        kw_sync_group_response_write(w, version, &r->sync);
+        return;
+    }
+    struct kw_join_group_response join = r->join;
+    if (version >= 7 && join.error_code != KW_NONE)
+        join.protocol_name = kw_str_null();
+    kw_join_group_response_write(w, version, &join);
+}
+
+static void fail_reply(struct coord_reply *reply, enum kw_error error)
+{
+    struct group_reply *r = (struct group_reply *)reply;
+    kw_join_group_response_init(&r->join);
+    kw_sync_group_response_init(&r->sync);
+    r->join.error_code = (int16_t)error;
+    r->join.generation_id = -1;
+    r->sync.error_code = (int16_t)error;
+}
+
+/* False: the request was rejected. */
+static bool park(struct coord_shard *s, struct node_request *rq, struct group_caller *ret)
+{
+    *ret = (struct group_caller){
+        .token = coord_park(s, rq),
+        .version = rq->header.api_version,
+        .client_id = rq->header.client_id.data != NULL ? rq->header.client_id : KW_STR(""),
+        .client_host = kw_str_of(rq->client_host),
+    };
+    if (ret->token == 0)
+        node_request_reject(rq, "out of memory");
+    return ret->token != 0;
+}
+
+void coord_group_join(struct coord_shard *s, struct node_request *rq,
+                      const struct kw_join_group_request *req)
+{
+    struct group_caller caller;
+    struct coord_effects fx;
+    if (!park(s, rq, &caller))
+        return;
+    coord_effects_init(&fx);
+    group_shard_join(coord_machine(s), coord_time(s), &caller, req, &fx);
+    coord_report_limit(s, &fx, rq);
+    coord_submit(s, &fx);
+}
+
+void coord_group_sync(struct coord_shard *s, struct node_request *rq,
+                      const struct kw_sync_group_request *req)
+{
+    struct group_caller caller;
+    struct coord_effects fx;
+    if (!park(s, rq, &caller))
+        return;
+    coord_effects_init(&fx);
+    group_shard_sync(coord_machine(s), coord_time(s), &caller, req, &fx);
+    coord_report_limit(s, &fx, rq);
+    coord_submit(s, &fx);
+}
+
+const struct coord_type coord_groups = {
+    .name = "groups",
+    .topic = NODE_OFFSETS_TOPIC,
+    .key_type = 0,
+    .shared_bytes = sizeof(struct group_memory),
+    .limits = limits,
+    .create = create,
+    .destroy = destroy,
+    .replay = replay,
+    .no_op = no_op,
+    .loaded = loaded,
+    .deadline = deadline,
+    .tick = tick,
+    .metadata_changed = metadata_changed,
+    .cancel = cancel,
+    .write_reply = write_reply,
+    .fail_reply = fail_reply,
+};

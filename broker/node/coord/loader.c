@@ -1,0 +1,129 @@
+/* Replays a partition's log into a new state machine, one slice per event (rules 6.7, 7.7). */
+#include "broker/node/coord/private.h"
+#include "proto/base/mutant.h"
+
+enum {
+    SLICE_BYTES = 1 << 20,
+    UNWRITTEN_RETRY_MS = 20,
+};
+
+void coord_load_finish(struct coord_shard *s)
+{
+    struct coord_effects fx;
+    if (rep_hw(s->partition->rep) < s->load_end && !KB_MUTANT("group-loaded-before-commit"))
+        return;
+    coord_shard_set_state(s, COORD_ACTIVE);
+    coord_effects_init(&fx);
+    if (s->type->loaded != NULL)
+        s->type->loaded(s->machine, coord_time(s), &fx);
+    kb_log_info(s->type->name, "event=loaded tp=%s-%d end=%lld", s->partition->topic,
+                s->partition->index, (long long)s->load_end);
+    coord_submit(s, &fx);
+    node_holds_run(s->node);
+}
+
+static int replay_batch(struct coord_shard *s, const struct kw_batch *b)
+{
+    struct kw_records *it = NULL;
+    struct kw_record record;
+    if (kw_batch_is(b, KW_BATCH_CONTROL) || kw_batch_last_offset(b) >= s->load_end)
+        return 0;
+    int r = kw_records_open(b, s->node->config.request_bytes_max, &it);
+    if (r < 0)
+        return r;
+    while ((r = kw_records_next(it, &record)) == 1) {
+        int replayed = s->type->replay(s->machine, kw_bytes_view(record.key),
+                                       kw_bytes_view(record.value));
+        if (replayed < 0)
+            kb_log_warn(s->type->name, "event=record_ignored tp=%s-%d offset=%lld error=%s",
+                        s->partition->topic, s->partition->index, (long long)record.offset,
+                        kb_err_name(replayed));
+    }
+    (void)kw_records_close(it);
+    return r;
+}
+
+static int replay_slice(struct coord_shard *s, const struct kb_buf *bytes)
+{
+    struct kw_batches it;
+    struct kw_batch b;
+    int r = 0;
+    kw_batches_init(&it, bytes->data, bytes->size);
+    while (r == 0 && kw_batches_next(&it, &b) == KW_BATCHES_ONE)
+        r = kw_batch_crc_ok(&b) ? replay_batch(s, &b) : -KB_ECORRUPT;
+    return r;
+}
+
+/* Returns whether records remain to be read. */
+static bool advance(struct coord_shard *s, int64_t offset)
+{
+    s->read.offset = offset;
+    if (offset < s->load_end)
+        return true;
+    coord_shard_set_state(s, COORD_REPLAYED);
+    coord_load_finish(s);
+    return false;
+}
+
+static void on_bytes(struct node_load *load, int result)
+{
+    struct coord_shard *s = load->user;
+    bool unwritten = load->bytes.size == 0; /* the log's tail is still in the write queue */
+    s->copying = false;
+    if (s->partition == NULL) {
+        coord_shard_free_orphan(s);
+        return;
+    }
+    KB_ASSERT(s->state == COORD_REPLAYING);
+    if (result == 0)
+        result = replay_slice(s, &load->bytes);
+    node_load_release(load);
+    if (result < 0) {
+        kb_log_error(s->type->name, "event=load_failed tp=%s-%d error=%s", s->partition->topic,
+                     s->partition->index, kb_err_name(result));
+        s->read.doubted = true; /* the next read checks CRCs and reports corruption (rule 10.4) */
+        coord_shard_fail(s, 0);
+    } else if (advance(s, s->read.next_offset)) {
+        kb_timer_arm(s->timer, unwritten ? UNWRITTEN_RETRY_MS : 0);
+    }
+}
+
+static void on_read(struct log_read *r, int result)
+{
+    struct coord_shard *s = r->user;
+    s->reading = false;
+    if (result != LOG_READ_OK) {
+        coord_shard_fail(s, COORD_RETRY_MS);
+        node_scrub_read_ended(s->partition, r, result); /* may close s */
+        return;
+    }
+    node_scrub_read_ended(s->partition, r, result);
+    s->copying = true;
+    s->load.done = on_bytes;
+    s->load.user = s;
+    node_load_start(s->node, &s->load, &r->records);
+}
+
+void coord_load_next(struct coord_shard *s)
+{
+    s->read.bound_offset = s->load_end;
+    s->read.max_bytes = SLICE_BYTES;
+    s->read.min_one = true;
+    s->read.done = on_read;
+    s->read.user = s;
+    int r = log_read(s->partition->log, &s->read);
+    if (r == LOG_READ_PENDING)
+        s->reading = true;
+    else
+        on_read(&s->read, r);
+}
+
+void coord_load_start(struct coord_shard *s)
+{
+    const struct node_partition *p = s->partition;
+    s->machine = s->type->create(s->node, s->shared);
+    coord_shard_set_state(s, COORD_REPLAYING);
+    s->load_end = KB_MUTANT("group-loaded-to-hw") ? rep_hw(p->rep) : log_end_offset(p->log);
+    if (advance(s, log_start_offset(p->log)))
+        coord_load_next(s);
+}

@@ -1,0 +1,100 @@
+#ifndef COORD_PRIVATE_H
+#define COORD_PRIVATE_H
+
+#include "broker/node/coord/runtime.h"
+#include "broker/node/node_internal.h"
+
+enum { COORD_RETRY_MS = 200 }; /* before a reload, or a tick that could not append */
+
+enum coord_state {
+    COORD_UNLOADED,  /* no machine; loading starts at reload_ms */
+    COORD_REPLAYING, /* reading the log up to load_end */
+    COORD_REPLAYED,  /* waiting for the high watermark to reach load_end */
+    COORD_ACTIVE,
+};
+
+struct coord_registration {
+    const struct coord_type *type;
+    void *shared;
+};
+
+struct coord_runtime {
+    struct coord_registration *types;
+    size_t types_count;
+    size_t types_capacity;
+    uint64_t last_token;
+    /* Closed shards whose file read is still in flight: env cannot cancel a read. */
+    LIST_HEAD(, coord_shard) orphans;
+};
+
+struct coord_shard {
+    struct node *node;
+    const struct coord_type *type;
+    void *shared;
+    struct node_partition *partition; /* NULL for an orphan */
+    void *machine;
+    enum coord_state state;
+    bool failed; /* the next timer event unloads the shard */
+    uint64_t reload_ms;
+    struct kb_timer *timer;
+    LIST_ENTRY(coord_shard) orphans;
+
+    /* loader.c */
+    int64_t load_end;
+    struct log_read read;
+    bool reading;
+    struct node_load load;
+    bool copying;
+
+    /* commit.c */
+    TAILQ_HEAD(coord_batches, coord_batch) batches; /* in log order, which is deadline order */
+    struct kb_map parked;                           /* token -> struct node_request */
+};
+
+/* A request that waits for a commit. */
+struct coord_waiter {
+    struct node_request *rq;
+    node_body_write_fn *write; /* NULL: done also handles success */
+    const void *body;
+    coord_result_fn *done;
+    TAILQ_ENTRY(coord_waiter) entries;
+};
+
+/* ---- shard.c ---- */
+
+/* Sets p->shard and starts loading. */
+void coord_shard_open(struct node_partition *p, const struct coord_registration *registration);
+/* Waiting requests get NOT_COORDINATOR. Clears p->shard. */
+void coord_shard_close(struct node_partition *p);
+void coord_shard_free_orphan(struct coord_shard *s);
+void coord_shard_set_state(struct coord_shard *s, enum coord_state state);
+/* Unload after delay_ms, in a separate event, and then load again. */
+void coord_shard_fail(struct coord_shard *s, uint64_t delay_ms);
+/* done runs in a later event, when all replayed records are committed or have failed. With confirm,
+ * a no-op record is appended first. Returns false, and never calls done, if nothing is pending. */
+bool coord_shard_await(struct coord_shard *s, bool confirm, struct node_request *rq,
+                       coord_result_fn *done);
+
+/* ---- loader.c ---- */
+
+/* Both may close the shard: a corrupt log ends the leadership. */
+void coord_load_start(struct coord_shard *s);
+void coord_load_next(struct coord_shard *s);
+/* Activate a replayed shard if the high watermark has reached its end. */
+void coord_load_finish(struct coord_shard *s);
+
+/* ---- commit.c ---- */
+
+/* Releases fx; copies waiter, which may be NULL. */
+void coord_commit_start(struct coord_shard *s, struct coord_effects *fx,
+                        const struct coord_waiter *waiter);
+/* Respond to the requests whose batches are committed or overdue. */
+void coord_commit_poll(struct coord_shard *s);
+/* When coord_commit_poll has work next, in monotonic ms; UINT64_MAX for never. */
+uint64_t coord_commit_deadline(const struct coord_shard *s);
+/* The oldest batch is overdue: too few replicas, or stalled disks. */
+bool coord_commit_is_stuck(const struct coord_shard *s);
+/* Send these replies, then fail every pending batch. */
+void coord_commit_abort(struct coord_shard *s, struct coord_replies *replies, enum kw_error error);
+
+#endif

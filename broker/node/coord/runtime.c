@@ -1,0 +1,131 @@
+/* The registered coordinator types, and which shard owns a key. */
+#include "broker/node/coord/private.h"
+#include "coordinator/common/partition.h"
+#include "proto/base/mutant.h"
+
+void coord_runtime_init(struct node *n)
+{
+    n->coord = kb_new(struct coord_runtime);
+}
+
+static const struct coord_registration *registration_of(const struct node *n, const char *topic)
+{
+    for (size_t i = 0; i < n->coord->types_count; i++) {
+        if (strcmp(n->coord->types[i].type->topic, topic) == 0)
+            return &n->coord->types[i];
+    }
+    return NULL;
+}
+
+const struct coord_type *coord_type_of_key(const struct node *n, int8_t key_type)
+{
+    for (size_t i = 0; i < n->coord->types_count; i++) {
+        if (n->coord->types[i].type->key_type == key_type)
+            return n->coord->types[i].type;
+    }
+    return NULL;
+}
+
+void coord_register(struct node *n, const struct coord_type *type)
+{
+    struct coord_runtime *r = n->coord;
+    KB_ASSERT(registration_of(n, type->topic) == NULL);
+    KB_ASSERT(coord_type_of_key(n, type->key_type) == NULL);
+    KB_ASSERT((type->tick == NULL) == (type->deadline == NULL));
+    kb_array_reserve(r->types, r->types_count, r->types_capacity);
+    r->types[r->types_count++] = (struct coord_registration){
+        .type = type, .shared = kb_new_array(uint8_t, type->shared_bytes)};
+}
+
+void coord_runtime_free(struct node *n)
+{
+    struct coord_runtime *r = n->coord;
+    for (struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+        if (p->shard != NULL)
+            coord_shard_close(p);
+    }
+    while (!LIST_EMPTY(&r->orphans))
+        coord_shard_free_orphan(LIST_FIRST(&r->orphans));
+    for (size_t i = 0; i < r->types_count; i++)
+        (void)kb_free(r->types[i].shared);
+    (void)kb_free(r->types);
+    n->coord = kb_free(r);
+}
+
+void coord_leadership_changed(struct node_partition *p, bool leading)
+{
+    const struct coord_registration *registration = registration_of(p->node, p->topic);
+    if (p->shard != NULL)
+        coord_shard_close(p);
+    if (registration != NULL && (leading || KB_MUTANT("group-served-after-resigning")))
+        coord_shard_open(p, registration);
+}
+
+void coord_high_watermark_advanced(struct node_partition *p)
+{
+    if (p->shard != NULL && p->shard->state == COORD_REPLAYED)
+        coord_load_finish(p->shard);
+}
+
+void coord_metadata_changed(struct node *n, const struct meta_delta *delta)
+{
+    for (size_t i = 0; i < n->coord->types_count; i++) {
+        const struct coord_type *type = n->coord->types[i].type;
+        if (type->metadata_changed != NULL)
+            type->metadata_changed(n, delta);
+    }
+}
+
+const struct meta_partition *coord_partition_of(const struct node *n, const struct coord_type *type,
+                                                struct kw_str key)
+{
+    const struct meta_topic *t = meta_image_topic(n->image, type->topic);
+    if (t == NULL)
+        return NULL;
+    return meta_topic_partition(t, coord_partition_for(key, (int32_t)t->partitions_count));
+}
+
+struct coord_shard *coord_find(struct node *n, const struct coord_type *type, struct kw_str key,
+                               enum kw_error *ret_error)
+{
+    const struct meta_partition *m = coord_partition_of(n, type, key);
+    if (m == NULL) {
+        *ret_error = KW_COORDINATOR_NOT_AVAILABLE;
+        return NULL;
+    }
+    struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
+    if (p == NULL || p->shard == NULL) {
+        /* FindCoordinator may name this broker while it is still opening the log. */
+        bool elected = m->leader == n->config.node_id && n->broker_epoch != 0 &&
+                       m->leader_broker_epoch == n->broker_epoch;
+        *ret_error = elected ? KW_COORDINATOR_LOAD_IN_PROGRESS : KW_NOT_COORDINATOR;
+        return NULL;
+    }
+    if (rep_is_cut_off(p->rep, node_now(n)) && !KB_MUTANT("group-served-while-cut-off")) {
+        *ret_error = KW_NOT_COORDINATOR;
+        return NULL;
+    }
+    *ret_error = coord_machine(p->shard) != NULL ? KW_NONE : KW_COORDINATOR_LOAD_IN_PROGRESS;
+    return *ret_error == KW_NONE ? p->shard : NULL;
+}
+
+struct coord_shard *coord_find_writable(struct node *n, const struct coord_type *type,
+                                        struct kw_str key, enum kw_error *ret_error)
+{
+    struct coord_shard *s = coord_find(n, type, key, ret_error);
+    if (s == NULL || coord_is_writable(s))
+        return s;
+    *ret_error = KW_COORDINATOR_NOT_AVAILABLE;
+    return NULL;
+}
+
+struct coord_shard *coord_next(struct node *n, const struct coord_type *type,
+                               const struct coord_shard *previous)
+{
+    struct node_partition *p = previous != NULL ? previous->partition->hh.next : n->partitions;
+    for (; p != NULL; p = p->hh.next) {
+        if (p->shard != NULL && p->shard->type == type && coord_machine(p->shard) != NULL)
+            return p->shard;
+    }
+    return NULL;
+}

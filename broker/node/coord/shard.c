@@ -1,0 +1,238 @@
+/* One shard: its states, its timer, and the commands that run on it. */
+#include "broker/node/coord/private.h"
+
+void coord_shard_set_state(struct coord_shard *s, enum coord_state state)
+{
+    KB_ASSERT(state == COORD_UNLOADED || state == s->state + 1);
+    KB_ASSERT((state == COORD_UNLOADED) == (s->machine == NULL));
+    KB_ASSERT(TAILQ_EMPTY(&s->batches));
+    s->state = state;
+}
+
+void *coord_machine(const struct coord_shard *s)
+{
+    return s->state == COORD_ACTIVE && !s->failed ? s->machine : NULL;
+}
+
+const struct node_partition *coord_partition(const struct coord_shard *s)
+{
+    return s->partition;
+}
+
+struct coord_now coord_time(const struct coord_shard *s)
+{
+    return (struct coord_now){.mono_ms = node_now(s->node), .wall_ms = node_latest_ms(s->node)};
+}
+
+bool coord_is_writable(const struct coord_shard *s)
+{
+    return !s->failed && !log_is_full(s->partition->log) &&
+           rep_check_append(s->partition->rep, -1, node_now(s->node)) == REP_APPEND_OK &&
+           !coord_commit_is_stuck(s);
+}
+
+void coord_shard_fail(struct coord_shard *s, uint64_t delay_ms)
+{
+    s->failed = true;
+    kb_timer_arm(s->timer, delay_ms);
+}
+
+static void unload(struct coord_shard *s)
+{
+    struct coord_effects fx;
+    coord_effects_init(&fx);
+    if (s->machine != NULL)
+        s->type->destroy(s->machine, KW_NOT_COORDINATOR, &fx);
+    s->machine = NULL;
+    coord_commit_abort(s, &fx.replies, KW_NOT_COORDINATOR);
+    coord_effects_release(&fx);
+    if (s->reading)
+        log_read_cancel(&s->read);
+    s->reading = false;
+    s->failed = false;
+    coord_shard_set_state(s, COORD_UNLOADED);
+}
+
+/* ---- the timer ---- */
+
+static uint64_t tick_deadline(const struct coord_shard *s)
+{
+    return s->type->deadline != NULL ? s->type->deadline(s->machine) : UINT64_MAX;
+}
+
+static void schedule(struct coord_shard *s, bool delay_tick)
+{
+    if (coord_machine(s) == NULL)
+        return; /* coord_shard_fail has armed the timer */
+    uint64_t now_ms = node_now(s->node);
+    uint64_t deadline_ms = tick_deadline(s);
+    uint64_t commit_ms = coord_commit_deadline(s);
+    if (delay_tick && deadline_ms < now_ms + COORD_RETRY_MS)
+        deadline_ms = now_ms + COORD_RETRY_MS;
+    if (commit_ms < deadline_ms)
+        deadline_ms = commit_ms;
+    if (deadline_ms == UINT64_MAX)
+        kb_timer_cancel(s->timer);
+    else
+        kb_timer_arm(s->timer, deadline_ms > now_ms ? deadline_ms - now_ms : 0);
+}
+
+static void tick(struct coord_shard *s)
+{
+    struct node *n = s->node;
+    struct coord_now now = coord_time(s);
+    struct coord_effects fx;
+    /* Nothing expires by age right after a start: the host may not have set its clock yet. */
+    bool just_started = now.mono_ms - n->started_ms < n->config.offsets_retention_check_ms;
+    now.due_ms = just_started ? INT64_MIN : node_due_ms(n);
+    if (tick_deadline(s) > now.mono_ms) {
+        schedule(s, coord_commit_is_stuck(s));
+    } else if (!coord_is_writable(s)) {
+        schedule(s, true);
+    } else {
+        coord_effects_init(&fx);
+        s->type->tick(s->machine, now, &fx);
+        coord_submit(s, &fx);
+    }
+}
+
+static void on_timer(void *arg)
+{
+    struct coord_shard *s = arg;
+    if (s->failed) {
+        unload(s);
+        s->reload_ms = node_now(s->node) + COORD_RETRY_MS;
+    }
+    switch (s->state) {
+    case COORD_UNLOADED:
+        if (!s->copying && node_now(s->node) >= s->reload_ms)
+            coord_load_start(s);
+        else
+            kb_timer_arm(s->timer, COORD_RETRY_MS);
+        break;
+    case COORD_REPLAYING:
+        if (!s->reading && !s->copying)
+            coord_load_next(s);
+        break;
+    case COORD_REPLAYED:
+        break;
+    case COORD_ACTIVE:
+        coord_commit_poll(s);
+        tick(s);
+        break;
+    }
+}
+
+/* ---- opening and closing ---- */
+
+void coord_shard_open(struct node_partition *p, const struct coord_registration *registration)
+{
+    KB_ASSERT(p->shard == NULL);
+    struct coord_shard *s = kb_new(struct coord_shard);
+    s->node = p->node;
+    s->type = registration->type;
+    s->shared = registration->shared;
+    s->partition = p;
+    TAILQ_INIT(&s->batches);
+    s->timer = kb_timer_new(p->node->env, on_timer, s);
+    p->shard = s;
+    coord_load_start(s);
+}
+
+void coord_shard_free_orphan(struct coord_shard *s)
+{
+    KB_ASSERT(s->partition == NULL);
+    LIST_REMOVE(s, orphans);
+    node_load_release(&s->load);
+    (void)kb_free(s);
+}
+
+void coord_shard_close(struct node_partition *p)
+{
+    struct coord_shard *s = p->shard;
+    struct node_request *rq = NULL;
+    size_t cursor = 0;
+    p->shard = NULL;
+    unload(s);
+    while ((rq = kb_map_next(&s->parked, &cursor, NULL)) != NULL)
+        node_request_free(rq);
+    kb_map_release(&s->parked);
+    s->timer = kb_timer_free(s->timer);
+    s->partition = NULL;
+    LIST_INSERT_HEAD(&s->node->coord->orphans, s, orphans);
+    if (!s->copying)
+        coord_shard_free_orphan(s);
+}
+
+/* ---- commands ---- */
+
+static void submit(struct coord_shard *s, struct coord_effects *fx,
+                   const struct coord_waiter *waiter)
+{
+    KB_ASSERT(s->state == COORD_ACTIVE);
+    coord_commit_start(s, fx, waiter);
+    schedule(s, coord_commit_is_stuck(s));
+}
+
+void coord_submit(struct coord_shard *s, struct coord_effects *fx)
+{
+    submit(s, fx, NULL);
+}
+
+void coord_report_limit(const struct coord_shard *s, const struct coord_effects *fx,
+                        const struct node_request *rq)
+{
+    if (fx->limit != 0)
+        node_limit_hit(s->node, s->type->limits[fx->limit], fx->limit_value, rq->client_host);
+}
+
+void coord_respond(struct coord_shard *s, struct coord_effects *fx, struct node_request *rq,
+                   node_body_write_fn *write, const void *body, coord_result_fn *fail)
+{
+    coord_report_limit(s, fx, rq);
+    submit(s, fx, &(struct coord_waiter){.rq = rq, .write = write, .body = body, .done = fail});
+}
+
+bool coord_shard_await(struct coord_shard *s, bool confirm, struct node_request *rq,
+                       coord_result_fn *done)
+{
+    struct coord_effects fx;
+    if (!confirm && TAILQ_EMPTY(&s->batches))
+        return false;
+    coord_effects_init(&fx);
+    if (confirm)
+        s->type->no_op(s->machine, &fx);
+    submit(s, &fx, &(struct coord_waiter){.rq = rq, .done = done});
+    return true;
+}
+
+struct parked {
+    struct coord_shard *shard;
+    uint64_t token;
+};
+
+static void cancel_parked(struct node_request *rq)
+{
+    const struct parked *parked = rq->op;
+    struct coord_shard *s = parked->shard;
+    struct coord_effects fx;
+    (void)kb_map_remove(&s->parked, parked->token);
+    if (coord_machine(s) != NULL && !s->node->freeing) {
+        coord_effects_init(&fx);
+        s->type->cancel(s->machine, coord_time(s), parked->token, &fx);
+        coord_submit(s, &fx);
+    }
+    node_request_free(rq);
+}
+
+uint64_t coord_park(struct coord_shard *s, struct node_request *rq)
+{
+    struct parked *parked = kb_arena_new(&rq->arena, struct parked);
+    if (parked == NULL)
+        return 0;
+    *parked = (struct parked){.shard = s, .token = ++s->node->coord->last_token};
+    rq->op = parked;
+    rq->cancel = cancel_parked;
+    (void)kb_map_put(&s->parked, parked->token, rq);
+    return parked->token;
+}
