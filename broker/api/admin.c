@@ -1,6 +1,7 @@
 /* Admin commands that run at the active controller: decode, let the controller decide, answer when
  * its records are committed. */
 #include "broker/api/internal.h"
+#include "broker/node/controller/controller.h"
 
 /* A command's answer waits for the commit. On the heap, because it may outlive the request. */
 struct admin_op {

@@ -2,6 +2,8 @@
  * request until a high watermark moves or its time is up. */
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     NO_MEMORY_RETRY_MS = 50,

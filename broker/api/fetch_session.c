@@ -37,16 +37,13 @@ static void make_key(uint8_t key[20], const struct kb_uuid *id, const char *topi
     memcpy(key + 16, &index, 4);
 }
 
-static void sessions_free(struct node *n);
-
 static struct api_fetch_sessions *sessions_of(struct node *n)
 {
-    if (n->fetch_sessions == NULL) {
-        n->fetch_sessions = kb_new(struct api_fetch_sessions);
-        TAILQ_INIT(&n->fetch_sessions->lru);
-        n->free_fetch_sessions = sessions_free;
+    if (api_state(n)->fetch_sessions == NULL) {
+        api_state(n)->fetch_sessions = kb_new(struct api_fetch_sessions);
+        TAILQ_INIT(&api_state(n)->fetch_sessions->lru);
     }
-    return n->fetch_sessions;
+    return api_state(n)->fetch_sessions;
 }
 
 static void partition_drop(struct fetch_session *s, struct fetch_partition *p)
@@ -292,16 +289,16 @@ void fetch_session_rotate(struct fetch_session *s, struct fetch_partition *p)
     TAILQ_INSERT_TAIL(&s->partitions, p, order);
 }
 
-static void sessions_free(struct node *n)
+void api_fetch_sessions_free(struct node *n)
 {
     struct fetch_session *s = NULL;
     struct fetch_session *next = NULL;
-    if (n->fetch_sessions == NULL)
+    if (api_state(n)->fetch_sessions == NULL)
         return;
-    HASH_ITER(hh, n->fetch_sessions->by_id, s, next)
+    HASH_ITER(hh, api_state(n)->fetch_sessions->by_id, s, next)
     {
-        HASH_DELETE(hh, n->fetch_sessions->by_id, s);
+        HASH_DELETE(hh, api_state(n)->fetch_sessions->by_id, s);
         session_free(n, s);
     }
-    n->fetch_sessions = kb_free(n->fetch_sessions);
+    api_state(n)->fetch_sessions = kb_free(api_state(n)->fetch_sessions);
 }

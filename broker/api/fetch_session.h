@@ -1,7 +1,10 @@
 #ifndef API_FETCH_SESSION_H
 #define API_FETCH_SESSION_H
 
+#include <uthash.h>
+
 #include "broker/api/internal.h"
+#include "broker/node/request/client.h"
 
 /* Fetch sessions (KIP-227): what a consumer asked for is remembered, requests name only changes,
  * answers leave out what has not changed. The cache is bounded in sessions and in bytes. When it is

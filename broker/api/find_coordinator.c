@@ -3,6 +3,7 @@
  * (rule 10.5). */
 #include "broker/api/internal.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/peer/liveness.h"
 
 API_WRITER(write_response, kw_find_coordinator_response_write, kw_find_coordinator_response)
 

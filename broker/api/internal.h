@@ -3,7 +3,8 @@
 
 /* What the files of this room share. */
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/hold.h"
+#include "broker/node/request/client.h"
 
 /* Handlers, one per API. Each owns the request until it answers, rejects or ends it. */
 void api_api_versions(struct node_request *rq);
@@ -136,5 +137,16 @@ void api_auto_create_decided(struct node *n, const struct kw_create_topics_respo
 
 /* Elements of a response array in the request's arena; rejects nothing: NULL on refusal. */
 #define api_new_array(rq, type, count) kb_arena_new_array(&(rq)->arena, type, (size_t)(count))
+
+/* What the APIs keep between requests. Each member is NULL until its first use. */
+struct api_state {
+    struct api_creations *creations; /* topics being created on demand */
+    struct api_fetch_sessions *fetch_sessions;
+    struct api_producer_ids *producer_ids;
+};
+/* Created on first use, and freed with the node. */
+struct api_state *api_state(struct node *n);
+void api_fetch_sessions_free(struct node *n);
+void api_producer_ids_free(struct node *n);
 
 #endif

@@ -1,4 +1,7 @@
 #include "broker/api/leader_wait.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     DEFAULT_TIMEOUT_MS = 5000,
@@ -28,7 +31,8 @@ static bool metadata_may_lag(struct api_leader_wait *w)
         if (node_leader_unproven(n, controller, w->ping_since_))
             return true;
         raft_core_status(node_quorum_core(n), &raft);
-        w->catch_up_index_ = raft.last_index > n->peers_index ? raft.last_index : n->peers_index;
+        w->catch_up_index_ = raft.last_index > node_peers_index(n) ? raft.last_index
+                                                                   : node_peers_index(n);
     }
     return node_quorum_applied(n) < w->catch_up_index_;
 }
@@ -89,7 +93,7 @@ void api_leader_wait_init(struct api_leader_wait *w, struct node_request *rq)
 {
     /* A hold with deadline 0 also runs at each tick, which notices failures and timeouts. */
     *w = (struct api_leader_wait){
-        .hold_ = {.fn = check}, .rq_ = rq, .ping_since_ = rq->node->proof_sequence};
+        .hold_ = {.fn = check}, .rq_ = rq, .ping_since_ = node_proof_sequence(rq->node)};
 }
 
 void api_leader_wait_add(struct api_leader_wait *w, struct api_partition_ref partition)

@@ -2,6 +2,8 @@
 #define API_LEADER_WAIT_H
 
 #include "broker/api/internal.h"
+#include "broker/node/base/hold.h"
+#include "broker/node/request/client.h"
 
 /* Delays a request for partitions that this broker is about to lead.
  *

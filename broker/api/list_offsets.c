@@ -1,6 +1,7 @@
 /* ListOffsets: ends, starts and lookups by time, of partitions led here. */
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     LATEST = -1,

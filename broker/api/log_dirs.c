@@ -3,6 +3,7 @@
 #include "broker/api/log_dirs.h"
 
 #include "proto/cluster/status.pb-c.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     VOLUME_WAIT_MS = 1000, /* the sizes of partitions are known without the disk */

@@ -3,6 +3,7 @@
 
 #include "broker/api/internal.h"
 #include "broker/node/base/storage.h"
+#include "broker/node/request/client.h"
 
 void api_describe_log_dirs(struct node_request *rq);
 void api_stray_logs(struct node_request *rq);

@@ -17,6 +17,7 @@ api_lib = static_library('api', files(
     'producer_id.c',
     'quorum.c',
     'records.c',
+    'state.c',
     'status.c',
     'table.c',
     'util.c',

@@ -2,6 +2,8 @@
  * not named until the controller has decided (rule 10.5). */
 #include "broker/api/internal.h"
 #include "proto/base/assert.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     IMAGE_WAIT_MS = 5000, /* a node that has not joined yet */

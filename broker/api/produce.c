@@ -2,6 +2,8 @@
  * request with many batches is handled in slices (rule 7.7). */
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/partition/partition.h"
 
 /* Work is counted as in struct node_validation. */
 enum {
@@ -249,7 +251,7 @@ static void run_slice(struct node_request *rq)
     uint64_t work = 0;
     uint64_t item_work = ITEM_WORK;
     if (rq->node->state == NODE_JOINING)
-        item_work += (uint64_t)HASH_COUNT(rq->node->partitions) * NAME_SEARCH_WORK;
+        item_work += (uint64_t)node_partitions_count(rq->node) * NAME_SEARCH_WORK;
     op->waits = false;
     for (; op->checked < op->count && work < SLICE_WORK; work += item_work) {
         check_item(op, &op->items[op->checked++]);

@@ -1,5 +1,6 @@
 /* InitProducerId: ids for idempotent producers, handed out from blocks of the controller. */
 #include "broker/api/internal.h"
+#include "broker/node/lifecycle/lifecycle.h"
 
 API_WRITER(write_response, kw_init_producer_id_response_write, kw_init_producer_id_response)
 
@@ -27,19 +28,18 @@ static void answer(struct node_request *rq, enum kw_error error, int64_t id, int
     node_request_reply(rq, write_response, &resp);
 }
 
-static void ids_free(struct node *n)
+void api_producer_ids_free(struct node *n)
 {
-    n->producer_ids = kb_free(n->producer_ids);
+    api_state(n)->producer_ids = kb_free(api_state(n)->producer_ids);
 }
 
 static struct api_producer_ids *ids_of(struct node *n)
 {
-    if (n->producer_ids == NULL) {
-        n->producer_ids = kb_new(struct api_producer_ids);
-        TAILQ_INIT(&n->producer_ids->waits);
-        n->free_producer_ids = ids_free;
+    if (api_state(n)->producer_ids == NULL) {
+        api_state(n)->producer_ids = kb_new(struct api_producer_ids);
+        TAILQ_INIT(&api_state(n)->producer_ids->waits);
     }
-    return n->producer_ids;
+    return api_state(n)->producer_ids;
 }
 
 static void ask(struct node *n);
@@ -60,7 +60,7 @@ static void serve(struct node *n)
 static void on_block(void *arg, int64_t first, int32_t count)
 {
     struct node *n = arg;
-    struct api_producer_ids *t = n->producer_ids;
+    struct api_producer_ids *t = api_state(n)->producer_ids;
     struct ids_op *op = NULL;
     t->asking = false;
     if (n->freeing)
@@ -79,16 +79,16 @@ static void on_block(void *arg, int64_t first, int32_t count)
 
 static void ask(struct node *n)
 {
-    if (n->producer_ids->asking)
+    if (api_state(n)->producer_ids->asking)
         return;
-    n->producer_ids->asking = true;
+    api_state(n)->producer_ids->asking = true;
     node_lifecycle_producer_ids(n, on_block, n);
 }
 
 static void cancel(struct node_request *rq)
 {
     struct ids_op *op = rq->op;
-    TAILQ_REMOVE(&rq->node->producer_ids->waits, op, entries);
+    TAILQ_REMOVE(&api_state(rq->node)->producer_ids->waits, op, entries);
     node_request_free(rq);
 }
 

@@ -1,5 +1,6 @@
 /* DescribeQuorum: what the Raft leader knows of voters and observers. Other brokers pass it on. */
 #include "broker/api/internal.h"
+#include "broker/node/quorum/quorum.h"
 
 API_WRITER(write_response, kw_describe_quorum_response_write, kw_describe_quorum_response)
 

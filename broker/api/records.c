@@ -1,5 +1,7 @@
 /* DeleteRecords and OffsetForLeaderEpoch, of partitions led here. */
 #include "broker/api/leader_wait.h"
+#include "broker/node/base/image.h"
+#include "broker/node/partition/partition.h"
 
 /* ---- OffsetForLeaderEpoch
  * ------------------------------------------------------------------------------- */

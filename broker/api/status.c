@@ -3,6 +3,10 @@
 #include "broker/node/peer/discovery.h"
 
 #include "proto/cluster/status.pb-c.h"
+#include "broker/node/watch.h"
+#include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
@@ -120,16 +124,15 @@ static void fill_peers(struct status_build *b)
     size_t known_count = core != NULL ? raft_core_peers(core, NULL, 0) : 0;
     size_t cursor = 0;
     size_t count = 0;
-    uint64_t key = 0;
     struct node_peer *p = NULL;
     known = array(b, known_count, sizeof(*known));
     if (core != NULL && known != NULL)
         known_count = raft_core_peers(core, known, known_count);
-    while (kb_map_next(&b->n->peers, &cursor, &key) != NULL)
+    while (node_peer_next(b->n, &cursor) != NULL)
         count++;
     b->resp.peers = pointers(b, count);
     cursor = 0;
-    while (!b->refused && (p = kb_map_next(&b->n->peers, &cursor, &key)) != NULL) {
+    while (!b->refused && (p = node_peer_next(b->n, &cursor)) != NULL) {
         const struct raft_peer_status *k = NULL;
         for (size_t i = 0; i < known_count; i++) {
             if (known[i].node.id == p->id)
@@ -321,7 +324,7 @@ static void fill_features(struct status_build *b)
         kvorum__status_feature__init(w);
         w->name = kc_str(meta_feature_table[id].name);
         /* Not the image's: after a restart without a quorum, the log is not replayed. */
-        SET(w, finalized, b->n->required_levels.level[id]);
+        SET(w, finalized, node_required_levels(b->n).level[id]);
         SET(w, level_min, own.range[id].min);
         SET(w, level_max, own.range[id].max);
         if (w->finalized < w->level_max)

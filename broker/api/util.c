@@ -1,5 +1,8 @@
 #include "broker/api/initial_topics.h"
 #include "broker/api/internal.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/quorum.h"
 
 enum {
     CREATIONS_MAX = 64,
@@ -89,10 +92,10 @@ static bool creation_begin(struct node *n, const char *topic)
 {
     uint64_t now_ms = node_now(n);
     struct creation *free_slot = NULL;
-    if (n->creations == NULL)
-        n->creations = kb_new(struct api_creations);
+    if (api_state(n)->creations == NULL)
+        api_state(n)->creations = kb_new(struct api_creations);
     for (size_t i = 0; i < CREATIONS_MAX; i++) {
-        struct creation *c = &n->creations->items[i];
+        struct creation *c = &api_state(n)->creations->items[i];
         if (c->until_ms > now_ms && strcmp(c->name, topic) == 0)
             return false;
         if (c->until_ms <= now_ms)
@@ -107,9 +110,9 @@ static bool creation_begin(struct node *n, const char *topic)
 
 static void creation_end(struct node *n, const char *topic)
 {
-    for (size_t i = 0; n->creations != NULL && i < CREATIONS_MAX; i++) {
-        if (strcmp(n->creations->items[i].name, topic) == 0)
-            n->creations->items[i].until_ms = 0;
+    for (size_t i = 0; api_state(n)->creations != NULL && i < CREATIONS_MAX; i++) {
+        if (strcmp(api_state(n)->creations->items[i].name, topic) == 0)
+            api_state(n)->creations->items[i].until_ms = 0;
     }
 }
 
@@ -220,9 +223,10 @@ void api_auto_create_decided(struct node *n, const struct kw_create_topics_respo
     if (result->error_code == KW_NONE || result->error_code == KW_TOPIC_ALREADY_EXISTS ||
         !api_topic_name(result->name, topic))
         return;
-    if (n->creations == NULL)
-        n->creations = kb_new(struct api_creations);
-    if (!kb_log_rate_allow(&n->creations->refusal_rate, node_now(n), REFUSAL_LOG_MS, &suppressed))
+    if (api_state(n)->creations == NULL)
+        api_state(n)->creations = kb_new(struct api_creations);
+    if (!kb_log_rate_allow(&api_state(n)->creations->refusal_rate, node_now(n), REFUSAL_LOG_MS,
+                           &suppressed))
         return;
     char *why = kb_strndup(result->error_message.data, (size_t)result->error_message.size);
     for (char *quote = strchr(why, '"'); quote != NULL; quote = strchr(quote, '"'))
@@ -240,7 +244,7 @@ void api_auto_create_decided(struct node *n, const struct kw_create_topics_respo
 void api_question_init(struct api_question *q, struct node *n)
 {
     *q = (struct api_question){
-        .node = n, .started_ms = node_now(n), .proof_since = n->proof_sequence};
+        .node = n, .started_ms = node_now(n), .proof_since = node_proof_sequence(n)};
 }
 
 uint64_t api_leader_until(const struct api_question *q, int32_t leader)

@@ -1,5 +1,6 @@
 /* Where events come from: links, the Raft role, and the committed image as it moves. */
-#include "broker/node/node_internal.h"
+#include "broker/node/watch.h"
+#include "broker/node/partition/partition.h"
 
 /* A broker as the image said before the batch at hand. */
 struct watched_broker {
@@ -11,6 +12,7 @@ struct watched_broker {
 
 struct node_watch {
     struct node_events events;
+    struct kb_map lost_links; /* id -> peer whose control links are reported as closed */
     struct watched_broker *brokers;
     size_t brokers_count;
     size_t brokers_capacity;
@@ -30,6 +32,7 @@ void node_watch_free(struct node *n)
     if (n->watch == NULL)
         return;
     node_events_release(&n->watch->events);
+    kb_map_release(&n->watch->lost_links);
     (void)kb_free(n->watch->brokers);
     n->watch = kb_free(n->watch);
 }
@@ -63,10 +66,14 @@ static void tell(struct node *n, enum node_event_kind kind, int32_t node_id, con
 
 void node_watch_link(struct node *n, struct node_peer *p)
 {
+    struct kb_map *lost = &n->watch->lost_links;
     bool open = node_peer_link(p, NODE_CONTROL) != NULL;
-    if (n->links_stopped || n->freeing || open != p->link_lost)
+    if (node_links_stopped(n) || n->freeing || open != (kb_map_get(lost, (uint32_t)p->id) != NULL))
         return;
-    p->link_lost = !open;
+    if (open)
+        (void)kb_map_remove(lost, (uint32_t)p->id);
+    else
+        (void)kb_map_put(lost, (uint32_t)p->id, p);
     tell(n, open ? NODE_EVENT_PEER_BACK : NODE_EVENT_LINK_LOST, p->id, NULL);
 }
 

@@ -5,12 +5,12 @@
  */
 #include <stdio.h>
 
-#include "broker/node/node_internal.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "tests/crash/crash.h"
 #include "tests/crash/crash_main.h"
 #include "tests/sim/sim_solo.h"
+#include "broker/node/quorum/quorum.h"
 
 enum { START_MS = 20000, LIFE_MS = 1500, NODES = 3 };
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/node/peer/frame.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/mutate.h"

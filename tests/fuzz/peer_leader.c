@@ -1,9 +1,9 @@
 #include "tests/fuzz/peer_leader.h"
 
-#include "broker/node/node_internal.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"
 #include "tests/sim/sim_probe.h"
+#include "broker/node/quorum/quorum.h"
 
 enum { SNAPSHOT_AHEAD_MAX = 64 };
 

@@ -9,10 +9,10 @@ ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "."],
     "broker/server": ["base", "config", "disk", "net", "."],
     "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
-    "replication/log": ["format", "dir", ".", "compact"],
+    "replication/log": ["format", "dir", "compact", "."],
 }
 PRIVATE = re.compile(r"(^|[/_])(private|internal)\.h$")
-INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
+INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)
 
 
 def layer_of(path):

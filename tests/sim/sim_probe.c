@@ -3,8 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/node/node_internal.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "coordinator/raft/core.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
@@ -12,6 +11,7 @@
 #include "replication/log/impl.h"
 #include "replication/replica/internal.h"
 #include "broker/node/coord/group.h"
+#include "broker/node/watch.h"
 
 static void take_set(const struct raft_voters *from, struct sim_voter_set *ret)
 {
@@ -51,7 +51,7 @@ bool sim_probe_raft(const struct node *n, struct sim_raft_view *ret)
 static struct node_partition *find(const struct node *n, const char *topic, int32_t partition)
 {
     struct node_partition *p;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->index == partition && p->rep != NULL && strcmp(p->topic, topic) == 0)
             return p;
     }
@@ -148,7 +148,8 @@ void sim_replicas_find(struct sim_replicas *r, const struct node *n,
 {
     size_t place = 0;
     bool others = false, roles = false;
-    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
         if (place == r->count) {
             kb_array_reserve(r->places, r->count, r->capacity);
             r->places[r->count++] = (struct sim_place){0};
@@ -182,7 +183,8 @@ void sim_replicas_release(struct sim_replicas *r)
 size_t sim_probe_damaged(const struct node *n)
 {
     size_t count = 0;
-    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
         if (p->rep != NULL && is_damaged(p->rep))
             count++;
     }
@@ -191,7 +193,8 @@ size_t sim_probe_damaged(const struct node *n)
 
 bool sim_probe_cut_met_damage(const struct node *n)
 {
-    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
         if (p->log != NULL && p->log->failure == -KB_ECORRUPT)
             return true;
     }
@@ -222,7 +225,8 @@ int64_t sim_probe_high_watermark(const struct node *n, const char *topic, int32_
 static const struct node_partition *find_led(const struct node *n, const char *topic,
                                              int32_t partition)
 {
-    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
         if (p->rep != NULL && p->index == partition && p->state == NODE_PARTITION_OPEN &&
             rep_is_leader(p->rep) && strcmp(p->topic, topic) == 0)
             return p;
@@ -331,7 +335,7 @@ bool sim_probe_proposes(const struct node *n, int32_t broker)
 {
     const struct node_partition *p;
     struct rep_inspect i;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->rep == NULL || p->state != NODE_PARTITION_OPEN || !rep_is_leader(p->rep))
             continue;
         rep_inspect(p->rep, node_now(p->node), &i);
@@ -558,7 +562,7 @@ bool sim_probe_events(struct node *n, char reason[160])
                        last != NULL ? node_event_kind_name(last->kind) : "nothing");
         return false;
     }
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         last = last_about(e, p->id, NODE_EVENT_LINK_LOST, NODE_EVENT_PEER_BACK);
         bool lost = last != NULL && last->kind == NODE_EVENT_LINK_LOST;
         if (!p->voter && n->config.observer) /* control links are kept with voters (7.1) */
@@ -606,7 +610,7 @@ void sim_probe_describe(struct node *n, FILE *out)
                       (unsigned long long)v.last_index, (unsigned long long)v.commit_index,
                       (unsigned long long)v.applied_index);
     (void)fprintf(out, "\n");
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->rep != NULL && p->state == NODE_PARTITION_OPEN)
             describe_replica(p, out);
         else

@@ -1,7 +1,7 @@
 /* The node's configuration: defaults, deep copies. */
 #include <stdlib.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "proto/base/mem.h"
 
 /* Replication rule 12. */

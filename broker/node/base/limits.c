@@ -1,6 +1,6 @@
 #include "broker/node/base/limits.h"
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 
 enum { LOG_INTERVAL_MS = 60000 };
 

@@ -1,4 +1,5 @@
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
+#include "broker/node/base/load.h"
 
 static void load_more(struct node_load *load);
 

@@ -1,6 +1,6 @@
 #include "broker/node/base/storage.h"
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/hold.h"
 
 /* Belongs to the worker while it runs. */
 struct scan_job {

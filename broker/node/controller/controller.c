@@ -1,35 +1,10 @@
 /* What only the active controller does: commands of brokers and clients become records, and answers
  * leave once those are committed (replication rules 6.2, 6.3). */
-#include "broker/node/node_internal.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/controller/private.h"
+#include "broker/node/quorum/quorum.h"
 
 enum { COMMAND_ARENA_BYTES = 16 << 20 };
-
-struct node_control {
-    struct meta_controller *c;
-    uint64_t term;
-    bool ticking;
-};
-
-/* ---- answers
- * -------------------------------------------------------------------------------------- */
-
-void node_reply_send(struct node *n, const struct node_reply *to, Kvorum__PeerMessage *m,
-                     struct kb_chain *payload)
-{
-    if (to->fn != NULL) {
-        to->fn(to->arg, m, NULL, (struct kb_view){0});
-    } else {
-        struct node_peer *p = node_peer_find(n, to->peer_id);
-        struct node_link *l = p != NULL ? node_peer_link_by_serial(p, to->link_serial) : NULL;
-        if (l != NULL && to->request_id != 0) {
-            node_link_answer(l, to->request_id, m, payload);
-            return;
-        }
-    }
-    if (payload != NULL)
-        kb_chain_release(payload);
-}
 
 /* ---- records, commit
  * ---------------------------------------------------------------------------------- */
@@ -155,7 +130,7 @@ void node_controller_elected(struct node *n)
 {
     struct node_control *ctl = kb_new(struct node_control);
     struct meta_controller_config config;
-    struct meta_evidence *evidence = kb_new_array(struct meta_evidence, n->peers.count + 1);
+    struct meta_evidence *evidence = kb_new_array(struct meta_evidence, node_peers_count(n) + 1);
     struct node_peer *p = NULL;
     size_t cursor = 0;
     size_t count = 0;
@@ -173,7 +148,7 @@ void node_controller_elected(struct node *n)
     config.delete_topic_enable = n->config.delete_topic_enable;
     config.auto_leader_rebalance = n->config.auto_leader_rebalance;
     config.statics = (struct meta_static_configs){n->static_configs, n->static_configs_count};
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (p->id == n->config.node_id)
             continue;
         struct meta_evidence *e = &evidence[count++];
@@ -186,16 +161,22 @@ void node_controller_elected(struct node *n)
     ctl->c = meta_controller_new(n->image, &config, kb_env_random_u64(n->env), node_now(n),
                                  evidence, count);
     (void)kb_free(evidence);
+    KB_ASSERT(n->control == NULL);
+    KB_ASSERT(node_quorum_is_leader(n));
     n->control = ctl;
     kb_log_info("controller", "event=elected node=%d term=%llu", n->config.node_id,
                 (unsigned long long)ctl->term);
-    node_lifecycle_leader(n);
 }
 
 void node_controller_free(struct node *n)
 {
     if (n->control == NULL)
         return;
+    size_t cursor = 0;
+    void *newest = NULL;
+    while ((newest = kb_map_next(&n->control->newest_alters, &cursor, NULL)) != NULL)
+        (void)kb_free(newest);
+    kb_map_release(&n->control->newest_alters);
     (void)meta_controller_free(n->control->c);
     n->control = kb_free(n->control);
 }
@@ -427,6 +408,11 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     run_ticks(n);
 }
 
+struct newest_alter {
+    uint64_t incarnation;
+    uint64_t number;
+};
+
 /* Rule 3.3: a proposal that was lost on a link that closed is made again on another. Once that one
  * was refused its maker counts without the replica; the first one, late, must not bring it in. */
 static bool is_overtaken(const struct node_message *msg)
@@ -435,10 +421,16 @@ static bool is_overtaken(const struct node_message *msg)
     struct node_peer *p = msg->peer;
     if (p == NULL) /* this broker's own */
         return false;
-    if (p->altered_incarnation == msg->link->peer_incarnation && q->number < p->altered_number)
+    struct kb_map *all = &p->node->control->newest_alters;
+    struct newest_alter *newest = kb_map_get(all, (uint32_t)p->id);
+    if (newest == NULL) {
+        newest = kb_new(struct newest_alter);
+        (void)kb_map_put(all, (uint32_t)p->id, newest);
+    }
+    if (newest->incarnation == msg->link->peer_incarnation && q->number < newest->number)
         return true;
-    p->altered_incarnation = msg->link->peer_incarnation;
-    p->altered_number = q->number;
+    newest->incarnation = msg->link->peer_incarnation;
+    newest->number = q->number;
     return false;
 }
 
@@ -548,38 +540,6 @@ static void take_producer_ids(struct node *n, const struct node_message *msg)
     command_submit(k, &result);
 }
 
-/* ---- forwarded client requests
- * ---------------------------------------------------------------------------------- */
-
-struct forwarded {
-    struct node *node;
-    struct node_reply reply;
-};
-
-static void on_forwarded(void *arg, struct kb_chain *frame, bool rejected, uint64_t commit_index)
-{
-    struct forwarded *f = arg;
-    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-    Kvorum__ForwardResponse body = KVORUM__FORWARD_RESPONSE__INIT;
-    m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_RESPONSE;
-    m.forward_response = &body;
-    body.has_error = 1;
-    body.error = frame != NULL ? KW_NONE : rejected ? KW_INVALID_REQUEST : KW_NOT_CONTROLLER;
-    body.has_index = 1;
-    body.index = commit_index;
-    node_reply_send(f->node, &f->reply, &m, frame);
-    (void)kb_free(f);
-}
-
-static void take_forward(struct node *n, const struct node_message *msg)
-{
-    struct forwarded *f = kb_new(struct forwarded);
-    f->node = n;
-    f->reply = msg->reply;
-    node_clients_forwarded(n, msg->frame, msg->payload, msg->m->forward_request->client_host,
-                           msg->m->forward_request->listener, on_forwarded, f);
-}
-
 /* A command that reaches a node out of office: the sender looks for the leader. */
 static void refuse(struct node *n, const struct node_message *msg)
 {
@@ -613,9 +573,6 @@ void node_controller_message(struct node *n, const struct node_message *msg)
         break;
     case KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST:
         take_producer_ids(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST:
-        take_forward(n, msg);
         break;
     default:
         KB_UNREACHABLE();

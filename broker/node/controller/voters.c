@@ -7,8 +7,9 @@
  */
 #include <inttypes.h>
 
-#include "broker/node/quorum/quorum.h"
 #include "proto/base/mutant.h"
+#include "broker/node/controller/private.h"
+#include "broker/node/quorum/quorum.h"
 
 enum { RETIRED_AGAIN_MS = 3600000 }; /* it stays so until somebody acts */
 
@@ -34,7 +35,7 @@ static void tell_retired(struct node *n, const struct node_peer *p)
 {
     char text[KB_UUID_TEXT_SIZE];
     uint64_t suppressed = 0;
-    if (!kb_log_rate_allow(&n->quorum->voters_rate, node_now(n), RETIRED_AGAIN_MS, &suppressed))
+    if (!kb_log_rate_allow(&n->control->voters_rate, node_now(n), RETIRED_AGAIN_MS, &suppressed))
         return;
     kb_uuid_format(&p->directory, text);
     kb_log_warn(
@@ -56,7 +57,7 @@ static bool is_candidate(struct node *n, struct node_peer *p, uint64_t commit_in
         tell_retired(n, p);
         return false;
     }
-    size_t count = raft_core_peers(n->quorum->core, peers, NODE_BROKERS_MAX);
+    size_t count = raft_core_peers(node_quorum_core(n), peers, NODE_BROKERS_MAX);
     struct raft_node node = {.id = p->id, .directory = p->directory};
     for (size_t i = 0; i < count && i < NODE_BROKERS_MAX; i++) {
         if (raft_node_equal(peers[i].node, node))
@@ -83,8 +84,8 @@ static void propose(struct node *n, const struct replacement *r)
     struct meta_result result = {0};
     meta_records_add_voters(&result.records, r->voters, r->voters_count, r->retired,
                             r->retired_count);
-    if (node_controller_submit(n, &result, NULL, NULL) == 0)
-        n->quorum->voters_changed = n->quorum->proposed;
+    if (node_controller_submit(n, &result, NULL, NULL) == 0 && n->control != NULL)
+        n->control->voters_changed = node_quorum_proposed(n);
 }
 
 /* In the order of ids. */
@@ -157,14 +158,13 @@ static bool finish_replacement(struct node *n, uint64_t commit_index)
 
 void node_voters_tick(struct node *n, uint64_t now_ms)
 {
-    struct node_quorum *q = n->quorum;
     const struct meta_voter *voters = NULL;
     struct raft_status status;
     (void)now_ms;
-    if (!q->in_office || n->control == NULL || q->applied < q->voters_changed)
+    if (n->control == NULL || node_quorum_applied(n) < n->control->voters_changed)
         return;
-    raft_core_status(q->core, &status);
-    if (status.voters.index > q->applied) /* the image shows the present set */
+    raft_core_status(node_quorum_core(n), &status);
+    if (status.voters.index > node_quorum_applied(n)) /* the image shows the present set */
         return;
     if (finish_replacement(n, status.commit_index))
         return;

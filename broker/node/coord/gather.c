@@ -3,6 +3,7 @@
 #include "broker/node/coord/private.h"
 #include "coordinator/common/partition.h"
 #include "broker/node/coord/gather.h"
+#include "broker/node/base/hold.h"
 
 enum { PARTS_AT_ONCE = 500 };
 

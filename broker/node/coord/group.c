@@ -1,7 +1,7 @@
 /* Connects coordinator/groups to the coordinator runtime. */
 #include "broker/node/coord/group.h"
 
-#include "broker/node/node_internal.h"
+#include "broker/node/coord/private.h"
 
 enum {
     DELETED_AT_ONCE = 8,      /* topics whose offsets are deleted in the same event */

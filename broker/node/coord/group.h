@@ -4,8 +4,6 @@
 #include "broker/node/coord/runtime.h"
 #include "coordinator/groups/shard.h"
 
-#define NODE_OFFSETS_TOPIC "__consumer_offsets"
-
 /* Consumer groups and their offsets. coord_machine returns a struct group_shard. */
 extern const struct coord_type coord_groups;
 

@@ -1,6 +1,7 @@
 /* Replays a partition's log into a new state machine, one slice per event (rules 6.7, 7.7). */
 #include "broker/node/coord/private.h"
 #include "proto/base/mutant.h"
+#include "broker/node/base/hold.h"
 
 enum {
     SLICE_BYTES = 1 << 20,

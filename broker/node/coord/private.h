@@ -2,7 +2,8 @@
 #define COORD_PRIVATE_H
 
 #include "broker/node/coord/runtime.h"
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
+#include "broker/node/base/load.h"
 
 enum { COORD_RETRY_MS = 200 }; /* before a reload, or a tick that could not append */
 

@@ -40,7 +40,8 @@ void coord_register(struct node *n, const struct coord_type *type)
 void coord_runtime_free(struct node *n)
 {
     struct coord_runtime *r = n->coord;
-    for (struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
         if (p->shard != NULL)
             coord_shard_close(p);
     }
@@ -122,8 +123,9 @@ struct coord_shard *coord_find_writable(struct node *n, const struct coord_type 
 struct coord_shard *coord_next(struct node *n, const struct coord_type *type,
                                const struct coord_shard *previous)
 {
-    struct node_partition *p = previous != NULL ? previous->partition->hh.next : n->partitions;
-    for (; p != NULL; p = p->hh.next) {
+    struct node_partition *p = previous != NULL ? node_partition_next(previous->partition)
+                                                : node_partition_first(n);
+    for (; p != NULL; p = node_partition_next(p)) {
         if (p->shard != NULL && p->shard->type == type && coord_machine(p->shard) != NULL)
             return p->shard;
     }

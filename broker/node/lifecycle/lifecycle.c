@@ -1,13 +1,16 @@
 /* This broker as the controller's client: registration, heartbeats, producer ids, stopping. What
  * its replicas want of the controller is in proposals.c. */
-#include "broker/node/node_internal.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/partition/partition.h"
 
 enum {
     RETRY_MS = 100,
     CALL_TIMEOUT_MS = 1500, /* an answer this late is not waited for */
     EXIT_AFTER_MS = 1000,   /* after a failed disk: time to hand leaderships over */
-    DEAD_LINK_MS = 1000,    /* rule 4.8 */
     STOP_APPLY_MS = 300,    /* for what the controller moved to be replayed here */
     STOP_ALONE_MS = 1000,   /* without a majority nobody can take leaderships over */
     FULL_CLEAR_MS = 2500,   /* more than the second after which logs ask for space again */
@@ -25,7 +28,6 @@ struct node_lifecycle {
     bool beating;
     uint64_t beat_ms; /* next heartbeat */
     uint64_t beat_sent_ms;
-    uint64_t heard_ms;  /* last heartbeat acknowledged to an unfenced broker: others lead nothing */
     bool epoch_durable; /* rule 8.4 */
     bool epoch_writing;
     uint64_t epoch_retry_ms; /* after a full disk */
@@ -50,11 +52,6 @@ struct call {
 
 static void beat(struct node *n);
 static void on_beat_timer(void *arg);
-
-uint64_t node_lifecycle_heard_ms(const struct node *n)
-{
-    return n->lifecycle->heard_ms;
-}
 
 void node_lifecycle_start(struct node *n)
 {
@@ -174,9 +171,9 @@ static void send_registration(struct node *n)
 static bool can_register(struct node *n)
 {
     struct node_lifecycle *y = n->lifecycle;
-    return y != NULL && n->recovered && y->controller >= 0 && !y->registered && !y->registering &&
-           node_quorum_core(n) != NULL && node_now(n) >= y->register_ms &&
-           n->state != NODE_STOPPED && n->partitions_closed == NULL && y->exit_ms == 0;
+    return y != NULL && node_partitions_recovered(n) && y->controller >= 0 && !y->registered &&
+           !y->registering && node_quorum_core(n) != NULL && node_now(n) >= y->register_ms &&
+           n->state != NODE_STOPPED && !node_partitions_closing(n) && y->exit_ms == 0;
 }
 
 static void register_if_due(struct node *n)
@@ -222,10 +219,10 @@ void node_lifecycle_link(struct node *n, struct node_peer *peer)
         beat(n);
 }
 
-void node_recovered(struct node *n)
+void node_lifecycle_recovered(struct node *n)
 {
     kb_log_info("node", "event=recovered node=%d partitions=%u ms=%llu", n->config.node_id,
-                (unsigned)HASH_COUNT(n->partitions),
+                (unsigned)node_partitions_count(n),
                 (unsigned long long)(node_now(n) - n->started_ms));
     register_if_due(n);
 }
@@ -246,7 +243,8 @@ static void stop_finish(struct node *n)
 
 static bool leads_any(const struct node *n)
 {
-    for (const struct node_partition *p = n->partitions; p != NULL; p = p->hh.next) {
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
         if (p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep))
             return true;
     }
@@ -271,8 +269,8 @@ static void note_heard(struct node *n, uint64_t sent_ms)
         uint64_t majority_ms = raft_core_majority_ms(node_quorum_core(n), sent_ms);
         heard_ms = majority_ms < sent_ms ? majority_ms : sent_ms;
     }
-    if (heard_ms > n->lifecycle->heard_ms)
-        n->lifecycle->heard_ms = heard_ms;
+    if (heard_ms > n->heartbeat_ms)
+        n->heartbeat_ms = heard_ms;
 }
 
 static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
@@ -310,24 +308,6 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
     }
 }
 
-static size_t dead_links(struct node *n, int32_t *ids, uint64_t now_ms)
-{
-    size_t cursor = 0;
-    size_t count = 0;
-    struct node_peer *p = NULL;
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL && count < NODE_BROKERS_MAX) {
-        const struct node_link *l = p->dialled[NODE_DATA];
-        bool open = l != NULL && l->state == NODE_LINK_OPEN;
-        if (p->id == n->config.node_id)
-            continue;
-        if (open)
-            p->data_open_ms = now_ms;
-        else if (p->data_open_ms != 0 && now_ms - p->data_open_ms >= DEAD_LINK_MS)
-            ids[count++] = p->id;
-    }
-    return count;
-}
-
 /* A replica on a full disk keeps its ISR from moving on; it is out of it while others have space.
  */
 static bool disk_is_full(const struct node *n)
@@ -337,7 +317,7 @@ static bool disk_is_full(const struct node *n)
         return true; /* it stays fenced, so that no log may ever ask for space */
     if (node_quorum_is_full(n))
         return true;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->no_space || (p->log != NULL && log_is_full(p->log)))
             return true;
     }
@@ -400,7 +380,7 @@ static void beat(struct node *n)
     q.has_disk_full = 1;
     q.disk_full = n->disk_full;
     q.dead_links = dead;
-    q.n_dead_links = dead_links(n, dead, now_ms);
+    q.n_dead_links = node_dead_links(n, dead, now_ms);
     struct call *c = kb_new(struct call);
     c->node = n;
     c->id = ++y->call_id;
@@ -441,7 +421,7 @@ void node_lifecycle_committed(struct node *n)
 {
     struct node_lifecycle *y = n->lifecycle;
     if (y == NULL || y->controller < 0 || y->registered ||
-        (n->control == NULL && y->office_term == y->controller_term))
+        (node_controller_get(n) == NULL && y->office_term == y->controller_term))
         return;
     y->office_term = y->controller_term;
     y->register_ms = 0;
@@ -461,8 +441,9 @@ void node_lifecycle_applied(struct node *n)
     if (b == NULL || b->incarnation != n->incarnation)
         return;
     if (n->broker_epoch == 0) {
+        KB_ASSERT(b->epoch != 0);
         n->broker_epoch = b->epoch;
-        for (p = n->partitions; p != NULL; p = p->hh.next)
+        for (p = node_partition_first(n); p != NULL; p = node_partition_next(p))
             rep_set_broker_epoch(p->rep, (int64_t)b->epoch);
         epoch_write(n);
         node_tell_differences(n);
@@ -655,5 +636,4 @@ void node_lifecycle_free(struct node *n)
     }
     (void)kb_timer_free(y->beat_timer);
     n->lifecycle = kb_free(y);
-    node_proposals_free(n);
 }

@@ -1,6 +1,6 @@
 /* Carrying out what a replica's state machine asks for, and feeding it what its log reports. */
-#include "broker/node/node_internal.h"
 #include "proto/base/mutant.h"
+#include "broker/node/partition/private.h"
 
 /* Effects that came up while others were being carried out. */
 struct node_pending_fx {
@@ -210,7 +210,7 @@ static void run_role(struct node_partition *p)
     node_replicate_forget(p);
     if (p->leading != leads) {
         p->leading = leads;
-        coord_leadership_changed(p, leads);
+        p->node->replicas->handler->leadership_changed(p, leads);
     }
     node_partition_wake(p);
     if (rep_leader(p->rep) != p->last_leader) {
@@ -233,7 +233,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         node_deletes_fail_all(p);
         if (fx->fail != REP_FAIL_CUT_OFF && p->leading) {
             p->leading = false;
-            coord_leadership_changed(p, false);
+            p->node->replicas->handler->leadership_changed(p, false);
         }
     }
     if (flags & REP_FX_ROLE)
@@ -256,7 +256,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         if (log_producers(p->log) != NULL)
             log_producers_settle(log_producers(p->log), fx->high_watermark);
         node_produce_check(p);
-        coord_high_watermark_advanced(p);
+        p->node->replicas->handler->high_watermark_advanced(p);
         node_partition_wake(p);
         node_replicate_wake(p);
     }
@@ -352,7 +352,7 @@ static void on_failed(struct log *log, void *user, int error)
                  kb_err_name(error));
     rep_on_failed(p->rep, node_now(p->node), &fx);
     node_partition_run(p, &fx);
-    node_lifecycle_disk_failed(p->node, error); /* hand over, then leave (9.3) */
+    p->node->disk_failed(p->node, error); /* hand over, then leave (9.3) */
 }
 
 const struct log_handler node_partition_log_handler = {
@@ -405,15 +405,15 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
 {
     struct node_partition *p = NULL;
     struct node_partition *next = NULL;
-    if (n->creations_retry_ms != 0 && now_ms >= n->creations_retry_ms) {
-        n->creations_retry_ms = 0;
+    if (n->replicas->creations_retry_ms != 0 && now_ms >= n->replicas->creations_retry_ms) {
+        n->replicas->creations_retry_ms = 0;
         node_creations_record(n);
     }
-    if (n->refresh_soon && n->partitions_closed == NULL) {
-        n->refresh_soon = false;
+    if (n->replicas->refresh_soon && n->replicas->partitions_closed == NULL) {
+        n->replicas->refresh_soon = false;
         node_partitions_refresh_all(n);
     }
-    HASH_ITER(hh, n->partitions, p, next)
+    HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         partition_tick(p, now_ms);
     }
@@ -433,18 +433,18 @@ static void on_closed(struct log *log, void *user, int result)
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_DURABLE, log_end_offset(log));
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_HIGH_WATERMARK, rep_hw(p->rep));
     } else {
-        n->close_failed = true;
+        n->replicas->close_failed = true;
     }
-    if (--n->partitions_closing == 0)
-        n->partitions_closed(n);
+    if (--n->replicas->partitions_closing == 0)
+        n->replicas->partitions_closed(n);
 }
 
 void node_partitions_close(struct node *n, void (*done)(struct node *))
 {
     struct node_partition *p = NULL;
-    n->partitions_closed = done;
-    n->partitions_closing = 1;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    n->replicas->partitions_closed = done;
+    n->replicas->partitions_closing = 1;
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->state == NODE_PARTITION_CLOSING)
             continue;
         bool open = p->state == NODE_PARTITION_OPEN || p->state == NODE_PARTITION_CREATED;
@@ -452,13 +452,13 @@ void node_partitions_close(struct node *n, void (*done)(struct node *))
         node_produce_fail_all(p, REP_FAIL_EPOCH_ENDED);
         node_deletes_fail_all(p);
         node_partition_wake(p);
-        n->close_failed |= p->log != NULL && log_failure(p->log) != 0;
+        n->replicas->close_failed |= p->log != NULL && log_failure(p->log) != 0;
         if (p->log == NULL || !open || log_failure(p->log) != 0)
             continue;
-        n->partitions_closing++;
+        n->replicas->partitions_closing++;
         log_close(p->log, on_closed, p);
     }
-    if (--n->partitions_closing == 0)
+    if (--n->replicas->partitions_closing == 0)
         done(n);
 }
 

@@ -4,8 +4,8 @@
  * A request names only partitions whose position moved; the link remembers the rest. When something
  * moves while a poll is parked, a second request overtakes it (the leader answers the first at
  * once), so two are under way at most. */
-#include "broker/node/node_internal.h"
 #include "proto/base/mutant.h"
+#include "broker/node/partition/private.h"
 
 enum {
     RETRY_MS = 30, /* after an error for a partition; a new image comes sooner */
@@ -273,7 +273,7 @@ void node_fetcher_disk(struct node *n)
 {
     size_t cursor = 0;
     struct node_peer *peer = NULL;
-    while ((peer = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((peer = node_peer_next(n, &cursor)) != NULL) {
         struct fetcher *f = peer->fetcher;
         if (f != NULL && !kb_timer_armed(f->report_timer))
             kb_timer_arm(f->report_timer, 0);
@@ -603,9 +603,9 @@ void node_fetcher_free(struct node *n)
     size_t cursor = 0;
     struct node_peer *peer = NULL;
     struct node_partition *p = NULL;
-    for (p = n->partitions; p != NULL; p = p->hh.next)
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p))
         node_fetcher_forget(p);
-    while ((peer = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((peer = node_peer_next(n, &cursor)) != NULL) {
         struct fetcher *f = peer->fetcher;
         struct forgotten *g = NULL;
         if (f == NULL)

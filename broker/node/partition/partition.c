@@ -3,8 +3,11 @@
  * time. */
 #include <stdio.h>
 
-#include "broker/node/node_internal.h"
 #include "proto/base/mutant.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/base/hold.h"
+#include "broker/node/base/image.h"
 
 enum {
     LINE_RUNNING_MAX = 4,
@@ -13,34 +16,6 @@ enum {
 
 /* ---- finding, making, freeing
  * ------------------------------------------------------------------------ */
-
-static struct node_partition_key key_of(const struct kb_uuid *topic_id, int32_t index)
-{
-    struct node_partition_key key;
-    memset(&key, 0, sizeof(key));
-    memcpy(key.topic_id, topic_id->bytes, sizeof(key.topic_id));
-    key.index = index;
-    return key;
-}
-
-struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
-                                           int32_t index)
-{
-    struct node_partition_key key = key_of(topic_id, index);
-    struct node_partition *p = NULL;
-    HASH_FIND(hh, n->partitions, &key, sizeof(key), p);
-    return p;
-}
-
-struct node_partition *node_partition_find_named(struct node *n, struct kw_str topic, int32_t index)
-{
-    struct node_partition *p = NULL;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
-        if (p->index == index && !p->leaving && kw_str_is(topic, p->topic))
-            return p;
-    }
-    return NULL;
-}
 
 static struct rep_epoch_offset view_end_offset(void *arg, int32_t epoch)
 {
@@ -66,7 +41,7 @@ static int64_t view_first_base(void *arg)
 static uint64_t view_controller_heard(void *arg)
 {
     struct node_partition *p = arg;
-    return node_lifecycle_heard_ms(p->node);
+    return p->node->heartbeat_ms;
 }
 
 static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)
@@ -96,7 +71,6 @@ static struct node_partition *partition_new(struct node *n, const char *topic,
     p->topic = kb_strdup(topic);
     p->topic_id = *topic_id;
     p->index = index;
-    p->key = key_of(topic_id, index);
     p->rep = rep_new(&config, &view);
     if (n->broker_epoch != 0)
         rep_set_broker_epoch(p->rep, (int64_t)n->broker_epoch);
@@ -106,19 +80,20 @@ static struct node_partition *partition_new(struct node *n, const char *topic,
     TAILQ_INIT(&p->delete_waits);
     TAILQ_INIT(&p->fetch_waits);
     TAILQ_INIT(&p->pending_fx);
-    HASH_ADD(hh, n->partitions, key, sizeof(p->key), p);
+    node_partition_insert(p);
     return p;
 }
 
 /* Where it waits for its turn, if it does. */
 static struct node_line *line_of(struct node_partition *p)
 {
-    return p->leaving ? &p->node->leaving_line : &p->node->creating_line;
+    return p->leaving ? &p->node->replicas->leaving_line : &p->node->replicas->creating_line;
 }
 
 static void partition_free(struct node_partition *p)
 {
-    HASH_DEL(p->node->partitions, p);
+    KB_ASSERT(p->shard == NULL);
+    HASH_DEL(p->node->replicas->partitions, p);
     if (p->in_line)
         TAILQ_REMOVE(line_of(p), p, line_entries);
     if (p->node->dir != NULL)
@@ -139,10 +114,12 @@ void node_partitions_free(struct node *n)
 {
     struct node_partition *p = NULL;
     struct node_partition *next = NULL;
-    HASH_ITER(hh, n->partitions, p, next)
+    HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         partition_free(p);
     }
+    node_proposals_free(n);
+    n->replicas = kb_free(n->replicas);
 }
 
 /* ---- opening what the directory holds
@@ -159,7 +136,7 @@ static struct log_options log_options_for(struct node_partition *p, const struct
         .user = p,
         .cache = n->cache,
         .read_pool = n->read_pool,
-        .epoch_saves = &n->epoch_saves,
+        .epoch_saves = &n->replicas->epoch_saves,
         .producers = true,
         .clean = n->clean_start,
         .remember_cut = true,
@@ -243,9 +220,9 @@ static void partition_opened(struct node_partition *p)
 
 static void recovery_done(struct node *n)
 {
-    if (--n->partitions_opening == 0 && !n->recovered) {
-        n->recovered = true;
-        node_recovered(n);
+    if (--n->replicas->partitions_opening == 0 && !n->replicas->recovered) {
+        n->replicas->recovered = true;
+        n->replicas->handler->recovered(n);
     }
 }
 
@@ -268,7 +245,7 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
             p->retry_ms = node_now(n) + NODE_DISK_RETRY_MS;
         recovery_done(n);
         if (result != -KB_ENOSPC) /* a sync that failed once may succeed and mean nothing (9.3) */
-            node_lifecycle_disk_failed(n, result);
+            n->disk_failed(n, result);
         return;
     }
     p->log_state = found->state;
@@ -292,14 +269,14 @@ static void recover(struct node_partition *p, const struct log_config *config)
 {
     struct log_options options = log_options_for(p, config);
     p->state = NODE_PARTITION_OPENING;
-    p->node->partitions_opening++;
+    p->node->replicas->partitions_opening++;
     p->log = log_open(p->node->env, &options, on_recovered, p);
 }
 
 void node_partition_try_again(struct node_partition *p)
 {
     struct log_config config;
-    if (p->node->partitions_closed != NULL)
+    if (p->node->replicas->partitions_closed != NULL)
         return; /* the broker stops */
     if (p->leaving) {
         line_join(p);
@@ -316,7 +293,8 @@ void node_partitions_start(struct node *n, const struct log_dir_found *found)
 {
     struct log_config config;
     node_default_log_config(n, &config);
-    n->partitions_opening = 1; /* ourselves, until the loop is through */
+    n->replicas->creations_recorded = found->creations_index;
+    n->replicas->partitions_opening = 1; /* ourselves, until the loop is through */
     for (size_t i = 0; i < found->log_count; i++) {
         const struct log_dir_found_log *f = &found->logs[i];
         if (strcmp(f->topic, META_LOG_TOPIC) == 0 && f->partition == 0)
@@ -344,15 +322,16 @@ static void creations_recorded(void *arg, int result)
     struct node *n = arg;
     struct node_partition *p = NULL;
     struct node_partition *next = NULL;
-    n->creations_writing = false;
+    n->replicas->creations_writing = false;
     if (result < 0) {
-        n->creations_retry_ms = node_now(n) + NODE_DISK_RETRY_MS;
+        n->replicas->creations_retry_ms = node_now(n) + NODE_DISK_RETRY_MS;
         return;
     }
-    n->creations_recorded = n->creations_upto;
-    HASH_ITER(hh, n->partitions, p, next)
+    n->replicas->creations_recorded = n->replicas->creations_upto;
+    HASH_ITER(hh, n->replicas->partitions, p, next)
     {
-        if (p->state == NODE_PARTITION_CREATED && assigned_index(p) <= n->creations_recorded)
+        if (p->state == NODE_PARTITION_CREATED &&
+            assigned_index(p) <= n->replicas->creations_recorded)
             partition_opened(p);
     }
     node_creations_record(n);
@@ -366,30 +345,31 @@ void node_creations_record(struct node *n)
     uint64_t now_ms = node_now(n);
     uint64_t upto = node_quorum_applied(n);
     uint64_t waiting = UINT64_MAX;
-    if (n->creations_writing)
+    if (n->replicas->creations_writing)
         return;
-    if (n->partitions_creating > 0 && now_ms < n->creations_ms) {
-        if (n->creations_retry_ms == 0)
-            n->creations_retry_ms = n->creations_ms;
+    if (n->replicas->partitions_creating > 0 && now_ms < n->replicas->creations_ms) {
+        if (n->replicas->creations_retry_ms == 0)
+            n->replicas->creations_retry_ms = n->replicas->creations_ms;
         return;
     }
-    if (n->path_taken > n->creations_recorded && n->path_taken <= upto)
-        upto = n->path_taken - 1;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    if (n->replicas->path_taken > n->replicas->creations_recorded &&
+        n->replicas->path_taken <= upto)
+        upto = n->replicas->path_taken - 1;
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         uint64_t index = assigned_index(p);
         bool to_be_made = p->state == NODE_PARTITION_CREATING ||
                           (p->state == NODE_PARTITION_MISSING &&
                            p->assigned); /* for want of space */
         if (p->state == NODE_PARTITION_CREATED)
             waiting = index < waiting ? index : waiting;
-        else if (to_be_made && index > n->creations_recorded && index <= upto)
+        else if (to_be_made && index > n->replicas->creations_recorded && index <= upto)
             upto = index - 1;
     }
-    n->creations_ms = now_ms + RECORD_PAUSE_MS;
+    n->replicas->creations_ms = now_ms + RECORD_PAUSE_MS;
     if (waiting > upto)
         return;
-    n->creations_upto = upto;
-    n->creations_writing = true;
+    n->replicas->creations_upto = upto;
+    n->replicas->creations_writing = true;
     log_dir_set_creations(n->dir, upto, creations_recorded, n);
 }
 
@@ -397,15 +377,15 @@ static void on_created(struct log *log, void *user, int result, const struct log
 {
     struct node_partition *p = user;
     struct node *n = p->node;
-    n->partitions_creating--;
+    n->replicas->partitions_creating--;
     line_done(n);
     p->no_space = result == -KB_ENOSPC;
     if (result < 0) {
-        kb_log_rate_warn(&n->create_rate, node_now(n), "partition",
+        kb_log_rate_warn(&n->replicas->create_rate, node_now(n), "partition",
                          "event=create_failed tp=%s-%d error=%s action=\"again each second\"",
                          p->topic, p->index, kb_err_name(result));
         if (result != -KB_ENOSPC)
-            node_lifecycle_disk_failed(n, result);
+            n->disk_failed(n, result);
         p->log = log_free(log);
         p->state = NODE_PARTITION_MISSING;
         p->retry_ms = node_now(n) + NODE_DISK_RETRY_MS; /* e.g. a full disk: again later */
@@ -413,7 +393,7 @@ static void on_created(struct log *log, void *user, int result, const struct log
         node_creations_record(n);
         return;
     }
-    if (n->partitions_closed != NULL) {
+    if (n->replicas->partitions_closed != NULL) {
         /* It stops. A record of this creation would cover those that will never have their turn. */
         p->state = NODE_PARTITION_CLOSING;
         return;
@@ -473,7 +453,7 @@ static void partition_create(struct node_partition *p, int64_t first_offset)
     node_retention_forget(p);
     p->first_offset = first_offset;
     p->state = NODE_PARTITION_CREATING;
-    n->partitions_creating++;
+    n->replicas->partitions_creating++;
     line_join(p);
 }
 
@@ -484,7 +464,7 @@ static void partition_create(struct node_partition *p, int64_t first_offset)
 static void disk_result(struct node *n, int result)
 {
     if (result == -KB_EIO)
-        node_lifecycle_disk_failed(n, result);
+        n->disk_failed(n, result);
 }
 
 static void on_gone(void *arg, int result)
@@ -493,8 +473,8 @@ static void on_gone(void *arg, int result)
     if (result < 0)
         kb_log_warn("partition", "event=delete_failed error=%s", kb_err_name(result));
     disk_result(n, result);
-    n->partitions_leaving--;
-    n->refresh_soon = n->refresh_soon || n->path_taken != 0;
+    n->replicas->partitions_leaving--;
+    n->replicas->refresh_soon = n->replicas->refresh_soon || n->replicas->path_taken != 0;
     line_done(n);
 }
 
@@ -583,12 +563,12 @@ static void partition_leave(struct node_partition *p, bool set_aside)
     p->retry_ms = 0;
     node_partition_run(p, &fx);
     p->state = NODE_PARTITION_CLOSING;
-    n->partitions_leaving++;
+    n->replicas->partitions_leaving++;
     if (p->log != NULL || p->dir_log != NULL) {
         line_join(p);
         return;
     }
-    n->partitions_leaving--;
+    n->replicas->partitions_leaving--;
     partition_free(p);
 }
 
@@ -606,8 +586,8 @@ static void leave_now(struct node_partition *p)
 /* New logs first: somebody waits for them. */
 static struct node_partition *line_first(struct node *n)
 {
-    struct node_partition *p = TAILQ_FIRST(&n->creating_line);
-    return p != NULL ? p : TAILQ_FIRST(&n->leaving_line);
+    struct node_partition *p = TAILQ_FIRST(&n->replicas->creating_line);
+    return p != NULL ? p : TAILQ_FIRST(&n->replicas->leaving_line);
 }
 
 /* Each holds up its disk's lane for some milliseconds: thousands at once would hold up what clients
@@ -615,10 +595,10 @@ static struct node_partition *line_first(struct node *n)
 static void line_go_on(struct node *n)
 {
     struct node_partition *p = NULL;
-    while (n->line_running < LINE_RUNNING_MAX && (p = line_first(n)) != NULL) {
+    while (n->replicas->line_running < LINE_RUNNING_MAX && (p = line_first(n)) != NULL) {
         TAILQ_REMOVE(line_of(p), p, line_entries);
         p->in_line = false;
-        n->line_running++;
+        n->replicas->line_running++;
         if (p->leaving)
             leave_now(p);
         else
@@ -628,6 +608,7 @@ static void line_go_on(struct node *n)
 
 static void line_join(struct node_partition *p)
 {
+    KB_ASSERT(!p->in_line);
     TAILQ_INSERT_TAIL(line_of(p), p, line_entries);
     p->in_line = true;
     line_go_on(p->node);
@@ -635,8 +616,9 @@ static void line_join(struct node_partition *p)
 
 static void line_done(struct node *n)
 {
-    n->line_running--;
-    if (n->partitions_closed == NULL &&
+    KB_ASSERT(n->replicas->line_running > 0);
+    n->replicas->line_running--;
+    if (n->replicas->partitions_closed == NULL &&
         !n->freeing) /* it stops: the rest waits for the next start */
         line_go_on(n);
 }
@@ -654,7 +636,9 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
             log_dir_is_leaving(n->dir, topic, index)) {
             /* A former topic's log still holds it, and leaves first. */
             uint64_t at = meta_image_partition(n->image, topic_id, index)->assigned_index;
-            n->path_taken = n->path_taken == 0 || at < n->path_taken ? at : n->path_taken;
+            n->replicas->path_taken = n->replicas->path_taken == 0 || at < n->replicas->path_taken
+                                          ? at
+                                          : n->replicas->path_taken;
             return;
         }
         p = partition_new(n, topic, topic_id, index);
@@ -684,8 +668,8 @@ void node_partitions_refresh_all(struct node *n)
     struct assign_walk walk = {.n = n};
     if (n->broker_epoch == 0)
         return;
-    n->path_taken = 0;
-    HASH_ITER(hh, n->partitions, p, next)
+    n->replicas->path_taken = 0;
+    HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         if (!node_image_assigns(n, &p->topic_id, p->index))
             partition_leave(p, !p->assigned);
@@ -703,10 +687,10 @@ void node_partitions_refresh_topics(struct node *n, const struct meta_delta *del
     if (delta->topics_count == 0)
         return;
     if (n->broker_epoch == 0) {
-        n->configs_changed++;
+        n->replicas->configs_changed++;
         return;
     }
-    HASH_ITER(hh, n->partitions, p, next)
+    HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         if (meta_delta_topic(delta, &p->topic_id) == NULL)
             continue;
@@ -754,12 +738,12 @@ void node_partition_create_again(struct node_partition *p, int64_t first_offset)
 void node_partitions_report(struct node *n, struct kb_arena *arena,
                             Kvorum__PeerLogReport ***ret_items, size_t *ret_count)
 {
-    size_t total = HASH_COUNT(n->partitions);
+    size_t total = node_partitions_count(n);
     struct node_partition *p = NULL;
     Kvorum__PeerLogReport **items = kb_arena_new_array(arena, Kvorum__PeerLogReport *, total);
     size_t count = 0;
     KB_ASSERT(items != NULL);
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         Kvorum__PeerLogReport *r = kb_arena_new(arena, Kvorum__PeerLogReport);
         KB_ASSERT(r != NULL);
         kvorum__peer_log_report__init(r);

@@ -2,7 +2,7 @@
 #define NODE_PARTITION_H
 
 /* The replicas of this broker: their logs, who writes to and reads from them, and how they are
- * copied. Part of node_internal.h. */
+ * copied. Higher layers only read struct node_partition, except for its shard. */
 
 #include <uthash.h>
 
@@ -118,24 +118,29 @@ struct node_partition {
     UT_hash_handle hh;              /* by (topic id, index) */
 };
 
-/* Open what the directory holds; node_recovered() runs when all of it is open. */
+/* How the partition layer reports upward. A callback may append and read; the replica's effects
+ * then wait until the current ones are done. It must not remove a partition. */
+struct node_partition_handler {
+    void (*recovered)(struct node *n); /* all logs found at the start are open */
+    void (*leadership_changed)(struct node_partition *p, bool leading);
+    void (*high_watermark_advanced)(struct node_partition *p);
+};
+/* handler outlives the node. */
+void node_partitions_init(struct node *n, const struct node_partition_handler *handler);
+/* Iterate in the order of creation, until NULL. */
+struct node_partition *node_partition_first(const struct node *n);
+static inline struct node_partition *node_partition_next(const struct node_partition *p)
+{
+    return p->hh.next;
+}
+size_t node_partitions_count(const struct node *n);
+bool node_partitions_recovered(const struct node *n);
+bool node_partitions_closing(const struct node *n);
+/* A log did not close cleanly, so the next start must recover. */
+bool node_partitions_close_failed(const struct node *n);
+/* Open the logs that the directory holds. */
 void node_partitions_start(struct node *n, const struct log_dir_found *found);
 void node_partitions_refresh_all(struct node *n); /* the committed image changed widely */
-/* Some topics were removed, or have other settings. */
-void node_partitions_refresh_topics(struct node *n, const struct meta_delta *delta);
-void node_partition_refresh(struct node_partition *p);
-/* New in the image. */
-void node_partitions_adopt(struct node *n, const struct kb_uuid *topic_id, int32_t index);
-void node_partition_create_again(struct node_partition *p, int64_t first_offset);
-/* Its log is damaged and closed: rename it, then make another one that begins at cut_to. */
-void node_partition_set_aside(struct node_partition *p);
-/* Its log found no space to be recovered or set aside. */
-void node_partition_try_again(struct node_partition *p);
-void node_partition_start_moved(struct node_partition *p);
-void node_partition_start_forget(struct node_partition *p); /* its log was reset */
-void node_pending_fx_free(struct node_partition *p);
-void node_creations_record(struct node *n);
-extern const struct log_handler node_partition_log_handler;
 void node_partitions_tick(struct node *n, uint64_t now_ms);
 void node_partitions_close(struct node *n,
                            void (*done)(struct node *)); /* clean: sync and write indexes */
@@ -149,23 +154,8 @@ struct node_partition *node_partition_find_named(struct node *n, struct kw_str t
 /* What registration reports about each log (rule 8.3); arena-allocated. */
 void node_partitions_report(struct node *n, struct kb_arena *arena,
                             Kvorum__PeerLogReport ***ret_items, size_t *ret_count);
-/* Run replica effects (role changes, HW moves, proposals, truncations, wake-ups). */
-void node_partition_run(struct node_partition *p, const struct rep_effects *fx);
-/* What the log holds from this offset on, in this generation, is not what was written (10.4). p may
- * be NULL: it left meanwhile. */
-void node_partition_damaged(struct node_partition *p, uint32_t generation, int64_t from);
-/* produce.c */
-void node_produce_check(struct node_partition *p);
 void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason);
-void node_produce_expire(struct node_partition *p, uint64_t now_ms);
-void node_produce_retry(struct node_partition *p);
-/* retention.c: retention, compaction, expiry */
-void node_retention_tick(struct node *n, uint64_t now_ms);
 void node_retention_free(struct node *n);
-/* p has a new log: a compaction under way is of the former one. */
-void node_retention_forget(struct node_partition *p);
-/* scrub.c: closed segments are read now and then, to find what has gone bad */
-void node_scrub_tick(struct node *n, uint64_t now_ms);
 void node_scrub_free(struct node *n);
 /* A read of p's log for a client, a follower or a group shard ended with this result. Damage, and
  * errors that stay, are acted on: p may lead no more when this returns. */
@@ -211,21 +201,6 @@ struct node_append_op {
     TAILQ_ENTRY(node_append_op) waits_;
 };
 void node_append(struct node_append_op *op);
-
-/* ---- refused.c: idempotent producers whose batch was refused for a passing reason
- * ------------------ */
-
-enum { NODE_SENT_AGAIN_MS = 2000 }; /* in which a producer sends again, if it is told to */
-void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
-                      enum kw_error error);
-/* When this very batch was refused here, if that was not long ago; else 0. */
-uint64_t node_refused_since(struct node_partition *p, const struct node_sequence *sequence);
-/* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */
-enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
-/* This batch is in the log: what was refused up to it has come again. */
-void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence);
-void node_refused_expire(struct node_partition *p, uint64_t now_ms);
-void node_refused_free(struct node_partition *p);
 
 /* The caller goes away (connection closed): done will not run any more; the data stays. */
 void node_append_cancel(struct node_append_op *op);
@@ -273,8 +248,6 @@ struct node_delete_op {
 };
 void node_delete_records(struct node_delete_op *op);
 void node_delete_cancel(struct node_delete_op *op);
-void node_deletes_check(struct node_partition *p);    /* done, or too late */
-void node_deletes_fail_all(struct node_partition *p); /* the epoch ended (1.5) */
 
 /* A parked client fetch: fn runs (as a new event) when the partition's HW, leader, epoch or start
  * changed; once per registration. */
@@ -286,23 +259,10 @@ struct node_fetch_wait {
 };
 void node_fetch_wait_add(struct node_partition *p, struct node_fetch_wait *w);
 void node_fetch_wait_remove(struct node_fetch_wait *w);
-void node_partition_wake(struct node_partition *p); /* calls all waits */
 
 /* Leader checks and bounds for ListOffsets, OffsetForLeaderEpoch, DeleteRecords: KW_NONE or the
  * error to answer. */
 enum kw_error node_partition_check_leader(struct node_partition *p, int32_t current_leader_epoch);
-
-/* ---- told_epochs.c --------------------------------------------------------------------------- */
-
-enum { NODE_EPOCHS_TOLD_MAX = 10000 }; /* in one answer to a follower */
-
-/* Put them into the item, in memory of the arena. False: no room there. */
-bool node_epochs_tell(const struct log_epochs *epochs, struct kb_arena *arena,
-                      Kvorum__FetchResponse__Item *item);
-/* What the item tells of epochs before `end`, if its records (whole batches) do not tell it as
- * well; otherwise nothing. ret is overwritten. */
-void node_epochs_hidden(const Kvorum__FetchResponse__Item *item, struct kb_view records,
-                        int64_t end, struct log_epochs *ret);
 
 /* ---- replicate.c: leader side of peer fetches; fetcher.c: follower side -------------------------
  */
@@ -311,25 +271,31 @@ void node_replicate_fetch(struct node *n, const struct node_message *msg);   /* 
 void node_replicate_durable(struct node *n, const struct node_message *msg); /* DurableReport */
 void node_replicate_link_closed(struct node *n, struct node_link *l);
 void node_replicate_link_free(struct node_link *l);
-/* When the node polled last, if its newest word on this partition is that it follows us in the
- * present epoch; 0: it is not. */
-uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_id);
-/* When it last said so: each poll repeats what its link remembers. 0: not on this link (a number),
- * not in the present epoch, or in another life than the image's (3.7). */
-uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link);
-void node_replicate_forget(struct node_partition *p); /* role changed, or it leaves */
-void node_replicate_wake(
-    struct node_partition *p); /* data written or HW moved: answer parked polls */
-void node_fetcher_assign(struct node_partition *p); /* follow where the replica says */
-/* The replica follows this broker, which has answered lately, and not that it leads no more. */
-bool node_fetcher_is_answered(const struct node_partition *p, int32_t leader);
-void node_fetcher_kick(struct node_partition *p);
-void node_fetcher_space(struct node_partition *p); /* the log takes appends again */
-void node_fetcher_forget(struct node_partition *p);
 void node_fetcher_link_open(struct node *n, struct node_peer *peer);
 void node_fetcher_link_closed(struct node *n, struct node_peer *peer);
-void node_fetcher_disk(struct node *n);              /* n->disk_stalled changed: tell the leaders */
-void node_fetcher_durable(struct node_partition *p); /* the log's durable end or generation moved */
+void node_fetcher_disk(struct node *n); /* n->disk_stalled changed: tell the leaders */
 void node_fetcher_free(struct node *n);
+
+/* ---- proposals.c: ISR changes and election requests for the controller ---- */
+
+void node_proposals_start(struct node *n);
+/* registered: the controller knows us, so standing reports may go out (again). */
+void node_proposals_tick(struct node *n, uint64_t now_ms, bool registered);
+/* A new controller: what was proposed to the old one is proposed again. */
+void node_propose_again(struct node *n);
+
+/* ---- metadata.c ---- */
+
+/* This broker is out of touch, and what it sees of the partition itself does not bear out that its
+ * leader still leads: cut off by rule 3.7 when that is itself, else no answers to its follower
+ * here; without a replica, no peer is heard or one has a newer image; before it has registered,
+ * always. Clients without leader epochs believe whoever they ask last: one that names a former
+ * leader again and again keeps them from the present one (librdkafka 2.0.2 may even stay with it).
+ */
+bool node_leader_doubtful(struct node *n, const struct meta_partition *m);
+/* Call for each applied batch: creates, updates and removes replicas. */
+void node_partitions_applied(struct node *n, const struct meta_delta *delta);
+/* Call before anything else sees the batch: drops cached topic settings that it may change. */
+void node_partitions_invalidate(struct node *n, const struct meta_delta *delta);
 
 #endif

@@ -1,8 +1,8 @@
 /* Appends of clients and of this broker's own coordinators: checks, the append, and who waits for
  * what. */
-#include "broker/node/node_internal.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
+#include "broker/node/partition/private.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
 {
@@ -249,7 +249,7 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
     if (!is_known)
         return KW_NONE;
     kb_log_rate_warn(
-        &p->node->sequence_rate, node_now(p->node), "produce",
+        &p->node->replicas->sequence_rate, node_now(p->node), "produce",
         "event=out_of_order tp=%s-%d producer=%lld epoch=%d sequence=%d known_epoch=%d "
         "last_sequence=%d",
         p->topic, p->index, (long long)b->producer_id, b->producer_epoch, b->base_sequence,

@@ -1,6 +1,8 @@
 /* What the replicas here want of the controller: ISR changes (rule 3.3) and reports that one cannot
  * go on. Those of one round of events travel in one request. */
-#include "broker/node/node_internal.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/quorum/quorum.h"
 
 enum {
     ANSWER_TIMEOUT_MS = 1500, /* an answer this late is not waited for */
@@ -98,7 +100,7 @@ static void on_altered(void *arg, const Kvorum__PeerMessage *answer, struct kb_b
             result = REP_PROPOSAL_STALE;
         }
         if (result == REP_PROPOSAL_LOST)
-            n->proposals->flush_ms = node_now(n) + PROPOSE_RETRY_MS;
+            n->replicas->proposals->flush_ms = node_now(n) + PROPOSE_RETRY_MS;
         alter_answer(n, &c->items[i], result);
     }
     alter_free(c);
@@ -136,16 +138,16 @@ alter_item_new(struct kb_arena *a, struct node_partition *p, const struct rep_pr
 static void flush_soon(struct node *n)
 {
     uint64_t now = node_now(n);
-    if (n->proposals == NULL)
+    if (n->replicas->proposals == NULL)
         return; /* logs are still being opened: a standing report goes out once registered */
-    uint64_t from = n->proposals->flush_ms;
-    if (!kb_timer_armed(n->proposals->flush_timer))
-        kb_timer_arm(n->proposals->flush_timer, from > now ? from - now : 0);
+    uint64_t from = n->replicas->proposals->flush_ms;
+    if (!kb_timer_armed(n->replicas->proposals->flush_timer))
+        kb_timer_arm(n->replicas->proposals->flush_timer, from > now ? from - now : 0);
 }
 
 static void flush_proposals(struct node *n)
 {
-    struct node_proposals *y = n->proposals;
+    struct node_proposals *y = n->replicas->proposals;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__AlterPartitionRequest q = KVORUM__ALTER_PARTITION_REQUEST__INIT;
     struct alter_call *c = kb_new(struct alter_call);
@@ -158,7 +160,8 @@ static void flush_proposals(struct node *n)
     c->items = kb_new_array(struct alter_item, ALTER_ITEMS_MAX);
     LIST_INSERT_HEAD(&y->alters, c, entries);
     q.items = kb_arena_new_array(&arena, Kvorum__AlterPartitionRequest__Item *, ALTER_ITEMS_MAX);
-    for (p = n->partitions; p != NULL && c->count < ALTER_ITEMS_MAX; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL && c->count < ALTER_ITEMS_MAX;
+         p = node_partition_next(p)) {
         const struct rep_proposal *proposal = p->propose ? rep_proposal(p->rep) : NULL;
         p->propose = false;
         if (proposal == NULL)
@@ -215,7 +218,8 @@ static void flush_reports(struct node *n, uint64_t now_ms)
     Kvorum__ElectionRequest__Item store[REPORT_ITEMS_MAX];
     struct node_partition *p = NULL;
     size_t count = 0;
-    for (p = n->partitions; p != NULL && count < REPORT_ITEMS_MAX; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL && count < REPORT_ITEMS_MAX;
+         p = node_partition_next(p)) {
         int32_t report_epoch;
         p->report = rep_standing_report(p->rep, &report_epoch);
         if ((p->report == REP_REPORT_NONE && !p->hand_over) || p->report_ms > now_ms)
@@ -265,7 +269,7 @@ void node_propose(struct node_partition *p)
 
 void node_propose_again(struct node *n)
 {
-    struct node_proposals *y = n->proposals;
+    struct node_proposals *y = n->replicas->proposals;
     struct alter_call *c = NULL;
     LIST_FOREACH(c, &y->alters, entries)
     c->deadline_ms = 0;
@@ -287,7 +291,7 @@ void node_report(struct node_partition *p, enum rep_report report)
 
 void node_report_disk_full(struct node_partition *p)
 {
-    kb_log_rate_warn(&p->node->proposals->rate, node_now(p->node), "partition",
+    kb_log_rate_warn(&p->node->replicas->proposals->rate, node_now(p->node), "partition",
                      "event=disk_full tp=%s-%d action=hand_over", p->topic, p->index);
     node_hand_over(p);
 }
@@ -306,7 +310,7 @@ void node_hand_over(struct node_partition *p)
 static void expire_alters(struct node *n, uint64_t now_ms)
 {
     struct alter_call *c = NULL;
-    LIST_FOREACH(c, &n->proposals->alters, entries)
+    LIST_FOREACH(c, &n->replicas->proposals->alters, entries)
     {
         if (c->deadline_ms > now_ms || c->count == 0)
             continue;
@@ -329,16 +333,16 @@ void node_proposals_start(struct node *n)
     y->node = n;
     LIST_INIT(&y->alters);
     y->flush_timer = kb_timer_new(n->env, on_flush_timer, y);
-    n->proposals = y;
+    n->replicas->proposals = y;
 }
 
 void node_proposals_free(struct node *n)
 {
-    struct node_proposals *y = n->proposals;
+    struct node_proposals *y = n->replicas->proposals;
     if (y == NULL)
         return;
     while (!LIST_EMPTY(&y->alters))
         alter_free(LIST_FIRST(&y->alters));
     (void)kb_timer_free(y->flush_timer);
-    n->proposals = kb_free(y);
+    n->replicas->proposals = kb_free(y);
 }

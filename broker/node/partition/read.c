@@ -1,5 +1,5 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes. */
-#include "broker/node/node_internal.h"
+#include "broker/node/partition/private.h"
 
 static enum kw_error read_error(enum rep_read_result r)
 {

@@ -6,7 +6,7 @@
  * did not survive it. That is not what OUT_OF_ORDER_SEQUENCE_NUMBER means to a client:
  * librdkafka takes a new epoch and sends all it has open again, also what is in the log already. So
  * what follows a refused batch is refused with the same error until the batch comes again. */
-#include "broker/node/node_internal.h"
+#include "broker/node/partition/private.h"
 
 enum {
     REMEMBER_MS =

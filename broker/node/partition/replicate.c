@@ -5,8 +5,8 @@
  * has moved. A poll is answered when a partition has written bytes behind the follower's position,
  * when a high watermark it knows moved, when a partition must be told something (diverging, error),
  * or when its time is up. */
-#include "broker/node/node_internal.h"
 #include "proto/base/mutant.h"
+#include "broker/node/partition/private.h"
 
 enum {
     ITEMS_MAX = 4096,              /* partitions in one answer */
@@ -589,7 +589,7 @@ static void take_disk_state(struct node *n, struct node_link *l, bool stalled)
     if (l->disk_stalled == stalled)
         return;
     l->disk_stalled = stalled;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep))
             node_partition_refresh(p);
     }
@@ -688,6 +688,6 @@ void node_replicate_link_free(struct node_link *l)
 void node_replicate_link_closed(struct node *n, struct node_link *l)
 {
     node_replicate_link_free(l);
-    if (!n->links_stopped) /* the next one says so anew, or else it is over */
+    if (!node_links_stopped(n)) /* the next one says so anew, or else it is over */
         take_disk_state(n, l, false);
 }

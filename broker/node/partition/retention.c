@@ -1,10 +1,12 @@
 /* What logs need from time to time: retention, compaction one log at a time, expiry of idle
  * producers. */
-#include "broker/node/node_internal.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/index.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/base/image.h"
 
 enum {
     EXPIRE_CHECK_MS = 60000,
@@ -44,14 +46,14 @@ struct node_retention {
 
 static struct node_retention *retention_of(struct node *n)
 {
-    if (n->retention == NULL) {
+    if (n->replicas->retention == NULL) {
         uint64_t now_ms = node_now(n);
-        n->retention = kb_new(struct node_retention);
-        n->retention->retention_ms = now_ms + n->config.retention_check_ms;
-        n->retention->compact_ms = now_ms + n->config.cleaner_backoff_ms;
-        n->retention->expire_ms = now_ms + EXPIRE_CHECK_MS;
+        n->replicas->retention = kb_new(struct node_retention);
+        n->replicas->retention->retention_ms = now_ms + n->config.retention_check_ms;
+        n->replicas->retention->compact_ms = now_ms + n->config.cleaner_backoff_ms;
+        n->replicas->retention->expire_ms = now_ms + EXPIRE_CHECK_MS;
     }
-    return n->retention;
+    return n->replicas->retention;
 }
 
 /* A jump ahead is followed by a thousandth of the time that passes, small or large; one back is
@@ -74,8 +76,8 @@ static void retain(struct node_partition *p, int64_t wall_ms)
     int64_t start = log_start_offset(p->log);
     int removed = log_clean_by_retention(p->log, wall_ms, rep_hw(p->rep));
     p->retention_goes_on = removed > 0 || log_is_rolling(p->log);
-    if (p->retention_goes_on && p->node->retention->go_on_ms == 0)
-        p->node->retention->go_on_ms = node_now(p->node) + RETENTION_PAUSE_MS;
+    if (p->retention_goes_on && p->node->replicas->retention->go_on_ms == 0)
+        p->node->replicas->retention->go_on_ms = node_now(p->node) + RETENTION_PAUSE_MS;
     if (removed > 0) {
         kb_log_info("retention", "event=segments_removed tp=%s-%d count=%d start=%lld", p->topic,
                     p->index, removed, (long long)log_start_offset(p->log));
@@ -88,10 +90,10 @@ static void retain(struct node_partition *p, int64_t wall_ms)
  * that are made together the last records grow old together, too. */
 static void retain_share(struct node *n, int64_t wall_ms)
 {
-    struct node_retention *t = n->retention;
+    struct node_retention *t = n->replicas->retention;
     struct node_partition *p = NULL;
     size_t left = t->share;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->state != NODE_PARTITION_OPEN || p->leaving || p->retention_round == t->round)
             continue;
         if (left-- == 0)
@@ -106,8 +108,8 @@ static void retain_share(struct node *n, int64_t wall_ms)
 static void retain_more(struct node *n, int64_t wall_ms)
 {
     struct node_partition *p = NULL;
-    n->retention->go_on_ms = 0;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    n->replicas->retention->go_on_ms = 0;
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->retention_goes_on && p->state == NODE_PARTITION_OPEN && !p->leaving)
             retain(p, wall_ms);
     }
@@ -156,7 +158,7 @@ static void cleaner_end(struct cleaner *c, bool complete)
         rep_purge_end(p->rep);
     }
     if (complete && c->result.first_dirty > c->input.first_dirty)
-        n->retention->compact_ms = 0; /* another log may wait for its turn */
+        n->replicas->retention->compact_ms = 0; /* another log may wait for its turn */
     if (complete && p != NULL && p->dir_log != NULL) {
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_CLEANER, c->result.first_dirty);
         p->compaction_unfinished = c->result.map_full;
@@ -169,7 +171,7 @@ static void cleaner_end(struct cleaner *c, bool complete)
             (unsigned long long)c->result.records_kept, (unsigned long long)c->result.bytes_read,
             (unsigned long long)c->result.bytes_written);
     }
-    n->retention->cleaner = NULL;
+    n->replicas->retention->cleaner = NULL;
     cleaner_free(c);
 }
 
@@ -241,7 +243,7 @@ static void cleaner_done(struct kb_job *job, int result)
                                    c->generation, c->result.damaged_from);
         cleaner_end(c, false);
         if (disk_failed) /* what a failed sync says of one file it says of the disk (9.3) */
-            node_lifecycle_disk_failed(n, -KB_EIO);
+            n->disk_failed(n, -KB_EIO);
         return;
     }
     cleaner_next_group(c);
@@ -374,7 +376,7 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
         .epochs = &c->epochs,
         .gaps_below = log_gaps_below(p->log),
     };
-    n->retention->cleaner = c;
+    n->replicas->retention->cleaner = c;
     kb_env_job(n->env, &c->job);
 }
 
@@ -382,9 +384,9 @@ static void compact_if_due(struct node *n, int64_t wall_ms)
 {
     struct candidate best = {0};
     struct node_partition *p = NULL;
-    if (!n->config.cleaner_enable || n->retention->cleaner != NULL)
+    if (!n->config.cleaner_enable || n->replicas->retention->cleaner != NULL)
         return;
-    for (p = n->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->state == NODE_PARTITION_OPEN && !p->leaving)
             consider(p, wall_ms, &best);
     }
@@ -399,7 +401,7 @@ static void compact_if_due(struct node *n, int64_t wall_ms)
 static bool is_in_touch(const struct node *n, uint64_t now_ms)
 {
     return !node_image_may_be_outdated(n) &&
-           now_ms <= node_lifecycle_heard_ms(n) + n->config.times.broker_session;
+           now_ms <= n->heartbeat_ms + n->config.times.broker_session;
 }
 
 /* Before the registration logs have the defaults, and the image is of a former life, of any age.
@@ -412,12 +414,12 @@ static bool knows_configs(const struct node *n, uint64_t now_ms)
 
 static void clean_if_due(struct node *n, uint64_t now_ms)
 {
-    struct node_retention *t = n->retention;
+    struct node_retention *t = n->replicas->retention;
     if (now_ms >= t->retention_ms) {
         uint64_t ticks = n->config.retention_check_ms / ROUND_TICKS_MS + 1;
         t->retention_ms = now_ms + n->config.retention_check_ms;
         t->round++;
-        t->share = HASH_COUNT(n->partitions) / ticks + 1;
+        t->share = node_partitions_count(n) / ticks + 1;
     }
     if (t->share > 0)
         retain_share(n, old_wall_ms(n));
@@ -437,7 +439,7 @@ void node_retention_tick(struct node *n, uint64_t now_ms)
         clean_if_due(n, now_ms);
     if (now_ms >= t->expire_ms) {
         t->expire_ms = now_ms + EXPIRE_CHECK_MS;
-        for (p = n->partitions; p != NULL; p = p->hh.next) {
+        for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
             if (p->state == NODE_PARTITION_OPEN && log_producers(p->log) != NULL)
                 (void)log_producers_expire(log_producers(p->log), now_ms);
         }
@@ -447,15 +449,16 @@ void node_retention_tick(struct node *n, uint64_t now_ms)
 /* Each log counts its generations from 1. */
 void node_retention_forget(struct node_partition *p)
 {
-    struct cleaner *c = p->node->retention != NULL ? p->node->retention->cleaner : NULL;
+    struct cleaner *c = p->node->replicas->retention != NULL ? p->node->replicas->retention->cleaner
+                                                             : NULL;
     if (c != NULL && node_partition_find(p->node, &c->topic_id, c->index) == p)
         c->generation = 0;
 }
 
 void node_retention_free(struct node *n)
 {
-    if (n->retention == NULL)
+    if (n->replicas->retention == NULL)
         return;
-    cleaner_free(n->retention->cleaner);
-    n->retention = kb_free(n->retention);
+    cleaner_free(n->replicas->retention->cleaner);
+    n->replicas->retention = kb_free(n->replicas->retention);
 }

@@ -1,7 +1,7 @@
 /* Closed segments are read once per kvorum.scrub.interval.ms, a piece at a time, so that damage is
  * found while others still have what it took (fault row 41). Which log comes next is left to
  * chance: brokers that restart often get round, too. What readers meet is judged here as well. */
-#include "broker/node/node_internal.h"
+#include "broker/node/partition/private.h"
 
 enum {
     PIECE_BYTES = 1 << 20,
@@ -47,7 +47,7 @@ static struct node_partition *choose(struct node_scrub *s)
     struct node_partition *p = NULL;
     struct node_partition *chosen = NULL;
     uint64_t count = 0;
-    for (p = s->node->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(s->node); p != NULL; p = node_partition_next(p)) {
         if (p->scrub_round != s->round && can_be_read(p) &&
             kb_env_random_u64(s->node->env) % ++count == 0)
             chosen = p;
@@ -61,7 +61,7 @@ static void round_begin(struct node_scrub *s, uint64_t now_ms)
     s->round++;
     s->round_ms = now_ms;
     s->closed_bytes = s->read_bytes = 0;
-    for (p = s->node->partitions; p != NULL; p = p->hh.next) {
+    for (p = node_partition_first(s->node); p != NULL; p = node_partition_next(p)) {
         if (can_be_read(p))
             s->closed_bytes += closed_bytes(p);
     }
@@ -184,12 +184,12 @@ static void go_on(struct node_scrub *s, uint64_t now_ms)
 
 void node_scrub_tick(struct node *n, uint64_t now_ms)
 {
-    struct node_scrub *s = n->scrub;
+    struct node_scrub *s = n->replicas->scrub;
     uint64_t interval_ms = n->config.scrub_interval_ms;
-    if (interval_ms == 0 || n->partitions_closed != NULL)
+    if (interval_ms == 0 || n->replicas->partitions_closed != NULL)
         return;
     if (s == NULL) {
-        s = n->scrub = kb_new(struct node_scrub);
+        s = n->replicas->scrub = kb_new(struct node_scrub);
         s->node = n;
         s->due_ms = now_ms + (interval_ms / 8 < FIRST_MS_MAX ? interval_ms / 8 : FIRST_MS_MAX);
     }
@@ -202,9 +202,9 @@ void node_scrub_tick(struct node *n, uint64_t now_ms)
 
 void node_scrub_free(struct node *n)
 {
-    if (n->scrub != NULL)
-        log_scrub_cancel(&n->scrub->read);
-    n->scrub = kb_free(n->scrub);
+    if (n->replicas->scrub != NULL)
+        log_scrub_cancel(&n->replicas->scrub->read);
+    n->replicas->scrub = kb_free(n->replicas->scrub);
 }
 
 /* ---- what readers meet (fault row 34) ---- */

@@ -2,7 +2,7 @@
  * compaction took some away it would take their offsets for the former epoch's, and as a leader
  * find fault with a replica that still has them, or none with one that has others. So answers to
  * followers say which epochs were in force in the range of their records. */
-#include "broker/node/node_internal.h"
+#include "broker/node/partition/private.h"
 
 bool node_epochs_tell(const struct log_epochs *epochs, struct kb_arena *arena,
                       Kvorum__FetchResponse__Item *item)

@@ -1,6 +1,6 @@
 #include "broker/node/partition/validate.h"
 
-#include "broker/node/node_internal.h"
+#include "broker/node/partition/private.h"
 
 enum {
     INLINE_BYTES = 2 << 20, /* of a batch, compressed or not */
@@ -171,17 +171,17 @@ static void job_done(struct kb_job *job, int result)
 struct node_validation_job *node_validation_job_new(struct node *n, const struct node_validation *v,
                                                     node_validated_fn *done, void *arg)
 {
-    if (n->validator == NULL) {
-        n->validator = kb_new(struct node_validator);
-        n->validator->node = n;
-        n->validator->retry = kb_timer_new(n->env, run_queues, n->validator);
-        TAILQ_INIT(&n->validator->ordinary.waiting);
-        TAILQ_INIT(&n->validator->large.waiting);
+    if (n->replicas->validator == NULL) {
+        n->replicas->validator = kb_new(struct node_validator);
+        n->replicas->validator->node = n;
+        n->replicas->validator->retry = kb_timer_new(n->env, run_queues, n->replicas->validator);
+        TAILQ_INIT(&n->replicas->validator->ordinary.waiting);
+        TAILQ_INIT(&n->replicas->validator->large.waiting);
     }
     struct node_validation_job *j = kb_new(struct node_validation_job);
     *j = (struct node_validation_job){.job = {.run = job_run, .done = job_done},
                                       .v = *v,
-                                      .validator = n->validator,
+                                      .validator = n->replicas->validator,
                                       .done = done,
                                       .arg = arg};
     (void)kb_block_ref(v->block);
@@ -212,11 +212,11 @@ struct node_validation_job *node_validation_job_cancel(struct node_validation_jo
 
 void node_validator_free(struct node *n)
 {
-    struct node_validator *t = n->validator;
+    struct node_validator *t = n->replicas->validator;
     if (t == NULL)
         return;
     job_free(t->ordinary.running);
     job_free(t->large.running);
     (void)kb_timer_free(t->retry);
-    n->validator = kb_free(t);
+    n->replicas->validator = kb_free(t);
 }

@@ -6,6 +6,7 @@
 
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/peer/private.h"
 
 enum {
     PROBE_TIMEOUT_MS = 2000,
@@ -44,15 +45,16 @@ bool node_discovery_complete(const struct node *n)
 
 const char *node_discovery_refusal(struct node *n, size_t index)
 {
-    const struct probe *p = n->discovery != NULL ? &n->discovery->probes[index] : NULL;
+    const struct probe *p = n->network->discovery != NULL ? &n->network->discovery->probes[index]
+                                                          : NULL;
     return p != NULL && node_now(n) < p->refused_until_ms ? p->refusal : NULL;
 }
 
 void node_discovery_connect(struct node *n)
 {
-    if (n->discovery == NULL)
+    if (n->network->discovery == NULL)
         return;
-    n->discovery->connected = true;
+    n->network->discovery->connected = true;
     for (size_t i = 0; i < n->config.voters_count; i++) {
         const struct node_voter_config *v = &n->config.voters[i];
         node_peer_add_voter(n, v->id, v->host, v->port);
@@ -61,7 +63,7 @@ void node_discovery_connect(struct node *n)
 
 void node_discovery_hello(struct node *n, const Kvorum__PeerHello *h)
 {
-    if (n->discovery == NULL || h->cluster_id == NULL)
+    if (n->network->discovery == NULL || h->cluster_id == NULL)
         return;
     /* The first release sends only its configured list. */
     Kvorum__PeerVoter **voters = h->n_known_voters > 0 ? h->known_voters : h->voters;
@@ -141,8 +143,9 @@ static void take_hello(struct probe *p, const Kvorum__PeerHello *h)
 static bool is_wanted(const struct probe *p)
 {
     const struct node *n = p->discovery->node;
-    return !n->links_stopped && (p->address->id < 0 ||
-                                 (!p->discovery->connected && p->address->id != n->config.node_id));
+    return !n->network->links_stopped &&
+           (p->address->id < 0 ||
+            (!p->discovery->connected && p->address->id != n->config.node_id));
 }
 
 static void on_open(struct kb_conn *conn, void *user)
@@ -196,8 +199,8 @@ void node_discovery_tick(struct node *n, uint64_t now_ms)
         .on_open = on_open, .on_frame = on_frame, .on_close = on_close};
     static const struct kb_conn_options options = {
         .frame_bytes_max = PROBE_BYTES_MAX, .send_high_bytes = PROBE_BYTES_MAX, .control = true};
-    for (size_t i = 0; n->discovery != NULL && i < n->discovery->count; i++) {
-        struct probe *p = &n->discovery->probes[i];
+    for (size_t i = 0; n->network->discovery != NULL && i < n->network->discovery->count; i++) {
+        struct probe *p = &n->network->discovery->probes[i];
         if (now_ms < p->due_ms)
             continue;
         p->due_ms = now_ms + PROBE_TIMEOUT_MS;
@@ -217,7 +220,7 @@ void node_discovery_start(struct node *n, void (*resolved)(struct node *))
     KB_ASSERT(n->config.voters_count <= NODE_VOTERS_MAX);
     struct node_discovery *d = kb_new(struct node_discovery);
     *d = (struct node_discovery){.node = n, .resolved = resolved, .count = n->config.voters_count};
-    n->discovery = d;
+    n->network->discovery = d;
     for (size_t i = 0; i < d->count; i++) {
         struct node_voter_config *v = &n->config.voters[i];
         d->probes[i] = (struct probe){.discovery = d, .address = v};
@@ -230,13 +233,18 @@ void node_discovery_start(struct node *n, void (*resolved)(struct node *))
 
 void node_discovery_stop(struct node *n)
 {
-    for (size_t i = 0; n->discovery != NULL && i < n->discovery->count; i++) {
-        if (n->discovery->probes[i].conn != NULL)
-            kb_conn_close(n->discovery->probes[i].conn);
+    for (size_t i = 0; n->network->discovery != NULL && i < n->network->discovery->count; i++) {
+        if (n->network->discovery->probes[i].conn != NULL)
+            kb_conn_close(n->network->discovery->probes[i].conn);
     }
 }
 
 void node_discovery_free(struct node *n)
 {
-    n->discovery = kb_free(n->discovery);
+    n->network->discovery = kb_free(n->network->discovery);
+}
+
+bool node_discovery_enabled(const struct node *n)
+{
+    return n->network->discovery != NULL;
 }

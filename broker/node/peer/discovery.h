@@ -3,9 +3,9 @@
 
 /* controller.quorum.bootstrap.servers gives addresses without node ids (KIP-853). This module asks
  * each address who listens there and fills in the ids of node_config.voters. With
- * controller.quorum.voters, node.discovery stays NULL and these functions do nothing. */
+ * controller.quorum.voters,  these functions do nothing. */
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 
 /* Call after the controller listener is open. resolved runs once, in an event of its own, when the
  * last id is known; not at all if all are known on return. */
@@ -24,5 +24,8 @@ const char *node_discovery_refusal(struct node *n, size_t index);
 void node_discovery_connect(struct node *n);
 /* Link to the voters that an accepted hello names: the configured list may lack the leader. */
 void node_discovery_hello(struct node *n, const Kvorum__PeerHello *h);
+
+/* The voters are configured by address only. */
+bool node_discovery_enabled(const struct node *n);
 
 #endif

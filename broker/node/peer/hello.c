@@ -1,4 +1,5 @@
 #include "broker/node/peer/hello.h"
+#include "broker/node/peer/private.h"
 
 #include <stdio.h>
 
@@ -69,7 +70,7 @@ static void fill_voters(struct node *n, struct node_hello *h)
         h->voter_list[h->body.n_voters++] = voter_fill(&h->voters[i], v->id, v->host, v->port);
     }
     h->body.known_voters = h->known_list;
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         size_t i = h->body.n_known_voters;
         if (p->voter && p->host != NULL && i < NODE_HELLO_KNOWN_MAX)
             h->known_list[h->body.n_known_voters++] = voter_fill(&h->known[i], p->id, p->host,
@@ -86,7 +87,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.has_protocol = 1;
     ret->body.protocol = PEER_PROTOCOL;
     ret->body.cluster_id = n->cluster_id;
-    ret->body.founding_id = node_quorum_founding_id(n);
+    ret->body.founding_id = n->network->handler->quorum(n).founding_id;
     ret->body.has_founding_id = ret->body.founding_id != 0;
     ret->body.has_node_id = 1;
     ret->body.node_id = n->config.node_id;
@@ -101,10 +102,11 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.purpose = (uint32_t)purpose;
     ret->body.has_voter = 1;
     /* A list of addresses may be partial: then only the role tells. */
-    ret->body.voter = n->discovery != NULL ? !n->config.observer
-                                           : node_configured_voter(n, n->config.node_id) != NULL;
+    ret->body.voter = n->network->discovery != NULL
+                          ? !n->config.observer
+                          : node_configured_voter(n, n->config.node_id) != NULL;
     ret->body.has_founded = 1;
-    ret->body.founded = node_identity_founded(n);
+    ret->body.founded = n->network->handler->quorum(n).founded;
     ret->body.configured_cluster_id = n->config.cluster_id;
     ret->body.n_features = node_wire_features_fill(&n->config, &ret->features);
     ret->body.features = ret->features.list;
@@ -113,7 +115,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
 
 bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id)
 {
-    uint64_t own = node_quorum_founding_id(n);
+    uint64_t own = n->network->handler->quorum(n).founding_id;
     return own != 0 && founding_id != 0 && own != founding_id;
 }
 
@@ -142,7 +144,7 @@ const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
     if (node_hello_is_other_founding(n, h->founding_id))
         return "another cluster of the same id, founded on other data directories";
     struct meta_supported supported = node_hello_supported(h);
-    if (!meta_supported_check(&supported, h->node_id, &n->required_levels, text))
+    if (!meta_supported_check(&supported, h->node_id, &n->network->required_levels, text))
         return text;
     return NULL;
 }

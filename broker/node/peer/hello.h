@@ -4,7 +4,8 @@
 /* The first message on a peer connection: what this node says about itself, and which peers it
  * accepts. */
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
+#include "broker/node/peer/link.h"
 
 enum {
     NODE_HELLO_PROBE = -1, /* to_node_id of a hello that only asks who listens at an address */

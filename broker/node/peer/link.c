@@ -4,8 +4,8 @@
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/hello.h"
-#include "broker/node/node_internal.h"
 #include "proto/base/mutant.h"
+#include "broker/node/peer/private.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 1000,
@@ -19,19 +19,24 @@ enum {
     FRAME_ARENA_BYTES = 32 << 20,
 };
 
-struct node_call {
-    node_answer_fn *fn;
-    void *arg;
-};
-
 static void link_dial(struct node_peer *p, enum node_purpose purpose);
 
 /* ---- peers -------------------------------------------------------------------------------------
  */
 
+struct node_peer *node_peer_next(const struct node *n, size_t *cursor)
+{
+    return kb_map_next(&n->network->peers, cursor, NULL);
+}
+
+size_t node_peers_count(const struct node *n)
+{
+    return n->network->peers.count;
+}
+
 struct node_peer *node_peer_find(struct node *n, int32_t id)
 {
-    return kb_map_get(&n->peers, (uint64_t)(uint32_t)id);
+    return kb_map_get(&n->network->peers, (uint64_t)(uint32_t)id);
 }
 
 static void redial_control(void *arg)
@@ -50,8 +55,7 @@ static void peer_judge_dead(struct node_peer *p, const char *why)
         return;
     p->dead = true;
     kb_log_info("link", "event=peer_dead peer=%d why=%s", p->id, why);
-    node_watch_peer_dead(p->node, p, why);
-    node_peer_evidence(p->node, p);
+    p->node->network->handler->dead(p->node, p, why);
 }
 
 /* Rule 7.2: silence after a closed link; the process is taken for dead when nothing accepted TCP
@@ -73,7 +77,7 @@ static struct node_peer *peer_new(struct node *n, int32_t id)
     p->redial[NODE_CONTROL] = kb_timer_new(n->env, redial_control, p);
     p->redial[NODE_DATA] = kb_timer_new(n->env, redial_data, p);
     p->grace = kb_timer_new(n->env, grace_over, p);
-    (void)kb_map_put(&n->peers, (uint64_t)(uint32_t)id, p);
+    (void)kb_map_put(&n->network->peers, (uint64_t)(uint32_t)id, p);
     return p;
 }
 
@@ -102,7 +106,7 @@ void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t 
 {
     struct node_peer *p = node_peer_find(n, id);
     if (id < 0 || id == n->config.node_id || host == NULL ||
-        (p == NULL && n->peers.count >= NODE_BROKERS_MAX))
+        (p == NULL && node_peers_count(n) >= NODE_BROKERS_MAX))
         return;
     if (p == NULL || p->host == NULL)
         p = node_peer_get(n, id, host, port);
@@ -120,56 +124,6 @@ struct node_link *node_peer_link(struct node_peer *p, enum node_purpose purpose)
     return l != NULL && l->state == NODE_LINK_OPEN ? l : NULL;
 }
 
-/* ---- sending -----------------------------------------------------------------------------------
- */
-
-void node_link_send(struct node_link *l, Kvorum__PeerMessage *m, struct kb_chain *payload)
-{
-    struct kb_chain chain = {0};
-    if (l->conn == NULL || l->state == NODE_LINK_CLOSED || l->node->freeing) {
-        if (payload != NULL)
-            kb_chain_release(payload);
-        return;
-    }
-    node_frame_write(&chain, m, payload);
-    kb_conn_send(l->conn, &chain);
-}
-
-int node_link_call(struct node_link *l, Kvorum__PeerMessage *m, struct kb_chain *payload,
-                   node_answer_fn *fn, void *arg)
-{
-    int r = 0;
-    if (l->state != NODE_LINK_OPEN)
-        r = -KB_ECLOSED;
-    else if (l->calls.count >= NODE_PEER_RPCS_MAX)
-        r = -KB_ELIMIT;
-    if (r == -KB_ELIMIT)
-        node_limit_hit(l->node, NODE_LIMIT_PEER_REQUESTS, NODE_PEER_RPCS_MAX, NULL);
-    if (r < 0) {
-        if (payload != NULL)
-            kb_chain_release(payload);
-        return r;
-    }
-    struct node_call *call = kb_new(struct node_call);
-    call->fn = fn;
-    call->arg = arg;
-    m->has_request_id = 1;
-    m->request_id = ++l->next_request_id;
-    if (l->calls.count == 0)
-        l->owed_since_ms = node_now(l->node);
-    (void)kb_map_put(&l->calls, m->request_id, call);
-    node_link_send(l, m, payload);
-    return 0;
-}
-
-void node_link_answer(struct node_link *l, uint64_t request_id, Kvorum__PeerMessage *m,
-                      struct kb_chain *payload)
-{
-    m->has_response_to = 1;
-    m->response_to = request_id;
-    node_link_send(l, m, payload);
-}
-
 struct node_link *node_peer_link_by_serial(struct node_peer *p, uint64_t serial)
 {
     for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
@@ -179,16 +133,6 @@ struct node_link *node_peer_link_by_serial(struct node_peer *p, uint64_t serial)
             return p->accepted[purpose];
     }
     return NULL;
-}
-
-void node_link_forget(struct node_link *l, const void *arg)
-{
-    size_t cursor = 0;
-    struct node_call *call = NULL;
-    while ((call = kb_map_next(&l->calls, &cursor, NULL)) != NULL) {
-        if (call->arg == arg)
-            call->fn = NULL;
-    }
 }
 
 /* ---- the hello ---------------------------------------------------------------------------------
@@ -216,6 +160,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     l->peer_founding_id = h->founding_id;
     p->supported = l->peer_supported = node_hello_supported(h);
     memcpy(l->peer_directory.bytes, h->directory_id.data, sizeof(l->peer_directory.bytes));
+    KB_ASSERT(l->state == NODE_LINK_HELLO);
     l->state = NODE_LINK_OPEN;
     l->heard_ms = node_now(l->node);
     p->heard_ms = l->heard_ms;
@@ -230,7 +175,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     p->incarnation = h->incarnation;
     p->dead = false;
     node_discovery_hello(p->node, h);
-    node_identity_hello(p->node, p, h);
+    p->node->network->handler->hello(p->node, p, h);
 }
 
 /* ---- accepting
@@ -277,7 +222,7 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
     }
     const char *why = node_hello_refusal(n, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
-    if (why == NULL && n->peers.count >= NODE_BROKERS_MAX &&
+    if (why == NULL && node_peers_count(n) >= NODE_BROKERS_MAX &&
         node_peer_find(n, h->node_id) == NULL) {
         node_limit_hit(n, NODE_LIMIT_BROKERS, NODE_BROKERS_MAX, NULL);
         why = "too many brokers";
@@ -302,23 +247,11 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         link_close(former); /* what arrives on it from now on is void */
     peer_learn(p, l, h);
     send_hello(l, NULL);
-    node_peer_opened(n, p, l);
+    n->network->handler->opened(n, p, l);
 }
 
 /* ---- frames
  * ---------------------------------------------------------------------------------------- */
-
-static void take_answer(struct node_link *l, const Kvorum__PeerMessage *m, struct kb_block *frame,
-                        struct kb_view payload)
-{
-    struct node_call *call = kb_map_remove(&l->calls, m->response_to);
-    l->owed_since_ms = l->heard_ms;
-    if (call == NULL)
-        return;
-    if (call->fn != NULL)
-        call->fn(call->arg, m, frame, payload);
-    (void)kb_free(call);
-}
 
 static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
 {
@@ -345,7 +278,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
         p->accepting = false;
         kb_timer_cancel(p->grace);
     }
-    node_peer_opened(l->node, p, l);
+    l->node->network->handler->opened(l->node, p, l);
 }
 
 static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, struct kb_block *frame,
@@ -368,7 +301,7 @@ static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, stru
     if (!l->dialled && p->accepted[l->purpose] != l && !KB_MUTANT("replaced-link-served"))
         return; /* replaced: void (rule 1.4) */
     if (m->has_response_to) {
-        take_answer(l, m, frame, payload);
+        node_link_take_answer(l, m, frame, payload);
         return;
     }
     uint64_t id = m->has_request_id ? m->request_id : 0;
@@ -381,7 +314,7 @@ static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, stru
         .frame = frame,
         .payload = payload,
     };
-    node_dispatch(l->node, &message);
+    l->node->network->handler->message(l->node, &message);
 }
 
 static void close_for_bad_frame(struct node_link *l, int error)
@@ -411,7 +344,7 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
         struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
         if (p != NULL && l->purpose == NODE_CONTROL && l->state == NODE_LINK_OPEN) {
             p->heard_ms = l->heard_ms;
-            node_controller_heard(l->node, p);
+            l->node->network->handler->heard(l->node, p);
         }
         take_message(l, m, frame, payload);
     }
@@ -420,20 +353,6 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 
 /* ---- closing
  * ---------------------------------------------------------------------------------------- */
-
-static void fail_calls(struct node_link *l)
-{
-    struct kb_map calls = l->calls;
-    size_t cursor = 0;
-    struct node_call *call = NULL;
-    l->calls = (struct kb_map){0};
-    while ((call = kb_map_next(&calls, &cursor, NULL)) != NULL) {
-        if (call->fn != NULL)
-            call->fn(call->arg, NULL, NULL, (struct kb_view){0});
-        (void)kb_free(call);
-    }
-    kb_map_release(&calls);
-}
 
 /* Our own control link closed: the only evidence there is (rule 7.2). */
 static void control_evidence(struct node_peer *p, enum kb_close_reason reason, bool was_open)
@@ -482,10 +401,11 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
     l->conn = NULL;
     if (l->dialled) {
         KB_ASSERT(p != NULL);
+        KB_ASSERT(p->dialled[l->purpose] == l);
         p->dialled[l->purpose] = NULL;
         if (!was_open) /* all may have moved at once, and nobody could tell the log */
             p->by_config[l->purpose] = !p->by_config[l->purpose];
-        if (!n->links_stopped) {
+        if (!n->network->links_stopped) {
             uint32_t delay = was_open ? 0 : p->redial_ms[l->purpose];
             p->redial_ms[l->purpose] = delay == 0 ? REDIAL_FIRST_MS
                                                   : (delay * 2 > REDIAL_MAX_MS ? REDIAL_MAX_MS
@@ -502,9 +422,9 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
     if (was_open)
         kb_log_debug("link", "event=link_closed peer=%d purpose=%d dialled=%d reason=%s",
                      l->peer_id, (int)l->purpose, (int)l->dialled, kb_close_reason_name(reason));
-    fail_calls(l);
+    node_link_fail_calls(l);
     if (was_open && p != NULL)
-        node_peer_closed(n, p, l);
+        n->network->handler->closed(n, p, l);
     link_free(l);
 }
 
@@ -516,7 +436,7 @@ static void on_open(struct kb_conn *conn, void *user)
     l->opened_ms = node_now(l->node);
     if (l->purpose == NODE_CONTROL && !l->elsewhere) {
         p->accepting = true;
-        node_quorum_peer_accepting(l->node, p);
+        l->node->network->handler->connected(l->node, p);
     }
     send_hello(l, NULL);
 }
@@ -542,7 +462,7 @@ static struct node_link *link_new(struct node *n, enum node_purpose purpose, boo
 {
     struct node_link *l = kb_new(struct node_link);
     l->node = n;
-    l->serial = ++n->link_serial;
+    l->serial = ++n->network->link_serial;
     l->purpose = purpose;
     l->dialled = dialled;
     l->peer_id = -1;
@@ -554,7 +474,7 @@ static struct node_link *link_new(struct node *n, enum node_purpose purpose, boo
 static void link_dial(struct node_peer *p, enum node_purpose purpose)
 {
     struct node *n = p->node;
-    if (n->links_stopped || p->id == n->config.node_id || p->host == NULL ||
+    if (n->network->links_stopped || p->id == n->config.node_id || p->host == NULL ||
         p->dialled[purpose] != NULL)
         return;
     if (purpose == NODE_CONTROL && !p->voter)
@@ -577,14 +497,14 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     struct node *n = arg;
     (void)peer_host;
     (void)peer_port;
-    if (n->links_stopped) {
+    if (n->network->links_stopped) {
         kb_conn_close(conn);
         return;
     }
     struct node_link *l = link_new(n, NODE_CONTROL, false);
     l->state = NODE_LINK_HELLO;
     l->conn = conn;
-    LIST_INSERT_HEAD(&n->accepted_links, l, accepted_links);
+    LIST_INSERT_HEAD(&n->network->accepted_links, l, accepted_links);
     kb_conn_set_handler(conn, &link_handler, l);
 }
 
@@ -601,7 +521,7 @@ static void send_ping(struct node_link *l, uint64_t sequence, bool answer)
     body.has_sequence = sequence != 0;
     body.sequence = sequence;
     body.has_leader_id = 1;
-    body.leader_id = node_quorum_leader_id(l->node);
+    body.leader_id = l->node->network->handler->quorum(l->node).leader_id;
     body.has_commit_index = 1;
     body.commit_index = meta_image_last_index(l->node->image);
     node_link_send(l, &m, NULL);
@@ -615,9 +535,9 @@ void node_link_ping(struct node_link *l, uint64_t sequence)
 void node_links_take_ping(struct node *n, const struct node_message *msg)
 {
     const Kvorum__Ping *ping = msg->m->ping;
-    n->ping_heard_ms = node_now(n);
-    if (ping->commit_index > n->peers_index)
-        n->peers_index = ping->commit_index;
+    n->network->ping_heard_ms = node_now(n);
+    if (ping->commit_index > n->network->peers_index)
+        n->network->peers_index = ping->commit_index;
     if (!ping->answer)
         send_ping(msg->link, ping->sequence, true);
     else if (ping->has_sequence)
@@ -652,8 +572,8 @@ static void link_check(struct node_link *l, uint64_t now_ms)
         return;
     }
     /* Only a hello tells of a cluster, and who waits for one takes no part in its founding. */
-    bool waits = l->node->config.observer || l->node->peers_index > 0;
-    if (l->dialled && waits && !node_identity_ready(l->node) &&
+    bool waits = l->node->config.observer || l->node->network->peers_index > 0;
+    if (l->dialled && waits && !l->node->network->handler->quorum(l->node).has_cluster &&
         now_ms - l->opened_ms > HELLO_AGAIN_MS) {
         link_close(l);
         return;
@@ -675,9 +595,9 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     size_t cursor = 0;
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
-    bool pings = now_ms - n->pinged_ms >= PING_MS;
+    bool pings = now_ms - n->network->pinged_ms >= PING_MS;
     node_discovery_tick(n, now_ms);
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (gap_ms > 0 && p->heard_ms != 0)
             p->heard_ms += gap_ms;
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
@@ -690,7 +610,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
                 node_link_ping(l, 0);
         }
     }
-    LIST_FOREACH(l, &n->accepted_links, accepted_links)
+    LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
     {
         l->heard_ms += gap_ms;
         if (l->polled_ms != 0)
@@ -698,7 +618,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
         link_check(l, now_ms);
     }
     if (pings)
-        n->pinged_ms = now_ms;
+        n->network->pinged_ms = now_ms;
 }
 
 /* ---- start and stop
@@ -709,12 +629,25 @@ static void on_full(void *node, size_t conns_max)
     node_limit_hit(node, NODE_LIMIT_DESCRIPTORS, conns_max, NULL);
 }
 
+void node_links_init(struct node *n, const struct node_peer_handler *handler)
+{
+    n->network = kb_new(struct node_network);
+    n->network->handler = handler;
+    LIST_INIT(&n->network->accepted_links);
+}
+
+bool node_links_stopped(const struct node *n)
+{
+    return n->network->links_stopped;
+}
+
 int node_links_start(struct node *n, char **ret_reason)
 {
     const struct node_listener_config *c = n->controller_listener;
     struct kb_conn_options options = link_options(n, NODE_CONTROL);
     options.on_full = on_full;
-    int r = kb_env_listen(n->env, c->host, c->port, &options, on_accept, n, &n->peer_listener);
+    int r = kb_env_listen(n->env, c->host, c->port, &options, on_accept, n,
+                          &n->network->peer_listener);
     if (r < 0) {
         *ret_reason = kb_asprintf("cannot listen on %s:%u for %s: %s", c->host, c->port, c->name,
                                   kb_err_text(r));
@@ -734,14 +667,15 @@ static bool is_incompatible(const struct node_link *l)
     char why[META_FEATURE_TEXT_SIZE];
     return l->state == NODE_LINK_OPEN &&
            (node_hello_is_other_founding(l->node, l->peer_founding_id) ||
-            !meta_supported_check(&l->peer_supported, l->peer_id, &l->node->required_levels, why));
+            !meta_supported_check(&l->peer_supported, l->peer_id,
+                                  &l->node->network->required_levels, why));
 }
 
 void node_links_recheck(struct node *n)
 {
     size_t cursor = 0;
     struct node_peer *p = NULL;
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             struct node_link *both[] = {p->dialled[purpose], p->accepted[purpose]};
             for (size_t i = 0; i < 2; i++) {
@@ -752,11 +686,16 @@ void node_links_recheck(struct node *n)
     }
 }
 
+struct meta_levels node_required_levels(const struct node *n)
+{
+    return n->network->required_levels;
+}
+
 void node_links_require(struct node *n, const struct meta_levels *levels)
 {
-    if (memcmp(&n->required_levels, levels, sizeof(*levels)) == 0)
+    if (memcmp(&n->network->required_levels, levels, sizeof(*levels)) == 0)
         return;
-    n->required_levels = *levels;
+    n->network->required_levels = *levels;
     node_links_recheck(n);
 }
 
@@ -765,10 +704,10 @@ void node_links_stop(struct node *n)
     size_t cursor = 0;
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
-    n->links_stopped = true;
+    n->network->links_stopped = true;
     node_discovery_stop(n);
-    n->peer_listener = kb_listener_close(n->peer_listener);
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    n->network->peer_listener = kb_listener_close(n->network->peer_listener);
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             kb_timer_cancel(p->redial[purpose]);
             if (p->dialled[purpose] != NULL)
@@ -776,7 +715,7 @@ void node_links_stop(struct node *n)
         }
         kb_timer_cancel(p->grace);
     }
-    LIST_FOREACH(l, &n->accepted_links, accepted_links)
+    LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
     link_close(l);
 }
 
@@ -787,19 +726,19 @@ void node_links_fail_calls(struct node *n)
     size_t cursor = 0;
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             if (p->dialled[purpose] != NULL)
-                fail_calls(p->dialled[purpose]);
+                node_link_fail_calls(p->dialled[purpose]);
         }
     }
-    LIST_FOREACH(l, &n->accepted_links, accepted_links)
-    fail_calls(l);
+    LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
+    node_link_fail_calls(l);
 }
 
 static void drop_link(struct node_link *l)
 {
-    node_replicate_link_free(l);
+    l->node->network->handler->dropped(l);
     link_free(l);
 }
 
@@ -808,11 +747,11 @@ void node_links_free(struct node *n)
     size_t cursor = 0;
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
-    while ((l = LIST_FIRST(&n->accepted_links)) != NULL) {
+    while ((l = LIST_FIRST(&n->network->accepted_links)) != NULL) {
         LIST_REMOVE(l, accepted_links);
         drop_link(l);
     }
-    while ((p = kb_map_next(&n->peers, &cursor, NULL)) != NULL) {
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             if (p->dialled[purpose] != NULL)
                 drop_link(p->dialled[purpose]);
@@ -822,7 +761,8 @@ void node_links_free(struct node *n)
         (void)kb_free(p->host);
         (void)kb_free(p);
     }
-    kb_map_release(&n->peers);
+    kb_map_release(&n->network->peers);
     node_discovery_free(n);
-    (void)kb_listener_close(n->peer_listener);
+    (void)kb_listener_close(n->network->peer_listener);
+    n->network = kb_free(n->network);
 }

@@ -1,7 +1,8 @@
 #ifndef NODE_LINK_H
 #define NODE_LINK_H
 
-/* link.c: connections between brokers. Part of node_internal.h. */
+/* Connections between brokers. Higher layers read links and peers, and write only the fields that
+ * are marked as theirs. */
 
 #include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
@@ -47,8 +48,8 @@ struct node_link {
     uint64_t owed_since_ms; /* the oldest unanswered call, or the last answer */
     struct kb_map calls;    /* request id -> struct node_call */
     void *fetch_session;    /* replicate.c: what this follower asked for */
-    uint64_t polled_ms;     /* this follower's last FetchRequest */
-    bool disk_stalled;      /* this follower says so: rule 9.4 */
+    uint64_t polled_ms;     /* replicate.c: this follower's last FetchRequest */
+    bool disk_stalled;      /* replicate.c: this follower says so: rule 9.4 */
     LIST_ENTRY(node_link) accepted_links;
 };
 
@@ -61,8 +62,7 @@ struct node_peer {
     bool voter; /* configured or by the log */
     struct node_link *dialled[NODE_PURPOSE_COUNT_];
     struct node_link *accepted[NODE_PURPOSE_COUNT_]; /* the served one: highest number */
-    uint64_t accepted_incarnation;
-    uint64_t link_number[NODE_PURPOSE_COUNT_]; /* last number we dialled with */
+    uint64_t link_number[NODE_PURPOSE_COUNT_];       /* last number we dialled with */
     struct kb_timer *redial[NODE_PURPOSE_COUNT_];
     uint32_t redial_ms[NODE_PURPOSE_COUNT_];
     bool by_config[NODE_PURPOSE_COUNT_]; /* the next dial goes where controller.quorum.voters says,
@@ -73,10 +73,8 @@ struct node_peer {
     uint64_t closed_ms;   /* our control link closed at, 0 = open or never opened */
     bool refused;         /* the last dial was refused */
     bool accepting;       /* TCP was accepted since the link closed: the process exists */
-    bool link_lost;       /* its control links closed, and that was told (watch.c) */
     bool dead;            /* judged dead by 7.2; cleared by a hello */
     bool blank;           /* its hello named no cluster */
-    bool founded_hello;   /* we have a hello of this process life for founding */
     struct kb_uuid directory;
     bool has_directory;
     struct meta_supported supported; /* by its last hello; valid if incarnation is not 0 */
@@ -88,12 +86,10 @@ struct node_peer {
     void *fetcher;         /* fetcher.c: what we follow there */
     uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */
     uint64_t replaced_ms;  /* that was last decided, by fencing it; 0 = never */
-    uint64_t proof_asked;  /* hold.c: the newest ping that asked for a sign of life … */
+    uint64_t proof_asked;  /* liveness.c: the newest ping that asked for a sign of life … */
     uint64_t proof_link;   /* … and the serial of the link it went out on */
     uint64_t proof_heard;  /* the newest such ping that was answered */
     uint64_t data_open_ms; /* our data link was last seen open; 0 = never */
-    uint64_t altered_incarnation; /* controller.c: whose AlterPartition request was the newest … */
-    uint64_t altered_number;      /* … and its number */
 };
 
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */
@@ -103,6 +99,7 @@ void node_links_stop(struct node *n); /* closes all */
 void node_links_recheck(struct node *n);
 /* From now on, talk only to peers that support these levels. */
 void node_links_require(struct node *n, const struct meta_levels *levels);
+struct meta_levels node_required_levels(const struct node *n);
 void node_links_free(struct node *n);
 void node_links_fail_calls(struct node *n);
 /* The peer with this id, made when host is given and it is new; NULL otherwise. Addresses are
@@ -130,11 +127,6 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms);
 /* Forget the calls whose arg is this (their fn is not called any more). */
 void node_link_forget(struct node_link *l, const void *arg);
 
-struct node_founding_voter {
-    int32_t id;
-    struct kb_uuid directory_id;
-};
-
 /* Where an answer goes: to a link (which may be gone by then), or to this broker itself. */
 struct node_reply {
     int32_t peer_id;
@@ -156,15 +148,38 @@ struct node_message {
     struct kb_view payload;
 };
 
-/* What links report, in node.c: a hello was exchanged; an open link closed; a peer was judged dead
- * (rule 7.2). */
-void node_peer_opened(struct node *n, struct node_peer *p, struct node_link *l);
-void node_peer_closed(struct node *n, struct node_peer *p, struct node_link *l);
-void node_peer_evidence(struct node *n, struct node_peer *p);
-/* A message that is neither hello nor answer goes to its module (node.c). */
-void node_dispatch(struct node *n, const struct node_message *msg);
 void node_links_take_ping(struct node *n, const struct node_message *msg);
-/* sequence 0: only a sign of life of ours; else the answer to it is node_leader_proven's. */
-void node_link_ping(struct node_link *l, uint64_t sequence);
+
+/* Respond over the link of the request, if it is still open. Takes payload, which may be NULL. */
+void node_reply_send(struct node *n, const struct node_reply *to, Kvorum__PeerMessage *m,
+                     struct kb_chain *payload);
+
+/* What hellos and pings say about the metadata quorum. */
+struct node_quorum_summary {
+    uint64_t founding_id; /* 0 = unknown */
+    bool founded;         /* the bootstrap voter list is on disk */
+    bool has_cluster;     /* this node has bootstrapped, joined or met a cluster */
+    int32_t leader_id;    /* -1 = unknown */
+};
+
+/* How the peer layer reports upward. A callback may send on and close any link: a link is freed
+ * only in a later event, and a peer only with the node. */
+struct node_peer_handler {
+    struct node_quorum_summary (*quorum)(const struct node *n); /* changes nothing */
+    void (*connected)(struct node *n, struct node_peer *p);     /* TCP accepted our control link */
+    void (*hello)(struct node *n, struct node_peer *p, const Kvorum__PeerHello *h);
+    void (*opened)(struct node *n, struct node_peer *p, struct node_link *l);
+    void (*heard)(struct node *n, struct node_peer *p); /* any frame on a control link */
+    void (*message)(struct node *n, const struct node_message *msg); /* not hellos or responses */
+    void (*closed)(struct node *n, struct node_peer *p, struct node_link *l); /* l is freed next */
+    void (*dead)(struct node *n, struct node_peer *p, const char *why); /* rule 7.2; static text */
+    void (*dropped)(struct node_link *l); /* freed with the node, without closing */
+};
+/* handler outlives the node. */
+void node_links_init(struct node *n, const struct node_peer_handler *handler);
+bool node_links_stopped(const struct node *n);
+/* Iterate from *cursor = 0 until NULL. Do not add peers meanwhile. */
+struct node_peer *node_peer_next(const struct node *n, size_t *cursor);
+size_t node_peers_count(const struct node *n);
 
 #endif

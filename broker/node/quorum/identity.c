@@ -9,7 +9,8 @@
 
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/hello.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
+#include "broker/node/quorum/identity.h"
 
 /* Later formats of the founding file start with this and their number. Format 1 has no header. */
 #define FOUNDING_HEADER "kvorum-founding "
@@ -101,7 +102,7 @@ static bool forbids_founding(struct node_identity *d, int32_t id, const struct v
         why = kb_strdup("belongs to a cluster, this directory is blank");
     else if (!h->same_list)
         why = kb_asprintf("has another controller.quorum.%s",
-                          n->discovery != NULL ? "bootstrap.servers" : "voters");
+                          node_discovery_enabled(n) ? "bootstrap.servers" : "voters");
     else if (agreed != NULL && h->configured_cluster_id != NULL &&
              strcmp(h->configured_cluster_id, agreed) != 0)
         why = kb_asprintf("has cluster.id %.64s, another voter has %.64s", h->configured_cluster_id,
@@ -130,12 +131,12 @@ static void choose_voters(struct node_identity *d)
     for (size_t i = 0; i < n->config.voters_count; i++) {
         int32_t id = n->config.voters[i].id;
         const struct voter_hello *h = &d->hellos[i];
-        if (hello_of(d, id) == h && !(n->discovery != NULL && h->broker_only))
+        if (hello_of(d, id) == h && !(node_discovery_enabled(n) && h->broker_only))
             d->voters[d->voters_count++] = (struct node_founding_voter){
                 .id = id,
                 .directory_id = id == n->config.node_id ? n->directory_id : h->directory_id};
     }
-    if (n->discovery == NULL)
+    if (!node_discovery_enabled(n))
         return;
     qsort(d->voters, d->voters_count, sizeof(d->voters[0]), voter_order);
     if (d->voters_count % 2 != 0)
@@ -166,7 +167,7 @@ static void founding_check(struct node_identity *d)
         else if (forbids_founding(d, id, h))
             return;
     }
-    if (absent > 0 && (n->discovery != NULL || !n->config.found_without_absent_voters ||
+    if (absent > 0 && (node_discovery_enabled(n) || !n->config.found_without_absent_voters ||
                        absent * 2 >= n->config.voters_count))
         return;
     choose_voters(d);
@@ -311,4 +312,42 @@ void node_identity_free(struct node *n)
     for (size_t i = 0; n->identity != NULL && i < NODE_VOTERS_MAX; i++)
         (void)kb_free(n->identity->hellos[i].configured_cluster_id);
     n->identity = kb_free(n->identity);
+}
+
+/* Rule 11.2: what the first leader of a new cluster writes first. */
+void node_founding_records(struct node *n, struct meta_records *ret)
+{
+    const struct node_founding_voter *list = NULL;
+    size_t count = node_identity_voters(n, &list);
+    struct meta_voter *voters = kb_new_array(struct meta_voter, count);
+    char made[KB_UUID_TEXT_SIZE];
+    struct kb_uuid id;
+    uint8_t random[16];
+    kb_env_random(n->env, random, sizeof(random));
+    kb_uuid_from_random(&id, random);
+    kb_uuid_format(&id, made);
+    for (size_t i = 0; i < count; i++) {
+        voters[i].id = list[i].id;
+        voters[i].directory = list[i].directory_id;
+        voters[i].host = n->controller_listener->advertised_host;
+        voters[i].port = n->controller_listener->advertised_port;
+        for (size_t k = 0; k < n->config.voters_count; k++) {
+            if (n->config.voters[k].id != list[i].id)
+                continue;
+            voters[i].host = n->config.voters[k].host;
+            voters[i].port = n->config.voters[k].port;
+        }
+    }
+    const char *agreed = node_identity_agreed_id(n);
+    struct meta_founding f = {
+        .cluster_id = agreed != NULL ? agreed : made,
+        .founding_id = n->incarnation,
+        .voters = voters,
+        .voters_count = count,
+        .topic_configs = n->static_configs,
+        .topic_configs_count = n->static_configs_count,
+    };
+    meta_records_add_founding(ret, &f);
+    node_identity_founding_levels(n, ret);
+    (void)kb_free(voters);
 }

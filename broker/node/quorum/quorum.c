@@ -1,7 +1,8 @@
 /* The Raft driver: inputs into the core, effects out of it, in the order raft.h demands. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
+#include "broker/node/quorum/identity.h"
 
 /* ---- effects
  * ------------------------------------------------------------------------------------------ */
@@ -19,15 +20,14 @@ static void run_role(struct node_quorum *q, const struct raft_effects *fx)
     if (led && (!leads || q->office_term != fx->term)) {
         q->in_office = false;
         q->office_index = 0;
-        node_controller_resigned(n);
+        q->handler->resigned(n);
         quorum_waits_fail(q, true, -KB_ECLOSED);
     }
     if (leads && q->office_term != fx->term) {
         q->office_term = fx->term;
         q->must_open_office = true;
     }
-    node_watch_controller(n, fx->leader.id, fx->term);
-    node_lifecycle_leader(n);
+    q->handler->leader_changed(n, fx->leader.id, fx->term);
 }
 
 static void run_append(struct node_quorum *q, const struct raft_effects *fx,
@@ -435,6 +435,11 @@ int32_t node_quorum_leader_id(const struct node *n)
     return n->quorum != NULL ? n->quorum->leader.id : -1;
 }
 
+uint64_t node_quorum_proposed(const struct node *n)
+{
+    return n->quorum->proposed;
+}
+
 uint64_t node_quorum_applied(const struct node *n)
 {
     return n->quorum->applied;
@@ -480,7 +485,6 @@ void node_quorum_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     quorum_space_tick(q, now_ms);
     quorum_waits_check(q);
     quorum_snapshot_if_due(q);
-    node_voters_tick(n, now_ms);
     if (q->closed != NULL && (q->role != RAFT_LEADER || now_ms >= q->close_deadline_ms))
         quorum_close_now(q);
 }

@@ -1,7 +1,8 @@
 /* From commit to image: committed batches are read from the log, replayed, and told to the rest of
  * the node. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
+#include "broker/node/quorum/identity.h"
 
 enum { RECORD_BYTES_MAX = 16 << 20 };
 
@@ -213,7 +214,7 @@ static int replay(struct node_quorum *q, const uint8_t *data, size_t size)
         quorum_require_levels(q);
         q->bytes_since_snapshot += b.size;
         meta_delta_finish(&q->delta);
-        node_applied(q->node, &q->delta);
+        q->handler->applied(q->node, &q->delta);
         meta_delta_clear(&q->delta);
     }
     return r == KW_BATCHES_END ? 0 : -KB_ECORRUPT;
@@ -223,8 +224,9 @@ static void after_apply(struct node_quorum *q)
 {
     if (q->role == RAFT_LEADER && !q->in_office && q->office_index != 0 &&
         q->applied >= q->office_index) {
+        KB_ASSERT(q->office_term == q->term);
         q->in_office = true;
-        node_controller_elected(q->node);
+        q->handler->elected(q->node);
     }
     quorum_waits_check(q);
 }
@@ -306,7 +308,7 @@ void quorum_image_replaced(struct node_quorum *q, struct meta_image *image)
     quorum_require_levels(q);
     q->delta.all = true;
     meta_delta_finish(&q->delta);
-    node_applied(q->node, &q->delta);
+    q->handler->applied(q->node, &q->delta);
     meta_delta_clear(&q->delta);
     q->delta.all = false;
 }

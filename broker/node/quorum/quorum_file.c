@@ -2,10 +2,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/names.h"
+#include "broker/node/quorum/identity.h"
 
 #define VOTE_FILE "quorum-state"
 #define SNAPSHOT_SUFFIX ".checkpoint"
@@ -427,7 +428,7 @@ static void snapshot_done(struct kb_job *job, int result)
             incoming_failed(q, position);
         }
         if (result != -KB_ENOSPC) /* nobody needs this file, but the disk is not trusted (9.3) */
-            node_lifecycle_disk_failed(q->node, result);
+            q->node->disk_failed(q->node, result);
         return;
     }
     kb_log_info("quorum", "event=snapshot index=%llu bytes=%zu installed=%d",

@@ -1,5 +1,5 @@
 /* The Raft log's writes in order, and entries on their way to peers. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 
 /* ---- the log's operations, in order
  * -------------------------------------------------------------- */

@@ -4,7 +4,8 @@
  * Like a voter set, a feature level binds peers from the moment its record is appended. A majority
  * holds every committed record, so a build that lacks the level cannot win an election, even after
  * a restart of all nodes, when none has replayed the record yet. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
+#include "broker/node/quorum/identity.h"
 
 enum { RECORD_ARENA_BYTES = 8 << 20 };
 

@@ -1,7 +1,8 @@
 /* The Raft log's reports, and the start: log, vote, snapshot, voter sets, then the core. */
 #include "broker/node/peer/discovery.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
+#include "broker/node/quorum/identity.h"
 
 /* ---- the log's reports
  * ----------------------------------------------------------------------------------------- */
@@ -62,10 +63,12 @@ static const struct log_handler log_handler = {
  * --------------------------------------------------------------------------------------------------------
  */
 
-void node_quorum_found(struct node *n, const struct log_dir_found *found)
+void node_quorum_found(struct node *n, const struct node_quorum_handler *handler,
+                       const struct log_dir_found *found)
 {
     struct node_quorum *q = kb_new(struct node_quorum);
     q->node = n;
+    q->handler = handler;
     n->quorum = q;
     TAILQ_INIT(&q->ops);
     TAILQ_INIT(&q->sends);
@@ -90,7 +93,7 @@ static void start_failed(struct node_quorum *q, int result, const char *what)
 {
     char *reason = kb_asprintf("cannot read the metadata log in %s: %s (%s)",
                                log_dir_log_path(q->dir_log), what, kb_err_text(result));
-    node_quorum_ready(q->node, result, reason);
+    q->handler->ready(q->node, result, reason);
     (void)kb_free(reason);
 }
 
@@ -99,7 +102,7 @@ static bool start_refused(struct node_quorum *q)
     if (q->refusal == NULL)
         return false;
     char *reason = kb_asprintf("cannot use %s: %s", log_dir_log_path(q->dir_log), q->refusal);
-    node_quorum_ready(q->node, -KB_EUNSUPPORTED, reason);
+    q->handler->ready(q->node, -KB_EUNSUPPORTED, reason);
     (void)kb_free(reason);
     return true;
 }
@@ -242,7 +245,7 @@ static void damage_found(struct node_quorum *q, int64_t offset)
                  (long long)offset);
     q->log_state = RAFT_LOG_DAMAGED;
     q->damaged_from = offset;
-    node_quorum_ready(q->node, 0, NULL);
+    q->handler->ready(q->node, 0, NULL);
 }
 
 static void on_scan_bytes(struct node_load *load, int result)
@@ -264,7 +267,7 @@ static void on_scan_bytes(struct node_load *load, int result)
     }
     q->scan.offset = q->scan.next_offset;
     if (end)
-        node_quorum_ready(q->node, 0, NULL);
+        q->handler->ready(q->node, 0, NULL);
     else
         scan_more(q);
 }
@@ -320,7 +323,7 @@ void quorum_loaded(struct node_quorum *q, int result, const char *what)
         q->damaged_from = (int64_t)q->snapshot.index + 1;
         q->damage_drops = true;
         quorum_op_add(q, QUORUM_RESET)->index = q->snapshot.index;
-        node_quorum_ready(q->node, 0, NULL);
+        q->handler->ready(q->node, 0, NULL);
         return;
     }
     if (q->snapshot.index + 1 > (uint64_t)start &&
@@ -339,7 +342,7 @@ void quorum_loaded(struct node_quorum *q, int result, const char *what)
         quorum_op_add(q, QUORUM_RESET)->index = q->snapshot.index;
         q->scan.offset = (int64_t)q->snapshot.index + 1;
         quorum_ops_run(q);
-        node_quorum_ready(q->node, 0, NULL);
+        q->handler->ready(q->node, 0, NULL);
         return;
     }
     scan_more(q);
@@ -397,7 +400,7 @@ void node_quorum_begin(struct node *n)
         return;
     q->begun = true;
     node_discovery_connect(n);
-    if (n->discovery != NULL) /* the listed nodes may be down, or not all of the voters */
+    if (node_discovery_enabled(n)) /* the listed nodes may be down, or not all of the voters */
         quorum_link_stored_voters(q);
     add_founding_voters(q);
     if (q->log_state == RAFT_LOG_DAMAGED && TAILQ_EMPTY(&q->ops)) {

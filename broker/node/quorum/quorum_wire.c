@@ -1,5 +1,5 @@
 /* Raft messages on the wire. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 
 #define PUT(field, value)                                                                          \
     do {                                                                                           \

@@ -2,7 +2,11 @@
  * order. */
 #include <stdio.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/partition/partition.h"
+#include "broker/node/request/client.h"
 
 enum {
     SEND_HIGH_BYTES = 1 << 20,

@@ -1,14 +1,15 @@
 #ifndef NODE_CLIENT_H
 #define NODE_CLIENT_H
 
-/* client.c: Kafka connections and their requests. Part of node_internal.h. */
+/* Kafka connections and their requests. */
 
-#include "broker/node/node.h"
+#include "broker/node/base/config.h"
 #include "coordinator/metadata/image.h"
 #include "proto/base/arena.h"
 #include "proto/base/queue.h"
 #include "proto/kafka/api.h"
 #include "proto/kafka/messages.h"
+#include "broker/node/peer/link.h"
 
 struct node_client;
 struct node_partition;
@@ -76,10 +77,6 @@ uint64_t node_request_connection(const struct node_request *rq);
 bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
 
 int node_clients_start(struct node *n, char **ret_reason);
-/* A link to this broker closed: its leaderships are in doubt (hold.c). */
-void node_clients_peer_dead(struct node *n, int32_t id);
-void node_clients_applied(struct node *n, const struct meta_delta *delta);
-void node_clients_tick(struct node *n, uint64_t now_ms);
 void node_clients_expire(struct node *n, uint64_t now_ms);
 void node_clients_stop(struct node *n);
 void node_clients_free(struct node *n);
@@ -96,5 +93,8 @@ struct node_listener {
     const struct node_listener_config *config;
     struct kb_listener *listener;
 };
+
+/* A ForwardRequest from a peer. This node must be the active controller. */
+void node_clients_take_forward(struct node *n, const struct node_message *msg);
 
 #endif

@@ -1,6 +1,7 @@
 /* Requests that do their work in slices. One slice runs per round of the loop, in turn, so
  * heartbeats and other clients wait for one slice at most (rule 7.7). */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
+#include "broker/node/request/client.h"
 
 struct node_yields {
     TAILQ_HEAD(, node_request) waiting;

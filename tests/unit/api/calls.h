@@ -1,8 +1,9 @@
 #ifndef TESTS_API_CALLS_H
 #define TESTS_API_CALLS_H
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 /* One request about one topic, sent without waiting, so that a test can look at the broker while
  * the request is in progress. */

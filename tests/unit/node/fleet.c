@@ -1,6 +1,7 @@
 #include "tests/unit/node/fleet.h"
 
 #include "broker/api/api.h"
+#include "broker/node/quorum/quorum.h"
 
 struct fleet_node fleet[FLEET_MAX + 1];
 static struct kb_buf warnings;

@@ -1,7 +1,7 @@
 #ifndef TESTS_NODE_FLEET_H
 #define TESTS_NODE_FLEET_H
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"
 #include "tests/unit/unit.h"

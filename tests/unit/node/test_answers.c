@@ -2,7 +2,7 @@
  * requests chosen. */
 #include <time.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
 
 struct answer {

@@ -1,5 +1,6 @@
 /* Which nodes form a cluster: configured cluster ids, and voters that are given by address. */
 #include "tests/unit/node/fleet.h"
+#include "broker/node/quorum/quorum.h"
 
 static void begin(uint64_t seed, const char *servers)
 {

@@ -1,8 +1,9 @@
 /* Bugs that other systems had with disks (tests/classic-bugs.md), as stories of whole brokers. */
 #include <string.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 enum { FILE_CALLS = 60, START_FILE_CALLS = 150 };
 

@@ -3,8 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 #define OFFSETS_DIR "/data/__consumer_offsets-0"
 

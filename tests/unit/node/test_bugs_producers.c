@@ -1,7 +1,8 @@
 /* Bugs that other systems had with idempotent producers (tests/classic-bugs.md), as stories of
  * whole brokers. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 #define ORDERS "/data/orders-0"
 

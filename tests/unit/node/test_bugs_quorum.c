@@ -1,6 +1,6 @@
 /* Bugs that other systems' quorums had (tests/classic-bugs.md), as stories of whole brokers.
  * tests/transcript/raft tells those of the Raft core alone. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "tests/unit/node/scenario.h"
 
 static struct raft_status status_of(struct scenario *s, uint32_t node)

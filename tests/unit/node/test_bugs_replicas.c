@@ -3,8 +3,9 @@
  * that need neither. */
 #include <string.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 enum { PRODUCER = 4711 };
 

@@ -1,7 +1,7 @@
 /* Which logs are cleaned, and when: there is one cleaner for all that are compacted, and retention
  * takes a few segments at a time. */
-#include "broker/node/node_internal.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/private.h"
 
 enum { TOPICS = 12, SEGMENTS = 100 };
 

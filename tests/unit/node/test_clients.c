@@ -1,8 +1,9 @@
 /* What clients hear of a broker whatever they ask: when it closes their connections, and whom it
  * calls a leader. */
-#include "broker/node/node_internal.h"
 #include "proto/kafka/codec.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/base/hold.h"
+#include "broker/node/request/client.h"
 
 struct peer {
     struct kb_conn *conn;

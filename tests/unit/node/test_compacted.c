@@ -2,9 +2,10 @@
  * were away find out what of theirs still holds. */
 #include <string.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/sim/sim_probe.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 #define DIRECTORY "/data/orders-0"
 

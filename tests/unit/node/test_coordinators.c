@@ -1,9 +1,11 @@
 /* Who may answer for a group (G1, G2): not a coordinator that is cut off or was replaced, and its
  * successor only when all that may have been acknowledged is committed and loaded. */
-#include "broker/node/node_internal.h"
 #include "replication/log/impl.h"
 #include "tests/sim/sim_probe.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/base/hold.h"
+#include "broker/node/partition/partition.h"
 
 static void read_coordinator(void *arg, const void *response)
 {

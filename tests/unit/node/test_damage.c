@@ -4,7 +4,7 @@
  * lost. And a cut of the metadata log is known until it is made good. */
 #include <string.h>
 
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
 

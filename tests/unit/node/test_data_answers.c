@@ -1,6 +1,7 @@
 /* Answers to those who write and read records, as Apache Kafka 4 gives them. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 /* ---- Produce: one batch per partition and request ---- */
 

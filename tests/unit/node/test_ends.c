@@ -1,6 +1,6 @@
 /* A node is freed as it stands, in whatever it was doing: under the address sanitizer nothing is
  * left behind and nothing is touched again. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/sim/sim_solo.h"
 #include "tests/unit/node/scenario.h"
 

@@ -1,8 +1,11 @@
 /* Feature levels in whole nodes: bootstrap, finalizing, old builds, and files of newer formats. */
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/crc32c.h"
 #include "tests/sim/sim_client.h"
 #include "tests/unit/node/fleet.h"
+#include "broker/node/quorum/identity.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/private.h"
 
 #define FEATURE "kvorum.version"
 #define VOTE_PATH SIM_SOLO_DIR "/__cluster_metadata-0/quorum-state"
@@ -235,8 +238,8 @@ static void expect_refused_start(const char *text)
 {
     run_as("1", 0);
     ck_assert_int_eq(fleet[1].solo.result, -KB_EUNSUPPORTED);
-    ck_assert_msg(strstr(fleet_node(1)->fail_reason, text) != NULL, "%s",
-                  fleet_node(1)->fail_reason);
+    ck_assert_msg(strstr(fleet_node(1)->process->fail_reason, text) != NULL, "%s",
+                  fleet_node(1)->process->fail_reason);
 }
 
 START_TEST(start__refuses_an_unknown_level_in_log_or_snapshot)

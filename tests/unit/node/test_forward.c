@@ -2,8 +2,9 @@
  * a bounded time, and is answered. One that was cut off refuses nothing by what it last knew. */
 #include <stdio.h>
 
-#include "broker/node/node_internal.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/quorum/quorum.h"
 
 static void links_of(struct scenario *s, uint32_t i, bool cut)
 {

@@ -3,7 +3,7 @@
  * returns. scenario_end requires that nothing acknowledged was lost. */
 #include <string.h>
 
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "tests/unit/node/scenario.h"
 
 enum { SEEDS = 5, VALUE_BYTES = 2000, NO_STALL_MS = 12000 };

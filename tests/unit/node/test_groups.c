@@ -1,11 +1,11 @@
 /* Group calls while commits do not end: a record of __consumer_offsets waits for a replica that is
  * frozen. Who waits hears COORDINATOR_NOT_AVAILABLE after offsets.commit.timeout.ms, nothing that
  * rests on the record is told before (rule 6.3), and the record is there once replicas are back. */
-#include "broker/node/node_internal.h"
 #include "coordinator/groups/shard.h"
 #include "tests/unit/node/scenario.h"
 #include "coordinator/common/partition.h"
 #include "broker/node/coord/group.h"
+#include "broker/node/base/hold.h"
 
 static void read_coordinator(void *arg, const void *response)
 {

@@ -1,7 +1,8 @@
 /* Batches of megabytes among small ones: followers get them, whatever else goes on. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 static void produce_bytes(struct scenario *s, size_t size)
 {

@@ -3,10 +3,13 @@
 #include <string.h>
 
 #include "broker/node/peer/frame.h"
-#include "broker/node/node_internal.h"
 #include "proto/base/log.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/peer/private.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/private.h"
 
 static struct node *controller(struct scenario *s)
 {
@@ -94,7 +97,7 @@ static void deliver(struct scenario *s, struct node_link *l, const Kvorum__PeerM
         .request_id = 1,
         .reply = {.peer_id = l->peer_id, .link_serial = l->serial, .request_id = 1},
     };
-    node_dispatch(controller(s), &msg);
+    node_peer_wiring.message(controller(s), &msg);
     scenario_run_for(s, 300);
 }
 
@@ -235,10 +238,10 @@ START_TEST(heartbeat__of_a_fenced_broker_proves_nothing)
     *disk = usual;
     scenario_run_for(&s, 1500);
     ck_assert(n->fenced);
-    ck_assert_uint_eq(node_lifecycle_heard_ms(n), 0);
+    ck_assert_uint_eq(n->heartbeat_ms, 0);
     scenario_until(&s, scenario_all_running, 20000, "the broker runs");
     scenario_run_for(&s, 1000);
-    ck_assert_uint_gt(node_lifecycle_heard_ms(n), 0);
+    ck_assert_uint_gt(n->heartbeat_ms, 0);
     scenario_end(&s);
 }
 END_TEST
@@ -376,7 +379,7 @@ static void deliver_on(struct node_link *l, Kvorum__PeerMessage *m)
 {
     struct node_message msg = {
         .link = l, .peer = node_peer_find(l->node, l->peer_id), .m = m, .request_id = 1 << 30};
-    node_dispatch(l->node, &msg);
+    node_peer_wiring.message(l->node, &msg);
 }
 
 /* What a follower says of a partition in which nothing happens: where it stands by an image that is
@@ -462,7 +465,7 @@ START_TEST(ping__on_a_data_link_is_answered)
     struct node_peer *peer = node_peer_find(follower, node_id(p->node));
     struct node_link *l = peer->dialled[NODE_DATA];
     uint64_t serial = l->serial;
-    peer->proof_asked = ++follower->proof_sequence;
+    peer->proof_asked = ++follower->network->proof_sequence;
     peer->proof_link = serial;
     node_link_ping(l, peer->proof_asked);
     scenario_run_for(&s, 200);

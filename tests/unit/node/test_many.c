@@ -2,8 +2,10 @@
  * a few does not cost what all would. */
 #include <time.h>
 
-#include "broker/node/node_internal.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/base/hold.h"
+#include "broker/node/private.h"
 
 enum { PARTITIONS = 2200, BROKERS = 2 };
 
@@ -84,9 +86,9 @@ END_TEST
 static bool all_open(struct scenario *s)
 {
     const struct node *n = sim_cluster_node(s->cluster, 0);
-    const struct node_partition *p = n->partitions;
+    const struct node_partition *p = node_partition_first(n);
     while (p != NULL && p->state == NODE_PARTITION_OPEN)
-        p = p->hh.next;
+        p = node_partition_next(p);
     return p == NULL && meta_image_topic(n->image, "many") != NULL;
 }
 
@@ -108,13 +110,13 @@ START_TEST(applied__topics_cost_no_look_at_all_partitions)
     topics[0].id = meta_image_topic(n->image, "orders")->id;
     topics[0].changes = META_TOPIC_CONFIG;
     for (int i = 0; i < BATCHES; i++)
-        node_applied(n, &delta);
+        node_quorum_wiring.applied(n, &delta);
     for (uint32_t i = 0; i < REMOVED; i++) {
         kb_put_be32(topics[i].id.bytes, i);
         topics[i].changes = META_TOPIC_REMOVED;
     }
     delta.topics_count = REMOVED;
-    node_applied(n, &delta);
+    node_quorum_wiring.applied(n, &delta);
     ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), 1000);
     scenario_end(&s);
     (void)kb_free(topics);
@@ -126,7 +128,7 @@ static size_t count_open(struct scenario *s, const char *topic)
     const struct node *n = sim_cluster_node(s->cluster, 0);
     const struct node_partition *p = NULL;
     size_t count = 0;
-    for (p = n->partitions; p != NULL; p = p->hh.next)
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p))
         count += p->state == NODE_PARTITION_OPEN && strcmp(p->topic, topic) == 0;
     return count;
 }
@@ -165,17 +167,18 @@ START_TEST(new_partitions__wait_for_few_others)
     const struct node *n = sim_cluster_node(s.cluster, 0);
     create_many(&s, alone, 1);
     scenario_until(&s, some_open, 60000, "the first are made");
-    ck_assert_uint_gt(n->partitions_creating, 0);
+    ck_assert_uint_gt(n->replicas->partitions_creating, 0);
     scenario_until(&s, all_open, 60000, "all are made");
     delete_many(&s);
     ck_assert_int_eq(scenario_create(&s, "late"), KW_NONE);
     scenario_run_for(&s, 5000);
     ck_assert_uint_eq(count_open(&s, "late"), 1);
-    ck_assert_uint_gt(n->partitions_leaving, 0);
+    ck_assert_uint_gt(n->replicas->partitions_leaving, 0);
     /* Nobody waits for their paths: the others are not looked at each time that one is gone. */
-    for (size_t left = n->partitions_leaving; n->partitions_leaving + 20 > left;) {
+    for (size_t left = n->replicas->partitions_leaving;
+         n->replicas->partitions_leaving + 20 > left;) {
         scenario_run_for(&s, 1);
-        ck_assert(!n->refresh_soon);
+        ck_assert(!n->replicas->refresh_soon);
     }
     scenario_end(&s);
 }
@@ -263,7 +266,7 @@ static size_t count_followed(struct scenario *s, const int32_t brokers[BROKERS])
     const struct node_link *l = node_peer_find(leader, brokers[1])->accepted[NODE_DATA];
     const struct node_partition *p = NULL;
     size_t count = 0;
-    for (p = leader->partitions; p != NULL && l != NULL; p = p->hh.next)
+    for (p = leader->replicas->partitions; p != NULL && l != NULL; p = node_partition_next(p))
         count += node_replicate_heard_ms(p, brokers[1], l->number) != 0;
     return count;
 }
@@ -313,7 +316,7 @@ START_TEST(holds__those_that_are_due_cost_no_look_at_the_others)
         node_hold_add(n, &holds[i].hold);
     }
     clock_t start = clock();
-    node_clients_tick(n, node_now(n));
+    node_holds_tick(n, node_now(n));
     ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), 500);
     for (size_t i = 0; i < HOLDS; i++) {
         ck_assert_uint_eq(holds[i].count, i % 2 == 0);

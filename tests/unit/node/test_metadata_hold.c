@@ -2,7 +2,6 @@
  * the client a tenth of one. A leader is killed, and the client, which heard of it first, asks
  * another broker at once, before that broker can know: the answer must not name the dead leader. */
 #include "broker/api/api.h"
-#include "broker/node/node_internal.h"
 #include "proto/base/log.h"
 #include "proto/kafka/messages.h"
 #include "tests/sim/sim_client.h"
@@ -11,6 +10,8 @@
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_probe.h"
 #include "tests/unit/unit.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/request/client.h"
 
 enum { NODES = 3, NODES_MAX = 5, PARTITIONS = 3, ASKED = 2, OTHER = 1 };
 

@@ -1,7 +1,7 @@
 /* The Raft driver where two of its steps meet that seldom do, as stories of whole brokers. */
 #include <string.h>
 
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "proto/base/log.h"
 #include "tests/unit/node/scenario.h"
 

@@ -1,7 +1,7 @@
 /* Replicas whose disks stand still, are damaged, or had not been synced: what the controller's
  * records make of them, across all three brokers. */
-#include "broker/node/node_internal.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/private.h"
 
 #define LOG_FILE "/data/orders-0/00000000000000000000.log"
 

@@ -1,7 +1,8 @@
 /* Fault row 41 without a reader: a bit turns in a closed segment, and the broker finds it by itself
  * while the others have what it took. Where nobody else has it, the replica keeps what it has. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 enum { BIT = 3, POSITION = 70 };
 

@@ -1,6 +1,7 @@
 /* Sequences of idempotent producers whose batches are refused for a reason that passes. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 enum { PRODUCER = 4711 };
 

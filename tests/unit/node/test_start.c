@@ -1,8 +1,7 @@
 /* A node starts on what a crash may have left in its directory. */
 #include <string.h>
 
-#include "broker/node/node_internal.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"
 #include "tests/unit/unit.h"

@@ -1,9 +1,10 @@
 /* Controlled stops of whole brokers: one after the other, and all at once, when the last ones have
  * nobody left to move their leaders to. */
 #include "broker/api/api.h"
-#include "broker/node/node_internal.h"
 #include "proto/base/log.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/quorum/quorum.h"
 
 enum { NODES = 3, STOP_TIMEOUT_MS = 30000 };
 
@@ -109,7 +110,7 @@ static void ignore_answer(void *arg, const void *response)
 static bool is_creating(void *arg)
 {
     const struct node *n = arg;
-    return n->partitions_creating > 0;
+    return n->replicas->partitions_creating > 0;
 }
 
 static bool is_down(struct scenario *s)

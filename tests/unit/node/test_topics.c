@@ -1,7 +1,8 @@
 /* Topics that go while something is under way on them: whoever waits is told, and what was half
  * made goes too. */
-#include "broker/node/node_internal.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/quorum/quorum.h"
 
 enum { NO_ANSWER = -1, LOST = -2 };
 
@@ -214,7 +215,7 @@ static size_t count_partitions(struct scenario *s)
 {
     size_t count = 0;
     for (uint32_t i = 0; i < 3; i++)
-        count += HASH_COUNT(sim_cluster_node(s->cluster, i)->partitions);
+        count += HASH_COUNT(sim_cluster_node(s->cluster, i)->replicas->partitions);
     return count;
 }
 

@@ -1,9 +1,10 @@
 /* Fault row 34 with whole brokers: a leader cannot read a place of its active segment, which no
  * scrub looks at. An error that passes is the reader's alone; one that stays costs the lead, and
  * the replica its bytes while two others have them. */
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 enum { RECORDS = 4, HEAL_MS = 30000 };
 

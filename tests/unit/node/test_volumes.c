@@ -2,11 +2,12 @@
  * then are again. Whatever a directory has forgotten or never knew, it overrules nobody who knows.
  */
 #include "broker/api/api.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/private.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"
 #include "tests/unit/unit.h"
+#include "broker/node/partition/private.h"
 
 enum { NODES = 3, LIMIT_MS = 20000 };
 
@@ -184,7 +185,7 @@ static void mount_late(uint64_t seed, uint64_t snapshot_bytes)
     start_all();
     expect_orders();
     for (uint32_t i = 0; i < NODES; i++)
-        ck_assert_uint_eq(HASH_COUNT(nodes[i].node->partitions), NODES);
+        ck_assert_uint_eq(HASH_COUNT(nodes[i].node->replicas->partitions), NODES);
     release();
 }
 

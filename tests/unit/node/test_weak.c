@@ -5,7 +5,7 @@
  * power cut. KVORUM_WEAK_SEEDS=A..B walks other seeds. */
 #include <stdlib.h>
 
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "tests/sim/sim_consumer.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/unit/node/scenario.h"

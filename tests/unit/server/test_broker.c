@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 
 #include "broker/api/api.h"
-#include "broker/node/node_internal.h"
+#include "broker/node/base/state.h"
 #include "broker/server/server.h"
 #include "proto/kafka/batch.h"
 #include "tests/unit/server/service.h"

@@ -1,0 +1,65 @@
+/* The node's state and clocks. */
+#include "broker/node/base/state.h"
+
+enum { STANDSTILL_MS = 250 }; /* rule 7.3 */
+
+void node_set_state(struct node *n, enum node_state state)
+{
+    KB_ASSERT(state != NODE_STARTING);
+    KB_ASSERT(state != NODE_RUNNING || (n->broker_epoch != 0 && !n->fenced));
+    if (n->state == state)
+        return;
+    kb_log_info("node", "event=state node=%d from=%s to=%s", n->config.node_id,
+                node_state_name(n->state), node_state_name(state));
+    n->state = state;
+}
+
+void node_panic_disk(struct node *n, const char *what, int err)
+{
+    kb_log_error("node", "event=disk_failed node=%d what=\"%s\" error=%s", n->config.node_id, what,
+                 kb_err_name(err));
+    n->state = NODE_FAILED;
+    kb_env_exit(n->env, 1, what);
+}
+
+int64_t node_wall_ms(struct node *n)
+{
+    return coord_clock_read(&n->clock, node_now(n), kb_env_wall_ms(n->env));
+}
+
+int64_t node_due_ms(struct node *n)
+{
+    int64_t steady_ms = node_wall_ms(n);
+    int64_t wall_ms = kb_env_wall_ms(n->env);
+    return wall_ms < steady_ms ? wall_ms : steady_ms;
+}
+
+int64_t node_latest_ms(struct node *n)
+{
+    int64_t steady_ms = node_wall_ms(n);
+    int64_t wall_ms = kb_env_wall_ms(n->env);
+    return wall_ms > steady_ms ? wall_ms : steady_ms;
+}
+
+bool node_stood_still(struct node *n, uint64_t within_ms)
+{
+    uint64_t now_ms = node_now(n);
+    return now_ms - n->tick_ms > STANDSTILL_MS ||
+           (n->still_ms != 0 && now_ms - n->still_ms < within_ms);
+}
+
+uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
+{
+    KB_ASSERT(now_ms >= n->tick_ms);
+    uint64_t passed_ms = now_ms - n->tick_ms;
+    uint64_t gap_ms = passed_ms > STANDSTILL_MS ? passed_ms - NODE_TICK_MS : 0;
+    if (gap_ms > n->config.times.broker_session)
+        gap_ms = n->config.times.broker_session;
+    if (passed_ms > STANDSTILL_MS)
+        n->still_ms = now_ms;
+    if (passed_ms > STANDSTILL_MS)
+        kb_log_warn("node", "event=standstill node=%d ms=%llu", n->config.node_id,
+                    (unsigned long long)passed_ms);
+    n->tick_ms = now_ms;
+    return gap_ms;
+}

@@ -1,0 +1,156 @@
+#ifndef NODE_BASE_STATE_H
+#define NODE_BASE_STATE_H
+
+/* The values that all layers of a node share. Every layer may read them; each has one writer. See
+ * broker/node/README.md for the layers. */
+
+#include "broker/node/base/config.h"
+#include "broker/node/base/limits.h"
+#include "coordinator/common/clock.h"
+#include "coordinator/metadata/controller.h"
+#include "coordinator/metadata/image.h"
+#include "coordinator/metadata/query.h"
+#include "coordinator/metadata/topic_config.h"
+#include "coordinator/raft/raft.h"
+#include "proto/base/arena.h"
+#include "proto/base/assert.h"
+#include "proto/base/err.h"
+#include "proto/base/log.h"
+#include "proto/base/map.h"
+#include "proto/base/prng.h"
+#include "proto/base/queue.h"
+#include "proto/base/uuid.h"
+#include "proto/cluster/peer.pb-c.h"
+#include "proto/cluster/unpack.h"
+#include "proto/kafka/api.h"
+#include "proto/kafka/batch.h"
+#include "proto/kafka/error.h"
+#include "proto/kafka/messages.h"
+#include "replication/log/dir/dir.h"
+#include "replication/log/format/epochs.h"
+#include "replication/log/log.h"
+#include "replication/log/format/producers.h"
+#include "replication/replica/replica.h"
+
+#define NODE_OFFSETS_TOPIC "__consumer_offsets"
+enum {
+    NODE_TICK_MS = 50,
+    NODE_PEER_HEADER_BYTES_MAX = 4 << 20, /* protobuf part of a peer frame */
+    NODE_PEER_FRAME_BYTES_MAX = 64 << 20, /* with payload; answers to fetches may be larger */
+    NODE_PEER_RPCS_MAX = 4096,            /* unanswered requests per link */
+    NODE_COMMAND_BYTES_MAX = 8 << 20,     /* a client's request for the controller: control links
+                                             carry it */
+    NODE_BROKERS_MAX = 256,
+    NODE_DISK_RETRY_MS = 1000, /* after a full disk */
+    NODE_VOTERS_MAX = RAFT_VOTERS_MAX,
+    NODE_FETCH_PARTITION_BYTES = 1 << 20, /* follower fetch: per partition */
+    NODE_FETCH_BYTES = 8 << 20,           /* follower fetch: per answer */
+    NODE_FETCH_WAIT_MS = 500,
+    NODE_RAFT_APPEND_BYTES = 1 << 20,
+    NODE_SNAPSHOT_CHUNK_BYTES = 256 << 10,
+};
+
+/* Counters for status and metrics. */
+struct node_counters {
+    uint64_t requests;
+    uint64_t requests_rejected;
+    uint64_t produce_bytes;
+    uint64_t produce_records;
+    uint64_t fetch_bytes;
+    uint64_t isr_shrinks;
+    uint64_t isr_expands;
+    uint64_t elections_seen;
+};
+
+struct node {
+    /* Set by node.c while the node starts. */
+    struct kb_env *env;
+    struct node_config config;
+    const struct node_listener_config *controller_listener;
+    struct meta_config_entry *static_configs; /* borrows from config */
+    size_t static_configs_count;
+    uint64_t incarnation;
+    uint64_t started_ms;
+    struct log_dir *dir; /* identity, lock, checkpoints */
+    struct kb_uuid directory_id;
+    int64_t previous_broker_epoch; /* what the directory said at the start; -1 = none */
+    bool clean_start;
+    uint64_t creations_index;
+    struct log_cache *cache; /* tail cache of all logs */
+    struct kb_pool *read_pool;
+    /* Call when a write or sync has failed. The broker hands over and exits later (rule 9.3). */
+    void (*disk_failed)(struct node *n, int error);
+    bool freeing; /* node_free runs: nothing is sent any more */
+
+    /* Written by base/. */
+    enum node_state state;
+    struct coord_clock clock; /* read by node_wall_ms */
+    uint64_t tick_ms;         /* last tick, to see standstills (rule 7.3) */
+    uint64_t still_ms;        /* when the last one was seen; 0 none */
+    struct node_limit_hits limits[NODE_LIMIT_COUNT_];
+
+    /* Written by quorum/. */
+    struct meta_image *image; /* committed */
+    char *cluster_id;         /* NULL = blank */
+    bool blank;
+
+    /* Written by lifecycle/. */
+    uint64_t broker_epoch; /* of this incarnation, as replayed; 0 = not registered */
+    bool fenced;
+    bool caught_up; /* has once replayed its own registration and was unfenced: no longer older than
+                       what its clients know */
+    bool disk_full; /* some log found no space */
+    bool disk_stalled; /* full, or a sync hangs (9.4): as leaders were told */
+    /* When the last heartbeat was sent that the controller acknowledged as unfenced (rule 3.7). */
+    uint64_t heartbeat_ms;
+
+    /* Accounting, by any layer. */
+    struct kb_budget client_budget;  /* client frames */
+    struct kb_budget data_budget;    /* data-link frames */
+    struct kb_budget read_budget;    /* what clients' reads brought into memory */
+    struct kb_budget answer_budget;  /* requests in work, answers until they are sent */
+    struct kb_budget rewrite_budget; /* counts batches that validation jobs have rewritten */
+    struct node_counters counters;
+    struct kb_log_rate link_rate; /* of warnings about bad peer messages */
+
+    /* Private state, from the lowest layer up. Only its owner sees the definition. */
+    struct node_hold_table *holds;
+    struct node_storage *storage;
+    struct node_network *network;
+    struct node_identity *identity;
+    struct node_quorum *quorum;
+    struct node_control *control; /* non-NULL while active controller */
+    struct node_replicas *replicas;
+    struct node_lifecycle *lifecycle;
+    struct node_client_table *clients;
+    struct node_yields *yields;
+    struct coord_runtime *coord;
+    struct node_watch *watch;
+    struct node_process *process;
+    struct api_state *api;
+    void (*api_free)(struct node *n);
+};
+
+/* Call every NODE_TICK_MS. Returns for how many ms the loop was paused, or 0 (rule 7.3). */
+uint64_t node_clock_tick(struct node *n, uint64_t now_ms);
+void node_set_state(struct node *n, enum node_state state);
+/* Cannot go on: log, then leave the process (rule 9.3). */
+void node_panic_disk(struct node *n, const char *what, int err);
+/* The loop stands still, or did at most within_ms ago: what is read now may have been sent before
+ * that (rule 7.3). */
+bool node_stood_still(struct node *n, uint64_t within_ms);
+static inline uint64_t node_now(struct node *n)
+{
+    return kb_env_now_ms(n->env);
+}
+/* The wall clock without its jumps, whatever it says once the node has started: by it records and
+ * offsets grow old (fault row 48). */
+int64_t node_wall_ms(struct node *n);
+/* What is deleted for its age must be old by this: the same, or what the wall clock says now if
+ * that is earlier. One that was ahead when the node started is set right later. */
+int64_t node_due_ms(struct node *n);
+/* What is written down to count an age from: the later of both. A clock that was behind when the
+ * node started is set right later, and to whoever reads it then it must not look old. */
+int64_t node_latest_ms(struct node *n);
+
+#endif

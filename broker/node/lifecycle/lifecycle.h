@@ -1,0 +1,30 @@
+#ifndef NODE_LIFECYCLE_H
+#define NODE_LIFECYCLE_H
+
+/* This broker as the controller's client: registration, heartbeats and controlled shutdown. */
+
+#include "broker/node/peer/link.h"
+#include "broker/node/base/state.h"
+
+void node_lifecycle_start(struct node *n);
+void node_lifecycle_free(struct node *n);
+void node_lifecycle_recovered(struct node *n); /* all logs are open: registration may go out */
+void node_lifecycle_applied(struct node *n);
+void node_lifecycle_committed(struct node *n); /* a batch was applied */
+void node_lifecycle_leader(struct node *n);    /* Raft leader or its office changed */
+void node_lifecycle_link(
+    struct node *n, struct node_peer *peer); /* a control link opened or closed, leader changed */
+void node_lifecycle_tick(struct node *n, uint64_t now_ms);
+void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struct node *));
+/* Unlike disk_full, which heartbeats update, this is also right before the registration. */
+bool node_lifecycle_disk_is_full(const struct node *n);
+void node_lifecycle_disk_failed(struct node *n, int error);
+/* A block of producer ids; fn(first, count) or count 0 on failure. */
+typedef void node_producer_ids_fn(void *arg, int64_t first, int32_t count);
+void node_lifecycle_producer_ids(struct node *n, node_producer_ids_fn *fn, void *arg);
+
+/* Warn of voters and topic defaults that are others than this node's configuration says: the
+ * cluster keeps those of its founding (3.2, 11.2). */
+void node_tell_differences(const struct node *n);
+
+#endif

@@ -1,0 +1,163 @@
+/* Translates the committed image into what a partition's log and replica need. */
+#include "proto/base/crc32c.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/base/image.h"
+
+static void to_log_config(const struct node *n, const struct meta_log_config *c,
+                          struct log_config *ret)
+{
+    log_config_init(ret);
+    ret->segment_bytes = (uint32_t)c->segment_bytes;
+    ret->segment_ms = c->segment_ms;
+    if (c->cleanup_compact && c->max_compaction_lag_ms < c->segment_ms)
+        ret->segment_ms = c->max_compaction_lag_ms; /* only closed segments are compacted */
+    ret->segment_jitter_ms = 0;
+    ret->index_interval_bytes = (uint32_t)c->index_interval_bytes;
+    ret->segment_index_bytes = (uint32_t)c->segment_index_bytes;
+    ret->preallocate = c->preallocate;
+    ret->retention_ms = c->retention_ms;
+    ret->retention_bytes = c->retention_bytes;
+    ret->cleanup_delete = c->cleanup_delete;
+    ret->cleanup_compact = c->cleanup_compact;
+    ret->flush_messages = c->flush_messages;
+    ret->flush_ms = c->flush_ms;
+    ret->file_delete_delay_ms = c->file_delete_delay_ms;
+    ret->producer_expiration_ms = (int64_t)n->config.producer_id_expiration_ms;
+}
+
+void node_default_log_config(struct node *n, struct log_config *ret)
+{
+    struct meta_log_config c;
+    struct meta_static_configs statics = node_static_configs(n);
+    struct meta_image *empty = meta_image_new();
+    meta_log_config(empty, NULL, &statics, &c);
+    (void)meta_image_free(empty);
+    to_log_config(n, &c, ret);
+}
+
+/* Each append asks for it, and it changes seldom. */
+static const struct meta_log_config *config_of(struct node_partition *p)
+{
+    if (p->config_seen != p->node->replicas->configs_changed) {
+        node_topic_log_config(p->node, &p->topic_id, &p->config);
+        p->config_seen = p->node->replicas->configs_changed;
+    }
+    return &p->config;
+}
+
+void node_partition_log_config(struct node_partition *p, struct log_config *ret)
+{
+    const struct meta_log_config *c = config_of(p);
+    int64_t jitter_ms = c->segment_jitter_ms;
+    to_log_config(p->node, c, ret);
+    if (jitter_ms > ret->segment_ms)
+        jitter_ms = ret->segment_ms;
+    if (jitter_ms > 0) /* each log has its own, always the same */
+        ret->segment_jitter_ms = kb_crc32c(0, &p->key, sizeof(p->key)) % jitter_ms;
+}
+
+void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules *ret)
+{
+    const struct meta_log_config *c = config_of(p);
+    kw_batch_rules_init(ret);
+    ret->batch_bytes_max = (size_t)c->max_message_bytes;
+    if (ret->batch_bytes_max > p->node->config.request_bytes_max) /* followers take no more */
+        ret->batch_bytes_max = p->node->config.request_bytes_max;
+    ret->record_bytes_max = c->max_decompressed_message_bytes;
+    /* The first release cannot compact a batch that decompresses to more, and coordinators load
+     * their topics on the state loop. */
+    if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V2) || meta_topic_name_internal(p->topic))
+        ret->output_bytes_max = p->node->config.request_bytes_max;
+    ret->now_ms = kb_env_wall_ms(p->node->env);
+    ret->before_ms_max = c->timestamp_before_max_ms;
+    ret->after_ms_max = c->timestamp_after_max_ms;
+    ret->append_time = c->timestamp_type == META_LOG_APPEND_TIME;
+    ret->key_required = c->cleanup_compact;
+    ret->zstd_allowed = true;
+}
+
+/* What a follower's own data link says (9.4); the controller has its heartbeats. */
+static bool disk_stalled(struct node *n, int32_t id)
+{
+    struct node_peer *peer = node_peer_find(n, id);
+    return peer != NULL && peer->accepted[NODE_DATA] != NULL &&
+           peer->accepted[NODE_DATA]->disk_stalled;
+}
+
+bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_t index,
+                          struct rep_image *ret, struct rep_image_replica *replicas)
+{
+    const struct meta_partition *p = meta_image_partition(n->image, topic_id, index);
+    if (p == NULL || p->replicas_count > REP_REPLICAS_MAX)
+        return false;
+    for (size_t i = 0; i < p->replicas_count; i++) {
+        const struct meta_broker *b = meta_image_broker(n->image, p->replicas[i]);
+        replicas[i] = (struct rep_image_replica){
+            .node_id = p->replicas[i],
+            .broker_epoch = b != NULL ? (int64_t)b->epoch : -1,
+            .in_isr = meta_partition_in_isr(p, p->replicas[i]),
+            .in_elr = meta_partition_in_elr(p, p->replicas[i]),
+            .fenced = b == NULL || b->fenced,
+            .stopping = b != NULL && b->stopping,
+            .stalled = (b != NULL && b->stalled) || disk_stalled(n, p->replicas[i]),
+        };
+    }
+    *ret = (struct rep_image){
+        .leader = p->leader,
+        .leader_broker_epoch = p->leader >= 0 ? (int64_t)p->leader_broker_epoch : -1,
+        .leader_epoch = p->leader_epoch,
+        .partition_epoch = p->partition_epoch,
+        .last_unclean_epoch = p->last_unclean_epoch,
+        .min_isr = meta_min_isr(n->image, p),
+        .strong = meta_topic_strong(n->image, p->topic),
+        .unsynced = p->unsynced,
+        .replicas = replicas,
+        .n_replicas = p->replicas_count,
+    };
+    return true;
+}
+
+bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
+{
+    if (m->leader < 0 || !node_image_may_be_outdated(n))
+        return false;
+    if (n->broker_epoch == 0)
+        return true; /* the image is of a former life, of any age */
+    struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
+    if (p == NULL || p->state != NODE_PARTITION_OPEN)
+        return !node_is_level_with_peers(n); /* no replica here knows better */
+    if (m->leader == n->config.node_id)
+        return rep_is_cut_off(p->rep, node_now(n));
+    return !node_fetcher_is_answered(p, m->leader);
+}
+
+static void refresh_changed(struct node *n, const struct meta_delta *delta)
+{
+    for (size_t i = 0; i < delta->partitions_count; i++) {
+        const struct meta_delta_partition *d = &delta->partitions[i];
+        struct node_partition *p = node_partition_find(n, &d->topic_id, d->index);
+        if (p != NULL)
+            node_partition_refresh(p);
+        if (d->created)
+            node_partitions_adopt(n, &d->topic_id, d->index);
+    }
+}
+
+void node_partitions_invalidate(struct node *n, const struct meta_delta *delta)
+{
+    if (delta->all || delta->default_configs ||
+        (delta->brokers_count > 0 && delta->topics_count > 0))
+        n->replicas->configs_changed++;
+}
+
+void node_partitions_applied(struct node *n, const struct meta_delta *delta)
+{
+    if (delta->all || delta->default_configs || delta->brokers_count > 0) {
+        node_partitions_refresh_all(n);
+    } else {
+        node_partitions_refresh_topics(n, delta);
+        refresh_changed(n, delta);
+    }
+}

@@ -1,0 +1,128 @@
+#ifndef NODE_PARTITION_PRIVATE_H
+#define NODE_PARTITION_PRIVATE_H
+
+/* State and functions that only the partition layer uses. */
+
+#include "broker/node/partition/partition.h"
+#include "broker/node/base/state.h"
+
+struct node_replicas {
+    const struct node_partition_handler *handler;
+    struct node_partition *partitions; /* uthash by key */
+    size_t partitions_opening;
+    bool recovered;
+    size_t partitions_creating;
+    TAILQ_HEAD(node_line, node_partition) creating_line; /* logs to be made, … */
+    struct node_line leaving_line;                       /* … and to go: a few at a time */
+    size_t line_running;
+    bool refresh_soon; /* a path was freed that one waits for: node_partitions_refresh_all at the
+                          next tick */
+    uint64_t
+        path_taken; /* a former topic's log is where one assigned at this index is to be; 0: none */
+    struct kb_log_rate create_rate;
+    struct kb_log_rate sequence_rate;
+    bool creations_writing;
+    uint64_t creations_retry_ms; /* more logs, or a full disk: again then; 0 = no */
+    uint64_t creations_upto;     /* what is being written … */
+    uint64_t
+        creations_recorded; /* … and what was: the logs assigned up to this Raft index are made */
+    uint64_t creations_ms;  /* not before, while more logs are being made */
+    size_t partitions_leaving;
+    size_t partitions_closing;
+    void (*partitions_closed)(struct node *);
+    bool close_failed;
+    size_t epoch_saves;       /* logs that write their epoch file now */
+    uint64_t configs_changed; /* how often the settings of all topics may have */
+    struct node_proposals *proposals;
+    struct node_validator *validator;
+    struct node_retention *retention;
+    struct node_scrub *scrub;
+};
+
+extern const struct log_handler node_partition_log_handler;
+enum { NODE_SENT_AGAIN_MS = 2000 };    /* in which a producer sends again, if it is told to */
+enum { NODE_EPOCHS_TOLD_MAX = 10000 }; /* in one answer to a follower */
+
+/* Add a new partition, whose topic id and index are set, to the table. */
+void node_partition_insert(struct node_partition *p);
+/* Some topics were removed, or have other settings. */
+void node_partitions_refresh_topics(struct node *n, const struct meta_delta *delta);
+void node_partition_refresh(struct node_partition *p);
+/* New in the image. */
+void node_partitions_adopt(struct node *n, const struct kb_uuid *topic_id, int32_t index);
+void node_partition_create_again(struct node_partition *p, int64_t first_offset);
+/* Its log is damaged and closed: rename it, then make another one that begins at cut_to. */
+void node_partition_set_aside(struct node_partition *p);
+/* Its log found no space to be recovered or set aside. */
+void node_partition_try_again(struct node_partition *p);
+void node_partition_start_moved(struct node_partition *p);
+void node_partition_start_forget(struct node_partition *p); /* its log was reset */
+void node_pending_fx_free(struct node_partition *p);
+void node_creations_record(struct node *n);
+/* Run replica effects (role changes, HW moves, proposals, truncations, wake-ups). */
+void node_partition_run(struct node_partition *p, const struct rep_effects *fx);
+/* What the log holds from this offset on, in this generation, is not what was written (10.4). p may
+ * be NULL: it left meanwhile. */
+void node_partition_damaged(struct node_partition *p, uint32_t generation, int64_t from);
+/* produce.c */
+void node_produce_check(struct node_partition *p);
+void node_produce_expire(struct node_partition *p, uint64_t now_ms);
+void node_produce_retry(struct node_partition *p);
+/* retention.c: retention, compaction, expiry */
+void node_retention_tick(struct node *n, uint64_t now_ms);
+/* p has a new log: a compaction under way is of the former one. */
+void node_retention_forget(struct node_partition *p);
+/* scrub.c: closed segments are read now and then, to find what has gone bad */
+void node_scrub_tick(struct node *n, uint64_t now_ms);
+void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
+                      enum kw_error error);
+/* When this very batch was refused here, if that was not long ago; else 0. */
+uint64_t node_refused_since(struct node_partition *p, const struct node_sequence *sequence);
+/* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */
+enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
+/* This batch is in the log: what was refused up to it has come again. */
+void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence);
+void node_refused_expire(struct node_partition *p, uint64_t now_ms);
+void node_refused_free(struct node_partition *p);
+void node_deletes_check(struct node_partition *p);    /* done, or too late */
+void node_deletes_fail_all(struct node_partition *p); /* the epoch ended (1.5) */
+void node_partition_wake(struct node_partition *p);   /* calls all waits */
+/* Put them into the item, in memory of the arena. False: no room there. */
+bool node_epochs_tell(const struct log_epochs *epochs, struct kb_arena *arena,
+                      Kvorum__FetchResponse__Item *item);
+/* What the item tells of epochs before `end`, if its records (whole batches) do not tell it as
+ * well; otherwise nothing. ret is overwritten. */
+void node_epochs_hidden(const Kvorum__FetchResponse__Item *item, struct kb_view records,
+                        int64_t end, struct log_epochs *ret);
+/* When the node polled last, if its newest word on this partition is that it follows us in the
+ * present epoch; 0: it is not. */
+uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_id);
+/* When it last said so: each poll repeats what its link remembers. 0: not on this link (a number),
+ * not in the present epoch, or in another life than the image's (3.7). */
+uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link);
+void node_replicate_forget(struct node_partition *p); /* role changed, or it leaves */
+void node_replicate_wake(
+    struct node_partition *p); /* data written or HW moved: answer parked polls */
+void node_fetcher_assign(struct node_partition *p); /* follow where the replica says */
+/* The replica follows this broker, which has answered lately, and not that it leads no more. */
+bool node_fetcher_is_answered(const struct node_partition *p, int32_t leader);
+void node_fetcher_kick(struct node_partition *p);
+void node_fetcher_space(struct node_partition *p); /* the log takes appends again */
+void node_fetcher_forget(struct node_partition *p);
+void node_fetcher_durable(struct node_partition *p); /* the log's durable end or generation moved */
+void node_proposals_free(struct node *n);
+/* Its replica's proposal (rep_proposal) goes out with this round's others. */
+void node_propose(struct node_partition *p);
+void node_report(struct node_partition *p, enum rep_report report);
+/* Its log finds no space: another leader is wanted, not more often than it may be asked for. */
+void node_report_disk_full(struct node_partition *p);
+/* The same wish for another reason. The replica stays in the ISR. */
+void node_hand_over(struct node_partition *p);
+void node_default_log_config(struct node *n, struct log_config *ret);
+void node_partition_log_config(struct node_partition *p, struct log_config *ret);
+void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules *ret);
+/* Fill ret and replicas[REP_REPLICAS_MAX] from the image; false when it has no such partition. */
+bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_t index,
+                          struct rep_image *ret, struct rep_image_replica *replicas);
+
+#endif

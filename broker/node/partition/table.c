@@ -1,0 +1,71 @@
+/* The table of local partitions. */
+#include "broker/node/partition/private.h"
+
+void node_partitions_init(struct node *n, const struct node_partition_handler *handler)
+{
+    n->replicas = kb_new(struct node_replicas);
+    n->replicas->handler = handler;
+    n->replicas->configs_changed = 1;
+    TAILQ_INIT(&n->replicas->creating_line);
+    TAILQ_INIT(&n->replicas->leaving_line);
+}
+
+static struct node_partition_key key_of(const struct kb_uuid *topic_id, int32_t index)
+{
+    struct node_partition_key key;
+    memset(&key, 0, sizeof(key));
+    memcpy(key.topic_id, topic_id->bytes, sizeof(key.topic_id));
+    key.index = index;
+    return key;
+}
+
+struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
+                                           int32_t index)
+{
+    struct node_partition_key key = key_of(topic_id, index);
+    struct node_partition *p = NULL;
+    HASH_FIND(hh, n->replicas->partitions, &key, sizeof(key), p);
+    return p;
+}
+
+struct node_partition *node_partition_find_named(struct node *n, struct kw_str topic, int32_t index)
+{
+    struct node_partition *p = NULL;
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
+        if (p->index == index && !p->leaving && kw_str_is(topic, p->topic))
+            return p;
+    }
+    return NULL;
+}
+
+void node_partition_insert(struct node_partition *p)
+{
+    KB_ASSERT(p->hh.tbl == NULL);
+    p->key = key_of(&p->topic_id, p->index);
+    HASH_ADD(hh, p->node->replicas->partitions, key, sizeof(p->key), p);
+}
+
+struct node_partition *node_partition_first(const struct node *n)
+{
+    return n->replicas->partitions;
+}
+
+size_t node_partitions_count(const struct node *n)
+{
+    return HASH_COUNT(n->replicas->partitions);
+}
+
+bool node_partitions_recovered(const struct node *n)
+{
+    return n->replicas->recovered;
+}
+
+bool node_partitions_closing(const struct node *n)
+{
+    return n->replicas->partitions_closed != NULL;
+}
+
+bool node_partitions_close_failed(const struct node *n)
+{
+    return n->replicas->close_failed;
+}

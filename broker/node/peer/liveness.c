@@ -1,0 +1,124 @@
+/* Evidence that another broker is alive or gone. */
+#include "broker/node/peer/liveness.h"
+#include "broker/node/peer/private.h"
+#include "broker/node/base/hold.h"
+
+enum {
+    REPLACED_MS = 1000,
+    SILENT_MS = 600,       /* four pings */
+    FAILOVER_SESSIONS = 3, /* one until the others have fenced a broker, two for its clients */
+    DEAD_LINK_MS = 1000,   /* rule 4.8 */
+};
+
+bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms)
+{
+    struct node_peer *p = node_peer_find(n, leader);
+    if (p == NULL || p->lost_ms == 0)
+        return false;
+    *ret_until_ms = p->lost_ms + NODE_HOLD_MS;
+    return node_now(n) < *ret_until_ms;
+}
+
+bool node_leader_dead(struct node *n, int32_t leader)
+{
+    struct node_peer *p = node_peer_find(n, leader);
+    return p != NULL && p->lost_ms != 0 && p->dead;
+}
+
+bool node_leader_just_replaced(struct node *n, int32_t leader)
+{
+    struct node_peer *p = node_peer_find(n, leader);
+    return p != NULL && p->replaced_ms != 0 && node_now(n) < p->replaced_ms + REPLACED_MS;
+}
+
+bool node_just_lost_all_peers(struct node *n)
+{
+    uint64_t silent_ms = node_now(n) - n->network->ping_heard_ms;
+    return n->network->ping_heard_ms != 0 && silent_ms > SILENT_MS &&
+           silent_ms < (uint64_t)FAILOVER_SESSIONS * n->config.times.broker_session;
+}
+
+bool node_leader_unproven(struct node *n, int32_t leader, uint64_t since)
+{
+    struct node_peer *p = node_peer_find(n, leader);
+    if (p == NULL || leader == n->config.node_id || p->proof_heard > since)
+        return false;
+    struct node_link *l = node_peer_link(p, NODE_CONTROL);
+    if (l == NULL)
+        l = node_peer_link(p, NODE_DATA);
+    if (l == NULL)
+        return false;
+    if (p->proof_asked <= p->proof_heard || p->proof_link != l->serial) {
+        p->proof_asked = ++n->network->proof_sequence;
+        p->proof_link = l->serial;
+        node_link_ping(l, p->proof_asked);
+    }
+    return true;
+}
+
+void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence)
+{
+    if (sequence <= p->proof_heard || sequence > p->proof_asked)
+        return; /* of an earlier life of this process */
+    p->proof_heard = sequence;
+    node_holds_run(n);
+}
+
+bool node_is_level_with_peers(struct node *n)
+{
+    return n->network->ping_heard_ms != 0 && node_now(n) <= n->network->ping_heard_ms + SILENT_MS &&
+           n->network->peers_index <= meta_image_last_index(n->image);
+}
+
+void node_liveness_applied(struct node *n)
+{
+    size_t cursor = 0;
+    struct node_peer *p = NULL;
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
+        if (p->lost_ms != 0 && !meta_image_broker_live(n->image, p->id)) {
+            p->lost_ms = 0; /* decided: it leads nothing any more */
+            p->replaced_ms = node_now(n);
+        }
+    }
+    node_holds_run(n);
+}
+
+void node_peer_suspect(struct node *n, int32_t id)
+{
+    struct node_peer *p = node_peer_find(n, id);
+    if (p != NULL && p->lost_ms == 0 && meta_image_broker_live(n->image, id))
+        p->lost_ms = node_now(n);
+}
+
+size_t node_dead_links(struct node *n, int32_t *ids, uint64_t now_ms)
+{
+    size_t cursor = 0;
+    size_t count = 0;
+    struct node_peer *p = NULL;
+    while ((p = node_peer_next(n, &cursor)) != NULL && count < NODE_BROKERS_MAX) {
+        const struct node_link *l = p->dialled[NODE_DATA];
+        bool open = l != NULL && l->state == NODE_LINK_OPEN;
+        if (p->id == n->config.node_id)
+            continue;
+        if (open)
+            p->data_open_ms = now_ms;
+        else if (p->data_open_ms != 0 && now_ms - p->data_open_ms >= DEAD_LINK_MS)
+            ids[count++] = p->id;
+    }
+    return count;
+}
+
+void node_peer_clear_suspicion(struct node_peer *p)
+{
+    p->lost_ms = 0;
+}
+
+uint64_t node_proof_sequence(const struct node *n)
+{
+    return n->network->proof_sequence;
+}
+
+uint64_t node_peers_index(const struct node *n)
+{
+    return n->network->peers_index;
+}

@@ -1,0 +1,33 @@
+#ifndef NODE_PEER_PRIVATE_H
+#define NODE_PEER_PRIVATE_H
+
+/* State of the peer layer. */
+
+#include "broker/node/peer/link.h"
+#include "broker/node/base/state.h"
+
+struct node_network {
+    const struct node_peer_handler *handler;
+    struct kb_map peers; /* id -> struct node_peer */
+    LIST_HEAD(, node_link) accepted_links;
+    struct kb_listener *peer_listener;
+    bool links_stopped;
+    uint64_t pinged_ms;
+    uint64_t ping_heard_ms; /* of any peer; 0 = never */
+    uint64_t peers_index;   /* the furthest that the image of any has got, by their pings */
+    uint64_t link_serial;
+    uint64_t proof_sequence;            /* of the last ping that asked for a sign of life */
+    struct meta_levels required_levels; /* of every peer */
+    struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
+};
+
+void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
+/* sequence 0: only a sign of life of ours; else the answer to it is node_leader_proven's. */
+void node_link_ping(struct node_link *l, uint64_t sequence);
+
+/* rpc.c: complete the call that m responds to; complete all calls without a response. */
+void node_link_take_answer(struct node_link *l, const Kvorum__PeerMessage *m,
+                           struct kb_block *frame, struct kb_view payload);
+void node_link_fail_calls(struct node_link *l);
+
+#endif

@@ -1,0 +1,223 @@
+/* Connects the layers: which of them hear of each event, and in what order. */
+#include "broker/node/private.h"
+#include "broker/node/coord/runtime.h"
+#include "broker/node/watch.h"
+#include "broker/node/quorum/identity.h"
+#include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/peer/liveness.h"
+
+/* ---- the peer layer ---- */
+
+static void on_opened(struct node *n, struct node_peer *p, struct node_link *l)
+{
+    if (l->purpose == NODE_DATA) {
+        if (l->dialled) {
+            node_peer_clear_suspicion(p);
+            node_fetcher_link_open(n, p);
+        }
+        return;
+    }
+    node_watch_link(n, p);
+    node_quorum_link_open(n, p);
+    node_controller_link(n, p);
+    node_lifecycle_link(n, p);
+}
+
+static void on_closed(struct node *n, struct node_peer *p, struct node_link *l)
+{
+    if (l->purpose == NODE_DATA) {
+        if (l->dialled) {
+            node_fetcher_link_closed(n, p);
+            node_peer_suspect(n, p->id);
+        } else {
+            node_replicate_link_closed(n, l);
+        }
+        return;
+    }
+    node_watch_link(n, p);
+    node_quorum_link_closed(n, p, l);
+    node_controller_link(n, p);
+    node_lifecycle_link(n, p);
+}
+
+static void on_dead(struct node *n, struct node_peer *p, const char *why)
+{
+    node_watch_peer_dead(n, p, why);
+    node_quorum_peer_dead(n, p);
+    node_controller_link(n, p);
+    node_peer_suspect(n, p->id);
+}
+
+/* Followers ask on the data link they have dialled; everything else goes over control links, but a
+ * ping between brokers that have none (peer/liveness.c). */
+static bool on_its_link(const struct node_message *msg)
+{
+    const struct node_link *l = msg->link;
+    switch (msg->m->body_case) {
+    case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
+        return l->purpose == NODE_DATA && !l->dialled;
+    case KVORUM__PEER_MESSAGE__BODY_PING:
+        return true;
+    default:
+        return l->purpose == NODE_CONTROL;
+    }
+}
+
+/* Rule 1.4: who asks the controller is who said hello on this link, in that life of its process. */
+static bool is_of_its_sender(const struct node_message *msg)
+{
+    const struct node_link *l = msg->link;
+    const Kvorum__PeerMessage *m = msg->m;
+    switch (m->body_case) {
+    case KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST:
+        return m->register_request->node_id == l->peer_id &&
+               m->register_request->incarnation == l->peer_incarnation;
+    case KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST:
+        return m->heartbeat_request->node_id == l->peer_id &&
+               m->heartbeat_request->incarnation == l->peer_incarnation;
+    case KVORUM__PEER_MESSAGE__BODY_ALTER_PARTITION_REQUEST:
+        return m->alter_partition_request->node_id == l->peer_id;
+    case KVORUM__PEER_MESSAGE__BODY_ELECTION_REQUEST:
+        return m->election_request->node_id == l->peer_id;
+    case KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST:
+        return m->producer_ids_request->node_id == l->peer_id;
+    default:
+        return true;
+    }
+}
+
+static void refuse_message(struct node *n, const struct node_message *msg, const char *why)
+{
+    kb_log_rate_warn(&n->link_rate, node_now(n), "link", "event=%s peer=%d body=%d", why,
+                     msg->peer->id, (int)msg->m->body_case);
+    kb_conn_close(msg->link->conn);
+}
+
+static void on_message(struct node *n, const struct node_message *msg)
+{
+    if (!on_its_link(msg)) {
+        refuse_message(n, msg, "message_on_wrong_link");
+        return;
+    }
+    if (!is_of_its_sender(msg)) {
+        refuse_message(n, msg, "message_of_another_node");
+        return;
+    }
+    switch (msg->m->body_case) {
+    case KVORUM__PEER_MESSAGE__BODY_PING:
+        node_links_take_ping(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_RAFT:
+        node_quorum_message(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_ALTER_PARTITION_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_ELECTION_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST:
+        node_controller_message(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST:
+        if (node_controller_get(n) != NULL)
+            node_clients_take_forward(n, msg);
+        else
+            node_controller_message(n, msg); /* responds with NOT_CONTROLLER */
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
+        node_replicate_fetch(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
+        node_replicate_durable(n, msg);
+        break;
+    default:
+        refuse_message(n, msg, "unexpected_message");
+    }
+}
+
+static struct node_quorum_summary quorum_summary(const struct node *n)
+{
+    return (struct node_quorum_summary){
+        .founding_id = node_quorum_founding_id(n),
+        .founded = node_identity_founded(n),
+        .has_cluster = node_identity_ready(n),
+        .leader_id = node_quorum_leader_id(n),
+    };
+}
+
+const struct node_peer_handler node_peer_wiring = {
+    .quorum = quorum_summary,
+    .connected = node_quorum_peer_accepting,
+    .hello = node_identity_hello,
+    .opened = on_opened,
+    .heard = node_controller_heard,
+    .message = on_message,
+    .closed = on_closed,
+    .dead = on_dead,
+    .dropped = node_replicate_link_free,
+};
+
+/* ---- the quorum ---- */
+
+static void update_peers(struct node *n)
+{
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(n->image, &voters);
+    for (size_t i = 0; i < count; i++) {
+        if (voters[i].id == n->config.node_id)
+            continue;
+        (void)node_peer_get(n, voters[i].id, voters[i].host, voters[i].port);
+        node_peer_add_voter(n, voters[i].id, voters[i].host, voters[i].port);
+    }
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(n->image, i);
+        if (b->id == n->config.node_id || b->peer_endpoints_count == 0)
+            continue;
+        (void)node_peer_get(n, b->id, b->peer_endpoints[0].host, b->peer_endpoints[0].port);
+    }
+}
+
+static void on_applied(struct node *n, const struct meta_delta *delta)
+{
+    node_partitions_invalidate(n, delta);
+    if (delta->cluster || (delta->all && meta_image_cluster_id(n->image) != NULL))
+        node_identity_adopt(n, meta_image_cluster_id(n->image));
+    if (delta->all || delta->voters || delta->brokers_count > 0)
+        update_peers(n);
+    if (delta->all || delta->brokers_count > 0)
+        node_lifecycle_applied(n);
+    node_partitions_applied(n, delta);
+    coord_metadata_changed(n, delta);
+    node_liveness_applied(n);
+    node_lifecycle_committed(n);
+    node_watch_applied(n, delta);
+}
+
+static void on_leader_changed(struct node *n, int32_t leader_id, uint64_t term)
+{
+    node_watch_controller(n, leader_id, term);
+    node_lifecycle_leader(n);
+}
+
+static void on_elected(struct node *n)
+{
+    node_controller_elected(n);
+    node_lifecycle_leader(n);
+}
+
+const struct node_quorum_handler node_quorum_wiring = {
+    .ready = node_quorum_ready,
+    .applied = on_applied,
+    .leader_changed = on_leader_changed,
+    .elected = on_elected,
+    .resigned = node_controller_resigned,
+};
+
+/* ---- partitions ---- */
+
+const struct node_partition_handler node_partition_wiring = {
+    .recovered = node_lifecycle_recovered,
+    .leadership_changed = coord_leadership_changed,
+    .high_watermark_advanced = coord_high_watermark_advanced,
+};
