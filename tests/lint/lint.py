@@ -40,7 +40,7 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h"}, "proto/base/
 GLOBALS = {"libsrv.a": {"sink"}, "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
 WORLDLY = ("broker/server/", "broker/cli/", "broker/main.c", "tests/")
-COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*|\"(?:\\.|[^\"\\])*\"", re.S)
+COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|\"(?:\\.|[^\"\\])*\"", re.S)
 
 
 def files(*endings):
