@@ -4,10 +4,10 @@
  * newline. */
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "broker/server/disk/sync.h"
@@ -25,16 +25,15 @@ struct lane {
 static unsigned long
     durable[FILES]; /* each written by its lane alone, read once the lane has ended */
 
-static int open_file(const char *dir, size_t index, dev_t *ret_device, char *path, size_t path_size)
+static int open_file(const char *dir, size_t index)
 {
-    struct stat st;
-    (void)snprintf(path, path_size, "%s/f%zu", dir, index);
+    char path[4096];
+    (void)snprintf(path, sizeof(path), "%s/f%zu", dir, index);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-    if (fd < 0 || fstat(fd, &st) < 0) {
+    if (fd < 0) {
         perror(path);
         exit(2);
     }
-    *ret_device = st.st_dev;
     return fd;
 }
 
@@ -48,14 +47,10 @@ static bool write_record(int fd, unsigned long n)
 static void *lane_main(void *arg)
 {
     struct lane *l = arg;
-    struct srv_sync sync;
     int fds[FILES] = {0};
-    dev_t device = 0;
-    char path[4096];
     bool sound = true;
-    srv_sync_init(&sync);
     for (size_t i = l->first; i < l->first + l->count; i++)
-        fds[i] = open_file(l->dir, i, &device, path, sizeof(path));
+        fds[i] = open_file(l->dir, i);
     while (sound) {
         struct srv_sync_file round[FILES];
         size_t which[FILES];
@@ -68,10 +63,9 @@ static void *lane_main(void *arg)
                 continue;
             }
             which[n] = i;
-            round[n++] = (struct srv_sync_file){.fd = fds[i], .device = device};
+            round[n++] = (struct srv_sync_file){.fd = fds[i]};
         }
-        if (n > 0)
-            srv_sync_files(&sync, round, n, path);
+        srv_sync_files(round, n);
         for (size_t k = 0; k < n; k++) {
             sound = sound && round[k].result == 0;
             durable[which[k]] += round[k].result == 0;
@@ -80,7 +74,6 @@ static void *lane_main(void *arg)
     }
     for (size_t i = l->first; i < l->first + l->count; i++)
         (void)close(fds[i]);
-    srv_sync_release(&sync);
     return NULL;
 }
 

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/base/assert.h"
@@ -98,14 +97,6 @@ int srv_file_free(struct srv_file *f)
     return fd;
 }
 
-char *srv_file_path_copy(struct srv_file *f)
-{
-    (void)pthread_mutex_lock(&f->files->lock);
-    char *path = kb_strdup(f->base.path);
-    (void)pthread_mutex_unlock(&f->files->lock);
-    return path;
-}
-
 /* Make room for one more: the least recently used one without pins. Under the lock. */
 static int evict_one(struct srv_files *fs)
 {
@@ -120,19 +111,12 @@ static int evict_one(struct srv_files *fs)
 
 static int open_path(const char *path, struct srv_open *o)
 {
-    struct stat st;
     int fd = open(path, O_RDWR | O_CLOEXEC);
     if (fd < 0 && (errno == EACCES || errno == EROFS || errno == EPERM))
         fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return kb_err_from_errno(errno);
-    if (fstat(fd, &st) < 0) {
-        int r = kb_err_from_errno(errno);
-        (void)close(fd);
-        return r;
-    }
     o->fd = fd;
-    o->device = st.st_dev;
     return 0;
 }
 

@@ -15,7 +15,6 @@ struct srv_files;
 
 struct srv_open {
     int fd;
-    dev_t device;
     unsigned pins;
     struct srv_file *file; /* NULL once out of the cache */
     TAILQ_ENTRY(srv_open) lru;
@@ -55,8 +54,6 @@ struct srv_file *srv_file_new(struct srv_files *fs, struct kb_env *env, const ch
  * (closing may wait for the disk), or -1. */
 int srv_file_set_path(struct srv_file *f, const char *path);
 int srv_file_free(struct srv_file *f);
-/* A copy of the present path, from any thread. */
-char *srv_file_path_copy(struct srv_file *f);
 
 /* Pin the file's descriptor, opening it if need be: may wait for the disk. 0 or negative. */
 int srv_file_pin(struct srv_file *f, struct srv_open **ret);

@@ -242,21 +242,15 @@ static void report(struct srv_lane *l, const struct srv_lane_item *items, size_t
 /* Sync the dirty files that asked for it, and unpin all. True when there was any to sync. */
 static bool sync_dirty(struct srv_lane *l, size_t n_dirty)
 {
-    struct srv_file *last = NULL;
     size_t n = 0;
     for (size_t i = 0; i < n_dirty; i++) {
         struct srv_lane_dirty *d = &l->dirty[i];
         if (!d->sync)
             continue;
         kb_array_reserve(l->sync_files, n, l->sync_files_capacity);
-        l->sync_files[n++] = (struct srv_sync_file){.fd = d->open->fd, .device = d->open->device};
-        last = d->file;
+        l->sync_files[n++] = (struct srv_sync_file){.fd = d->open->fd};
     }
-    if (n > 0) {
-        char *path = srv_sync_wants_dir(&l->sync, n) ? srv_file_path_copy(last) : NULL;
-        srv_sync_files(&l->sync, l->sync_files, n, path);
-        (void)kb_free(path);
-    }
+    srv_sync_files(l->sync_files, n);
     bool synced = n > 0;
     n = 0;
     for (size_t i = 0; i < n_dirty; i++) {
@@ -422,7 +416,6 @@ int srv_lane_init(struct srv_lane *l, const char *name, struct srv_files *files,
     *l = (struct srv_lane){.files = files, .completions = completions};
     (void)pthread_mutex_init(&l->lock, NULL);
     (void)pthread_cond_init(&l->filled, NULL);
-    srv_sync_init(&l->sync);
     int r = srv_thread_start(name, lane_main, l, &l->thread);
     l->started = r == 0;
     return r;
@@ -444,7 +437,6 @@ void srv_lane_stop(struct srv_lane *l)
 void srv_lane_release(struct srv_lane *l)
 {
     srv_lane_stop(l);
-    srv_sync_release(&l->sync);
     l->staged.entries = kb_free(l->staged.entries);
     l->inbox.entries = kb_free(l->inbox.entries);
     l->active.entries = kb_free(l->active.entries);

@@ -39,8 +39,7 @@ struct srv_lane {
     pthread_t thread;
     uint64_t n_writes; /* under lock */
     uint64_t n_syncs;
-    struct srv_sync sync; /* the thread's, with what follows */
-    struct srv_lane_item *items;
+    struct srv_lane_item *items; /* the thread's, with what follows */
     size_t items_capacity;
     struct srv_lane_dirty *dirty;
     size_t dirty_capacity;
