@@ -202,15 +202,18 @@ END_TEST
 
 START_TEST(config__reports_the_dedupe_buffer_size_in_effect)
 {
-    struct broker b;
+    struct srv_config config;
+    struct node_config node;
     const char *reported = NULL;
-    broker_open(&b);
-    const struct node_config *c = &((struct node *)b.node)->config;
-    for (size_t i = 0; i < c->lines_count; i++)
-        if (strcmp(c->lines[i].name, "log.cleaner.dedupe.buffer.size") == 0)
-            reported = c->lines[i].value;
+    srv_config_init(&config);
+    srv_config_finish(&config);
+    srv_node_config(&config, &node);
+    for (size_t i = 0; i < node.lines_count; i++)
+        if (strcmp(node.lines[i].name, "log.cleaner.dedupe.buffer.size") == 0)
+            reported = node.lines[i].value;
     ck_assert_pstr_eq(reported, "8053062"); /* 3 % of 256 MiB */
-    broker_close(&b);
+    node_config_release(&node);
+    srv_config_release(&config);
 }
 END_TEST
 
