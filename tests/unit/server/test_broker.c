@@ -3,7 +3,6 @@
 #include <stdatomic.h>
 
 #include "broker/api/api.h"
-#include "broker/node/base/state.h"
 #include "broker/server/server.h"
 #include "proto/kafka/batch.h"
 #include "tests/unit/server/service.h"
