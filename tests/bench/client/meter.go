@@ -1,0 +1,57 @@
+package main
+
+import (
+	"encoding/json"
+	"log"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+var origin = time.Now()
+
+// A meter collects what happened since its last report. Any goroutine may use it.
+type meter struct {
+	sync.Mutex
+	since           time.Duration
+	records, errors int
+	latencies       []time.Duration
+}
+
+func (m *meter) count(records int) {
+	m.Lock()
+	defer m.Unlock()
+	m.records += records
+}
+
+func (m *meter) observe(latency time.Duration) {
+	m.Lock()
+	defer m.Unlock()
+	m.latencies = append(m.latencies, latency)
+}
+
+func (m *meter) fail(err error) {
+	m.Lock()
+	defer m.Unlock()
+	if m.errors++; m.errors == 1 {
+		log.Print(err)
+	}
+}
+
+func (m *meter) report() {
+	m.Lock()
+	defer m.Unlock()
+	now := time.Since(origin)
+	out := map[string]any{"seconds": (now - m.since).Seconds(), "records": m.records, "errors": m.errors}
+	if n := len(m.latencies); n > 0 {
+		slices.Sort(m.latencies)
+		for name, i := range map[string]int{"p50_ms": n / 2, "p99_ms": n * 99 / 100, "max_ms": n - 1} {
+			out[name] = m.latencies[i].Seconds() * 1000
+		}
+	}
+	if err := json.NewEncoder(os.Stdout).Encode(out); err != nil {
+		log.Fatal(err)
+	}
+	m.since, m.records, m.errors, m.latencies = now, 0, 0, m.latencies[:0]
+}

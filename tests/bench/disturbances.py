@@ -1,0 +1,142 @@
+"""Scenarios with background work or a lost broker. Each is a generator that yields one sample per round."""
+import contextlib
+import os
+import signal
+import subprocess
+import time
+
+import light
+import machine
+from load import Failure
+from topics import Topic, registered_brokers
+
+
+def under_load(topic, work):
+    """What 24 clients with one record in flight each achieve while work() runs."""
+    with light.Client(topic, clients=24, records=20_000_000, **light.SINGLE) as client:
+        work()
+        report = client.lap()
+        report["max_ms"] = max(report.get("max_ms", 0), client.finish().get("max_ms", 0))
+    return report
+
+
+def calm_rate(topic, sizes):
+    machine.settle(sizes.bytes)
+    return under_load(topic, lambda: time.sleep(sizes.seconds / 2))["rate"]
+
+
+def compared(report, reference):
+    if not reference:
+        raise Failure("no record was acknowledged in the reference run")
+    return report | {"reference_rate": reference, "share": report["rate"] / reference}
+
+
+@contextlib.contextmanager
+def running_dd(directory, size):
+    """Overwrites one file again and again, so the space is bounded."""
+    path = os.path.join(directory, "dd")
+    loop = 'while dd if=/dev/zero of="$0" bs=1M count="$1" conv=notrunc status=none; do :; done'
+    with subprocess.Popen(["sh", "-c", loop, path, str(size >> 20)], start_new_session=True) as process:
+        try:
+            yield
+            if process.poll() is not None:
+                raise Failure("dd failed")
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+    os.unlink(path)
+
+
+def beside_dd(who, sizes):
+    def run(topic):
+        machine.settle(sizes.bytes)
+        with running_dd(topic.cluster.dir, 8 * sizes.bytes):
+            return under_load(topic, lambda: time.sleep(sizes.seconds))
+    with Topic(who, 1) as single, Topic(who, 12) as topic:
+        for _ in range(sizes.rounds):
+            yield compared(run(topic), run(single)["rate"])
+
+
+def create_and_delete(who, sizes):
+    created = []
+
+    def create():
+        created.append(Topic(who, sizes.count))
+        light.fill(created[-1], 0)
+    with Topic(who, 12) as topic:
+        # One round of the release takes about a minute.
+        for _ in range(1 if who.kind == "release" else sizes.rounds):
+            calm = calm_rate(topic, sizes)
+            creation = compared(under_load(topic, create), calm)
+            created[-1].check()
+            deletion = compared(under_load(topic, created[-1].delete), calm)
+            yield creation | {"delete_" + key: value for key, value in deletion.items()}
+
+
+def cleanup(who, sizes, key, value):
+    """From a change of the topic's configuration until three quarters of its bytes are gone."""
+    size = sizes.bytes // 2
+
+    def run(topic):
+        with Topic(who, 1, {"segment.bytes": max(1 << 20, size // 64)}) as old:
+            light.fill(old, size, keys=size // 20000)
+            calm, before = calm_rate(topic, sizes), old.disk_bytes()
+
+            def shrink():
+                old.alter(key, value)
+                old.wait("cleanup", lambda: old.disk_bytes() < before / 4)
+            return compared(under_load(topic, shrink), calm)
+    with Topic(who, 12) as topic:
+        for _ in range(sizes.rounds):
+            yield run(topic)
+
+
+def catch_up(who, sizes):
+    broker = who.system.cluster.broker(3)
+
+    def run():
+        # Broker 3 leads nothing, so the leaders are the same in both measurements.
+        with Topic(who, 12, replicas=[1, 2, 3]) as topic, Topic(who, 4, replicas=[1, 2, 3]) as missed:
+            calm = calm_rate(topic, sizes)
+            broker.kill(signal.SIGTERM)
+            light.fill(missed, sizes.bytes)
+            machine.settle(sizes.bytes)
+            who.system.start(broker)
+            missed.wait("broker 3", lambda: registered_brokers(broker))
+            return compared(under_load(topic, lambda: missed.wait("catch-up", missed.in_sync)), calm)
+    for _ in range(sizes.rounds):
+        yield run()
+
+
+def failover(who, sizes):
+    broker = who.system.cluster.broker(3)
+
+    def run():
+        with Topic(who, 1, replicas=[3, 1, 2]) as topic:
+            with light.Client(topic, records=1_000_000, rate=200, **light.SINGLE) as client:
+                if topic.metadata()[0]["leader"] != broker.id:
+                    raise Failure("broker 3 is not the leader")
+                broker.kill()
+                topic.wait("a new leader", lambda: topic.metadata()[0]["leader"] in (1, 2))
+                time.sleep(0.1)
+                report = client.finish()
+            who.system.start(broker)
+            topic.wait("catch-up", topic.in_sync)
+        return report
+    for _ in range(sizes.rounds):
+        yield run()
+
+
+def restart(who, sizes):
+    """One round. Broker 3 has the only replica, so the end offsets show when it serves all of the log again."""
+    broker, sample = who.system.cluster.broker(3), {}
+    with Topic(who, 1, {"min.insync.replicas": 1}, replicas=[3]) as topic:
+        light.fill(topic, sizes.restart_bytes)
+        for name, how in (("killed_s", signal.SIGKILL), ("stopped_s", signal.SIGTERM)):
+            broker.kill(how)
+            machine.settle(sizes.bytes)
+            start = time.monotonic()
+            who.system.start(broker)
+            topic.check()
+            sample[name] = time.monotonic() - start
+    yield sample

@@ -1,0 +1,101 @@
+"""The scenarios in the order they run, with the rows they add to the report and their targets."""
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+
+import disturbances
+import throughput
+from light import BATCHES, LARGE, PACED, SINGLE
+
+
+@dataclass
+class Row:
+    """A target maps contestants to bounds on Kvorum's ratio to them; one must hold. None bounds the value itself."""
+    metric: str
+    unit: str
+    lower_is_better: bool = False
+    must: dict = field(default_factory=dict)
+    aim: dict = field(default_factory=dict)
+
+
+@dataclass
+class Scenario:
+    name: str
+    group: str
+    title: str
+    run: Callable
+    rows: list
+    kinds: tuple = ("kvorum", "kafka")
+    settings: dict = field(default_factory=dict)
+
+
+def kafka(must, aim):
+    return {"must": {"kafka": must}, "aim": {"kafka": aim}}
+
+
+def produce(partitions, shape, **flags):
+    return partial(throughput.produce, partitions=partitions, shape=shape | flags)
+
+
+def table(name, title, run, *rows):
+    return Scenario(name, "table", title, run, rows, ("kvorum", "kafka", "kafka-flush", "limit"))
+
+
+def isolation(name, title, run, reference="the calm rate", **options):
+    rows = [Row("share", f"share of {reference}", must={None: 0.5}), rate(), STALL]
+    return Scenario(name, "isolation", title, run, rows, ("kvorum",), **options)
+
+
+def rest(name, title, run, *rows):
+    return Scenario(name, "rest", title, run, rows or [rate(), cpu()])
+
+
+rate = partial(Row, "rate", "records/s")
+cpu = partial(Row, "cpu_us", "CPU µs/record", True)
+p50 = partial(Row, "p50_ms", "p50 ms", True)
+p99 = partial(Row, "p99_ms", "p99 ms", True)
+CPU = cpu(**kafka(0.3, 0.15))
+STALL = Row("max_ms", "longest wait, ms", True)
+RSS = Row("rss_mb", "MB", True, must={"kafka": 0.125})
+PROMPT = {"log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 0}
+
+SCENARIOS = [
+    table("clients-100", "100 clients, one 200 B record in flight each", produce(12, SINGLE, clients=100),
+          rate(**kafka(3, 5)), CPU),
+    table("clients-1", "1 client, one 200 B record in flight", produce(1, SINGLE), rate(**kafka(0.8, 1)), cpu()),
+    table("partitions-1", "16 KB batches, 1 partition", produce(1, BATCHES), rate(**kafka(1.5, 3)), CPU),
+    table("partitions-12", "16 KB batches, 12 partitions", produce(12, BATCHES), rate(**kafka(2, 4)), CPU),
+    table("large", "1 MB batches, 1 partition", produce(1, LARGE),
+          rate(must={"kafka": 1, "limit": 0.85}, aim={"kafka": 2}), CPU),
+    table("latency", "Produce latency at 10 MB/s, 12 partitions", produce(12, PACED),
+          p50(**kafka(0.5, 0.25)), p99(**kafka(0.5, 0.25)), cpu()),
+    Scenario("read", "table", "Catch-up read", throughput.read,
+             [rate(must={"kafka": 1.5}, aim={"limit": 0.8}), cpu()], ("kvorum", "kafka", "limit")),
+    table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(**kafka(2, 4)), CPU),
+    rest("end-to-end", "End-to-end latency at 10 MB/s", produce(12, PACED, mode="end-to-end"), p50(), p99()),
+    rest("lz4", "lz4, 12 partitions", produce(12, BATCHES, codec="lz4")),
+    rest("zstd", "zstd, 12 partitions", produce(12, BATCHES, codec="zstd")),
+    rest("clients-10", "10 clients", produce(12, SINGLE, clients=10)),
+    rest("clients-1000", "1,000 clients", produce(12, SINGLE, clients=1000)),
+    rest("partitions-100", "16 KB batches, 100 partitions", produce(100, BATCHES)),
+    rest("java", "Kafka's performance tools", throughput.java, Row("rate", "produced records/s"), cpu(),
+         Row("read_rate", "consumed records/s"), Row("read_cpu_us", "CPU µs/record", True)),
+    rest("partitions-10000", "16 KB batches, 10,000 partitions", produce(10000, BATCHES)),
+    # These two leave one of Kafka's JVMs cold, so they are its last.
+    rest("failover", "Leader killed", disturbances.failover, STALL),
+    rest("restart", "Restart with 10 GB", disturbances.restart,
+         Row("killed_s", "s after SIGKILL", True), Row("stopped_s", "s after SIGTERM", True)),
+    isolation("dd", "Beside dd", disturbances.beside_dd, "one partition's rate"),
+    isolation("catch-up", "While a replica catches up", disturbances.catch_up),
+    isolation("retention", "During retention", partial(disturbances.cleanup, key="retention.bytes", value="1"),
+              settings=PROMPT),
+    isolation("compaction", "During compaction", partial(disturbances.cleanup, key="cleanup.policy", value="compact"),
+              settings=PROMPT),
+    Scenario("create-delete", "isolation", "A topic of 10,000 partitions", disturbances.create_and_delete,
+             [Row("seconds", "s until writable", True, must={"release": 1 / 3}),
+              Row("share", "share of the calm rate, creation", must={None: 0.5}), STALL,
+              Row("delete_seconds", "s until deleted", True),
+              Row("delete_share", "share of the calm rate, deletion", must={None: 0.5}),
+              Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release")),
+]
+GROUPS = {"table": "Throughput and latency", "isolation": "Isolation", "rest": "Other workloads"}
