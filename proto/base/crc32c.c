@@ -1,6 +1,7 @@
 #include "proto/base/crc32c.h"
 
 #include <pthread.h>
+#include <stdbool.h>
 #include <string.h>
 
 #define POLYNOMIAL 0x82f63b78U /* Castagnoli, reflected */
@@ -49,6 +50,51 @@ uint32_t kb_crc32c_table(uint32_t crc, const void *data, size_t size)
 
 #include <nmmintrin.h>
 
+#define CRC_TARGET __attribute__((target("sse4.2")))
+
+static bool cpu_has_crc(void)
+{
+    return __builtin_cpu_supports("sse4.2");
+}
+
+CRC_TARGET static inline uint64_t crc_word(uint64_t crc, uint64_t word)
+{
+    return _mm_crc32_u64(crc, word);
+}
+
+CRC_TARGET static inline uint32_t crc_byte(uint32_t crc, uint8_t byte)
+{
+    return _mm_crc32_u8(crc, byte);
+}
+
+#elif defined(__aarch64__)
+
+#include <sys/auxv.h>
+
+/* Assembly, because clang before 16 hides the intrinsics unless the whole file requires them. */
+#define CRC_TARGET
+
+static bool cpu_has_crc(void)
+{
+    return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; /* optional in ARMv8.0 */
+}
+
+static inline uint64_t crc_word(uint64_t crc, uint64_t word)
+{
+    __asm__ volatile(".arch_extension crc\n\tcrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(word));
+    return crc;
+}
+
+static inline uint32_t crc_byte(uint32_t crc, uint8_t byte)
+{
+    __asm__ volatile(".arch_extension crc\n\tcrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"(byte));
+    return crc;
+}
+
+#endif
+
+#ifdef CRC_TARGET
+
 /* Three independent streams hide the instruction's latency of three cycles; a stream's result is
  * shifted over the length of those behind it with a table of x^(8*LANE) products. */
 #define LANE_BYTES 256
@@ -56,19 +102,18 @@ uint32_t kb_crc32c_table(uint32_t crc, const void *data, size_t size)
 static uint32_t lane_shift[4][256]; /* crc of (crc, LANE_BYTES zero bytes), by byte of crc */
 static pthread_once_t lane_once = PTHREAD_ONCE_INIT;
 
-__attribute__((target("sse4.2"))) static uint32_t one_stream(uint32_t crc, const uint8_t *p,
-                                                             size_t size)
+CRC_TARGET static uint32_t one_stream(uint32_t crc, const uint8_t *p, size_t size)
 {
     uint64_t c = crc;
     while (size >= 8) {
         uint64_t v = 0;
         memcpy(&v, p, 8);
-        c = _mm_crc32_u64(c, v);
+        c = crc_word(c, v);
         p += 8;
         size -= 8;
     }
     while (size-- > 0)
-        c = _mm_crc32_u8((uint32_t)c, *p++);
+        c = crc_byte((uint32_t)c, *p++);
     return (uint32_t)c;
 }
 
@@ -87,8 +132,7 @@ static uint32_t shift_lane(uint32_t crc)
            lane_shift[2][(crc >> 16) & 0xff] ^ lane_shift[3][crc >> 24];
 }
 
-__attribute__((target("sse4.2"))) static uint32_t three_streams(uint32_t crc, const uint8_t *p,
-                                                                size_t size)
+CRC_TARGET static uint32_t three_streams(uint32_t crc, const uint8_t *p, size_t size)
 {
     if (size >= (size_t)3 * LANE_BYTES) /* most are heads of a few bytes, and need no table */
         (void)pthread_once(&lane_once, lane_init);
@@ -103,9 +147,9 @@ __attribute__((target("sse4.2"))) static uint32_t three_streams(uint32_t crc, co
             memcpy(&va, p + i, 8);
             memcpy(&vb, p + LANE_BYTES + i, 8);
             memcpy(&vc, p + (size_t)2 * LANE_BYTES + i, 8);
-            a = _mm_crc32_u64(a, va);
-            b = _mm_crc32_u64(b, vb);
-            c = _mm_crc32_u64(c, vc);
+            a = crc_word(a, va);
+            b = crc_word(b, vb);
+            c = crc_word(c, vc);
         }
         crc = shift_lane(shift_lane((uint32_t)a) ^ (uint32_t)b) ^ (uint32_t)c;
         p += (size_t)3 * LANE_BYTES;
@@ -116,7 +160,7 @@ __attribute__((target("sse4.2"))) static uint32_t three_streams(uint32_t crc, co
 
 uint32_t kb_crc32c(uint32_t crc, const void *data, size_t size)
 {
-    if (!__builtin_cpu_supports("sse4.2"))
+    if (!cpu_has_crc())
         return kb_crc32c_table(crc, data, size);
     return ~three_streams(~crc, data, size);
 }
