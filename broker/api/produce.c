@@ -22,6 +22,7 @@ struct produce_item {
     struct kw_produce_response_partition *answer;
     enum kw_error error; /* known before it was appended */
     bool pending;
+    bool in_log;
 };
 
 struct produce_op {
@@ -35,6 +36,8 @@ struct produce_op {
     size_t checked;
     size_t next; /* item to be appended */
     size_t pending;
+    size_t in_log;
+    uint64_t work_bytes;
     bool failed;
     bool started; /* all appends were asked for */
     bool waits;   /* for its next turn */
@@ -65,7 +68,12 @@ static void add_endpoints(struct node_request *rq, struct kw_produce_response *r
 static void finish(struct produce_op *op)
 {
     struct node_request *rq = op->rq;
-    if (rq == NULL || op->pending > 0 || !op->started)
+    if (rq == NULL || !op->started)
+        return;
+    /* Not after a refused batch: its error is sent before more is appended. */
+    if (op->in_log == op->count && op->acks != 0)
+        node_request_admit_next(rq, op->work_bytes);
+    if (op->pending > 0)
         return;
     rq->op = NULL;
     rq->cancel = NULL;
@@ -114,6 +122,14 @@ static void add_record_errors(struct produce_op *op, struct kw_produce_response_
     }
 }
 
+static void on_in_log(struct node_append_op *append)
+{
+    struct produce_item *it = (struct produce_item *)append;
+    it->in_log = true;
+    it->op->in_log++;
+    finish(it->op);
+}
+
 static void on_appended(struct node_append_op *append)
 {
     struct produce_item *it = (struct produce_item *)append;
@@ -123,6 +139,7 @@ static void on_appended(struct node_append_op *append)
     op->pending--;
     set_error(op, a, append->error);
     if (append->error == KW_NONE) {
+        op->in_log += !it->in_log; /* a duplicate may be done without waiting */
         a->base_offset = append->base_offset;
         a->log_append_time_ms = append->log_append_time_ms;
         a->log_start_offset = append->log_start_offset;
@@ -208,6 +225,7 @@ static void check_item(struct produce_op *op, struct produce_item *it)
     it->append.timeout_ms = api_time_left_ms(rq, req->timeout_ms);
     it->append.zstd_allowed = rq->header.api_version >= 7;
     it->append.done = on_appended;
+    it->append.in_log = on_in_log;
 }
 
 /* One batch per partition: Apache Kafka writes the last one, drops the others and acknowledges them
@@ -263,6 +281,7 @@ static void run_slice(struct node_request *rq)
         start_item(it);
         work += it->append.work_bytes;
     }
+    op->work_bytes += work;
     if (op->next < op->count) {
         op->waits = op->waited = true;
         node_request_yield(rq, run_slice);

@@ -93,6 +93,8 @@ mutant("producers-forgotten-at-recovery", "P12", "producers are not restored fro
 mutant("reset-forgets-producers", "P11", "a replica that begins anew behind deleted records is not told of their producers (KIP-360)")
 mutant("producers-not-rolled-back", "P11 P12", "a cut leaves the producers as they were")
 mutant("sequence-kept-over-epochs", "P12", "a new producer epoch keeps the sequences of the old one")
+mutant("responses-out-of-order", "P11", "a pipelined Produce request gets its response before earlier ones", "api_pipeline",
+       "simulated clients reconnect and retry after an unexpected correlation id")
 mutant("duplicate-answered-at-once", "P9 P12", "a batch sent again is answered before it is committed")
 mutant("join-below-hw", "P13", "a replica joins the ISR before it has all that is committed")
 mutant("join-below-epoch-start", "P13", "a replica joins the ISR before it has reached the epoch's start")

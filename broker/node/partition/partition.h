@@ -178,6 +178,8 @@ struct node_append_op {
     bool internal;     /* written by this broker itself (groups): batch is trusted */
     bool zstd_allowed; /* Produce v7 and up */
     void (*done)(struct node_append_op *op);
+    /* Optional. The batch is in the log, and done will follow in a later call. */
+    void (*in_log)(struct node_append_op *op);
     /* Results. */
     enum kw_error error;
     const char *error_text; /* static or NULL */

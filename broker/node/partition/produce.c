@@ -99,6 +99,8 @@ static void wait_or_finish(struct node_partition *p, struct node_append_op *op)
     op->waiting_ = true;
     op->deadline_ms_ = op->timeout_ms == 0 ? UINT64_MAX : node_now(p->node) + op->timeout_ms;
     TAILQ_INSERT_TAIL(&p->produce_waits, op, waits_);
+    if (op->in_log != NULL)
+        op->in_log(op);
 }
 
 void node_produce_check(struct node_partition *p)

@@ -14,7 +14,18 @@
 struct node_client;
 struct node_partition;
 
-struct node_client; /* a connection */
+/* A connection reads no further request while this many are in progress, or this many bytes. */
+enum { NODE_PIPELINE_REQUESTS_MAX = 64, NODE_PIPELINE_BYTES_MAX = 8 << 20 };
+
+/* A request's place among those of its connection. Private to pipeline.c. */
+struct node_pipeline_slot {
+    enum { NODE_SLOT_QUEUED, NODE_SLOT_RUNNING, NODE_SLOT_FINISHED, NODE_SLOT_REJECTED } state;
+    bool admits_next;
+    uint64_t weight_bytes;
+    size_t charged_bytes; /* to the node's answer_budget */
+    struct kb_chain response;
+    TAILQ_ENTRY(node_request) entries;
+};
 
 struct node_request {
     struct node *node;
@@ -36,6 +47,7 @@ struct node_request {
     uint64_t deadline_ms_;   /* 0 until it is needed */
     void (*resume_)(struct node_request *rq); /* set while it has yielded */
     TAILQ_ENTRY(node_request) yielded_;
+    struct node_pipeline_slot slot_;
 };
 /* Send the answer and free the request. The response body is written by encode(writer, version,
  * body); header and size are added here. */
@@ -43,7 +55,10 @@ typedef void node_body_write_fn(struct kw_writer *w, int16_t version, const void
 void node_request_reply(struct node_request *rq, node_body_write_fn *encode, const void *body);
 /* No answer (acks=0), next request may come. */
 void node_request_done(struct node_request *rq);
-/* Look the API up and run it (client.c). */
+/* All batches of this Produce request are in their logs, so the connection's next Produce request
+ * may start, in a later callback. work_bytes: as in struct node_validation. */
+void node_request_admit_next(struct node_request *rq, uint64_t work_bytes);
+/* Look the API up and run it. */
 void node_request_dispatch(struct node_request *rq);
 /* The active controller cannot take it now, or lost its office: send it on, or back to where it
  * came from. */

@@ -1,0 +1,248 @@
+/* Sends admin requests to the active controller and relays its responses. */
+#include "broker/node/controller/controller.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/request/private.h"
+
+enum {
+    FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
+    FORWARD_RETRY_MS = 50,
+    FORWARDS_MAX = 1000,
+};
+
+/* A request that belongs to the active controller, on its way there and back (rule 6.11). */
+struct forward {
+    struct node_request *rq; /* NULL: its client is gone */
+    struct node *node;
+    struct kb_block *answer; /* waits until its index is applied here */
+    struct kb_view payload;
+    bool sent;
+    struct kb_timer *deadline;
+    uint64_t retry_ms;
+    TAILQ_ENTRY(forward) entries;
+};
+
+struct node_forwards {
+    struct node *node;
+    TAILQ_HEAD(, forward) list;
+    size_t count;
+    struct kb_timer *timer; /* of the next retry */
+};
+
+uint64_t node_request_time_left_ms(struct node_request *rq)
+{
+    uint64_t now_ms = node_now(rq->node);
+    if (rq->deadline_ms_ == 0) {
+        const struct node_api *api = node_api_find(rq->node, rq->header.api_key);
+        int32_t own_ms = api->timeout_ms != NULL ? api->timeout_ms(rq) : 0;
+        rq->deadline_ms_ = rq->received_us / 1000 +
+                           (uint64_t)(own_ms > 0 ? own_ms : FORWARD_TIMEOUT_MS);
+    }
+    return rq->deadline_ms_ > now_ms ? rq->deadline_ms_ - now_ms : 0;
+}
+
+void node_request_time_out(struct node_request *rq)
+{
+    const struct node_api *api = node_api_find(rq->node, rq->header.api_key);
+    rq->op = NULL;
+    rq->cancel = NULL;
+    kb_arena_reset(&rq->arena);
+    if (api->fail == NULL || rq->node->freeing)
+        node_request_reject(rq, "no controller answered in time");
+    else if (node_quorum_leader_id(rq->node) >= 0)
+        api->fail(rq, KW_REQUEST_TIMED_OUT,
+                  "a majority of the controllers did not confirm the change within the request's "
+                  "timeout. It may still take effect");
+    else
+        api->fail(rq, KW_REQUEST_TIMED_OUT,
+                  "metadata changes are stopped: no majority of the controllers is up. Partitions "
+                  "that have a leader still serve");
+}
+
+static void forward_free(struct forward *f)
+{
+    struct node_forwards *t = f->node->clients->forwards;
+    TAILQ_REMOVE(&t->list, f, entries);
+    t->count--;
+    node_quorum_forget(f->node, f);
+    (void)kb_timer_free(f->deadline);
+    (void)kb_block_unref(f->answer);
+    (void)kb_free(f);
+}
+
+static void forward_cancel(struct node_request *rq)
+{
+    struct forward *f = rq->op;
+    f->rq = NULL; /* an answer under way is dropped when it comes */
+    if (!f->sent)
+        forward_free(f);
+    node_request_free(rq);
+}
+
+/* The controller's answer is a whole response frame: only the correlation id is ours already. */
+static void forward_deliver(void *arg, int result)
+{
+    struct forward *f = arg;
+    struct node_request *rq = f->rq;
+    struct kb_chain frame = {0};
+    if (rq != NULL && result == 0 && f->answer != NULL) {
+        kb_chain_add_block(&frame, f->answer, (size_t)(f->payload.data - f->answer->data),
+                           f->payload.size);
+        f->rq = NULL;
+        forward_free(f);
+        rq->op = NULL;
+        node_request_send(rq, &frame);
+        return;
+    }
+    f->rq = NULL;
+    forward_free(f);
+    if (rq != NULL)
+        node_request_time_out(rq);
+}
+
+static void on_forward_deadline(void *arg)
+{
+    struct forward *f = arg;
+    struct node_request *rq = f->rq;
+    f->rq = NULL;
+    if (!f->sent) /* otherwise the response frees it */
+        forward_free(f);
+    if (rq != NULL)
+        node_request_time_out(rq);
+}
+
+static void forward_try(struct forward *f);
+
+static void forward_try_later(struct forward *f)
+{
+    struct kb_timer *timer = f->node->clients->forwards->timer;
+    f->retry_ms = node_now(f->node) + FORWARD_RETRY_MS;
+    if (!kb_timer_armed(timer)) /* others wait for it: newcomers do not put them off */
+        kb_timer_arm(timer, FORWARD_RETRY_MS);
+}
+
+static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
+                              struct kb_view payload)
+{
+    struct forward *f = arg;
+    struct node *n = f->node;
+    f->sent = false;
+    if (n->freeing)
+        return;
+    if (f->rq == NULL) {
+        forward_free(f);
+        return;
+    }
+    bool answered = answer != NULL &&
+                    answer->body_case == KVORUM__PEER_MESSAGE__BODY_FORWARD_RESPONSE;
+    if (answered && answer->forward_response->error == KW_INVALID_REQUEST) {
+        struct node_request *rq = f->rq;
+        forward_free(f);
+        rq->op = NULL;
+        rq->cancel = NULL;
+        node_request_reject(rq, "the controller rejects it");
+        return;
+    }
+    if (!answered || answer->forward_response->error != KW_NONE || payload.size <= 4) {
+        forward_try_later(f);
+        return;
+    }
+    f->answer = kb_block_ref(frame);
+    f->payload = payload;
+    node_quorum_wait_applied(n, answer->forward_response->index, node_request_time_left_ms(f->rq),
+                             forward_deliver, f);
+}
+
+static void forward_try(struct forward *f)
+{
+    struct node *n = f->node;
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__ForwardRequest q = KVORUM__FORWARD_REQUEST__INIT;
+    struct kb_chain payload = {0};
+    if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
+        struct node_request *rq = f->rq;
+        f->rq = NULL;
+        forward_free(f);
+        rq->op = NULL;
+        rq->cancel = NULL;
+        node_request_dispatch(rq);
+        return;
+    }
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
+    m.forward_request = &q;
+    q.client_host = f->rq->client_host;
+    q.listener = (char *)(uintptr_t)f->rq->listener_name;
+    kb_chain_add_block(&payload, f->rq->frame, 0, f->rq->frame->size);
+    f->sent = true;
+    if (node_quorum_leader_id(n) == n->config.node_id ||
+        node_controller_call(n, &m, &payload, on_forward_answer, f) < 0) {
+        kb_chain_release(&payload);
+        f->sent = false;
+        forward_try_later(f);
+    }
+}
+
+static void on_forward_timer(void *arg)
+{
+    struct node_forwards *t = arg;
+    struct forward *f = NULL;
+    struct forward *next = NULL;
+    uint64_t now_ms = node_now(t->node);
+    TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
+    {
+        if (f->sent || f->answer != NULL || f->rq == NULL)
+            continue;
+        if (now_ms >= f->retry_ms)
+            forward_try(f);
+        else if (!kb_timer_armed(t->timer))
+            kb_timer_arm(t->timer, f->retry_ms - now_ms);
+    }
+}
+
+void node_forward_start(struct node_request *rq)
+{
+    struct node *n = rq->node;
+    struct node_forwards *t = n->clients->forwards;
+    if (t->count >= FORWARDS_MAX) {
+        node_limit_hit(n, NODE_LIMIT_ADMIN_REQUESTS, FORWARDS_MAX, rq->client_host);
+        node_request_reject(rq, "too many requests wait for the controller");
+        return;
+    }
+    struct forward *f = kb_new(struct forward);
+    f->node = n;
+    f->rq = rq;
+    f->deadline = kb_timer_new(n->env, on_forward_deadline, f);
+    kb_timer_arm(f->deadline, node_request_time_left_ms(rq));
+    rq->op = f;
+    rq->cancel = forward_cancel;
+    TAILQ_INSERT_TAIL(&t->list, f, entries);
+    t->count++;
+    if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
+        /* Our own controller has just refused it: in transfer, or too much is uncommitted. */
+        forward_try_later(f);
+    } else {
+        forward_try(f);
+    }
+}
+
+struct node_forwards *node_forwards_new(struct node *n)
+{
+    struct node_forwards *t = kb_new(struct node_forwards);
+    t->node = n;
+    TAILQ_INIT(&t->list);
+    t->timer = kb_timer_new(n->env, on_forward_timer, t);
+    return t;
+}
+
+struct node_forwards *node_forwards_free(struct node_forwards *t)
+{
+    struct forward *f = NULL;
+    struct forward *next = NULL;
+    if (t == NULL)
+        return NULL;
+    TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
+    {
+        forward_free(f);
+    }
+    (void)kb_timer_free(t->timer);
+    return kb_free(t);
+}

@@ -1,0 +1,144 @@
+/* The order of a connection's requests.
+ *
+ * A Produce request starts as soon as the one before it has appended all its batches, so that they
+ * share syncs and replication round trips. Any other request runs alone. Responses leave in request
+ * order. Hence only the newest request can be held, yielded or not yet appended. */
+#include "broker/node/request/private.h"
+#include "proto/base/mutant.h"
+
+/* What no budget counts otherwise: a request with its first arena chunk, or a response buffer. */
+enum { OVERHEAD_BYTES = 2048 };
+
+static void charge(struct node_request *rq, size_t size)
+{
+    kb_budget_charge(&rq->node->answer_budget, size + OVERHEAD_BYTES);
+    rq->slot_.charged_bytes += size + OVERHEAD_BYTES;
+}
+
+static bool has_room(const struct node_client *c)
+{
+    const struct node_request *last = TAILQ_LAST(&c->requests, node_pipeline);
+    if (last == NULL)
+        return true;
+    /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
+    return last->slot_.admits_next && c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
+           c->requests_bytes < NODE_PIPELINE_BYTES_MAX &&
+           !kb_budget_above(&c->node->client_budget, 2) &&
+           !kb_budget_above(&c->node->answer_budget, 4);
+}
+
+void node_pipeline_resume(struct node_client *c)
+{
+    if (!c->closing && !c->node->freeing && has_room(c) && !kb_conn_congested(c->conn))
+        kb_conn_resume(c->conn);
+}
+
+void node_request_admit_next(struct node_request *rq, uint64_t work_bytes)
+{
+    struct node_client *c = rq->client;
+    if (c == NULL || rq->slot_.admits_next)
+        return;
+    rq->slot_.admits_next = true;
+    /* Small frames that decompress to megabytes would otherwise stall the loop (rule 7.7). */
+    rq->slot_.weight_bytes = work_bytes > rq->frame->size ? work_bytes : rq->frame->size;
+    c->requests_bytes += rq->slot_.weight_bytes;
+    node_pipeline_resume(c);
+}
+
+static void start(struct node_request *rq)
+{
+    rq->slot_.state = NODE_SLOT_RUNNING;
+    node_request_dispatch(rq);
+}
+
+static void start_queued(struct node_request *rq)
+{
+    if (rq->node->clients->stopped) {
+        node_request_free(rq);
+        return;
+    }
+    rq->received_us = kb_env_now_us(rq->node->env); /* its timeout begins now */
+    start(rq);
+}
+
+void node_pipeline_add(struct node_client *c, struct node_request *rq)
+{
+    bool alone = c->requests_count == 0;
+    kb_conn_pause(c->conn);
+    rq->client = c;
+    TAILQ_INSERT_TAIL(&c->requests, rq, slot_.entries);
+    c->requests_count++;
+    if (!alone)
+        charge(rq, 0);
+    if (alone || rq->header.api_key == KW_API_PRODUCE)
+        start(rq);
+}
+
+void node_pipeline_remove(struct node_request *rq)
+{
+    struct node_client *c = rq->client;
+    if (c == NULL)
+        return;
+    TAILQ_REMOVE(&c->requests, rq, slot_.entries);
+    c->requests_count--;
+    c->requests_bytes -= rq->slot_.weight_bytes;
+    kb_budget_give(&rq->node->answer_budget, rq->slot_.charged_bytes);
+    kb_chain_release(&rq->slot_.response);
+    rq->client = NULL;
+}
+
+/* Send the responses that no longer wait for an earlier one. */
+static void advance(struct node_client *c)
+{
+    struct node_request *rq = NULL;
+    while ((rq = TAILQ_FIRST(&c->requests)) != NULL && rq->slot_.state >= NODE_SLOT_FINISHED) {
+        if (rq->slot_.state == NODE_SLOT_REJECTED)
+            c->closing = true;
+        else
+            kb_conn_send(c->conn, &rq->slot_.response);
+        node_request_free(rq);
+    }
+    c->closing |= c->send_away;
+    if (c->closing)
+        kb_conn_close_after_send(c->conn);
+    else if (rq != NULL && rq->slot_.state == NODE_SLOT_QUEUED)
+        node_request_yield(rq, start_queued); /* the caller may be amid a partition's effects */
+    else
+        node_pipeline_resume(c);
+}
+
+void node_pipeline_finish(struct node_request *rq, struct kb_chain *response, bool close)
+{
+    struct node_client *c = rq->client;
+    if (c == NULL || c->closing || rq->node->freeing) {
+        node_request_free(rq);
+        return;
+    }
+    bool first = rq == TAILQ_FIRST(&c->requests) || KB_MUTANT("responses-out-of-order");
+    node_client_touch(c);
+    if (close) {
+        rq->slot_.state = NODE_SLOT_REJECTED;
+    } else if (response != NULL && !first) {
+        rq->slot_.state = NODE_SLOT_FINISHED;
+        charge(rq, (size_t)response->size);
+        kb_chain_move(&rq->slot_.response, response);
+    } else {
+        if (response != NULL)
+            kb_conn_send(c->conn, response);
+        node_request_free(rq);
+    }
+    advance(c);
+}
+
+void node_pipeline_cancel(struct node_client *c)
+{
+    struct node_request *rq = NULL;
+    c->closing = true;
+    while ((rq = TAILQ_LAST(&c->requests, node_pipeline)) != NULL) {
+        node_pipeline_remove(rq);
+        if (rq->slot_.state != NODE_SLOT_RUNNING)
+            node_request_free(rq);
+        else if (rq->cancel != NULL) /* otherwise its handler finishes and frees it */
+            rq->cancel(rq);
+    }
+}

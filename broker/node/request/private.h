@@ -1,0 +1,70 @@
+#ifndef NODE_REQUEST_PRIVATE_H
+#define NODE_REQUEST_PRIVATE_H
+
+#include "broker/node/base/state.h"
+#include "broker/node/request/client.h"
+
+struct node_client {
+    struct node *node;
+    struct node_listener *listener;
+    struct kb_conn *conn;
+    TAILQ_HEAD(node_pipeline, node_request) requests; /* in progress, oldest first */
+    size_t requests_count;
+    uint64_t requests_bytes; /* sum of their weights */
+    bool closing;
+    char host[64];
+    uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
+    uint64_t queued_bytes; /* at that look */
+    uint64_t number;       /* from 1, in the order of arrival */
+    bool has_committed;    /* offsets: last to this partition, in this leader epoch */
+    int32_t commit_partition, commit_epoch;
+    uint64_t leaderless_ms;    /* has only asked for leaders since, in vain; 0 = no ... */
+    uint64_t leaderless_index; /* ... and of this image */
+    bool send_away;            /* after the answer that is being made */
+    TAILQ_ENTRY(node_client) entries;
+};
+
+struct node_client_table {
+    struct node *node;
+    struct node_listener *listeners;
+    size_t listeners_count;
+    TAILQ_HEAD(, node_client) clients; /* longest idle first */
+    size_t clients_count;
+    uint64_t accepted; /* ever */
+    struct node_forwards *forwards;
+    bool stopped;
+    struct kb_log_rate rate;
+};
+
+/* client.c: restart the idle timeout. */
+void node_client_touch(struct node_client *c);
+
+/* request.c */
+/* References frame, in which bytes lie. The API key is -1 if the header is malformed. */
+struct node_request *node_request_new(struct node *n, struct kb_block *frame, struct kb_view bytes,
+                                      const char *host, const char *listener);
+/* Respond with a whole frame. Takes the frame and the request. */
+void node_request_send(struct node_request *rq, struct kb_chain *frame);
+/* NULL if the key is unknown. */
+const struct node_api *node_api_find(const struct node *n, int16_t key);
+
+/* pipeline.c */
+/* Take a request that has just arrived, and dispatch it now or when its turn comes. */
+void node_pipeline_add(struct node_client *c, struct node_request *rq);
+/* Take a request whose handler is done, and its response (NULL: none). With close, the connection
+ * closes after the responses to earlier requests. */
+void node_pipeline_finish(struct node_request *rq, struct kb_chain *response, bool close);
+/* Detach a request from its connection, if it has one. */
+void node_pipeline_remove(struct node_request *rq);
+/* Read the next request if the pipeline has room for it. */
+void node_pipeline_resume(struct node_client *c);
+/* The connection is gone: detach and cancel all its requests. */
+void node_pipeline_cancel(struct node_client *c);
+
+/* forward.c */
+struct node_forwards *node_forwards_new(struct node *n);
+struct node_forwards *node_forwards_free(struct node_forwards *t);
+/* Take a request and send it to the active controller, retrying until its timeout. */
+void node_forward_start(struct node_request *rq);
+
+#endif

@@ -1,0 +1,181 @@
+/* One Kafka request: its header, dispatch by the API table, and its response. */
+#include "broker/node/controller/controller.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/request/private.h"
+
+enum { REQUEST_ARENA_BYTES = 64 << 20 }; /* and an eighth of the memory limit */
+
+struct node_forwarded_answer {
+    node_forwarded_fn *fn;
+    void *arg;
+};
+
+/* Whoever forwarded it hears of its end, with a frame or without. */
+static void answer_forwarder(struct node_request *rq, struct kb_chain *frame, bool rejected)
+{
+    struct node_forwarded_answer *f = rq->forward_;
+    if (f == NULL)
+        return;
+    rq->forward_ = NULL;
+    f->fn(f->arg, frame, rejected, frame != NULL ? rq->commit_index : 0);
+    (void)kb_free(f);
+}
+
+void node_request_free(struct node_request *rq)
+{
+    node_yields_forget(rq);
+    if (rq->arena.failed && !rq->node->freeing)
+        node_limit_hit(rq->node, NODE_LIMIT_SINGLE_REQUEST_MEMORY, rq->arena.limit_bytes,
+                       rq->client_host);
+    answer_forwarder(rq, NULL, false);
+    node_pipeline_remove(rq);
+    (void)kb_block_unref(rq->frame);
+    kb_arena_release(&rq->arena);
+    (void)kb_free(rq);
+}
+
+void node_request_send(struct node_request *rq, struct kb_chain *frame)
+{
+    answer_forwarder(rq, frame, false);
+    node_pipeline_finish(rq, frame, false);
+    kb_chain_release(frame);
+}
+
+void node_request_reply(struct node_request *rq, node_body_write_fn *encode, const void *body)
+{
+    struct kb_chain frame = {0};
+    struct kw_writer w;
+    kw_writer_init(&w, &frame);
+    kw_frame_begin(&w);
+    kw_response_header_write(&w, rq->header.api_key, rq->header.api_version,
+                             rq->header.correlation_id);
+    encode(&w, rq->header.api_version, body);
+    kw_frame_end(&w);
+    int r = kw_writer_finish(&w);
+    if (r < 0) {
+        kb_log_error("client", "event=answer_not_encodable api=%d version=%d error=%s",
+                     rq->header.api_key, rq->header.api_version, kb_err_name(r));
+        node_request_reject(rq, "its answer cannot be encoded");
+        return;
+    }
+    node_request_send(rq, &frame);
+}
+
+void node_request_done(struct node_request *rq)
+{
+    node_pipeline_finish(rq, NULL, false);
+}
+
+void node_request_reject(struct node_request *rq, const char *why)
+{
+    struct node *n = rq->node;
+    n->counters.requests_rejected++;
+    kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
+                     "event=request_rejected host=%s api=%d version=%d why=\"%s\"", rq->client_host,
+                     rq->header.api_key, rq->header.api_version, why);
+    answer_forwarder(rq, NULL, true);
+    node_pipeline_finish(rq, NULL, true);
+}
+
+const struct node_api *node_api_find(const struct node *n, int16_t key)
+{
+    for (size_t i = 0; i < n->config.apis_count; i++) {
+        if (n->config.apis[i].key == key)
+            return &n->config.apis[i];
+    }
+    return NULL;
+}
+
+void node_request_retry_later(struct node_request *rq)
+{
+    rq->op = NULL;
+    rq->cancel = NULL;
+    if (rq->forward_ == NULL)
+        node_forward_start(rq);
+    else
+        node_request_free(rq); /* it was forwarded to us: the sender looks for the leader */
+}
+
+static bool controller_is_too_old(struct node *n, const struct node_api *api)
+{
+    const struct node_peer *p = node_peer_find(n, node_quorum_leader_id(n));
+    return p != NULL && p->incarnation != 0 &&
+           p->supported.range[META_FEATURE_KVORUM].max < api->controller_level;
+}
+
+void node_request_dispatch(struct node_request *rq)
+{
+    struct node *n = rq->node;
+    const struct node_api *api = node_api_find(n, rq->header.api_key);
+    kb_arena_reset(&rq->arena); /* of a former try */
+    if (api == NULL) {
+        node_request_reject(rq, rq->header.api_key < 0 ? "malformed request header"
+                                                       : "unknown api key");
+        return;
+    }
+    bool listed = rq->header.api_version >= api->version_min &&
+                  rq->header.api_version <= api->version_max;
+    if (!listed && api->key != KW_API_API_VERSIONS) {
+        node_request_reject(rq, "unsupported version");
+        return;
+    }
+    if (api->forward && rq->body.size > NODE_COMMAND_BYTES_MAX) {
+        node_limit_hit(n, NODE_LIMIT_ADMIN_REQUEST_SIZE, NODE_COMMAND_BYTES_MAX, rq->client_host);
+        node_request_reject(rq, "too large for a request to the controller");
+        return;
+    }
+    if (api->controller_level != 0 && controller_is_too_old(n, api)) {
+        api->fail(rq, KW_UNSUPPORTED_VERSION,
+                  "The controller runs an older release: upgrade every node first.");
+        return;
+    }
+    if (api->forward && !node_quorum_is_leader(n)) {
+        node_request_retry_later(rq);
+        return;
+    }
+    api->handle(rq);
+}
+
+struct node_request *node_request_new(struct node *n, struct kb_block *frame, struct kb_view bytes,
+                                      const char *host, const char *listener)
+{
+    struct node_request *rq = kb_new(struct node_request);
+    struct kw_reader rd;
+    rq->node = n;
+    rq->frame = kb_block_ref(frame);
+    rq->listener_name = listener;
+    rq->received_us = kb_env_now_us(n->env);
+    if (host != NULL) /* the terminator is there */
+        memcpy(rq->client_host, host, strnlen(host, sizeof(rq->client_host) - 1));
+    uint64_t arena_bytes = n->config.memory_max_bytes / 8;
+    kb_arena_init(&rq->arena,
+                  arena_bytes < REQUEST_ARENA_BYTES ? (size_t)arena_bytes : REQUEST_ARENA_BYTES);
+    rq->arena.budget = &n->answer_budget;
+    kw_reader_init(&rd, bytes.data, bytes.size);
+    if (kw_request_header_read(&rd, &rq->header) < 0)
+        rq->header.api_key = -1;
+    rq->body = kb_view_of(rd.next, kw_reader_left(&rd));
+    n->counters.requests++;
+    return rq;
+}
+
+void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_view body,
+                            const char *client_host, const char *listener, node_forwarded_fn *fn,
+                            void *arg)
+{
+    struct node_forwarded_answer *f = kb_new(struct node_forwarded_answer);
+    const char *name = NULL;
+    f->fn = fn;
+    f->arg = arg;
+    for (size_t i = 0; i < n->config.listeners_count; i++) {
+        if (listener != NULL && strcmp(n->config.listeners[i].name, listener) == 0)
+            name = n->config.listeners[i].name;
+    }
+    struct node_request *rq = node_request_new(n, frame, body, client_host, name);
+    const struct node_api *api = node_api_find(n, rq->header.api_key);
+    rq->forward_ = f;
+    if (api == NULL || !api->forward)
+        node_request_reject(rq, "not a request for the controller");
+    else
+        node_request_dispatch(rq);
+}
