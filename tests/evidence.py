@@ -134,7 +134,7 @@ def story_problems(src, rows):
 def problems(src, bugs, evidence):
     found = bug_problems(src, bugs)
     by_header = {header[0]: (header, rows) for header, rows in tables(evidence)}
-    for name, check, width in (("row", fault_problems, 6), ("promise", promise_problems, 5), ("situation", story_problems, 3)):
+    for name, check, width in (("row", fault_problems, 6), ("invariant", promise_problems, 5), ("situation", story_problems, 3)):
         header, rows = by_header.get(name, ([], []))
         bad = [r for r in rows if len(r) != width]
         found += [f"evidence.md, {r[0]}: {len(r)} cells instead of {width}" for r in bad]
