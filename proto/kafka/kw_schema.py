@@ -1,4 +1,4 @@
-"""Reads schema/*.kw, the notation described in README.md, into plain objects."""
+"""Reads schema/*.kw, the notation described in SCHEMA.md, into plain objects."""
 import os
 import re
 

@@ -1,4 +1,4 @@
-# The messages are generated from schema/*.kw (notation: README.md).
+# The messages are generated from schema/*.kw (notation: SCHEMA.md).
 kw_schemas = [
   'alter_configs', 'api_versions', 'consumer_protocol', 'create_partitions', 'create_topics',
   'delete_groups', 'delete_records', 'delete_topics', 'describe_cluster', 'describe_configs',

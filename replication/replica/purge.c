@@ -1,5 +1,5 @@
 /* When compaction may purge tombstones and transaction markers. A replica that has a value and
- * never gets its tombstone would bring the key back as leader. README.md gives the argument. */
+ * never gets its tombstone would bring the key back as leader. DESIGN.md gives the argument. */
 #include "proto/base/mutant.h"
 #include "replication/replica/internal.h"
 

@@ -6,7 +6,7 @@ SIM = "sim"
 
 COMPACTION = "the simulator has no transactions"
 
-# Every promise of the reliability rules but the transactional ones.
+# The invariants in the table of tests/evidence.md.
 PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13) if n != 9])
 ROOMS = ("proto", "replication", "coordinator", "broker")
 

@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 /* The promises a run is judged by, each with the number of times it was looked at. Names are those
- * of the reliability rules; a run that never looked at one has not shown it. */
+ * of tests/evidence.md; a run that never looked at one has not shown it. */
 enum sim_check_id {
     SIM_CHECK_P1,   /* acknowledged with acks=all: there for ever */
     SIM_CHECK_P2,   /* one value per (partition, offset) */

@@ -143,7 +143,7 @@ START_TEST(create__same_seed_same_places)
 }
 END_TEST
 
-/* design.md 6, rule 11.5: defaults. */
+/* Rule 11.5: defaults. */
 START_TEST(create__defaults)
 {
     struct toy *t = toy_up(3);

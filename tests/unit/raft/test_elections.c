@@ -1,5 +1,5 @@
 /* How long clusters are without a leader, over many seeds: kill -9 with refused redials, a frozen
- * leader, a cold start (budgets of rule 12 and design 5); and that nobody is displaced for nothing
+ * leader, a cold start (budgets of replication rule 12); and that nobody is displaced for nothing
  * (R13). */
 #include "proto/base/log.h"
 #include "tests/unit/raft/toy.h"

@@ -1,4 +1,4 @@
-/* The invariants of reliability.md §2 that a partition must keep, checked after every step. */
+/* The invariants of tests/evidence.md that a partition must keep, checked after every step. */
 #include "tests/unit/replica/model.h"
 
 static bool same(struct toy_record a, struct toy_record b)

@@ -1,4 +1,4 @@
-/* The toy controller: what replication-rules 1.1, 1.3 and 4.1-4.7 ask of the real one, in memory.
+/* The toy controller: what replication rules 1.1, 1.3 and 4.1-4.7 ask of the real one, in memory.
  */
 #include "proto/base/assert.h"
 #include "tests/unit/replica/model.h"

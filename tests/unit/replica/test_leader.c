@@ -247,7 +247,7 @@ START_TEST(fetch__diverging_request_records_nothing)
 END_TEST
 
 START_TEST(fetch__bound_is_what_is_written)
-{ /* design §4: followers may read what is not synced yet */
+{ /* Rule 9.2: followers may read what is not synced yet */
     lead(0);
     toy_node_append(&t, 4, true, 1001);
     at(2, 10, 1002);
