@@ -31,6 +31,9 @@ commit_number() {
     echo $((16#${id:0:6} % 2000))
 }
 
+# For builds that only tests use: quick to compile, with line numbers for sanitizer reports.
+QUICK_BUILD=(-Doptimization=1 -Ddebug=false -Dc_args=-g1)
+
 # build DIRECTORY [meson options]: configure once, then build.
 build() {
     local dir=$1
@@ -43,7 +46,7 @@ build() {
 build_with_clang() {
     need_packages clang libclang-rt-14-dev
     [ -f "$BUILD-fuzz/build.ninja" ] || CC=clang meson setup "$BUILD-fuzz" "$root" -Dfuzz=true -Db_lundef=false \
-        -Db_sanitize=address,undefined >/dev/null
+        -Db_sanitize=address,undefined "${QUICK_BUILD[@]}" >/dev/null
     ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
 }
 

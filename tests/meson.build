@@ -1,4 +1,5 @@
-check_dep = dependency('check')
+# Optimising Check's macros takes longer than running the tests. The code under test is optimised.
+check_dep = declare_dependency(dependencies: dependency('check'), compile_args: '-O0')
 
 subdir('sim')
 subdir('unit')

@@ -33,7 +33,7 @@ TEST_CPU_S = 120  # of any of its processes; none is left spinning when its test
 
 def build(tests):
     if not BUILD.exists():
-        subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true"], check=True, capture_output=True)
+        subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true", "-Ddebug=false"], check=True, capture_output=True)
     targets = ["tests/sim/sim"] + sorted({os.path.relpath(c[0], BUILD) for c in tests.values()})
     built = subprocess.run(["ninja", "-C", BUILD, *targets], capture_output=True, text=True, check=False)
     if built.returncode != 0:
@@ -43,7 +43,7 @@ def build(tests):
 def known_tests():
     """Name of each unit test -> its command."""
     if not BUILD.exists():
-        subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true"], check=True, capture_output=True)
+        subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true", "-Ddebug=false"], check=True, capture_output=True)
     told = subprocess.run(["meson", "introspect", "--tests", BUILD], capture_output=True, text=True, check=True)
     return {t["name"]: t["cmd"] for t in json.loads(told.stdout) if "kvorum:unit" in t["suite"] or "unit" in t["suite"]}
 
