@@ -1,4 +1,6 @@
 /* The tail cache: the newest batches of each log in memory, oldest out first over all logs. */
+#include "replication/log/cache.h"
+
 #include <stdlib.h>
 
 #include "replication/log/impl.h"
@@ -177,4 +179,12 @@ bool log_cache_read(struct log *log, struct log_read *r, int64_t bound)
     if (run != NULL)
         kb_chain_add_block(&r->records, run, run_from, run_size);
     return true;
+}
+
+bool log_read_tail(struct log *log, struct log_read *r)
+{
+    r->records = (struct kb_chain){0};
+    r->first_offset = r->next_offset = r->offset;
+    return log->phase == LOG_OPEN && r->offset >= log->start && r->offset < log->end &&
+           log_cache_read(log, r, r->bound_offset);
 }

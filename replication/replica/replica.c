@@ -350,8 +350,10 @@ void rep_on_appended(struct rep *r, int64_t log_end, uint64_t now_ms, struct rep
     KB_ASSERT(r->state == REP_LEADER || r->state == REP_FOLLOWER);
     rep_fx_begin(fx);
     r->log_end = log_end;
-    if (r->state == REP_LEADER)
+    if (r->state == REP_LEADER) {
         rep_isr_appended(r, old_end, now_ms);
+        fx->flags |= REP_FX_WAKE_FOLLOWERS;
+    }
     rep_fx_end(r, now_ms, fx);
 }
 

@@ -135,7 +135,7 @@ enum rep_fx_flag {
                                    follower polls (3.4) */
     REP_FX_DURABLE = 1u << 7,   /* the leader's own counted durable end moved: answer acks=1 */
     REP_FX_LOW_WATERMARK = 1u << 8,   /* ask rep_delete_done for parked DeleteRecords */
-    REP_FX_WAKE_FOLLOWERS = 1u << 9,  /* more written bytes for followers */
+    REP_FX_WAKE_FOLLOWERS = 1u << 9,  /* more appended or written bytes for followers */
     REP_FX_FETCH = 1u << 10,          /* follower: send a request for rep_fetch_position (again) */
     REP_FX_REPORT_DURABLE = 1u << 11, /* follower: send rep_fetch_position as a report (2.3) */
     REP_FX_PROPOSE = 1u << 12,        /* send rep_proposal to the controller */
@@ -288,7 +288,7 @@ struct rep_fetch_answer {
     int32_t leader_epoch;
     int64_t high_watermark; /* OK */
     int64_t log_start;      /* OK */
-    int64_t bound;          /* OK: followers may read up to here (written) */
+    int64_t bound;          /* OK: written up to here; later batches are only in memory */
     int64_t epoch_start;    /* OK: first offset of the epoch */
     struct rep_epoch_offset diverging;
     int64_t reset_offset;

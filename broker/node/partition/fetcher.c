@@ -26,6 +26,7 @@ struct node_fetcher_entry {
     bool report;       /* durable ends to be reported; in the fetcher's list of those */
     uint64_t retry_ms; /* not before; 0 = now */
     uint32_t backoff_ms;
+    int64_t asked_offset; /* in the latest request that named it */
     /* Records that wait for space in the log. */
     struct kb_block *block;
     size_t position;
@@ -100,7 +101,7 @@ static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct nod
     q->has_leader_epoch = 1;
     q->leader_epoch = t.fetch.leader_epoch;
     q->has_fetch_offset = 1;
-    q->fetch_offset = t.fetch.offset;
+    q->fetch_offset = e->asked_offset = t.fetch.offset;
     q->has_last_fetched_epoch = 1;
     q->last_fetched_epoch = t.fetch.last_epoch;
     q->has_high_watermark = 1;
@@ -427,6 +428,9 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
         return;
     }
     e->backoff_ms = 0;
+    /* A newer request is on its way. Repeating it would bring every later batch twice. */
+    if (item->fetch_offset != e->asked_offset)
+        return;
     e->answer = (struct rep_answer){
         .kind = item->has_diverging_end  ? REP_ANSWER_DIVERGING
                 : item->has_reset_offset ? REP_ANSWER_RESET

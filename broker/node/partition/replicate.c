@@ -2,16 +2,18 @@
  * reports.
  *
  * A link remembers what its follower asked of each partition; a request names only what is new or
- * has moved. A poll is answered when a partition has written bytes behind the follower's position,
- * when a high watermark it knows moved, when a partition must be told something (diverging, error),
+ * has moved. A poll is answered when a partition has records behind the follower's position,
+ * soon after its high watermark moved, when a partition must be told something (diverging, error),
  * or when its time is up. */
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
+#include "replication/log/cache.h"
 
 enum {
     ITEMS_MAX = 4096,              /* partitions in one answer */
     FOLLOWS_MAX = 1 << 17,         /* partitions one follower may ask for */
     PRODUCERS_BYTES_MAX = 1 << 20, /* told of with one reset: some 10,000 */
+    HW_DELAY_MS = 5, /* a new high watermark waits so long for records to travel with (3.4) */
 };
 
 /* One partition as one follower link follows it. */
@@ -29,8 +31,10 @@ struct follow {
     bool refused;     /* it asks again for what was sent */
     bool ready;       /* in the ready list */
     bool reading;
+    bool in_flight; /* records were sent, and the follower has not named its next position */
+    enum { HW_NONE, HW_DELAYED, HW_DUE } hw_state;
     struct log_read read;
-    TAILQ_ENTRY(follow) ready_entries;
+    TAILQ_ENTRY(follow) ready_entries, delayed_entries;
     LIST_ENTRY(follow) of_partition;
     UT_hash_handle hh;
     uint8_t key[20];
@@ -40,6 +44,8 @@ struct session {
     struct node_link *link;
     struct follow *follows; /* uthash by key */
     TAILQ_HEAD(ready_head, follow) ready;
+    TAILQ_HEAD(, follow) delayed; /* those in HW_DELAYED */
+    struct kb_timer *hw_timer;
     uint64_t request_id; /* the poll in work or parked; 0 = none */
     uint64_t next_id;    /* a second one: the follower has news; the first is answered at once */
     uint64_t deadline_ms;
@@ -107,6 +113,36 @@ static void unmark_ready(struct follow *f)
     TAILQ_REMOVE(&f->session->ready, f, ready_entries);
 }
 
+static void hw_delay(struct follow *f)
+{
+    struct session *s = f->session;
+    if (f->hw_state == HW_DELAYED)
+        return;
+    if (TAILQ_EMPTY(&s->delayed))
+        kb_timer_arm(s->hw_timer, HW_DELAY_MS);
+    f->hw_state = HW_DELAYED;
+    TAILQ_INSERT_TAIL(&s->delayed, f, delayed_entries);
+}
+
+static void hw_clear(struct follow *f)
+{
+    if (f->hw_state == HW_DELAYED)
+        TAILQ_REMOVE(&f->session->delayed, f, delayed_entries);
+    f->hw_state = HW_NONE;
+}
+
+static void on_hw_timer(void *arg)
+{
+    struct session *s = arg;
+    struct follow *f = NULL;
+    while ((f = TAILQ_FIRST(&s->delayed)) != NULL) {
+        hw_clear(f);
+        f->hw_state = HW_DUE;
+        mark_ready(f);
+    }
+    session_answer(s);
+}
+
 static void read_begun(struct follow *f)
 {
     f->reading = true;
@@ -134,6 +170,7 @@ static void follow_free(struct follow *f)
     read_cancel(f);
     kb_chain_release(&f->read.records);
     unmark_ready(f);
+    hw_clear(f);
     if (f->partition != NULL)
         LIST_REMOVE(f, of_partition);
     HASH_DEL(f->session->follows, f);
@@ -254,7 +291,10 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
     item->records_size = (uint32_t)f->read.records.size;
     f->sent_hw = a->high_watermark;
     f->sent_start = a->log_start;
-    f->position = f->read.next_offset;
+    f->in_flight = f->read.records.size > 0;
+    if (f->in_flight)
+        f->position = f->read.next_offset;
+    hw_clear(f);
     kb_chain_move(&s->payload, &f->read.records);
 }
 
@@ -287,8 +327,8 @@ static void read_failed(struct follow *f, int result)
         node_scrub_read_ended(p, &f->read, result);
 }
 
-/* Start reading what the follower may have. */
-static void read_for(struct follow *f, const struct rep_fetch_answer *a)
+/* Start reading what the follower lacks. False if that is neither cached nor written yet. */
+static bool read_for(struct follow *f, const struct rep_fetch_answer *a)
 {
     struct session *s = f->session;
     struct node_partition *p = f->partition;
@@ -297,21 +337,24 @@ static void read_for(struct follow *f, const struct rep_fetch_answer *a)
     int64_t from = f->fetch.offset;
     if (left == 0 && taken > 0) {
         put_off(f);
-        return;
+        return true;
     }
     f->read = (struct log_read){
         .offset = from < log_start_offset(p->log) ? log_start_offset(p->log) : from,
-        .bound_offset = a->bound,
+        .bound_offset = rep_log_end(p->rep),
         .max_bytes = left < NODE_FETCH_PARTITION_BYTES ? left : NODE_FETCH_PARTITION_BYTES,
         .min_one = taken == 0,
         .doubted = f->refused,
         .done = on_read,
         .user = f,
     };
-    int r = log_read(p->log, &f->read);
+    bool cached = !f->refused && log_read_tail(p->log, &f->read);
+    if (!cached && from >= a->bound)
+        return false;
+    int r = cached ? LOG_READ_OK : log_read(p->log, &f->read);
     if (r == LOG_READ_PENDING) {
         read_begun(f);
-        return;
+        return true;
     }
     if (r == LOG_READ_OK) {
         if (f->read.records.size == 0 && taken > 0)
@@ -320,6 +363,21 @@ static void read_for(struct follow *f, const struct rep_fetch_answer *a)
     } else {
         read_failed(f, r);
     }
+    return true;
+}
+
+/* The follower's position is valid: send it whatever is new. */
+static void send_news(struct follow *f, const struct rep_fetch_answer *a)
+{
+    bool hw_moved = a->high_watermark > f->sent_hw; /* it may know a higher one than we do */
+    if (f->in_flight) /* it would discard a second response to the same position */
+        return;
+    if (f->fetch.offset < rep_log_end(f->partition->rep) && read_for(f, a))
+        return;
+    if (a->log_start != f->sent_start || (hw_moved && f->hw_state == HW_DUE))
+        take_records(f, a);
+    else if (hw_moved)
+        hw_delay(f);
 }
 
 /* Ask the replica about this follower's position (again, after a read) and say what it answers. */
@@ -345,10 +403,8 @@ static void judge(struct follow *f)
     case REP_FETCH_OK:
         if (have_bytes)
             take_records(f, &answer);
-        else if (f->fetch.offset < answer.bound)
-            read_for(f, &answer);
-        else if (answer.high_watermark > f->sent_hw || answer.log_start != f->sent_start)
-            take_records(f, &answer); /* a lower one is no news: it may know more than we do */
+        else
+            send_news(f, &answer);
         break;
     case REP_FETCH_DIVERGING: {
         Kvorum__FetchResponse__Item *item = add_item(s, f);
@@ -455,6 +511,8 @@ static struct session *session_of(struct node_link *l)
     s = kb_new(struct session);
     s->link = l;
     TAILQ_INIT(&s->ready);
+    TAILQ_INIT(&s->delayed);
+    s->hw_timer = kb_timer_new(l->node->env, on_hw_timer, s);
     kb_arena_init(&s->arena, 4U << 20);
     s->timer = kb_timer_new(l->node->env, on_timer, s);
     l->fetch_session = s;
@@ -522,6 +580,7 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
         f->sent_start = q->leader_log_start;
     f->position = q->fetch_offset;
     f->fresh = true;
+    f->in_flight = false;
     mark_ready(f);
 }
 
@@ -679,6 +738,7 @@ void node_replicate_link_free(struct node_link *l)
         follow_free(f);
     }
     (void)kb_timer_free(s->timer);
+    (void)kb_timer_free(s->hw_timer);
     (void)kb_free(s->items);
     kb_chain_release(&s->payload);
     kb_arena_release(&s->arena);
