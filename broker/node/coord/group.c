@@ -4,8 +4,10 @@
 #include "broker/node/coord/private.h"
 
 enum {
-    DELETED_AT_ONCE = 8,      /* topics whose offsets are deleted in the same event */
-    GROUPS_SHARE_PERCENT = 7, /* of the memory limit: groups and offsets of all shards */
+    DELETED_AT_ONCE = 8, /* topics whose offsets are deleted in the same event */
+    /* Of the memory limit, for all shards. The first release allowed 7 but charged small groups
+     * as little as 40 % of what they are charged now, and all that it accepted must still fit. */
+    GROUPS_SHARE_PERCENT = 18,
 };
 
 static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {

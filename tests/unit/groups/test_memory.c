@@ -6,7 +6,7 @@
 #include "tests/unit/groups/toy.h"
 #include "tests/unit/unit.h"
 
-enum { DEFAULT_SHARE_BYTES = (256 << 20) / 100 * 7, PARTITIONS_MAX = 200 };
+enum { DEFAULT_SHARE_BYTES = (256 << 20) / 100 * 18, PARTITIONS_MAX = 200 };
 
 /* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 size_t __sanitizer_get_current_allocated_bytes(void) __attribute__((weak));
@@ -80,10 +80,10 @@ static size_t fill(int32_t partitions, const char *metadata)
 /* deploy/docs/limits.md states these figures. */
 START_TEST(offsets__fit_the_default_share)
 {
-    ck_assert_uint_ge(fill(200, ""), 550000);
-    ck_assert_uint_ge(fill(50, ""), 400000);
-    ck_assert_uint_ge(fill(1, ""), 24000);
-    ck_assert_uint_ge(fill(200, "0123456789012345678901234567890123456789"), 125000);
+    ck_assert_uint_ge(fill(200, ""), 1400000);
+    ck_assert_uint_ge(fill(50, ""), 1000000);
+    ck_assert_uint_ge(fill(1, ""), 60000);
+    ck_assert_uint_ge(fill(200, "0123456789012345678901234567890123456789"), 320000);
 }
 END_TEST
 
