@@ -1,5 +1,6 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/log_dirs.h"
+#include "broker/node/base/image.h"
 #include "broker/node/peer/discovery.h"
 
 #include "proto/cluster/status.pb-c.h"
@@ -438,6 +439,28 @@ static void fill_settings(struct status_build *b)
         SET(r, offsets_replicas, (uint32_t)offsets->partitions[0]->replicas_count);
 }
 
+static void fill_cleanup_defaults(struct status_build *b)
+{
+    static const enum meta_topic_key keys[] = {META_RETENTION_MS, META_RETENTION_BYTES,
+                                               META_CLEANUP_POLICY, META_DELETE_RETENTION_MS,
+                                               META_MIN_COMPACTION_LAG_MS};
+    size_t count = sizeof(keys) / sizeof(keys[0]);
+    if (b->n->state != NODE_RUNNING) /* its metadata may be stale */
+        return;
+    struct meta_static_configs statics = node_static_configs(b->n);
+    Kvorum__StatusSetting *settings = array(b, count, sizeof(*settings));
+    b->resp.cleanup_defaults = pointers(b, count);
+    for (size_t i = 0; settings != NULL && !b->refused && i < count; i++) {
+        enum meta_config_source source = META_SOURCE_DEFAULT;
+        Kvorum__StatusSetting *w = &settings[i];
+        kvorum__status_setting__init(w);
+        w->key = kc_str(meta_topic_key_info(keys[i])->broker_name);
+        w->value = kc_str(meta_topic_value(b->n->image, NULL, &statics, keys[i], &source));
+        if (source != META_SOURCE_DEFAULT_BROKER)
+            b->resp.cleanup_defaults[b->resp.n_cleanup_defaults++] = w;
+    }
+}
+
 static void fill_self(struct status_build *b)
 {
     struct node *n = b->n;
@@ -485,6 +508,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     kvorum__status_response__init(&b.resp);
     fill_self(&b);
     fill_settings(&b);
+    fill_cleanup_defaults(&b);
     fill_limits(&b);
     fill_storage(&b);
     fill_raft(&b);

@@ -1,4 +1,4 @@
-"""What status, health and the log say about wrong setups, limits, full disks and stray logs.
+"""What status, health and the log say about wrong setups, limits and stray logs.
 Usage: test_status.py BUILD_DIRECTORY [SCENARIO...]. Prints a line per scenario."""
 import contextlib
 import json
@@ -14,7 +14,6 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 import wire
 from brokers import Cluster
-from volumes import Volume
 
 BINARY = os.path.join(os.path.abspath(sys.argv[1]), "broker", "kvorum")
 WAIT_S = 40
@@ -89,8 +88,8 @@ def commit(c, group, partitions, metadata=""):
     return set(r.array(lambda: (r.string(), r.array(lambda: (r.take(">i"), r.take(">h"))[1])))[0][1])
 
 
-def join(c, session_ms):
-    body = wire.string("members") + struct.pack(">ih", session_ms, 0) + wire.string("test")
+def join(c, session_ms, group="members"):
+    body = wire.string(group) + struct.pack(">ih", session_ms, 0) + wire.string("test")
     return c.call(JOIN_GROUP, 0, body + wire.array([wire.string("p") + bytes(4)])).take(">h")
 
 
@@ -178,7 +177,7 @@ def foreign_protocols():
 
 
 def many_offsets():
-    with running(1) as (b,), wire.Connection(b.port) as c:
+    with running(1, lambda _: {"kvorum.memory.max.bytes": 100 << 20}) as (b,), wire.Connection(b.port) as c:
         start_groups(c, 200)
         groups = 0
         while (errors := commit(c, f"group-{groups}", 200)) == {wire.NONE}:
@@ -189,6 +188,24 @@ def many_offsets():
         admin([b], "health", "--local")
         expect_limit(b, "group_memory", "kvorum.memory.max.bytes")
         assert commit(c, "group-0", 200) == {wire.NONE}
+
+
+def small_groups():
+    """As many fit as in the first release, which undercharged groups of one member the most."""
+    settings = {"kvorum.memory.max.bytes": 16 << 20, "socket.request.max.bytes": 4 << 20,
+                "group.initial.rebalance.delay.ms": 0}
+    with running(1, lambda _: settings) as (b,), wire.Connection(b.port) as c:
+        start_groups(c, 1)
+        for i in range(1124):
+            assert join(c, 600000, str(i)) == wire.NONE, f"only {i} groups fit"
+
+
+def different_retention():
+    settings = {1: {"log.retention.ms": -1, "log.cleanup.policy": "compact"}, 2: {"log.retention.hours": -1}, 3: {}}
+    with running(3, lambda b: settings[b.id]) as brokers:
+        wait_status(brokers[:1], "log.retention.ms differs between brokers (node 1: -1, node 2: -1, node 3: 604800000)",
+                    "log.cleanup.policy differs between brokers (node 1: compact, node 2: delete, node 3: delete)")
+        assert len(status(brokers)["warnings"]) == 2
 
 
 def request_limits():
@@ -281,26 +298,6 @@ def stray_logs():
         assert all(any(path.glob("*.log")) for path in (*foreign, Path(b.dir, "kept-0")))
 
 
-def start_on_a_full_disk():
-    volume = Volume("status", 64)
-    data = os.path.join(volume.path, "data")
-    try:
-        with running(1, lambda _: {"log.dirs": data}) as (b,):
-            b.dir = data
-            b.kill()
-            make_stray(b, f"old-0.{1:032x}-stray", 24 << 20)
-            volume.fill()
-            b.start()
-            sentence = f"the disk of {data} is full"
-            wait_status([b], sentence, "kvorum stray ls", "1 stray log (24")
-            assert sentence in admin([b], "health", code=10)
-            assert sentence in admin([b], "health", "--local", code=10)
-            admin([b], "stray", "rm", "--yes")
-            wait_healthy([b])
-    finally:
-        volume.remove()
-
-
 def describe_log_dirs():
     def describe(c, topics):
         items = [wire.string(name) + wire.array([struct.pack(">i", i) for i in indexes]) for name, indexes in topics or []]
@@ -321,7 +318,8 @@ def describe_log_dirs():
 
 SCENARIOS = [separate_clusters, one_broker_at_two_addresses, different_configured_ids, duplicate_node_id,
              offsets_with_one_replica, default_factor_above_the_brokers, foreign_protocols, many_offsets,
-             request_limits, memory_limits, connection_limits, stray_logs, start_on_a_full_disk, describe_log_dirs]
+             request_limits, memory_limits, connection_limits, stray_logs, describe_log_dirs, small_groups,
+             different_retention]
 
 
 def main():

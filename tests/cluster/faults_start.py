@@ -1,7 +1,8 @@
-"""Refusals at the start: exit status 2 and one sentence that names the thing; --check-config."""
+"""Refusals at the start: exit status 2 and one sentence that names the thing; --check-config. A start on a full disk."""
 import os
 import socket
 import subprocess
+from pathlib import Path
 
 from brokers import free_ports
 from load import expect, wait_until
@@ -138,4 +139,28 @@ def refusals(bench):
     return "%d refused with status 2 and a sentence, with and without --check-config" % (count + 9)
 
 
-TESTS = [("refusals", refusals)]
+def start_on_a_full_disk(bench):
+    def says(code, text, *arguments):
+        done = subprocess.run([bench.binary, *arguments, "-b", cluster.bootstrap()], stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=90, check=False)
+        return done.returncode == code and text in done.stdout + done.stderr
+
+    cluster, disks = bench.cluster_on_volumes([1], 64, {"kvorum.reserve.bytes": 0}, nodes=1)
+    broker = cluster.broker(1)
+    bench.start(cluster)
+    broker.kill()
+    stray = Path(broker.dir, f"old-0.{1:032x}-stray")
+    stray.mkdir()
+    (stray / f"{0:020}.log").write_bytes(bytes(24 << 20))
+    disks[1].fill()
+    broker.start()
+    full = f"the disk of {broker.dir} is full"
+    for text in (full, "kvorum stray ls", "1 stray log (24"):
+        wait_until(f"status says {text!r}", lambda text=text: says(0, text, "status"))
+    expect(says(10, full, "health"), "health does not name the full disk")
+    expect(says(10, full, "health", "--local"), "health --local does not name the full disk")
+    expect(says(0, "", "stray", "rm", "--yes"), "stray rm failed")
+    wait_until("the cluster is healthy", lambda: bench.healthy(cluster))
+
+
+TESTS = [("refusals", refusals), ("full-disk-status", start_on_a_full_disk)]

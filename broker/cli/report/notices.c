@@ -9,13 +9,12 @@ enum {
 
 void cli_sentence_add(json_t *list, struct kb_buf *text)
 {
-    for (size_t i = 0; i < text->size; i++) {
-        if (text->data[i] < ' ' || text->data[i] == 0x7f)
-            text->data[i] = '?';
-    }
-    if (text->size > 0)
+    struct kb_buf safe = {0};
+    cli_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &safe);
+    if (safe.size > 0)
         (void)json_array_append_new(
-            list, cli_str_json((struct kw_str){(const char *)text->data, (int32_t)text->size}));
+            list, cli_str_json((struct kw_str){(const char *)safe.data, (int32_t)safe.size}));
+    kb_buf_release(&safe);
     kb_buf_release(text);
 }
 
@@ -152,10 +151,47 @@ static void warn_of_replication(const struct cli_cluster *c, json_t *list)
     cli_sentence_add(list, &text);
 }
 
+/* NULL if the node is down or does not report the key. */
+static const char *cleanup_default(const Kvorum__StatusResponse *s, const char *key)
+{
+    for (size_t i = 0; s != NULL && key != NULL && i < s->n_cleanup_defaults; i++) {
+        const Kvorum__StatusSetting *setting = s->cleanup_defaults[i];
+        if (setting->key != NULL && strcmp(setting->key, key) == 0)
+            return setting->value;
+    }
+    return NULL;
+}
+
+static void warn_of_different_default(const struct cli_cluster *c, const char *key, json_t *list)
+{
+    struct kb_buf values = {0};
+    struct kb_buf text = {0};
+    const char *previous = NULL;
+    bool differs = false;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        const char *value = cleanup_default(s, key);
+        if (value == NULL)
+            continue;
+        kb_buf_printf(&values, "%snode %d: %s", previous != NULL ? ", " : "", s->node_id, value);
+        differs = differs || (previous != NULL && strcmp(previous, value) != 0);
+        previous = value;
+    }
+    if (differs)
+        kb_buf_printf(&text,
+                      "%s differs between brokers (%s): in topics without their own value, one "
+                      "broker deletes records that another would keep. Set the same value on all.",
+                      key, (const char *)values.data);
+    cli_sentence_add(list, &text);
+    kb_buf_release(&values);
+}
+
 json_t *cli_cluster_warnings(const struct cli_cluster *c)
 {
     json_t *list = json_array();
     warn_of_replication(c, list);
+    for (size_t i = 0; i < c->best->n_cleanup_defaults; i++)
+        warn_of_different_default(c, c->best->cleanup_defaults[i]->key, list);
     for (size_t i = 0; i < c->nodes_count; i++) {
         if (c->nodes[i].status == NULL)
             continue;
