@@ -6,8 +6,10 @@ import select
 import signal
 import sys
 import time
+from pathlib import Path
 
 from shell import WAIT_S, Shell
+from wire import crc32c
 
 TOPICS = "kafka-topics.sh --bootstrap-server @"
 PRODUCER = "kafka-console-producer --broker-list @"
@@ -50,7 +52,7 @@ def bad_command_lines(sh):
         (f"{PRODUCER} --topic a --producer-property security.protocol=SSL", "TLS or SASL"),
         (f"{PRODUCER} --topic a --producer-property transactional.id=x", "not supported"),
         (f"{CONSUMER} --topic a --formatter my.Formatter", "not supported"),
-        (f"{CONSUMER} --topic a --isolation-level read_committed", "not supported"),
+        (f"{PRODUCER} --topic a --producer-property batch.size=big", "Use batch.size=N"),
         (f"{CONSUMER} --topic a --offset 1", "--partition is required"),
         (f"{GROUPS} --delete", "--group or --all-groups"),
         (f"{GROUPS} --delete --group g --topic a", "cannot be used with --delete"),
@@ -175,11 +177,31 @@ def broker_down(sh):
     eventually(sh, f"{TOPICS} --list --exclude-internal", "\n")
 
 
+def tuning_and_isolation(sh):
+    sh.cluster.start()
+    sh.write("tuned", b"buffer.memory=4294967296\nsend.buffer.bytes=-1\nretries=3\nmax.poll.records=10\n")
+    sh.expect(f"{PRODUCER} --topic t --batch-size 1 --producer.config tuned", stdin=b"v\n")
+    read = f"{CONSUMER} --topic t --from-beginning --max-messages 1 --consumer.config tuned --isolation-level"
+    sh.expect(f"{read} read_committed", "v\n")
+    # The broker accepts no transactions, so the stored batch is marked as part of one.
+    sh.cluster.stop()
+    segment = Path(sh.cluster.broker(1).dir, "t-0", f"{0:020}.log")
+    batch = bytearray(segment.read_bytes())
+    batch[22] |= 0x10
+    batch[17:21] = crc32c(batch[21:]).to_bytes(4, "big")
+    segment.write_bytes(batch)
+    sh.cluster.start()
+    sh.expect(f"{read} read_uncommitted", "v\n")
+    sh.expect(f"{read} read_committed", code=1, err="transactional records")
+
+
 def main(build):
     with Shell(build, nodes=3) as sh:
         for part in (bad_command_lines, security_settings, cluster_start, topics, records, groups, broker_down):
             part(sh)
-    return 1 if sh.failed else 0
+    with Shell(build, nodes=1) as single:
+        tuning_and_isolation(single)
+    return 1 if sh.failed or single.failed else 0
 
 
 if __name__ == "__main__":

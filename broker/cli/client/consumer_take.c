@@ -144,6 +144,11 @@ static void take_records(struct cli_consumer *c, struct consumer_part *p,
         int64_t next = kw_batch_last_offset(&b) + 1;
         if (next <= p->position)
             continue;
+        if (c->options.read_committed && kw_batch_is(&b, KW_BATCH_TRANSACTIONAL)) {
+            give_up(c, p, KW_INVALID_TXN_STATE,
+                    "it has transactional records, which this tool can only read uncommitted");
+            return;
+        }
         r = kw_batch_is(&b, KW_BATCH_CONTROL) ? 0 : take_batch(c, p, &b);
         if (r < 0)
             break;

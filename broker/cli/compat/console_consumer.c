@@ -199,6 +199,7 @@ static int run(const struct compat_line *line, struct cli_args *args)
         .arg = &formatter,
         .idle_ms = -1,
         .wait_for_topics = true,
+        .read_committed = strcmp(compat_text(line, "isolation.level", ""), "read_committed") == 0,
         .auto_create = compat_has(line, "topic") &&
                        compat_bool(line, "allow.auto.create.topics", true),
     };

@@ -22,6 +22,7 @@ static const struct compat_flag flags[] = {
      COMPAT_OPTIONAL},
     {{"timeout"}, "MS", "sets linger.ms", .property = "linger.ms"},
     {{"max-block-ms"}, "MS", "sets max.block.ms", .property = "max.block.ms"},
+    {{"batch-size"}, "N", "sets batch.size", .property = "batch.size"},
     {{NULL}},
 };
 
@@ -59,7 +60,7 @@ static bool tolerate_missing(const struct reader *r, uint64_t number, const char
 {
     if (!r->ignore_error)
         cli_error("line %" PRIu64 " has no %s; this line and the rest were not sent. To accept "
-                                  "such lines, add --property ignore.error=true",
+                  "such lines, add --property ignore.error=true",
                   number, property);
     return r->ignore_error;
 }

@@ -27,7 +27,7 @@ struct compat_flag {
 };
 struct compat_property {
     const char *key;
-    const char *values; /* "TEXT", "MS", or the choices: "true|false" */
+    const char *values; /* "TEXT", "MS", "N", or the choices: "true|false" */
     const char *doc;
 };
 

@@ -5,6 +5,8 @@
 #include "broker/cli/compat/private.h"
 #include "proto/base/properties.h"
 
+#define TUNING "tunes the Java client; no effect"
+
 /* One file often serves several tools, so each tool accepts the whole table. */
 const struct compat_property compat_client_properties[] = {
     {"bootstrap.servers", "TEXT", "brokers to connect to"},
@@ -24,7 +26,32 @@ const struct compat_property compat_client_properties[] = {
      "consumer: start without a committed offset (default latest)"},
     {"allow.auto.create.topics", "true|false",
      "consumer: let the broker create the topic (default true)"},
-    {"isolation.level", "read_uncommitted", "consumer: read_committed is not supported"},
+    {"isolation.level", "read_uncommitted|read_committed",
+     "consumer: read_committed fails at a transactional record"},
+    {"retries", "N", "producer: no effect; delivery.timeout.ms limits retries"},
+    {"max.request.size", "N", "producer: no effect; the topic's max.message.bytes applies"},
+    {"batch.size", "N", TUNING},
+    {"buffer.memory", "N", TUNING},
+    {"retry.backoff.ms", "N", TUNING},
+    {"retry.backoff.max.ms", "N", TUNING},
+    {"reconnect.backoff.ms", "N", TUNING},
+    {"reconnect.backoff.max.ms", "N", TUNING},
+    {"max.in.flight.requests.per.connection", "N", TUNING},
+    {"metadata.max.age.ms", "N", TUNING},
+    {"connections.max.idle.ms", "N", TUNING},
+    {"send.buffer.bytes", "N", TUNING},
+    {"receive.buffer.bytes", "N", TUNING},
+    {"fetch.min.bytes", "N", TUNING},
+    {"fetch.max.bytes", "N", TUNING},
+    {"fetch.max.wait.ms", "N", TUNING},
+    {"max.partition.fetch.bytes", "N", TUNING},
+    {"max.poll.records", "N", TUNING},
+    {"max.poll.interval.ms", "N", TUNING},
+    {"session.timeout.ms", "N", TUNING},
+    {"heartbeat.interval.ms", "N", TUNING},
+    {"auto.commit.interval.ms", "N", TUNING},
+    {"client.dns.lookup", "TEXT", TUNING},
+    {"client.rack", "TEXT", TUNING},
     {NULL},
 };
 
@@ -38,11 +65,13 @@ static bool asks_for_security(const char *key, const char *value)
 /* The value to store, or NULL if it is invalid. */
 static json_t *checked_value(const struct compat_property *p, const char *value)
 {
-    int64_t ms = 0;
+    int64_t number = 0;
     if (strcmp(p->values, "TEXT") == 0)
         return json_string_nocheck(value);
     if (strcmp(p->values, "MS") == 0)
-        return cli_parse_number(value, 0, INT32_MAX, &ms) ? json_integer(ms) : NULL;
+        return cli_parse_number(value, 0, INT32_MAX, &number) ? json_integer(number) : NULL;
+    if (strcmp(p->values, "N") == 0)
+        return cli_parse_number(value, -1, INT64_MAX, &number) ? json_integer(number) : NULL;
     for (const char *at = p->values; *at != '\0';) {
         size_t size = strcspn(at, "|");
         if (size == strlen(value) && strncasecmp(at, value, size) == 0)
