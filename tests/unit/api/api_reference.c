@@ -6,8 +6,8 @@
 
 #include "broker/api/api.h"
 #include "proto/base/assert.h"
-#include "proto/base/mem.h"
 #include "proto/kafka/api.h"
+#include "tests/unit/generated_page.h"
 
 #define REWRITE "build/tests/unit/api/api_reference deploy/docs/api.md --rewrite"
 
@@ -200,37 +200,16 @@ static void put_missing(struct kb_buf *page, enum area area)
         kb_buf_append_str(page, " |\n");
 }
 
-static bool file_equals(FILE *f, const struct kb_buf *page)
+static void generate(struct kb_buf *page)
 {
-    char *text = kb_alloc(page->size + 1);
-    size_t size = fread(text, 1, page->size + 1, f);
-    bool equal = kb_view_equal(kb_view_of(text, size), kb_view_of(page->data, page->size));
-    (void)kb_free(text);
-    return equal;
+    kb_buf_append_str(page, introduction);
+    put_supported(page);
+    kb_buf_append_str(page, remarks);
+    for (int area = 0; area < AREA_COUNT; area++)
+        put_missing(page, (enum area)area);
 }
 
 int main(int argc, char **argv)
 {
-    struct kb_buf page = {0};
-    bool rewrite = argc == 3 && strcmp(argv[2], "--rewrite") == 0;
-    if (argc != 2 && !rewrite) {
-        (void)fputs("usage: api_reference FILE [--rewrite]\n", stderr);
-        return 2;
-    }
-    kb_buf_append_str(&page, introduction);
-    put_supported(&page);
-    kb_buf_append_str(&page, remarks);
-    for (int area = 0; area < AREA_COUNT; area++)
-        put_missing(&page, (enum area)area);
-    FILE *f = fopen(argv[1], rewrite ? "w" : "r");
-    bool good = f != NULL &&
-                (rewrite ? fwrite(page.data, page.size, 1, f) == 1 : file_equals(f, &page));
-    if (f != NULL && fclose(f) != 0)
-        good = false;
-    if (!good && rewrite)
-        perror(argv[1]);
-    else if (!good)
-        (void)fprintf(stderr, "%s is stale. Run: " REWRITE "\n", argv[1]);
-    kb_buf_release(&page);
-    return good ? 0 : 1;
+    return generated_page_main(argc, argv, "", generate);
 }
