@@ -260,6 +260,16 @@ def log_dirs(t):
     return "three brokers; sizes equal those of the segment files"
 
 
+def features(t):
+    """kafka-features describe, upgrade, downgrade"""
+    main = TOOLS + "FeatureCommand"
+    level = int(has(t.run(main, "describe"), r"^Feature: kvorum\.version\s+SupportedMinVersion: 1\s+"
+                    r"SupportedMaxVersion: (\d+)\s+FinalizedVersionLevel: \1\s")[1])
+    has(t.run(main, "upgrade", "--feature", f"kvorum.version={level}"), rf"kvorum\.version was upgraded to {level}")
+    has(t.run(main, "downgrade", "--feature", "kvorum.version=1", fails=True), r"Could not downgrade kvorum\.version")
+    return f"a new cluster is at level {level}; a downgrade is refused"
+
+
 def performance(t):
     """kafka-producer-perf-test, kafka-consumer-perf-test; fills a topic whose segments close early"""
     t.topics("--create", "--topic", "tools-segments", "--partitions", "1", "--config", "segment.bytes=1048576")
@@ -307,4 +317,4 @@ def with_a_dead_broker(t):
 
 # In this order: each builds on those before it.
 ALL = [topics_create, topics_errors, topics_under_replicated, topics_alter, configs, console, get_offsets, groups_describe,
-       groups_all, groups_reset, log_dirs, quorum, elections, delete_records, api_versions, performance, verifiable]
+       groups_all, groups_reset, log_dirs, quorum, elections, delete_records, api_versions, features, performance, verifiable]
