@@ -175,6 +175,8 @@ static void on_tick(void *arg)
     (void)node_wall_ms(n); /* it drifts by what was said all the while, not at the end only */
     node_holds_tick(n, now_ms);
     node_clients_expire(n, now_ms);
+    if (n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V2))
+        log_dir_enable_journal(n->dir);
     (void)log_dir_due(n->dir, now_ms);
 }
 
@@ -314,6 +316,8 @@ void node_start(struct node *n, node_started_fn *started, void *arg)
         .boot_id = n->config.boot_id,
         .reserve_bytes = n->config.reserve_bytes,
         .checkpoint_interval_ms = 1000,
+        .journal_file_bytes = n->config.journal_file_bytes,
+        .journal_interval_ms = n->config.journal_interval_ms,
         .on_failed = on_dir_failed,
         .arg = n,
     };

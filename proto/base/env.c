@@ -226,7 +226,9 @@ void kb_env_job(struct kb_env *env, struct kb_job *job)
 
 uint64_t kb_lane_stall_ms(struct kb_env *env, enum kb_lane lane)
 {
-    return env->ops->lane_stall_ms(env, lane);
+    uint64_t own = env->ops->lane_stall_ms(env, lane);
+    uint64_t files = lane == KB_LANE_DATA ? env->ops->lane_stall_ms(env, KB_LANE_FILES) : 0;
+    return own > files ? own : files;
 }
 
 int64_t kb_env_read_now(struct kb_env *env, struct kb_file *file, uint64_t position, void *ret,

@@ -141,10 +141,15 @@ void kb_conn_close_after_send(struct kb_conn *conn);
 
 /* ---- files: handles, ordered writes, reads -----------------------------------------------------
  * Paths are absolute or relative to the broker's working directory. A kb_file names one file; the
- * world opens and closes descriptors as it likes. Two lanes, each in order; neither waits for the
+ * world opens and closes descriptors as it likes. Each lane works in order and waits for no
  * other. */
 
-enum kb_lane { KB_LANE_RAFT, KB_LANE_DATA, KB_LANE_COUNT_ };
+enum kb_lane {
+    KB_LANE_RAFT,
+    KB_LANE_DATA,  /* appends to partitions */
+    KB_LANE_FILES, /* all other changes to their files, which must not delay those appends */
+    KB_LANE_COUNT_
+};
 
 struct kb_file *kb_file_new(struct kb_env *env,
                             const char *path); /* one reference; opens nothing */
@@ -168,6 +173,10 @@ struct kb_write {
     uint64_t position;
     struct kb_chain chain;
     bool sync; /* false: on_durable is not called and nothing is synced for this write */
+    /* With sync, for a journal: may bypass the page cache. It starts a file or continues the lane's
+     * previous direct write. Up to 4 KiB after it may be zeroed, on_written must be NULL, and the
+     * file is used for nothing else. */
+    bool direct;
     /* result 0 or negative. on_written may be NULL. After a failed write on_durable is called with
      * the same error when sync is set; later writes to that file in the lane fail with -KB_EIO too.
      */
@@ -198,7 +207,7 @@ void kb_lane_job(struct kb_env *env, enum kb_lane lane, struct kb_job *job);
  * scans). */
 void kb_env_job(struct kb_env *env, struct kb_job *job);
 /* Age in ms of the lane's oldest unfinished write, sync or awaited job; 0 when there is none
- * (replication rule 9.4). */
+ * (replication rule 9.4). KB_LANE_DATA includes KB_LANE_FILES, where appends wait for rolls. */
 uint64_t kb_lane_stall_ms(struct kb_env *env, enum kb_lane lane);
 
 /* Read what is resident, without waiting. Bytes read (short only at the end of the file),

@@ -8,6 +8,7 @@
 struct log_write {
     struct log_work work;
     struct kb_write w;
+    struct kb_write entry; /* its copy in the journal, if entry.sync */
     uint32_t generation;
     int64_t end_offset; /* behind this write */
 };
@@ -18,6 +19,8 @@ static void write_release(struct log_work *work)
     struct log_write *lw = (struct log_write *)work;
     kb_chain_release(&lw->w.chain);
     (void)kb_file_unref(lw->w.file);
+    kb_chain_release(&lw->entry.chain);
+    (void)kb_file_unref(lw->entry.file);
     free(lw);
 }
 
@@ -54,7 +57,7 @@ static void write_written(struct kb_write *w, int result)
         if (log->handler->on_written != NULL)
             log->handler->on_written(log, log->user, lw->generation, lw->end_offset);
     }
-    if (!w->sync)
+    if (!w->sync && !lw->entry.sync)
         write_end(log, lw);
 }
 
@@ -67,6 +70,13 @@ static void write_durable(struct kb_write *w, int result)
     else
         advance_durable(log, lw->generation, lw->end_offset);
     write_end(log, lw);
+}
+
+static void entry_durable(struct kb_write *w, int result)
+{
+    struct log_write *lw = (struct log_write *)((char *)w - offsetof(struct log_write, entry));
+    log_journal_committed(lw->work.log->journal, result);
+    write_durable(&lw->w, result);
 }
 
 /* ---- flushing weak logs ---- */
@@ -111,8 +121,8 @@ static void flush_finish(struct log *log, struct log_job *j, int result)
 
 void log_flush(struct log *log)
 {
-    log->flush_again = log->flushing;
-    if (!log_is_open(log) || log->failure != 0 || log->cutting || log->flushing ||
+    log->flush_again = log->flushing || log->rolling;
+    if (!log_is_open(log) || log->failure != 0 || log->cutting || log->flush_again ||
         log->durable == log->end)
         return;
     struct flush_job *f = kb_new(struct flush_job);
@@ -121,7 +131,7 @@ void log_flush(struct log *log)
     f->end_offset = log->end; /* the lane writes all of it first */
     log->flushing = true;
     log->unflushed_records = 0;
-    log_job_lane(log, &f->j, flush_run, flush_finish, flush_release);
+    log_job_with_writes(log, &f->j, flush_run, flush_finish, flush_release);
 }
 
 static void flush_due(void *arg)
@@ -245,13 +255,22 @@ static void append_write(struct log *log, struct kb_block *block, size_t positio
     lw->work.release = write_release;
     lw->w.file = kb_file_ref(s->file);
     lw->w.position = s->size_bytes - size;
-    lw->w.sync = append_syncs(log, records);
+    kb_chain_add_block(&lw->w.chain, block, position, size);
+    bool sync = append_syncs(log, records);
+    /* An entry covers only its own bytes; a sync of the segment covers earlier ones too. */
+    bool journaled = sync && log->journal != NULL &&
+                     (!log->unsynced || KB_MUTANT("journal-after-unsynced")) &&
+                     log_journal_add(log->journal, log->dir, s->base_offset, &lw->w, &lw->entry);
+    log->unsynced = !sync;
+    lw->w.sync = sync && !journaled;
     lw->w.on_written = write_written;
     lw->w.on_durable = lw->w.sync ? write_durable : NULL;
-    kb_chain_add_block(&lw->w.chain, block, position, size);
+    lw->entry.on_durable = entry_durable;
     log->writes_pending++;
     log_work_add(log, &lw->work);
     kb_lane_write(log->env, log->lane, &lw->w);
+    if (journaled)
+        kb_lane_write(log->env, log->lane, &lw->entry);
 }
 
 int log_append_leader(struct log *log, struct kb_block *block, size_t position, size_t size,

@@ -13,6 +13,7 @@ struct cut_job {
     int64_t limit;       /* marks are void from here on */
     int64_t base_offset; /* of the segment that becomes the last one */
     bool reset;
+    struct log_journal_debt debt;
     struct kb_buf producers; /* of a reset: the snapshot it begins with */
     bool check_crc;
     int64_t gaps_below;
@@ -30,6 +31,7 @@ static void cut_release(struct log_work *work)
     log_rebuild_release(&c->rebuild);
     log_epochs_release(&c->epochs);
     kb_buf_release(&c->producers);
+    free(c->debt.segment);
     free(c->dir);
     free(c);
 }
@@ -98,10 +100,15 @@ static int cut_run(struct kb_job *job, struct kb_fs *fs)
     struct cut_job *c = (struct cut_job *)LOG_JOB_OF(job);
     if (c->failure != 0)
         return c->failure;
+    int r = KB_MUTANT("journal-fence-before-sync") ? 0 : log_journal_debt_sync(fs, &c->debt);
+    if (r == 0 && !KB_MUTANT("journal-outlives-truncation"))
+        r = log_journal_debt_fence(fs, &c->debt, c->dir);
+    if (r < 0)
+        return r;
     if (c->reset)
         return log_reset_run(fs, c->dir, c->offset,
                              kb_view_of(c->producers.data, c->producers.size));
-    int r = log_cut_limit_save(fs, c->dir, LOG_CUT_TO, c->limit);
+    r = log_cut_limit_save(fs, c->dir, LOG_CUT_TO, c->limit);
     if (r == 0)
         r = log_snapshots_unlink_above(fs, c->dir, c->offset);
     if (r == 0)
@@ -290,6 +297,7 @@ static void cut_begin(struct log *log, struct log_step *step)
         c->limit = log->cut_limit;
     if (c->reset)
         kb_buf_append(&c->producers, log->producers_below.data, log->producers_below.size);
+    c->debt = log_journal_debt(log->journal, log->dir);
     c->check_crc = log->damaged;
     c->gaps_below = log->gaps_below;
     c->failure = log->failure;
@@ -307,7 +315,7 @@ static void cut_again(void *arg)
 
 static void cut_queue(struct log *log, int64_t offset, bool reset, log_done_fn *fn, void *user)
 {
-    struct log_step *s = log_step_new(cut_begin, false, fn, user);
+    struct log_step *s = log_step_new(cut_begin, true, fn, user);
     s->offset = offset;
     s->count = reset ? 1 : 0;
     log_step_queue(log, s);

@@ -8,6 +8,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "replication/log/journal/journal.h"
 #include "replication/log/log.h"
 #include "replication/log/recover.h"
 
@@ -40,6 +41,7 @@ struct log_work {
 struct log_job {
     struct log_work work;
     struct kb_job job;
+    bool with_writes;
     void (*finish)(struct log *log, struct log_job *job, int result); /* then it is released */
 };
 
@@ -86,10 +88,12 @@ struct log {
     log_open_fn *open_fn;
     void *open_user;
     enum kb_lane lane;
+    struct log_journal *journal;
     size_t *epoch_saves;
 
     enum log_phase phase;
     int failure;
+    bool deleting;    /* closed without being sealed */
     bool damaged;     /* appends wait for a cut */
     bool rolling;     /* a roll is queued or under way */
     bool cutting;     /* a cut or reset is */
@@ -123,7 +127,7 @@ struct log {
     LIST_HEAD(, log_work) works;
     struct kb_timer *close_timer; /* closed but for works that readers still hold */
     int close_result;
-    size_t writes_pending;
+    size_t writes_pending; /* with the jobs of log_job_with_writes */
     STAILQ_HEAD(log_step_list, log_step) steps;
     struct log_step *step; /* under way */
 
@@ -138,6 +142,7 @@ struct log {
     struct kb_timer *cut_timer; /* a cut that met a full disk */
 
     /* Weak logs. */
+    bool unsynced; /* the last append asked for no sync */
     bool flushing;
     bool flush_again; /* asked for meanwhile */
     int64_t unflushed_records;
@@ -189,11 +194,17 @@ void log_removed(struct log *log, int result);
 
 void log_work_add(struct log *log, struct log_work *work);
 void log_work_remove(struct log_work *work);
-/* The job struct is the caller's heap block whose first member is j; release frees it. */
+/* The job struct is the caller's heap block whose first member is j; release frees it.
+ * These jobs run in order with each other, but not with writes: that takes a quiet step. */
 void log_job_lane(struct log *log, struct log_job *j,
                   int (*run)(struct kb_job *job, struct kb_fs *fs),
                   void (*finish)(struct log *, struct log_job *, int),
                   void (*release)(struct log_work *));
+/* In the lane of the writes, and counted as one. Not during a roll or truncation. */
+void log_job_with_writes(struct log *log, struct log_job *j,
+                         int (*run)(struct kb_job *job, struct kb_fs *fs),
+                         void (*finish)(struct log *, struct log_job *, int),
+                         void (*release)(struct log_work *));
 void log_job_background(struct log *log, struct log_job *j,
                         int (*run)(struct kb_job *job, struct kb_fs *fs),
                         void (*finish)(struct log *, struct log_job *, int),

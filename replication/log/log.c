@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/base/log.h"
+#include "proto/base/mutant.h"
 #include "replication/log/impl.h"
 
 void log_config_init(struct log_config *c)
@@ -92,6 +93,8 @@ void log_fail(struct log *log, int error)
     if (log->failure != 0)
         return;
     log->failure = error;
+    if (log->journal != NULL)
+        log_journal_freeze(log->journal);
     kb_log_debug("log", "event=failed dir=%s end=%lld durable=%lld error=%s", log->dir,
                  (long long)log->end, (long long)log->durable, kb_err_name(error));
     if (log->handler->on_failed != NULL)
@@ -125,8 +128,12 @@ static void job_done(struct kb_job *job, int result)
     struct log_job *j = LOG_JOB_OF(job);
     struct log *log = j->work.log;
     log_work_remove(&j->work);
-    /* finish may end in a callback that frees the log: the log is not touched after it. */
+    /* finish may end in a callback that frees the log, but not while a write is pending. */
     j->finish(log, j, result);
+    if (j->with_writes) {
+        log->writes_pending--;
+        log_steps_run(log);
+    }
     j->work.release(&j->work);
 }
 
@@ -148,6 +155,17 @@ void log_job_lane(struct log *log, struct log_job *j,
                   void (*release)(struct log_work *))
 {
     job_prepare(log, j, run, finish, release);
+    kb_lane_job(log->env, log->lane == KB_LANE_DATA ? KB_LANE_FILES : log->lane, &j->job);
+}
+
+void log_job_with_writes(struct log *log, struct log_job *j,
+                         int (*run)(struct kb_job *job, struct kb_fs *fs),
+                         void (*finish)(struct log *, struct log_job *, int),
+                         void (*release)(struct log_work *))
+{
+    job_prepare(log, j, run, finish, release);
+    j->with_writes = true;
+    log->writes_pending++;
     kb_lane_job(log->env, log->lane, &j->job);
 }
 
@@ -213,6 +231,7 @@ struct open_job {
     struct log_job j;
     struct log_recovery rc;
     bool create;
+    struct log_journal_debt debt; /* of an earlier log with this name */
     int64_t first_offset;
     struct kb_buf producers_below;
     struct kb_uuid topic_id;
@@ -224,6 +243,7 @@ static void open_release(struct log_work *work)
     log_recovery_release(&o->rc);
     (void)log_producers_free(o->rc.producers);
     kb_buf_release(&o->producers_below);
+    free(o->debt.segment);
     free(o);
 }
 
@@ -232,7 +252,11 @@ static int open_run(struct kb_job *job, struct kb_fs *fs)
     struct open_job *o = (struct open_job *)LOG_JOB_OF(job);
     if (!o->create)
         return log_recovery_run(fs, &o->rc);
-    int r = log_create_run(fs, o->rc.dir, o->first_offset, &o->topic_id, LOG_CHUNK_MIN,
+    int r = o->debt.segment != NULL ? kb_fs_mkdirs(fs, o->rc.dir) : 0;
+    if (r == 0 && !KB_MUTANT("journal-outlives-deletion"))
+        r = log_journal_debt_fence(fs, &o->debt, o->rc.dir);
+    if (r == 0)
+        r = log_create_run(fs, o->rc.dir, o->first_offset, &o->topic_id, LOG_CHUNK_MIN,
                            kb_view_of(o->producers_below.data, o->producers_below.size));
     if (r < 0)
         return r;
@@ -297,6 +321,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
         .env = env,
         .dir = kb_strdup(options->dir),
         .lane = options->lane,
+        .journal = options->journal,
         .config = options->config,
         .handler = options->handler,
         .user = options->user,
@@ -318,6 +343,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
     log_hints_clear(log);
     struct open_job *o = kb_new(struct open_job);
     o->create = create;
+    o->debt = log_journal_debt(log->journal, log->dir);
     o->first_offset = options->first_offset;
     o->topic_id = options->topic_id;
     o->rc.dir = log->dir;

@@ -71,9 +71,11 @@ struct log_handler {
     void (*on_failed)(struct log *log, void *user, int error);
 };
 
+struct log_journal;
 struct log_options {
     const char *dir; /* full path of the log's own directory; copied */
     enum kb_lane lane;
+    struct log_journal *journal; /* of the parent directory, with KB_LANE_DATA; may be NULL */
     struct log_config config;
     const struct log_handler *handler; /* borrowed for the log's life */
     void *user;
@@ -143,6 +145,8 @@ typedef void log_done_fn(struct log *log, void *user, int result);
  * reads under way have been answered. The log takes nothing more; free it in or after the callback.
  * Legal once it is open. */
 void log_close(struct log *log, log_done_fn *fn, void *user);
+/* The same for a log that is about to be deleted: no indexes, epochs or snapshot are written. */
+void log_close_to_delete(struct log *log, log_done_fn *fn, void *user);
 /* Free everything now; NULL accepted; returns NULL. Legal when nothing is under way (after the
  * callback of close, or of a failed open) or when the env delivers no events any more
  * (crash). */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "proto/base/log.h"
+#include "proto/base/mutant.h"
 #include "replication/log/impl.h"
 
 /* What both leave on disk about the segment that ends. */
@@ -11,6 +12,7 @@ struct seal {
     uint64_t size_bytes;
     int64_t end_offset;
     bool sync;
+    struct log_journal_debt debt;
     struct kb_buf offsets, times;
     struct log_epochs epochs;
     bool has_snapshot;
@@ -36,6 +38,7 @@ static void seal_take(struct log *log, struct seal *s, bool sync)
 static void seal_release(struct seal *s)
 {
     free(s->dir);
+    free(s->debt.segment);
     kb_buf_release(&s->offsets);
     kb_buf_release(&s->times);
     log_epochs_release(&s->epochs);
@@ -90,7 +93,9 @@ static int roll_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct roll_job *j = (struct roll_job *)LOG_JOB_OF(job);
     const struct seal *s = &j->seal;
-    int r = seal_write(fs, s);
+    int r = KB_MUTANT("journal-roll-not-synced") ? 0 : log_journal_debt_sync(fs, &s->debt);
+    if (r == 0)
+        r = seal_write(fs, s);
     if (r < 0)
         return r;
     r = log_segment_create(fs, s->dir, s->end_offset, j->allocate_bytes);
@@ -143,6 +148,8 @@ static void roll_finish(struct log *log, struct log_job *j, int result)
     } else {
         log_fail(log, result);
     }
+    if (log->flush_again)
+        log_flush(log);
     log_space_offer(log);
     log_step_done(log, result);
 }
@@ -174,6 +181,7 @@ static void roll_begin(struct log *log, struct log_step *step)
     }
     struct roll_job *r = kb_new(struct roll_job);
     seal_take(log, &r->seal, !log_is_strong(log) || log->durable < log->end);
+    r->seal.debt = log_journal_debt(log->journal, log->dir);
     r->generation = log->generation;
     r->allocate_bytes = log->chunk_bytes;
     if (r->allocate_bytes > log->config.segment_bytes)
@@ -246,9 +254,11 @@ static int close_tidy(struct kb_fs *fs, const struct seal *s)
 static int close_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct close_job *c = (struct close_job *)LOG_JOB_OF(job);
-    if (c->failure != 0)
-        return c->failure;
-    int r = seal_write(fs, &c->seal);
+    /* Also for a corrupt log: once it is renamed as stray, no replay finds it. */
+    int r = log_journal_debt_sync(fs, &c->seal.debt);
+    if (r < 0 || c->seal.dir == NULL)
+        return r < 0 ? r : c->failure;
+    r = seal_write(fs, &c->seal);
     if (r == 0)
         r = close_tidy(fs, &c->seal);
     if (r == 0)
@@ -279,7 +289,9 @@ static void close_begin(struct log *log, struct log_step *step)
 {
     struct close_job *c = kb_new(struct close_job);
     c->failure = log->failure != 0 ? log->failure : log->damaged ? -KB_ECORRUPT : 0;
-    if (c->failure == 0)
+    if (log->failure == 0)
+        c->seal.debt = log_journal_debt(log->journal, log->dir);
+    if (c->failure == 0 && !log->deleting)
         seal_take(log, &c->seal, true);
     log_job_lane(log, &c->j, close_run, close_finish, close_release);
 }
@@ -289,4 +301,10 @@ void log_close(struct log *log, log_done_fn *fn, void *user)
     KB_ASSERT(log_is_open(log));
     log->phase = LOG_CLOSING;
     log_step_queue(log, log_step_new(close_begin, true, fn, user));
+}
+
+void log_close_to_delete(struct log *log, log_done_fn *fn, void *user)
+{
+    log->deleting = true;
+    log_close(log, fn, user);
 }

@@ -65,6 +65,8 @@ static void space_retry(void *arg)
 void log_space_full(struct log *log)
 {
     log->space = LOG_SPACE_FULL;
+    if (log->journal != NULL)
+        log_journal_pause(log->journal);
     log->chunk_bytes = LOG_CHUNK_MIN;
     if (log->space_timer == NULL)
         log->space_timer = kb_timer_new(log->env, space_retry, log);
@@ -127,7 +129,7 @@ static void space_start(struct log *log, uint64_t size)
     s->j.job.awaited = true;
     if (log->space != LOG_SPACE_FULL)
         log->space = LOG_SPACE_ALLOCATING;
-    log_job_lane(log, &s->j, space_run, space_finish, space_release);
+    log_job_with_writes(log, &s->j, space_run, space_finish, space_release);
 }
 
 /* How far ahead to reserve: small steps for small logs. Not beyond what the segment may hold. */

@@ -8,21 +8,51 @@ import re
 import struct
 import subprocess
 
+import wire
 from load import expect
 
 HEADER = struct.Struct(">qiibIhiqqqhii")  # base offset, size, leader epoch, magic, crc, attributes, last delta, …
+ENTRY = struct.Struct(">QQqIIIBB")  # journal id, sequence, segment base, position, size, crc, is trailer, name size
 
 
 def segments(directory):
     return sorted(glob.glob(os.path.join(directory, "*.log")))
 
 
-def batches(directory):
+def read(path):
+    try:
+        with open(path, "rb") as f:
+            return f.read()
+    except FileNotFoundError:
+        return b""
+
+
+def replayed(segment):
+    """The bytes of a log's newest segment, with what the next start will copy into it from the journal."""
+    directory = os.path.dirname(segment)
+    root, name = os.path.split(directory)
+    data = bytearray(read(segment))
+    start, fence = read(root + "/kvorum.journal")[:16], read(directory + "/journal-fence")[:16]
+    if fence[:8] == start[:8]:
+        start = max(start, fence)
+    for journal in map(read, glob.glob(root + "/kvorum.journal.[0-9]*") if start else []):
+        for at in (match.start() for match in re.finditer(re.escape(start[:8]), journal)):
+            _, _, base, position, size, crc, trailer, name_size = ENTRY.unpack_from(journal, at)
+            end = at + ENTRY.size + name_size
+            body = journal[end + 4:end + 4 + size]
+            if (not trailer and journal[at:at + 16] >= start and journal[at + ENTRY.size:end] == name.encode()
+                    and segment.endswith("%020d.log" % base) and wire.crc32c(body) == crc):
+                data.extend(bytes(max(0, position - len(data))))
+                data[position:position + size] = body
+    return data
+
+
+def batches(directory, power_lost=False):
     """(base offset, last offset, leader epoch, crc, producer id, producer epoch, base sequence, count, file, position)"""
     result = []
-    for path in segments(directory):
-        with open(path, "rb") as f:
-            data = f.read()
+    paths = segments(directory)
+    for path in paths:
+        data = replayed(path) if power_lost and path == paths[-1] else read(path)
         at = 0
         while at + HEADER.size <= len(data):
             base, size, epoch, magic, crc, _, delta, _, _, pid, pid_epoch, sequence, count = HEADER.unpack_from(data, at)
@@ -35,7 +65,7 @@ def batches(directory):
 
 def records(directory):
     """How many records a replica holds, as far as its bytes are sound."""
-    return sum(b[7] for b in batches(directory))
+    return sum(b[7] for b in batches(directory, power_lost=True))
 
 
 def fetched(data):

@@ -142,7 +142,7 @@ def hit_by_work(stage, victim, what):
         except (OSError, wire.Closed):
             pass
         return False
-    wait_until(what, hit, 30, 0.1)
+    wait_until(what, hit, 60, 0.1)  # segments are synced every 30 s
 
 
 @row(32, "EIO on write, and writes cut short", times=8, long=40)
@@ -151,7 +151,7 @@ def write_errors(bench, times):
     ended = short = 0
     for number in range(times):
         victim = stage.pick()
-        words = random.choice(("/load-", "/load-", "/__cluster_metadata", "/__consumer_offsets"))
+        words = random.choice(("/load-", "/kvorum.journal", "/__cluster_metadata", "/__consumer_offsets"))
         if number % 2:
             stage.shims[victim.id].arm(disk.WRITE, disk.SHORT, words, random.randint(0, 20), times=5)
             time.sleep(1.5)
@@ -175,8 +175,8 @@ def sync_errors(bench, times):
     stage = bench.stage(nodes=5, shim=True, interval_ms=10)
     for number in range(times):
         victim = stage.pick()
-        words = ("/load-", "/__cluster_metadata", "/__consumer_offsets")[number % 3]
-        stage.shims[victim.id].arm(disk.SYNC, disk.EIO, words, random.randint(0, 10))
+        words = ("/load-", "/__cluster_metadata", "/kvorum.journal")[number % 3]
+        stage.shims[victim.id].arm(disk.SYNC, disk.EIO, words, random.randint(0, 3 if words == "/load-" else 10))
         hit_by_work(stage, victim, "a sync fails on '%s'" % words)
         expect(ends_or_goes_on(stage, victim, 40), "node %d goes on after a sync of '%s' failed", victim.id, words)
         stage.shims[victim.id].disarm()
@@ -283,6 +283,9 @@ def stalls(bench, times):
 def changed(bench, stage, victim, change, timeout=90):
     """Kill a broker, change its files, start it: whole again, or it does not start and says why."""
     victim.kill()
+    # A replay would undo the change. After a kill the segments hold all that the journal does.
+    for path in glob.glob(os.path.join(victim.dir, "kvorum.journal*")):
+        os.remove(path)
     change()
     victim.start()
     stage.load.wait_full(timeout)

@@ -210,10 +210,11 @@ def power_cut_control(bench):
     flushed as ever. This must be seen to lose records."""
     stage = bench.stage(disks=True, interval_ms=5, shim=True)
     for shim in stage.shims.values():
-        for slot, words in enumerate(("/load-", "/__consumer_offsets-")):  # many at once are flushed through either directory
+        for slot, words in enumerate(("/load-", "/__consumer_offsets-")):
             shim.arm(disk.SYNC, disk.SKIP, words, times=disk.ALWAYS, slot=slot)
+        shim.arm(disk.WRITE, disk.SKIP, "/kvorum.journal.", times=disk.ALWAYS, slot=2)  # its writes bypass the page cache
     time.sleep(1)
-    skipped = sum(s.hits(slot) for s in stage.shims.values() for slot in (0, 1))
+    skipped = sum(s.hits(slot) for s in stage.shims.values() for slot in (0, 1, 2))
     stage.cut_power()
     acked = stage.load.ask("halt", "halted")["acked"]
     held = sum(max(logs.records(os.path.join(b.dir, "load-%d" % p)) for b in stage.cluster.brokers) for p in range(6))
@@ -323,7 +324,7 @@ def kill_in_recovery(bench, times):
 
 
 FAILPOINTS = [
-    ("a record append", disk.WRITE, "/load-", 40), ("a flush", disk.SYNC, "/load-", 20), ("a flush of many files", disk.SYNC, "", 60),
+    ("a record append", disk.WRITE, "/load-", 40), ("a flush", disk.SYNC, "/load-", 2), ("a journal flush", disk.SYNC, "/kvorum.journal", 60),
     ("a metadata append", disk.WRITE, "/__cluster_metadata", 2), ("a metadata flush", disk.SYNC, "/__cluster_metadata", 2),
     ("a vote", disk.WRITE, "quorum-state", 0), ("a vote's rename", disk.RENAME, "quorum-state", 0),
     ("a new segment", disk.OPEN, "/load-", 2), ("an offsets append", disk.WRITE, "/__consumer_offsets", 5),

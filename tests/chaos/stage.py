@@ -34,7 +34,7 @@ ATTACHED_CLIENT = {"topic.metadata.refresh.interval.ms": 200, "topic.metadata.re
 # Where all brokers go at once, or the same ones, again and again: librdkafka would come back only after ten seconds.
 # And its question for a coordinator may lie unsent until it times out (README.md).
 RETURNING_CLIENT = {"reconnect.backoff.max.ms": 500, "socket.timeout.ms": 10000}
-DISK_MB = 192
+DISK_MB = 512  # enough free space for a journal of three files
 
 
 class Rows:

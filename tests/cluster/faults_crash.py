@@ -216,13 +216,17 @@ def cut_power(cluster, disks):
 
 
 def power_cut(bench):
-    cluster, disks = bench.cluster_on_volumes((1, 2, 3), 128, {"kvorum.reserve.bytes": 8 << 20})
+    cluster, disks = bench.cluster_on_volumes((1, 2, 3), 512, {"kvorum.reserve.bytes": 8 << 20})
     bench.start(cluster)
     load = bench.load(cluster, interval_ms=5)
     load.start()
     for _ in range(3):
         time.sleep(random.uniform(1, 2))
+        wait_until("every broker has a journal", lambda: all(os.path.exists(b.dir + "/kvorum.journal") for b in cluster.brokers), 30)
         cut_power(cluster, disks)
+        dump = subprocess.run([bench.binary, "log", "dump", "--verify", "%s/load-0/%020d.log" % (cluster.brokers[0].dir, 0)],
+                              capture_output=True, text=True, check=False)
+        expect("kvorum.journal" in dump.stderr, "log dump does not mention the journal: %s", dump.stderr)
         for b in random.sample(cluster.brokers, 3):
             b.start()
         load.wait_full()

@@ -1,7 +1,7 @@
 # Every state a power cut may leave of small runs, met by the product's own start code.
 crash_lib = static_library('crash', 'crash_images.c', 'crash_trace.c', 'crash_walk.c', 'store.c',
   link_with: log_world, dependencies: [log_dep, sim_dep, check_dep])
-foreach name : ['log', 'rot']
+foreach name : ['journal', 'log', 'rot']
   test('crash_' + name, executable('test_crash_' + name, 'test_' + name + '.c',
     link_with: [crash_lib, log_world], dependencies: [log_dep, sim_dep, check_dep]),
     suite: 'crash', timeout: 900)

@@ -98,11 +98,18 @@ static void on_dir_open(void *arg, struct log_dir *dir, int result, const char *
     store_note(s);
 }
 
-void store_open(struct store *s)
+bool store_try_open(struct store *s)
 {
     s->opened = false;
     s->dir = log_dir_open(sim_env_kb(s->lw.env), &s->dir_options, on_dir_open, s);
-    ck_assert(sim_world_run_until_flag(s->lw.world, &s->opened, 10000));
+    return sim_world_run_until_flag(s->lw.world, &s->opened, 10000);
+}
+
+void store_open(struct store *s)
+{
+    ck_assert(store_try_open(s));
+    s->lw.options.journal = log_dir_journal(s->dir);
+    log_dir_enable_journal(s->dir);
 }
 
 void store_create_log(struct store *s)

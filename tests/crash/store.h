@@ -54,6 +54,8 @@ void store_init(struct store *s, uint64_t seed);
 void store_release(struct store *s);
 /* Start the directory; format it on an empty disk. */
 void store_open(struct store *s);
+/* False if the process died meanwhile. */
+bool store_try_open(struct store *s);
 void store_create_log(struct store *s);
 /* Append without waiting for it to be durable (it waits while the log is busy), or with. */
 void store_append(struct store *s, int32_t epoch, int records, size_t value_size);

@@ -8,6 +8,7 @@ fuzz_targets = {
   'dump': [cli_dep],
   'frame': [node_dep],
   'groups': [group_dep],
+  'journal': [log_dep],
   'log': [log_dep],
   'metadata': [meta_dep],
   'peer': [sim_cluster_dep, api_dep],

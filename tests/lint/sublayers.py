@@ -9,7 +9,7 @@ ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "."],
     "broker/server": ["base", "config", "disk", "net", "."],
     "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
-    "replication/log": ["format", "dir", "compact", "."],
+    "replication/log": ["format", "journal", "dir", "compact", "."],
 }
 PRIVATE = re.compile(r"(^|[/_])(private|internal)\.h$")
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)

@@ -157,6 +157,21 @@ mutant("compaction-drops-markers", "G11", "compaction drops markers of transacti
 mutant("static-member-rebalances", "G12", "a static member's return starts a rebalance")
 mutant("duplicate-instance-served", "G12 G5", "two members use one instance id")
 
+# ---- the journal
+NARROW = "few seeds lose power at that moment"
+UNTOUCHED = "no fault corrupts the journal"
+mutant("journal-checkpoint-not-synced", "P20", "a checkpoint drops entries without syncing their segments")
+mutant("journal-roll-not-synced", "P20", "a roll leaves journaled appends unsynced")
+mutant("journal-outlives-truncation", "P20", "truncated records are replayed")
+mutant("journal-fence-before-sync", "P20", "a truncation voids entries before their segment is synced", "crash_journal", NARROW)
+mutant("journal-replay-not-synced", "P20", "the journal is removed before replayed segments are synced", "crash_journal", NARROW)
+mutant("journal-outlives-deletion", "P20", "a deleted log's entries are replayed into its successor", "crash_journal", NARROW)
+mutant("journal-after-unsynced", "P20", "an entry counts as a sync of earlier appends", "crash_journal", NARROW)
+mutant("journal-dropped-after-failure", "P20", "checkpoints go on after a failed sync", "crash_journal", NARROW)
+mutant("journal-corruption-hidden", "P20", "a corrupt entry is skipped silently", "crash_journal", UNTOUCHED)
+mutant("journal-gap-hidden", "P20", "a missing entry is not reported", "crash_journal", UNTOUCHED)
+mutant("journal-crc-ignored", "P20", "corrupt entries are replayed", "crash_journal", UNTOUCHED)
+
 
 def in_sources(root):
     """Name of each mutant in the sources."""

@@ -25,6 +25,8 @@ static void configure(const struct member *m, struct node_config *c)
     c->log_dir = kb_strdup(LOG_DIR);
     c->version = kb_strdup("sim");
     c->boot_id = kb_asprintf("boot-%u-%u", m->index, m->boots);
+    c->journal_file_bytes = 4 << 10; /* files are reused, and some appends are too large */
+    c->journal_interval_ms = 2000;
     c->reserve_bytes = 16 << 10;
     c->snapshot_bytes = 8 << 10; /* snapshots happen in every run */
     c->auto_create_topics = false;

@@ -633,6 +633,10 @@ int sim_inode_sync(struct sim_disk *d, struct sim_inode *i)
         return -KB_EIO;
     }
     sim_inode_make_durable(i);
+    if (i->journaled.size > 0 && i->lost.from >= i->lost.to) {
+        i->journaled.size = 0;
+        i->durable_changes++;
+    }
     tell_of(d, SIM_CHANGE_SYNC, i);
     return 0;
 }
@@ -641,6 +645,8 @@ void sim_inode_drop_cache(struct sim_disk *d, struct sim_inode *i)
 {
     uint64_t before = sim_inode_charge(i);
     sim_inode_forget_lost(i);
+    i->durable_changes += i->journaled.size > 0;
+    i->journaled.size = 0; /* recovery reads it next, so the replay is over */
     sim_inode_rot_uncache(i);
     sim_disk_recharge(d, i, before);
 }

@@ -64,6 +64,8 @@ void sim_disk_power_cut(struct sim_disk *d)
 static struct kb_view bytes_of(const struct sim_inode *i, bool durable)
 {
     const struct sim_image *image = durable ? &i->durable : &i->now;
+    if (durable && i->journaled.size > 0)
+        image = &i->journaled;
     return kb_view_of(image->data, image->size);
 }
 
@@ -296,6 +298,9 @@ static struct sim_inode *copy_tree(struct sim_disk *d, const struct sim_inode *f
         if (from->durable.size > 0)
             sim_inode_put(to, from->durable.data, from->durable.size, 0);
         sim_inode_make_durable(to);
+        uint64_t size = from->journaled.size;
+        if (size > 0)
+            to->journaled = (struct sim_image){kb_memdup(from->journaled.data, size), size, size};
     }
     for (size_t n = 0; n < from->durable_names.count; n++) {
         const struct sim_name *name = &from->durable_names.names[n];

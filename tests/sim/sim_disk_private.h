@@ -64,6 +64,10 @@ void sim_disk_links_change(struct sim_disk *d, struct sim_inode *i, int by);
 void sim_disk_name_set(struct sim_disk *d, struct sim_inode *dir, const char *name,
                        struct sim_inode *i);
 
+/* This range of the file at path was written and synced. Ignores all but journal files. */
+void sim_journal_synced(struct sim_disk *d, const char *path, const struct sim_inode *file,
+                        uint64_t position, uint64_t size);
+
 /* Carry one change over to the durable image. */
 void sim_disk_op_apply(struct sim_disk *d, const struct sim_dir_op *op);
 void sim_disk_ops_clear(struct sim_disk *d);

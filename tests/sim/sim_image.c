@@ -20,6 +20,7 @@ void sim_inode_release(struct sim_inode *i)
     KB_ASSERT(i->refs == 0);
     free(i->now.data);
     free(i->durable.data);
+    free(i->journaled.data);
     free(i->rot);
     free(i);
 }
@@ -97,6 +98,19 @@ static void copy_range(const struct sim_inode *i, struct sim_image *m, uint64_t 
         memcpy(m->data + from, i->now.data + from, to - from);
 }
 
+void sim_inode_journal(struct sim_inode *i, struct kb_view data, uint64_t position)
+{
+    struct sim_image *m = &i->journaled;
+    if (position != (m->size > 0 ? m->size : i->durable.size))
+        return;
+    bool first = m->size == 0;
+    image_resize(m, position + data.size);
+    if (first && position > 0)
+        memcpy(m->data, i->durable.data, position);
+    memcpy(m->data + position, data.data, data.size);
+    i->durable_changes++;
+}
+
 void sim_inode_make_durable(struct sim_inode *i)
 {
     if (i->dirty.from < i->dirty.to || i->durable.size != i->now.size)
@@ -113,6 +127,7 @@ void sim_inode_sync_failed(struct sim_inode *i, struct kb_prng *prng)
         if (kb_prng_below(prng, 2) == 0)
             copy_range(i, &i->durable, at, at + SECTOR);
     }
+    i->sync_failures++;
     range_add(&i->lost, i->dirty.from, i->dirty.to);
     i->dirty = (struct sim_range){0};
 }

@@ -43,6 +43,8 @@ struct sim_inode {
     uint32_t refs;
     uint32_t links; /* visible names */
     struct sim_image now, durable;
+    struct sim_image journaled; /* durable, with what the journal adds (sim_journal.c); or empty */
+    uint32_t sync_failures;
     uint64_t now_changes, durable_changes; /* of the images so far: equal counts, equal bytes */
     struct sim_range dirty;                /* written and not synced */
     struct sim_range lost;                 /* a failed sync marked them clean all the same */
@@ -63,6 +65,8 @@ void sim_inode_put(struct sim_inode *i, const void *data, size_t size, uint64_t 
 void sim_inode_resize(struct sim_inode *i, uint64_t size);
 /* Sync: the durable image becomes the visible one, where it is dirty. */
 void sim_inode_make_durable(struct sim_inode *i);
+/* These bytes are durable in the journal. They count if all before them are durable too. */
+void sim_inode_journal(struct sim_inode *i, struct kb_view data, uint64_t position);
 /* A failed sync: some of it reached the disk, all of it counts as clean (fsyncgate). */
 void sim_inode_sync_failed(struct sim_inode *i, struct kb_prng *prng);
 /* Reading from the disk again shows what failed syncs lost. */

@@ -1,9 +1,9 @@
 #include <string.h>
 
 #include "proto/base/crc32c.h"
-#include "tests/sim/sim_private.h"
+#include "tests/sim/sim_disk_private.h"
 
-/* The disk workers: two lanes in order, jobs and reads in none. A lane takes all writes that wait,
+/* The disk workers: lanes in order, jobs and reads in none. A lane takes all writes that wait,
  * writes (one event), syncs (another), and only then takes more; a job has its round for itself. */
 
 enum item_kind { ITEM_WRITE, ITEM_JOB, ITEM_READ };
@@ -20,6 +20,7 @@ struct sim_item {
     };
     struct sim_inode *inode; /* of a write, once written */
     struct sim_event event;  /* of a job or read */
+    uint32_t sync_failures;  /* of the inode, when it was written */
     uint64_t since_us;
     int result;
 };
@@ -105,8 +106,10 @@ static bool item_write(struct sim_item *item)
     int r = sim_disk_open(disk_of(e), w->file->path, KB_FS_WRITE, 0, &inode);
     uint64_t at = w->position;
     uint32_t crc = (uint32_t)at;
-    if (r == 0)
+    if (r == 0) {
         item->inode = sim_inode_ref(inode);
+        item->sync_failures = inode->sync_failures;
+    }
     for (size_t i = 0; i < w->chain.count && r == 0; i++) {
         const struct kb_slice *s = &w->chain.slices[i];
         KB_ASSERT(s->block != NULL);
@@ -140,6 +143,9 @@ static bool item_sync(struct sim_lane *lane, struct sim_item *item)
     if (sim_fs_count_call(item->env) < 0)
         return false;
     item->result = sim_inode_sync(disk_of(item->env), item->inode);
+    /* Linux reports a write error on every descriptor that was open at the time. */
+    if (item->inode->sync_failures != item->sync_failures)
+        item->result = -KB_EIO;
     if (item->result < 0)
         file_of(item)->failed = true;
     return true;
@@ -160,6 +166,8 @@ static void lane_durable(void *arg)
     while ((item = STAILQ_FIRST(&lane->syncing)) != NULL) {
         struct kb_write *w = item->write;
         int result = item->result;
+        if (result == 0 && w->direct)
+            sim_journal_synced(disk_of(e), w->file->path, item->inode, w->position, w->chain.size);
         STAILQ_REMOVE_HEAD(&lane->syncing, link);
         item_free(item);
         kb_chain_release(&w->chain);

@@ -7,6 +7,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "replication/log/journal/replay.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_logs.h"
 
@@ -240,6 +241,23 @@ int64_t sim_recovery_owed(struct sim_disk *disk, const char *dir, int64_t end)
     return left < end ? left : end;
 }
 
+/* As a start does before it recovers any log. */
+static int replay_journal(struct sim_env *env, struct sim_disk *disk, const char *dir)
+{
+    char *root = kb_strdup(dir);
+    char *name = strrchr(root, '/');
+    *name++ = '\0';
+    struct sim_dir found;
+    struct sim_disk *scratch = sim_host_disk(sim_env_host(env));
+    int r = 0;
+    if (strcmp(name, "__cluster_metadata-0") != 0 && sim_disk_dir(scratch, dir, false, &found)) {
+        sim_disk_copy_dir(scratch, disk, root);
+        r = log_journal_replay(sim_env_fs(env), root, &name, 1);
+    }
+    (void)kb_free(root);
+    return r;
+}
+
 void sim_recovery_check(struct sim_checks *checks, uint32_t node, struct sim_disk *disk,
                         const char *dir, sim_recover_fn *fn, void *arg)
 {
@@ -249,6 +267,9 @@ void sim_recovery_check(struct sim_checks *checks, uint32_t node, struct sim_dis
     if (!is_resetting(disk, dir))
         sim_log_refresh(&was, disk, dir, true);
     sim_disk_copy_dir(sim_host_disk(sim_env_host(env)), disk, dir);
+    int r = replay_journal(env, disk, dir);
+    sim_check(checks, SIM_CHECK_P20, r == 0, "node %u: journal replay for %s fails with %s",
+              node + 1, dir, kb_err_name(r));
     recover_twice(checks, node, env, dir, &was, sim_recovery_owed(disk, dir, sim_log_end(&was)), fn,
                   arg);
     sim_log_release(&was);

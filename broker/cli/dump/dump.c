@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replication/log/journal/entry.h"
+
 enum { TEXT_BYTES_MAX = 1024 };
 
 /* ---- lines ------------------------------------------------------------------------------------
@@ -205,12 +207,40 @@ static int dump_file(const struct cli_args *args, const char *path)
     return r;
 }
 
+/* Is this segment in a data directory that has a journal but no running broker? */
+static bool awaits_replay(const char *path)
+{
+    const char *suffix = strrchr(path, '.');
+    if (suffix == NULL || strcmp(suffix, ".log") != 0)
+        return false;
+    char *copy = kb_strdup(path);
+    const char *directory = dirname(copy);
+    char *journal = kb_asprintf("%s/../" LOG_JOURNAL_FILE, directory);
+    char *lock = kb_asprintf("%s/../.lock", directory);
+    bool awaits = access(journal, F_OK) == 0;
+    int fd = awaits ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd >= 0) {
+        struct flock holder = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+        awaits = fcntl(fd, F_GETLK, &holder) < 0 || holder.l_type == F_UNLCK;
+        (void)close(fd);
+    }
+    (void)kb_free(lock);
+    (void)kb_free(journal);
+    (void)kb_free(copy);
+    return awaits;
+}
+
 int cli_log_dump(const struct cli_args *args)
 {
     int first = CLI_OK;
+    bool behind = false;
     for (size_t i = 0; i < args->operands_count; i++) {
         int r = dump_file(args, args->operands[i]);
         first = first == CLI_OK ? r : first;
+        behind = behind || awaits_replay(args->operands[i]);
     }
+    if (behind)
+        cli_error("warning: the broker did not shut down cleanly. After a power loss, the latest "
+                  "records may be only in " LOG_JOURNAL_FILE " until it starts again");
     return first;
 }

@@ -3,6 +3,7 @@
 
 #include "broker/node/base/state.h"
 #include "proto/base/mem.h"
+#include "replication/log/journal/entry.h"
 
 /* Replication rule 12. */
 void node_times_default(struct node_times *t)
@@ -33,6 +34,8 @@ void node_config_init(struct node_config *c)
         .fetch_bytes_max = 55U << 20,
         .connections_max = 10000,
         .connections_idle_ms = 600000,
+        .journal_file_bytes = LOG_JOURNAL_FILE_BYTES,
+        .journal_interval_ms = 30000,
         .reserve_bytes = 64U << 20,
         .snapshot_bytes = 20U << 20,
         .snapshot_bytes_max = 256U << 20,

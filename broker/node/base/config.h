@@ -103,6 +103,8 @@ struct node_config {
     uint32_t fetch_bytes_max;     /* fetch.max.bytes */
     uint32_t connections_max;     /* client connections; further ones are closed */
     uint64_t connections_idle_ms; /* connections.max.idle.ms; 0 = they may be idle for ever */
+    uint32_t journal_file_bytes;  /* 0: no journal */
+    uint32_t journal_interval_ms; /* between its checkpoints, at most */
     uint32_t reserve_bytes;       /* of the reserve file for Raft on a full disk */
     uint64_t snapshot_bytes;      /* metadata.log.max.record.bytes.between.snapshots */
     uint32_t snapshot_bytes_max; /* of a metadata snapshot: none larger is written, read or taken */

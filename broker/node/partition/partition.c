@@ -131,6 +131,7 @@ static struct log_options log_options_for(struct node_partition *p, const struct
     return (struct log_options){
         .dir = log_dir_log_path(p->dir_log),
         .lane = KB_LANE_DATA,
+        .journal = log_dir_journal(n->dir),
         .config = *config,
         .handler = &node_partition_log_handler,
         .user = p,
@@ -574,7 +575,9 @@ static void partition_leave(struct node_partition *p, bool set_aside)
 
 static void leave_now(struct node_partition *p)
 {
-    if (p->log != NULL)
+    if (p->log != NULL && !p->set_aside)
+        log_close_to_delete(p->log, on_closed_to_leave, p);
+    else if (p->log != NULL)
         log_close(p->log, on_closed_to_leave, p);
     else
         leave_closed(p);

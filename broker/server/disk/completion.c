@@ -45,6 +45,7 @@ void srv_complete_durable(void *completions, void *request, int64_t result)
     struct kb_write *w = request;
     struct kb_file *file = w->file;
     count_finished(completions);
+    kb_chain_release(&w->chain); /* a direct write still has it */
     w->on_durable(w, (int)result);
     (void)kb_file_unref(file);
 }

@@ -22,13 +22,17 @@ struct srv_disk {
 
 static int start_threads(struct srv_disk *d)
 {
-    int r = srv_lane_init(&d->lanes[KB_LANE_RAFT], "kv-raft", &d->files, &d->completions);
-    int r2 = srv_lane_init(&d->lanes[KB_LANE_DATA], "kv-data", &d->files, &d->completions);
-    int r3 = srv_workers_init(&d->jobs, "kv-job", d->options.job_threads, &d->files,
+    static const char *const names[KB_LANE_COUNT_] = {"kv-raft", "kv-data", "kv-files"};
+    int r = 0;
+    for (int i = 0; i < KB_LANE_COUNT_; i++) {
+        int started = srv_lane_init(&d->lanes[i], names[i], &d->files, &d->completions);
+        r = r < 0 ? r : started;
+    }
+    int r2 = srv_workers_init(&d->jobs, "kv-job", d->options.job_threads, &d->files,
                               &d->completions);
-    int r4 = srv_workers_init(&d->readers, "kv-read", d->options.reader_threads, &d->files,
+    int r3 = srv_workers_init(&d->readers, "kv-read", d->options.reader_threads, &d->files,
                               &d->completions);
-    return r < 0 ? r : r2 < 0 ? r2 : r3 < 0 ? r3 : r4;
+    return r < 0 ? r : r2 < 0 ? r2 : r3;
 }
 
 int srv_disk_new(const struct srv_disk_options *options, struct srv_mailbox *mailbox,

@@ -15,6 +15,7 @@ struct srv_files;
 
 struct srv_open {
     int fd;
+    bool direct; /* O_DIRECT was requested */
     unsigned pins;
     struct srv_file *file; /* NULL once out of the cache */
     TAILQ_ENTRY(srv_open) lru;

@@ -28,6 +28,7 @@ struct srv_lane_item {
     size_t dirty; /* index of its file, or SETTLED */
     int result;
     bool sync;
+    bool direct;
 };
 #define SETTLED SIZE_MAX /* it has the result of its sync */
 /* A file of the round in work. */
@@ -228,7 +229,7 @@ static void report(struct srv_lane *l, const struct srv_lane_item *items, size_t
 {
     size_t n = 0;
     for (size_t i = 0; i < count; i++) {
-        if (durable && !items[i].sync)
+        if (durable ? !items[i].sync : items[i].direct)
             continue;
         srv_complete_fn *fn = durable         ? srv_complete_durable
                               : items[i].sync ? srv_complete_written
@@ -280,6 +281,54 @@ static bool settle(struct srv_lane *l, struct srv_lane_item *items, size_t count
     return synced;
 }
 
+/* Write and sync the direct items among these, which are all for the file of the first. */
+static int commit_file(struct srv_lane *l, const struct srv_lane_item *items, size_t count)
+{
+    struct srv_open *o = NULL;
+    int r = items[0].file->failed ? -KB_EIO : srv_file_pin(items[0].file, &o);
+    if (r < 0)
+        return r;
+    if (!o->direct)
+        srv_direct_enable(o->fd);
+    o->direct = true;
+    for (size_t i = 0; i < count && r == 0; i++) {
+        if (items[i].direct)
+            r = srv_direct_add(&l->direct, o->fd, items[i].position, &items[i].write->chain);
+    }
+    if (r == 0)
+        r = srv_direct_flush(&l->direct, o->fd);
+    if (r == 0)
+        r = srv_sync_fd(o->fd);
+    int fd = srv_file_unpin(l->files, o);
+    if (fd >= 0)
+        (void)close(fd);
+    return r;
+}
+
+/* Direct writes wait for the device, so they come after the others are reported as written.
+ * True if there was any. */
+static bool commit_direct(struct srv_lane *l, struct srv_lane_item *items, size_t count)
+{
+    bool any = false;
+    for (size_t i = 0, j = 0; i < count; i = j) {
+        j = i + 1;
+        if (!items[i].direct)
+            continue;
+        while (j < count &&
+               (!items[j].direct || (items[j].file == items[i].file && items[j].position != 0)))
+            j++;
+        int r = commit_file(l, items + i, j - i);
+        if (r < 0)
+            items[i].file->failed = true;
+        for (size_t k = i; k < j; k++) {
+            if (items[k].direct)
+                items[k].result = r;
+        }
+        any = true;
+    }
+    return any;
+}
+
 static void set_done(struct srv_lane *l, size_t done)
 {
     (void)pthread_mutex_lock(&l->lock);
@@ -305,7 +354,9 @@ static void run_writes(struct srv_lane *l, const struct srv_lane_entry *entries,
                                              .position = w->position,
                                              .size = w->chain.size,
                                              .seq = i,
-                                             .sync = w->sync};
+                                             .dirty = SETTLED,
+                                             .sync = w->sync,
+                                             .direct = w->direct};
         sync = sync || w->sync;
     }
     struct srv_lane_item *items = l->items;
@@ -315,6 +366,8 @@ static void run_writes(struct srv_lane *l, const struct srv_lane_entry *entries,
     for (size_t i = 0, j = 0; i < count; i = j) {
         for (j = i; j < count && items[j].file == items[i].file; j++)
             ;
+        if (items[i].direct)
+            continue;
         if (n_dirty == l->files->open_max) { /* more would take descriptors from all others */
             synced = settle(l, items, i, n_dirty) || synced;
             n_dirty = 0;
@@ -325,6 +378,7 @@ static void run_writes(struct srv_lane *l, const struct srv_lane_entry *entries,
     if (!sync)
         set_done(l, done);
     report(l, items, count, false);
+    synced = commit_direct(l, items, count) || synced;
     synced = settle(l, items, count, n_dirty) || synced;
     (void)pthread_mutex_lock(&l->lock);
     l->n_syncs += synced;
@@ -437,6 +491,7 @@ void srv_lane_stop(struct srv_lane *l)
 void srv_lane_release(struct srv_lane *l)
 {
     srv_lane_stop(l);
+    srv_direct_release(&l->direct);
     l->staged.entries = kb_free(l->staged.entries);
     l->inbox.entries = kb_free(l->inbox.entries);
     l->active.entries = kb_free(l->active.entries);

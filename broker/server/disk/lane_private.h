@@ -5,6 +5,7 @@
 
 #include "broker/server/disk/file_private.h"
 #include "broker/server/disk/completion_private.h"
+#include "broker/server/disk/direct_private.h"
 #include "broker/server/disk/sync.h"
 #include "proto/base/env.h"
 
@@ -41,6 +42,7 @@ struct srv_lane {
     uint64_t n_syncs;
     struct srv_lane_item *items; /* the thread's, with what follows */
     size_t items_capacity;
+    struct srv_direct direct;
     struct srv_lane_dirty *dirty;
     size_t dirty_capacity;
     struct srv_sync_file *sync_files;

@@ -70,6 +70,8 @@ struct log_dir {
     struct dir_open *opening;
     struct dir_meta meta;
     struct dir_state state;
+    struct log_journal *journal;
+    uint64_t journal_retry_ms; /* no attempt to enable it before then */
     bool reserve_present;
     int failed;               /* first final error */
     struct log_dir_log *logs; /* uthash by name */
@@ -115,16 +117,23 @@ static int op_run(struct kb_job *job, struct kb_fs *fs)
     return op->work(op, fs);
 }
 
+static void note_result(struct log_dir *dir, int result, const char *what)
+{
+    if (result >= 0 || result == -KB_ENOSPC || dir->failed != 0)
+        return;
+    dir->failed = result;
+    if (dir->journal != NULL)
+        log_journal_freeze(dir->journal);
+    if (dir->on_failed != NULL)
+        dir->on_failed(dir->on_failed_arg, result, what);
+}
+
 static void op_done(struct kb_job *job, int result)
 {
     struct dir_op *op = (struct dir_op *)job;
     struct log_dir *dir = op->dir;
     TAILQ_REMOVE(&dir->ops, op, link);
-    if (result < 0 && result != -KB_ENOSPC && dir->failed == 0) {
-        dir->failed = result;
-        if (dir->on_failed != NULL)
-            dir->on_failed(dir->on_failed_arg, result, op->what);
-    }
+    note_result(dir, result, op->what);
     if (op->settle != NULL)
         op->settle(op, result);
     log_dir_done_fn *fn = op->fn;
@@ -388,16 +397,21 @@ static void write_state(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
     op_submit(op);
 }
 
+static void write_meta(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
+{
+    struct dir_op *op = op_new(dir, DIR_FILE_META, replace_run, fn, arg);
+    op->path = dir_join(dir->path, DIR_FILE_META);
+    dir_meta_format(&dir->meta, &op->data);
+    op_submit(op);
+}
+
 void log_dir_set_cluster_id(struct log_dir *dir, const char *cluster_id, log_dir_done_fn *fn,
                             void *arg)
 {
     KB_ASSERT(strlen(cluster_id) < sizeof(dir->meta.cluster_id));
     (void)snprintf(dir->meta.cluster_id, sizeof(dir->meta.cluster_id), "%s", cluster_id);
     write_state(dir, NULL, NULL); /* the copy first: a start takes the id from whichever has it */
-    struct dir_op *op = op_new(dir, DIR_FILE_META, replace_run, fn, arg);
-    op->path = dir_join(dir->path, DIR_FILE_META);
-    dir_meta_format(&dir->meta, &op->data);
-    op_submit(op);
+    write_meta(dir, fn, arg);
 }
 
 void log_dir_set_broker_epoch(struct log_dir *dir, int64_t epoch, log_dir_done_fn *fn, void *arg)
@@ -411,6 +425,55 @@ void log_dir_set_creations(struct log_dir *dir, uint64_t raft_index, log_dir_don
 {
     dir->state.creations_index = raft_index;
     write_state(dir, fn, arg);
+}
+
+/* ---- the journal ---- */
+
+static void journal_failed(void *arg, int result)
+{
+    note_result(arg, result, LOG_JOURNAL_FILE);
+}
+
+static void journal_closed(void *arg)
+{
+    close_step(arg);
+}
+
+static void meta_raised(void *arg, int result)
+{
+    struct log_dir *dir = arg;
+    if (result == 0)
+        log_journal_enable(dir->journal);
+    else
+        dir->journal_retry_ms = kb_env_now_ms(dir->env) + dir->interval_ms;
+}
+
+/* Both files, because the first release repairs or ignores either one alone. */
+static void state_raised(void *arg, int result)
+{
+    if (result == 0)
+        write_meta(arg, meta_raised, arg);
+    else
+        meta_raised(arg, result);
+}
+
+void log_dir_enable_journal(struct log_dir *dir)
+{
+    if (dir->journal == NULL || dir->opening != NULL || dir->closing ||
+        kb_env_now_ms(dir->env) < dir->journal_retry_ms)
+        return;
+    bool raised = dir->journal_retry_ms == 0 && dir->meta.journaled && dir->state.meta.journaled;
+    dir->journal_retry_ms = UINT64_MAX;
+    dir->meta.journaled = true;
+    if (raised)
+        log_journal_enable(dir->journal);
+    else
+        write_state(dir, state_raised, dir);
+}
+
+struct log_journal *log_dir_journal(struct log_dir *dir)
+{
+    return dir->journal;
 }
 
 /* ---- space ---- */
@@ -601,7 +664,7 @@ static void close_step(struct log_dir *dir)
             dir->close_tried[m] = dir->checkpoints[m].changed;
             checkpoint_start(dir, (enum log_dir_mark)m);
         }
-    if (!TAILQ_EMPTY(&dir->ops))
+    if (!TAILQ_EMPTY(&dir->ops) || (dir->journal != NULL && !log_journal_close(dir->journal)))
         return;
     struct dir_op *op = op_new(dir, DIR_FILE_MARKER, farewell_run, dir->close_fn, dir->close_arg);
     op->path = dir_join(dir->path, DIR_FILE_MARKER);
@@ -717,6 +780,14 @@ struct log_dir *log_dir_open(struct kb_env *env, const struct log_dir_options *o
         TAILQ_INIT(&dir->checkpoints[m].waiters);
         TAILQ_INIT(&dir->checkpoints[m].ready);
     }
+    struct log_journal_options journal = {.root = dir->path,
+                                          .file_bytes = options->journal_file_bytes,
+                                          .interval_ms = options->journal_interval_ms,
+                                          .on_failed = journal_failed,
+                                          .on_closed = journal_closed,
+                                          .arg = dir};
+    if (journal.file_bytes != 0)
+        dir->journal = log_journal_new(env, &journal);
     o->dir = dir;
     o->start.path = kb_strdup(options->path);
     o->start.cluster_id = options->cluster_id != NULL ? kb_strdup(options->cluster_id) : NULL;
@@ -749,6 +820,7 @@ struct log_dir *log_dir_free(struct log_dir *dir)
         }
     while (dir->logs != NULL)
         (void)log_dir_log_remove(dir, dir->logs);
+    (void)log_journal_free(dir->journal);
     (void)kb_free(dir->path);
     (void)kb_free(dir->boot_id);
     return kb_free(dir);

@@ -7,6 +7,7 @@
 
 #include "proto/base/env.h"
 #include "proto/base/uuid.h"
+#include "replication/log/journal/journal.h"
 
 /* A data directory (one entry of log.dirs): its lock, identity and clean marker, the offsets each
  * log persists (checkpoints), and its list of logs. Owned by the state loop.
@@ -20,6 +21,7 @@
  *   log-start-offset-checkpoint        log start offsets          | "topic partition offset"
  *   cleaner-offset-checkpoint          first dirty offsets       /
  *   kvorum.purged-offset-checkpoint    purge offsets, in the same format
+ *   kvorum.journal, kvorum.journal.N   recent appends (journal/README.md)
  *   kvorum.reserve                     space kept for a full disk
  *   <topic>-<partition>/               a log
  *   <topic>-<partition>.<hex>-stray/   set aside: never deleted by us (8.5)
@@ -42,6 +44,8 @@ struct log_dir_options {
     const char *boot_id;             /* changes when the machine restarts; NULL or "": unknown */
     uint64_t reserve_bytes;          /* 0: no reserve file */
     uint64_t checkpoint_interval_ms; /* 1000 */
+    size_t journal_file_bytes;       /* 0: no journal */
+    uint64_t journal_interval_ms;    /* between its checkpoints, at most */
     void (*on_failed)(void *arg, int result, const char *what); /* a durable write failed */
     void *arg;
 };
@@ -149,6 +153,15 @@ void log_dir_set_creations(struct log_dir *dir, uint64_t raft_index, log_dir_don
 /* Replace a small file of our own in the directory, durably, in order with the rest. Copies. */
 void log_dir_write_file(struct log_dir *dir, const char *name, const void *data, size_t size,
                         log_dir_done_fn *fn, void *arg);
+
+/* ---- the journal ---- */
+
+/* For log_options; owned by the directory. NULL if it is configured without one. */
+struct log_journal *log_dir_journal(struct log_dir *dir);
+/* Raises the directory's version, so that the first release refuses it for good, and then lets the
+ * journal take entries. Call it periodically once no rollback is possible: it retries after a full
+ * disk and otherwise does nothing the second time. */
+void log_dir_enable_journal(struct log_dir *dir);
 
 /* ---- space ---- */
 

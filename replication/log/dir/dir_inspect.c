@@ -152,7 +152,8 @@ static bool is_bit_flip(const struct dir_start *s, struct kb_fs *fs, const char 
 {
     /* Its checksum is the copy in kvorum.state, whose version rises together with its own. */
     if (strcmp(f->name, DIR_FILE_META) == 0)
-        return s->state.meta.node_id >= 0 && dir_format_is_one_bit_off(f, version);
+        return s->state.meta.node_id >= 0 &&
+               dir_format_is_one_bit_off(f, version, s->state.meta.journaled ? 2 : 1);
     struct kb_buf bytes = {0};
     bool flipped = kb_fs_read_all(fs, path, DIR_TEXT_BYTES_MAX, &bytes) == 0 &&
                    !dir_format_is_newer(f, kb_view_of(bytes.data, bytes.size));
@@ -253,6 +254,7 @@ static int root_entry(void *arg, const char *name, enum kb_fs_type type)
     struct dir_start *s = w->start;
     size_t topic_size = 0;
     int32_t partition = -1;
+    s->has_journal = s->has_journal || starts_with(name, LOG_JOURNAL_FILE);
     if (type != KB_FS_DIR)
         return check_version(w, name);
     if (dir_log_name_parse(name, &topic_size, &partition))

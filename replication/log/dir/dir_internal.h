@@ -54,7 +54,7 @@ struct dir_start {
 
     struct dir_meta meta;
     struct dir_state state;
-    bool fresh, clean, reserve_present;
+    bool fresh, clean, reserve_present, has_journal;
     bool repaired; /* meta.properties was damaged and has been written again from its copy */
     int64_t clean_broker_epoch;
     char *reason; /* on failure */

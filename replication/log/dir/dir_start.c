@@ -4,6 +4,7 @@
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_internal.h"
+#include "replication/log/journal/replay.h"
 
 /* The start of a data directory, as one job. Each step leaves a state from which the next start
  * goes on, so a crash anywhere between is harmless. */
@@ -195,7 +196,7 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
                               "there are logs but no meta.properties: restore that file, "
                               "or empty the directory to start it anew");
     if (r == -KB_EUNSUPPORTED)
-        return dir_start_fail(s, r, "meta.properties has another version than 1");
+        return dir_start_fail(s, r, "meta.properties has another version than 1 or 2");
     if (r == -KB_ECORRUPT)
         return dir_start_fail(s, r, "meta.properties is damaged");
     return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be read") : check_meta(s);
@@ -377,6 +378,31 @@ static int check_reserve(struct dir_start *s, struct kb_fs *fs)
     return r < 0 && r != -KB_ENOSPC ? dir_start_fail(s, r, "the reserve file cannot be made") : 0;
 }
 
+/* ---- the journal ---- */
+
+static int replay_journal(struct dir_start *s, struct kb_fs *fs)
+{
+    char **names = kb_new_array(char *, s->log_count);
+    size_t count = 0;
+    for (size_t i = 0; i < s->log_count; i++)
+        if (strcmp(s->logs[i].topic, "__cluster_metadata") != 0) /* it has no entries */
+            names[count++] = kb_asprintf("%s-%d", s->logs[i].topic, s->logs[i].partition);
+    int r = log_journal_replay(fs, s->path, names, count);
+    if (r == -KB_ENOSPC) { /* a power loss can undo the space reservations of segments */
+        char *reserve = dir_join(s->path, DIR_FILE_RESERVE);
+        if (kb_fs_unlink(fs, reserve) == 0)
+            r = log_journal_replay(fs, s->path, names, count);
+        (void)kb_free(reserve);
+    }
+    while (count > 0)
+        (void)kb_free(names[--count]);
+    (void)kb_free(names);
+    return r < 0 ? dir_start_fail(s, r,
+                                  "the journal cannot be replayed; it holds acknowledged records, "
+                                  "so keep it and free space or repair the disk")
+                 : 0;
+}
+
 /* ---- all of it ---- */
 
 int dir_start_run(struct dir_start *s, struct kb_fs *fs)
@@ -402,6 +428,8 @@ int dir_start_run(struct dir_start *s, struct kb_fs *fs)
         r = load_marks(s, fs);
     if (r == 0)
         r = sweep(s, fs);
+    if (r == 0 && s->has_journal)
+        r = replay_journal(s, fs);
     if (r == 0)
         r = check_reserve(s, fs);
     if (r < 0 && r != -KB_EBUSY) {

@@ -108,11 +108,12 @@ int dir_meta_parse(struct kb_view text, struct dir_meta *ret)
         if (!good)
             return -KB_ECORRUPT;
     }
-    if (version >= 0 && version != 1)
+    if (version >= 0 && version != 1 && version != 2)
         return -KB_EUNSUPPORTED;
     if (version < 0 || number < 0 || kb_uuid_is_zero(&m.directory_id))
         return -KB_ECORRUPT;
     m.node_id = (int32_t)number;
+    m.journaled = version == 2;
     *ret = m;
     return 0;
 }
@@ -124,7 +125,8 @@ void dir_meta_format(const struct dir_meta *m, struct kb_buf *ret)
     kb_buf_append_str(ret, "#\n");
     if (m->cluster_id[0] != '\0')
         kb_buf_printf(ret, "cluster.id=%s\n", m->cluster_id);
-    kb_buf_printf(ret, "directory.id=%s\nnode.id=%d\nversion=1\n", id, m->node_id);
+    kb_buf_printf(ret, "directory.id=%s\nnode.id=%d\nversion=%d\n", id, m->node_id,
+                  m->journaled ? 2 : 1);
 }
 
 /* ---- kvorum.state ---- */
@@ -143,7 +145,7 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
     while (next_line(&rest, &line)) {
         bool good = !summed; /* the checksum is the last line */
         if (value_of(line, "version=", &v))
-            good = good && parse_int(v, 1, 1, &version);
+            good = good && parse_int(v, 1, 2, &version);
         else if (value_of(line, "broker.epoch=", &v))
             good = good && parse_int(v, -1, INT64_MAX, &s.broker_epoch);
         else if (value_of(line, "boot.id=", &v))
@@ -169,6 +171,7 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
     }
     if (!summed || version < 0 || index < 0)
         return -KB_ECORRUPT;
+    s.meta.journaled = version == 2;
     s.creations_index = (uint64_t)index;
     if (!kb_uuid_is_zero(&s.meta.directory_id))
         s.meta.node_id = (int32_t)node;
@@ -179,8 +182,9 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
 void dir_state_format(const struct dir_state *s, struct kb_buf *ret)
 {
     size_t start = ret->size;
-    kb_buf_printf(ret, "version=1\nbroker.epoch=%lld\nboot.id=%s\ncreations.index=%llu\n",
-                  (long long)s->broker_epoch, s->boot_id, (unsigned long long)s->creations_index);
+    kb_buf_printf(ret, "version=%d\nbroker.epoch=%lld\nboot.id=%s\ncreations.index=%llu\n",
+                  s->meta.journaled ? 2 : 1, (long long)s->broker_epoch, s->boot_id,
+                  (unsigned long long)s->creations_index);
     if (s->meta.node_id >= 0) {
         char id[KB_UUID_TEXT_SIZE];
         kb_uuid_format(&s->meta.directory_id, id);

@@ -38,8 +38,8 @@ const struct dir_format *dir_format_find(const char *name)
     static const struct dir_format checkpoint = {"offset checkpoint", "", 0, NULL};
     static const struct dir_format producers = {"producer snapshot", NULL, 1, verify_producers};
     static const struct dir_format named[] = {
-        {DIR_FILE_META, "version=", 1, NULL},
-        {DIR_FILE_STATE, "version=", 1, verify_state},
+        {DIR_FILE_META, "version=", 2, NULL},
+        {DIR_FILE_STATE, "version=", 2, verify_state},
         {DIR_FILE_MARKER, "{\"version\":", 0, NULL},
         {LOG_FILE_METADATA, "version: ", 0, NULL},
         {LOG_FILE_EPOCHS, "", 0, verify_epochs},
@@ -89,10 +89,9 @@ int dir_format_version(const struct dir_format *f, struct kb_view head)
     return at > first && ends ? version : -1;
 }
 
-bool dir_format_is_one_bit_off(const struct dir_format *f, int version)
+bool dir_format_is_one_bit_off(const struct dir_format *f, int version, int known)
 {
-    return (f->key == NULL || version <= 9) &&
-           __builtin_popcount((unsigned)(version ^ f->version)) == 1;
+    return (f->key == NULL || version <= 9) && __builtin_popcount((unsigned)(version ^ known)) == 1;
 }
 
 bool dir_format_is_newer(const struct dir_format *f, struct kb_view bytes)
@@ -100,11 +99,14 @@ bool dir_format_is_newer(const struct dir_format *f, struct kb_view bytes)
     int version = dir_format_version(f, bytes);
     if (version <= f->version)
         return false;
-    if (f->verify == NULL || !dir_format_is_one_bit_off(f, version))
-        return true;
-    uint8_t *restored = kb_memdup(bytes.data, bytes.size);
-    restored[f->key == NULL ? 1 : after_key(bytes, f->key)] ^= (uint8_t)(version ^ f->version);
-    bool flipped = f->verify(kb_view_of(restored, bytes.size));
-    (void)kb_free(restored);
+    bool flipped = false;
+    for (int known = 0; f->verify != NULL && known <= f->version && !flipped; known++) {
+        if (!dir_format_is_one_bit_off(f, version, known))
+            continue;
+        uint8_t *restored = kb_memdup(bytes.data, bytes.size);
+        restored[f->key == NULL ? 1 : after_key(bytes, f->key)] ^= (uint8_t)(version ^ known);
+        flipped = f->verify(kb_view_of(restored, bytes.size));
+        (void)kb_free(restored);
+    }
     return !flipped;
 }

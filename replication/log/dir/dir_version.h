@@ -25,7 +25,7 @@ int dir_format_version(const struct dir_format *f, struct kb_view head);
 /* Does the whole file state a newer version? False if its checksum shows that it is a file of our
  * version with one flipped bit in the number. */
 bool dir_format_is_newer(const struct dir_format *f, struct kb_view bytes);
-/* Could a bit flip have turned our version into this one? */
-bool dir_format_is_one_bit_off(const struct dir_format *f, int version);
+/* Could a bit flip have turned the known version into this one? */
+bool dir_format_is_one_bit_off(const struct dir_format *f, int version, int known);
 
 #endif

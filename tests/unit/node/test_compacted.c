@@ -346,6 +346,7 @@ START_TEST(tombstone__purged_makes_a_restored_replica_refetch)
 {
     struct scenario s;
     uint32_t restored = start_with_doomed_key(&s, 604);
+    scenario_run_for(&s, 2500); /* a checkpoint moves it from the journal to the segment */
     struct sim_disk_copy *backup = sim_disk_copy_new(disk_of(&s, restored));
     put_key(&s, "doomed", NULL);
     expect_deleted_everywhere(&s);

@@ -171,7 +171,7 @@ START_TEST(new_partitions__wait_for_few_others)
     scenario_until(&s, all_open, 60000, "all are made");
     delete_many(&s);
     ck_assert_int_eq(scenario_create(&s, "late"), KW_NONE);
-    scenario_run_for(&s, 5000);
+    scenario_run_for(&s, 1000);
     ck_assert_uint_eq(count_open(&s, "late"), 1);
     ck_assert_uint_gt(n->replicas->partitions_leaving, 0);
     /* Nobody waits for their paths: the others are not looked at each time that one is gone. */

@@ -213,7 +213,7 @@ START_TEST(blank_broker__between_two_foundings_stays_with_one)
 {
     struct sim_disk_copy *volumes[2];
     struct sim_solo late;
-    found(5, NODES, 0);
+    found(1, NODES, 0);
     create_orders(NODES);
     kill_all();
     for (uint32_t i = 0; i < NODES; i++) {

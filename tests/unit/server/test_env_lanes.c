@@ -495,7 +495,91 @@ START_TEST(fs__calls_do_what_they_say)
 }
 END_TEST
 
-UNIT_MAIN("env_lanes", lane__reports_written_then_durable_in_order_around_jobs,
+static atomic_int file_syncs;
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+int fdatasync(int fd)
+{
+    file_syncs++;
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
+/* Not the whole file system, which would wait for other programs' data. */
+START_TEST(lane__syncs_each_dirty_file)
+{
+    enum { FILES = 5 };
+    struct world w;
+    struct story s = {0};
+    world_open(&w, NULL);
+    for (int round = 0; round < 3; round++) {
+        struct write *writes[FILES];
+        file_syncs = 0;
+        for (int i = 0; i < FILES; i++) {
+            char *path = world_file(&w, (char[]){(char)('a' + round * FILES + i), 0}, 0);
+            struct kb_file *f = kb_file_new(w.env, path);
+            writes[i] = put(&w, &s, f, i, 0, "x", true);
+            (void)kb_file_unref(f);
+            (void)kb_free(path);
+        }
+        ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+        ck_assert_int_eq(file_syncs, FILES);
+        for (int i = 0; i < FILES; i++)
+            (void)kb_free(writes[i]);
+    }
+    kb_buf_release(&s.text);
+    world_close(&w);
+}
+END_TEST
+
+START_TEST(lane__direct_writes_of_any_size_share_a_sync)
+{
+    static const size_t rounds[][2] = {{1, 4095}, {100, 7}, {5000, 1 << 20}, {3, 4096}};
+    struct world w;
+    struct story s = {0};
+    world_open(&w, NULL);
+    char *path = world_file(&w, "journal", 0);
+    struct kb_file *f = kb_file_new(w.env, path);
+    uint8_t *bytes = kb_alloc(2 << 20);
+    uint8_t *found = kb_alloc(2 << 20);
+    for (int lap = 0; lap < 2; lap++) {
+        size_t end = 0;
+        for (size_t i = 0; i < 2 << 20; i++)
+            bytes[i] = (uint8_t)(i % 251 + (size_t)lap);
+        for (size_t round = 0; round < 4; round++) {
+            struct write writes[2];
+            file_syncs = 0;
+            for (int i = 0; i < 2; i++) {
+                writes[i] = (struct write){.story = &s,
+                                           .durable = 1,
+                                           .w = {.file = f,
+                                                 .position = end,
+                                                 .sync = true,
+                                                 .direct = true,
+                                                 .on_durable = on_durable}};
+                kb_chain_add_copy(&writes[i].w.chain, bytes + end, rounds[round][i]);
+                kb_lane_write(w.env, KB_LANE_DATA, &writes[i].w);
+                end += rounds[round][i];
+            }
+            ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+            ck_assert(writes[0].durable == 0 && writes[1].durable == 0);
+            ck_assert_int_eq(file_syncs, 1);
+        }
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        ck_assert_int_eq(pread(fd, found, end, 0), end);
+        ck_assert_mem_eq(found, bytes, end);
+        (void)close(fd);
+    }
+    (void)kb_file_unref(f);
+    (void)kb_free(path);
+    (void)kb_free(bytes);
+    (void)kb_free(found);
+    kb_buf_release(&s.text);
+    world_close(&w);
+}
+END_TEST
+
+UNIT_MAIN("env_lanes", lane__syncs_each_dirty_file, lane__direct_writes_of_any_size_share_a_sync,
+          lane__reports_written_then_durable_in_order_around_jobs,
           lane__an_awaited_job_that_hangs_is_a_stall,
           lane__thousand_writes_to_many_files_with_few_descriptors,
           lane__more_files_in_a_round_than_descriptors,

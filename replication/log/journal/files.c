@@ -1,0 +1,107 @@
+#include "replication/log/journal/files.h"
+
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+enum {
+    FREE_FACTOR = 16, /* the journal grows only while this many times its size is free */
+    ZERO_BYTES = 256 << 10,
+    POINT_FILE_MAX = 4096,
+};
+
+char *log_journal_file_path(const char *root, size_t index)
+{
+    return kb_asprintf("%s/" LOG_JOURNAL_FILE ".%zu", root, index);
+}
+
+/* Overwriting written blocks changes no metadata, so a sync needs no file system commit. Blocks
+ * that are only allocated would need one. */
+static int write_zeros(struct kb_fs *fs, const char *path, size_t size_bytes)
+{
+    struct kb_fd *fd = NULL;
+    size_t step = size_bytes < ZERO_BYTES ? size_bytes : ZERO_BYTES;
+    uint8_t *zeros = kb_alloc(step);
+    int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
+    for (size_t at = 0; at < size_bytes && r == 0; at += step)
+        r = kb_fs_pwrite(fs, fd, zeros, step, at);
+    if (r == 0)
+        r = kb_fs_sync(fs, fd);
+    if (r == 0)
+        kb_fs_drop_cache(fs, fd);
+    (void)kb_fs_close(fs, fd);
+    (void)kb_free(zeros);
+    return r;
+}
+
+int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes)
+{
+    uint64_t free_bytes = 0;
+    int r = kb_fs_free_bytes(fs, root, &free_bytes);
+    if (r < 0)
+        return r;
+    if (free_bytes / FREE_FACTOR < (index + 1) * size_bytes)
+        return -KB_ENOSPC;
+    char *path = log_journal_file_path(root, index);
+    r = write_zeros(fs, path, size_bytes);
+    if (r == -KB_ENOSPC && kb_fs_unlink(fs, path) == -KB_EIO)
+        r = -KB_EIO;
+    (void)kb_free(path);
+    return r < 0 ? r : kb_fs_sync_dir(fs, root);
+}
+
+int log_journal_remove(struct kb_fs *fs, const char *root)
+{
+    /* The start point goes first: with it, a missing file would mean lost entries. */
+    char *path = kb_asprintf("%s/" LOG_JOURNAL_FILE, root);
+    int r = kb_fs_unlink(fs, path);
+    (void)kb_free(path);
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, root);
+    bool removed = false;
+    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && (r == 0 || r == -KB_ENOENT); i++) {
+        path = log_journal_file_path(root, i);
+        r = kb_fs_unlink(fs, path);
+        removed = removed || r == 0;
+        (void)kb_free(path);
+    }
+    if (r < 0 && r != -KB_ENOENT)
+        return r;
+    return removed ? kb_fs_sync_dir(fs, root) : 0;
+}
+
+int log_journal_point_save(struct kb_fs *fs, const char *dir, const char *name,
+                           struct log_journal_point point)
+{
+    uint8_t bytes[LOG_JOURNAL_POINT_BYTES];
+    char *path = kb_asprintf("%s/%s", dir, name);
+    log_journal_point_format(point, bytes);
+    int r = kb_fs_replace(fs, path, bytes, sizeof(bytes));
+    (void)kb_free(path);
+    return r;
+}
+
+int log_journal_point_load(struct kb_fs *fs, const char *dir, const char *name,
+                           struct log_journal_point *ret)
+{
+    struct kb_buf bytes = {0};
+    char *path = kb_asprintf("%s/%s", dir, name);
+    int r = kb_fs_read_all(fs, path, POINT_FILE_MAX, &bytes);
+    if (r == -KB_ETOOBIG ||
+        (r == 0 && !log_journal_point_parse(kb_view_of(bytes.data, bytes.size), ret)))
+        r = -KB_ECORRUPT;
+    kb_buf_release(&bytes);
+    (void)kb_free(path);
+    return r;
+}
+
+int log_journal_sync_path(struct kb_fs *fs, const char *path)
+{
+    struct kb_fd *fd = NULL;
+    int r = kb_fs_open(fs, path, KB_FS_WRITE, &fd);
+    if (r == -KB_ENOENT)
+        return 0;
+    if (r == 0)
+        r = kb_fs_sync(fs, fd);
+    (void)kb_fs_close(fs, fd);
+    return r == -KB_ENOSPC ? -KB_EIO : r;
+}

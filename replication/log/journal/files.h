@@ -1,0 +1,26 @@
+#ifndef LOG_JOURNAL_FILES_H
+#define LOG_JOURNAL_FILES_H
+
+#include "proto/base/env.h"
+#include "replication/log/journal/entry.h"
+
+/* The journal's file operations, for jobs. `root` is the data directory. All return 0 or the error
+ * of a file call. */
+
+/* The path of a file of entries; the caller frees it. */
+char *log_journal_file_path(const char *root, size_t index);
+/* Creates it durably, filled with zeros. -KB_ENOSPC also if the volume has little free space. */
+int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes);
+/* Removes the whole journal. Its entries must not be needed any more. */
+int log_journal_remove(struct kb_fs *fs, const char *root);
+
+int log_journal_point_save(struct kb_fs *fs, const char *dir, const char *name,
+                           struct log_journal_point point);
+/* Also -KB_ENOENT and -KB_ECORRUPT. */
+int log_journal_point_load(struct kb_fs *fs, const char *dir, const char *name,
+                           struct log_journal_point *ret);
+
+/* Syncs a segment unless it is gone. Never -KB_ENOSPC: a failed sync is final (rule 9.3). */
+int log_journal_sync_path(struct kb_fs *fs, const char *path);
+
+#endif

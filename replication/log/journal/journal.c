@@ -1,0 +1,421 @@
+#include "replication/log/journal/journal.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+
+#include "proto/base/assert.h"
+#include "proto/base/err.h"
+#include "proto/base/mutant.h"
+#include "replication/log/format/names.h"
+#include "replication/log/format/scan.h"
+#include "replication/log/journal/files.h"
+
+enum {
+    ENTRY_BYTES_MAX = 128 << 10, /* above it, a second copy costs more than a sync */
+    LOGS_PER_FILE = 16, /* each log costs a checkpoint one sync, so more logs wait longer */
+    SYNCS_PER_JOB = 16, /* rolls and truncations get their turn in between */
+    NO_SPACE_MS = 2000,
+};
+
+/* A log with entries that a start would replay. It outlives the log, whose name may be reused. */
+struct member {
+    char *dir;
+    int64_t base_offset;
+    uint64_t end; /* after its last entry */
+    UT_hash_handle hh;
+};
+
+struct file {
+    struct kb_file *file;
+    uint64_t end; /* after its last entry */
+};
+
+struct task {
+    struct kb_job job;
+    struct log_journal *journal;
+    bool running;
+};
+
+struct checkpoint {
+    struct task task;
+    uint64_t sequence; /* the next start point */
+    bool last;
+    char **segments; /* still to be synced */
+    size_t count;
+};
+
+struct log_journal {
+    struct kb_env *env;
+    struct log_journal_options options;
+    uint64_t id;                     /* 0 until enabled */
+    uint64_t start, committed, next; /* sequence numbers, in this order */
+    bool frozen, closing;
+    struct member *members;
+    struct file files[LOG_JOURNAL_FILES_MAX];
+    size_t file_count;
+    size_t current, position; /* of the next entry */
+    struct task grow;
+    struct checkpoint checkpoint;
+    struct kb_timer *interval;
+    struct kb_timer *no_growth, *paused; /* in force while armed */
+    /* Only for jobs on KB_LANE_FILES. Linux reports a write error to one sync, so the next job's
+     * sync of that segment would succeed before the loop hears of the failure. */
+    int sync_error;
+};
+
+static struct log_journal *journal_of(struct kb_job *job)
+{
+    return ((struct task *)job)->journal;
+}
+
+static void task_end(struct task *t, int result)
+{
+    struct log_journal *j = t->journal;
+    t->running = false;
+    if (result < 0 && result != -KB_ENOSPC) {
+        j->frozen = true;
+        j->options.on_failed(j->options.arg, result);
+    }
+    if (j->closing && log_journal_close(j))
+        j->options.on_closed(j->options.arg);
+}
+
+static int sync_segment(struct kb_fs *fs, const char *path, int *error)
+{
+    if (*error == 0)
+        *error = log_journal_sync_path(fs, path);
+    return *error;
+}
+
+/* ---- checkpoints ---- */
+
+static void forget_members(struct log_journal *j, uint64_t below)
+{
+    struct member *m = NULL;
+    struct member *next = NULL;
+    HASH_ITER(hh, j->members, m, next)
+    {
+        if (m->end > below)
+            continue;
+        HASH_DEL(j->members, m); /* NOLINT(clang-analyzer-unix.Malloc): uthash unlinks it */
+        (void)kb_free(m->dir);
+        (void)kb_free(m);
+    }
+}
+
+static void checkpoint_release(struct checkpoint *c)
+{
+    while (c->count > 0)
+        (void)kb_free(c->segments[--c->count]);
+    c->segments = kb_free(c->segments);
+}
+
+static void checkpoint_step(struct log_journal *j, enum kb_lane lane,
+                            int (*run)(struct kb_job *, struct kb_fs *),
+                            void (*done)(struct kb_job *, int))
+{
+    struct kb_job *job = &j->checkpoint.task.job;
+    *job = (struct kb_job){.run = run, .done = done};
+    kb_lane_job(j->env, lane, job);
+}
+
+static int advance_run(struct kb_job *job, struct kb_fs *fs)
+{
+    const struct log_journal *j = journal_of(job);
+    if (j->checkpoint.last)
+        return log_journal_remove(fs, j->options.root);
+    return log_journal_point_save(fs, j->options.root, LOG_JOURNAL_FILE,
+                                  (struct log_journal_point){j->id, j->checkpoint.sequence});
+}
+
+static void advance_done(struct kb_job *job, int result)
+{
+    struct log_journal *j = journal_of(job);
+    if (result == 0) {
+        j->start = j->checkpoint.sequence;
+        forget_members(j, j->start);
+    } else {
+        log_journal_pause(j);
+    }
+    if (j->members != NULL)
+        kb_timer_arm(j->interval, j->options.interval_ms);
+    task_end(&j->checkpoint.task, result);
+}
+
+static int barrier_run(struct kb_job *job, struct kb_fs *fs)
+{
+    return 0;
+}
+
+static void barrier_done(struct kb_job *job, int result)
+{
+    struct log_journal *j = journal_of(job);
+    if (j->frozen)
+        task_end(&j->checkpoint.task, 0);
+    else
+        checkpoint_step(j, KB_LANE_FILES, advance_run, advance_done);
+}
+
+static int sync_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct log_journal *j = journal_of(job);
+    struct checkpoint *c = &j->checkpoint;
+    for (int i = 0; i < SYNCS_PER_JOB && c->count > 0; i++) {
+        char *path = c->segments[--c->count];
+        if (!KB_MUTANT("journal-checkpoint-not-synced"))
+            (void)sync_segment(fs, path, &j->sync_error);
+        (void)kb_free(path);
+    }
+    return j->sync_error;
+}
+
+static void sync_done(struct kb_job *job, int result)
+{
+    struct log_journal *j = journal_of(job);
+    if (result == 0 && j->checkpoint.count > 0) {
+        checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
+        return;
+    }
+    checkpoint_release(&j->checkpoint);
+    if (result < 0)
+        task_end(&j->checkpoint.task, result);
+    else /* a segment's error may have gone to a sync of the data lane, so wait for its reports */
+        checkpoint_step(j, KB_LANE_DATA, barrier_run, barrier_done);
+}
+
+static void checkpoint_start(struct log_journal *j)
+{
+    struct checkpoint *c = &j->checkpoint;
+    c->task.running = true;
+    c->sequence = j->committed; /* the segment writes of later entries may still be queued */
+    c->last = j->closing;
+    c->segments = kb_new_array(char *, HASH_COUNT(j->members));
+    for (const struct member *m = j->members; m != NULL; m = m->hh.next)
+        c->segments[c->count++] = log_segment_path(m->dir, m->base_offset, ".log");
+    kb_timer_cancel(j->interval);
+    checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
+}
+
+static bool may_checkpoint(const struct log_journal *j)
+{
+    return !j->checkpoint.task.running && !j->frozen && !j->closing && j->members != NULL;
+}
+
+static void interval_due(void *arg)
+{
+    if (may_checkpoint(arg))
+        checkpoint_start(arg);
+}
+
+static void checkpoint_if_filled(struct log_journal *j)
+{
+    if (!may_checkpoint(j))
+        return;
+    size_t filled = 0;
+    for (size_t i = 0; i < j->file_count; i++)
+        filled += (i != j->current || j->position == j->options.file_bytes) &&
+                  j->files[i].end > j->start && j->files[i].end <= j->committed;
+    size_t limit = kb_timer_armed(j->no_growth) ? j->file_count : LOG_JOURNAL_FILES_MAX;
+    if (filled > HASH_COUNT(j->members) / LOGS_PER_FILE || 2 * filled >= limit)
+        checkpoint_start(j);
+}
+
+/* ---- files ---- */
+
+static int grow_run(struct kb_job *job, struct kb_fs *fs)
+{
+    const struct log_journal *j = journal_of(job);
+    int r = log_journal_file_create(fs, j->options.root, j->file_count, j->options.file_bytes);
+    if (r == 0 && j->file_count == 0)
+        r = log_journal_point_save(fs, j->options.root, LOG_JOURNAL_FILE,
+                                   (struct log_journal_point){j->id, 0});
+    return r;
+}
+
+static void grow_done(struct kb_job *job, int result)
+{
+    struct log_journal *j = journal_of(job);
+    if (result == 0) {
+        char *path = log_journal_file_path(j->options.root, j->file_count);
+        j->files[j->file_count++].file = kb_file_new(j->env, path);
+        (void)kb_free(path);
+    } else {
+        kb_timer_arm(j->no_growth, NO_SPACE_MS);
+    }
+    task_end(&j->grow, result);
+}
+
+static void grow(struct log_journal *j)
+{
+    if (j->grow.running || j->file_count == LOG_JOURNAL_FILES_MAX || kb_timer_armed(j->no_growth))
+        return;
+    j->grow.running = true;
+    j->grow.job = (struct kb_job){.run = grow_run, .done = grow_done};
+    kb_env_job(j->env, &j->grow.job);
+}
+
+static bool make_room(struct log_journal *j, size_t size)
+{
+    size_t file_bytes = j->options.file_bytes;
+    if (j->position + size <= file_bytes / 4)
+        return true;
+    size_t spare = 0;
+    while (spare < j->file_count && j->files[spare].end > j->start)
+        spare++;
+    if (spare == j->file_count)
+        grow(j);
+    if (j->position + size <= file_bytes)
+        return true;
+    if (spare == j->file_count) {
+        j->position = file_bytes;
+        checkpoint_if_filled(j);
+        return false;
+    }
+    j->current = spare;
+    j->position = 0;
+    return true;
+}
+
+/* ---- entries ---- */
+
+static void note_member(struct log_journal *j, const char *dir, int64_t base_offset)
+{
+    struct member *m = NULL;
+    if (j->members == NULL)
+        kb_timer_arm(j->interval, j->options.interval_ms);
+    HASH_FIND_STR(j->members, dir, m);
+    if (m == NULL) {
+        m = kb_new(struct member);
+        m->dir = kb_strdup(dir);
+        HASH_ADD_KEYPTR(hh, j->members, m->dir, strlen(m->dir), m);
+    }
+    m->base_offset = base_offset;
+    m->end = j->next;
+}
+
+bool log_journal_add(struct log_journal *j, const char *dir, int64_t base_offset,
+                     const struct kb_write *write, struct kb_write *ret)
+{
+    KB_ASSERT(write->chain.count == 1);
+    const struct kb_slice *s = &write->chain.slices[0];
+    struct log_journal_entry e = {
+        .point = {j->id, j->next},
+        .name = kb_view_str(strrchr(dir, '/') + 1),
+        .base_offset = base_offset,
+        .position = (uint32_t)write->position,
+        .data = kb_view_of(s->block->data + s->position, s->size),
+    };
+    size_t header = log_journal_header_size(e.name.size);
+    size_t size = 2 * header + s->size;
+    if (j->id == 0 || j->frozen || j->closing || kb_timer_armed(j->paused) ||
+        size > ENTRY_BYTES_MAX || size > j->options.file_bytes / 2 || !make_room(j, size))
+        return false;
+    struct kb_block *frame = kb_block_new(2 * header);
+    log_journal_entry_format(&e, frame->data);
+    frame->size = (uint32_t)(2 * header);
+    *ret = (struct kb_write){.file = kb_file_ref(j->files[j->current].file),
+                             .position = j->position,
+                             .sync = true,
+                             .direct = true};
+    kb_chain_add_block(&ret->chain, frame, 0, header);
+    kb_chain_add_block(&ret->chain, s->block, s->position, s->size);
+    kb_chain_add_block(&ret->chain, frame, header, header);
+    (void)kb_block_unref(frame);
+    j->position += size;
+    j->files[j->current].end = ++j->next;
+    note_member(j, dir, base_offset);
+    return true;
+}
+
+void log_journal_committed(struct log_journal *j, int result)
+{
+    KB_ASSERT(j->committed < j->next);
+    j->committed++;
+    j->frozen = j->frozen || result < 0;
+    checkpoint_if_filled(j);
+}
+
+void log_journal_freeze(struct log_journal *j)
+{
+    j->frozen = j->frozen || !KB_MUTANT("journal-dropped-after-failure");
+}
+
+void log_journal_pause(struct log_journal *j)
+{
+    kb_timer_arm(j->paused, NO_SPACE_MS);
+}
+
+struct log_journal_debt log_journal_debt(struct log_journal *j, const char *dir)
+{
+    struct member *m = NULL;
+    if (j != NULL)
+        HASH_FIND_STR(j->members, dir, m);
+    if (m == NULL)
+        return (struct log_journal_debt){0};
+    return (struct log_journal_debt){.segment = log_segment_path(dir, m->base_offset, ".log"),
+                                     .fence = {j->id, m->end},
+                                     .sync_error = &j->sync_error};
+}
+
+int log_journal_debt_sync(struct kb_fs *fs, const struct log_journal_debt *debt)
+{
+    return debt->segment == NULL ? 0 : sync_segment(fs, debt->segment, debt->sync_error);
+}
+
+int log_journal_debt_fence(struct kb_fs *fs, const struct log_journal_debt *debt, const char *dir)
+{
+    if (debt->segment == NULL)
+        return 0;
+    return log_journal_point_save(fs, dir, LOG_FILE_JOURNAL_FENCE, debt->fence);
+}
+
+/* ---- start and stop ---- */
+
+static void expire(void *arg)
+{
+}
+
+struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal_options *options)
+{
+    KB_ASSERT(options->file_bytes <= LOG_JOURNAL_FILE_BYTES);
+    struct log_journal *j = kb_new(struct log_journal);
+    j->env = env;
+    j->options = *options;
+    j->position = options->file_bytes; /* the first append asks for the first file */
+    j->grow.journal = j->checkpoint.task.journal = j;
+    j->interval = kb_timer_new(env, interval_due, j);
+    j->no_growth = kb_timer_new(env, expire, NULL);
+    j->paused = kb_timer_new(env, expire, NULL);
+    return j;
+}
+
+void log_journal_enable(struct log_journal *j)
+{
+    while (j->id == 0)
+        j->id = kb_env_random_u64(j->env);
+}
+
+bool log_journal_close(struct log_journal *j)
+{
+    j->closing = true;
+    if (j->grow.running || j->checkpoint.task.running)
+        return false;
+    if (j->frozen || j->file_count == 0 || j->committed != j->next || j->checkpoint.last)
+        return true;
+    checkpoint_start(j);
+    return false;
+}
+
+struct log_journal *log_journal_free(struct log_journal *j)
+{
+    if (j == NULL)
+        return NULL;
+    forget_members(j, UINT64_MAX);
+    checkpoint_release(&j->checkpoint);
+    for (size_t i = 0; i < j->file_count; i++)
+        (void)kb_file_unref(j->files[i].file);
+    (void)kb_timer_free(j->interval);
+    (void)kb_timer_free(j->no_growth);
+    (void)kb_timer_free(j->paused);
+    return kb_free(j);
+}

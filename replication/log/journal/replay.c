@@ -1,0 +1,159 @@
+#include "replication/log/journal/replay.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <uthash.h>
+
+#include "proto/base/err.h"
+#include "proto/base/log.h"
+#include "proto/base/mutant.h"
+#include "replication/log/format/names.h"
+#include "replication/log/format/scan.h"
+#include "replication/log/journal/files.h"
+
+struct target {
+    char *dir;
+    char *segment; /* the newest; NULL until an entry names this log */
+    int64_t base_offset;
+    uint64_t fence; /* earlier entries are void */
+    bool written, incomplete;
+    UT_hash_handle hh;
+};
+
+struct replay {
+    struct kb_fs *fs;
+    struct log_journal_point start;
+    struct target *by_name;
+    struct target *open; /* whose segment fd is */
+    struct kb_fd *fd;
+    uint64_t found; /* entries */
+    uint64_t end;   /* after the highest sequence number */
+};
+
+static int note_segment(void *arg, const char *name, enum kb_fs_type type)
+{
+    struct target *t = arg;
+    int64_t base = 0;
+    if (type == KB_FS_FILE && log_segment_name_parse(name, ".log", &base))
+        t->base_offset = base; /* names come in order */
+    return 0;
+}
+
+static int inspect(struct replay *p, struct target *t)
+{
+    struct log_journal_point fence = {0};
+    int r = log_journal_point_load(p->fs, t->dir, LOG_FILE_JOURNAL_FENCE, &fence);
+    if (r < 0 && r != -KB_ENOENT && r != -KB_ECORRUPT)
+        return r;
+    t->incomplete = r == -KB_ECORRUPT;
+    t->fence = fence.id == p->start.id ? fence.sequence : 0;
+    t->base_offset = -1;
+    r = kb_fs_list(p->fs, t->dir, note_segment, t);
+    if (t->incomplete || t->base_offset < 0) {
+        t->fence = UINT64_MAX;
+        t->base_offset = 0;
+    }
+    t->segment = log_segment_path(t->dir, t->base_offset, ".log");
+    return r;
+}
+
+static int apply(struct replay *p, const struct log_journal_entry *e)
+{
+    struct target *t = NULL;
+    HASH_FIND(hh, p->by_name, e->name.data, e->name.size, t);
+    if (t == NULL)
+        return 0;
+    int r = t->segment == NULL ? inspect(p, t) : 0;
+    /* Older segments were synced when they rolled, and may have been compacted since. */
+    if (r < 0 || e->point.sequence < t->fence || e->base_offset != t->base_offset)
+        return r;
+    if (!e->intact) {
+        t->incomplete = !KB_MUTANT("journal-corruption-hidden");
+        return 0;
+    }
+    if (p->open != t) {
+        p->fd = kb_fs_close(p->fs, p->fd);
+        p->open = t;
+        r = kb_fs_open(p->fs, t->segment, KB_FS_WRITE, &p->fd);
+    }
+    t->written = true;
+    /* Also if the segment shows these bytes: after a failed sync they are only in memory. */
+    return r < 0 ? r : kb_fs_pwrite(p->fs, p->fd, e->data.data, e->data.size, e->position);
+}
+
+/* Entries that apply never overlap, so the order of the files does not matter. */
+static int replay_file(struct replay *p, const char *root, size_t index)
+{
+    struct kb_buf bytes = {0};
+    char *path = log_journal_file_path(root, index);
+    int r = kb_fs_read_all(p->fs, path, LOG_JOURNAL_FILE_BYTES, &bytes);
+    (void)kb_free(path);
+    if (r < 0)
+        return r == -KB_ENOENT ? 0 : r;
+    struct log_journal_reader reader = {kb_view_of(bytes.data, bytes.size), p->start, 0};
+    struct log_journal_entry e;
+    while (r == 0 && log_journal_read(&reader, &e)) {
+        p->found++;
+        r = apply(p, &e);
+    }
+    if (reader.next.sequence > p->end)
+        p->end = reader.next.sequence;
+    kb_buf_release(&bytes);
+    return r;
+}
+
+static int finish(struct kb_fs *fs, const struct target *t, bool gap)
+{
+    int r = 0;
+    if (t->written && !KB_MUTANT("journal-replay-not-synced"))
+        r = log_journal_sync_path(fs, t->segment);
+    if (r < 0 || !(t->incomplete || gap))
+        return r;
+    char *path = kb_asprintf("%s/" LOG_FILE_CUT_TAIL, t->dir);
+    r = kb_fs_replace(fs, path, "0\n", 2);
+    (void)kb_free(path);
+    return r;
+}
+
+static int replay_all(struct replay *p, const char *root, struct target *targets, size_t count)
+{
+    int r = log_journal_point_load(p->fs, root, LOG_JOURNAL_FILE, &p->start);
+    if (r < 0 && r != -KB_ECORRUPT)
+        return r == -KB_ENOENT ? 0 : r;
+    bool gap = r < 0;
+    r = 0;
+    p->end = p->start.sequence;
+    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && r == 0 && !gap; i++)
+        r = replay_file(p, root, i);
+    p->fd = kb_fs_close(p->fs, p->fd);
+    /* A missing entry could have been any log's. */
+    gap = gap || (p->found != p->end - p->start.sequence && !KB_MUTANT("journal-gap-hidden"));
+    size_t incomplete = 0;
+    for (size_t i = 0; i < count && r == 0; i++) {
+        incomplete += gap || targets[i].incomplete;
+        r = finish(p->fs, &targets[i], gap);
+    }
+    if (r == 0)
+        kb_log_at_(incomplete == 0 ? KB_LOG_INFO : KB_LOG_WARN, "dir",
+                   "event=journal_replayed dir=%s entries=%" PRIu64 " incomplete_logs=%zu", root,
+                   p->found, incomplete);
+    return r;
+}
+
+int log_journal_replay(struct kb_fs *fs, const char *root, char *const *names, size_t count)
+{
+    struct replay p = {.fs = fs};
+    struct target *targets = kb_new_array(struct target, count);
+    for (size_t i = 0; i < count; i++) {
+        targets[i].dir = kb_asprintf("%s/%s", root, names[i]);
+        HASH_ADD_KEYPTR(hh, p.by_name, names[i], strlen(names[i]), &targets[i]);
+    }
+    int r = replay_all(&p, root, targets, count);
+    HASH_CLEAR(hh, p.by_name);
+    for (size_t i = 0; i < count; i++) {
+        (void)kb_free(targets[i].dir);
+        (void)kb_free(targets[i].segment);
+    }
+    (void)kb_free(targets);
+    return r < 0 ? r : log_journal_remove(fs, root);
+}

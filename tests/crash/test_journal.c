@@ -1,0 +1,332 @@
+/* A log whose appends go through the journal: every power loss and kill of small runs, then
+ * corrupt journals, failed syncs, reused names and volumes without space. */
+#include "proto/base/err.h"
+#include "replication/log/journal/entry.h"
+#include "tests/crash/crash_main.h"
+#include "tests/crash/store.h"
+
+#define SEGMENT LW_DIR "/00000000000000000000.log"
+#define START_POINT STORE_ROOT "/" LOG_JOURNAL_FILE
+#define FIRST_FILE START_POINT ".0"
+
+enum { INTERVAL_MS = 5000, SMALL_FILE = 1024, LARGE_FILE = 8192, VALUE = 20 };
+
+static const struct crash_limits limits = {.images = 40, .states = 100};
+
+static struct sim_disk *disk(struct store *s)
+{
+    return sim_host_disk(s->lw.host);
+}
+
+static struct kb_view file(struct store *s, const char *path)
+{
+    struct kb_view bytes = {0};
+    (void)sim_disk_view(disk(s), path, false, &bytes);
+    return bytes;
+}
+
+static void append(struct store *s, int32_t epoch, int count, size_t value_size)
+{
+    for (int i = 0; i < count; i++)
+        store_append(s, epoch, 1, value_size);
+    store_settle(s);
+}
+
+static void prepare(struct store *s, size_t file_bytes)
+{
+    store_init(s, 1);
+    s->dir_options.journal_file_bytes = file_bytes;
+    s->dir_options.journal_interval_ms = INTERVAL_MS;
+    store_open(s);
+    store_create_log(s);
+    lw_run(&s->lw, 100);
+}
+
+/* Leaves one record, synced in its segment, and an empty journal. */
+static void begin(struct store *s, size_t file_bytes)
+{
+    prepare(s, file_bytes);
+    append(s, 1, 1, VALUE);
+    lw_run(&s->lw, 1100);
+    ck_assert_uint_eq(file(s, FIRST_FILE).size, file_bytes);
+}
+
+static void lose_power(struct store *s)
+{
+    sim_disk_set_crash_mode(disk(s), SIM_CRASH_DROP);
+    sim_env_power_cut(s->lw.env);
+    s->dir = log_dir_free(s->dir);
+    lw_restart(&s->lw);
+}
+
+static void recover(struct store *s, int64_t recovery_point)
+{
+    store_open(s);
+    ck_assert_uint_eq(file(s, START_POINT).size + file(s, FIRST_FILE).size, 0);
+    s->dir_log = log_dir_log_add(s->dir, "orders", 0);
+    lw_open(&s->lw, false, recovery_point);
+    ck_assert_int_eq(s->lw.open_result, 0);
+}
+
+static void expect_whole_after_power_loss(struct store *s, int64_t end)
+{
+    lose_power(s);
+    recover(s, 0);
+    ck_assert_int_eq(s->lw.found.state, LOG_WHOLE);
+    ck_assert_int_eq(s->lw.found.end_offset, end);
+    store_release(s);
+}
+
+START_TEST(append__survives_checkpoints_reuse_and_shutdown)
+{
+    struct store s;
+    begin(&s, SMALL_FILE);
+    for (int i = 0; i < 7; i++) {
+        append(&s, 1, 2, VALUE);
+        lw_run(&s.lw, 50);
+    }
+    ck_assert_uint_gt(kb_get_be64(file(&s, FIRST_FILE).data + 8), 0); /* it was reused */
+    store_checkpoint(&s);
+    store_append(&s, 1, 1, 400); /* too large for an entry */
+    append(&s, 1, 1, VALUE);
+    append(&s, 1, 1, VALUE);
+    log_dir_set_broker_epoch(s.dir, 1, store_on_answer, &s);
+    store_wait(&s);
+    s.now.broker_epoch = 1;
+    store_close(&s);
+    ck_assert_uint_eq(file(&s, START_POINT).size + file(&s, FIRST_FILE).size, 0);
+    store_walk(&s, "journal: append", &limits);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(truncate__voids_entries_also_across_a_roll)
+{
+    struct store s;
+    begin(&s, 2 * (size_t)SMALL_FILE);
+    append(&s, 1, 3, VALUE);
+    store_checkpoint(&s);
+    store_cut(&s, 2);
+    append(&s, 2, 2, VALUE + 1);
+    s.lw.done = false;
+    log_roll(s.lw.log, lw_on_done, &s.lw);
+    ck_assert_int_eq(lw_wait_done(&s.lw), 0);
+    append(&s, 2, 1, VALUE);
+    store_cut(&s, 3);
+    append(&s, 3, 1, VALUE);
+    store_walk(&s, "journal: truncate, roll", &limits);
+    store_release(&s);
+}
+END_TEST
+
+static void on_other_created(struct log *log, void *user, int result, const struct log_found *found)
+{
+    ck_assert_int_eq(result, 0);
+}
+
+START_TEST(append__many_logs_share_one_sync)
+{
+    enum { LOGS = 8 };
+    static const struct log_handler silent = {0};
+    struct store s;
+    struct log *logs[LOGS];
+    begin(&s, LARGE_FILE);
+    for (int i = 0; i < LOGS; i++) {
+        struct log_options options = s.lw.options;
+        options.dir = log_dir_log_path(log_dir_log_add(s.dir, "other", i));
+        options.handler = &silent;
+        logs[i] = log_create(sim_env_kb(s.lw.env), &options, on_other_created, NULL);
+    }
+    lw_run(&s.lw, 500);
+    uint64_t syncs = sim_disk_sync_count(disk(&s));
+    for (int i = 0; i < LOGS; i++) {
+        struct kb_block *b = lw_make_batch(1, VALUE, 1000);
+        struct log_appended appended;
+        ck_assert_int_eq(log_append_leader(logs[i], b, 0, b->size, 1, &appended), 0);
+        (void)kb_block_unref(b);
+    }
+    lw_run(&s.lw, 40);
+    ck_assert_uint_eq(sim_disk_sync_count(disk(&s)), syncs + 1);
+    for (int i = 0; i < LOGS; i++) {
+        ck_assert_int_eq(log_durable_offset(logs[i]), 1);
+        (void)log_free(logs[i]);
+    }
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(append__large_batch_is_written_once)
+{
+    struct store s;
+    begin(&s, 1 << 20);
+    append(&s, 1, 1, 300000);
+    ck_assert_uint_eq(kb_get_be64(file(&s, FIRST_FILE).data), 0);
+    expect_whole_after_power_loss(&s, 2);
+}
+END_TEST
+
+START_TEST(append__covers_earlier_unsynced_appends)
+{
+    struct store s;
+    begin(&s, LARGE_FILE);
+    struct log_config config = *log_get_config(s.lw.log);
+    config.flush_messages = 2;
+    log_set_config(s.lw.log, &config);
+    append(&s, 1, 2, VALUE);
+    expect_whole_after_power_loss(&s, 3);
+}
+END_TEST
+
+START_TEST(append__small_volume_gets_no_journal)
+{
+    struct store s;
+    prepare(&s, LARGE_FILE);
+    sim_disk_settings(disk(&s))->capacity_bytes = 10 * (uint64_t)LARGE_FILE;
+    append(&s, 1, 1, VALUE);
+    lw_run(&s.lw, 100);
+    append(&s, 1, 1, VALUE);
+    ck_assert_uint_eq(file(&s, FIRST_FILE).size, 0);
+    expect_whole_after_power_loss(&s, 2);
+}
+END_TEST
+
+START_TEST(enable__raises_both_versions)
+{
+    struct store s;
+    begin(&s, SMALL_FILE);
+    struct kb_view meta = file(&s, STORE_ROOT "/" DIR_FILE_META);
+    ck_assert_ptr_nonnull(memmem(meta.data, meta.size, "\nversion=2\n", 11));
+    ck_assert_mem_eq(file(&s, STORE_ROOT "/" DIR_FILE_STATE).data, "version=2\n", 10);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(replay__skips_entries_of_a_deleted_log_with_the_same_name)
+{
+    struct store s;
+    begin(&s, LARGE_FILE);
+    append(&s, 1, 3, VALUE);
+    s.lw.done = false;
+    log_close_to_delete(s.lw.log, lw_on_done, &s.lw);
+    ck_assert_int_eq(lw_wait_done(&s.lw), 0);
+    s.lw.log = log_free(s.lw.log);
+    log_dir_delete(s.dir, s.dir_log, store_on_answer, &s);
+    store_wait(&s);
+    lw_model_cut(&s.lw, 0);
+    store_create_log(&s);
+    append(&s, 1, 1, VALUE);
+    expect_whole_after_power_loss(&s, 1);
+}
+END_TEST
+
+START_TEST(replay__skips_entries_from_before_a_reset)
+{
+    struct store s;
+    begin(&s, LARGE_FILE);
+    append(&s, 1, 3, VALUE);
+    s.lw.done = false;
+    log_reset(s.lw.log, 0, kb_view_of(NULL, 0), lw_on_done, &s.lw);
+    ck_assert_int_eq(lw_wait_done(&s.lw), 0);
+    expect_whole_after_power_loss(&s, 0);
+}
+END_TEST
+
+START_TEST(replay__restores_what_a_failed_segment_sync_dropped)
+{
+    struct store s;
+    begin(&s, LARGE_FILE);
+    append(&s, 1, 3, VALUE);
+    sim_disk_settings(disk(&s))->sync_fail_next = 1;
+    store_append(&s, 1, 1, LARGE_FILE);
+    lw_run(&s.lw, 2 * (uint64_t)INTERVAL_MS);
+    ck_assert_int_eq(log_failure(s.lw.log), -KB_EIO);
+    expect_whole_after_power_loss(&s, 4);
+}
+END_TEST
+
+/* Two records exist only in the journal. Returns the size of an entry. */
+static size_t lose_two_appends(struct store *s)
+{
+    begin(s, SMALL_FILE);
+    size_t batch = file(s, SEGMENT).size;
+    append(s, 1, 2, VALUE);
+    lose_power(s);
+    ck_assert_uint_eq(file(s, SEGMENT).size, batch);
+    return batch + 2 * log_journal_header_size(strlen("orders-0"));
+}
+
+START_TEST(replay__a_bit_flip_is_repaired_or_reported)
+{
+    size_t header = log_journal_header_size(strlen("orders-0"));
+    for (size_t at = 0, entry = 1; at < 2 * entry; at++) {
+        struct store s;
+        entry = lose_two_appends(&s);
+        ck_assert_int_eq(sim_disk_flip_bit(disk(&s), FIRST_FILE, at, at % 8), 0);
+        ck_assert_int_eq(sim_disk_flip_bit(disk(&s), START_POINT, at % LOG_JOURNAL_POINT_BYTES, 1),
+                         0);
+        recover(&s, 0);
+        bool in_data = at % entry >= header && at % entry < entry - header;
+        ck_assert_int_eq(s.lw.found.state, in_data ? LOG_CUT : LOG_WHOLE);
+        ck_assert_int_eq(s.lw.found.end_offset, in_data ? 1 + at / entry : 3);
+        store_release(&s);
+    }
+}
+END_TEST
+
+START_TEST(replay__a_missing_entry_marks_every_log)
+{
+    struct store s;
+    size_t entry = lose_two_appends(&s);
+    uint8_t bytes[SMALL_FILE];
+    memcpy(bytes, file(&s, FIRST_FILE).data, sizeof(bytes));
+    memset(bytes, 0, entry);
+    sim_disk_put(disk(&s), FIRST_FILE, bytes, sizeof(bytes));
+    sim_disk_put(disk(&s), STORE_ROOT "/other-0/00000000000000000000.log", "", 0);
+    recover(&s, 0);
+    ck_assert_int_eq(s.lw.found.state, LOG_CUT);
+    ck_assert_uint_gt(file(&s, STORE_ROOT "/other-0/cut-tail").size, 0);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(replay__lost_files_are_reported)
+{
+    static const char *const garbled[] = {START_POINT, LW_DIR "/journal-fence"};
+    struct store s;
+    for (size_t i = 0; i < 2; i++) {
+        (void)lose_two_appends(&s);
+        sim_disk_put(disk(&s), garbled[i], "garbage", 7);
+        recover(&s, 0);
+        ck_assert_int_eq(s.lw.found.state, LOG_CUT);
+        store_release(&s);
+    }
+    (void)lose_two_appends(&s);
+    ck_assert_int_eq(sim_disk_remove(disk(&s), FIRST_FILE), 0);
+    recover(&s, 3);
+    ck_assert_int_eq(s.lw.found.state, LOG_DAMAGED);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(replay__survives_a_power_loss_at_each_of_its_calls)
+{
+    bool finished = false;
+    for (uint32_t call = 1; !finished; call++) {
+        struct store s;
+        (void)lose_two_appends(&s);
+        sim_env_crash_after(s.lw.env, call, true);
+        finished = store_try_open(&s);
+        expect_whole_after_power_loss(&s, 3);
+    }
+}
+END_TEST
+
+CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
+           truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync,
+           append__large_batch_is_written_once, append__covers_earlier_unsynced_appends,
+           append__small_volume_gets_no_journal, enable__raises_both_versions,
+           replay__skips_entries_of_a_deleted_log_with_the_same_name,
+           replay__skips_entries_from_before_a_reset,
+           replay__restores_what_a_failed_segment_sync_dropped,
+           replay__a_bit_flip_is_repaired_or_reported, replay__a_missing_entry_marks_every_log,
+           replay__lost_files_are_reported, replay__survives_a_power_loss_at_each_of_its_calls)
