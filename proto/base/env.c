@@ -334,6 +334,23 @@ int kb_fs_sync_dir(struct kb_fs *fs, const char *path)
     return r == -KB_ENOSPC ? -KB_EIO : r;
 }
 
+int kb_fs_sync_all(struct kb_fs *fs, const struct kb_fs_path *paths, size_t count)
+{
+    int r = fs->ops->sync_all == NULL ? -KB_EUNSUPPORTED : fs->ops->sync_all(paths, count);
+    if (r != -KB_EUNSUPPORTED)
+        return r;
+    r = 0;
+    for (size_t i = 0; i < count && r == 0; i++) {
+        struct kb_fd *fd = NULL;
+        r = paths[i].type == KB_FS_DIR ? kb_fs_sync_dir(fs, paths[i].path)
+                                       : kb_fs_open(fs, paths[i].path, KB_FS_WRITE, &fd);
+        if (fd != NULL)
+            r = kb_fs_sync(fs, fd);
+        (void)kb_fs_close(fs, fd);
+    }
+    return r;
+}
+
 int kb_fs_list(struct kb_fs *fs, const char *path, kb_fs_list_fn *fn, void *arg)
 {
     return fs->ops->list(fs, path, fn, arg);

@@ -278,6 +278,13 @@ int kb_fs_rmdir(struct kb_fs *fs, const char *path);
 /* Make creations, renames and removals in this directory durable. Never -KB_ENOSPC, which would be
  * waited for: a failed sync is final (rule 9.3), so that is -KB_EIO. */
 int kb_fs_sync_dir(struct kb_fs *fs, const char *path);
+/* kb_fs_sync or kb_fs_sync_dir of all these, which are on one volume; the first error. For hundreds
+ * it may sync the whole volume instead, so no append may wait for it. */
+struct kb_fs_path {
+    char *path;
+    enum kb_fs_type type;
+};
+int kb_fs_sync_all(struct kb_fs *fs, const struct kb_fs_path *paths, size_t count);
 /* Call fn for each entry, "." and ".." left out, in name order; a non-zero answer stops and is
  * returned. */
 typedef int kb_fs_list_fn(void *arg, const char *name, enum kb_fs_type type);
@@ -329,6 +336,8 @@ struct kb_fs_ops {
     int (*mkdir)(struct kb_fs *, const char *path);
     int (*rmdir)(struct kb_fs *, const char *path);
     int (*sync_dir)(struct kb_fs *, const char *path);
+    /* NULL or -KB_EUNSUPPORTED: they are synced one by one. */
+    int (*sync_all)(const struct kb_fs_path *paths, size_t count);
     int (*list)(struct kb_fs *, const char *path, kb_fs_list_fn *fn, void *arg);
     int (*lock)(struct kb_fs *, const char *path);
     void (*unlock)(struct kb_fs *, const char *path);

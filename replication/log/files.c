@@ -308,13 +308,18 @@ int log_reset_run(struct kb_fs *fs, const char *dir, int64_t start_offset, struc
     return r == 0 ? log_reset_finish(fs, dir, start_offset) : r;
 }
 
+void log_metadata_format(const struct kb_uuid *topic_id, int64_t gaps_below, struct kb_buf *ret)
+{
+    char text[KB_UUID_TEXT_SIZE];
+    kb_uuid_format(topic_id, text);
+    kb_buf_printf(ret, "version: 0\ntopic_id: %s\ngaps_below: %lld\n", text, (long long)gaps_below);
+}
+
 int log_metadata_save(struct kb_fs *fs, const char *dir, const struct kb_uuid *topic_id,
                       int64_t gaps_below)
 {
-    char text[KB_UUID_TEXT_SIZE];
     struct kb_buf b = {0};
-    kb_uuid_format(topic_id, text);
-    kb_buf_printf(&b, "version: 0\ntopic_id: %s\ngaps_below: %lld\n", text, (long long)gaps_below);
+    log_metadata_format(topic_id, gaps_below, &b);
     int r = replace_text(fs, dir, LOG_FILE_METADATA, &b);
     kb_buf_release(&b);
     return r;

@@ -4,6 +4,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "replication/log/create.h"
 #include "replication/log/impl.h"
 
 void log_config_init(struct log_config *c)
@@ -231,6 +232,7 @@ struct open_job {
     struct log_job j;
     struct log_recovery rc;
     bool create;
+    struct log_creation creation;
     struct log_journal_debt debt; /* of an earlier log with this name */
     int64_t first_offset;
     struct kb_buf producers_below;
@@ -258,8 +260,11 @@ static int open_run(struct kb_job *job, struct kb_fs *fs)
     if (r == 0)
         r = log_create_run(fs, o->rc.dir, o->first_offset, &o->topic_id, LOG_CHUNK_MIN,
                            kb_view_of(o->producers_below.data, o->producers_below.size));
-    if (r < 0)
-        return r;
+    return r;
+}
+
+static void describe_created(struct open_job *o)
+{
     kb_array_reserve(o->rc.segments, o->rc.segment_count, o->rc.segment_capacity);
     o->rc.segments[o->rc.segment_count++] = (struct log_segment_facts){
         .base_offset = o->first_offset, .max_timestamp = -1, .first_timestamp = -1};
@@ -271,7 +276,6 @@ static int open_run(struct kb_job *job, struct kb_fs *fs)
                                      .damaged_from = -1,
                                      .last_epoch = -1,
                                      .topic_id = o->topic_id};
-    return 0;
 }
 
 static void open_adopt(struct log *log, struct open_job *o)
@@ -306,11 +310,29 @@ static void open_adopt(struct log *log, struct open_job *o)
 static void open_finish(struct log *log, struct log_job *j, int result)
 {
     struct open_job *o = (struct open_job *)j;
+    if (result == 0 && o->create)
+        describe_created(o);
     if (result == 0 && o->rc.found.state != LOG_MISSING)
         open_adopt(log, o);
     else
         log->phase = LOG_CLOSED;
     log->open_fn(log, log->open_user, result, result == 0 ? &o->rc.found : NULL);
+}
+
+static void open_submit(struct log *log, struct open_job *o, struct log_creator *creator)
+{
+    job_prepare(log, &o->j, open_run, open_finish, open_release);
+    if (!o->create || creator == NULL || o->debt.segment != NULL || o->producers_below.size != 0 ||
+        kb_uuid_is_zero(&o->topic_id)) {
+        kb_env_job(log->env, &o->j.job);
+        return;
+    }
+    o->creation = (struct log_creation){.job = &o->j.job,
+                                        .dir = log->dir,
+                                        .topic_id = o->topic_id,
+                                        .first_offset = o->first_offset,
+                                        .allocate_bytes = LOG_CHUNK_MIN};
+    log_creator_add(creator, log->env, &o->creation);
 }
 
 static struct log *open_common(struct kb_env *env, const struct log_options *options, bool create,
@@ -357,7 +379,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
     if (create && o->rc.producers != NULL)
         log_producers_begin(log, o->rc.producers, options->first_offset, options->producers_below,
                             &o->producers_below);
-    log_job_background(log, &o->j, open_run, open_finish, open_release);
+    open_submit(log, o, options->creator);
     return log;
 }
 

@@ -71,6 +71,7 @@ struct log_handler {
     void (*on_failed)(struct log *log, void *user, int error);
 };
 
+struct log_creator;
 struct log_journal;
 struct log_options {
     const char *dir; /* full path of the log's own directory; copied */
@@ -94,6 +95,7 @@ struct log_options {
     int64_t durable_mark; /* F of rule 8.2; 0 = unknown */
     int64_t start_offset; /* checkpoint; the log's is never below the first segment. 0 = none */
     /* log_create only. */
+    struct log_creator *creator; /* shared within the parent directory; may be NULL */
     int64_t first_offset;
     struct kb_view producers_below; /* as of log_reset; borrowed for the call */
     struct kb_uuid topic_id;        /* zero: no partition.metadata is written */

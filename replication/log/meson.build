@@ -7,6 +7,7 @@ log_lib = static_library('log', files(
     'compact/compact_map.c',
     'compact/compact_superseded.c',
     'compact/compact_swap.c',
+    'create.c',
     'cut.c',
     'dir/dir.c',
     'dir/dir_inspect.c',

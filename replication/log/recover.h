@@ -81,6 +81,7 @@ int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
  * found no space are given up, and the next sync succeeds without them (rule 9.3). */
 int log_segment_sync(struct kb_fs *fs, struct kb_fd *fd);
 /* Kafka's two lines and ours. */
+void log_metadata_format(const struct kb_uuid *topic_id, int64_t gaps_below, struct kb_buf *ret);
 int log_metadata_save(struct kb_fs *fs, const char *dir, const struct kb_uuid *topic_id,
                       int64_t gaps_below);
 /* The epoch file, and its copy if there is one. */

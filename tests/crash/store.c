@@ -55,6 +55,7 @@ void store_init(struct store *s, uint64_t seed)
     lw_init(&s->lw, seed);
     s->lw.options.handler = &handler;
     s->lw.options.user = s;
+    s->lw.options.creator = &s->creator;
     s->lw.options.remember_cut = true;
     s->lw.options.config.index_interval_bytes = 200;
     s->lw.options.config.file_delete_delay_ms = 20;

@@ -1,6 +1,7 @@
 #ifndef TESTS_CRASH_STORE_H
 #define TESTS_CRASH_STORE_H
 
+#include "replication/log/create.h"
 #include "replication/log/dir/dir.h"
 #include "replication/log/dir/dir_internal.h"
 #include "tests/crash/crash.h"
@@ -34,6 +35,7 @@ struct store_promise {
 
 struct store {
     struct lw lw;
+    struct log_creator creator;
     struct log_dir *dir;
     struct log_dir_log *dir_log;
     struct log_dir_options dir_options;

@@ -157,6 +157,9 @@ mutant("compaction-drops-markers", "G11", "compaction drops markers of transacti
 mutant("static-member-rebalances", "G12", "a static member's return starts a rebalance")
 mutant("duplicate-instance-served", "G12 G5", "two members use one instance id")
 
+mutant("new-log-not-synced", "P20", "a new log is used before its files are durable", "crash_log",
+       "the epoch file soon syncs the directory")
+
 # ---- the journal
 NARROW = "few seeds lose power at that moment"
 UNTOUCHED = "no fault corrupts the journal"

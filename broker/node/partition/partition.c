@@ -10,7 +10,8 @@
 #include "broker/node/base/image.h"
 
 enum {
-    LINE_RUNNING_MAX = 4,
+    CREATIONS_RUNNING_MAX = 256, /* they share their syncs */
+    REMOVALS_RUNNING_MAX = 4,
     RECORD_PAUSE_MS = 200, /* between two records of creations, while there are more to come */
 };
 
@@ -137,6 +138,7 @@ static struct log_options log_options_for(struct node_partition *p, const struct
         .user = p,
         .cache = n->cache,
         .read_pool = n->read_pool,
+        .creator = &n->replicas->creator,
         .epoch_saves = &n->replicas->epoch_saves,
         .producers = true,
         .clean = n->clean_start,
@@ -179,7 +181,7 @@ static enum rep_log_state rep_state_of(enum log_state s)
 
 static void partition_leave(struct node_partition *p, bool set_aside);
 static void line_join(struct node_partition *p);
-static void line_done(struct node *n);
+static void line_done(struct node *n, size_t *running);
 
 /* What the image said while the log was being made: another state, or that the topic is gone. May
  * free p when it has no log. */
@@ -379,7 +381,7 @@ static void on_created(struct log *log, void *user, int result, const struct log
     struct node_partition *p = user;
     struct node *n = p->node;
     n->replicas->partitions_creating--;
-    line_done(n);
+    line_done(n, &n->replicas->creations_running);
     p->no_space = result == -KB_ENOSPC;
     if (result < 0) {
         kb_log_rate_warn(&n->replicas->create_rate, node_now(n), "partition",
@@ -476,7 +478,7 @@ static void on_gone(void *arg, int result)
     disk_result(n, result);
     n->replicas->partitions_leaving--;
     n->replicas->refresh_soon = n->replicas->refresh_soon || n->replicas->path_taken != 0;
-    line_done(n);
+    line_done(n, &n->replicas->removals_running);
 }
 
 /* The longer name needs space. Without it the log keeps its place, and is tried again. */
@@ -519,7 +521,7 @@ static void on_stray_aside(void *arg, int result)
     struct node_partition *p = arg;
     struct node *n = p->node;
     if (aside_must_wait(p, result)) {
-        line_done(n); /* those behind it may make room */
+        line_done(n, &n->replicas->removals_running); /* those behind it may make room */
         return;
     }
     partition_free(p);
@@ -590,7 +592,11 @@ static void leave_now(struct node_partition *p)
 static struct node_partition *line_first(struct node *n)
 {
     struct node_partition *p = TAILQ_FIRST(&n->replicas->creating_line);
-    return p != NULL ? p : TAILQ_FIRST(&n->replicas->leaving_line);
+    if (p != NULL)
+        return n->replicas->creations_running < CREATIONS_RUNNING_MAX ? p : NULL;
+    return n->replicas->removals_running < REMOVALS_RUNNING_MAX
+               ? TAILQ_FIRST(&n->replicas->leaving_line)
+               : NULL;
 }
 
 /* Each holds up its disk's lane for some milliseconds: thousands at once would hold up what clients
@@ -598,14 +604,16 @@ static struct node_partition *line_first(struct node *n)
 static void line_go_on(struct node *n)
 {
     struct node_partition *p = NULL;
-    while (n->replicas->line_running < LINE_RUNNING_MAX && (p = line_first(n)) != NULL) {
+    while ((p = line_first(n)) != NULL) {
         TAILQ_REMOVE(line_of(p), p, line_entries);
         p->in_line = false;
-        n->replicas->line_running++;
-        if (p->leaving)
+        if (p->leaving) {
+            n->replicas->removals_running++;
             leave_now(p);
-        else
+        } else {
+            n->replicas->creations_running++;
             create_now(p);
+        }
     }
 }
 
@@ -617,10 +625,10 @@ static void line_join(struct node_partition *p)
     line_go_on(p->node);
 }
 
-static void line_done(struct node *n)
+static void line_done(struct node *n, size_t *running)
 {
-    KB_ASSERT(n->replicas->line_running > 0);
-    n->replicas->line_running--;
+    KB_ASSERT(*running > 0);
+    --*running;
     if (n->replicas->partitions_closed == NULL &&
         !n->freeing) /* it stops: the rest waits for the next start */
         line_go_on(n);

@@ -5,6 +5,7 @@
 
 #include "broker/node/partition/partition.h"
 #include "broker/node/base/state.h"
+#include "replication/log/create.h"
 
 struct node_replicas {
     const struct node_partition_handler *handler;
@@ -14,7 +15,8 @@ struct node_replicas {
     size_t partitions_creating;
     TAILQ_HEAD(node_line, node_partition) creating_line; /* logs to be made, … */
     struct node_line leaving_line;                       /* … and to go: a few at a time */
-    size_t line_running;
+    size_t creations_running, removals_running;
+    struct log_creator creator;
     bool refresh_soon; /* a path was freed that one waits for: node_partitions_refresh_all at the
                           next tick */
     uint64_t

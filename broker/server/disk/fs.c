@@ -15,6 +15,7 @@
 
 #include "broker/server/disk/file_private.h"
 #include "broker/server/disk/sync.h"
+#include "broker/server/disk/volume_private.h"
 #include "broker/server/base/timer.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -372,6 +373,7 @@ static const struct kb_fs_ops ops = {
     .mkdir = fs_mkdir,
     .rmdir = fs_rmdir,
     .sync_dir = fs_sync_dir,
+    .sync_all = srv_volume_sync,
     .list = fs_list,
     .free_bytes = fs_free_bytes,
     .volume = fs_volume,

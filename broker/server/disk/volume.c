@@ -1,0 +1,77 @@
+#include "broker/server/disk/volume_private.h"
+
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "broker/server/disk/sync.h"
+#include "proto/base/err.h"
+
+enum {
+    PATHS_MIN = 128,
+    DIRTY_KIB_PER_PATH = 1024, /* a disk writes about this much in the time of a few syncs */
+};
+
+/* syncfs reports write errors since Linux 5.8, and network file systems may ignore it. */
+static bool is_reliable(const char *path)
+{
+    struct utsname u;
+    struct statfs st;
+    unsigned major = 0;
+    unsigned minor = 0;
+    if (uname(&u) < 0 || sscanf(u.release, "%u.%u", &major, &minor) != 2 || statfs(path, &st) < 0)
+        return false;
+    unsigned long type = (unsigned long)st.f_type;
+    return (major > 5 || (major == 5 && minor >= 8)) &&
+           (type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC);
+}
+
+/* Unwritten pages of the whole machine; UINT64_MAX if unknown. */
+static uint64_t dirty_kib(void)
+{
+    FILE *f = fopen("/proc/meminfo", "re");
+    if (f == NULL)
+        return UINT64_MAX;
+    char line[128];
+    uint64_t sum = 0;
+    while (fgets(line, sizeof(line), f) != NULL) {
+        unsigned long long kib = 0;
+        if (sscanf(line, "Dirty: %llu", &kib) == 1 || sscanf(line, "Writeback: %llu", &kib) == 1)
+            sum += kib;
+    }
+    (void)fclose(f);
+    return sum;
+}
+
+/* Another process's syncfs may have taken the volume's error. The file keeps its own. */
+static bool was_written(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool written = sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) == 0;
+    (void)close(fd);
+    return written;
+}
+
+int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
+{
+    if (count < PATHS_MIN || !is_reliable(paths[0].path) ||
+        dirty_kib() > count * DIRTY_KIB_PER_PATH)
+        return -KB_EUNSUPPORTED;
+    int fd = open(paths[0].path, O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return -KB_EUNSUPPORTED;
+    /* The second sync flushes the disk's cache once
+     * more: ext4 without a journal writes some metadata after its own flush. */
+    int r = syncfs(fd) < 0 ? -KB_EIO : srv_sync_fd(fd);
+    (void)close(fd);
+    for (size_t i = 0; i < count && r == 0; i++) {
+        if (paths[i].type == KB_FS_FILE && !was_written(paths[i].path))
+            r = -KB_EIO;
+    }
+    return r;
+}
