@@ -7,7 +7,7 @@
 
 /* One replica of one partition on this broker, as a pure state machine: no clock, files, sockets,
  * threads or chance. Facts come in (metadata, log reports, peer frames, time), effects come out.
- * Rule numbers are those of the replication rules (README.md lists where each lives).
+ * Rule numbers are those of replication/RULES.md (README.md lists where each lives).
  *
  * Owner: the state loop; not thread-safe. Offsets are int64_t, LEO = log end offset (exclusive),
  * HW = high watermark (exclusive). Times are monotonic ms, never 0. Epoch -1, offset -1, broker
