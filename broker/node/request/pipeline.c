@@ -22,7 +22,7 @@ static bool has_room(const struct node_client *c)
         return true;
     /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
     return last->slot_.admits_next && c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
-           c->requests_bytes < NODE_PIPELINE_BYTES_MAX &&
+           c->node->clients->appended_bytes < NODE_PIPELINE_BYTES_MAX &&
            !kb_budget_above(&c->node->client_budget, 2) &&
            !kb_budget_above(&c->node->answer_budget, 4);
 }
@@ -41,7 +41,7 @@ void node_request_admit_next(struct node_request *rq, uint64_t work_bytes)
     rq->slot_.admits_next = true;
     /* Small frames that decompress to megabytes would otherwise stall the loop (rule 7.7). */
     rq->slot_.weight_bytes = work_bytes > rq->frame->size ? work_bytes : rq->frame->size;
-    c->requests_bytes += rq->slot_.weight_bytes;
+    c->node->clients->appended_bytes += rq->slot_.weight_bytes;
     node_pipeline_resume(c);
 }
 
@@ -81,7 +81,7 @@ void node_pipeline_remove(struct node_request *rq)
         return;
     TAILQ_REMOVE(&c->requests, rq, slot_.entries);
     c->requests_count--;
-    c->requests_bytes -= rq->slot_.weight_bytes;
+    c->node->clients->appended_bytes -= rq->slot_.weight_bytes;
     kb_budget_give(&rq->node->answer_budget, rq->slot_.charged_bytes);
     kb_chain_release(&rq->slot_.response);
     rq->client = NULL;

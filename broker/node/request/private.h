@@ -10,7 +10,6 @@ struct node_client {
     struct kb_conn *conn;
     TAILQ_HEAD(node_pipeline, node_request) requests; /* in progress, oldest first */
     size_t requests_count;
-    uint64_t requests_bytes; /* sum of their weights */
     bool closing;
     char host[64];
     uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
@@ -30,7 +29,8 @@ struct node_client_table {
     size_t listeners_count;
     TAILQ_HEAD(, node_client) clients; /* longest idle first */
     size_t clients_count;
-    uint64_t accepted; /* ever */
+    uint64_t accepted;       /* ever */
+    uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     struct node_forwards *forwards;
     bool stopped;
     struct kb_log_rate rate;
