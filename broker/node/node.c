@@ -12,8 +12,7 @@
 
 enum {
     FOUNDING_BYTES_MAX = 4096,
-    /* Of the memory limit; see deploy/docs/limits.md. The others: group.c 7, retention.c 3,
-       sessions 4. */
+    /* Of the memory limit. deploy/docs/limits.md lists all shares. */
     CLIENT_SHARE_PERCENT = 45, /* frames of clients */
     DATA_SHARE_PERCENT = 12,   /* frames of data links */
     READ_SHARE_PERCENT = 8,    /* what clients read that was not in memory, until it is sent */
