@@ -14,6 +14,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import new_code
+import references
 import sublayers
 
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "replication/log", "replication/replica",
@@ -236,7 +237,8 @@ def main():
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".h"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
-             ("shellcheck", new_code.shellcheck())]
+             ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
+             ("citations", references.check_citations(files("")))]
     if len(sys.argv) > 2:
         known = dict(rules, tidy=tidy(build))
         rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]
