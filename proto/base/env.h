@@ -130,8 +130,7 @@ uint64_t kb_conn_queued_bytes(const struct kb_conn *conn);
 struct kb_view kb_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_size);
 /* Queued output is above send_high_bytes. */
 bool kb_conn_congested(const struct kb_conn *conn);
-/* Stop and resume delivery of frames (one already being delivered excepted). Kafka clients have one
- * request in work per connection: the dispatcher pauses until the answer is queued. */
+/* Stop and resume delivery of frames (one already being delivered excepted). */
 void kb_conn_pause(struct kb_conn *conn);
 void kb_conn_resume(struct kb_conn *conn);
 /* Drop queued output and close; on_close(KB_CLOSE_LOCAL) follows as an event. */

@@ -89,7 +89,7 @@ struct log {
     void *open_user;
     enum kb_lane lane;
     struct log_journal *journal;
-    size_t *epoch_saves;
+    struct log_epoch_saves *epoch_saves;
 
     enum log_phase phase;
     int failure;
@@ -107,6 +107,8 @@ struct log {
     bool widening;          /* partition.metadata is being written: gaps reach further */
     int64_t epochs_unsaved; /* where the first epoch begins that is not in the epoch file */
     bool epochs_saving;
+    bool epochs_waiting; /* in epoch_saves */
+    TAILQ_ENTRY(log) epochs_link;
     bool epochs_stale; /* the file may tell of epochs that were dropped */
     bool led;          /* the table's last epoch is our own, and may have no record */
     struct kb_timer *epochs_timer;

@@ -7,6 +7,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/env.h"
+#include "proto/base/queue.h"
 #include "proto/base/uuid.h"
 #include "replication/log/format/epochs.h"
 
@@ -73,6 +74,13 @@ struct log_handler {
 
 struct log_creator;
 struct log_journal;
+
+/* Shared by the logs of a lane, so that only a few write their epoch file at a time. */
+struct log_epoch_saves {
+    size_t running;
+    TAILQ_HEAD(, log) waiting; /* the owner initializes it */
+};
+
 struct log_options {
     const char *dir; /* full path of the log's own directory; copied */
     enum kb_lane lane;
@@ -80,13 +88,11 @@ struct log_options {
     struct log_config config;
     const struct log_handler *handler; /* borrowed for the log's life */
     void *user;
-    struct log_cache *cache;       /* may be NULL: no tail cache */
-    struct kb_pool *read_pool;     /* blocks for reads; may be NULL */
-    struct kb_budget *read_budget; /* charged for those; may be NULL; used with a pool only */
-    /* Logs that write their epoch file now, counted by all that share the lane: a few may. NULL:
-     * not counted. */
-    size_t *epoch_saves;
-    bool producers; /* keep idempotent producer state (not for the Raft log) */
+    struct log_cache *cache;             /* may be NULL: no tail cache */
+    struct kb_pool *read_pool;           /* blocks for reads; may be NULL */
+    struct kb_budget *read_budget;       /* charged for those; may be NULL; used with a pool only */
+    struct log_epoch_saves *epoch_saves; /* outlives the log; NULL: no limit */
+    bool producers;                      /* keep idempotent producer state (not for the Raft log) */
     /* log_open only: what the data directory's checkpoints say. */
     bool clean;         /* the clean marker was there: indexes and ends are trusted */
     bool remember_cut;  /* a cut that recovery makes is known to later starts, too … */

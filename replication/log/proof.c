@@ -112,11 +112,26 @@ static int epochs_run(struct kb_job *job, struct kb_fs *fs)
 
 static void epochs_later(struct log *log);
 
+static void epochs_dequeue(struct log *log)
+{
+    if (log->epochs_waiting)
+        TAILQ_REMOVE(&log->epoch_saves->waiting, log, epochs_link);
+    log->epochs_waiting = false;
+}
+
+static void epochs_wake_next(struct log_epoch_saves *saves)
+{
+    if (saves != NULL && saves->running < EPOCHS_SAVES_MAX && !TAILQ_EMPTY(&saves->waiting))
+        kb_timer_arm(TAILQ_FIRST(&saves->waiting)->epochs_timer, 0);
+}
+
 void log_proof_end(struct log *log)
 {
     if (log->epochs_saving && log->epoch_saves != NULL)
-        --*log->epoch_saves;
+        log->epoch_saves->running--;
     log->epochs_saving = false;
+    epochs_dequeue(log);
+    epochs_wake_next(log->epoch_saves);
 }
 
 static void epochs_finish(struct log *log, struct log_job *j, int result)
@@ -158,17 +173,22 @@ static void epochs_save(struct log *log)
         return;
     log->epochs_saving = true;
     if (log->epoch_saves != NULL)
-        ++*log->epoch_saves;
+        log->epoch_saves->running++;
     log_step_queue(log, log_step_new(epochs_begin, false, NULL, NULL));
 }
 
 static void epochs_due(void *arg)
 {
     struct log *log = arg;
-    if (log->epoch_saves != NULL && *log->epoch_saves >= EPOCHS_SAVES_MAX && log_is_open(log))
-        epochs_later(log);
-    else
+    struct log_epoch_saves *saves = log->epoch_saves;
+    if (saves == NULL || saves->running < EPOCHS_SAVES_MAX) {
+        epochs_dequeue(log);
         epochs_save(log);
+        epochs_wake_next(saves);
+    } else if (!log->epochs_waiting) {
+        log->epochs_waiting = true;
+        TAILQ_INSERT_TAIL(&saves->waiting, log, epochs_link);
+    }
 }
 
 static void epochs_later(struct log *log)

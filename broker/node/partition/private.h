@@ -33,7 +33,7 @@ struct node_replicas {
     size_t partitions_closing;
     void (*partitions_closed)(struct node *);
     bool close_failed;
-    size_t epoch_saves;       /* logs that write their epoch file now */
+    struct log_epoch_saves epoch_saves;
     uint64_t configs_changed; /* how often the settings of all topics may have */
     struct node_proposals *proposals;
     struct node_validator *validator;

@@ -8,6 +8,7 @@ void node_partitions_init(struct node *n, const struct node_partition_handler *h
     n->replicas->configs_changed = 1;
     TAILQ_INIT(&n->replicas->creating_line);
     TAILQ_INIT(&n->replicas->leaving_line);
+    TAILQ_INIT(&n->replicas->epoch_saves.waiting);
 }
 
 static struct node_partition_key key_of(const struct kb_uuid *topic_id, int32_t index)
