@@ -11,5 +11,6 @@ subdir('cluster')
 subdir('chaos')
 subdir('overload')
 subdir('server')
+subdir('bench')
 # The tables of what is shown where name what is there.
 test('evidence', python, args: [files('evidence.py'), meson.project_source_root()], suite: 'unit')

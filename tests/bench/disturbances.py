@@ -8,12 +8,15 @@ import time
 import light
 import machine
 from load import Failure
-from topics import Topic, registered_brokers
+from topics import Topic
 
 
-def under_load(topic, work):
-    """What 24 clients with one record in flight each achieve while work() runs."""
+def under_load(topic, work, prepare=None):
+    """What 24 clients with one record in flight each achieve while work() runs. prepare() is not measured."""
     with light.Client(topic, clients=24, records=20_000_000, **light.SINGLE) as client:
+        if prepare:
+            prepare()
+            client.lap()
         work()
         report = client.lap()
         report["max_ms"] = max(report.get("max_ms", 0), client.finish().get("max_ms", 0))
@@ -97,13 +100,17 @@ def catch_up(who, sizes):
     def run():
         # Broker 3 leads nothing, so the leaders are the same in both measurements.
         with Topic(who, 12, replicas=[1, 2, 3]) as topic, Topic(who, 4, replicas=[1, 2, 3]) as missed:
+            light.fill(missed, 0)
             calm = calm_rate(topic, sizes)
             broker.kill(signal.SIGTERM)
             light.fill(missed, sizes.bytes)
             machine.settle(sizes.bytes)
-            who.system.start(broker)
-            missed.wait("broker 3", lambda: registered_brokers(broker))
-            return compared(under_load(topic, lambda: missed.wait("catch-up", missed.in_sync)), calm)
+            before = missed.disk_bytes()
+
+            def start():
+                who.system.start(broker)
+                missed.wait("the first copied bytes", lambda: missed.disk_bytes() > before)
+            return compared(under_load(topic, lambda: missed.wait("catch-up", missed.in_sync), start), calm)
     for _ in range(sizes.rounds):
         yield run()
 

@@ -1,0 +1,1 @@
+executable('limit', 'limit.c', dependencies: [kb_dep, threads_dep])
