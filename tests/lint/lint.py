@@ -240,7 +240,7 @@ def main():
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
              ("citations", references.check_citations(files("")))]
     if len(sys.argv) > 2:
-        known = dict(rules, tidy=tidy(build))
+        known = dict(rules, tidy=tidy(build), go=new_code.go())
         rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]
     passed = failed = 0
     for name, findings in rules:

@@ -1,4 +1,4 @@
-"""ruff, mypy and shellcheck for the scripts that were added after the first release."""
+"""ruff, mypy, shellcheck, gofmt and go vet for the files that were added after the first release."""
 import os
 import subprocess
 import sys
@@ -41,3 +41,12 @@ def mypy(build):
 
 def shellcheck():
     yield from findings(["shellcheck", "--external-sources", "--format=gcc"], scripts(".sh", (b"bash", b"/sh", b" sh")))
+
+
+def go():
+    sources = [f for f in new_files() if f.endswith(".go")]
+    if sources:
+        for path in subprocess.run(["gofmt", "-l", *sources], stdout=subprocess.PIPE, text=True, check=False).stdout.splitlines():
+            yield f"{path}: run gofmt -w"
+    for package in sorted({os.path.dirname(f) for f in sources}):
+        yield from findings(["go", "vet", "-C", package], ["."])
