@@ -14,8 +14,6 @@ import contestants
 import machine
 import report
 import throughput
-import wire
-from load import Failure
 from scenarios import GROUPS, SCENARIOS
 
 
@@ -94,7 +92,7 @@ def play(scenario, players, args, context):
             try:
                 if who.name not in failures:
                     action(who)
-            except (Failure, OSError, wire.Closed, subprocess.SubprocessError) as error:
+            except Exception as error:  # noqa: BLE001 - it is reported, and must not cost the other scenarios
                 print(f"FAIL {scenario.name}, {who.name}: {error!r}", flush=True)
                 failures |= {other.name: str(error) or repr(error) for other in players if other.system is who.system}
                 if who.system and who.system.cluster:

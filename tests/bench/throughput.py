@@ -10,8 +10,8 @@ from load import Failure
 from topics import PATIENCE, Topic
 
 
-def limit_run(size, **flags):
-    machine.settle(size)
+def limit_run(volume, **flags):
+    machine.settle(volume)
     with tempfile.TemporaryDirectory(prefix="kvorum-limit-") as directory:
         return json.loads(machine.output(machine.tool("limit"), directory, *(f"{k}={v}" for k, v in flags.items()),
                                          timeout=PATIENCE))
