@@ -35,7 +35,8 @@ WORLD = (r"\b(time|gettimeofday|clock_gettime|clock|localtime\w*|gmtime\w*|socke
 # Other rooms see the world only through env.h, so they have no use for its headers.
 TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limits|errno|endian|ctype|math|sys/queue)\.h$|"
                           r"(protobuf-c|openssl|uthash|zstd|lz4|zlib|snappy)")
-HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h"}, "proto/base/log.c": {"stdatomic.h"},
+HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
+               "proto/base/log.c": {"stdatomic.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, and tables filled once.
 GLOBALS = {"libsrv.a": {"sink"}, "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
