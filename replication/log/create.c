@@ -4,8 +4,6 @@
 #include "proto/base/mutant.h"
 #include "replication/log/recover.h"
 
-#define METADATA_TMP "%s/" LOG_FILE_METADATA ".tmp"
-
 /* What the next sync covers. It owns the strings. */
 struct paths {
     struct kb_fs_path *items;
@@ -19,21 +17,15 @@ static void paths_add(struct paths *p, char *path, enum kb_fs_type type)
     p->items[p->count++].type = type;
 }
 
-static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
+/* Takes the path and releases the text. */
+static int write_file(struct kb_fs *fs, char *path, struct kb_buf *text, struct paths *dirty)
 {
-    int r = kb_fs_mkdir(fs, c->dir);
-    c->existed = r == -KB_EEXIST;
-    if (r < 0)
-        return r;
     struct kb_fd *fd = NULL;
-    struct kb_buf text = {0};
-    char *path = kb_asprintf(METADATA_TMP, c->dir);
-    log_metadata_format(&c->topic_id, 0, &text);
-    r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE, &fd);
+    int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE, &fd);
     if (r == 0)
-        r = kb_fs_pwrite(fs, fd, text.data, text.size, 0);
+        r = kb_fs_pwrite(fs, fd, text->data, text->size, 0);
     (void)kb_fs_close(fs, fd);
-    kb_buf_release(&text);
+    kb_buf_release(text);
     if (r == 0)
         paths_add(dirty, path, KB_FS_FILE);
     else
@@ -41,13 +33,41 @@ static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths
     return r;
 }
 
+static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
+{
+    struct kb_buf text = {0};
+    int r = kb_fs_mkdir(fs, c->dir);
+    c->existed = r == -KB_EEXIST;
+    if (r < 0)
+        return r;
+    log_metadata_format(&c->topic_id, 0, &text);
+    r = write_file(fs, kb_asprintf("%s/" LOG_FILE_METADATA ".tmp", c->dir), &text, dirty);
+    if (r < 0)
+        return r;
+    struct log_epochs epochs = {0};
+    (void)log_epochs_assign(&epochs, c->first_epoch, c->first_offset);
+    log_epochs_format(&epochs, &text);
+    log_epochs_release(&epochs);
+    return write_file(fs, kb_asprintf("%s/" LOG_FILE_EPOCHS ".tmp", c->dir), &text, dirty);
+}
+
+static int install(struct kb_fs *fs, const char *dir, const char *name)
+{
+    char *path = kb_asprintf("%s/%s", dir, name);
+    char *tmp = kb_asprintf("%s.tmp", path);
+    int r = kb_fs_rename(fs, tmp, path);
+    (void)kb_free(tmp);
+    (void)kb_free(path);
+    return r;
+}
+
 static int make_segment(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
 {
     struct kb_fd *fd = NULL;
-    char *tmp = kb_asprintf(METADATA_TMP, c->dir);
-    char *metadata = kb_asprintf("%s/" LOG_FILE_METADATA, c->dir);
     char *segment = log_segment_path(c->dir, c->first_offset, ".log");
-    int r = kb_fs_rename(fs, tmp, metadata);
+    int r = install(fs, c->dir, LOG_FILE_METADATA);
+    if (r == 0)
+        r = install(fs, c->dir, LOG_FILE_EPOCHS);
     if (r == 0)
         r = kb_fs_open(fs, segment, KB_FS_WRITE | KB_FS_CREATE, &fd);
     if (r == 0) {
@@ -59,8 +79,6 @@ static int make_segment(struct kb_fs *fs, struct log_creation *c, struct paths *
         paths_add(dirty, kb_strdup(segment), KB_FS_FILE);
         paths_add(dirty, kb_strdup(c->dir), KB_FS_DIR);
     }
-    (void)kb_free(tmp);
-    (void)kb_free(metadata);
     (void)kb_free(segment);
     return r;
 }

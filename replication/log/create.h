@@ -15,10 +15,11 @@ struct log_creation {
     const char *dir; /* borrowed */
     struct kb_uuid topic_id;
     int64_t first_offset;
+    int32_t first_epoch; /* for the epoch file */
     uint64_t allocate_bytes;
+    bool existed; /* out: the job's run took over */
     /* Private. */
     STAILQ_ENTRY(log_creation) link;
-    bool existed;
     int result;
 };
 STAILQ_HEAD(log_creation_list, log_creation);

@@ -106,6 +106,8 @@ struct log {
     bool ends_with_digit;   /* the last batch is known to have a check digit (head.h) */
     bool widening;          /* partition.metadata is being written: gaps reach further */
     int64_t epochs_unsaved; /* where the first epoch begins that is not in the epoch file */
+    bool epochs_guessed;    /* the file is from the creation, and the table is still empty */
+    int32_t guessed_epoch;  /* -1: unknown */
     bool epochs_saving;
     bool epochs_waiting; /* in epoch_saves */
     TAILQ_ENTRY(log) epochs_link;

@@ -298,6 +298,8 @@ static void open_adopt(struct log *log, struct open_job *o)
     log->gaps_below = rc->gaps_below;
     log->topic_id = f->topic_id;
     log_proof_begin(log, &rc->epochs_saved);
+    log->epochs_guessed = o->creation.job != NULL;
+    log->guessed_epoch = o->creation.existed ? -1 : o->creation.first_epoch;
     log->cut_noted = rc->cut_noted;
     log->cut_ceiling = rc->durable_mark;
     log->start = f->start_offset;
@@ -319,8 +321,9 @@ static void open_finish(struct log *log, struct log_job *j, int result)
     log->open_fn(log, log->open_user, result, result == 0 ? &o->rc.found : NULL);
 }
 
-static void open_submit(struct log *log, struct open_job *o, struct log_creator *creator)
+static void open_submit(struct log *log, struct open_job *o, const struct log_options *options)
 {
+    struct log_creator *creator = options->creator;
     job_prepare(log, &o->j, open_run, open_finish, open_release);
     if (!o->create || creator == NULL || o->debt.segment != NULL || o->producers_below.size != 0 ||
         kb_uuid_is_zero(&o->topic_id)) {
@@ -331,6 +334,7 @@ static void open_submit(struct log *log, struct open_job *o, struct log_creator 
                                         .dir = log->dir,
                                         .topic_id = o->topic_id,
                                         .first_offset = o->first_offset,
+                                        .first_epoch = options->first_epoch,
                                         .allocate_bytes = LOG_CHUNK_MIN};
     log_creator_add(creator, log->env, &o->creation);
 }
@@ -379,7 +383,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
     if (create && o->rc.producers != NULL)
         log_producers_begin(log, o->rc.producers, options->first_offset, options->producers_below,
                             &o->producers_below);
-    open_submit(log, o, options->creator);
+    open_submit(log, o, options);
     return log;
 }
 

@@ -103,6 +103,7 @@ struct log_options {
     /* log_create only. */
     struct log_creator *creator; /* shared within the parent directory; may be NULL */
     int64_t first_offset;
+    int32_t first_epoch;            /* with a creator: the likely epoch of the first batch */
     struct kb_view producers_below; /* as of log_reset; borrowed for the call */
     struct kb_uuid topic_id;        /* zero: no partition.metadata is written */
 };

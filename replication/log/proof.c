@@ -67,6 +67,8 @@ static void epochs_save(struct log *log);
 
 bool log_proof_gap(struct log *log, int64_t base_offset, int64_t below)
 {
+    if (log->epochs_guessed)
+        log_proof_epoch(log, log->end);
     /* After a crash the epoch file says whose the offsets between were. */
     log->epochs_stale = log->epochs_stale && log->epochs_unsaved != INT64_MAX;
     if (log->epochs_stale) {
@@ -205,6 +207,15 @@ void log_proof_epoch(struct log *log, int64_t offset)
 {
     if (log->gaps_below == INT64_MAX)
         return; /* nobody relies on it */
+    if (log->epochs_guessed) {
+        log->epochs_guessed = false;
+        if (log->generation == 1 && log->epochs.count == 1 &&
+            log->epochs.entries[0].epoch == log->guessed_epoch &&
+            log->epochs.entries[0].start_offset == log->segments[0]->base_offset)
+            return;
+        log->epochs_stale = true;
+        offset = log->segments[0]->base_offset;
+    }
     if (offset < log->epochs_unsaved)
         log->epochs_unsaved = offset;
     epochs_later(log);

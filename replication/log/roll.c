@@ -289,7 +289,7 @@ static void close_begin(struct log *log, struct log_step *step)
 {
     struct close_job *c = kb_new(struct close_job);
     c->failure = log->failure != 0 ? log->failure : log->damaged ? -KB_ECORRUPT : 0;
-    if (log->failure == 0)
+    if (log->failure == 0 && !log->deleting)
         c->seal.debt = log_journal_debt(log->journal, log->dir);
     if (c->failure == 0 && !log->deleting)
         seal_take(log, &c->seal, true);

@@ -15,6 +15,7 @@ START_TEST(append__what_was_durable_stays)
 {
     struct store s;
     store_init(&s, 1);
+    s.lw.options.first_epoch = 1; /* as guessed; the other cases guess too low or too high */
     store_open(&s);
     store_create_log(&s);
     store_append(&s, 1, 2, 150);
@@ -40,6 +41,7 @@ START_TEST(roll__segments_join_without_a_hole)
 {
     struct store s;
     store_init(&s, 2);
+    s.lw.options.first_epoch = 3;
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
     store_create_log(&s);

@@ -165,7 +165,7 @@ NARROW = "few seeds lose power at that moment"
 UNTOUCHED = "no fault corrupts the journal"
 mutant("journal-checkpoint-not-synced", "P20", "a checkpoint drops entries without syncing their segments")
 mutant("journal-roll-not-synced", "P20", "a roll leaves journaled appends unsynced")
-mutant("journal-outlives-truncation", "P20", "truncated records are replayed")
+mutant("journal-outlives-truncation", "P20", "truncated records are replayed", "crash_journal", NARROW)
 mutant("journal-fence-before-sync", "P20", "a truncation voids entries before their segment is synced", "crash_journal", NARROW)
 mutant("journal-replay-not-synced", "P20", "the journal is removed before replayed segments are synced", "crash_journal", NARROW)
 mutant("journal-outlives-deletion", "P20", "a deleted log's entries are replayed into its successor", "crash_journal", NARROW)

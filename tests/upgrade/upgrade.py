@@ -58,12 +58,14 @@ def segments(broker):
 
 
 def refuse_old_build(bench, load, admin, broker, old):
-    stop(broker)
+    journal = Path(broker.dir, "kvorum.journal")
+    wait_until("the broker has a journal", journal.exists)
+    broker.kill()
     before = segments(broker)
     start(broker, old)
-    wait_logged(broker, f"the cluster is finalized at kvorum.version={NEWEST_LEVEL}")
-    expect(not bench.healthy(broker.cluster), "the cluster is healthy with a refused node")
-    stop(broker)
+    wait_logged(broker, "meta.properties has another version than 1")
+    expect(broker.process.wait(30) != 0, "the release exits with status 0")
+    expect(journal.exists(), "the refused build removed the journal")
     expect(before and segments(broker) == before, "the refused build changed its logs")
     start(broker, bench.binary)
     wait_healthy(bench, broker.cluster)

@@ -430,7 +430,9 @@ static void create_now(struct node_partition *p)
         return;
     node_partition_log_config(p, &config);
     struct log_options options = log_options_for(p, &config);
+    const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
     options.first_offset = p->first_offset;
+    options.first_epoch = m != NULL ? m->leader_epoch : 0;
     options.producers_below = kb_view_of(p->cut_producers.data, p->cut_producers.size);
     options.clean = false;
     p->log = log_create(n->env, &options, on_created, p);

@@ -77,7 +77,9 @@ struct log_dir {
     struct log_dir_log *logs; /* uthash by name */
     struct dir_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
     uint64_t last_checkpoint_ms;
-    struct dir_op_list ops; /* in flight, in order */
+    struct dir_op_list ops;    /* in flight, in order */
+    struct dir_op_list sweeps; /* removals that wait for their turn */
+    bool sweeping;
     bool closing;
     uint64_t close_tried[LOG_DIR_MARK_COUNT_]; /* version the close has tried to save */
     int64_t close_epoch;
@@ -610,6 +612,30 @@ static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
     return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
 }
 
+static void op_submit_background(struct dir_op *op)
+{
+    op->job.run = op_run;
+    op->job.done = op_done;
+    TAILQ_INSERT_TAIL(&op->dir->ops, op, link);
+    kb_env_job(op->dir->env, &op->job);
+}
+
+/* One at a time: thousands would occupy every worker, and requests need those too. */
+static void sweep_next(struct log_dir *dir)
+{
+    struct dir_op *op = TAILQ_FIRST(&dir->sweeps);
+    dir->sweeping = op != NULL;
+    if (op == NULL)
+        return;
+    TAILQ_REMOVE(&dir->sweeps, op, link);
+    op_submit_background(op);
+}
+
+static void sweep_settle(struct dir_op *op, int result)
+{
+    sweep_next(op->dir);
+}
+
 /* The rename is durable: the bytes may go in their own time, off the Raft lane. Without space for
  * it they go where they are, and the log is leaving until then. */
 static void delete_settle(struct dir_op *op, int result)
@@ -626,11 +652,13 @@ static void delete_settle(struct dir_op *op, int result)
         sweep->fn = op->fn;
         sweep->arg = op->arg;
         op->fn = NULL;
+        op_submit_background(sweep);
+        return;
     }
-    sweep->job.run = op_run;
-    sweep->job.done = op_done;
-    TAILQ_INSERT_TAIL(&dir->ops, sweep, link);
-    kb_env_job(dir->env, &sweep->job);
+    sweep->settle = sweep_settle;
+    TAILQ_INSERT_TAIL(&dir->sweeps, sweep, link);
+    if (!dir->sweeping)
+        sweep_next(dir);
 }
 
 void log_dir_delete(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
@@ -776,6 +804,7 @@ struct log_dir *log_dir_open(struct kb_env *env, const struct log_dir_options *o
     dir->open_arg = arg;
     dir->opening = o;
     TAILQ_INIT(&dir->ops);
+    TAILQ_INIT(&dir->sweeps);
     for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
         TAILQ_INIT(&dir->checkpoints[m].waiters);
         TAILQ_INIT(&dir->checkpoints[m].ready);
@@ -809,6 +838,7 @@ struct log_dir *log_dir_free(struct log_dir *dir)
         return NULL;
     if (dir->opening != NULL)
         open_free(dir->opening);
+    TAILQ_CONCAT(&dir->ops, &dir->sweeps, link);
     while ((op = TAILQ_FIRST(&dir->ops)) != NULL) {
         TAILQ_REMOVE(&dir->ops, op, link);
         op_free(op);
