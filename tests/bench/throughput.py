@@ -99,7 +99,8 @@ def java(who, sizes):
 def warm(who, sizes):
     """Runs small requests, batches and reads until two passes in a row beat no earlier produce rate by 5 %."""
     start, passes, flat = time.monotonic(), [], 0
-    while flat < 2 and time.monotonic() - start < sizes.warm_seconds:
+    # Noise can look like a plateau while the JIT compiler is still at work, hence the minimum time.
+    while time.monotonic() - start < sizes.warm_seconds / (1 if flat < 2 else 2):
         with Topic(who, 12) as topic:
             rates = [light.measure(who.system, topic, seconds=share * sizes.seconds, records=sizes.bytes // 1000,
                                    **shape)["rate"]
@@ -109,4 +110,4 @@ def warm(who, sizes):
         flat = 0 if rising else flat + 1
         passes.append(rates)
         print(f"warming Kafka: {rates[0]:,.0f} single and {rates[1]:,.0f} batched records/s", flush=True)
-    return {"seconds": time.monotonic() - start, "steady": flat == 2, "rates": passes}
+    return {"seconds": time.monotonic() - start, "steady": flat >= 2, "rates": passes}
