@@ -41,7 +41,7 @@ def cell(figures, name):
     found = figures[name]
     text = number(median(found)) + (f" ({number(min(found))}–{number(max(found))})" if len(found) > 1 else "")
     if name != "kvorum" and (times := ratio(figures, name)) is not None:
-        text += f" **{times:.2f}×**"
+        text += f" **{number(times)}×**"
     return text
 
 
