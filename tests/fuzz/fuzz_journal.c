@@ -35,7 +35,8 @@ static void find_flipped(struct kb_view in)
 {
     uint32_t hash = kb_crc32c(0, in.data, in.size);
     struct log_journal_entry e = {.point = {hash * UINT64_C(0x9e3779b97f4a7c15) + 1, 7},
-                                  .name = kb_view_str("t-0"), .data = in};
+                                  .name = kb_view_str("t-0"),
+                                  .data = in};
     size_t header = log_journal_header_size(e.name.size);
     uint8_t *frame = kb_alloc(2 * header);
     struct kb_buf file = {0};
