@@ -191,13 +191,13 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
 /* ---- partitions -------------------------------------------------------------------------------
  */
 
-enum trouble { NO_LEADER, LEADER_DOWN, UNDER_MIN_ISR, TROUBLES_ };
+enum trouble { NO_LEADER, NO_COMPLETE_REPLICA, LEADER_DOWN, UNDER_MIN_ISR, TROUBLES_ };
 
 static enum trouble trouble_of(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
 {
     int32_t isr_up = 0;
     if (p->leader < 0)
-        return NO_LEADER;
+        return p->n_isr + p->n_elr > 0 ? NO_LEADER : NO_COMPLETE_REPLICA;
     if (!is_up(c, p->leader))
         return LEADER_DOWN;
     for (size_t i = 0; i < p->n_isr; i++)
@@ -223,7 +223,7 @@ static void blame(const struct cli_cluster *c, enum trouble t, const Kvorum__Sta
         mark(c, g->nodes, p->isr[i]);
     for (size_t i = 0; t == NO_LEADER && i < p->n_elr; i++)
         mark(c, g->nodes, p->elr[i]);
-    for (size_t i = 0; t == UNDER_MIN_ISR && i < p->n_replicas; i++) {
+    for (size_t i = 0; (t == UNDER_MIN_ISR || t == NO_COMPLETE_REPLICA) && i < p->n_replicas; i++) {
         if (!is_up(c, p->replicas[i]))
             mark(c, g->nodes, p->replicas[i]);
     }
@@ -248,7 +248,7 @@ static void gather(const struct cli_cluster *c, enum trouble t, struct gathered 
             continue;
         if (g->count < NAMES_MAX)
             kb_buf_printf(&g->names, "%s%s-%d", g->count > 0 ? ", " : "", p->topic, p->index);
-        if (p->n_replicas > 1 && has_replica_up(c, p) &&
+        if ((p->n_replicas > 1 || t == NO_COMPLETE_REPLICA) && has_replica_up(c, p) &&
             (g->topic == NULL || strcmp(g->topic, p->topic) != 0)) {
             g->topic = p->topic;
             kb_buf_printf(&g->topics, " %s", p->topic);
@@ -259,6 +259,15 @@ static void gather(const struct cli_cluster *c, enum trouble t, struct gathered 
     }
     if (g->count > NAMES_MAX)
         kb_buf_printf(&g->names, " and %zu more", g->count - NAMES_MAX);
+}
+
+static void advise_start(const struct cli_cluster *c, const struct gathered *g, struct kb_buf *ret)
+{
+    if (memchr(g->nodes, true, c->nodes_count) == NULL)
+        return;
+    kb_buf_append_str(ret, " Start ");
+    (void)list_nodes(c, g->nodes, "or", ret);
+    kb_buf_append_str(ret, ".");
 }
 
 static void tell(const struct cli_cluster *c, enum trouble t, const struct gathered *g,
@@ -285,6 +294,17 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
                                    : ". No other replica is available.");
         kb_buf_append(ret, g->topics.data, g->topics.size);
         break;
+    case NO_COMPLETE_REPLICA:
+        kb_buf_printf(ret,
+                      ". All %s in-sync replicas may have lost records, for example because a disk "
+                      "was replaced.",
+                      their);
+        advise_start(c, g, ret);
+        if (g->topics.size > 0)
+            kb_buf_append_str(ret,
+                              " To accept data loss and continue: kvorum leader elect --unclean");
+        kb_buf_append(ret, g->topics.data, g->topics.size);
+        break;
     case LEADER_DOWN:
         kb_buf_append_str(ret, ". They were led by ");
         (void)list_nodes(c, g->nodes, "and", ret);
@@ -297,11 +317,7 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
                                    ? ". Without a controller clients find no leader for them."
                                    : ". Writes with acks=all to them fail (NOT_ENOUGH_REPLICAS), "
                                      "reads go on.");
-        if (memchr(g->nodes, true, c->nodes_count) != NULL) {
-            kb_buf_append_str(ret, " Start ");
-            (void)list_nodes(c, g->nodes, "or", ret);
-            kb_buf_append_str(ret, ".");
-        }
+        advise_start(c, g, ret);
     }
 }
 

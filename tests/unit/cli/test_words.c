@@ -96,6 +96,24 @@ START_TEST(problems__no_leader)
 }
 END_TEST
 
+START_TEST(problems__the_only_replica_was_replaced)
+{
+    struct world w;
+    world_init(&w, 1);
+    w.partitions[0].leader = -1;
+    w.partitions[0].n_replicas = 1;
+    w.partitions[0].n_isr = 0;
+    check(&w, 1, 0,
+          "1 of 1 partitions has no leader: payments-0. All its in-sync replicas may have lost "
+          "records, for example because a disk was replaced. To accept data loss and continue: "
+          "kvorum leader elect --unclean payments");
+    node_down(&w, 1, 1000);
+    check(&w, 1, 0,
+          "1 of 1 partitions has no leader: payments-0. All its in-sync replicas may have lost "
+          "records, for example because a disk was replaced. Start node 1.");
+}
+END_TEST
+
 START_TEST(problems__no_quorum)
 {
     struct world w;
@@ -145,5 +163,5 @@ START_TEST(problems__an_election_is_under_way)
 }
 END_TEST
 
-UNIT_MAIN("cli_words", problems__none, problems__no_leader, problems__no_quorum,
-          problems__an_election_is_under_way)
+UNIT_MAIN("cli_words", problems__none, problems__no_leader, problems__the_only_replica_was_replaced,
+          problems__no_quorum, problems__an_election_is_under_way)
