@@ -350,7 +350,11 @@ int log_read_cold(struct log *log, struct log_read *r, const struct want *w,
 {
     const struct log_segment *s = log->segments[c->segment];
     size_t size = w->max_bytes < READ_BLOCK_MAX ? w->max_bytes : READ_BLOCK_MAX;
-    size += READ_SLACK_BYTES;
+    /* The pool rounds up to a power of two, so slack on top of the maximum would double it. */
+    size = size < READ_BLOCK_MAX - READ_SLACK_BYTES ? size + READ_SLACK_BYTES : READ_BLOCK_MAX;
+    /* The whole block is charged to the budget, so take no more than the segment can fill. */
+    if (c->position <= s->size_bytes && s->size_bytes - c->position + LOG_HEAD_SIZE < size)
+        size = (size_t)(s->size_bytes - c->position) + LOG_HEAD_SIZE;
     struct kb_block *block = log_read_block(log, r, c->block_bytes > size ? c->block_bytes : size);
     if (block == NULL)
         return -KB_ELIMIT;

@@ -124,6 +124,22 @@ def check_directory_marker():
     check("it is held back on a directory of version 1", [after_start("retention.ms") for _ in range(2)] == ["604800000"] * 2)
 
 
+def check_default_read_memory():
+    for partitions, value_bytes in ((40, 100), (12, 15000)):
+        broker = Broker(f"cold{partitions}", *free_ports(2), KAFKA_CREATE_TOPICS=f"t:{partitions}")
+        lines = [f"{i}:{'x' * value_bytes}" for i in range(1200)]
+        with broker:
+            broker.topic("t")
+            subprocess.run([BINARY, "produce", "t", "-K", ":", "-b", broker.address], input="\n".join(lines), text=True,
+                           capture_output=True, timeout=60, check=True)
+        with broker:
+            kvorum("health", "--wait", "-b", broker.address)
+            read = kvorum("consume", "t", "-e", "-f", "%k:%v\n", "-b", broker.address).stdout.splitlines()
+            hit = "read_memory" in json.dumps(broker.ask("status"))
+            check(f"reading {partitions} partitions after a restart hits no limit", sorted(read) == sorted(lines) and not hit,
+                  (len(read), hit))
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="kvorum-") as directory, socket.socket() as closed:
         os.chdir(directory)
@@ -133,6 +149,7 @@ def main():
         check_explain(nobody)
         check_cluster(nobody)
         check_directory_marker()
+        check_default_read_memory()
 
 
 if __name__ == "__main__":
