@@ -4,6 +4,7 @@
 #include "broker/node/node.h"
 #include "broker/server/server.h"
 #include "coordinator/metadata/topic_config.h"
+#include "coordinator/metadata/v1_ignored.h"
 #include "proto/base/mem.h"
 
 /* The broker as the service of a process: configuration to node_config, and the node's life. */
@@ -40,6 +41,12 @@ static void add_default(struct node_config *n, const char *name, char *value)
                                                                                value};
 }
 
+/* Whether the data directory has run without this setting, because version 1 did not see it. */
+static bool unset_in_v1(const struct srv_config *c, const char *key)
+{
+    return c->v1_directory && (key == NULL || c->v1_values[srv_key_find(key)].text == NULL);
+}
+
 /* A time that Kafka takes under several names; the finest unit wins. A negative one is no limit. */
 static void add_time(const struct srv_config *c, struct node_config *n, const char *topic_name,
                      const char *ms_key, const char *minutes_key, const char *hours_key)
@@ -55,6 +62,8 @@ static void add_time(const struct srv_config *c, struct node_config *n, const ch
         return;
     int64_t v = srv_config_int(c, key);
     add_default(n, topic_name, kb_asprintf("%lld", (long long)(v < 0 ? -1 : v * factor)));
+    if (unset_in_v1(c, ms_key) && unset_in_v1(c, minutes_key) && unset_in_v1(c, hours_key))
+        add_default(n, META_STATIC_V1_IGNORED, kb_strdup(topic_name));
 }
 
 static void copy_topic_defaults(const struct srv_config *c, struct node_config *n)
@@ -66,9 +75,12 @@ static void copy_topic_defaults(const struct srv_config *c, struct node_config *
         if (topic_key < 0 || !srv_config_is_set(c, keys[i].name))
             continue;
         const char *name = meta_topic_key_info((enum meta_topic_key)topic_key)->name;
-        if (strcmp(name, "retention.ms") != 0 && strcmp(name, "segment.ms") != 0 &&
-            strcmp(name, "segment.jitter.ms") != 0)
-            add_default(n, name, kb_strdup(srv_config_text(c, keys[i].name)));
+        if (strcmp(name, "retention.ms") == 0 || strcmp(name, "segment.ms") == 0 ||
+            strcmp(name, "segment.jitter.ms") == 0)
+            continue;
+        add_default(n, name, kb_strdup(srv_config_text(c, keys[i].name)));
+        if (unset_in_v1(c, keys[i].name))
+            add_default(n, META_STATIC_V1_IGNORED, kb_strdup(name));
     }
     add_time(c, n, "retention.ms", "log.retention.ms", "log.retention.minutes",
              "log.retention.hours");

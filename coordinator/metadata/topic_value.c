@@ -5,6 +5,7 @@
 
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/topic_config.h"
+#include "coordinator/metadata/v1_ignored.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 
@@ -31,12 +32,12 @@ static const char *default_value(const struct meta_topic *topic, enum meta_topic
 }
 
 /* For limits where a negative value means none. */
-static bool above_default(const struct meta_topic_key_info *info, const char *value)
+static bool is_above(const char *value, const char *other)
 {
     int64_t limit = 0;
-    int64_t built_in = 0;
-    return meta_parse_long(value, &limit) && meta_parse_long(info->default_value, &built_in) &&
-           built_in >= 0 && (limit < 0 || limit > built_in);
+    int64_t other_limit = 0;
+    return meta_parse_long(value, &limit) && meta_parse_long(other, &other_limit) &&
+           other_limit >= 0 && (limit < 0 || limit > other_limit);
 }
 
 /* The first release recorded all static defaults at bootstrap and used them wherever a node did not
@@ -53,10 +54,10 @@ static bool bootstrap_value_applies(const struct meta_image *image, enum meta_to
     case META_RETENTION_BYTES:
     case META_DELETE_RETENTION_MS:
     case META_MIN_COMPACTION_LAG_MS:
-        return above_default(info, value);
+        return is_above(value, info->default_value);
     case META_SEGMENT_MS: /* records are deleted a segment at a time */
     case META_SEGMENT_BYTES:
-        return upgrading || above_default(info, value);
+        return upgrading || is_above(value, info->default_value);
     case META_CLEANUP_POLICY:
         return upgrading || strstr(value, "delete") == NULL;
     case META_TIMESTAMP_TYPE: /* by its CreateTime, a new record may have expired already */
@@ -73,6 +74,35 @@ const char *meta_bootstrap_value(const struct meta_image *image, enum meta_topic
     const char *value = meta_configs_get(meta_image_founding_configs(image),
                                          meta_topic_key_info(key)->name);
     return value != NULL && bootstrap_value_applies(image, key, value) ? value : NULL;
+}
+
+static bool v1_ignored(const struct meta_static_configs *statics, const char *name)
+{
+    for (size_t i = 0; statics != NULL && i < statics->count; i++) {
+        if (strcmp(statics->entries[i].name, META_STATIC_V1_IGNORED) == 0 &&
+            strcmp(statics->entries[i].value, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool deletes_sooner(enum meta_topic_key key, const char *value, const char *recorded)
+{
+    switch (key) {
+    case META_RETENTION_MS:
+    case META_RETENTION_BYTES:
+    case META_DELETE_RETENTION_MS:
+    case META_MIN_COMPACTION_LAG_MS:
+    case META_SEGMENT_MS:
+    case META_SEGMENT_BYTES:
+        return is_above(recorded, value);
+    case META_CLEANUP_POLICY:
+        return strstr(value, "delete") != NULL && strstr(recorded, "delete") == NULL;
+    case META_TIMESTAMP_TYPE:
+        return strcmp(value, "CreateTime") == 0;
+    default:
+        return false;
+    }
 }
 
 /* Highest first; the last is always set. */
@@ -92,6 +122,9 @@ static void levels_fill(const struct meta_image *image, const struct meta_topic 
                                META_SOURCE_STATIC};
     levels[3] = (struct level){meta_bootstrap_value(image, key), META_SOURCE_STATIC};
     levels[4] = (struct level){default_value(topic, key), META_SOURCE_DEFAULT};
+    if (levels[2].value != NULL && levels[3].value != NULL && v1_ignored(statics, info->name) &&
+        deletes_sooner(key, levels[2].value, levels[3].value))
+        levels[2].value = NULL;
     /* A controller of the first release ignores this key unless the topic itself sets it. */
     if (key == META_UNCLEAN_LEADER_ELECTION && topic != NULL &&
         !meta_kvorum_at_least(image, META_KVORUM_V2))

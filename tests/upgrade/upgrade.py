@@ -1,11 +1,13 @@
 """The last release and this build in one cluster. Each test is a generator that yields once per step passed."""
 import argparse
+import os
 import shutil
 import signal
 import subprocess
 import sys
 import traceback
 from pathlib import Path
+from unittest.mock import patch
 
 import contents
 from bench import Bench
@@ -196,8 +198,38 @@ def bootstrap_servers(bench, old):
     yield "a listed node of another cluster is reported"
 
 
+def retention(bench, old):
+    broker = bench.cluster(nodes=1).broker(1)
+    admin = Admin(bench.binary, [broker])
+    config = Path(broker.config)
+    base = config.read_text()
+
+    def expect_days(days, binary, line=""):
+        config.write_text(f"{base}\n{line}\n")
+        start(broker, binary)
+        wait_status(admin, "HEALTHY")
+        admin("topic", "create", "t", "--if-not-exists")
+        found = admin.json("config", "explain", "retention.ms", "topic", "t")["value"]
+        expect(int(found) == days * 86400000, "%s has retention.ms=%s instead of %d days", binary, found, days)
+        stop(broker)
+
+    expect_days(30, old, "log.retention.hours=720")
+    for binary in (old, bench.binary):
+        expect_days(14, binary, "log.retention.hours=336")
+    yield "a line in the file overrides the bootstrap value in both builds"
+
+    with patch.dict(os.environ, KAFKA_CFG_LOG_RETENTION_HOURS="336"):
+        for binary in (old, bench.binary):
+            expect_days(30, binary)
+        wait_logged(broker, "key=retention.ms here=1209600000 cluster=2592000000")
+        yield "a variable that the release ignored does not shorten the bootstrap value"
+        Path(broker.dir, "kvorum.settings").touch()
+        expect_days(14, bench.binary)
+        yield "the marker file applies it"
+
+
 def main():
-    tests = {t.__name__: t for t in (rolling, mixed_bootstrap, bootstrap_servers)}
+    tests = {t.__name__: t for t in (rolling, mixed_bootstrap, bootstrap_servers, retention)}
     parser = argparse.ArgumentParser(description=__doc__)
     for option in ("--old", "--new", "--judge"):
         parser.add_argument(option, required=True)

@@ -71,7 +71,8 @@ static void tell_config(const struct node *n, enum meta_topic_key key)
                 n->config.node_id, info->name, here, cluster, info->broker_name,
                 info->governed ? "with kafka-configs --entity-type brokers --entity-default, or "
                                  "per topic with kvorum config set"
-                               : "in the settings of every node; after kvorum feature upgrade, "
+                               : "in the settings of every node (in a container, as a KAFKA_ "
+                                 "variable without CFG_); after kvorum feature upgrade, "
                                  "only recorded values that keep records longer apply");
 }
 

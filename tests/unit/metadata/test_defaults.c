@@ -1,6 +1,7 @@
 /* Defaults for all topics: from a node's settings, set at run time, and recorded at bootstrap by
  * the first release, before and after its cluster is finalized. */
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/v1_ignored.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/metadata/toy.h"
 #include "tests/unit/unit.h"
@@ -108,6 +109,35 @@ START_TEST(upgrade__a_setting_overrides_the_recorded_value)
 }
 END_TEST
 
+START_TEST(upgrade__an_ignored_setting_only_lengthens_a_retention)
+{
+    static const struct {
+        enum meta_topic_key key;
+        const char *recorded, *setting, *expected;
+    } cases[] = {
+        {META_RETENTION_MS, "2592000000", "1209600000", "2592000000"},
+        {META_RETENTION_MS, "1209600000", "2592000000", "2592000000"},
+        {META_RETENTION_MS, "-1", "1209600000", "-1"},
+        {META_RETENTION_MS, "2592000000", "-1", "-1"},
+        {META_DELETE_RETENTION_MS, "99000000", "88000000", "99000000"},
+        {META_MIN_COMPACTION_LAG_MS, "9", "5", "9"},
+        {META_CLEANUP_POLICY, "compact", "delete", "compact"},
+        {META_TIMESTAMP_TYPE, "LogAppendTime", "CreateTime", "LogAppendTime"},
+        {META_MAX_MESSAGE_BYTES, "5000000", "2000000", "2000000"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct meta_image *image = first_release_image(cases[i].key, cases[i].recorded);
+        char *name = kc_str(meta_topic_key_info(cases[i].key)->name);
+        struct meta_config_entry entries[] = {{name, kc_str(cases[i].setting)},
+                                              {kc_str(META_STATIC_V1_IGNORED), name}};
+        struct meta_static_configs statics = {entries, 2};
+        ck_assert_str_eq(meta_topic_value(image, NULL, &statics, cases[i].key, NULL),
+                         cases[i].expected);
+        (void)meta_image_free(image);
+    }
+}
+END_TEST
+
 START_TEST(dynamic__retention_of_zero_is_refused_but_replays)
 {
     struct toy *t = toy_up(1);
@@ -204,7 +234,9 @@ START_TEST(describe__lists_a_default_synonym_only_where_kafka_does)
 END_TEST
 
 UNIT_MAIN("defaults", bootstrap__a_removed_default_stops_applying,
-          upgrade__never_shortens_a_retention, upgrade__a_setting_overrides_the_recorded_value,
+          upgrade__never_shortens_a_retention,
+          upgrade__an_ignored_setting_only_lengthens_a_retention,
+          upgrade__a_setting_overrides_the_recorded_value,
           dynamic__retention_of_zero_is_refused_but_replays, dynamic__compaction_lags_must_agree,
           unclean__a_dynamic_default_elects, unclean__a_static_default_elects_once_finalized,
           describe__lists_a_default_synonym_only_where_kafka_does)
