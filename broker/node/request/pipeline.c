@@ -94,8 +94,8 @@ static void advance(struct node_client *c)
     while ((rq = TAILQ_FIRST(&c->requests)) != NULL && rq->slot_.state >= NODE_SLOT_FINISHED) {
         if (rq->slot_.state == NODE_SLOT_REJECTED)
             c->closing = true;
-        else
-            kb_conn_send(c->conn, &rq->slot_.response);
+        else if (!c->closing)
+kb_conn_send(c->conn, &rq->slot_.response);
         node_request_free(rq);
     }
     c->closing |= c->send_away;
