@@ -95,7 +95,7 @@ static void advance(struct node_client *c)
         if (rq->slot_.state == NODE_SLOT_REJECTED)
             c->closing = true;
         else if (!c->closing)
-kb_conn_send(c->conn, &rq->slot_.response);
+            kb_conn_send(c->conn, &rq->slot_.response);
         node_request_free(rq);
     }
     c->closing |= c->send_away;

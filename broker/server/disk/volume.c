@@ -51,8 +51,8 @@ static int write_result(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-return -KB_EUNSUPPORTED; /* no evidence of a disk error: the caller syncs each path */
-bool written = sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) == 0;
+        return -KB_EUNSUPPORTED; /* no evidence of a disk error: the caller syncs each path */
+    bool written = sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) == 0;
     (void)close(fd);
     return written ? 0 : -KB_EIO;
 }
@@ -70,8 +70,8 @@ int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
     int r = syncfs(fd) < 0 ? -KB_EIO : srv_sync_fd(fd);
     (void)close(fd);
     for (size_t i = 0; i < count && r == 0; i++) {
-        if (paths[i].type == KB_FS_FILE )
-r = write_result(paths[i].path);
+        if (paths[i].type == KB_FS_FILE)
+            r = write_result(paths[i].path);
     }
     return r;
 }
