@@ -224,8 +224,11 @@ void coord_commit_start(struct coord_shard *s, struct coord_effects *fx,
 {
     struct coord_batch *first = queue_batches(s, fx);
     struct coord_batch *last = TAILQ_LAST(&s->batches, coord_batches);
-    if (last == NULL || (first == NULL && KB_MUTANT("group-reads-before-commit")) ||
-        (first != NULL && KB_MUTANT("group-answers-before-commit"))) {
+    if (KB_MUTANT("group-reads-before-commit") && first == NULL)
+        last = NULL;
+    if (KB_MUTANT("group-answers-before-commit") && first != NULL)
+        last = NULL;
+    if (last == NULL) {
         send_replies(s, &fx->replies, KW_NONE);
         if (waiter != NULL)
             complete(s, waiter, KW_NONE);
