@@ -162,6 +162,7 @@ static const Kvorum__StatusResponse *describe_cluster(const struct cli_cluster *
         const struct cli_response *r = &c->responses[i];
         if (r->cluster != cluster)
             continue;
+        KB_ASSERT(r->status != NULL);
         kb_buf_printf(text, "%snode %d at %s:%u", before, r->status->node_id, r->host, r->port);
         before = ", ";
     }

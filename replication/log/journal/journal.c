@@ -337,7 +337,7 @@ void log_journal_committed(struct log_journal *j, int result)
 
 void log_journal_freeze(struct log_journal *j)
 {
-    j->frozen = j->frozen || !KB_MUTANT("journal-dropped-after-failure");
+    j->frozen = KB_MUTANT("journal-dropped-after-failure") ? j->frozen : true;
 }
 
 void log_journal_pause(struct log_journal *j)

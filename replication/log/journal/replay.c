@@ -68,7 +68,7 @@ static int apply(struct replay *p, const struct log_journal_entry *e)
     if (r < 0 || e->point.sequence < t->fence || e->base_offset != t->base_offset)
         return r;
     if (!e->intact) {
-        t->incomplete = !KB_MUTANT("journal-corruption-hidden");
+        t->incomplete = KB_MUTANT("journal-corruption-hidden") ? false : true;
         return 0;
     }
     if (p->open != t) {
