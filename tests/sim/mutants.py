@@ -41,11 +41,11 @@ def build(tests):
 
 
 def known_tests():
-    """Name of each unit test -> its command."""
+    """Name of each unit and crash test -> its command."""
     if not BUILD.exists():
         subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true", "-Ddebug=false"], check=True, capture_output=True)
     told = subprocess.run(["meson", "introspect", "--tests", BUILD], capture_output=True, text=True, check=True)
-    return {t["name"]: t["cmd"] for t in json.loads(told.stdout) if "kvorum:unit" in t["suite"] or "unit" in t["suite"]}
+    return {t["name"]: t["cmd"] for t in json.loads(told.stdout) if any(s.endswith(("unit", "crash")) for s in t["suite"])}
 
 
 def limit_cpu():
