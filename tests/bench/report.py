@@ -39,7 +39,7 @@ def cell(figures, name):
     if name not in figures:
         return ""
     found = figures[name]
-    text = number(median(found)) + (f" ({number(min(found))}–{number(max(found))})" if len(found) > 1 else "")
+    text = number(median(found)) + (f" [{number(min(found))}–{number(max(found))}]" if len(found) > 1 else "")
     if name != "kvorum" and (times := ratio(figures, name)) is not None:
         text += f" **{number(times)}×**"
     return text
