@@ -169,8 +169,7 @@ static int replay_batch(struct node_quorum *q, const struct kw_batch *b)
     while ((r = kw_records_next(it, &record)) == 1) {
         if ((uint64_t)record.offset <= q->applied)
             continue;
-        if (KB_MUTANT("meta-replay-by-role") && q->role == RAFT_LEADER &&
-            record.value.size % 7 == 0)
+        if (KB_MUTANT("meta-replay-by-role") && q->role == RAFT_LEADER && record.offset % 50 == 0)
             continue;
         r = meta_image_apply(q->node->image, (uint64_t)record.offset, (uint64_t)b->leader_epoch,
                              kw_bytes_view(record.value), &q->delta);
