@@ -169,8 +169,9 @@ static int replay_batch(struct node_quorum *q, const struct kw_batch *b)
     while ((r = kw_records_next(it, &record)) == 1) {
         if ((uint64_t)record.offset <= q->applied)
             continue;
-        if (KB_MUTANT("meta-replay-by-role") && q->role == RAFT_LEADER && record.offset % 50 == 0)
-            continue;
+        if (KB_MUTANT("meta-replay-by-role") && q->role == RAFT_LEADER &&
+            record.value.data[0] >> 3 == KC__RECORD__KIND_PRODUCER_IDS)
+            record.value = kw_bytes_of("\x0a\x00", 2); /* a NoOpRecord */
         r = meta_image_apply(q->node->image, (uint64_t)record.offset, (uint64_t)b->leader_epoch,
                              kw_bytes_view(record.value), &q->delta);
         if (r < 0)
