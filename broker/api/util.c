@@ -190,14 +190,15 @@ void api_create_topic(struct node *n, const struct api_topic_spec *spec)
         return;
     struct creation_call *c = kb_new(struct creation_call);
     struct kb_block *frame = creation_frame(spec);
+    Kvorum__ForwardRequest q = KVORUM__FORWARD_REQUEST__INIT;
+    q.principal = (char *)(uintptr_t)NODE_PRINCIPAL_BROKER;
     c->node = n;
     memcpy(c->name, topic, strlen(topic) + 1);
     if (node_quorum_is_leader(n)) {
-        node_clients_forwarded(n, frame, kb_view_of(frame->data, frame->size), "", NULL,
-                               on_created_here, c);
+        node_clients_forwarded(n, frame, kb_view_of(frame->data, frame->size), &q, on_created_here,
+                               c);
     } else {
         Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-        Kvorum__ForwardRequest q = KVORUM__FORWARD_REQUEST__INIT;
         struct kb_chain payload = {0};
         m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
         m.forward_request = &q;

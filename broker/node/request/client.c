@@ -63,6 +63,14 @@ bool node_request_note_commit(struct node_request *rq, const struct node_partiti
     return missed;
 }
 
+void node_client_set_user(struct node_client *c, const char *name)
+{
+    char *principal = kb_asprintf("User:%s", name);
+    (void)kb_block_unref(c->principal);
+    c->principal = kb_block_copy(principal, strlen(principal) + 1);
+    (void)kb_free(principal);
+}
+
 static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 {
     struct node_client *c = user;
@@ -71,6 +79,10 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     struct node_request *rq = node_request_new(c->node, frame, kb_view_of(frame->data, frame->size),
                                                c->host, c->listener->config->name);
     rq->listener = c->listener;
+    if (c->principal != NULL) {
+        rq->principal_ = kb_block_ref(c->principal);
+        rq->principal = (const char *)c->principal->data;
+    }
     if (rq->header.api_key != KW_API_METADATA && rq->header.api_key != KW_API_FIND_COORDINATOR)
         c->leaderless_ms = 0;
     node_pipeline_add(c, rq);
@@ -81,6 +93,7 @@ static void client_free(struct node_client *c)
     node_pipeline_cancel(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     c->node->clients->clients_count--;
+    (void)kb_block_unref(c->principal);
     (void)kb_free(c);
 }
 

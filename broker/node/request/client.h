@@ -14,6 +14,11 @@
 struct node_client;
 struct node_partition;
 
+/* Principals have Kafka's form, "Type:name". */
+#define NODE_PRINCIPAL_ANONYMOUS "User:ANONYMOUS"
+/* Of requests that a broker makes itself. No client can have it: theirs start with "User:". */
+#define NODE_PRINCIPAL_BROKER "Broker:internal"
+
 /* A pipeline stops growing at this many requests, or when all pipelines together hold this many
  * bytes. That is enough to keep the disk busy; a longer queue would only delay other clients. */
 enum { NODE_PIPELINE_REQUESTS_MAX = 64, NODE_PIPELINE_BYTES_MAX = 8 << 20 };
@@ -35,6 +40,9 @@ struct node_request {
     struct node_listener *listener; /* it came in on; NULL when forwarded: see listener_name */
     const char *listener_name;
     char client_host[64];
+    /* Of the connection when the request arrived. "" if forwarded without one. */
+    const char *principal;
+    struct kb_block *principal_; /* owns that text, unless it is a constant */
     struct kw_request_header header;
     struct kb_block *frame; /* the whole frame; owned reference */
     struct kb_view body;    /* behind the header */
@@ -92,6 +100,9 @@ uint64_t node_request_connection(const struct node_request *rq);
  * the lead went to another broker and came back. */
 bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
 
+/* Later requests of this connection act as "User:" followed by name, which is copied. */
+void node_client_set_user(struct node_client *c, const char *name);
+
 int node_clients_start(struct node *n, char **ret_reason);
 void node_clients_expire(struct node *n, uint64_t now_ms);
 void node_clients_stop(struct node *n);
@@ -101,8 +112,7 @@ void node_clients_free(struct node *n);
 typedef void node_forwarded_fn(void *arg, struct kb_chain *frame, bool rejected,
                                uint64_t commit_index);
 void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_view body,
-                            const char *client_host, const char *listener, node_forwarded_fn *fn,
-                            void *arg);
+                            const Kvorum__ForwardRequest *origin, node_forwarded_fn *fn, void *arg);
 
 struct node_listener {
     struct node *node;

@@ -170,6 +170,7 @@ static void forward_try(struct forward *f)
     m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
     m.forward_request = &q;
     q.client_host = f->rq->client_host;
+    q.principal = (char *)(uintptr_t)f->rq->principal;
     q.listener = (char *)(uintptr_t)f->rq->listener_name;
     kb_chain_add_block(&payload, f->rq->frame, 0, f->rq->frame->size);
     f->sent = true;

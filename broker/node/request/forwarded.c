@@ -27,6 +27,5 @@ void node_clients_take_forward(struct node *n, const struct node_message *msg)
     struct forwarded *f = kb_new(struct forwarded);
     f->node = n;
     f->reply = msg->reply;
-    node_clients_forwarded(n, msg->frame, msg->payload, msg->m->forward_request->client_host,
-                           msg->m->forward_request->listener, on_forwarded, f);
+    node_clients_forwarded(n, msg->frame, msg->payload, msg->m->forward_request, on_forwarded, f);
 }

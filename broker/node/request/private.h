@@ -12,6 +12,7 @@ struct node_client {
     size_t requests_count;
     bool closing;
     char host[64];
+    struct kb_block *principal; /* NUL-terminated; NULL: anonymous */
     uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
     uint64_t queued_bytes; /* at that look */
     uint64_t number;       /* from 1, in the order of arrival */

@@ -30,6 +30,7 @@ void node_request_free(struct node_request *rq)
     answer_forwarder(rq, NULL, false);
     node_pipeline_remove(rq);
     (void)kb_block_unref(rq->frame);
+    (void)kb_block_unref(rq->principal_);
     kb_arena_release(&rq->arena);
     (void)kb_free(rq);
 }
@@ -144,6 +145,7 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
     rq->node = n;
     rq->frame = kb_block_ref(frame);
     rq->listener_name = listener;
+    rq->principal = NODE_PRINCIPAL_ANONYMOUS;
     rq->received_us = kb_env_now_us(n->env);
     if (host != NULL) /* the terminator is there */
         memcpy(rq->client_host, host, strnlen(host, sizeof(rq->client_host) - 1));
@@ -160,9 +162,10 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
 }
 
 void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_view body,
-                            const char *client_host, const char *listener, node_forwarded_fn *fn,
-                            void *arg)
+                            const Kvorum__ForwardRequest *origin, node_forwarded_fn *fn, void *arg)
 {
+    const char *listener = origin->listener;
+    const char *principal = origin->principal != NULL ? origin->principal : "";
     struct node_forwarded_answer *f = kb_new(struct node_forwarded_answer);
     const char *name = NULL;
     f->fn = fn;
@@ -171,9 +174,11 @@ void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_vi
         if (listener != NULL && strcmp(n->config.listeners[i].name, listener) == 0)
             name = n->config.listeners[i].name;
     }
-    struct node_request *rq = node_request_new(n, frame, body, client_host, name);
+    struct node_request *rq = node_request_new(n, frame, body, origin->client_host, name);
     const struct node_api *api = node_api_find(n, rq->header.api_key);
     rq->forward_ = f;
+    rq->principal_ = kb_block_copy(principal, strlen(principal) + 1);
+    rq->principal = (const char *)rq->principal_->data;
     if (api == NULL || !api->forward)
         node_request_reject(rq, "not a request for the controller");
     else
