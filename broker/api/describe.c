@@ -134,6 +134,7 @@ static int describe_own_key(struct node_request *rq, const struct kw_describe_co
     kw_describe_configs_response_config_init(w);
     w->name = kw_str_of(line->name);
     w->config_type = line->type;
+    w->is_sensitive = line->type == META_TYPE_PASSWORD;
     w->documentation = kw_str_of(line->doc);
     return set_levels(rq, req, levels + first, 2 - first, w);
 }

@@ -22,6 +22,8 @@ static void copy_listeners(const struct srv_config *c, struct node_config *n)
             .advertised_host = kb_strdup(l->advertised_host),
             .advertised_port = l->advertised_port,
             .controller = l->controller,
+            .protocol = l->protocol,
+            .exposed = l->exposed,
         };
     }
     n->voters = kb_new_array(struct node_voter_config, c->voters_count);
@@ -93,9 +95,10 @@ static void copy_topic_defaults(const struct srv_config *c, struct node_config *
 static void copy_lines(const struct srv_config *c, struct node_config *n)
 {
     static const int8_t types[] = {
-        [SRV_KEY_INT] = META_TYPE_INT,       [SRV_KEY_LONG] = META_TYPE_LONG,
-        [SRV_KEY_BOOL] = META_TYPE_BOOLEAN,  [SRV_KEY_DOUBLE] = META_TYPE_DOUBLE,
-        [SRV_KEY_STRING] = META_TYPE_STRING, [SRV_KEY_LIST] = META_TYPE_LIST,
+        [SRV_KEY_INT] = META_TYPE_INT,           [SRV_KEY_LONG] = META_TYPE_LONG,
+        [SRV_KEY_BOOL] = META_TYPE_BOOLEAN,      [SRV_KEY_DOUBLE] = META_TYPE_DOUBLE,
+        [SRV_KEY_STRING] = META_TYPE_STRING,     [SRV_KEY_LIST] = META_TYPE_LIST,
+        [SRV_KEY_PASSWORD] = META_TYPE_PASSWORD,
     };
     size_t count = 0;
     const struct srv_key *keys = srv_keys(&count);
@@ -106,6 +109,8 @@ static void copy_lines(const struct srv_config *c, struct node_config *n)
                                                 .default_value = keys[i].default_value,
                                                 .doc = keys[i].doc,
                                                 .type = types[keys[i].type]};
+        if (keys[i].type == SRV_KEY_PASSWORD)
+            continue;
         if (strcmp(keys[i].name, "log.cleaner.dedupe.buffer.size") == 0) /* the size in effect */
             n->lines[i].value = kb_asprintf("%llu",
                                             (unsigned long long)node_config_cleaner_bytes(n));

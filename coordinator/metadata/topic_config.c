@@ -291,6 +291,7 @@ const char *meta_topic_value_tidy(enum meta_topic_key key, const char *value,
         tidy_list(text);
         return text;
     case META_TYPE_DOUBLE:
+    case META_TYPE_PASSWORD:
     case META_TYPE_STRING:
         return text;
     }
@@ -419,6 +420,7 @@ int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb
         return refuse(
             arena, ret_why,
             kb_arena_printf(arena, "%s=%.64s is neither true nor false", k->info.name, value));
+    case META_TYPE_PASSWORD:
     case META_TYPE_STRING:
     case META_TYPE_LIST:
         return check_words(k, value, arena, ret_why);

@@ -66,6 +66,7 @@ enum meta_config_type {
     META_TYPE_LONG = 5,
     META_TYPE_DOUBLE = 6,
     META_TYPE_LIST = 7,
+    META_TYPE_PASSWORD = 9,
 };
 enum meta_config_source {
     META_SOURCE_TOPIC = 1,

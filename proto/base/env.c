@@ -16,6 +16,7 @@ static const char *const close_reason_names[KB_CLOSE_REASON_MAX_] = {
     [KB_CLOSE_BAD_FRAME] = "bad_frame",
     [KB_CLOSE_STALE_RANGE] = "stale_range",
     [KB_CLOSE_ERROR] = "error",
+    [KB_CLOSE_HANDSHAKE] = "handshake",
 };
 
 const char *kb_close_reason_name(enum kb_close_reason reason)
@@ -161,6 +162,23 @@ void kb_conn_close(struct kb_conn *conn)
 void kb_conn_close_after_send(struct kb_conn *conn)
 {
     conn->env->ops->conn_close(conn, true);
+}
+
+const char *kb_conn_principal(const struct kb_conn *conn)
+{
+    return conn->principal;
+}
+
+bool kb_conn_may_be_node(const struct kb_conn *conn, int32_t node_id, const char *host)
+{
+    const struct kb_env_ops *ops = conn->env->ops;
+    return ops->conn_may_be_node == NULL || ops->conn_may_be_node(conn, node_id, host);
+}
+
+int64_t kb_env_certificate_expiry_ms(struct kb_env *env, const char *listener)
+{
+    const struct kb_env_ops *ops = env->ops;
+    return ops->certificate_expiry_ms != NULL ? ops->certificate_expiry_ms(env, listener) : 0;
 }
 
 struct kb_file *kb_file_new(struct kb_env *env, const char *path)

@@ -60,6 +60,7 @@ enum kb_close_reason {
     KB_CLOSE_STALE_RANGE, /* a file range in the output queue was truncated (replication rule 2.10)
                            */
     KB_CLOSE_ERROR,       /* any other failure */
+    KB_CLOSE_HANDSHAKE,   /* the TLS handshake failed; the cause has been logged */
     KB_CLOSE_REASON_MAX_
 };
 const char *kb_close_reason_name(enum kb_close_reason reason);
@@ -99,10 +100,13 @@ struct kb_conn_options {
     /* Listeners only; may be NULL. A connection was closed unseen, because the process has
      * descriptors for no more than conns_max. arg is that of kb_env_listen. */
     void (*on_full)(void *arg, size_t conns_max);
+    /* The configured listener whose TLS settings apply, also to an outgoing connection. Borrowed
+     * during the call. NULL = plaintext. */
+    const char *listener;
 };
 
 /* A new incoming connection: the callee sets a handler at once with kb_conn_set_handler, or closes
- * it. */
+ * it. With TLS, the handshake is complete. */
 typedef void kb_accept_fn(struct kb_conn *conn, const char *peer_host, uint16_t peer_port,
                           void *arg);
 /* 0, -KB_EADDRINUSE, -KB_EPERM, -KB_EUNREACHABLE (no such address) or -KB_EIO. host "" or "0.0.0.0"
@@ -137,6 +141,15 @@ void kb_conn_resume(struct kb_conn *conn);
 void kb_conn_close(struct kb_conn *conn);
 /* Send what is queued, then close. */
 void kb_conn_close_after_send(struct kb_conn *conn);
+
+/* The name in the client's certificate after ssl.principal.mapping.rules, without "User:" and
+ * without control characters. NULL if there is none. Valid until on_close returns. */
+const char *kb_conn_principal(const struct kb_conn *conn);
+/* Whether the other side may act as this node, which is known under host (may be NULL). True
+ * without TLS. Call it once a frame has arrived. */
+bool kb_conn_may_be_node(const struct kb_conn *conn, int32_t node_id, const char *host);
+/* When the certificate chain of this listener expires, in ms since 1970. 0 without TLS. */
+int64_t kb_env_certificate_expiry_ms(struct kb_env *env, const char *listener);
 
 /* ---- files: handles, ordered writes, reads -----------------------------------------------------
  * Paths are absolute or relative to the broker's working directory. A kb_file names one file; the
@@ -373,6 +386,9 @@ struct kb_env_ops {
     void (*conn_pause)(struct kb_conn *);
     void (*conn_resume)(struct kb_conn *);
     void (*conn_close)(struct kb_conn *, bool after_send);
+    /* These two are NULL in an environment without TLS. */
+    bool (*conn_may_be_node)(const struct kb_conn *, int32_t node_id, const char *host);
+    int64_t (*certificate_expiry_ms)(struct kb_env *, const char *listener);
     void (*file_release)(struct kb_file *); /* last reference gone: close descriptors, free */
     struct kb_file *(*file_new)(struct kb_env *, const char *path);
     void (*file_set_path)(struct kb_file *, const char *path);
@@ -395,6 +411,7 @@ struct kb_listener {
 };
 struct kb_conn {
     struct kb_env *env;
+    const char *principal;
 };
 struct kb_file {
     struct kb_env *env;

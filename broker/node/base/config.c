@@ -149,3 +149,9 @@ const char *node_state_name(enum node_state s)
 {
     return (unsigned)s < NODE_STATE_MAX_ ? state_names[s] : "?";
 }
+
+const char *node_protocol_name(enum node_protocol p)
+{
+    static const char *const names[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
+    return (unsigned)p <= NODE_SASL_SSL ? names[p] : "?";
+}

@@ -16,6 +16,18 @@ struct node_endpoint {
     uint16_t port;
 };
 
+/* Security protocols, with Kafka's ids. */
+enum node_protocol { NODE_PLAINTEXT, NODE_SSL, NODE_SASL_PLAINTEXT, NODE_SASL_SSL };
+const char *node_protocol_name(enum node_protocol p);
+static inline bool node_protocol_has_tls(enum node_protocol p)
+{
+    return p == NODE_SSL || p == NODE_SASL_SSL;
+}
+static inline bool node_protocol_has_sasl(enum node_protocol p)
+{
+    return p == NODE_SASL_PLAINTEXT || p == NODE_SASL_SSL;
+}
+
 struct node_listener_config {
     char *name;
     char *host; /* to bind; "" = all addresses */
@@ -23,6 +35,8 @@ struct node_listener_config {
     char *advertised_host; /* given to clients (for the controller listener: to peers) */
     uint16_t advertised_port;
     bool controller; /* speaks the peer protocol instead of Kafka's; exactly one */
+    enum node_protocol protocol;
+    bool exposed; /* a controller listener that admits anyone, although clients are secured */
 };
 
 struct node_voter_config {

@@ -335,10 +335,10 @@ static void warn_of_unused_keys(struct srv_config *c)
         const char *name = c->others[i].key;
         if (srv_refused_key_find(name) == NULL)
             name = srv_ignored_key_find(name)->name;
-        if (list.size == 0 || strchr(name, '*') == NULL ||
-            strstr((const char *)list.data, name) == NULL)
+        if (!c->others[i].used && (list.size == 0 || strchr(name, '*') == NULL ||
+                                   strstr((const char *)list.data, name) == NULL))
             kb_buf_printf(&list, "%s%s", list.size > 0 ? ", " : "", name);
-        if (list.size > LIST_BYTES_MAX || i + 1 == c->others_count) {
+        if (list.size > LIST_BYTES_MAX || (list.size > 0 && i + 1 == c->others_count)) {
             srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);
             list.size = 0;
         }

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "broker/node/base/config.h"
 #include "broker/server/config/config_keys.h"
 #include "broker/server/config/host.h"
 #include "proto/base/bytes.h"
@@ -33,10 +34,11 @@ struct srv_config_value {
     char *where; /* "server.properties:12", "KAFKA_NODE_ID", "--set"; NULL for the default */
     bool v2;     /* from a source that version 1 did not read, see config_upgrade.c */
 };
-/* An ignored or refused key that is set. */
+/* A key outside srv_keys that is set: ignored, refused or specific to a listener. */
 struct srv_other_setting {
     char *key;
     struct srv_config_value value;
+    bool used; /* it was looked up for a listener */
 };
 
 struct srv_listener_setting {
@@ -47,6 +49,8 @@ struct srv_listener_setting {
     bool implicit; /* a controller listener that `listeners` does not name */
     char *advertised_host;
     uint16_t advertised_port; /* 0 = the port that was bound */
+    enum node_protocol protocol;
+    bool exposed; /* a controller listener that admits anyone, although clients are secured */
 };
 struct srv_voter_setting {
     int32_t id; /* -1 = a bootstrap server whose id is not known yet */
@@ -127,6 +131,13 @@ int64_t srv_config_int(const struct srv_config *c, const char *key);
 bool srv_config_bool(const struct srv_config *c, const char *key);
 /* The place a value came from, for people: "default", "file server.properties:12", … */
 void srv_config_explain_source(const struct srv_config *c, const char *key, struct kb_buf *to);
+
+/* The setting listener.name.LISTENER.KEY, or NULL. Its type has not been checked. */
+const struct srv_config_value *srv_config_listener_value(const struct srv_config *c,
+                                                         const char *listener, const char *key);
+/* The text of that setting, else that of the plain key, else NULL. key need not be in srv_keys. */
+const char *srv_config_listener_text(const struct srv_config *c, const char *listener,
+                                     const char *key);
 
 /* Set a key by name: known ones by precedence, ignored and unknown ones are noted. */
 void srv_config_set(struct srv_config *c, const char *key, const char *value,

@@ -57,6 +57,8 @@ static void check_value(struct srv_config *c, const struct srv_key *key,
                              key->name, v->text);
         break;
     }
+    case SRV_KEY_PASSWORD:
+        break;
     case SRV_KEY_STRING:
     case SRV_KEY_LIST:
         if (!items_fit(key, v->text))

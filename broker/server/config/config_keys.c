@@ -229,8 +229,9 @@ static const struct srv_key keys[] = {
 };
 
 static const char *const type_names[] = {
-    [SRV_KEY_INT] = "int",       [SRV_KEY_LONG] = "long",     [SRV_KEY_BOOL] = "boolean",
-    [SRV_KEY_DOUBLE] = "double", [SRV_KEY_STRING] = "string", [SRV_KEY_LIST] = "list",
+    [SRV_KEY_INT] = "int",           [SRV_KEY_LONG] = "long",     [SRV_KEY_BOOL] = "boolean",
+    [SRV_KEY_DOUBLE] = "double",     [SRV_KEY_STRING] = "string", [SRV_KEY_LIST] = "list",
+    [SRV_KEY_PASSWORD] = "password",
 };
 
 const struct srv_key *srv_keys(size_t *ret_count)

@@ -13,7 +13,8 @@ enum srv_key_type {
     SRV_KEY_BOOL,
     SRV_KEY_DOUBLE,
     SRV_KEY_STRING,
-    SRV_KEY_LIST, /* separated by commas */
+    SRV_KEY_PASSWORD, /* a string that is never shown */
+    SRV_KEY_LIST,     /* separated by commas */
 };
 struct srv_key {
     const char *name;
@@ -60,7 +61,7 @@ const struct srv_ignored_key *srv_ignored_keys(size_t *ret_count);
 const struct srv_ignored_key *srv_ignored_key_find(const char *name);
 /* The most similar known name, or NULL when none is near. */
 const char *srv_key_nearest(const char *name);
-/* "int", "long", "boolean", "double", "string", "list". */
+/* "int", "long", "boolean", "double", "string", "password", "list". */
 const char *srv_key_type_name(enum srv_key_type type);
 
 #endif

@@ -1,5 +1,5 @@
-/* Security protocols of the listeners. Only PLAINTEXT is served, so a listener that is, or may be
- * meant to be, secured stops the start. Unlike Kafka, a plaintext setup needs no complete map. */
+/* Security protocols of the listeners. Unlike Kafka, a plaintext setup needs no complete map, but
+ * an unmapped listener that may be meant to be secured stops the start. */
 #include <string.h>
 
 #include "broker/server/config/config_steps.h"
@@ -7,40 +7,41 @@
 
 #define MAP "listener.security.protocol.map"
 
-enum protocol { UNKNOWN, PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, PROTOCOLS };
-static const char *const names[PROTOCOLS] = {"", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
+enum { UNKNOWN = -1, PROTOCOLS = NODE_SASL_SSL + 1 };
 
 struct map {
-    enum protocol of_listener[SRV_LISTENERS_MAX];
+    bool has_listener[SRV_LISTENERS_MAX];
     bool maps_to_itself[PROTOCOLS]; /* an entry such as SSL:SSL */
     bool secures_other_name;        /* an entry such as EXTERNAL:SSL */
 };
 
-static enum protocol protocol_named(const char *name)
+static int protocol_named(const char *name)
 {
-    for (enum protocol p = PLAINTEXT; p < PROTOCOLS; p++) {
-        if (strcasecmp(name, names[p]) == 0)
+    for (int p = 0; p < PROTOCOLS; p++) {
+        if (strcasecmp(name, node_protocol_name((enum node_protocol)p)) == 0)
             return p;
     }
     return UNKNOWN;
 }
 
 /* The last entry for a name wins, as in Kafka. */
-static bool parse_entry(const struct srv_config *c, const char *item, size_t size, struct map *map)
+static bool parse_entry(struct srv_config *c, const char *item, size_t size, struct map *map)
 {
     const char *colon = memchr(item, ':', size);
     if (colon == NULL || colon == item)
         return false;
     char *name = srv_trimmed(item, (size_t)(colon - item));
     char *value = srv_trimmed(colon + 1, size - (size_t)(colon + 1 - item));
-    enum protocol protocol = protocol_named(value);
-    for (size_t i = 0; i < c->listeners_count; i++) {
-        if (strcasecmp(c->listeners[i].name, name) == 0)
-            map->of_listener[i] = protocol;
+    int protocol = protocol_named(value);
+    for (size_t i = 0; i < c->listeners_count && protocol != UNKNOWN; i++) {
+        if (strcasecmp(c->listeners[i].name, name) != 0)
+            continue;
+        map->has_listener[i] = true;
+        c->listeners[i].protocol = (enum node_protocol)protocol;
     }
-    if (protocol == protocol_named(name))
+    if (protocol != UNKNOWN && protocol == protocol_named(name))
         map->maps_to_itself[protocol] = true;
-    else if (protocol != PLAINTEXT)
+    else if (protocol != NODE_PLAINTEXT)
         map->secures_other_name = true;
     (void)kb_free(name);
     (void)kb_free(value);
@@ -65,17 +66,41 @@ static const char *doubt(const struct srv_config *c, const struct map *map,
                          const struct srv_listener_setting *l)
 {
     /* All three together are Kafka's default map, which says nothing about this setup. */
-    int own = map->maps_to_itself[SSL] + map->maps_to_itself[SASL_PLAINTEXT] +
-              map->maps_to_itself[SASL_SSL];
+    int own = map->maps_to_itself[NODE_SSL] + map->maps_to_itself[NODE_SASL_PLAINTEXT] +
+              map->maps_to_itself[NODE_SASL_SSL];
     if (!l->implicit && (map->secures_other_name || (own > 0 && own < 3 && !l->controller)))
         return "the map has secured entries";
     if (strncmp(l->name, "SSL", 3) == 0 || strncmp(l->name, "SASL", 4) == 0)
         return "its name suggests that it is secured";
+    bool declared = l->controller || protocol_named(l->name) == NODE_PLAINTEXT;
+    for (size_t i = 0; i < c->listeners_count && !declared; i++) {
+        if (c->listeners[i].protocol != NODE_PLAINTEXT)
+            return "another listener is secured";
+    }
     for (size_t i = 0; i < c->others_count; i++) {
         if (is_security_key_of(c->others[i].key, l->name))
             return "it has TLS or SASL settings";
     }
     return NULL;
+}
+
+static void refuse_protocol(struct srv_config *c, const struct srv_listener_setting *l)
+{
+    srv_config_error(c,
+                     "listener %s has security protocol %s, and this version serves "
+                     "PLAINTEXT only. Remove the listener, or map it to PLAINTEXT in " MAP
+                     " to serve it without encryption and authentication",
+                     l->name, node_protocol_name(l->protocol));
+}
+
+static void check_served(struct srv_config *c, const struct srv_listener_setting *l)
+{
+    if (node_protocol_has_sasl(l->protocol)) {
+        refuse_protocol(c, l);
+        return;
+    }
+    if (node_protocol_has_tls(l->protocol) || (l->controller && l->protocol != NODE_PLAINTEXT))
+        refuse_protocol(c, l);
 }
 
 void srv_config_check_protocols(struct srv_config *c)
@@ -92,20 +117,19 @@ void srv_config_check_protocols(struct srv_config *c)
         }
     }
     for (size_t i = 0; i < c->listeners_count; i++) {
+        int named = protocol_named(c->listeners[i].name);
+        if (!map.has_listener[i] && named != UNKNOWN)
+            c->listeners[i].protocol = (enum node_protocol)named;
+    }
+    for (size_t i = 0; i < c->listeners_count; i++) {
         const struct srv_listener_setting *l = &c->listeners[i];
-        bool mapped = map.of_listener[i] != UNKNOWN;
-        enum protocol protocol = mapped ? map.of_listener[i] : protocol_named(l->name);
-        const char *why = mapped ? NULL : doubt(c, &map, l);
-        if (protocol > PLAINTEXT)
-            srv_config_error(c,
-                             "listener %s has security protocol %s, and this version serves "
-                             "PLAINTEXT only. Remove the listener, or map it to PLAINTEXT in " MAP
-                             " to serve it without encryption and authentication",
-                             l->name, names[protocol]);
-        else if (why != NULL)
+        bool known = map.has_listener[i] || l->protocol != NODE_PLAINTEXT;
+        const char *why = known ? NULL : doubt(c, &map, l);
+        check_served(c, l);
+        if (why != NULL)
             srv_config_error(c,
                              "listener %s is not in " MAP
-                             ", and %s. This version serves PLAINTEXT only: add %s:PLAINTEXT to "
+                             ", and %s. Add it with its protocol, or add %s:PLAINTEXT to "
                              "serve it without encryption and authentication",
                              l->name, why, l->name);
     }
