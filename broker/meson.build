@@ -1,5 +1,6 @@
 subdir('node')
 subdir('api')
+subdir('tls')
 subdir('server')
 subdir('cli')
 

@@ -5,7 +5,8 @@ FROM debian:bookworm-slim AS build
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         ca-certificates gcc libc6-dev meson ninja-build pkg-config python3 libevent-dev \
         protobuf-compiler protobuf-c-compiler libprotobuf-c-dev libssl-dev libzstd-dev liblz4-dev \
-        zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev uthash-dev busybox netcat-openbsd && \
+        zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev libpcre2-dev uthash-dev \
+        busybox netcat-openbsd && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY meson.build meson_options.txt ./

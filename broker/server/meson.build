@@ -49,6 +49,6 @@ srv_lib = static_library('srv',
     'server.c',
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
-  include_directories: root_inc, dependencies: [api_dep, libevent_dep, crypto_dep, jansson_dep])
+  include_directories: root_inc, dependencies: [api_dep, libevent_dep, tls_dep, jansson_dep])
 srv_dep = declare_dependency(link_with: srv_lib, include_directories: root_inc,
-  dependencies: [api_dep, libevent_dep, crypto_dep, jansson_dep])
+  dependencies: [api_dep, libevent_dep, tls_dep, jansson_dep])

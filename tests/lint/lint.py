@@ -19,7 +19,7 @@ import sublayers
 
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "replication/log", "replication/replica",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups", "broker/node", "broker/api",
-         "broker/server", "broker/cli"]
+         "broker/tls", "broker/server", "broker/cli"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")
 PURE = ["coordinator/", "replication/replica"]
@@ -41,7 +41,7 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"}
 # Static variables that change: the log sink, and tables filled once.
 GLOBALS = {"libsrv.a": {"sink"}, "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
-WORLDLY = ("broker/server/", "broker/cli/", "broker/main.c", "tests/")
+WORLDLY = ("broker/tls/", "broker/server/", "broker/cli/", "broker/main.c", "tests/")
 COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|\"(?:\\.|[^\"\\])*\"", re.S)
 
 
@@ -83,7 +83,7 @@ def layers():
                     yield "%s:%d: %s includes %s" % (path, number, room, other)
                 if any(room.startswith(p) for p in PURE) and m.group(1) == "proto/base/env.h":
                     yield "%s:%d: a pure room includes env.h" % (path, number)
-                if room == "broker/cli" and not other.startswith(("proto/", "replication/log")):  # log dump reads files
+                if room == "broker/cli" and not other.startswith(("proto/", "broker/tls", "replication/log")):  # log dump reads files
                     yield "%s:%d: the admin command knows brokers by their protocol and their logs" % (path, number)
 
 

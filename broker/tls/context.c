@@ -1,0 +1,346 @@
+#include "broker/tls/context.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "broker/tls/certificate.h"
+#include "broker/tls/store.h"
+
+/* All have forward secrecy and authenticated encryption. The fastest comes first. */
+#define SUITES_12 "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20"
+#define SUITES_13 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+#define SEPARATORS ", \t\r\n"
+
+enum { CHAIN_LENGTH_MAX = 16 };
+
+/* Static functions that return a char * return NULL or a new error message. */
+
+static const char *value_of(const char *setting)
+{
+    return setting != NULL && *setting != '\0' ? setting : NULL;
+}
+
+static const char *openssl_reason(void)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+    return reason != NULL ? reason : "unknown error";
+}
+
+struct tls_settings tls_settings_of(const char *(*lookup)(const void *arg, const char *key),
+                                    const void *arg)
+{
+    return (struct tls_settings){
+        .keystore_location = lookup(arg, "ssl.keystore.location"),
+        .keystore_password = lookup(arg, "ssl.keystore.password"),
+        .key_password = lookup(arg, "ssl.key.password"),
+        .keystore_key = lookup(arg, "ssl.keystore.key"),
+        .keystore_chain = lookup(arg, "ssl.keystore.certificate.chain"),
+        .key_location = lookup(arg, "ssl.key.location"),
+        .truststore_location = lookup(arg, "ssl.truststore.location"),
+        .truststore_password = lookup(arg, "ssl.truststore.password"),
+        .truststore_certificates = lookup(arg, "ssl.truststore.certificates"),
+        .enabled_protocols = lookup(arg, "ssl.enabled.protocols"),
+        .cipher_suites = lookup(arg, "ssl.cipher.suites"),
+        .client_auth = lookup(arg, "ssl.client.auth"),
+    };
+}
+
+bool tls_settings_have_key(const struct tls_settings *s)
+{
+    return value_of(s->keystore_location) != NULL || value_of(s->key_location) != NULL ||
+           value_of(s->keystore_key) != NULL || value_of(s->keystore_chain) != NULL;
+}
+
+bool tls_settings_have_trust(const struct tls_settings *s)
+{
+    return value_of(s->truststore_location) != NULL || value_of(s->truststore_certificates) != NULL;
+}
+
+uint64_t tls_settings_fingerprint(const struct tls_settings *s)
+{
+    const char *const paths[] = {s->keystore_location, s->key_location, s->truststore_location};
+    uint64_t sum = 0;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        struct kb_buf file = {0};
+        uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+        if (value_of(paths[i]) != NULL && tls_read_file(paths[i], &file) == NULL)
+            (void)EVP_Digest(file.data, file.size, digest, NULL, EVP_sha256(), NULL);
+        sum = sum * 31 + kb_get_be64(digest);
+        tls_wipe(&file);
+    }
+    return sum;
+}
+
+/* ---- stores ---- */
+
+static char *add_text(struct tls_store *store, const char *key, const char *text)
+{
+    const char *why = value_of(text) != NULL ? tls_store_add(store, kb_view_str(text)) : NULL;
+    return why != NULL ? kb_asprintf("%s: %s", key, why) : NULL;
+}
+
+static char *add_file(struct tls_store *store, const char *key, const char *path)
+{
+    struct kb_buf file = {0};
+    if (value_of(path) == NULL)
+        return NULL;
+    if (strstr(path, "-----BEGIN") != NULL) /* a private key must not reach the message below */
+        return kb_asprintf("%s must be the path of a file, not PEM text", key);
+    const char *why = tls_read_file(path, &file);
+    if (why == NULL)
+        why = tls_store_add(store, kb_view_of(file.data, file.size));
+    tls_wipe(&file);
+    return why != NULL ? kb_asprintf("%s: cannot load %s: %s", key, path, why) : NULL;
+}
+
+/* A store may list its certificates in any order, and hold unrelated ones. */
+static bool use_chain(SSL_CTX *context, const struct tls_store *store, X509 *certificate)
+{
+    bool ok = SSL_CTX_use_certificate(context, certificate) == 1;
+    for (int length = 1; ok && length < CHAIN_LENGTH_MAX; length++) {
+        X509 *issuer = NULL;
+        for (int i = 0; i < sk_X509_num(store->certificates) && issuer == NULL; i++) {
+            if (X509_check_issued(sk_X509_value(store->certificates, i), certificate) == X509_V_OK)
+                issuer = sk_X509_value(store->certificates, i);
+        }
+        if (issuer == NULL || X509_self_signed(certificate, 0) == 1)
+            break;
+        ok = SSL_CTX_add1_chain_cert(context, issuer) == 1;
+        certificate = issuer;
+    }
+    return ok;
+}
+
+static char *use_key(SSL_CTX *context, const struct tls_store *store, const char *key)
+{
+    if (store->key == NULL)
+        return kb_asprintf(
+            "%s holds no private key. Add it, or name its PEM file in ssl.key.location", key);
+    if (EVP_PKEY_is_a(store->key, "DSA"))
+        return kb_asprintf("%s holds a DSA key. Create an RSA or EC key (keytool -keyalg RSA)",
+                           key);
+    for (int i = 0; i < sk_X509_num(store->certificates); i++) {
+        X509 *certificate = sk_X509_value(store->certificates, i);
+        if (X509_check_private_key(certificate, store->key) != 1)
+            continue;
+        if (use_chain(context, store, certificate) &&
+            SSL_CTX_use_PrivateKey(context, store->key) == 1)
+            return NULL;
+        return kb_asprintf("%s: OpenSSL rejects the certificate (%s). Issue one with SHA-256 and "
+                           "an EC key, or RSA with 2048 bits or more",
+                           key, openssl_reason());
+    }
+    return kb_asprintf("%s holds no certificate that matches the private key", key);
+}
+
+static char *set_identity(SSL_CTX *context, const struct tls_settings *s, enum tls_role role)
+{
+    struct tls_store store = {.password = value_of(s->keystore_password),
+                              .key_password = value_of(s->key_password),
+                              .wants_key = true};
+    bool has_file = value_of(s->keystore_location) != NULL;
+    if (!tls_settings_have_key(s))
+        return role == TLS_CLIENT ? NULL
+                                  : kb_strdup("TLS needs a certificate and its key. Set "
+                                              "ssl.keystore.location to a PEM, PKCS12 or JKS file");
+    if (has_file && value_of(s->keystore_chain) != NULL)
+        return kb_strdup(
+            "both ssl.keystore.location and ssl.keystore.certificate.chain are set. Remove one");
+    char *why = add_file(&store, "ssl.keystore.location", s->keystore_location);
+    if (why == NULL)
+        why = add_text(&store, "ssl.keystore.certificate.chain", s->keystore_chain);
+    if (why == NULL)
+        why = add_text(&store, "ssl.keystore.key", s->keystore_key);
+    if (why == NULL)
+        why = add_file(&store, "ssl.key.location", s->key_location);
+    if (why == NULL)
+        why = use_key(context, &store,
+                      has_file ? "ssl.keystore.location" : "ssl.keystore.certificate.chain");
+    tls_store_release(&store);
+    return why;
+}
+
+static char *set_trust(SSL_CTX *context, const struct tls_settings *s, enum tls_role role)
+{
+    enum { NAMED_CAS_MAX = 64 }; /* Java limits a handshake message to 32 KB */
+    struct tls_store store = {.password = value_of(s->truststore_password)};
+    bool has_file = value_of(s->truststore_location) != NULL;
+    const char *key = has_file ? "ssl.truststore.location" : "ssl.truststore.certificates";
+    if (has_file && value_of(s->truststore_certificates) != NULL)
+        return kb_strdup(
+            "both ssl.truststore.location and ssl.truststore.certificates are set. Remove one");
+    char *why = has_file ? add_file(&store, key, s->truststore_location)
+                         : add_text(&store, key, s->truststore_certificates);
+    int count = sk_X509_num(store.certificates);
+    if (why == NULL && count <= 0)
+        why = kb_asprintf("%s holds no certificate", key);
+    for (int i = 0; why == NULL && i < count; i++) {
+        X509 *ca = sk_X509_value(store.certificates, i);
+        /* A client with several certificates chooses by these names. */
+        bool named = role == TLS_SERVER && count <= NAMED_CAS_MAX;
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), ca) != 1 ||
+            (named && SSL_CTX_add_client_CA(context, ca) != 1))
+            why = kb_asprintf("%s: %s", key, openssl_reason());
+    }
+    /* As in Java, an intermediate CA or a single certificate can be a trust anchor. */
+    (void)X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
+    tls_store_release(&store);
+    return why;
+}
+
+static char *set_verification(SSL_CTX *context, const struct tls_settings *s, enum tls_role role)
+{
+    const char *auth = role == TLS_SERVER ? value_of(s->client_auth) : "required";
+    int mode = SSL_VERIFY_PEER;
+    if (auth == NULL || strcasecmp(auth, "none") == 0)
+        mode = SSL_VERIFY_NONE;
+    else if (strcasecmp(auth, "required") == 0)
+        mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+    else if (strcasecmp(auth, "requested") != 0)
+        return kb_asprintf("ssl.client.auth must be none, requested or required, not %s", auth);
+    SSL_CTX_set_verify(context, mode, NULL);
+    if (role == TLS_PEER)
+        (void)SSL_CTX_set_purpose(context, X509_PURPOSE_SSL_SERVER);
+    if (tls_settings_have_trust(s))
+        return set_trust(context, s, role);
+    if (mode == SSL_VERIFY_NONE ||
+        (role == TLS_CLIENT && SSL_CTX_set_default_verify_paths(context) == 1))
+        return NULL;
+    return kb_strdup("certificates of the other side cannot be verified. Set "
+                     "ssl.truststore.location to a file with their CA");
+}
+
+/* ---- versions and cipher suites ---- */
+
+/* The next item of a list in a new string, or NULL at its end. */
+static char *next_item(const char **at)
+{
+    const char *start = *at + strspn(*at, SEPARATORS);
+    *at = start + strcspn(start, SEPARATORS);
+    return *at > start ? kb_strndup(start, (size_t)(*at - start)) : NULL;
+}
+
+static bool is_enabled(const struct tls_settings *s, const char *version)
+{
+    return value_of(s->enabled_protocols) == NULL ||
+           strcasestr(s->enabled_protocols, version) != NULL;
+}
+
+/* OpenSSL takes one list per TLS version, with names of its own. */
+static char *translate_suites(const char *list, struct kb_buf *v12, struct kb_buf *v13)
+{
+    char *why = NULL;
+    char *item = NULL;
+    while (why == NULL && (item = next_item(&list)) != NULL) {
+        const char *name = OPENSSL_cipher_name(item);
+        struct kb_buf *to = strstr(item, "_WITH_") != NULL ? v12 : v13;
+        if (strcmp(name, "(NONE)") == 0 || strstr(item, "_NULL") != NULL ||
+            strstr(item, "_anon_") != NULL)
+            why = kb_asprintf("ssl.cipher.suites: %s is not supported. Use IANA names such as "
+                              "TLS_AES_128_GCM_SHA256",
+                              item);
+        else if (strstr(item, "_SCSV") == NULL)
+            kb_buf_printf(to, "%s%s", to->size > 0 ? ":" : "", name);
+        (void)kb_free(item);
+    }
+    return why;
+}
+
+static char *set_protocols(SSL_CTX *context, const struct tls_settings *s)
+{
+    struct kb_buf v12 = {0};
+    struct kb_buf v13 = {0};
+    char *why = NULL;
+    if (value_of(s->cipher_suites) != NULL) {
+        why = translate_suites(s->cipher_suites, &v12, &v13);
+    } else {
+        kb_buf_printf(&v12, SUITES_12);
+        kb_buf_printf(&v13, SUITES_13);
+    }
+    bool has_12 = is_enabled(s, "TLSv1.2") && v12.size > 0 &&
+                  SSL_CTX_set_cipher_list(context, (const char *)v12.data) == 1;
+    bool has_13 = is_enabled(s, "TLSv1.3") && v13.size > 0 &&
+                  SSL_CTX_set_ciphersuites(context, (const char *)v13.data) == 1;
+    if (why == NULL && !has_12 && !has_13)
+        why = kb_strdup("ssl.enabled.protocols must include TLSv1.2 or TLSv1.3, and "
+                        "ssl.cipher.suites, if set, a suite of that version");
+    (void)SSL_CTX_set_min_proto_version(context, has_12 ? TLS1_2_VERSION : TLS1_3_VERSION);
+    (void)SSL_CTX_set_max_proto_version(context, has_13 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    (void)SSL_CTX_set_dh_auto(context, 1);
+    kb_buf_release(&v12);
+    kb_buf_release(&v13);
+    return why;
+}
+
+/* ---- contexts ---- */
+
+SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char **ret_why)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_method());
+    if (context == NULL) {
+        *ret_why = kb_asprintf("OpenSSL cannot start: %s", openssl_reason());
+        return NULL;
+    }
+    /* Without resumption, every connection is checked against the current trust store. The
+     * protocols on top carry their own sizes, so they notice truncation without close_notify. */
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
+                                           SSL_OP_CIPHER_SERVER_PREFERENCE |
+                                           SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);
+    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    (void)SSL_CTX_set_num_tickets(context, 0);
+    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    char *why = set_protocols(context, s);
+    if (why == NULL)
+        why = set_identity(context, s, role);
+    if (why == NULL)
+        why = set_verification(context, s, role);
+    ERR_clear_error();
+    if (why == NULL)
+        return context;
+    SSL_CTX_free(context);
+    *ret_why = why;
+    return NULL;
+}
+
+int64_t tls_context_expiry_ms(SSL_CTX *context)
+{
+    STACK_OF(X509) *sent = NULL;
+    X509 *own = SSL_CTX_get0_certificate(context);
+    if (own == NULL)
+        return 0;
+    int64_t earliest_ms = tls_certificate_expiry_ms(own);
+    (void)SSL_CTX_get0_chain_certs(context, &sent);
+    /* The root is usually only in the trust store. */
+    STACK_OF(X509) *chain = X509_build_chain(own, sent, SSL_CTX_get_cert_store(context), 1, NULL,
+                                             NULL);
+    if (chain == NULL)
+        chain = X509_chain_up_ref(sent);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t expiry_ms = tls_certificate_expiry_ms(sk_X509_value(chain, i));
+        earliest_ms = expiry_ms < earliest_ms ? expiry_ms : earliest_ms;
+    }
+    sk_X509_pop_free(chain, X509_free);
+    ERR_clear_error();
+    return earliest_ms;
+}
+
+bool tls_expect_host(SSL *ssl, const char *host, bool verify)
+{
+    if (tls_is_ip_address(host))
+        return !verify || X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1;
+    return SSL_set_tlsext_host_name(ssl, host) == 1 && (!verify || SSL_set1_host(ssl, host) == 1);
+}
+
+char *tls_failure(const SSL *ssl)
+{
+    long verdict = SSL_get_verify_result(ssl);
+    char *why = NULL;
+    if (verdict != X509_V_OK)
+        why = kb_asprintf("its certificate was rejected: %s",
+                          X509_verify_cert_error_string(verdict));
+    else
+        why = kb_strdup(ERR_peek_last_error() != 0 ? openssl_reason() : "it closed the connection");
+    ERR_clear_error();
+    return why;
+}

@@ -1,0 +1,50 @@
+#ifndef TLS_CONTEXT_H
+#define TLS_CONTEXT_H
+
+#include <openssl/types.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* OpenSSL contexts from Kafka's ssl.* settings. Any thread may call these functions. Those that
+ * take settings read files and may block. */
+
+/* Borrowed strings. NULL and "" mean not set. */
+struct tls_settings {
+    const char *keystore_location;
+    const char *keystore_password;
+    const char *key_password;
+    const char *keystore_key;   /* PEM text */
+    const char *keystore_chain; /* PEM text */
+    const char *key_location;   /* a PEM key file, for a key store that holds only certificates */
+    const char *truststore_location;
+    const char *truststore_password;
+    const char *truststore_certificates; /* PEM text */
+    const char *enabled_protocols;
+    const char *cipher_suites; /* IANA names */
+    const char *client_auth;   /* none, requested or required; only for TLS_SERVER */
+};
+/* lookup returns the value of a key such as "ssl.keystore.location", or NULL. */
+struct tls_settings tls_settings_of(const char *(*lookup)(const void *arg, const char *key),
+                                    const void *arg);
+bool tls_settings_have_key(const struct tls_settings *s);
+bool tls_settings_have_trust(const struct tls_settings *s);
+/* Changes when the contents of one of the files do. */
+uint64_t tls_settings_fingerprint(const struct tls_settings *s);
+
+enum tls_role {
+    TLS_SERVER,
+    TLS_CLIENT, /* without a trust store, it trusts the system's CAs */
+    TLS_PEER,   /* accepts and connects; both sides must show a server certificate */
+};
+/* On failure, returns NULL and a sentence that names the key. The caller frees either result. */
+SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char **ret_why);
+/* The earliest expiry in the context's own chain, in ms since 1970. 0 without a certificate. */
+int64_t tls_context_expiry_ms(SSL_CTX *context);
+
+/* Sends host as the server name and, with verify, requires a certificate for it. False if it is
+ * not a valid name or IP address. */
+bool tls_expect_host(SSL *ssl, const char *host, bool verify);
+/* Why this thread's last call on ssl failed, in a new string. Clears OpenSSL's error queue. */
+char *tls_failure(const SSL *ssl);
+
+#endif

@@ -1,0 +1,6 @@
+tls_deps = [kb_dep, crypto_dep, dependency('libssl', version: '>=3.0'), dependency('libpcre2-8')]
+tls_lib = static_library('ktls',
+  files('certificate.c', 'context.c', 'jks.c', 'pem.c', 'principal.c', 'store.c'),
+  include_directories: root_inc, dependencies: tls_deps)
+tls_dep = declare_dependency(link_with: tls_lib, include_directories: root_inc,
+  dependencies: tls_deps)
