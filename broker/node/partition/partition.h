@@ -212,13 +212,16 @@ struct node_read_op {
     struct node_partition *partition;
     int64_t offset;
     uint32_t max_bytes;
-    bool min_one;                 /* a first batch above max_bytes is returned whole */
+    bool min_one; /* a first batch above max_bytes is returned whole */
+    bool read_committed;
     int32_t current_leader_epoch; /* -1 = unchecked */
     int32_t last_fetched_epoch;   /* -1 = unchecked */
     void (*done)(struct node_read_op *op);
     enum kw_error error;
-    struct kb_chain records; /* taken over by the caller */
-    bool more;               /* lies behind these, and can be read, too */
+    struct kb_chain records;         /* taken over by the caller */
+    struct log_aborted_txn *aborted; /* with read_committed: those that overlap the records */
+    size_t aborted_count;
+    bool more; /* lies behind these, and can be read, too */
     int64_t high_watermark;
     int64_t last_stable_offset;
     int64_t log_start_offset;
@@ -228,8 +231,13 @@ struct node_read_op {
     /* Private. */
     struct log_read log_read;
     bool pending_;
+    uint32_t aborted_version_;
 };
 void node_read(struct node_read_op *op);
+/* Free the results. Accepts a zeroed operation. */
+void node_read_release(struct node_read_op *op);
+/* The last stable offset of an open partition. */
+int64_t node_partition_last_stable(const struct node_partition *p);
 /* The caller goes away: done will not run any more. Records not taken over are the caller's still.
  */
 void node_read_cancel(struct node_read_op *op);
