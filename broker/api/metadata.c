@@ -188,7 +188,7 @@ static int fill_topics(struct metadata_op *op, const struct meta_query *q,
             return -KB_ENOMEM;
         }
         if (op->req.include_topic_authorized_operations)
-            t->topic_authorized_operations = META_TOPIC_OPERATIONS;
+            t->topic_authorized_operations = meta_acl_operations_of(META_ACL_TOPIC);
     }
     return 0;
 }

@@ -47,6 +47,8 @@ node_lib = static_library('node', files(
     'quorum/quorum_start.c',
     'quorum/quorum_wire.c',
     'quorum/staleness.c',
+    'request/audit.c',
+    'request/authorize.c',
     'request/client.c',
     'request/forward.c',
     'request/forwarded.c',

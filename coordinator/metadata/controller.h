@@ -79,7 +79,12 @@ struct meta_controller *meta_controller_free(struct meta_controller *c);
 /* The speculative image. */
 const struct meta_image *meta_controller_image(const struct meta_controller *c);
 
-enum meta_limit { META_LIMIT_NONE, META_LIMIT_PARTITIONS, META_LIMIT_BROKER_REPLICAS };
+enum meta_limit {
+    META_LIMIT_NONE,
+    META_LIMIT_PARTITIONS,
+    META_LIMIT_BROKER_REPLICAS,
+    META_LIMIT_ACLS
+};
 struct meta_result {
     struct meta_records records; /* none: nothing to append */
     struct kb_buf notes;         /* logfmt lines ("event=… …\n") to log loudly once committed */

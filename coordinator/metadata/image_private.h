@@ -1,6 +1,7 @@
 #ifndef META_IMAGE_PRIVATE_H
 #define META_IMAGE_PRIVATE_H
 
+#include "coordinator/metadata/acl_private.h"
 #include "coordinator/metadata/image.h"
 #include "proto/base/arena.h"
 #include "proto/cluster/metadata.pb-c.h"
@@ -54,6 +55,7 @@ struct meta_image {
     size_t features_capacity;
     int64_t next_producer_id;
     struct meta_deleted_topics deleted;
+    struct meta_acls acls;
 };
 
 /* Position of the first element >= key. */

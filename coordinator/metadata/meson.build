@@ -1,5 +1,6 @@
 meta_lib = static_library('meta',
-  files('admin.c', 'alter.c', 'apply.c', 'change.c', 'configs.c', 'controller.c', 'deleted.c', 'delta.c', 'elect.c',
+  files('acl.c', 'acl_admin.c', 'acl_decide.c', 'acl_store.c',
+    'admin.c', 'alter.c', 'apply.c', 'change.c', 'configs.c', 'controller.c', 'deleted.c', 'delta.c', 'elect.c',
     'elect_leaders.c', 'features.c', 'heartbeat.c',
     'image.c', 'lookup.c', 'placement.c', 'query.c', 'records.c', 'register.c', 'session.c', 'snapshot.c', 'tick.c',
     'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'update_features.c'),

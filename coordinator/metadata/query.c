@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "coordinator/metadata/acl.h"
 #include "proto/base/err.h"
 #include "proto/kafka/error.h"
 
@@ -153,8 +154,27 @@ static void describe_partition(const struct meta_query *q, const struct meta_par
 struct describe {
     const struct meta_query *q;
     struct kw_describe_topic_partitions_response *ret;
-    int32_t left; /* partitions that still fit */
+    int32_t left;       /* partitions that still fit */
+    int32_t operations; /* on the current topic */
 };
+
+/* Makes the topic the current one. False: the client may not describe it. */
+static bool authorize(struct describe *d, struct kw_str name, bool named)
+{
+    d->operations = d->q->topic_operations != NULL
+                        ? d->q->topic_operations(d->q->client, name, named)
+                        : meta_acl_operations_of(META_ACL_TOPIC);
+    return (d->operations & 1 << META_ACL_DESCRIBE) != 0;
+}
+
+static void describe_denied(struct describe *d, struct kw_str name)
+{
+    struct kw_describe_topic_partitions_response_topic *out =
+        &d->ret->topics[d->ret->topics_count++];
+    kw_describe_topic_partitions_response_topic_init(out);
+    out->name = name;
+    out->error_code = KW_TOPIC_AUTHORIZATION_FAILED;
+}
 
 static int set_cursor(struct describe *d, struct kw_str name, int32_t partition)
 {
@@ -179,7 +199,7 @@ static int describe_topic(struct describe *d, const struct meta_topic *t, int32_
     out->name = kw_str_of(t->name);
     out->topic_id = t->id;
     out->is_internal = meta_topic_name_internal(t->name);
-    out->topic_authorized_operations = META_TOPIC_OPERATIONS;
+    out->topic_authorized_operations = d->operations;
     int32_t total = (int32_t)t->partitions_count;
     int32_t count = first < total ? total - first : 0;
     bool whole = count <= d->left;
@@ -206,7 +226,7 @@ static int describe_unknown(struct describe *d, struct kw_str name)
     bool good = meta_topic_name_check(name.data, (size_t)name.size, NULL) == 0;
     kw_describe_topic_partitions_response_topic_init(out);
     out->name = name;
-    out->topic_authorized_operations = META_TOPIC_OPERATIONS;
+    out->topic_authorized_operations = d->operations;
     out->error_code = good ? KW_UNKNOWN_TOPIC_OR_PARTITION : KW_INVALID_TOPIC_EXCEPTION;
     return 0;
 }
@@ -275,6 +295,10 @@ static int describe_named(struct describe *d,
         if (order < 0)
             continue;
         int32_t first = order == 0 ? req->cursor->partition_index : 0;
+        if (!authorize(d, names[i], true)) {
+            describe_denied(d, names[i]);
+            continue;
+        }
         const struct meta_topic *t = find_topic(d->q->image, names[i]);
         r = t != NULL ? describe_topic(d, t, first < 0 ? 0 : first) : describe_unknown(d, names[i]);
     }
@@ -293,7 +317,7 @@ static int describe_all(struct describe *d, const struct kw_describe_topic_parti
         const struct meta_topic *t = meta_image_topic_at(d->q->image, i);
         int order = req->cursor != NULL ? name_order(kw_str_of(t->name), req->cursor->topic_name)
                                         : 1;
-        if (order < 0)
+        if (order < 0 || !authorize(d, kw_str_of(t->name), false))
             continue;
         int32_t first = order == 0 ? req->cursor->partition_index : 0;
         r = describe_topic(d, t, first < 0 ? 0 : first);

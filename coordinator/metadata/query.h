@@ -17,11 +17,11 @@ struct meta_query {
     const struct meta_image *image;
     struct kb_arena *arena;
     const char *listener; /* the asking client's; brokers without it are left out */
+    /* For DescribeTopicPartitions: what the client may do with a topic. named: the request names
+     * it. NULL: everything. */
+    int32_t (*topic_operations)(const void *client, struct kw_str topic, bool named);
+    const void *client;
 };
-
-/* What everybody may do with a topic, as bits of Kafka's AclOperation: Read Write Create Delete
- * Alter Describe DescribeConfigs AlterConfigs. */
-enum { META_TOPIC_OPERATIONS = 3576 };
 
 /* Brokers with the listener, in order of id; fenced ones only if they count too. */
 int meta_query_metadata_brokers(const struct meta_query *q, bool include_fenced,

@@ -13,6 +13,16 @@ struct kb_view meta_records_at(const struct meta_records *r, size_t i)
     return kb_view_of(r->bytes.data + r->spans[i].position, r->spans[i].size);
 }
 
+struct meta_records meta_records_copy(const struct meta_records *r)
+{
+    struct meta_records copy = {.count = r->count, .capacity = r->count};
+    if (r->count > 0) {
+        kb_buf_append(&copy.bytes, r->bytes.data, r->bytes.size);
+        copy.spans = kb_memdup(r->spans, r->count * sizeof(r->spans[0]));
+    }
+    return copy;
+}
+
 void meta_records_clear(struct meta_records *r)
 {
     meta_records_truncate(r, 0);

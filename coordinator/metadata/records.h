@@ -26,6 +26,8 @@ static inline size_t meta_records_bytes(const struct meta_records *r)
 {
     return r->bytes.size;
 }
+/* The caller releases the copy. */
+struct meta_records meta_records_copy(const struct meta_records *r);
 void meta_records_clear(struct meta_records *r);
 void meta_records_release(struct meta_records *r);
 /* Drop the records from the count-th on. */

@@ -102,6 +102,7 @@ enum kw_api_key {
     /* Our own, not listed in ApiVersions: what one node believes (version 0, protobuf body). */
     KW_API_KVORUM_STATUS = 32000,
     KW_API_KVORUM_STRAY_LOGS = 32001, /* likewise: list and remove its stray logs */
+    KW_API_KVORUM_ACL_CHECK = 32002,  /* likewise: explain an authorization decision */
 };
 
 /* One API with a schema, as Apache Kafka 4.3 supports it. Generated from schema/. */

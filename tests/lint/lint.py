@@ -37,6 +37,7 @@ TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limi
                           r"(protobuf-c|openssl|uthash|zstd|lz4|zlib|snappy)")
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
+               "coordinator/metadata/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, and tables filled once.
 GLOBALS = {"libsrv.a": {"sink"}, "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}

@@ -82,6 +82,7 @@ void node_config_release(struct node_config *c)
         free(c->lines[i].value);
     free(c->lines);
     free(c->rack);
+    free(c->super_users);
     free(c->log_dir);
     free(c->cluster_id);
     free(c->version);
@@ -105,6 +106,7 @@ void node_config_copy(struct node_config *to, const struct node_config *from)
 {
     *to = *from;
     to->rack = copy_text(from->rack);
+    to->super_users = copy_text(from->super_users);
     to->log_dir = copy_text(from->log_dir);
     to->cluster_id = copy_text(from->cluster_id);
     to->version = copy_text(from->version);

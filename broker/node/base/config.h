@@ -3,6 +3,7 @@
 
 /* The settings of one node, and the states it goes through. */
 
+#include "coordinator/metadata/acl.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
 
@@ -78,6 +79,26 @@ struct node_times {
 };
 void node_times_default(struct node_times *t);
 
+/* How ACLs apply, from lenient to strict. The values are sent between nodes. */
+enum node_acl_mode {
+    NODE_ACL_UNRESTRICTED,     /* no authorizer, or a super user */
+    NODE_ACL_ALLOW_BY_DEFAULT, /* allow.everyone.if.no.acl.found=true */
+    NODE_ACL_DENY_BY_DEFAULT,
+};
+
+/* The permission that an API needs. The API reference is generated from it. */
+struct node_access {
+    enum {
+        NODE_CHECK_UNDECLARED, /* restricted clients are denied, and a unit test fails */
+        NODE_CHECK_NONE,       /* everybody gets a response, even before the ACLs are loaded */
+        NODE_CHECK_CLUSTER,    /* the node checks the operation and calls fail if it is denied */
+        NODE_CHECK_IN_HANDLER, /* the handler checks the resources that the request names */
+    } check;
+    enum meta_acl_operation operation;
+    enum meta_acl_resource resource;
+    const char *more; /* further or alternative permissions, in words; may be NULL */
+};
+
 /* One Kafka API of this broker. The node looks requests up by key, checks the version and calls
  * handle, which answers at once or keeps the request and answers later (node_request_reply). */
 struct node_api {
@@ -88,8 +109,9 @@ struct node_api {
     /* The kvorum.version that the controller's build must support to know this API; 0 = any. With
      * an older controller, fail is called with UNSUPPORTED_VERSION. */
     int16_t controller_level;
+    struct node_access access;
     void (*handle)(struct node_request *rq);
-    /* Answer with this Kafka error: no controller in time. NULL: the connection is closed. */
+    /* Answer with this Kafka error: denied, or no controller in time. NULL: close instead. */
     void (*fail)(struct node_request *rq, int error, const char *text);
     /* Of a forwarded request: the timeout in its body, or 0 if it has none. May be NULL. */
     int32_t (*timeout_ms)(struct node_request *rq);
@@ -110,6 +132,8 @@ struct node_config {
     struct node_voter_config *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
     struct node_times times;
+    enum node_acl_mode acl_mode;
+    char *super_users; /* principals separated by semicolons; may be NULL */
 
     uint64_t memory_max_bytes;    /* kvorum.memory.max.bytes: frames, caches and parked requests */
     uint32_t request_bytes_max;   /* socket.request.max.bytes */

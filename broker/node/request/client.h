@@ -43,6 +43,7 @@ struct node_request {
     /* Of the connection when the request arrived. "" if forwarded without one. */
     const char *principal;
     struct kb_block *principal_; /* owns that text, unless it is a constant */
+    enum node_acl_mode acl_mode; /* set before the handler runs */
     struct kw_request_header header;
     struct kb_block *frame; /* the whole frame; owned reference */
     struct kb_view body;    /* behind the header */
@@ -120,6 +121,8 @@ struct node_listener {
     struct kb_listener *listener;
 };
 
+/* Who a forwarded request is from. Borrows from rq. */
+Kvorum__ForwardRequest node_request_origin(const struct node_request *rq);
 /* A ForwardRequest from a peer. This node must be the active controller. */
 void node_clients_take_forward(struct node *n, const struct node_message *msg);
 

@@ -152,11 +152,22 @@ static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, stru
                              forward_deliver, f);
 }
 
+Kvorum__ForwardRequest node_request_origin(const struct node_request *rq)
+{
+    Kvorum__ForwardRequest origin = KVORUM__FORWARD_REQUEST__INIT;
+    origin.client_host = kc_str(rq->client_host);
+    origin.listener = kc_str(rq->listener_name);
+    origin.principal = kc_str(rq->principal);
+    origin.has_acl_mode = rq->acl_mode != NODE_ACL_UNRESTRICTED;
+    origin.acl_mode = rq->acl_mode;
+    return origin;
+}
+
 static void forward_try(struct forward *f)
 {
     struct node *n = f->node;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-    Kvorum__ForwardRequest q = KVORUM__FORWARD_REQUEST__INIT;
+    Kvorum__ForwardRequest q = node_request_origin(f->rq);
     struct kb_chain payload = {0};
     if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
         struct node_request *rq = f->rq;
@@ -169,9 +180,6 @@ static void forward_try(struct forward *f)
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
     m.forward_request = &q;
-    q.client_host = f->rq->client_host;
-    q.principal = (char *)(uintptr_t)f->rq->principal;
-    q.listener = (char *)(uintptr_t)f->rq->listener_name;
     kb_chain_add_block(&payload, f->rq->frame, 0, f->rq->frame->size);
     f->sent = true;
     if (node_quorum_leader_id(n) == n->config.node_id ||

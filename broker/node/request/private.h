@@ -13,15 +13,23 @@ struct node_client {
     bool closing;
     char host[64];
     struct kb_block *principal; /* NUL-terminated; NULL: anonymous */
-    uint64_t active_ms;    /* last frame, answer, or look at what is still to be sent */
-    uint64_t queued_bytes; /* at that look */
-    uint64_t number;       /* from 1, in the order of arrival */
-    bool has_committed;    /* offsets: last to this partition, in this leader epoch */
+    uint64_t active_ms;         /* last frame, answer, or look at what is still to be sent */
+    uint64_t queued_bytes;      /* at that look */
+    uint64_t number;            /* from 1, in the order of arrival */
+    bool has_committed;         /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
     uint64_t leaderless_ms;    /* has only asked for leaders since, in vain; 0 = no ... */
     uint64_t leaderless_index; /* ... and of this image */
     bool send_away;            /* after the answer that is being made */
     TAILQ_ENTRY(node_client) entries;
+};
+
+/* The rate limit of logged denials. */
+struct node_denials {
+    uint64_t second;
+    uint32_t lines; /* written in that second */
+    uint32_t last_hash;
+    uint64_t suppressed;
 };
 
 struct node_client_table {
@@ -33,6 +41,7 @@ struct node_client_table {
     uint64_t accepted;       /* ever */
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     struct node_forwards *forwards;
+    struct node_denials denials;
     bool stopped;
     struct kb_log_rate rate;
 };

@@ -1,6 +1,7 @@
 /* One Kafka request: its header, dispatch by the API table, and its response. */
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 
 enum { REQUEST_ARENA_BYTES = 64 << 20 }; /* and an eighth of the memory limit */
@@ -125,6 +126,8 @@ void node_request_dispatch(struct node_request *rq)
         node_request_reject(rq, "too large for a request to the controller");
         return;
     }
+    if (!node_request_admit(rq, api))
+        return;
     if (api->controller_level != 0 && controller_is_too_old(n, api)) {
         api->fail(rq, KW_UNSUPPORTED_VERSION,
                   "The controller runs an older release: upgrade every node first.");
@@ -177,6 +180,9 @@ void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_vi
     struct node_request *rq = node_request_new(n, frame, body, origin->client_host, name);
     const struct node_api *api = node_api_find(n, rq->header.api_key);
     rq->forward_ = f;
+    rq->acl_mode = origin->acl_mode < NODE_ACL_DENY_BY_DEFAULT
+                       ? (enum node_acl_mode)origin->acl_mode
+                       : NODE_ACL_DENY_BY_DEFAULT;
     rq->principal_ = kb_block_copy(principal, strlen(principal) + 1);
     rq->principal = (const char *)rq->principal_->data;
     if (api == NULL || !api->forward)

@@ -121,7 +121,7 @@ START_TEST(describe_topic_partitions__named_topics)
     ck_assert_int_eq(resp.topics[1].error_code, KW_INVALID_TOPIC_EXCEPTION);
     ck_assert_int_eq(resp.topics[2].error_code, KW_UNKNOWN_TOPIC_OR_PARTITION);
     for (int i = 0; i < 3; i++)
-        ck_assert_int_eq(resp.topics[i].topic_authorized_operations, META_TOPIC_OPERATIONS);
+        ck_assert_int_eq(resp.topics[i].topic_authorized_operations, 3576 /* all */);
     ck_assert_ptr_null(resp.next_cursor);
     (void)toy_free(t);
 }

@@ -1,0 +1,16 @@
+#ifndef NODE_REQUEST_AUDIT_H
+#define NODE_REQUEST_AUDIT_H
+
+/* Log lines of the component "audit". Each names the principal and the address of a request. */
+
+#include "broker/node/request/client.h"
+#include "proto/base/quote.h"
+
+/* An administrative change. Pass text from clients through KB_QUOTE. */
+void node_audit(const struct node_request *rq, const char *event, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Rate-limited. The next line that is written counts those that were left out. */
+void node_audit_denial(const struct node_request *rq, enum meta_acl_operation operation,
+                       enum meta_acl_resource resource, struct kw_str name, const char *reason);
+
+#endif

@@ -1,0 +1,177 @@
+#include "broker/node/request/authorize.h"
+
+#include <stdio.h>
+
+#include "broker/node/base/hold.h"
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/request/audit.h"
+
+enum { ACL_WAIT_MS = 5000 };
+
+/* The list is separated by semicolons, because certificate names contain commas. */
+static bool is_super_user(const char *list, const char *principal)
+{
+    for (const char *at = list; at != NULL; at = strchr(at, ';')) {
+        at += strspn(at, "; \t");
+        struct kw_str item = {at, (int32_t)strcspn(at, ";")};
+        while (item.size > 0 && (at[item.size - 1] == ' ' || at[item.size - 1] == '\t'))
+            item.size--;
+        if (item.size > 0 && kw_str_is(item, principal))
+            return true;
+    }
+    return false;
+}
+
+enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal)
+{
+    if (n->config.acl_mode == NODE_ACL_UNRESTRICTED ||
+        strcmp(principal, NODE_PRINCIPAL_BROKER) == 0 ||
+        is_super_user(n->config.super_users, principal))
+        return NODE_ACL_UNRESTRICTED;
+    return n->config.acl_mode;
+}
+
+bool node_acls_are_current(const struct node *n)
+{
+    return n->broker_epoch != 0 || node_quorum_is_leader(n);
+}
+
+enum kw_error node_denial_error(enum meta_acl_resource resource)
+{
+    switch (resource) {
+    case META_ACL_TOPIC:
+        return KW_TOPIC_AUTHORIZATION_FAILED;
+    case META_ACL_GROUP:
+        return KW_GROUP_AUTHORIZATION_FAILED;
+    case META_ACL_TRANSACTIONAL_ID:
+        return KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    default:
+        return KW_CLUSTER_AUTHORIZATION_FAILED;
+    }
+}
+
+/* ---- checks ---- */
+
+static struct meta_acl_client client_of(const struct node_request *rq)
+{
+    return (struct meta_acl_client){.principal = rq->principal,
+                                    .host = rq->client_host,
+                                    .allow_if_no_acl = rq->acl_mode == NODE_ACL_ALLOW_BY_DEFAULT};
+}
+
+bool node_acls_allow_(const struct node_request *rq, enum meta_acl_operation operation,
+                      enum meta_acl_resource resource, struct kw_str name, bool log_denial)
+{
+    if (!node_acls_are_current(rq->node))
+        return false;
+    struct meta_acl_client client = client_of(rq);
+    struct meta_acl_decision d = meta_acl_decide(rq->node->image, &client, operation, resource,
+                                                 name);
+    if (!d.allowed && log_denial)
+        node_audit_denial(rq, operation, resource, name,
+                          d.rule != NULL ? "deny_acl" : "no_matching_acl");
+    return d.allowed;
+}
+
+bool node_allows_some(const struct node_request *rq, enum meta_acl_operation operation,
+                      enum meta_acl_resource resource)
+{
+    struct meta_acl_client client = client_of(rq);
+    return !node_request_is_restricted(rq) ||
+           (node_acls_are_current(rq->node) &&
+            meta_acl_allows_some(rq->node->image, &client, operation, resource));
+}
+
+int32_t node_allowed_operations(const struct node_request *rq, enum meta_acl_resource resource,
+                                struct kw_str name)
+{
+    int32_t operations = meta_acl_operations_of(resource);
+    if (resource == META_ACL_CLUSTER && !node_allows_cluster(rq, META_ACL_DESCRIBE))
+        return 0;
+    for (int bit = META_ACL_READ; node_request_is_restricted(rq) && operations >> bit != 0; bit++) {
+        if ((operations >> bit & 1) != 0 &&
+            !node_allows(rq, (enum meta_acl_operation)bit, resource, name))
+            operations &= ~(1 << bit);
+    }
+    return operations;
+}
+
+/* ---- admission ---- */
+
+/* An old image could allow what has been revoked, and clients treat a wrong denial as fatal. So the
+ * request waits, and in the end its connection is closed, which makes the client retry. */
+struct acl_wait {
+    struct node_hold hold; /* first */
+    struct node_request *rq;
+};
+
+static void cancel_wait(struct node_request *rq)
+{
+    node_hold_remove(rq->op);
+    node_request_free(rq);
+}
+
+static void on_hold(struct node_hold *h)
+{
+    struct node_request *rq = ((struct acl_wait *)h)->rq;
+    rq->op = NULL;
+    rq->cancel = NULL;
+    node_request_dispatch(rq);
+}
+
+void node_request_wait_for_acls(struct node_request *rq)
+{
+    struct node *n = rq->node;
+    uint64_t deadline_ms = rq->received_us / 1000 + ACL_WAIT_MS;
+    struct acl_wait *w = kb_arena_new(&rq->arena, struct acl_wait);
+    if (w == NULL || rq->client == NULL || n->freeing || n->state == NODE_STOPPING ||
+        node_now(n) >= deadline_ms) {
+        node_request_reject(rq, "this broker has not loaded the cluster's ACLs yet");
+        return;
+    }
+    *w = (struct acl_wait){.hold = {.fn = on_hold, .deadline_ms = deadline_ms}, .rq = rq};
+    rq->op = w;
+    rq->cancel = cancel_wait;
+    node_hold_add(n, &w->hold);
+}
+
+static bool deny(struct node_request *rq, const struct node_api *api, const char *why)
+{
+    if (api->fail != NULL)
+        api->fail(rq, (int)node_denial_error(api->access.resource), why);
+    else
+        node_request_reject(rq, why);
+    return false;
+}
+
+bool node_request_admit(struct node_request *rq, const struct node_api *api)
+{
+    struct node *n = rq->node;
+    const struct node_access *access = &api->access;
+    /* While a change of settings is rolled out, the stricter of broker and controller counts. */
+    enum node_acl_mode mode = node_acl_mode_of(n, rq->principal);
+    if (mode > rq->acl_mode)
+        rq->acl_mode = mode;
+    if (!node_request_is_restricted(rq) || access->check == NODE_CHECK_NONE)
+        return true;
+    if (access->check == NODE_CHECK_UNDECLARED)
+        return deny(rq, api, "This API declares no authorization check.");
+    if (rq->forward_ == NULL && n->broker_epoch == 0) {
+        node_request_wait_for_acls(rq);
+        return false;
+    }
+    if (api->forward && !node_quorum_is_leader(n)) {
+        /* The controller checks, but one of version 1 would not. Such a cluster has no ACLs. */
+        if (rq->forward_ != NULL || rq->acl_mode == NODE_ACL_ALLOW_BY_DEFAULT ||
+            meta_kvorum_at_least(n->image, META_KVORUM_V2))
+            return true;
+        node_audit_denial(rq, access->operation, access->resource, KW_STR("*"), "not_finalized");
+        return deny(rq, api, "Only super users are authorized until the upgrade is finalized.");
+    }
+    if (access->check == NODE_CHECK_IN_HANDLER || node_authorize_cluster(rq, access->operation))
+        return true;
+    char why[80];
+    (void)snprintf(why, sizeof(why), "The request needs the %s permission on the cluster.",
+                   meta_acl_operation_name((int)access->operation));
+    return deny(rq, api, why);
+}
