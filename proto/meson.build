@@ -1,3 +1,4 @@
 subdir('base')
 subdir('kafka')
 subdir('cluster')
+subdir('sasl')

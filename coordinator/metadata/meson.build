@@ -6,6 +6,6 @@ meta_lib = static_library('meta',
     'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'update_features.c'),
   # With this folder on the include path, features.h would hide the C library's <features.h>.
   implicit_include_directories: false,
-  include_directories: root_inc, dependencies: [kw_dep, kc_dep])
+  include_directories: root_inc, dependencies: [kw_dep, kc_dep, ks_dep])
 meta_dep = declare_dependency(link_with: meta_lib, include_directories: root_inc,
-  dependencies: [kw_dep, kc_dep])
+  dependencies: [kw_dep, kc_dep, ks_dep])

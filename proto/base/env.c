@@ -154,6 +154,11 @@ void kb_conn_resume(struct kb_conn *conn)
     conn->env->ops->conn_resume(conn);
 }
 
+void kb_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget)
+{
+    conn->env->ops->conn_set_limits(conn, frame_bytes_max, budget);
+}
+
 void kb_conn_close(struct kb_conn *conn)
 {
     conn->env->ops->conn_close(conn, false);

@@ -137,6 +137,9 @@ bool kb_conn_congested(const struct kb_conn *conn);
 /* Stop and resume delivery of frames (one already being delivered excepted). */
 void kb_conn_pause(struct kb_conn *conn);
 void kb_conn_resume(struct kb_conn *conn);
+/* Replace these two options. Only between frames: in the accept callback, in on_frame, or during a
+ * pause that began there. */
+void kb_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget);
 /* Drop queued output and close; on_close(KB_CLOSE_LOCAL) follows as an event. */
 void kb_conn_close(struct kb_conn *conn);
 /* Send what is queued, then close. */
@@ -385,6 +388,7 @@ struct kb_env_ops {
     bool (*conn_congested)(const struct kb_conn *);
     void (*conn_pause)(struct kb_conn *);
     void (*conn_resume)(struct kb_conn *);
+    void (*conn_set_limits)(struct kb_conn *, uint32_t frame_bytes_max, struct kb_budget *);
     void (*conn_close)(struct kb_conn *, bool after_send);
     /* These two are NULL in an environment without TLS. */
     bool (*conn_may_be_node)(const struct kb_conn *, int32_t node_id, const char *host);

@@ -17,7 +17,7 @@ import new_code
 import references
 import sublayers
 
-ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "replication/log", "replication/replica",
+ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "replication/log", "replication/replica",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups", "broker/node", "broker/api",
          "broker/tls", "broker/server", "broker/cli"]
 # Rooms of one of these never include the other.
@@ -34,7 +34,7 @@ WORLD = (r"\b(time|gettimeofday|clock_gettime|clock|localtime\w*|gmtime\w*|socke
          r"RAND_\w+)\s*\(")
 # Other rooms see the world only through env.h, so they have no use for its headers.
 TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limits|errno|endian|ctype|math|sys/queue)\.h$|"
-                          r"(protobuf-c|openssl|uthash|zstd|lz4|zlib|snappy)")
+                          r"(protobuf-c|jansson|openssl|uthash|zstd|lz4|zlib|snappy)")
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
                "coordinator/metadata/acl.c": {"arpa/inet.h"},  # inet_pton only parses text

@@ -564,6 +564,12 @@ void sim_conn_resume(struct kb_conn *conn)
         sim_event_in(world_of(c), &c->reader, 0);
 }
 
+void sim_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget)
+{
+    conn_from(conn)->options.frame_bytes_max = frame_bytes_max;
+    conn_from(conn)->options.budget = budget;
+}
+
 void sim_conn_close(struct kb_conn *conn, bool after_send)
 {
     struct sim_conn *c = conn_from(conn);

@@ -1,6 +1,7 @@
 /* The node's configuration: defaults, deep copies. */
 #include <stdlib.h>
 
+#include "broker/node/base/sasl.h"
 #include "broker/node/base/state.h"
 #include "proto/base/mem.h"
 #include "replication/log/journal/entry.h"
@@ -76,6 +77,7 @@ void node_config_release(struct node_config *c)
         free(c->topic_defaults[i].value);
     }
     free(c->listeners);
+    (void)node_sasl_unref(c->sasl);
     free(c->voters);
     free(c->topic_defaults);
     for (size_t i = 0; i < c->lines_count; i++)
@@ -105,6 +107,7 @@ static char *copy_text(const char *s)
 void node_config_copy(struct node_config *to, const struct node_config *from)
 {
     *to = *from;
+    to->sasl = node_sasl_ref(from->sasl);
     to->rack = copy_text(from->rack);
     to->super_users = copy_text(from->super_users);
     to->log_dir = copy_text(from->log_dir);

@@ -129,6 +129,7 @@ struct node_config {
     int16_t kvorum_version_max; /* 0 = this build's; the simulator sets it to mix releases */
     struct node_listener_config *listeners;
     size_t listeners_count;
+    struct node_sasl *sasl; /* a reference (sasl.h); may be NULL if no listener has SASL */
     struct node_voter_config *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
     struct node_times times;

@@ -34,6 +34,8 @@ static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
     [NODE_LIMIT_CONNECTIONS] = {"connections", "max.connections", "new connections are closed",
                                 true},
     [NODE_LIMIT_DESCRIPTORS] = {"descriptors", "RLIMIT_NOFILE", "new connections are closed", true},
+    [NODE_LIMIT_LOGINS] = {"logins", "kvorum.sasl.max.logins.per.address",
+                           "new connections from that address are closed", false},
     [NODE_LIMIT_REQUEST_SIZE] = {"request_size", "socket.request.max.bytes",
                                  "larger requests are refused", false},
     [NODE_LIMIT_ADMIN_REQUEST_SIZE] = {"admin_request_size", NULL,

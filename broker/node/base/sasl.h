@@ -1,0 +1,47 @@
+#ifndef NODE_BASE_SASL_H
+#define NODE_BASE_SASL_H
+
+/* A node's SASL settings. Copies of a configuration share them by reference, on the state thread.
+ * Once the node runs, only the signing keys and their state change. */
+
+#include "proto/sasl/server.h"
+
+struct node_sasl_listener {
+    char *name;
+    struct ks_server server;
+    uint32_t token_bytes_max;           /* sasl.server.max.receive.size */
+    uint64_t session_ms[KS_MECHANISMS]; /* connections.max.reauth.ms; 0 = unlimited */
+
+    /* The process loads server.tokens.keys from here. NULL = it does not. */
+    char *keys_url;
+    uint64_t keys_refresh_ms;
+    bool keys_wanted;         /* set by the node: a token named an unknown key */
+    uint64_t keys_checked_ms; /* when the last finished load began, by kb_env_now_ms */
+    bool keys_unavailable;    /* that load failed */
+
+    struct node_sasl_listener *next;
+};
+
+struct node_sasl {
+    uint32_t refs;
+    uint32_t login_timeout_ms;
+    uint32_t failure_delay_ms;
+    uint32_t logins_per_address_max;
+    struct node_sasl_listener *listeners;
+    struct ks_credential *initial; /* the first SCRAM users of a cluster */
+    size_t initial_count;
+    size_t initial_capacity;
+};
+
+/* With the default limits and one reference. */
+struct node_sasl *node_sasl_new(void);
+/* Both accept NULL. unref returns NULL. */
+struct node_sasl *node_sasl_ref(struct node_sasl *s);
+struct node_sasl *node_sasl_unref(struct node_sasl *s);
+/* s owns the result, which has no mechanism enabled yet. */
+struct node_sasl_listener *node_sasl_add_listener(struct node_sasl *s, const char *name);
+/* Add credentials for both SCRAM mechanisms, which takes milliseconds. False: an invalid name. */
+bool node_sasl_add_initial_user(struct node_sasl *s, const char *name, const char *password,
+                                const uint8_t random[2 * KS_RANDOM_BYTES]);
+
+#endif

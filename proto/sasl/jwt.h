@@ -1,0 +1,30 @@
+#ifndef KS_JWT_H
+#define KS_JWT_H
+
+/* Validation of JSON Web Tokens (RFC 7519). */
+
+#include "proto/sasl/jwks.h"
+#include "proto/sasl/mechanism.h"
+#include "proto/sasl/text.h"
+
+/* Zero-initialise to start; owns its members. */
+struct ks_jwt_policy {
+    struct ks_jwks *keys; /* NULL until they are loaded */
+    char *issuer;         /* NULL = any */
+    char *audiences;      /* separated by commas; NULL = tokens must name none */
+    char *subject_claim;  /* NULL = "sub" */
+    int64_t clock_skew_ms;
+    bool allow_unsigned;
+};
+void ks_jwt_policy_release(struct ks_jwt_policy *p);
+
+struct ks_jwt_result {
+    char subject[KS_NAME_BYTES_MAX + 1]; /* empty unless the signature is valid */
+    int64_t expires_wall_ms;             /* including the clock skew */
+    const char *why;                     /* static; NULL if the token is accepted */
+};
+/* KS_ACCEPTED, KS_REFUSED or KS_UNKNOWN_KEY. *ret is always written. */
+enum ks_step ks_jwt_verify(const struct ks_jwt_policy *p, struct kb_view token, int64_t wall_ms,
+                           struct ks_jwt_result *ret);
+
+#endif
