@@ -33,6 +33,7 @@ node_lib = static_library('node', files(
     'partition/table.c',
     'partition/told_epochs.c',
     'partition/validate.c',
+    'partition/verify.c',
     'peer/discovery.c',
     'peer/frame.c',
     'peer/hello.c',
@@ -59,6 +60,6 @@ node_lib = static_library('node', files(
     'watch.c',
     'wiring.c',
   ),
-  include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep])
+  include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep])
 node_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
-  dependencies: [rep_dep, raft_dep, meta_dep, group_dep])
+  dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep])

@@ -17,6 +17,7 @@ void meta_controller_config_default(struct meta_controller_config *config)
         .link_election_ms = 30000,
         .num_partitions = 1,
         .offsets_topic_partitions = 50,
+        .transaction_topic_partitions = 50,
         .delete_topic_enable = true,
         .auto_leader_rebalance = true,
         .leader_rebalance_delay_ms = 2000,

@@ -39,9 +39,12 @@ struct meta_controller_config {
     uint32_t cut_wait_ms;        /* 10,000: rule 4.5 */
     uint32_t link_election_ms;   /* 30,000: rule 4.8, once per partition */
     int32_t num_partitions;
-    int32_t default_replication_factor;       /* 0 = 3, or the number of brokers if fewer */
-    int32_t offsets_topic_partitions;         /* 50 */
-    int32_t offsets_topic_replication_factor; /* 0 = rule 11.5 */
+    int32_t default_replication_factor;           /* 0 = 3, or the number of brokers if fewer */
+    int32_t offsets_topic_partitions;             /* 50 */
+    int32_t offsets_topic_replication_factor;     /* 0 = rule 11.5 */
+    int32_t transaction_topic_partitions;         /* 50 */
+    int32_t transaction_topic_replication_factor; /* 0 = as for the offsets topic */
+    int32_t transaction_topic_min_isr;            /* 0 = as for other topics */
     bool delete_topic_enable;
     bool auto_leader_rebalance;
     uint32_t leader_rebalance_delay_ms; /* after a preferred leader came back to the ISR: 2,000 */

@@ -8,6 +8,7 @@
 
 const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT] = {
     [META_FEATURE_KVORUM] = {"kvorum.version", META_KVORUM_V1, META_KVORUM_LATEST},
+    [META_FEATURE_TRANSACTION] = {"transaction.version", 0, 2},
 };
 
 int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature_id id)

@@ -14,6 +14,9 @@
 
 enum meta_feature_id {
     META_FEATURE_KVORUM, /* kvorum.version */
+    /* transaction.version. At 2, clients may use protocol 2 (KIP-890); brokers always serve both.
+     */
+    META_FEATURE_TRANSACTION,
     META_FEATURE_COUNT,
 };
 

@@ -10,7 +10,7 @@
 
 enum {
     REPLICATION_DEFAULT = 3,
-    TRANSACTION_PARTITIONS = 50, /* transaction.state.log.num.partitions */
+    INTERNAL_PARTITIONS = 50,
 };
 
 /* One topic being created. */
@@ -143,18 +143,27 @@ static struct meta_verdict check_name(struct creation *cr)
 /* ---- sizes --------------------------------------------------------------------------------------
  */
 
+static bool is_transaction_log(const struct creation *cr)
+{
+    return strcmp(cr->name, "__transaction_state") == 0;
+}
+
 static size_t default_partitions(const struct creation *cr)
 {
     if (strcmp(cr->name, "__consumer_offsets") == 0)
         return (size_t)cr->c->config.offsets_topic_partitions;
+    if (is_transaction_log(cr))
+        return (size_t)cr->c->config.transaction_topic_partitions;
     if (meta_topic_name_internal(cr->name))
-        return TRANSACTION_PARTITIONS;
+        return INTERNAL_PARTITIONS;
     return (size_t)cr->c->config.num_partitions;
 }
 
 static size_t default_replication(const struct creation *cr)
 {
     const struct meta_controller_config *config = &cr->c->config;
+    if (is_transaction_log(cr) && config->transaction_topic_replication_factor > 0)
+        return (size_t)config->transaction_topic_replication_factor;
     if (meta_topic_name_internal(cr->name)) {
         if (config->offsets_topic_replication_factor > 0)
             return (size_t)config->offsets_topic_replication_factor;
@@ -252,7 +261,17 @@ static void internal_configs(struct creation *cr)
     meta_configs_set(&cr->configs, "cleanup.policy", "compact");
     meta_configs_set(&cr->configs, "segment.bytes", "104857600");
     meta_configs_set(&cr->configs, "compression.type",
-                     strcmp(cr->name, "__transaction_state") == 0 ? "uncompressed" : "producer");
+                     is_transaction_log(cr) ? "uncompressed" : "producer");
+    if (!is_transaction_log(cr))
+        return;
+    /* Whatever the defaults say: a lost decision would commit only a part of a transaction. */
+    meta_configs_set(&cr->configs, "flush.messages", "1");
+    meta_configs_set(&cr->configs, "unclean.leader.election.enable", "false");
+    if (cr->c->config.transaction_topic_min_isr > 0) {
+        char *count = kb_asprintf("%d", cr->c->config.transaction_topic_min_isr);
+        meta_configs_set(&cr->configs, "min.insync.replicas", count);
+        (void)kb_free(count);
+    }
 }
 
 static struct meta_verdict take_configs(struct creation *cr)

@@ -93,6 +93,12 @@ int meta_controller_update_features(struct meta_controller *c,
                               "A request may update at most %d features.", META_LIST_MAX);
     for (int32_t i = 0; verdict.error == KW_NONE && i < count; i++)
         verdict = check_update(c, arena, &req->feature_updates[i], &wanted);
+    if (verdict.error == KW_NONE && wanted.level[META_FEATURE_TRANSACTION] > 0 &&
+        wanted.level[META_FEATURE_KVORUM] < META_KVORUM_V2 &&
+        !meta_kvorum_at_least(c->image, META_KVORUM_V2))
+        verdict = meta_refuse(
+            arena, KW_INVALID_UPDATE_VERSION,
+            "transaction.version needs kvorum.version 2. `kvorum feature upgrade` raises both.");
     kw_update_features_response_init(ret);
     ret->error_code = verdict.error;
     ret->error_message = verdict.message;

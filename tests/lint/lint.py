@@ -18,7 +18,8 @@ import references
 import sublayers
 
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "replication/log", "replication/replica",
-         "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups", "broker/node", "broker/api",
+         "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
+         "coordinator/transactions", "broker/node", "broker/api",
          "broker/tls", "broker/server", "broker/cli"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")

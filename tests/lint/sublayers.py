@@ -6,7 +6,7 @@ import subprocess
 
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
-    "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "."],
+    "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "txn", "."],
     "broker/server": ["base", "config", "disk", "net", "."],
     "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],

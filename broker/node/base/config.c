@@ -54,6 +54,10 @@ void node_config_init(struct node_config *c)
         .group_session_max_ms = 1800000,
         .group_members_max = INT32_MAX,
         .producer_id_expiration_ms = 86400000,
+        .transaction_topic_partitions = 50,
+        .transaction_timeout_max_ms = 900000,
+        .transactional_id_expiration_ms = 604800000,
+        .transactional_id_check_ms = 3600000,
         .retention_check_ms = 300000,
         .cleaner_dedupe_bytes = 16U << 20,
         .cleaner_backoff_ms = 15000,
@@ -141,6 +145,8 @@ struct meta_supported node_config_supported(const struct node_config *c)
         s.range[i].max = meta_feature_table[i].level_max;
     if (c->kvorum_version_max != 0)
         s.range[META_FEATURE_KVORUM].max = c->kvorum_version_max;
+    if (c->kvorum_version_max == META_KVORUM_V1)
+        s = meta_supported_of(NULL, 0);
     return s;
 }
 

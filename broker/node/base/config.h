@@ -166,6 +166,12 @@ struct node_config {
     uint32_t group_session_max_ms;
     uint32_t group_members_max;
     uint64_t producer_id_expiration_ms;
+    int32_t transaction_topic_partitions;
+    int32_t transaction_topic_replication_factor; /* 0 = as for the offsets topic */
+    int32_t transaction_topic_min_isr;            /* 0 = as for other topics */
+    uint32_t transaction_timeout_max_ms;
+    uint32_t transactional_id_expiration_ms;
+    uint32_t transactional_id_check_ms;
     uint32_t retention_check_ms; /* log.retention.check.interval.ms */
     uint64_t cleaner_dedupe_bytes;
     uint32_t cleaner_backoff_ms; /* log.cleaner.backoff.ms */

@@ -125,6 +125,7 @@ struct node {
     struct node_client_table *clients;
     struct node_yields *yields;
     struct coord_runtime *coord;
+    struct node_transactions *transactions;
     struct node_watch *watch;
     struct node_process *process;
     struct api_state *api;

@@ -145,6 +145,9 @@ void node_controller_elected(struct node *n)
     config.default_replication_factor = n->config.default_replication_factor;
     config.offsets_topic_partitions = n->config.offsets_topic_partitions;
     config.offsets_topic_replication_factor = n->config.offsets_topic_replication_factor;
+    config.transaction_topic_partitions = n->config.transaction_topic_partitions;
+    config.transaction_topic_replication_factor = n->config.transaction_topic_replication_factor;
+    config.transaction_topic_min_isr = n->config.transaction_topic_min_isr;
     config.delete_topic_enable = n->config.delete_topic_enable;
     config.auto_leader_rebalance = n->config.auto_leader_rebalance;
     config.statics = (struct meta_static_configs){n->static_configs, n->static_configs_count};

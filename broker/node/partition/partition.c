@@ -103,6 +103,7 @@ static void partition_free(struct node_partition *p)
     p->leaving = true; /* also when the node is freed as it stands: links must not point here */
     node_replicate_forget(p);
     node_fetcher_forget(p);
+    node_verify_fail_all(p);
     node_refused_free(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);

@@ -7,6 +7,7 @@
 #include <uthash.h>
 
 #include "broker/node/partition/validate.h"
+#include "broker/node/partition/verify.h"
 #include "broker/node/peer/link.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/topic_config.h"
@@ -95,6 +96,9 @@ struct node_partition {
     TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
     TAILQ_HEAD(, node_refused) refused;       /* refused.c */
     size_t refused_count;
+    struct kb_map verifications; /* producer id -> struct node_verification */
+    int64_t unstable_offset;     /* of the oldest open transaction, as the last tick saw it */
+    uint64_t unstable_since_ms;
     TAILQ_HEAD(, node_delete_op) delete_waits;
     LIST_HEAD(, follow) follows; /* replicate.c: links that follow this partition */
     struct node_partition_key key;
@@ -124,6 +128,7 @@ struct node_partition_handler {
     void (*recovered)(struct node *n); /* all logs found at the start are open */
     void (*leadership_changed)(struct node_partition *p, bool leading);
     void (*high_watermark_advanced)(struct node_partition *p);
+    void (*verify)(struct node_verification *v); /* ask the transaction coordinator */
 };
 /* handler outlives the node. */
 void node_partitions_init(struct node *n, const struct node_partition_handler *handler);
@@ -175,8 +180,10 @@ struct node_append_op {
     size_t size;
     int16_t acks; /* -1, 0, 1 */
     uint32_t timeout_ms;
-    bool internal;     /* written by this broker itself (groups): batch is trusted */
-    bool zstd_allowed; /* Produce v7 and up */
+    bool internal;       /* written by this broker itself (groups): batch is trusted */
+    bool zstd_allowed;   /* Produce v7 and up */
+    bool transaction_v2; /* a transactional batch or marker follows protocol 2 (KIP-890) */
+    struct kw_str transactional_id; /* of the request, or null; borrowed until done */
     void (*done)(struct node_append_op *op);
     /* Optional. The batch is in the log, and done will follow in a later call. */
     void (*in_log)(struct node_append_op *op);
@@ -200,6 +207,8 @@ struct node_append_op {
     size_t position_;
     size_t size_;
     struct node_sequence sequence_;
+    bool transactional_;
+    struct node_verify_op verify_;
     TAILQ_ENTRY(node_append_op) waits_;
 };
 void node_append(struct node_append_op *op);

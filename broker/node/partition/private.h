@@ -70,6 +70,12 @@ void node_partition_damaged(struct node_partition *p, uint32_t generation, int64
 void node_produce_check(struct node_partition *p);
 void node_produce_expire(struct node_partition *p, uint64_t now_ms);
 void node_produce_retry(struct node_partition *p);
+/* For an operation that is not appended yet. */
+bool node_append_is_marker(const struct node_append_op *op, struct log_producer_batch *ret);
+/* verify.c. Call for each marker before it enters the log or the append queue. */
+void node_verify_note_marker(struct node_partition *p, const struct log_producer_batch *marker,
+                             bool v2);
+void node_verify_fail_all(struct node_partition *p);
 /* retention.c: retention, compaction, expiry */
 void node_retention_tick(struct node *n, uint64_t now_ms);
 /* p has a new log: a compaction under way is of the former one. */
@@ -84,6 +90,8 @@ uint64_t node_refused_since(struct node_partition *p, const struct node_sequence
 enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
 /* This batch is in the log: what was refused up to it has come again. */
 void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence);
+/* The producer's transaction has ended, so it will not send those batches again. */
+void node_refused_forget(struct node_partition *p, int64_t producer_id, int16_t producer_epoch);
 void node_refused_expire(struct node_partition *p, uint64_t now_ms);
 void node_refused_free(struct node_partition *p);
 void node_deletes_check(struct node_partition *p);    /* done, or too late */

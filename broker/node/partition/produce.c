@@ -30,13 +30,18 @@ static void finish_waiting(struct node_partition *p, struct node_append_op *op, 
         finish(op, error);
 }
 
+static void release_batch(struct node_append_op *op)
+{
+    op->validation_ = node_validation_job_cancel(op->validation_);
+    op->block_ = kb_block_unref(op->block_);
+}
+
 /* Take an operation out of the queue of those that are not appended yet. */
 static void dequeue(struct node_partition *p, struct node_append_op *op)
 {
     TAILQ_REMOVE(&p->retry_waits, op, waits_);
     op->retrying_ = false;
-    op->validation_ = node_validation_job_cancel(op->validation_);
-    op->block_ = kb_block_unref(op->block_);
+    release_batch(op);
 }
 
 /* ---- checks
@@ -130,6 +135,7 @@ void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason
         dequeue(p, op);
         refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
     }
+    node_verify_fail_all(p);
 }
 
 void node_produce_expire(struct node_partition *p, uint64_t now_ms)
@@ -248,8 +254,8 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
             node_refused_add(p, &op->sequence_, KW_NOT_LEADER_OR_FOLLOWER);
         return KW_NOT_LEADER_OR_FOLLOWER;
     }
-    if (!is_known)
-        return KW_NONE;
+    if (!is_known) /* in protocol 2, each transaction starts at sequence 0 */
+        return b->transactional && op->transaction_v2 ? KW_OUT_OF_ORDER_SEQUENCE_NUMBER : KW_NONE;
     kb_log_rate_warn(
         &p->node->replicas->sequence_rate, node_now(p->node), "produce",
         "event=out_of_order tp=%s-%d producer=%lld epoch=%d sequence=%d known_epoch=%d "
@@ -259,6 +265,18 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
     return KW_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
+/* After an abort the log accepts any sequence, so no gap shows that a batch would overtake one that
+ * was refused. */
+static enum kw_error overtaking_error(struct node_partition *p, const struct node_append_op *op)
+{
+    struct log_producer_info known;
+    bool any_sequence = op->transactional_ &&
+                        log_producers_get(log_producers(p->log), op->sequence_.producer_id,
+                                          &known) &&
+                        known.last_sequence < 0;
+    return any_sequence ? node_refused_before(p, &op->sequence_) : KW_NONE;
+}
+
 /* Sequence check just before the append: earlier batches of the same producer may have waited for
  * space. */
 static bool check_sequence(struct node_partition *p, struct node_append_op *op)
@@ -266,7 +284,8 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     /* A producer never seen here starts at 0 (T12): after its first batch was refused for a passing
      * reason, the next one of its pipeline must not open the sequence. Who insists was forgotten.
      */
-    static const struct log_producers_rules rules = {.zero_when_unknown = true};
+    const struct log_producers_rules rules = {.zero_when_unknown = true,
+                                              .marker_above = op->transaction_v2};
     struct log_producer_batch b;
     struct log_producers_original original;
     int r = log_producer_batch_parse(op->block_->data + op->position_, op->size_, &b);
@@ -278,8 +297,9 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
         return true;
     enum log_producers_verdict v = log_producers_check(log_producers(p->log), &b, &rules,
                                                        &original);
-    if (v == LOG_PRODUCERS_OUT_OF_ORDER) {
-        enum kw_error error = gap_error(p, &b, op);
+    if (v == LOG_PRODUCERS_OUT_OF_ORDER || v == LOG_PRODUCERS_OK) {
+        enum kw_error error = v == LOG_PRODUCERS_OK ? overtaking_error(p, op)
+                                                    : gap_error(p, &b, op);
         if (error != KW_NONE) {
             finish(op, error);
             return false;
@@ -404,14 +424,91 @@ static enum kw_error validate(struct node_append_op *op, struct node_validation 
     return KW_NONE;
 }
 
-static struct node_sequence sequence_of(const struct node_append_op *op)
+static void read_producer(struct node_append_op *op)
 {
     struct log_producer_batch b;
     /* What cannot be read here is refused by the validation. */
     if (op->internal || log_producer_batch_parse(op->block->data + op->position, op->size, &b) < 0)
-        return (struct node_sequence){.producer_id = -1};
-    return (struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence};
+        b = (struct log_producer_batch){.producer_id = -1};
+    op->sequence_ = (struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence};
+    op->transactional_ = b.transactional;
 }
+
+/* Append now, or behind the operations that wait. */
+static void enqueue(struct node_partition *p, struct node_append_op *op)
+{
+    bool first = TAILQ_EMPTY(&p->retry_waits);
+    if (first && op->validation_ == NULL && try_append(p, op))
+        return;
+    op->retrying_ = true;
+    (void)kb_block_ref(op->block_);
+    TAILQ_INSERT_TAIL(&p->retry_waits, op, waits_);
+    if (first && op->validation_ != NULL)
+        node_validation_job_start(op->validation_);
+}
+
+/* ---- transactions ---- */
+
+static void on_verified(struct node_verify_op *verify, enum kw_error error)
+{
+    struct node_append_op *op = verify->user;
+    struct kb_block *block = op->block_;
+    if (error == KW_NONE) {
+        enqueue(op->partition, op);
+        (void)kb_block_unref(block);
+        return;
+    }
+    release_batch(op);
+    if (error == KW_COORDINATOR_NOT_AVAILABLE) {
+        op->error_text = "The transaction coordinator could not verify the write";
+        error = KW_NOT_ENOUGH_REPLICAS; /* as in Kafka: every producer retries this error */
+    } else if (error == KW_TRANSACTION_ABORTABLE) {
+        op->error_text = "The partition is not in an open transaction of this producer";
+    }
+    if (error == KW_NOT_ENOUGH_REPLICAS || error == KW_NOT_LEADER_OR_FOLLOWER)
+        refuse(op->partition, op, error);
+    else
+        finish(op, error);
+}
+
+static void verify(struct node_append_op *op)
+{
+    (void)kb_block_ref(op->block_);
+    op->verify_ = (struct node_verify_op){
+        .partition = op->partition,
+        .transactional_id = op->transactional_id,
+        .producer_id = op->sequence_.producer_id,
+        .producer_epoch = op->sequence_.producer_epoch,
+        .add = op->transaction_v2,
+        .done = on_verified,
+        .user = op,
+    };
+    if (op->transactional_id.data != NULL) {
+        node_verify(&op->verify_);
+        return;
+    }
+    op->error_text = "A transactional batch needs a transactional id in its request";
+    on_verified(&op->verify_, KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+}
+
+bool node_append_is_marker(const struct node_append_op *op, struct log_producer_batch *ret)
+{
+    return op->internal &&
+           log_producer_batch_parse(op->block_->data + op->position_, op->size_, ret) == 0 &&
+           ret->control;
+}
+
+static void note_marker(const struct node_append_op *op)
+{
+    struct log_producer_batch marker;
+    if (!node_append_is_marker(op, &marker))
+        return;
+    node_verify_note_marker(op->partition, &marker, op->transaction_v2);
+    if (!op->transaction_v2) /* else its epoch is that of the next transaction */
+        node_refused_forget(op->partition, marker.producer_id, marker.producer_epoch);
+}
+
+/* ---- entry points ---- */
 
 void node_append(struct node_append_op *op)
 {
@@ -427,7 +524,8 @@ void node_append(struct node_append_op *op)
     op->validation_ = NULL;
     op->waiting_ = false;
     op->retrying_ = false;
-    op->sequence_ = sequence_of(op);
+    op->verify_.waits_for_ = NULL;
+    read_producer(op);
     enum kw_error error = check_role(p, op->acks, node_now(p->node));
     if (error != KW_NONE) {
         refuse(p, op, error);
@@ -442,14 +540,11 @@ void node_append(struct node_append_op *op)
         finish(op, error);
         return;
     }
-    bool first = TAILQ_EMPTY(&p->retry_waits); /* order is kept */
-    if (!first || op->validation_ != NULL || !try_append(p, op)) {
-        op->retrying_ = true;
-        (void)kb_block_ref(op->block_);
-        TAILQ_INSERT_TAIL(&p->retry_waits, op, waits_);
-        if (first && op->validation_ != NULL)
-            node_validation_job_start(op->validation_);
-    }
+    note_marker(op);
+    if (op->transactional_)
+        verify(op);
+    else
+        enqueue(p, op);
     (void)kb_block_unref(v.rewritten);
 }
 
@@ -461,6 +556,9 @@ void node_append_cancel(struct node_append_op *op)
         TAILQ_REMOVE(&p->produce_waits, op, waits_);
     if (op->retrying_)
         dequeue(p, op);
+    if (op->verify_.waits_for_ != NULL)
+        release_batch(op);
+    node_verify_cancel(&op->verify_);
     op->waiting_ = false;
     if (blocked_others)
         node_produce_retry(p);

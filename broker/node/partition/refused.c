@@ -116,6 +116,13 @@ void node_refused_passed(struct node_partition *p, const struct node_sequence *s
         forget(p, r);
 }
 
+void node_refused_forget(struct node_partition *p, int64_t producer_id, int16_t producer_epoch)
+{
+    struct node_refused *r = find(p, &(struct node_sequence){producer_id, producer_epoch, 0});
+    if (r != NULL)
+        forget(p, r);
+}
+
 void node_refused_free(struct node_partition *p)
 {
     while (!TAILQ_EMPTY(&p->refused))

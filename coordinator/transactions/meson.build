@@ -1,0 +1,10 @@
+txn_lib = static_library('txn', files(
+    'commands.c',
+    'partitions.c',
+    'records.c',
+    'shard.c',
+    'timers.c',
+  ),
+  include_directories: root_inc, dependencies: [coord_common_dep])
+txn_dep = declare_dependency(link_with: txn_lib, include_directories: root_inc,
+  dependencies: [coord_common_dep])

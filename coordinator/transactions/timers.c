@@ -1,0 +1,126 @@
+/* What time does: timeouts, delayed Complete records, and the expiry of ids. */
+#include "coordinator/transactions/internal.h"
+
+enum {
+    TICK_RECORDS_MAX = 1000,
+    TIMEOUT_SCAN_MS = 100, /* the least time between scans of the open transactions */
+    EVICT_IDLE_MS = 3600000,
+};
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* 0 if the clock says that then_ms is in the future. */
+static uint64_t elapsed_ms(int64_t then_ms, int64_t now_ms)
+{
+    return now_ms > then_ms ? (uint64_t)now_ms - (uint64_t)then_ms : 0;
+}
+
+void txn_set_timeout(struct txn_shard *s, struct txn *t, uint64_t deadline_ms)
+{
+    t->deadline_ms = deadline_ms;
+    t->timed_out = false;
+    s->next_timeout_ms = earlier(s->next_timeout_ms, deadline_ms);
+}
+
+void txn_shard_loaded(struct txn_shard *s, struct coord_now now)
+{
+    s->loaded = true;
+    s->next_expiry_ms = now.mono_ms + s->options.expiry_interval_ms;
+    for (struct txn *t = s->by_id; t != NULL; t = t->hh.next) {
+        uint64_t timeout_ms = (uint64_t)t->record.timeout_ms;
+        uint64_t used_ms = earlier(elapsed_ms(t->record.start_ms, now.wall_ms), timeout_ms);
+        if (t->phase != TXN_IDLE)
+            txn_set_timeout(s, t, now.mono_ms + timeout_ms - used_ms);
+        if (t->phase == TXN_OPEN)
+            t->connection = s->options.first_connection;
+    }
+}
+
+uint64_t txn_shard_deadline(const struct txn_shard *s)
+{
+    const struct txn *t = TAILQ_FIRST(&s->phases[TXN_MARKED]);
+    return earlier(earlier(s->next_timeout_ms, s->next_expiry_ms),
+                   t != NULL ? t->deadline_ms : UINT64_MAX);
+}
+
+static void abort_timed_out(struct txn_shard *s, struct coord_now now, struct coord_effects *fx)
+{
+    struct txn *t = NULL;
+    s->next_timeout_ms = UINT64_MAX;
+    TAILQ_FOREACH(t, &s->phases[TXN_OPEN], entries)
+    {
+        t->timed_out = t->deadline_ms <= now.mono_ms && fx->records_count < TICK_RECORDS_MAX;
+        if (t->timed_out)
+            txn_write_fence(t, true, now, fx);
+        else
+            s->next_timeout_ms = earlier(s->next_timeout_ms, t->deadline_ms);
+    }
+    if (s->next_timeout_ms < now.mono_ms + TIMEOUT_SCAN_MS)
+        s->next_timeout_ms = now.mono_ms + TIMEOUT_SCAN_MS;
+}
+
+static void expire_ids(struct txn_shard *s, struct coord_now now, struct coord_effects *fx)
+{
+    const struct txn *t = NULL;
+    TAILQ_FOREACH(t, &s->phases[TXN_IDLE], entries)
+    {
+        if (fx->records_count >= TICK_RECORDS_MAX)
+            return; /* still due, so the next tick continues */
+        if (elapsed_ms(t->record.update_ms, now.due_ms) >= s->options.id_expiration_ms)
+            txn_add_tombstone(fx, t->record.id);
+    }
+    s->next_expiry_ms = now.mono_ms + s->options.expiry_interval_ms;
+}
+
+void txn_shard_tick(struct txn_shard *s, struct coord_now now, struct coord_effects *fx)
+{
+    const struct txn *t = NULL;
+    if (s->next_timeout_ms <= now.mono_ms)
+        abort_timed_out(s, now, fx);
+    TAILQ_FOREACH(t, &s->phases[TXN_MARKED], entries)
+    {
+        if (t->deadline_ms > now.mono_ms || fx->records_count >= TICK_RECORDS_MAX)
+            break;
+        struct txn_record complete = txn_current(t);
+        txn_add_record(fx, &complete);
+    }
+    if (s->next_expiry_ms <= now.mono_ms)
+        expire_ids(s, now, fx);
+}
+
+/* Flink takes a new id for each checkpoint, which would fill any budget before the ids expire. */
+bool txn_evict(struct txn_shard *s, struct coord_now now, size_t bytes, struct coord_effects *fx)
+{
+    const struct txn *t = NULL;
+    size_t freed = 0;
+    TAILQ_FOREACH(t, &s->phases[TXN_IDLE], entries)
+    {
+        if (freed >= bytes || elapsed_ms(t->record.update_ms, now.wall_ms) < EVICT_IDLE_MS)
+            break;
+        txn_add_tombstone(fx, t->record.id);
+        freed += txn_bytes(&t->record);
+    }
+    return freed >= bytes;
+}
+
+const struct txn_record *txn_shard_most_overdue(const struct txn_shard *s, uint64_t mono_ms,
+                                                uint64_t *ret_overdue_ms)
+{
+    const struct txn *oldest = NULL;
+    const struct txn *t = NULL;
+    for (int phase = TXN_OPEN; phase <= TXN_MARKING; phase++) {
+        TAILQ_FOREACH(t, &s->phases[phase], entries)
+        {
+            if (t->record.partitions_count > 0 &&
+                t->deadline_ms < (oldest != NULL ? oldest->deadline_ms : mono_ms))
+                oldest = t;
+        }
+    }
+    if (oldest == NULL)
+        return NULL;
+    *ret_overdue_ms = mono_ms - oldest->deadline_ms;
+    return &oldest->record;
+}
