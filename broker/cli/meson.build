@@ -1,4 +1,5 @@
 cli_lib = static_library('cli', files(
+    'client/aborted.c',
     'client/assign.c',
     'client/calls.c',
     'client/client.c',
@@ -16,6 +17,7 @@ cli_lib = static_library('cli', files(
     'client/wire.c',
     'client/wire_codec.c',
     'client/wire_metadata.c',
+    'cmd/broadcast.c',
     'cmd/config_builtin.c',
     'cmd/configs.c',
     'cmd/consume.c',
@@ -31,6 +33,9 @@ cli_lib = static_library('cli', files(
     'cmd/stray.c',
     'cmd/topic_describe.c',
     'cmd/topics.c',
+    'cmd/txn.c',
+    'cmd/txn_load.c',
+    'cmd/txn_open.c',
     'command.c',
     'compat/brokers.c',
     'compat/columns.c',

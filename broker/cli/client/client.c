@@ -247,14 +247,17 @@ cli_client_partition(const struct kw_metadata_response_topic *topic, int32_t ind
     return NULL;
 }
 
-static int find_coordinator(struct cli_client *c, const char *group, struct kb_arena *arena,
-                            int32_t *ret_id)
+enum { KEY_GROUP, KEY_TRANSACTION };
+
+static int find_coordinator(struct cli_client *c, int8_t key_type, const char *key,
+                            struct kb_arena *arena, int32_t *ret_id)
 {
     struct kw_find_coordinator_request request;
     struct cli_request r = {
         .api_key = KW_API_FIND_COORDINATOR, .request = &request, .version_cap = 3};
     kw_find_coordinator_request_init(&request);
-    request.key = kw_str_of(group);
+    request.key = kw_str_of(key);
+    request.key_type = key_type;
     int result = cli_client_ask(c, arena, &r);
     if (result < 0)
         return result;
@@ -265,16 +268,27 @@ static int find_coordinator(struct cli_client *c, const char *group, struct kb_a
     return got->error_code;
 }
 
-int cli_client_coordinator(struct cli_client *c, const char *group, int32_t *ret_id)
+static int await_coordinator(struct cli_client *c, int8_t key_type, const char *key,
+                             int32_t *ret_id)
 {
     int result = 0;
     do {
         struct kb_arena arena;
         kb_arena_init(&arena, CLI_ARENA_BYTES);
-        result = find_coordinator(c, group, &arena, ret_id);
+        result = find_coordinator(c, key_type, key, &arena, ret_id);
         kb_arena_release(&arena);
     } while (result > 0 && cli_retriable(result) && cli_client_pause(c));
     return result;
+}
+
+int cli_client_coordinator(struct cli_client *c, const char *group, int32_t *ret_id)
+{
+    return await_coordinator(c, KEY_GROUP, group, ret_id);
+}
+
+int cli_client_txn_coordinator(struct cli_client *c, const char *transactional_id, int32_t *ret_id)
+{
+    return await_coordinator(c, KEY_TRANSACTION, transactional_id, ret_id);
 }
 
 bool cli_client_knows(const struct cli_client *c, int32_t node_id)

@@ -70,6 +70,7 @@ cli_client_partition(const struct kw_metadata_response_topic *topic, int32_t ind
 /* The node that coordinates the group: 0 and *ret_id, or a negative errno, or a Kafka error. Tried
  * again until the deadline while the coordinator is only late. */
 int cli_client_coordinator(struct cli_client *c, const char *group, int32_t *ret_id);
+int cli_client_txn_coordinator(struct cli_client *c, const char *transactional_id, int32_t *ret_id);
 
 /* Is there a broker of this id? */
 bool cli_client_knows(const struct cli_client *c, int32_t node_id);

@@ -106,6 +106,7 @@ static void ask_offsets(struct cli_consumer *c, int32_t broker, struct consumer_
     struct kw_list_offsets_request_topic *t = NULL;
     kw_list_offsets_request_init(&rq);
     rq.replica_id = -1;
+    rq.isolation_level = (int8_t)c->options.read_committed;
     rq.topics = kb_arena_new_array(a, struct kw_list_offsets_request_topic, count);
     for (size_t i = 0; i < count; i++) {
         if (i == 0 || list[i]->topic != list[i - 1]->topic) {
@@ -131,6 +132,7 @@ static void ask_records(struct cli_consumer *c, int32_t broker, struct consumer_
     struct kw_fetch_request_topic *t = NULL;
     kw_fetch_request_init(&rq);
     rq.max_wait_ms = CONSUMER_WAIT_MS;
+    rq.isolation_level = (int8_t)c->options.read_committed;
     rq.min_bytes = 1;
     rq.max_bytes = CONSUMER_FETCH_BYTES;
     rq.topics = kb_arena_new_array(a, struct kw_fetch_request_topic, count);

@@ -40,7 +40,7 @@ struct cli_consumer_options {
     /* Records were removed before they were read; it goes on at offset. */
     void (*on_gap)(void *arg, size_t topic, int32_t partition, int64_t from, int64_t offset);
     void *arg;
-    /* Aborted records are not filtered, so a partition fails at its first transactional batch. */
+    /* Skip aborted records. A partition then ends at its last stable offset. */
     bool read_committed;
 };
 struct cli_consumer *cli_consumer_new(const struct cli_consumer_options *options);

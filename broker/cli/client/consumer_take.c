@@ -3,6 +3,8 @@
 
 #include <errno.h>
 
+#include "broker/cli/client/aborted.h"
+
 /* ---- both kinds of answers ---------------------------------------------------------------------
  */
 
@@ -138,30 +140,29 @@ static void take_records(struct cli_consumer *c, struct consumer_part *p,
 {
     struct kw_batches it;
     struct kw_batch b;
+    struct cli_aborted aborted;
     int r = 0;
+    cli_aborted_init(&aborted, a);
     kw_batches_init(&it, a->records.data, (size_t)a->records.size);
     while (!c->stopped && (r = kw_batches_next(&it, &b)) == KW_BATCHES_ONE) {
         int64_t next = kw_batch_last_offset(&b) + 1;
-        if (next <= p->position)
-            continue;
-        if (c->options.read_committed && kw_batch_is(&b, KW_BATCH_TRANSACTIONAL)) {
-            give_up(c, p, KW_INVALID_TXN_STATE,
-                    "it has transactional records, which this tool can only read uncommitted");
-            return;
-        }
-        r = kw_batch_is(&b, KW_BATCH_CONTROL) ? 0 : take_batch(c, p, &b);
+        r = cli_aborted_skips(&aborted, &b);
+        if (r == 0 && next > p->position)
+            r = take_batch(c, p, &b);
         if (r < 0)
             break;
-        if (!c->stopped)
+        if (!c->stopped && next > p->position)
             p->position = next; /* behind what compaction removed, too */
     }
+    cli_aborted_release(&aborted);
     settle(p);
     if (r < 0) {
         give_up(c, p, KW_CORRUPT_MESSAGE, kb_err_text(r));
         return;
     }
     p->clamp = false;
-    p->at_end = p->position >= a->high_watermark;
+    p->at_end = p->position >=
+                (c->options.read_committed ? a->last_stable_offset : a->high_watermark);
 }
 
 static void out_of_range(struct cli_consumer *c, struct consumer_part *p, int64_t log_start)

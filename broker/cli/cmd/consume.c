@@ -296,7 +296,7 @@ static void start(struct consume *c)
                                             .on_record = on_record,
                                             .on_error = on_error,
                                             .on_gap = on_gap,
-                                            .read_committed = c->style->read_committed,
+                                            .read_committed = c->args->read_committed,
                                             .arg = c};
     c->consumer = cli_consumer_new(&co);
     const struct cli_membership_options go = {.loop = &c->loop,

@@ -2,10 +2,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "broker/cli/cmd/broadcast.h"
 #include "broker/cli/cmd/group.h"
 
 enum { DESCRIBE_CAP = 6, OFFSETS_CAP = 7, LIST_CAP = 5 };
-enum { DEAD_WAIT_MS = 2000 }; /* until the controller has fenced a dead broker */
 
 static int compare_str(struct kw_str a, struct kw_str b)
 {
@@ -195,63 +195,32 @@ static int by_name(const void *a, const void *b)
     return compare_str(x->group->group_id, y->group->group_id);
 }
 
-static int list_once(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
-                     size_t count, struct cli_request *ret_failed)
+static int16_t list_error(const void *response)
 {
-    int result = cli_client_call(c, arena, requests, count);
-    for (size_t i = 0; i < count; i++) {
-        const struct kw_list_groups_response *got = requests[i].response;
-        int one = requests[i].result < 0 ? requests[i].result : got->error_code;
-        if (one != 0) {
-            *ret_failed = requests[i];
-            result = one;
-        }
-    }
-    return result;
+    return ((const struct kw_list_groups_response *)response)->error_code;
 }
 
 int cli_groups_list(struct cli_client *c, struct kb_arena *arena, struct cli_listed_group **ret,
                     size_t *ret_count)
 {
     struct kw_list_groups_request request;
-    struct cli_request failed = {.node_id = CLI_ANY_NODE, .api_key = KW_API_LIST_GROUPS};
-    struct cli_request *requests = NULL;
-    uint64_t began_ms = cli_now_ms();
-    size_t brokers = 0;
+    struct cli_broadcast b = {
+        .things = "groups",
+        .request = {.api_key = KW_API_LIST_GROUPS, .version_cap = LIST_CAP, .request = &request},
+        .error_of = list_error};
     size_t total = 0;
-    int result = 0;
     *ret_count = 0;
     kw_list_groups_request_init(&request);
-    do {
-        int refreshed = cli_refresh_for(c, "cannot list groups", NULL, 0);
-        if (refreshed != CLI_OK)
-            return refreshed;
-        brokers = (size_t)c->metadata->brokers_count;
-        requests = kb_arena_new_array(arena, struct cli_request, brokers);
-        for (size_t i = 0; requests != NULL && i < brokers; i++)
-            requests[i] = (struct cli_request){.node_id = c->metadata->brokers[i].node_id,
-                                               .api_key = KW_API_LIST_GROUPS,
-                                               .version_cap = LIST_CAP,
-                                               .request = &request};
-        brokers = requests == NULL ? 0 : brokers;
-        result = requests == NULL ? -ENOMEM : list_once(c, arena, requests, brokers, &failed);
-    } while (result != 0 && cli_retriable(result) &&
-             (result > 0 || cli_now_ms() < began_ms + DEAD_WAIT_MS) && cli_client_pause(c));
-    int r = CLI_OK;
-    if (result > 0)
-        r = cli_kafka_fail("cannot list all groups", (int16_t)result, kw_str_null());
-    else if (result < 0)
-        r = cli_client_fail(c, "cannot list all groups", &failed);
-    for (size_t i = 0; i < brokers; i++) {
-        const struct kw_list_groups_response *got = requests[i].response;
+    int r = cli_broadcast(c, arena, &b);
+    for (size_t i = 0; i < b.count; i++) {
+        const struct kw_list_groups_response *got = b.calls[i].response;
         total += got != NULL ? (size_t)got->groups_count : 0;
     }
     *ret = kb_arena_new_array(arena, struct cli_listed_group, total + 1);
-    for (size_t i = 0; *ret != NULL && i < brokers; i++) {
-        const struct kw_list_groups_response *got = requests[i].response;
+    for (size_t i = 0; *ret != NULL && i < b.count; i++) {
+        const struct kw_list_groups_response *got = b.calls[i].response;
         for (int32_t k = 0; got != NULL && k < got->groups_count; k++)
-            (*ret)[(*ret_count)++] = (struct cli_listed_group){&got->groups[k],
-                                                               requests[i].node_id};
+            (*ret)[(*ret_count)++] = (struct cli_listed_group){&got->groups[k], b.calls[i].node_id};
     }
     if (*ret_count > 0)
         qsort(*ret, *ret_count, sizeof(**ret), by_name);

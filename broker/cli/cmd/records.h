@@ -33,7 +33,6 @@ struct cli_consume_style {
     int64_t idle_ms;      /* stop when no record arrives for this long; -1: never */
     bool auto_create;     /* let the broker create missing topics */
     bool wait_for_topics; /* a missing topic is no error */
-    bool read_committed;  /* as in struct cli_consumer_options */
 };
 int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style);
 

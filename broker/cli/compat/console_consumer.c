@@ -156,6 +156,7 @@ static bool translate_start(const struct compat_line *line, struct cli_args *arg
 static bool translate(const struct compat_line *line, struct cli_args *args)
 {
     args->quiet = true;
+    args->read_committed = strcmp(compat_text(line, "isolation.level", ""), "read_committed") == 0;
     args->group = compat_text(line, "group.id", NULL);
     if (compat_has(line, "topic"))
         args->operands[args->operands_count++] = compat_value(line, "topic");
@@ -199,7 +200,6 @@ static int run(const struct compat_line *line, struct cli_args *args)
         .arg = &formatter,
         .idle_ms = -1,
         .wait_for_topics = true,
-        .read_committed = strcmp(compat_text(line, "isolation.level", ""), "read_committed") == 0,
         .auto_create = compat_has(line, "topic") &&
                        compat_bool(line, "allow.auto.create.topics", true),
     };

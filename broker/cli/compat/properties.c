@@ -27,7 +27,7 @@ const struct compat_property compat_client_properties[] = {
     {"allow.auto.create.topics", "true|false",
      "consumer: let the broker create the topic (default true)"},
     {"isolation.level", "read_uncommitted|read_committed",
-     "consumer: read_committed fails at a transactional record"},
+     "consumer: read_committed skips aborted and open transactions"},
     {"retries", "N", "producer: no effect; delivery.timeout.ms limits retries"},
     {"max.request.size", "N", "producer: no effect; the topic's max.message.bytes applies"},
     {"batch.size", "N", TUNING},

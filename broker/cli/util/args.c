@@ -17,6 +17,7 @@ enum option_kind {
     NUMBER, /* within min and max */
     MILLIS,
     OUTPUT,
+    ISOLATION,
     OFFSET,  /* beginning, end, a number, or -N: the last N */
     ACKS,    /* all, or a number */
     CONFIGS, /* NAME=VALUE, repeated */
@@ -118,6 +119,8 @@ static const struct {
                                 "start at the first record at or after this time"},
     [CLI_OPT_GROUP] = {'G', "group", "NAME", TEXT, AT(group), 0, 0,
                        "join this consumer group and commit offsets"},
+    [CLI_OPT_ISOLATION] = {0, "isolation", "read_uncommitted|read_committed", ISOLATION, 0, 0, 0,
+                           "read_committed skips aborted and open transactions"},
     [CLI_OPT_SCRIPT] = {0, "script", "kill-leader", TEXT, AT(script), 0, 0,
                         "run this scenario without the screen and check the result"},
     [CLI_OPT_ROUNDS] = {0, "rounds", "N", NUMBER, AT(rounds), 1, 10000,
@@ -255,6 +258,9 @@ static bool take(struct cli_args *a, enum cli_option o, const char *text)
         return cli_parse_millis(text, (int64_t *)at);
     case OUTPUT:
         return take_output(a, text);
+    case ISOLATION:
+        a->read_committed = strcmp(text, "read_committed") == 0;
+        return a->read_committed || strcmp(text, "read_uncommitted") == 0;
     case OFFSET:
         return take_offset(a, text);
     case ACKS:

@@ -64,6 +64,7 @@ enum cli_option {
     CLI_OPT_HEADER,
     CLI_OPT_FROM_TIMESTAMP,
     CLI_OPT_GROUP,
+    CLI_OPT_ISOLATION,
     CLI_OPT_SCRIPT,
     CLI_OPT_ROUNDS,
     CLI_OPT_MAX_FAILOVER,
@@ -123,6 +124,7 @@ struct cli_args {
     size_t headers_count;
     const char *from_timestamp;
     const char *group;
+    bool read_committed;
     const char *script;
     int64_t rounds;
     int64_t max_failover_ms;

@@ -1,0 +1,140 @@
+/* kvorum txn ls, and describe and abort by transactional id. */
+#include "broker/cli/cmd/txn.h"
+
+#include "broker/cli/cmd/cmd.h"
+
+static int ls(struct cli_client *c, struct kb_arena *arena)
+{
+    static const char *const columns[] = {"TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID",
+                                          ">COORDINATOR", NULL};
+    struct cli_listed_txn *txns = NULL;
+    size_t count = 0;
+    int r = cli_txns_list(c, arena, -1, &txns, &count);
+    if (r != CLI_OK && count == 0)
+        return r;
+    struct libscols_table *t = cli_table_new(c->args, columns);
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        const struct kw_list_transactions_response_transaction_state *a = txns[i].about;
+        cli_table_row(t, "%s\t%.*s\t%" PRId64 "\t%d", cli_txn_printable(arena, a->transactional_id),
+                      CLI_STR(a->transaction_state), a->producer_id, txns[i].coordinator);
+        (void)json_array_append_new(list, json_pack("{s:o, s:o, s:I, s:i}", "transactional_id",
+                                                    cli_str_json(a->transactional_id), "state",
+                                                    cli_str_json(a->transaction_state),
+                                                    "producer_id", (json_int_t)a->producer_id,
+                                                    "coordinator_id", txns[i].coordinator));
+    }
+    cli_txn_print(c->args, t, list);
+    return r;
+}
+
+int cli_txn_ls(const struct cli_args *args)
+{
+    return cli_with_client(args, ls);
+}
+
+static void add_description(struct kb_arena *arena, const struct cli_txn *txn,
+                            struct libscols_table *t, json_t *list)
+{
+    const struct kw_describe_transactions_response_transaction_state *a = txn->about;
+    int64_t start_ms = a->transaction_start_time_ms;
+    json_t *partitions = json_array();
+    struct kb_buf names = {0};
+    char started[40] = "-";
+    for (int32_t i = 0; i < a->topics_count; i++) {
+        const struct kw_describe_transactions_response_topic *topic = &a->topics[i];
+        for (int32_t k = 0; k < topic->partitions_count; k++) {
+            kb_buf_printf(&names, "%s%.*s-%d", names.size > 0 ? "," : "", CLI_STR(topic->topic),
+                          topic->partitions[k]);
+            (void)json_array_append_new(partitions,
+                                        json_pack("{s:o, s:i}", "topic", cli_str_json(topic->topic),
+                                                  "partition", topic->partitions[k]));
+        }
+    }
+    if (names.size == 0)
+        kb_buf_append_str(&names, "-");
+    if (start_ms >= 0)
+        cli_time_text(start_ms, started);
+    cli_table_row(t, "%s\t%.*s\t%" PRId64 "\t%d\t%d\t%d\t%s\t%.*s",
+                  cli_txn_printable(arena, a->transactional_id), CLI_STR(a->transaction_state),
+                  a->producer_id, a->producer_epoch, txn->coordinator, a->transaction_timeout_ms,
+                  started, (int)names.size, (const char *)names.data);
+    (void)json_array_append_new(
+        list,
+        json_pack("{s:o, s:o, s:I, s:i, s:i, s:i, s:o, s:o}", "transactional_id",
+                  cli_str_json(a->transactional_id), "state", cli_str_json(a->transaction_state),
+                  "producer_id", (json_int_t)a->producer_id, "producer_epoch", a->producer_epoch,
+                  "coordinator_id", txn->coordinator, "timeout_ms", a->transaction_timeout_ms,
+                  "start_time_ms", start_ms >= 0 ? json_integer(start_ms) : json_null(),
+                  "partitions", partitions));
+    kb_buf_release(&names);
+}
+
+static int describe(struct cli_client *c, struct kb_arena *arena)
+{
+    static const char *const columns[] = {"TRANSACTIONAL-ID", "STATE",        ">PRODUCER-ID",
+                                          ">EPOCH",           ">COORDINATOR", ">TIMEOUT-MS",
+                                          "STARTED",          "PARTITIONS",   NULL};
+    struct libscols_table *t = cli_table_new(c->args, columns);
+    json_t *list = json_array();
+    int first = CLI_OK;
+    for (size_t i = 0; i < c->args->operands_count; i++) {
+        struct cli_txn txn;
+        int r = cli_txn_load(c, arena, c->args->operands[i], &txn);
+        if (r == CLI_OK)
+            add_description(arena, &txn, t, list);
+        first = first == CLI_OK ? r : first;
+    }
+    cli_txn_print(c->args, t, list);
+    return first;
+}
+
+/* The status is "fenced" and not "aborted", because the producer may commit just before. */
+static int abort_by_id(struct cli_client *c, struct kb_arena *arena)
+{
+    static const char *const columns[] = {"TRANSACTIONAL-ID", "STATUS", NULL};
+    struct libscols_table *t = cli_table_new(c->args, columns);
+    json_t *list = json_array();
+    int first = CLI_OK;
+    for (size_t i = 0; i < c->args->operands_count; i++) {
+        const char *id = c->args->operands[i];
+        struct cli_txn txn;
+        int r = cli_txn_load(c, arena, id, &txn);
+        bool open = r == CLI_OK && kw_str_is(txn.about->transaction_state, "Ongoing");
+        if (open)
+            r = cli_txn_fence(c, arena, id, txn.about->transaction_timeout_ms);
+        const char *status = r != CLI_OK ? "failed" : open ? "fenced" : "not open";
+        cli_table_row(t, "%s\t%s", cli_txn_printable(arena, kw_str_of(id)), status);
+        (void)json_array_append_new(list, json_pack("{s:o, s:s}", "transactional_id",
+                                                    cli_str_json(kw_str_of(id)), "status", status));
+        first = first == CLI_OK ? r : first;
+    }
+    cli_txn_print(c->args, t, list);
+    return first;
+}
+
+static bool has_one_selection(const struct cli_args *args)
+{
+    if ((args->operands_count > 0) != (args->topics_count > 0))
+        return true;
+    cli_error("give either transactional ids or --topic. List: kvorum txn ls");
+    return false;
+}
+
+int cli_txn_describe(const struct cli_args *args)
+{
+    if (!has_one_selection(args))
+        return CLI_USAGE;
+    return cli_with_client(args, args->topics_count > 0 ? cli_txn_describe_open : describe);
+}
+
+int cli_txn_abort(const struct cli_args *args)
+{
+    bool by_id = args->topics_count == 0;
+    if (!has_one_selection(args))
+        return CLI_USAGE;
+    int r = cli_confirm(args,
+                        by_id ? "This discards the open transactions and fences their producers."
+                              : "This discards the records of hanging transactions.");
+    return r == CLI_OK ? cli_with_client(args, by_id ? abort_by_id : cli_txn_abort_hanging) : r;
+}
