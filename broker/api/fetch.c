@@ -67,6 +67,24 @@ static void add_endpoints(struct node_request *rq, struct kw_fetch_response *res
     }
 }
 
+/* Consumers filter aborted records themselves. */
+static bool fill_aborted(struct fetch_item *it, struct kw_fetch_response_partition *w)
+{
+    struct node_read_op *read = &it->read;
+    w->aborted_transactions_count = read->read_committed ? (int32_t)read->aborted_count : -1;
+    if (read->aborted_count == 0)
+        return true;
+    w->aborted_transactions = api_new_array(
+        it->op->rq, struct kw_fetch_response_aborted_transaction, read->aborted_count);
+    if (w->aborted_transactions == NULL)
+        return false;
+    for (size_t i = 0; i < read->aborted_count; i++) {
+        w->aborted_transactions[i].producer_id = read->aborted[i].producer_id;
+        w->aborted_transactions[i].first_offset = read->aborted[i].first_offset;
+    }
+    return true;
+}
+
 static void fill_partition(struct fetch_item *it, struct kw_fetch_response_partition *w)
 {
     const struct fetch_op *op = it->op;
@@ -87,13 +105,13 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
         w->current_leader.leader_id = it->leader_id;
         w->current_leader.leader_epoch = it->leader_epoch;
     }
-    w->aborted_transactions_count = op->req.isolation_level == 1 ? 0 : -1;
     w->records_chain = &it->read.records;
     it->session->sent_hw = it->read.high_watermark;
     it->session->sent_log_start = it->read.log_start_offset;
 }
 
-/* Incremental answers name only what changed. */
+/* Incremental answers name only what changed. The last stable offset moves only with the high
+ * watermark or the log start offset. */
 static bool is_news(const struct fetch_op *op, const struct fetch_item *it)
 {
     return !op->session->incremental || it->read.error != KW_NONE || it->read.records.size > 0 ||
@@ -132,7 +150,9 @@ static bool build(struct fetch_op *op, struct kw_fetch_response *resp)
             t->topic = api_str(it->session->topic);
             t->partitions = &parts[used];
         }
-        fill_partition(it, &parts[used++]);
+        fill_partition(it, &parts[used]);
+        if (!fill_aborted(it, &parts[used++]))
+            return false;
         t->partitions_count++;
         if (it->moved && rq->header.api_version >= 16 && resp->node_endpoints_count == 0)
             add_endpoints(rq, resp);
@@ -146,7 +166,7 @@ static void op_release(struct fetch_op *op)
     for (size_t i = 0; i < op->count; i++) {
         node_read_cancel(&op->items[i].read);
         node_fetch_wait_remove(&op->items[i].wait);
-        kb_chain_release(&op->items[i].read.records);
+        node_read_release(&op->items[i].read);
     }
     op->timer = kb_timer_free(op->timer);
     if (op->session != NULL)
@@ -162,6 +182,7 @@ static void rotate_and_detach(struct fetch_op *op, struct kb_chain *chains)
             fetch_session_rotate(op->session, op->items[i].session);
         chains[i] = op->items[i].read.records;
         op->items[i].read.records = (struct kb_chain){0};
+        node_read_release(&op->items[i].read);
     }
 }
 
@@ -220,7 +241,7 @@ static void park(struct fetch_op *op)
     struct node *n = op->rq->node;
     uint64_t now_ms = node_now(n);
     for (size_t i = 0; i < op->count; i++)
-        kb_chain_release(&op->items[i].read.records);
+        node_read_release(&op->items[i].read);
     op->parked = true;
     uint64_t wait_ms = op->stale || op->deadline_ms <= now_ms ? 0 : op->deadline_ms - now_ms;
     if (op->no_memory && wait_ms > NO_MEMORY_RETRY_MS)
@@ -303,10 +324,11 @@ static void start_read(struct fetch_item *it)
     struct fetch_op *op = it->op;
     size_t left = op->bytes < op->bytes_max ? op->bytes_max - op->bytes : 0;
     size_t max = it->session->max_bytes > 0 ? (size_t)it->session->max_bytes : 0;
-    kb_chain_release(&it->read.records);
+    node_read_release(&it->read);
     it->read = (struct node_read_op){
         .offset = it->session->offset,
         .max_bytes = (uint32_t)(max < left ? max : left),
+        .read_committed = op->req.isolation_level == 1,
         .min_one = !op->any_data,
         .current_leader_epoch = it->session->current_leader_epoch,
         .last_fetched_epoch = it->session->last_fetched_epoch,

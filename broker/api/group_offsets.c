@@ -76,7 +76,8 @@ void api_offset_commit(struct node_request *rq)
 
 /* *ret: its shard, when it was asked. */
 static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_request_group *q,
-                     struct kw_offset_fetch_response_group *answer, struct coord_shard **ret)
+                     bool require_stable, struct kw_offset_fetch_response_group *answer,
+                     struct coord_shard **ret)
 {
     enum kw_error error = KW_NONE;
     *ret = coord_find_writable(rq->node, &coord_groups, q->group_id, &error);
@@ -85,8 +86,11 @@ static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_reque
     answer->error_code = (int16_t)error;
     if (*ret == NULL)
         return 0;
-    return group_shard_fetch(coord_machine(*ret), q, rq->header.api_version >= 10, &rq->arena,
-                             answer);
+    bool by_id = rq->header.api_version >= 10;
+    int r = group_shard_fetch(coord_machine(*ret), q, by_id, &rq->arena, answer);
+    if (r == 0 && require_stable)
+        group_shard_hide_unstable(coord_machine(*ret), by_id, answer);
+    return r;
 }
 
 /* Versions below 8 ask for one group, in fields of their own. */
@@ -199,8 +203,8 @@ static int fetch_part(struct node_request *rq, const struct coord_gather *s, int
     struct kw_offset_fetch_request_group q;
     struct kw_offset_fetch_response_group g;
     if (rq->header.api_version >= 8)
-        return fetch_one(rq, &req->groups[i], &resp->groups[i], ret);
-    if (!old_request(rq, req, &q) || fetch_one(rq, &q, &g, ret) < 0 ||
+        return fetch_one(rq, &req->groups[i], req->require_stable, &resp->groups[i], ret);
+    if (!old_request(rq, req, &q) || fetch_one(rq, &q, req->require_stable, &g, ret) < 0 ||
         !old_answer(rq, req, &g, resp))
         return -KB_ENOMEM;
     return 0;

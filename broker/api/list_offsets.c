@@ -151,7 +151,9 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
         a->leader_epoch = -1;
         return KW_NONE;
     }
-    error = latest_error(rep_latest(p->rep, REP_READ_UNCOMMITTED, rep_hw(p->rep), &latest),
+    enum rep_isolation isolation = it->op->req->isolation_level == 1 ? REP_READ_COMMITTED
+                                                                     : REP_READ_UNCOMMITTED;
+    error = latest_error(rep_latest(p->rep, isolation, node_partition_last_stable(p), &latest),
                          rq->header.api_version);
     if (error != KW_NONE)
         return error;

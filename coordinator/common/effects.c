@@ -38,6 +38,7 @@ void coord_effects_clear(struct coord_effects *fx)
     replies_free(&fx->replies);
     fx->records_count = 0;
     fx->limit = 0;
+    fx->transactional = false;
     fx->bytes_.size = 0;
 }
 

@@ -20,11 +20,18 @@ TAILQ_HEAD(coord_replies, coord_reply);
 /* Frees the enclosing struct. Accepts NULL; returns NULL. */
 struct coord_reply *coord_reply_free(struct coord_reply *r);
 
+struct coord_producer {
+    int64_t id;
+    int16_t epoch;
+};
+
 /* The result of a coordinator's command: records to append, and replies to send after the commit.
  * The caller owns it; commands add to it. */
 struct coord_effects {
     struct coord_replies replies; /* may be moved out with TAILQ_CONCAT */
     size_t records_count;
+    bool transactional; /* all records belong to the open transaction of producer */
+    struct coord_producer producer;
     int limit; /* the coordinator's number of the limit that refused the command; 0 for none */
     uint64_t limit_value;
     /* Private. */

@@ -75,6 +75,8 @@ static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
             struct group_offset o = group_offset_at(t, i);
             if (!orphaned(&present, &o) && (kept || !expired(g, &o, base, wall_ms)))
                 continue;
+            if (group_offset_is_unstable(g, t->name, o.partition))
+                continue; /* the tombstone would delete the pending offset too */
             group_record_offset_tombstone(g, t->name, o.partition, fx);
             left--;
         }
@@ -88,6 +90,7 @@ static void expire_group(struct group *g, struct coord_now now, struct coord_eff
 {
     size_t left = expire_offsets(g, base_of(g), now.due_ms, fx);
     if (left == 0 && g->image != NULL && g->state == GROUP_EMPTY && g->pending == NULL &&
+        g->unstable == NULL &&
         now.mono_ms - g->empty_since_ms >= g->shard->options.expiry_interval_ms) {
         kb_log_info("groups", "event=group_expired group=%.*s", g->id.size, g->id.data);
         group_record_metadata_tombstone(g, fx);
@@ -127,6 +130,8 @@ void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const 
     TAILQ_FOREACH(g, &s->list, entries)
     {
         const struct group_topic *t = group_topic_find(g, name);
+        if (!kb_uuid_is_zero(id))
+            group_txn_offsets_delete(g, id, fx);
         for (size_t i = 0; t != NULL && i < t->count; i++) {
             struct group_offset o = group_offset_at(t, i);
             if (kb_uuid_is_zero(id) || kb_uuid_is_zero(&o.topic_id) ||

@@ -91,6 +91,7 @@ const struct group_image_member *group_image_member(const struct group *g, struc
 void group_image_release(struct group *g)
 {
     group_image_remove(g);
+    group_txn_offsets_release(g);
     while (g->topics != NULL) {
         const struct group_topic *t = g->topics;
         group_offset_remove(g, t->name, group_offset_at(t, t->count - 1).partition);

@@ -129,6 +129,7 @@ struct group {
     struct group_image *image; /* NULL: no metadata record */
     struct group_topic *topics;
     size_t offsets_count;
+    struct group_unstable *unstable; /* partitions with offsets in open transactions */
 
     enum group_state state;
     bool initial; /* PREPARING that began in EMPTY: ends by its timer alone */
@@ -166,7 +167,8 @@ struct group_shard {
         size_t count;
         size_t capacity;
     } heap;
-    struct kb_map parked; /* token -> struct group_parked */
+    struct kb_map parked;       /* token -> struct group_parked */
+    struct kb_map transactions; /* by producer id (txn_offsets.c) */
     size_t members_count;
     size_t offsets_count;
     size_t pending_count;
@@ -269,6 +271,20 @@ static inline int32_t group_generation(const struct group *g)
     return g->image != NULL ? g->image->generation : 0;
 }
 const struct group_image_member *group_image_member(const struct group *g, struct kw_str id);
+
+/* ---- txn_offsets.c ---- */
+
+/* At most this is charged for a pending offset, plus its topic name and metadata. */
+enum { GROUP_TXN_OFFSET_BYTES = 512 };
+/* For replay: a transactional record, and a plain record or tombstone. */
+void group_txn_offset_put(struct group *g, int64_t producer_id, struct kw_str topic,
+                          int32_t partition, const struct kw_offset_commit_value *value);
+void group_txn_offsets_supersede(struct group *g, struct kw_str topic, int32_t partition);
+void group_txn_offsets_release(struct group *g);
+bool group_offset_is_unstable(const struct group *g, struct kw_str topic, int32_t partition);
+/* Add tombstones for the pending offsets of this topic id, or of all topics if it is NULL. */
+void group_txn_offsets_delete(struct group *g, const struct kb_uuid *topic_id,
+                              struct coord_effects *fx);
 
 /* ---- member.c
  * -------------------------------------------------------------------------------------- */

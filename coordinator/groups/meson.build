@@ -13,6 +13,7 @@ group_lib = static_library('group', files(
     'shard.c',
     'subscription.c',
     'sync.c',
+    'txn_offsets.c',
   ),
   include_directories: root_inc, dependencies: [coord_common_dep])
 group_dep = declare_dependency(link_with: group_lib, include_directories: root_inc,

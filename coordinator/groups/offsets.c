@@ -16,7 +16,7 @@ static bool find_topic(const struct group_shard *s, struct kw_str *name, struct 
 /* ---- OffsetCommit
  * ---------------------------------------------------------------------------- */
 
-static enum kw_error check_committer(const struct group *g, int16_t version,
+static enum kw_error check_committer(const struct group *g, int16_t version, bool transactional,
                                      const struct kw_offset_commit_request *req)
 {
     int32_t generation = req->generation_id_or_member_epoch;
@@ -28,8 +28,9 @@ static enum kw_error check_committer(const struct group *g, int16_t version,
     }
     if (generation < 0 && g->state == GROUP_EMPTY)
         return KW_NONE;
+    /* A producer need not know the consumer's membership (before KIP-447): its epoch fences it. */
     if (generation < 0 && req->member_id.size == 0 && req->group_instance_id.data == NULL)
-        return KW_UNKNOWN_MEMBER_ID;
+        return transactional ? KW_NONE : KW_UNKNOWN_MEMBER_ID;
     enum kw_error error = group_member_check(g, req->member_id, req->group_instance_id);
     if (KB_MUTANT("duplicate-instance-served") && error == KW_FENCED_INSTANCE_ID)
         return KW_NONE;
@@ -37,7 +38,7 @@ static enum kw_error check_committer(const struct group *g, int16_t version,
         return error;
     if (generation != group_generation(g) && !KB_MUTANT("stale-generation-commits"))
         return KW_ILLEGAL_GENERATION;
-    return g->state == GROUP_COMPLETING ? KW_REBALANCE_IN_PROGRESS : KW_NONE;
+    return g->state == GROUP_COMPLETING && !transactional ? KW_REBALANCE_IN_PROGRESS : KW_NONE;
 }
 
 static size_t commit_bytes(const struct kw_offset_commit_request *req)
@@ -172,7 +173,7 @@ bool group_shard_rewinds(struct group_shard *s, int16_t version,
                          const struct kw_offset_commit_request *req)
 {
     const struct group *g = group_find(s, req->group_id);
-    return g != NULL && check_committer(g, version, req) == KW_NONE &&
+    return g != NULL && check_committer(g, version, false, req) == KW_NONE &&
            any_partition(s, g, version, req, rewinds);
 }
 
@@ -202,6 +203,19 @@ void group_shard_note_connection(struct group_shard *s, const struct kw_offset_c
         m->commit_connection = connection;
 }
 
+static bool has_room(struct group_shard *s, const struct group *g, int16_t version,
+                     bool transactional, const struct kw_offset_commit_request *req)
+{
+    size_t bytes = commit_bytes(req) + (size_t)req->topics_count * GROUP_TOPIC_BYTES;
+    for (int32_t i = 0; transactional && i < req->topics_count; i++)
+        bytes += (size_t)req->topics[i].partitions_count * GROUP_TXN_OFFSET_BYTES;
+    if (group_has_room(s, g, bytes))
+        return true;
+    /* A pending offset takes memory even if it replaces another, but only until its marker. */
+    return g != NULL && !any_partition(s, g, version, req, takes_room) &&
+           (!transactional || group_has_room_for_members(s, g, bytes));
+}
+
 static enum kw_error check_commit(struct group_shard *s, const struct group *g, int16_t version,
                                   const struct kw_offset_commit_request *req,
                                   struct coord_effects *fx)
@@ -209,15 +223,14 @@ static enum kw_error check_commit(struct group_shard *s, const struct group *g, 
     size_t bytes = commit_bytes(req);
     if (req->group_id.data == NULL)
         return KW_INVALID_GROUP_ID;
-    enum kw_error error = check_committer(g, version, req);
+    enum kw_error error = check_committer(g, version, fx->transactional, req);
     if (error != KW_NONE)
         return error;
     if (bytes > s->options.commit_bytes_max)
         return group_limit_hit(fx, GROUP_LIMIT_COMMIT_SIZE, s->options.commit_bytes_max);
     if (g == NULL && HASH_COUNT(s->groups) >= s->options.groups_max)
         return group_limit_hit(fx, GROUP_LIMIT_GROUPS, s->options.groups_max);
-    if (!group_has_room(s, g, bytes + (size_t)req->topics_count * GROUP_TOPIC_BYTES) &&
-        (g == NULL || any_partition(s, g, version, req, takes_room)))
+    if (!has_room(s, g, version, fx->transactional, req))
         return group_limit_hit(fx, GROUP_LIMIT_MEMORY, s->options.shard_bytes_max);
     return KW_NONE;
 }
@@ -240,13 +253,25 @@ int group_shard_commit(struct group_shard *s, struct coord_now now, int16_t vers
         c.expire_wall_ms = INT64_MAX; /* never */
     if (c.group->state == GROUP_STABLE || c.group->state == GROUP_PREPARING) {
         struct group_member *m = group_member_find(c.group, req->member_id);
-        if (m != NULL)
+        if (m != NULL && !fx->transactional)
             group_member_session_restart(m, now);
     }
     for (int32_t i = 0; i < req->topics_count; i++)
         commit_topic(&c, &req->topics[i], &ret->topics[i]);
     group_drop_if_nothing(c.group); /* replay makes it again if anything was committed */
     return 0;
+}
+
+int group_shard_commit_txn(struct group_shard *s, struct coord_now now, int16_t version,
+                           struct coord_producer producer,
+                           const struct kw_offset_commit_request *req, struct kb_arena *arena,
+                           struct kw_offset_commit_response *ret, struct coord_effects *fx)
+{
+    KB_ASSERT(fx->records_count == 0);
+    KB_ASSERT(producer.id >= 0);
+    fx->transactional = true;
+    fx->producer = producer;
+    return group_shard_commit(s, now, version, req, arena, ret, fx);
 }
 
 /* ---- OffsetFetch
@@ -390,6 +415,27 @@ int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_reques
                                  : fetch_listed(s, g, req, by_id, arena, ret);
 }
 
+void group_shard_hide_unstable(struct group_shard *s, bool by_id,
+                               struct kw_offset_fetch_response_group *response)
+{
+    const struct group *g = group_find(s, response->group_id);
+    for (int32_t i = 0; g != NULL && g->unstable != NULL && i < response->topics_count; i++) {
+        struct kw_offset_fetch_response_group_topic *t = &response->topics[i];
+        struct kw_str name = by_id ? kw_str_null() : t->name;
+        struct kb_uuid id = t->topic_id;
+        int32_t partitions = 0;
+        (void)find_topic(s, &name, &id, &partitions);
+        for (int32_t k = 0; k < t->partitions_count; k++) {
+            struct kw_offset_fetch_response_group_topic_partition *p = &t->partitions[k];
+            if (!group_offset_is_unstable(g, name, p->partition_index))
+                continue;
+            fill_offset(NULL, p);
+            p->committed_leader_epoch = -1;
+            p->error_code = KW_UNSTABLE_OFFSET_COMMIT;
+        }
+    }
+}
+
 /* ---- OffsetDelete
  * ---------------------------------------------------------------------------- */
 
@@ -429,7 +475,9 @@ static void delete_records(struct group *g, const struct kw_offset_delete_respon
         for (int32_t k = 0; k < t->partitions_count; k++) {
             int32_t index = t->partitions[k].partition_index;
             struct group_offset o;
-            if (t->partitions[k].error_code == KW_NONE && group_offset_find(g, t->name, index, &o))
+            if (t->partitions[k].error_code == KW_NONE &&
+                (group_offset_find(g, t->name, index, &o) ||
+                 group_offset_is_unstable(g, t->name, index)))
                 group_record_offset_tombstone(g, t->name, index, fx);
         }
     }

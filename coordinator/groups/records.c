@@ -147,6 +147,7 @@ void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t
 
 void group_record_offsets_tombstones(struct group *g, struct coord_effects *fx)
 {
+    group_txn_offsets_delete(g, NULL, fx);
     for (struct group_topic *t = g->topics; t != NULL; t = t->hh.next) {
         for (size_t i = 0; i < t->count; i++)
             group_record_offset_tombstone(g, t->name, group_offset_at(t, i).partition, fx);
@@ -156,8 +157,9 @@ void group_record_offsets_tombstones(struct group *g, struct coord_effects *fx)
 /* ---- replay
  * ---------------------------------------------------------------------------------- */
 
-static int replay_offset(struct group_shard *s, struct kw_reader *rd, struct kb_view value,
-                         struct kb_arena *arena)
+/* producer_id is -1 outside a transaction. */
+static int replay_offset(struct group_shard *s, int64_t producer_id, struct kw_reader *rd,
+                         struct kb_view value, struct kb_arena *arena)
 {
     struct kw_offset_commit_key key;
     struct kw_offset_commit_value v;
@@ -168,6 +170,7 @@ static int replay_offset(struct group_shard *s, struct kw_reader *rd, struct kb_
     if (value.data == NULL) {
         struct group *g = group_find(s, key.group);
         if (g != NULL && !KB_MUTANT("offset-tombstone-ignored")) {
+            group_txn_offsets_supersede(g, key.topic, key.partition);
             group_offset_remove(g, key.topic, key.partition);
             group_drop_if_nothing(g);
         }
@@ -181,7 +184,13 @@ static int replay_offset(struct group_shard *s, struct kw_reader *rd, struct kb_
         return -KB_ECORRUPT;
     if (KB_MUTANT("offsets-dropped-on-replay") && !s->loaded)
         return GROUP_REPLAY_DONE;
-    group_offset_put(group_add(s, key.group), key.topic, key.partition, &v);
+    struct group *g = group_add(s, key.group);
+    if (producer_id >= 0) {
+        group_txn_offset_put(g, producer_id, key.topic, key.partition, &v);
+    } else {
+        group_txn_offsets_supersede(g, key.topic, key.partition);
+        group_offset_put(g, key.topic, key.partition, &v);
+    }
     return GROUP_REPLAY_DONE;
 }
 
@@ -211,7 +220,8 @@ static int replay_metadata(struct group_shard *s, struct kw_reader *rd, struct k
     return GROUP_REPLAY_DONE;
 }
 
-int group_shard_replay(struct group_shard *s, struct kb_view key, struct kb_view value)
+static int replay(struct group_shard *s, int64_t producer_id, struct kb_view key,
+                  struct kb_view value)
 {
     struct kw_reader rd;
     struct kb_arena arena;
@@ -224,12 +234,23 @@ int group_shard_replay(struct group_shard *s, struct kb_view key, struct kb_view
         s->owed_records--;
     kb_arena_init(&arena, SIZE_MAX / 2);
     if (version == 0 || version == KEY_OFFSET)
-        r = replay_offset(s, &rd, value, &arena);
-    else if (version == KEY_METADATA)
+        r = replay_offset(s, producer_id, &rd, value, &arena);
+    else if (version == KEY_METADATA && producer_id < 0)
         r = replay_metadata(s, &rd, value, &arena);
     kb_arena_release(&arena);
     group_charge(s);
     return r;
+}
+
+int group_shard_replay(struct group_shard *s, struct kb_view key, struct kb_view value)
+{
+    return replay(s, -1, key, value);
+}
+
+int group_shard_replay_txn(struct group_shard *s, int64_t producer_id, struct kb_view key,
+                           struct kb_view value)
+{
+    return value.data != NULL ? replay(s, producer_id, key, value) : GROUP_REPLAY_IGNORED;
 }
 
 void group_effects_replay(struct group_shard *s, const struct coord_effects *fx)
@@ -238,7 +259,7 @@ void group_effects_replay(struct group_shard *s, const struct coord_effects *fx)
         struct kb_view key;
         struct kb_view value;
         coord_effects_record(fx, i, &key, &value);
-        int r = group_shard_replay(s, key, value);
+        int r = replay(s, fx->transactional ? fx->producer.id : -1, key, value);
         KB_ASSERT(r == GROUP_REPLAY_DONE);
     }
 }

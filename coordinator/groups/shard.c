@@ -113,7 +113,7 @@ static void group_free(struct group *g, enum kw_error error, struct coord_effect
 void group_drop_if_nothing(struct group *g)
 {
     if (g->image == NULL && g->offsets_count == 0 && g->members == NULL && g->pending == NULL &&
-        g->state == GROUP_EMPTY)
+        g->unstable == NULL && g->state == GROUP_EMPTY)
         group_free(g, KW_NONE, NULL);
 }
 
@@ -128,6 +128,7 @@ struct group_shard *group_shard_free(struct group_shard *s, enum kw_error error,
     KB_ASSERT(s->bytes == 0);
     group_charge(s);
     kb_map_release(&s->parked);
+    kb_map_release(&s->transactions);
     group_heap_release(s);
     return kb_free(s);
 }

@@ -85,6 +85,13 @@ enum group_replay_result {
 /* Apply one record: a pure function of the shard's replicated state and the record. value.data
  * NULL deletes. A group_replay_result, or -KB_ECORRUPT (nothing changed). */
 int group_shard_replay(struct group_shard *s, struct kb_view key, struct kb_view value);
+/* The same for a record of a transaction: an offset stays pending until the producer's marker.
+ * Tombstones and other records are ignored. */
+int group_shard_replay_txn(struct group_shard *s, int64_t producer_id, struct kb_view key,
+                           struct kb_view value);
+/* Apply a transaction marker. Of two offsets for a partition the later record wins, whatever the
+ * order of their markers, as in compaction. */
+void group_shard_replay_marker(struct group_shard *s, int64_t producer_id, bool commit);
 /* The log is replayed up to its end: sessions start, timers run, handlers may be called. */
 void group_shard_loaded(struct group_shard *s, struct coord_now now, struct coord_effects *fx);
 /* Replay the records of fx in order (step 2 above). */
@@ -128,6 +135,12 @@ int group_shard_leave(struct group_shard *s, struct coord_now now, int16_t versi
 int group_shard_commit(struct group_shard *s, struct coord_now now, int16_t version,
                        const struct kw_offset_commit_request *req, struct kb_arena *arena,
                        struct kw_offset_commit_response *ret, struct coord_effects *fx);
+/* TxnOffsetCommit, given as the equivalent OffsetCommit. fx is empty. The caller has verified that
+ * this partition is in the producer's transaction. */
+int group_shard_commit_txn(struct group_shard *s, struct coord_now now, int16_t version,
+                           struct coord_producer producer,
+                           const struct kw_offset_commit_request *req, struct kb_arena *arena,
+                           struct kw_offset_commit_response *ret, struct coord_effects *fx);
 /* Connections are numbered in the order of their opening. True when the member that sent req may
  * have given this one up: it has committed on a later one, or it came with the load, as this one is
  * from before, and has not committed since. False for who is no member. Changes nothing. */
@@ -147,6 +160,10 @@ int group_commit_refuse(const struct kw_offset_commit_request *req, enum kw_erro
 int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_request_group *req,
                       bool by_id, struct kb_arena *arena,
                       struct kw_offset_fetch_response_group *ret);
+/* For require_stable: in a response of group_shard_fetch, replace each offset that an open
+ * transaction may still change by UNSTABLE_OFFSET_COMMIT. */
+void group_shard_hide_unstable(struct group_shard *s, bool by_id,
+                               struct kw_offset_fetch_response_group *response);
 int group_shard_delete_offsets(struct group_shard *s, const struct kw_offset_delete_request *req,
                                struct kb_arena *arena, struct kw_offset_delete_response *ret,
                                struct coord_effects *fx);

@@ -3,6 +3,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "proto/kafka/batch.h"
 #include "replication/log/impl.h"
 
 struct log_write {
@@ -11,6 +12,7 @@ struct log_write {
     struct kb_write entry; /* its copy in the journal, if entry.sync */
     uint32_t generation;
     int64_t end_offset; /* behind this write */
+    bool weak_marker;   /* a transaction marker in a log that does not sync every append */
 };
 #define WRITE_OF(ptr) ((struct log_write *)((char *)(ptr)-offsetof(struct log_write, w)))
 
@@ -32,8 +34,18 @@ static void write_end(struct log *log, struct log_write *lw)
     log_steps_run(log);
 }
 
+static void advance_written(struct log *log, uint32_t generation, int64_t offset)
+{
+    if (log->failure != 0 || generation != log->generation || offset <= log->written)
+        return;
+    log->written = offset;
+    if (log->handler->on_written != NULL)
+        log->handler->on_written(log, log->user, generation, offset);
+}
+
 static void advance_durable(struct log *log, uint32_t generation, int64_t offset)
 {
+    advance_written(log, generation, offset);
     if (log->failure != 0 || generation != log->generation || offset <= log->durable)
         return;
     log->durable = offset;
@@ -43,19 +55,21 @@ static void advance_durable(struct log *log, uint32_t generation, int64_t offset
         log->handler->on_durable(log, log->user, generation, offset);
 }
 
+/* Replicas of a weak log count what is written. The coordinator never repeats a committed marker,
+ * so a marker is reported as written only once it is synced. */
 static void write_written(struct kb_write *w, int result)
 {
     struct log_write *lw = WRITE_OF(w);
     struct log *log = lw->work.log;
+    log->markers_unsynced += lw->weak_marker;
     if (result < 0) {
         log_fail(log, result);
-    } else if (log->failure == 0 && lw->generation == log->generation &&
-               lw->end_offset > log->written) {
-        log->written = lw->end_offset;
+    } else if (lw->generation == log->generation) {
+        log->write_end = lw->end_offset;
         if (KB_MUTANT("written-is-durable"))
             advance_durable(log, lw->generation, lw->end_offset);
-        if (log->handler->on_written != NULL)
-            log->handler->on_written(log, log->user, lw->generation, lw->end_offset);
+        if (log->markers_unsynced == 0)
+            advance_written(log, lw->generation, lw->end_offset);
     }
     if (!w->sync && !lw->entry.sync)
         write_end(log, lw);
@@ -69,6 +83,8 @@ static void write_durable(struct kb_write *w, int result)
         log_fail(log, result);
     else
         advance_durable(log, lw->generation, lw->end_offset);
+    if (lw->weak_marker && --log->markers_unsynced == 0)
+        advance_written(log, lw->generation, log->write_end);
     write_end(log, lw);
 }
 
@@ -246,7 +262,7 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
 
 /* Hand [position, position + size) of the block to the lane; it was noted already. */
 static void append_write(struct log *log, struct kb_block *block, size_t position, size_t size,
-                         int64_t records)
+                         int64_t records, bool marker)
 {
     struct log_segment *s = log_active(log);
     struct log_write *lw = kb_new(struct log_write);
@@ -256,7 +272,8 @@ static void append_write(struct log *log, struct kb_block *block, size_t positio
     lw->w.file = kb_file_ref(s->file);
     lw->w.position = s->size_bytes - size;
     kb_chain_add_block(&lw->w.chain, block, position, size);
-    bool sync = append_syncs(log, records);
+    lw->weak_marker = marker && !log_is_strong(log);
+    bool sync = append_syncs(log, records) || marker;
     /* An entry covers only its own bytes; a sync of the segment covers earlier ones too. */
     bool journaled = sync && log->journal != NULL &&
                      (!log->unsynced || KB_MUTANT("journal-after-unsynced")) &&
@@ -303,7 +320,7 @@ int log_append_leader(struct log *log, struct kb_block *block, size_t position, 
     kb_put_be64(p, (uint64_t)h.base_offset);
     kb_put_be32(p + LOG_HEAD_BEFORE_LENGTH, (uint32_t)h.epoch);
     append_note(log, block, position, &h);
-    append_write(log, block, position, size, delta + 1);
+    append_write(log, block, position, size, delta + 1, (h.attributes & KW_BATCH_CONTROL) != 0);
     *ret = (struct log_appended){h.base_offset, h.last_offset, size};
     return LOG_APPEND_OK;
 }
@@ -348,6 +365,7 @@ int log_append_follower(struct log *log, struct kb_block *block, size_t position
     int64_t end_before = log->end;
     int64_t end_after = -1; /* of all these batches; looked for at the first gap */
     bool roll = false;
+    bool marker = false;
     while (done.size_taken < size) {
         size_t at = position + done.size_taken;
         struct log_head h;
@@ -369,13 +387,14 @@ int log_append_follower(struct log *log, struct kb_block *block, size_t position
         if (r != 0)
             break;
         append_note(log, block, at, &h);
+        marker = marker || (h.attributes & KW_BATCH_CONTROL) != 0;
         if (done.first_offset < 0)
             done.first_offset = h.base_offset;
         done.last_offset = h.last_offset;
         done.size_taken += h.size;
     }
     if (done.size_taken > 0)
-        append_write(log, block, position, done.size_taken, log->end - end_before);
+        append_write(log, block, position, done.size_taken, log->end - end_before, marker);
     append_roll(log, roll);
     if (done.size_taken == 0)
         return r == 0 ? LOG_APPEND_REFUSED : r;

@@ -160,6 +160,7 @@ static void clean_front(struct log *log, size_t count)
     if (log->start < base)
         log->start = base;
     log_epochs_truncate_start(&log->epochs, base);
+    log_aborted_trim(log, base);
     log_job_lane(log, &c->j, clean_run, clean_finish, clean_release);
 }
 

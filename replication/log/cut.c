@@ -128,6 +128,7 @@ struct replay_job {
     struct log_job j;
     char *dir;
     int64_t end_offset;
+    int64_t gaps_below;
     uint64_t interval_bytes;
     struct log_producers *producers;
 };
@@ -168,7 +169,7 @@ static int replay_run(struct kb_job *job, struct kb_fs *fs)
     int r = log_bases_list(fs, p->dir, ".log", &bases);
     if (r == 0)
         r = log_snapshot_load(fs, p->dir, p->end_offset, bases.count != 0 ? bases.bases[0] : 0,
-                              p->producers, &from);
+                              p->gaps_below, p->producers, &from);
     for (size_t i = 0; r == 0 && i < bases.count; i++) {
         int64_t next = i + 1 < bases.count ? bases.bases[i + 1] : INT64_MAX;
         if (next > from)
@@ -280,6 +281,7 @@ static void cut_finish(struct log *log, struct log_job *j, int result)
     struct replay_job *p = kb_new(struct replay_job);
     p->dir = kb_strdup(log->dir);
     p->end_offset = log->end;
+    p->gaps_below = log->gaps_below;
     p->interval_bytes = log->config.index_interval_bytes;
     p->producers = log_producers_make(log);
     log_job_background(log, &p->j, replay_run, replay_finish, replay_release);
@@ -326,6 +328,7 @@ static void cut_memory(struct log *log, int64_t offset)
 {
     log->cutting = true;
     log->generation++;
+    log->write_end = 0;
     if (log->durable > log->cut_ceiling)
         log->cut_ceiling = log->durable;
     log->index_valid = false;

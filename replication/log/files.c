@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "proto/base/err.h"
-#include "proto/base/log.h"
 #include "replication/log/recover.h"
 
 /* ---- lists of segments ---- */
@@ -174,6 +173,11 @@ int log_snapshot_save(struct kb_fs *fs, const char *dir, int64_t offset, struct 
     return r;
 }
 
+int log_aborted_save(struct kb_fs *fs, const char *dir, const struct kb_buf *bytes)
+{
+    return bytes->size != 0 ? replace_text(fs, dir, LOG_FILE_ABORTED, bytes) : 0;
+}
+
 int log_snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset)
 {
     struct log_bases found = {0};
@@ -191,43 +195,6 @@ int log_snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset
     if (r == 0 && changed)
         r = kb_fs_sync_dir(fs, dir);
     return r;
-}
-
-#define SNAPSHOT_BYTES_MAX (256u << 20)
-
-int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,
-                      struct log_producers *p, int64_t *ret_offset)
-{
-    struct log_bases found = {0};
-    int r = log_bases_list(fs, dir, ".snapshot", &found);
-    int64_t at = -1;
-    for (size_t i = found.count; r == 0 && at < 0 && i > 0; i--) {
-        int64_t offset = found.bases[i - 1];
-        if (offset > offset_max || offset < floor)
-            continue;
-        char *path = log_segment_path(dir, offset, ".snapshot");
-        struct kb_buf bytes = {0};
-        r = kb_fs_read_all(fs, path, SNAPSHOT_BYTES_MAX, &bytes);
-        if (r == 0 && log_producers_load(p, bytes.data, bytes.size, offset, kb_fs_now_ms(fs)) == 0)
-            at = offset;
-        if (r == -KB_ENOENT || r == -KB_ETOOBIG)
-            r = 0;
-        /* Any later one is made up for by the batches. */
-        if (r == 0 && at < 0 && offset == floor)
-            kb_log_warn("log",
-                        "event=producers_lost file=%s why=\"it is damaged; producers whose records "
-                        "are all deleted are forgotten here, no record is lost\"",
-                        path);
-        kb_buf_release(&bytes);
-        free(path);
-    }
-    log_bases_release(&found);
-    if (r < 0)
-        return r;
-    if (at < 0)
-        log_producers_reset(p, floor);
-    *ret_offset = at < 0 ? floor : at;
-    return 0;
 }
 
 /* ---- whole steps ---- */

@@ -126,6 +126,7 @@ struct log {
     struct log_index index; /* of the last segment */
     struct log_epochs epochs;
     struct log_producers *producers;
+    uint32_t aborted_removals;
     struct kb_buf producers_below; /* of a reset under way: what its files get */
 
     LIST_HEAD(, log_work) works;
@@ -150,6 +151,8 @@ struct log {
     bool flushing;
     bool flush_again; /* asked for meanwhile */
     int64_t unflushed_records;
+    size_t markers_unsynced; /* finished writes with a marker; they hold `written` back */
+    int64_t write_end;       /* of the last finished write */
     struct kb_timer *flush_timer;
 
     STAILQ_HEAD(, log_doomed) doomed;
@@ -248,6 +251,13 @@ struct log_producers *log_producers_make(const struct log *log);
  * again, or nothing when it is malformed. */
 void log_producers_begin(const struct log *log, struct log_producers *p, int64_t offset,
                          struct kb_view below, struct kb_buf *ret);
+
+/* ---- transactions.c ---- */
+
+/* The segments below offset are gone. */
+void log_aborted_trim(struct log *log, int64_t offset);
+/* The bytes for log_aborted_save; none for a log that never had an abort. */
+void log_aborted_take(const struct log *log, struct kb_buf *ret);
 
 /* ---- cache.c ---- */
 

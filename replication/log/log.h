@@ -9,6 +9,7 @@
 #include "proto/base/env.h"
 #include "proto/base/queue.h"
 #include "proto/base/uuid.h"
+#include "replication/log/format/aborted.h"
 #include "replication/log/format/epochs.h"
 
 /* The partition log on disk: record batches in segment files, Kafka's format. Also the Raft log.
@@ -272,6 +273,17 @@ struct log_read {
 int log_read(struct log *log, struct log_read *r);
 /* A pending read is forgotten; r is the caller's again. */
 void log_read_cancel(struct log_read *r);
+
+/* ---- transactions; only with options.producers ---- */
+
+/* Every transaction with records below this offset has a marker below the high watermark. */
+int64_t log_last_stable_offset(struct log *log, int64_t high_watermark);
+/* Borrowed until the next event. */
+const struct log_aborted *log_aborted(const struct log *log);
+/* Changes when entries are removed. The index does not describe a read that began before that. */
+uint32_t log_aborted_version(const struct log *log);
+/* Call before log_replace_segments purges these abort markers (ascending offsets). */
+void log_forget_aborted(struct log *log, const int64_t *markers, size_t count);
 
 /* ---- leader epochs --------------------------------------------------------------------------- */
 

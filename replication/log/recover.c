@@ -439,7 +439,7 @@ static int recover_once(struct recover_try *t)
         return RECOVER_AGAIN;
     if (r == 0 && rc->producers != NULL)
         r = log_snapshot_load(t->fs, rc->dir, t->trust ? INT64_MAX : newest, t->bases->bases[0],
-                              rc->producers, &t->snapshot);
+                              rc->gaps_below, rc->producers, &t->snapshot);
     for (size_t i = 0; r == 0 && t->damaged_from < 0 && i + 1 < t->bases->count; i++)
         r = recover_closed(t, i);
     if (r == 0 && t->damaged_from < 0)

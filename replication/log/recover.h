@@ -99,9 +99,11 @@ int log_reset_run(struct kb_fs *fs, const char *dir, int64_t start_offset,
 /* What a "reset" cut-limit asks for: the rest of a log_reset_run that was cut short. */
 int log_reset_finish(struct kb_fs *fs, const char *dir, int64_t start_offset);
 /* Load the newest good snapshot at or below offset_max into p, else reset p to floor. *ret_offset:
- * from where batches must follow. */
+ * from where batches must follow. Also loads the aborted transactions below that offset. */
 int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,
-                      struct log_producers *p, int64_t *ret_offset);
+                      int64_t gaps_below, struct log_producers *p, int64_t *ret_offset);
+/* The index of aborted transactions; does nothing without bytes. */
+int log_aborted_save(struct kb_fs *fs, const char *dir, const struct kb_buf *bytes);
 int log_snapshot_save(struct kb_fs *fs, const char *dir, int64_t offset, struct kb_view bytes);
 /* A snapshot of producers at a later end would be taken for good once the log has grown again. */
 int log_snapshots_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset);

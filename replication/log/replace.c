@@ -15,7 +15,8 @@ struct replace {
     struct kb_uuid topic_id;
     int64_t gaps_below;       /* to be said first; -1: is said already */
     struct log_epochs epochs; /* to be copied then */
-    struct kb_file **files;   /* of the old ones, in step; NULL before it began */
+    struct kb_buf aborted;
+    struct kb_file **files; /* of the old ones, in step; NULL before it began */
 };
 
 struct replace_job {
@@ -32,6 +33,7 @@ static void replace_release(struct log_work *work)
         (void)kb_file_unref(j->what.files[i]);
     free(j->what.files);
     log_epochs_release(&j->what.epochs);
+    kb_buf_release(&j->what.aborted);
     free(j->what.bases);
     free(j->dir);
     free(j);
@@ -98,6 +100,8 @@ static int act_commit(struct kb_fs *fs, const char *dir, struct replace *w)
         r = log_epochs_copy_save(fs, dir, &w->epochs);
     if (r == 0 && w->gaps_below >= 0)
         r = log_metadata_save(fs, dir, &w->topic_id, w->gaps_below);
+    if (r == 0) /* no entry may outlive its marker */
+        r = log_aborted_save(fs, dir, &w->aborted);
     return r < 0 ? r : log_compact_commit(fs, dir, w->bases, w->count, w->token);
 }
 
@@ -259,6 +263,7 @@ static void replace_begin(struct log *log, struct log_step *step)
     w.gaps_below = end > log->gaps_below ? end : -1;
     if (w.gaps_below >= 0)
         log_epochs_copy(&w.epochs, &log->epochs);
+    log_aborted_take(log, &w.aborted);
     replace_go_on(log, &w, act_commit, commit_finish);
 }
 

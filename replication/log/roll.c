@@ -15,6 +15,7 @@ struct seal {
     struct log_journal_debt debt;
     struct kb_buf offsets, times;
     struct log_epochs epochs;
+    struct kb_buf aborted;
     bool has_snapshot;
     struct kb_buf snapshot; /* producers at end_offset */
 };
@@ -29,6 +30,7 @@ static void seal_take(struct log *log, struct seal *s, bool sync)
     s->sync = sync;
     log_index_format(&log->index, &s->offsets, &s->times);
     log_epochs_copy(&s->epochs, &log->epochs);
+    log_aborted_take(log, &s->aborted);
     if (log->producers != NULL) {
         s->has_snapshot = true;
         log_producers_serialize(log->producers, &s->snapshot);
@@ -42,6 +44,7 @@ static void seal_release(struct seal *s)
     kb_buf_release(&s->offsets);
     kb_buf_release(&s->times);
     log_epochs_release(&s->epochs);
+    kb_buf_release(&s->aborted);
     kb_buf_release(&s->snapshot);
 }
 
@@ -67,6 +70,8 @@ static int seal_write(struct kb_fs *fs, const struct seal *s)
         r = log_index_save(fs, s->dir, s->base_offset, &s->offsets, &s->times);
     if (r == 0)
         r = log_epochs_save(fs, s->dir, &s->epochs);
+    if (r == 0) /* before the snapshot that refers to it */
+        r = log_aborted_save(fs, s->dir, &s->aborted);
     if (r == 0 && s->has_snapshot)
         r = log_snapshot_save(fs, s->dir, s->end_offset,
                               kb_view_of(s->snapshot.data, s->snapshot.size));

@@ -432,6 +432,35 @@ static const struct store_content *content_match(const struct meeting *m)
     return found;
 }
 
+static bool has_abort_marker(const struct store_content *c, const struct log_aborted_txn *t)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct lw_batch *b = &c->batches[i];
+        struct log_producer_batch p;
+        if (b->base_offset == t->marker_offset &&
+            log_producer_batch_parse(c->bytes.data + b->position, b->size, &p) == 0)
+            return p.marker == LOG_MARKER_ABORT && p.producer_id == t->producer_id;
+    }
+    return false;
+}
+
+/* T10: the index has all that a scan finds, and nothing without a marker. */
+static void check_aborted(const struct meeting *m, const struct store_content *c,
+                          struct log_aborted *scanned)
+{
+    const struct log_aborted *index = log_producers_aborted(m->producers);
+    size_t matched = 0;
+    (void)log_aborted_truncate_start(scanned, m->v.first_base);
+    for (size_t i = 0; i < index->count; i++) {
+        const struct log_aborted_txn *t = &index->entries[i];
+        REQUIRE(m, t->marker_offset < m->v.end && has_abort_marker(c, t), "marker %lld",
+                (long long)t->marker_offset);
+        matched += matched < scanned->count &&
+                   memcmp(t, &scanned->entries[matched], sizeof(*t)) == 0;
+    }
+    REQUIRE(m, matched == scanned->count, "%zu of %zu aborts", matched, scanned->count);
+}
+
 static void check_state_of(const struct meeting *m, const struct store_content *c)
 {
     static const struct log_producers_config config = {.count_max = 1000};
@@ -448,7 +477,9 @@ static void check_state_of(const struct meeting *m, const struct store_content *
     }
     REQUIRE(m, log_producers_end_offset(m->producers) == m->v.end, "producers end at %lld",
             (long long)log_producers_end_offset(m->producers));
-    if (m->v.first_base == 0) { /* else what the twin needs may be gone */
+    check_aborted(m, c, log_producers_aborted(twin));
+    /* Otherwise what the twin needs may be gone. */
+    if (m->v.first_base == 0 && !m->check->store->compacts_producers) {
         REQUIRE(m, log_producers_count(m->producers) == log_producers_count(twin),
                 "%zu producers instead of %zu", log_producers_count(m->producers),
                 log_producers_count(twin));

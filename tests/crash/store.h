@@ -41,7 +41,8 @@ struct store {
     struct log_dir_options dir_options;
     struct kb_uuid directory_id;
     struct crash_trace trace;
-    bool no_marks; /* nothing is noted of what is durable */
+    bool no_marks;           /* nothing is noted of what is durable */
+    bool compacts_producers; /* snapshots know more of them than the remaining batches */
     bool answered;
     int answer;
     struct store_promise now;

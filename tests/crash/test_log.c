@@ -141,19 +141,11 @@ END_TEST
 
 /* ---- compaction ---- */
 
-static void append_keyed(struct store *s, int key)
+/* Takes the block, which has one record. */
+static void append_block(struct store *s, struct kb_block *block)
 {
-    struct kw_batch_builder builder;
-    struct kb_block *block = NULL;
     struct log_appended done;
-    char value[64];
-    uint8_t k = (uint8_t)key;
     int64_t base = log_end_offset(s->lw.log);
-    kw_batch_builder_init(&builder);
-    int size = snprintf(value, sizeof(value), "%lld %030d", (long long)base, key);
-    struct kw_bytes v = {(uint8_t *)value, size};
-    ck_assert_int_eq(kw_batch_builder_add(&builder, 1000 + base, (struct kw_bytes){&k, 1}, v), 0);
-    ck_assert_int_eq(kw_batch_builder_finish(&builder, &block), 0);
     int r = LOG_APPEND_BUSY;
     while ((r = log_append_leader(s->lw.log, block, 0, block->size, 1, &done)) == LOG_APPEND_BUSY)
         lw_run(&s->lw, 1);
@@ -164,8 +156,29 @@ static void append_keyed(struct store *s, int key)
     kb_array_reserve(c->batches, c->count, c->capacity);
     c->batches[c->count++] = b;
     (void)kb_block_unref(block);
-    kw_batch_builder_release(&builder);
     store_note(s);
+}
+
+/* producer: of a transaction, or -1. */
+static void append_keyed(struct store *s, int key, int producer)
+{
+    struct kw_batch_builder builder;
+    struct kb_block *block = NULL;
+    char value[64];
+    uint8_t k = (uint8_t)key;
+    int64_t base = log_end_offset(s->lw.log);
+    kw_batch_builder_init(&builder);
+    if (producer >= 0) {
+        builder.attributes = KW_BATCH_TRANSACTIONAL;
+        builder.producer_id = producer;
+        builder.producer_epoch = 0;
+    }
+    int size = snprintf(value, sizeof(value), "%lld %030d", (long long)base, key);
+    struct kw_bytes v = {(uint8_t *)value, size};
+    ck_assert_int_eq(kw_batch_builder_add(&builder, 1000 + base, (struct kw_bytes){&k, 1}, v), 0);
+    ck_assert_int_eq(kw_batch_builder_finish(&builder, &block), 0);
+    kw_batch_builder_release(&builder);
+    append_block(s, block);
 }
 
 struct compact_job {
@@ -213,26 +226,14 @@ static int add_log_file(void *arg, const char *name, enum kb_fs_type type)
     return 0;
 }
 
-START_TEST(compact__old_or_new_and_never_both)
+static void compact(struct store *s, uint64_t merged_bytes)
 {
-    struct store s;
     struct log_compact_segment segments[16];
     struct compact_job job = {0};
-    store_init(&s, 6);
-    s.lw.options.config.segment_bytes = 500;
-    s.lw.options.config.cleanup_compact = true;
-    s.lw.options.producers = true;
-    store_open(&s);
-    store_create_log(&s);
-    for (int i = 0; i < 14; i++)
-        append_keyed(&s, i % 3);
-    store_settle(&s);
-    store_checkpoint(&s);
-    size_t count = log_segment_count(s.lw.log) - 1;
-    ck_assert_uint_gt(count, 2);
+    size_t count = log_segment_count(s->lw.log) - 1;
     ck_assert_uint_lt(count, 16);
     for (size_t i = 0; i < count; i++) {
-        struct log_segment_info info = log_segment_info(s.lw.log, i);
+        struct log_segment_info info = log_segment_info(s->lw.log, i);
         segments[i] = (struct log_compact_segment){info.base_offset, info.size_bytes,
                                                    info.first_timestamp, info.max_timestamp};
     }
@@ -242,9 +243,9 @@ START_TEST(compact__old_or_new_and_never_both)
         .segments = segments,
         .segment_count = count,
         .first_dirty = 0,
-        .end_offset = log_segment_info(s.lw.log, count).base_offset,
+        .end_offset = log_segment_info(s->lw.log, count).base_offset,
         .config = {.max_compaction_lag_ms = UINT64_MAX,
-                   .segment_bytes = 500,
+                   .segment_bytes = merged_bytes,
                    .index_interval_bytes = 200,
                    .map_bytes = 2400,
                    .batch_bytes_max = 1 << 20},
@@ -252,36 +253,120 @@ START_TEST(compact__old_or_new_and_never_both)
     };
     job.job.run = compact_run;
     job.job.done = compact_done;
-    kb_env_job(sim_env_kb(s.lw.env), &job.job);
-    ck_assert(sim_world_run_until_flag(s.lw.world, &job.done, 60000));
+    kb_env_job(sim_env_kb(s->lw.env), &job.job);
+    ck_assert(sim_world_run_until_flag(s->lw.world, &job.done, 60000));
     ck_assert_int_eq(job.r, 0);
     ck_assert_uint_gt(job.result.group_count, 0);
+    log_forget_aborted(s->lw.log, job.result.purged_aborts, job.result.purged_aborts_count);
     /* Swapped one group after the other: before and after each of them is a content of its own. */
     for (size_t g = 0; g < job.result.group_count && g < 3; g++) {
         int64_t bases[16];
         const struct log_compact_group *group = &job.result.groups[g];
         for (size_t i = 0; i < group->count; i++)
             bases[i] = segments[group->first + i].base_offset;
-        int old = s.now.contents[0];
-        int new = s.content_count++;
+        int old = s->now.contents[0];
+        int new = s->content_count++;
         ck_assert_int_lt(new, STORE_CONTENTS_MAX);
-        s.now.contents[0] = new;
-        s.now.contents[1] = old;
-        store_note(&s);
-        s.lw.done = false;
-        log_replace_segments(s.lw.log, bases, group->count, lw_on_done, &s.lw);
-        ck_assert_int_eq(lw_wait_done(&s.lw), LOG_REPLACE_OK);
-        ck_assert_int_eq(sim_disk_list(sim_host_disk(s.lw.host), LW_DIR, false, add_log_file, &s),
+        s->now.contents[0] = new;
+        s->now.contents[1] = old;
+        store_note(s);
+        s->lw.done = false;
+        log_replace_segments(s->lw.log, bases, group->count, lw_on_done, &s->lw);
+        ck_assert_int_eq(lw_wait_done(&s->lw), LOG_REPLACE_OK);
+        ck_assert_int_eq(sim_disk_list(sim_host_disk(s->lw.host), LW_DIR, false, add_log_file, s),
                          0);
-        ck_assert_uint_lt(s.contents[new].count, s.contents[old].count);
-        s.now.contents[1] = -1;
-        store_note(&s);
+        ck_assert_uint_lt(s->contents[new].count, s->contents[old].count);
+        s->now.contents[1] = -1;
+        store_note(s);
     }
-    append_keyed(&s, 1);
+    log_compact_result_release(&job.result);
+}
+
+START_TEST(compact__old_or_new_and_never_both)
+{
+    struct store s;
+    store_init(&s, 6);
+    s.lw.options.config.segment_bytes = 500;
+    s.lw.options.config.cleanup_compact = true;
+    s.lw.options.producers = true;
+    store_open(&s);
+    store_create_log(&s);
+    for (int i = 0; i < 14; i++)
+        append_keyed(&s, i % 3, -1);
+    store_settle(&s);
+    store_checkpoint(&s);
+    ck_assert_uint_gt(log_segment_count(s.lw.log), 3);
+    compact(&s, 500);
+    append_keyed(&s, 1, -1);
     store_settle(&s);
     lw_run(&s.lw, 200);
-    log_compact_result_release(&job.result);
     store_walk(&s, "compaction", &limits);
+    store_release(&s);
+}
+END_TEST
+
+/* ---- transactions ---- */
+
+static const struct crash_limits txn_limits = {.images = 20, .states = 40};
+
+static void end_txn(struct store *s, int producer, enum kw_control_type type)
+{
+    append_block(s, kw_batch_new_marker(type, 0, producer, 0, 1000));
+    store_settle(s);
+}
+
+static void roll(struct store *s)
+{
+    log_roll(s->lw.log, lw_on_done, &s->lw);
+    ck_assert_int_eq(lw_wait_done(&s->lw), 0);
+}
+
+START_TEST(aborted__follow_roll_truncation_and_deletion)
+{
+    struct store s;
+    store_init(&s, 8);
+    s.dir_options.journal_file_bytes = 2048;
+    s.dir_options.journal_interval_ms = 5000;
+    store_open(&s);
+    store_create_log(&s);
+    lw_run(&s.lw, 100);
+    append_keyed(&s, 0, 1);
+    store_settle(&s);
+    lw_run(&s.lw, 1100); /* the journal starts */
+    append_keyed(&s, 0, 2);
+    end_txn(&s, 1, KW_CONTROL_ABORT);
+    roll(&s);
+    end_txn(&s, 2, KW_CONTROL_ABORT);
+    roll(&s);
+    store_cut(&s, 3);
+    end_txn(&s, 2, KW_CONTROL_COMMIT); /* at the offset that the file lists as an abort */
+    append_keyed(&s, 0, 1);
+    end_txn(&s, 1, KW_CONTROL_ABORT);
+    store_delete(&s, 3);
+    store_close(&s);
+    store_walk(&s, "aborted transactions", &txn_limits);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(aborted__go_after_their_records_and_before_their_markers)
+{
+    struct store s;
+    store_init(&s, 9);
+    s.compacts_producers = true;
+    store_open(&s);
+    store_create_log(&s);
+    append_keyed(&s, 0, 1);
+    end_txn(&s, 1, KW_CONTROL_ABORT);
+    /* The runs remove the record, set the marker's delete horizon, and purge the marker. */
+    for (int run = 0; run < 3; run++) {
+        ck_assert_uint_eq(log_aborted(s.lw.log)->count, 1);
+        append_keyed(&s, 0, -1);
+        roll(&s);
+        compact(&s, 10000);
+    }
+    ck_assert_uint_eq(log_aborted(s.lw.log)->count, 0);
+    store_walk(&s, "purged markers", &txn_limits);
     store_release(&s);
 }
 END_TEST
@@ -317,4 +402,5 @@ END_TEST
 CRASH_MAIN("crash_log", append__what_was_durable_stays, roll__segments_join_without_a_hole,
            truncate__what_was_cut_never_comes_back, reset__begins_anew_or_is_as_it_was,
            delete__the_start_never_falls, compact__old_or_new_and_never_both,
-           close__clean_is_said_last)
+           aborted__follow_roll_truncation_and_deletion,
+           aborted__go_after_their_records_and_before_their_markers, close__clean_is_said_last)

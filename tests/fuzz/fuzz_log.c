@@ -1,6 +1,6 @@
-/* The small files beside a log's segments: epoch checkpoint, index files, producer snapshot, and a
- * batch as the producer state reads it. The first byte chooses. What is taken must come back the
- * same when it is written and read again. */
+/* The small files beside a log's segments: epoch checkpoint, index files, producer snapshot,
+ * aborted transactions, and a batch as the producer state reads it. The first byte chooses. What is
+ * taken must come back the same when it is written and read again. */
 #include <string.h>
 
 #include "proto/base/assert.h"
@@ -69,6 +69,26 @@ static void snapshot(const uint8_t *data, size_t size)
     (void)log_producers_free(p);
 }
 
+/* This file begins like a snapshot, with a version and a CRC. */
+static void aborted(const uint8_t *data, size_t size)
+{
+    struct log_aborted index = {0};
+    struct kb_buf bytes = {0};
+    int64_t end = 0;
+    size_t count = 0;
+    uint8_t *sealed = kb_memdup(data, size);
+    fuzz_seal_producers(sealed, size);
+    if (log_aborted_parse(sealed, size, &index, &end) == 0) {
+        log_aborted_format(&index, end, &bytes);
+        KB_ASSERT(kb_view_equal(kb_view_of(bytes.data, bytes.size), kb_view_of(sealed, size)));
+        (void)kb_free(log_aborted_find(&index, index.start_offset, end, &count));
+        KB_ASSERT((count == 0) == (index.count == 0));
+    }
+    log_aborted_release(&index);
+    kb_buf_release(&bytes);
+    (void)kb_free(sealed);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct log_producer_batch batch;
@@ -83,6 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 2:
         snapshot(data + 1, size - 1);
+        aborted(data + 1, size - 1);
         break;
     default:
         (void)log_producer_batch_parse(data + 1, size - 1, &batch);

@@ -137,6 +137,7 @@ static const struct {
     {".snapshot", cli_dump_producers},
     {"leader-epoch-checkpoint", cli_dump_epochs},
     {"leader-epoch-copy", cli_dump_epochs},
+    {"aborted-transactions", cli_dump_aborted},
     {".checkpoint", cli_dump_metadata_snapshot},
 };
 #define KINDS (sizeof(kinds) / sizeof(kinds[0]))
@@ -191,7 +192,7 @@ static int dump_file(const struct cli_args *args, const char *path)
     d.base_offset = base_of(name);
     if (r == CLI_OK && kind == KINDS) {
         cli_error("\"%s\" is no .log, .index, .timeindex, .snapshot, .checkpoint, "
-                  "leader-epoch-checkpoint or leader-epoch-copy file",
+                  "aborted-transactions, leader-epoch-checkpoint or leader-epoch-copy file",
                   path);
         r = CLI_USAGE;
     } else if (r == CLI_OK) {

@@ -29,6 +29,7 @@ void cli_dump_segment(struct cli_dump *d);           /* NNN.log */
 void cli_dump_index(struct cli_dump *d);             /* NNN.index */
 void cli_dump_time_index(struct cli_dump *d);        /* NNN.timeindex */
 void cli_dump_producers(struct cli_dump *d);         /* NNN.snapshot */
+void cli_dump_aborted(struct cli_dump *d);           /* aborted-transactions */
 void cli_dump_epochs(struct cli_dump *d);            /* leader-epoch-checkpoint, -copy */
 void cli_dump_metadata_snapshot(struct cli_dump *d); /* *.checkpoint */
 

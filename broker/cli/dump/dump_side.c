@@ -166,6 +166,29 @@ void cli_dump_producers(struct cli_dump *d)
     summary(d, entries);
 }
 
+void cli_dump_aborted(struct cli_dump *d)
+{
+    struct log_aborted index = {0};
+    struct kb_buf bytes = {0};
+    int64_t end = 0;
+    if (cli_dump_read_all(d, SIDE_BYTES_MAX, &bytes)) {
+        int r = log_aborted_parse(bytes.data, bytes.size, &index, &end);
+        if (r < 0)
+            cli_dump_problem(d, 0, "not an index of aborted transactions: %s", kb_err_text(r));
+    }
+    for (size_t i = 0; i < index.count; i++) {
+        const struct log_aborted_txn *t = &index.entries[i];
+        cli_dump_emit(d, json_pack("{s:s, s:I, s:I, s:I, s:I}", "type", "aborted_transaction",
+                                   "producer_id", (json_int_t)t->producer_id, "first_offset",
+                                   (json_int_t)t->first_offset, "marker_offset",
+                                   (json_int_t)t->marker_offset, "last_stable_offset",
+                                   (json_int_t)t->stable_offset));
+    }
+    summary(d, index.count);
+    log_aborted_release(&index);
+    kb_buf_release(&bytes);
+}
+
 void cli_dump_epochs(struct cli_dump *d)
 {
     struct log_epochs epochs = {0};

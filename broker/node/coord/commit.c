@@ -13,6 +13,9 @@ struct coord_batch {
     struct node_append_op append; /* first */
     struct coord_shard *shard;
     struct kb_block *block;
+    int64_t producer_id;            /* -1 outside a transaction */
+    struct coord_marker_op *marker; /* waits for this batch; may be NULL */
+    bool in_log;
     bool done;
     uint64_t deadline_ms;
     struct coord_replies replies;
@@ -55,6 +58,12 @@ static void complete(struct coord_shard *s, const struct coord_waiter *w, enum k
 static void batch_respond(struct coord_batch *b, enum kw_error error)
 {
     struct coord_waiter *w = NULL;
+    struct coord_marker_op *marker = b->marker;
+    if (marker != NULL) {
+        b->marker = NULL;
+        marker->error = error == KW_NOT_COORDINATOR ? KW_NOT_LEADER_OR_FOLLOWER : error;
+        marker->done(marker);
+    }
     send_replies(b->shard, &b->replies, error);
     while ((w = TAILQ_FIRST(&b->waiters)) != NULL) {
         TAILQ_REMOVE(&b->waiters, w, entries);
@@ -106,7 +115,7 @@ uint64_t coord_commit_deadline(const struct coord_shard *s)
         return 0;
     TAILQ_FOREACH(b, &s->batches, entries)
     {
-        if (!TAILQ_EMPTY(&b->waiters) || !TAILQ_EMPTY(&b->replies))
+        if (!TAILQ_EMPTY(&b->waiters) || !TAILQ_EMPTY(&b->replies) || b->marker != NULL)
             return b->deadline_ms;
     }
     return UINT64_MAX;
@@ -119,6 +128,11 @@ bool coord_commit_is_stuck(const struct coord_shard *s)
 }
 
 /* ---- appends ---- */
+
+static void on_in_log(struct node_append_op *op)
+{
+    ((struct coord_batch *)op)->in_log = true;
+}
 
 static void on_appended(struct node_append_op *op)
 {
@@ -154,6 +168,11 @@ static struct kb_block *encode(struct coord_shard *s, const struct coord_effects
     size_t bytes = 0;
     int r = 0;
     kw_batch_builder_init(&builder);
+    if (fx->transactional) {
+        builder.attributes = KW_BATCH_TRANSACTIONAL;
+        builder.producer_id = fx->producer.id;
+        builder.producer_epoch = fx->producer.epoch;
+    }
     while (*next < fx->records_count && r == 0) {
         struct kb_view key;
         struct kb_view value;
@@ -172,19 +191,29 @@ static struct kb_block *encode(struct coord_shard *s, const struct coord_effects
     return r == 0 ? block : NULL;
 }
 
+/* Takes the reference on block. */
+static struct coord_batch *queue_batch(struct coord_shard *s, struct kb_block *block,
+                                       int64_t producer_id)
+{
+    struct coord_batch *b = kb_new(struct coord_batch);
+    b->shard = s;
+    b->deadline_ms = node_now(s->node) + s->node->config.group_commit_timeout_ms;
+    b->block = block;
+    b->producer_id = producer_id;
+    TAILQ_INIT(&b->replies);
+    TAILQ_INIT(&b->waiters);
+    TAILQ_INSERT_TAIL(&s->batches, b, entries);
+    return b;
+}
+
 /* Returns the first new batch; NULL without records. */
 static struct coord_batch *queue_batches(struct coord_shard *s, const struct coord_effects *fx)
 {
     struct coord_batch *first = NULL;
     size_t bytes_max = batch_bytes_max(s, fx);
     for (size_t next = 0; next < fx->records_count;) {
-        struct coord_batch *b = kb_new(struct coord_batch);
-        b->shard = s;
-        b->deadline_ms = node_now(s->node) + s->node->config.group_commit_timeout_ms;
-        b->block = encode(s, fx, bytes_max, &next);
-        TAILQ_INIT(&b->replies);
-        TAILQ_INIT(&b->waiters);
-        TAILQ_INSERT_TAIL(&s->batches, b, entries);
+        struct coord_batch *b = queue_batch(s, encode(s, fx, bytes_max, &next),
+                                            fx->transactional ? fx->producer.id : -1);
         first = first != NULL ? first : b;
         if (b->block == NULL)
             break;
@@ -204,6 +233,7 @@ static void batch_append(struct coord_batch *b)
     b->append.size = b->block->size;
     b->append.acks = -1;
     b->append.internal = true;
+    b->append.in_log = on_in_log;
     b->append.done = on_appended;
     node_append(&b->append);
 }
@@ -214,7 +244,8 @@ static void replay(struct coord_shard *s, const struct coord_effects *fx)
         struct kb_view key;
         struct kb_view value;
         coord_effects_record(fx, i, &key, &value);
-        int r = s->type->replay(s->machine, key, value);
+        int r = fx->transactional ? s->type->replay_txn(s->machine, fx->producer.id, key, value)
+                                  : s->type->replay(s->machine, key, value);
         KB_ASSERT(r == 0); /* the machine has just written this record */
     }
 }
@@ -244,4 +275,42 @@ void coord_commit_start(struct coord_shard *s, struct coord_effects *fx,
     coord_effects_release(fx);
     for (struct coord_batch *b = first; b != NULL; b = TAILQ_NEXT(b, entries))
         batch_append(b);
+}
+
+/* ---- transactions ---- */
+
+enum kw_error coord_commit_check(const struct coord_shard *s,
+                                 const struct log_producer_batch *batch, bool epoch_bumped)
+{
+    const struct log_producers_rules rules = {.marker_above = epoch_bumped};
+    struct log_producers_original original;
+    /* The log's producer state does not show batches that still wait for space or a roll. */
+    for (const struct coord_batch *b = TAILQ_LAST(&s->batches, coord_batches);
+         b != NULL && !b->in_log && !b->done; b = TAILQ_PREV(b, coord_batches, entries)) {
+        if (b->producer_id == batch->producer_id)
+            return KW_COORDINATOR_NOT_AVAILABLE;
+    }
+    switch (log_producers_check(log_producers(s->partition->log), batch, &rules, &original)) {
+    case LOG_PRODUCERS_OK:
+        return KW_NONE;
+    case LOG_PRODUCERS_FENCED:
+        return KW_TRANSACTION_COORDINATOR_FENCED;
+    default: /* the other verdicts need a sequence number or a plain batch */
+        return KW_INVALID_PRODUCER_EPOCH;
+    }
+}
+
+void coord_commit_start_marker(struct coord_shard *s, struct coord_marker_op *op,
+                               struct kb_block *block)
+{
+    struct coord_batch *b = queue_batch(s, kb_block_ref(block), op->producer_id);
+    b->marker = op;
+    op->batch_ = b;
+    s->type->replay_marker(s->machine, op->producer_id, op->commit);
+    batch_append(b);
+}
+
+void coord_commit_detach_marker(struct coord_batch *b)
+{
+    b->marker = NULL;
 }

@@ -74,6 +74,16 @@ static int replay(void *machine, struct kb_view key, struct kb_view value)
     return group_shard_replay(machine, key, value);
 }
 
+static int replay_txn(void *machine, int64_t producer_id, struct kb_view key, struct kb_view value)
+{
+    return group_shard_replay_txn(machine, producer_id, key, value);
+}
+
+static void replay_marker(void *machine, int64_t producer_id, bool commit)
+{
+    group_shard_replay_marker(machine, producer_id, commit);
+}
+
 static void no_op(void *machine, struct coord_effects *fx)
 {
     group_shard_prove(machine, fx);
@@ -203,6 +213,8 @@ const struct coord_type coord_groups = {
     .create = create,
     .destroy = destroy,
     .replay = replay,
+    .replay_txn = replay_txn,
+    .replay_marker = replay_marker,
     .no_op = no_op,
     .loaded = loaded,
     .deadline = deadline,

@@ -23,18 +23,40 @@ void coord_load_finish(struct coord_shard *s)
     node_holds_run(s->node);
 }
 
+static int replay_marker(struct coord_shard *s, const struct kw_batch *b)
+{
+    struct log_producer_batch info;
+    int r = log_producer_batch_parse(b->data, b->size, &info);
+    if (r == 0 && info.marker != LOG_MARKER_NONE && s->type->replay_marker != NULL)
+        s->type->replay_marker(s->machine, b->producer_id, info.marker == LOG_MARKER_COMMIT);
+    return r;
+}
+
+static int replay_record(struct coord_shard *s, const struct kw_batch *b,
+                         const struct kw_record *record)
+{
+    struct kb_view key = kw_bytes_view(record->key);
+    struct kb_view value = kw_bytes_view(record->value);
+    if (!kw_batch_is(b, KW_BATCH_TRANSACTIONAL))
+        return s->type->replay(s->machine, key, value);
+    if (s->type->replay_txn == NULL)
+        return -KB_EUNSUPPORTED;
+    return s->type->replay_txn(s->machine, b->producer_id, key, value);
+}
+
 static int replay_batch(struct coord_shard *s, const struct kw_batch *b)
 {
     struct kw_records *it = NULL;
     struct kw_record record;
-    if (kw_batch_is(b, KW_BATCH_CONTROL) || kw_batch_last_offset(b) >= s->load_end)
+    if (kw_batch_last_offset(b) >= s->load_end)
         return 0;
+    if (kw_batch_is(b, KW_BATCH_CONTROL))
+        return replay_marker(s, b);
     int r = kw_records_open(b, s->node->config.request_bytes_max, &it);
     if (r < 0)
         return r;
     while ((r = kw_records_next(it, &record)) == 1) {
-        int replayed = s->type->replay(s->machine, kw_bytes_view(record.key),
-                                       kw_bytes_view(record.value));
+        int replayed = replay_record(s, b, &record);
         if (replayed < 0)
             kb_log_warn(s->type->name, "event=record_ignored tp=%s-%d offset=%lld error=%s",
                         s->partition->topic, s->partition->index, (long long)record.offset,

@@ -1,7 +1,9 @@
 #ifndef COORD_PRIVATE_H
 #define COORD_PRIVATE_H
 
+#include "broker/node/coord/marker.h"
 #include "broker/node/coord/runtime.h"
+#include "replication/log/format/producers.h"
 #include "broker/node/base/state.h"
 #include "broker/node/base/load.h"
 
@@ -61,6 +63,11 @@ struct coord_waiter {
     TAILQ_ENTRY(coord_waiter) entries;
 };
 
+/* ---- runtime.c ---- */
+
+/* NULL unless a coordinator owns the topic. */
+const struct coord_type *coord_type_of_topic(const struct node *n, const char *topic);
+
 /* ---- shard.c ---- */
 
 /* Sets p->shard and starts loading. */
@@ -75,6 +82,9 @@ void coord_shard_fail(struct coord_shard *s, uint64_t delay_ms);
  * a no-op record is appended first. Returns false, and never calls done, if nothing is pending. */
 bool coord_shard_await(struct coord_shard *s, bool confirm, struct node_request *rq,
                        coord_result_fn *done);
+/* Append and replay the marker in block, which is borrowed. op completes in a later event. */
+void coord_shard_submit_marker(struct coord_shard *s, struct coord_marker_op *op,
+                               struct kb_block *block);
 
 /* ---- loader.c ---- */
 
@@ -89,6 +99,12 @@ void coord_load_finish(struct coord_shard *s);
 /* Releases fx; copies waiter, which may be NULL. */
 void coord_commit_start(struct coord_shard *s, struct coord_effects *fx,
                         const struct coord_waiter *waiter);
+/* Would the log accept this batch of a producer? One stale producer must not cost a reload. */
+enum kw_error coord_commit_check(const struct coord_shard *s,
+                                 const struct log_producer_batch *batch, bool epoch_bumped);
+void coord_commit_start_marker(struct coord_shard *s, struct coord_marker_op *op,
+                               struct kb_block *block);
+void coord_commit_detach_marker(struct coord_batch *b);
 /* Respond to the requests whose batches are committed or overdue. */
 void coord_commit_poll(struct coord_shard *s);
 /* When coord_commit_poll has work next, in monotonic ms; UINT64_MAX for never. */

@@ -17,6 +17,12 @@ static const struct coord_registration *registration_of(const struct node *n, co
     return NULL;
 }
 
+const struct coord_type *coord_type_of_topic(const struct node *n, const char *topic)
+{
+    const struct coord_registration *registration = registration_of(n, topic);
+    return registration != NULL ? registration->type : NULL;
+}
+
 const struct coord_type *coord_type_of_key(const struct node *n, int8_t key_type)
 {
     for (size_t i = 0; i < n->coord->types_count; i++) {
@@ -32,6 +38,7 @@ void coord_register(struct node *n, const struct coord_type *type)
     KB_ASSERT(registration_of(n, type->topic) == NULL);
     KB_ASSERT(coord_type_of_key(n, type->key_type) == NULL);
     KB_ASSERT((type->tick == NULL) == (type->deadline == NULL));
+    KB_ASSERT((type->replay_txn == NULL) == (type->replay_marker == NULL));
     kb_array_reserve(r->types, r->types_count, r->types_capacity);
     r->types[r->types_count++] = (struct coord_registration){
         .type = type, .shared = kb_new_array(uint8_t, type->shared_bytes)};

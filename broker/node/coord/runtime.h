@@ -39,6 +39,9 @@ struct coord_type {
     /* Add a record that changes nothing. Its commit confirms the leadership (rule 6.10). */
     void (*no_op)(void *machine, struct coord_effects *fx);
 
+    /* Optional, both or neither: replay of a record in a producer's transaction, and of its end. */
+    int (*replay_txn)(void *machine, int64_t producer_id, struct kb_view key, struct kb_view value);
+    void (*replay_marker)(void *machine, int64_t producer_id, bool commit);
     /* Optional. The log is replayed and committed. */
     void (*loaded)(void *machine, struct coord_now now, struct coord_effects *fx);
     /* Optional, both or neither. deadline is monotonic ms, or UINT64_MAX for none. tick is delayed
@@ -90,6 +93,9 @@ const struct node_partition *coord_partition(const struct coord_shard *s);
 struct coord_now coord_time(const struct coord_shard *s);
 /* Check this before a command that appends, because a refused append costs a reload (rule 3.6). */
 bool coord_is_writable(const struct coord_shard *s);
+/* Check this too before a command with transactional records: KW_NONE, INVALID_PRODUCER_EPOCH or
+ * COORDINATOR_NOT_AVAILABLE. */
+enum kw_error coord_check_producer(const struct coord_shard *s, struct coord_producer producer);
 
 /* ---- running a command ---- */
 

@@ -31,6 +31,15 @@ bool coord_is_writable(const struct coord_shard *s)
            !coord_commit_is_stuck(s);
 }
 
+enum kw_error coord_check_producer(const struct coord_shard *s, struct coord_producer producer)
+{
+    const struct log_producer_batch batch = {.producer_id = producer.id,
+                                             .producer_epoch = producer.epoch,
+                                             .base_sequence = -1,
+                                             .transactional = true};
+    return coord_commit_check(s, &batch, false);
+}
+
 void coord_shard_fail(struct coord_shard *s, uint64_t delay_ms)
 {
     s->failed = true;
@@ -177,6 +186,14 @@ static void submit(struct coord_shard *s, struct coord_effects *fx,
 void coord_submit(struct coord_shard *s, struct coord_effects *fx)
 {
     submit(s, fx, NULL);
+}
+
+void coord_shard_submit_marker(struct coord_shard *s, struct coord_marker_op *op,
+                               struct kb_block *block)
+{
+    KB_ASSERT(s->state == COORD_ACTIVE);
+    coord_commit_start_marker(s, op, block);
+    schedule(s, coord_commit_is_stuck(s));
 }
 
 void coord_report_limit(const struct coord_shard *s, const struct coord_effects *fx,

@@ -28,6 +28,22 @@ static void finish(struct node_read_op *op, enum kw_error error)
     op->done(op);
 }
 
+int64_t node_partition_last_stable(const struct node_partition *p)
+{
+    return log_last_stable_offset(p->log, rep_hw(p->rep));
+}
+
+/* False: segments were removed during the read, and the index may lack their transactions. */
+static bool find_aborted(struct node_read_op *op)
+{
+    const struct log *log = op->partition->log;
+    if (op->aborted_version_ != log_aborted_version(log))
+        return false;
+    op->aborted = log_aborted_find(log_aborted(log), op->offset, op->log_read.next_offset,
+                                   &op->aborted_count);
+    return true;
+}
+
 static void log_result(struct node_read_op *op, int result)
 {
     struct node_partition *p = op->partition;
@@ -42,6 +58,12 @@ static void log_result(struct node_read_op *op, int result)
     node_scrub_read_ended(p, &op->log_read, result);
     switch (result) {
     case LOG_READ_OK:
+        if (op->read_committed && !find_aborted(op)) {
+            node_read_release(op);
+            op->more = true; /* the consumer gets an empty response at once, and asks again */
+            finish(op, KW_NONE);
+            return;
+        }
         op->more = op->records.size > 0 && op->log_read.next_offset < op->log_read.bound_offset;
         p->node->counters.fetch_bytes += op->records.size;
         finish(op, KW_NONE);
@@ -73,6 +95,8 @@ void node_read(struct node_read_op *op)
     struct rep_read_answer answer;
     op->records = (struct kb_chain){0};
     op->more = false;
+    op->aborted = NULL;
+    op->aborted_count = 0;
     op->high_watermark = -1;
     op->last_stable_offset = -1;
     op->log_start_offset = -1;
@@ -89,13 +113,13 @@ void node_read(struct node_read_op *op)
         .offset = op->offset,
         .leader_epoch = op->current_leader_epoch,
         .last_epoch = op->last_fetched_epoch,
-        .isolation = REP_READ_UNCOMMITTED,
-        .last_stable = rep_hw(p->rep),
+        .isolation = op->read_committed ? REP_READ_COMMITTED : REP_READ_UNCOMMITTED,
+        .last_stable = node_partition_last_stable(p),
     };
     enum rep_read_result r = rep_consumer_read(p->rep, &read, node_now(p->node), &answer);
     if (r != REP_READ_NOT_LEADER) {
         op->high_watermark = answer.high_watermark;
-        op->last_stable_offset = answer.high_watermark;
+        op->last_stable_offset = read.last_stable;
         op->log_start_offset = answer.log_start;
     }
     if (r == REP_READ_DIVERGING) {
@@ -116,11 +140,19 @@ void node_read(struct node_read_op *op)
         .done = on_log_read,
         .user = op,
     };
+    op->aborted_version_ = log_aborted_version(p->log);
     int result = log_read(p->log, &op->log_read);
     if (result == LOG_READ_PENDING)
         op->pending_ = true;
     else
         log_result(op, result);
+}
+
+void node_read_release(struct node_read_op *op)
+{
+    kb_chain_release(&op->records);
+    op->aborted = kb_free(op->aborted);
+    op->aborted_count = 0;
 }
 
 void node_read_cancel(struct node_read_op *op)

@@ -74,7 +74,7 @@ static int64_t old_wall_ms(struct node *n)
 static void retain(struct node_partition *p, int64_t wall_ms)
 {
     int64_t start = log_start_offset(p->log);
-    int removed = log_clean_by_retention(p->log, wall_ms, rep_hw(p->rep));
+    int removed = log_clean_by_retention(p->log, wall_ms, node_partition_last_stable(p));
     p->retention_goes_on = removed > 0 || log_is_rolling(p->log);
     if (p->retention_goes_on && p->node->replicas->retention->go_on_ms == 0)
         p->node->replicas->retention->go_on_ms = node_now(p->node) + RETENTION_PAUSE_MS;
@@ -154,7 +154,8 @@ static void cleaner_end(struct cleaner *c, bool complete)
     /* A cut under way has lowered the mark: what was cleaned above it is fetched anew. */
     complete = complete && (p == NULL || rep_state(p->rep) != REP_TRUNCATING);
     if (p != NULL) {
-        p->compaction_failed = !complete;
+        /* A transaction whose marker is in the active segment can stop all progress. */
+        p->compaction_failed = !complete || c->result.first_dirty == c->input.first_dirty;
         rep_purge_end(p->rep);
     }
     if (complete && c->result.first_dirty > c->input.first_dirty)
@@ -199,11 +200,14 @@ static void on_purge_recorded(void *arg, int result)
  * must fetch the log again. */
 static void record_purge(struct cleaner *c, struct node_partition *p)
 {
-    c->purging = rep_purge_begin(p->rep, c->result.purged_below);
+    /* A truncation in progress may reload the aborted transactions that are forgotten below. */
+    c->purging = rep_state(p->rep) != REP_TRUNCATING &&
+                 rep_purge_begin(p->rep, c->result.purged_below);
     if (!c->purging) {
         cleaner_end(c, false);
         return;
     }
+    log_forget_aborted(p->log, c->result.purged_aborts, c->result.purged_aborts_count);
     log_dir_mark_set(c->node->dir, p->dir_log, LOG_DIR_PURGED, rep_purged_below(p->rep));
     log_dir_mark_flush(c->node->dir, LOG_DIR_PURGED, on_purge_recorded, c);
 }
@@ -286,11 +290,11 @@ static size_t closed_segments(struct node_partition *p, struct log_compact_segme
     size_t total = log_segment_count(p->log);
     struct log_compact_segment *s = kb_new_array(struct log_compact_segment, total);
     size_t count = 0;
-    int64_t hw = rep_hw(p->rep);
+    int64_t stable = node_partition_last_stable(p);
     *ret_end = log_start_offset(p->log);
     for (size_t i = 0; i < total; i++) {
         struct log_segment_info info = log_segment_info(p->log, i);
-        if (info.active || (info.next_offset > hw && !KB_MUTANT("compaction-past-hw")))
+        if (info.active || (info.next_offset > stable && !KB_MUTANT("compaction-past-hw")))
             break;
         s[count].base_offset = info.base_offset;
         s[count].size_bytes = info.size_bytes;

@@ -165,6 +165,12 @@ static int note_txn(void *arg, const struct log_head *h, const uint8_t *data, ui
     (void)position;
     if ((h->attributes & (KW_BATCH_TRANSACTIONAL | KW_BATCH_CONTROL)) == 0)
         return 0;
+    /* A marker beyond what is cleaned is not read again, and one bit turns a commit into an abort.
+     */
+    if (!log_head_crc_holds(h, data)) {
+        c->result->damaged_from = h->base_offset;
+        return -KB_ECORRUPT;
+    }
     int r = log_producer_batch_parse(data, h->size, &b);
     if (r < 0)
         return r;
@@ -374,5 +380,6 @@ int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
 void log_compact_result_release(struct log_compact_result *r)
 {
     (void)kb_free(r->groups);
+    (void)kb_free(r->purged_aborts);
     *r = (struct log_compact_result){0};
 }

@@ -91,8 +91,10 @@ struct log_compact_group {
 struct log_compact_result {
     struct log_compact_group *groups; /* only those that changed */
     size_t group_count;
-    int64_t first_dirty;  /* for the checkpoint, once all groups are swapped in */
-    int64_t purged_below; /* above every tombstone and marker that was purged; 0: none was */
+    int64_t first_dirty;    /* for the checkpoint, once all groups are swapped in */
+    int64_t purged_below;   /* above every tombstone and marker that was purged; 0: none was */
+    int64_t *purged_aborts; /* offsets of the abort markers among them, for log_forget_aborted */
+    size_t purged_aborts_count, purged_aborts_capacity;
     uint64_t records_read, records_kept, bytes_read, bytes_written;
     uint32_t passes;      /* how often the map was filled */
     bool map_full;        /* more is dirty than all passes could hold: run again */

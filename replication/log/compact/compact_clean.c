@@ -198,6 +198,12 @@ static bool keeps_aborted(const struct compact *c, const struct kw_batch *b,
 
 /* ---- batches ---- */
 
+static void note_purged_abort(struct log_compact_result *r, int64_t offset)
+{
+    kb_array_reserve(r->purged_aborts, r->purged_aborts_count, r->purged_aborts_capacity);
+    r->purged_aborts[r->purged_aborts_count++] = offset;
+}
+
 static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, bool needed)
 {
     struct compact *c = cl->compact;
@@ -216,6 +222,8 @@ static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, b
         return put(cl, b->data, b->size);
     }
     if (may_purge(c, b)) {
+        if (info.marker == LOG_MARKER_ABORT)
+            note_purged_abort(c->result, kw_batch_last_offset(b));
         c->result->purged_below = kw_batch_last_offset(b) + 1;
         return put_empty(cl, b, needed);
     }

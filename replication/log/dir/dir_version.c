@@ -33,6 +33,15 @@ static bool verify_producers(struct kb_view bytes)
     return sound;
 }
 
+static bool verify_aborted(struct kb_view bytes)
+{
+    struct log_aborted index = {0};
+    int64_t end = 0;
+    bool sound = log_aborted_parse(bytes.data, bytes.size, &index, &end) == 0;
+    log_aborted_release(&index);
+    return sound;
+}
+
 const struct dir_format *dir_format_find(const char *name)
 {
     static const struct dir_format checkpoint = {"offset checkpoint", "", 0, NULL};
@@ -46,6 +55,7 @@ const struct dir_format *dir_format_find(const char *name)
         {LOG_FILE_EPOCHS_COPY, "", 0, verify_epochs},
         {LOG_FILE_CUT_LIMIT, "", 0, NULL},
         {LOG_FILE_CUT_TAIL, "", 0, NULL},
+        {LOG_FILE_ABORTED, NULL, LOG_ABORTED_VERSION, verify_aborted},
         {LOG_FILE_SUSPECT, "", 0, NULL},
     };
     int64_t offset = 0;

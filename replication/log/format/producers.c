@@ -39,6 +39,8 @@ void log_producers_reset(struct log_producers *p, int64_t offset)
     p->map = (struct kb_map){0};
     p->open_count = 0;
     p->ended_count = 0;
+    log_aborted_release(&p->aborted);
+    p->aborted_end = 0;
     p->undo_first = p->undo_end = 0;
     p->undo_floor = offset;
     p->end_offset = offset;
@@ -149,8 +151,10 @@ static enum log_producers_verdict check_marker(const struct producer_state *s,
                                                const struct log_producers_rules *rules)
 {
     bool stale = b->producer_epoch < s->epoch;
-    /* A repeated marker of a transaction that ended is answered like the first (KAFKA-19999). */
-    if (rules->marker_above && b->producer_epoch == s->epoch && s->txn_first_offset >= 0)
+    /* A repeated marker of a transaction that ended is answered like the first (KAFKA-19999).
+     * The highest epoch cannot be bumped. */
+    if (rules->marker_above && b->producer_epoch == s->epoch && s->txn_first_offset >= 0 &&
+        s->epoch != INT16_MAX)
         stale = true;
     if (stale)
         return LOG_PRODUCERS_STALE_EPOCH;
@@ -247,6 +251,23 @@ int64_t log_producers_first_unstable(const struct log_producers *p)
     return first;
 }
 
+struct log_aborted *log_producers_aborted(struct log_producers *p)
+{
+    return &p->aborted;
+}
+
+int64_t log_producers_aborted_end(const struct log_producers *p)
+{
+    return p->aborted_end;
+}
+
+void log_producers_forget_open(struct log_producers *p)
+{
+    for (size_t i = 0; i < p->open_count; i++)
+        producers_find(p, p->open[i].producer_id)->state.txn_first_offset = -1;
+    p->open_count = 0;
+}
+
 /* ---- taking a batch in ---- */
 
 /* The oldest entry makes room when the journal is full; what it undid needs a snapshot then. */
@@ -316,9 +337,9 @@ static bool end_txn(struct log_producers *p, struct producer *e, const struct lo
         producer_state_clear_batches(s);
         s->any_sequence = aborted && unknown;
         s->epoch = b->producer_epoch;
-    } else if (aborted) {
+    } else if (aborted && s->batch_count > 0) {
         /* Sequences of aborted batches may be used anew: they must not count as duplicates (P12).
-         */
+         * After the repeat of a marker that bumped the epoch, the sequence still starts at 0. */
         producer_state_clear_batches(s);
         s->any_sequence = true;
     }
@@ -330,12 +351,15 @@ static bool end_txn(struct log_producers *p, struct producer *e, const struct lo
     s->txn_first_offset = -1;
     open_txn_remove(p, first);
     producers_ended_txn_add(p, first, last);
+    int64_t stable = p->open_count != 0 ? p->open[0].first_offset : last + 1;
+    if (aborted)
+        log_aborted_add(&p->aborted, &(struct log_aborted_txn){e->id, first, last, stable});
     if (ret_ended != NULL)
         *ret_ended = (struct log_producers_ended_txn){
             .producer_id = e->id,
             .first_offset = first,
             .last_offset = last,
-            .last_stable_offset = p->open_count != 0 ? p->open[0].first_offset : last + 1,
+            .last_stable_offset = stable,
             .aborted = aborted,
         };
     return true;
@@ -380,6 +404,7 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
     undo_push(p, e, last_offset, created);
     if (b->max_timestamp > e->state.last_timestamp)
         e->state.last_timestamp = b->max_timestamp;
+    e->end_offset = last_offset + 1;
     e->used_ms = now_ms;
     TAILQ_REMOVE(&p->list, e, link);
     TAILQ_INSERT_TAIL(&p->list, e, link);
@@ -407,6 +432,7 @@ static void undo_one(struct log_producers *p, const struct producer_undo *u)
         TAILQ_INSERT_HEAD(&p->list, e, link);
     }
     e->state = u->state;
+    e->end_offset = u->last_offset;
     if (e->state.txn_first_offset >= 0)
         producers_open_txn_add(p, e->state.txn_first_offset, e->id);
 }
@@ -424,6 +450,7 @@ bool log_producers_truncate(struct log_producers *p, int64_t offset)
         p->undo_first = p->undo_end = 0;
     while (p->ended_count > 0 && p->ended[p->ended_count - 1].marker_offset >= offset)
         p->ended_count--;
+    log_aborted_truncate_end(&p->aborted, offset);
     p->end_offset = offset;
     return true;
 }
@@ -499,4 +526,9 @@ bool log_producers_get(const struct log_producers *p, int64_t producer_id,
     if (e != NULL)
         describe(e, ret);
     return e != NULL;
+}
+
+bool log_producers_oldest_open(const struct log_producers *p, struct log_producer_info *ret)
+{
+    return p->open_count != 0 && log_producers_get(p, p->open[0].producer_id, ret);
 }

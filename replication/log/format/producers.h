@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "proto/base/bytes.h"
+#include "replication/log/format/aborted.h"
 
 /* Producer state of one partition log: for each idempotent producer id its epoch and its last
  * LOG_PRODUCER_BATCHES batches, open transactions, and what is needed to roll all of it back.
@@ -113,6 +114,13 @@ size_t log_producers_expire(struct log_producers *p, uint64_t now_ms);
  * watermark last given to settle; -1 when none. The last stable offset is the smaller of this and
  * the high watermark. */
 int64_t log_producers_first_unstable(const struct log_producers *p);
+/* Owned by p, which adds, truncates and resets it. A snapshot does not hold it: after a load it is
+ * empty, and the caller fills in the entries whose markers are below log_producers_aborted_end. */
+struct log_aborted *log_producers_aborted(struct log_producers *p);
+/* Of the snapshot that was loaded last: one past its newest abort marker; 0 for none. */
+int64_t log_producers_aborted_end(const struct log_producers *p);
+/* Right after a load: treat the open transactions as if they had no records yet. */
+void log_producers_forget_open(struct log_producers *p);
 
 /* For compaction: the batches that hold the last sequence (or epoch) of each producer. Sorted by
  * producer id. Caller frees with kb_free. */
@@ -137,6 +145,8 @@ bool log_producers_next(const struct log_producers *p, const void **cursor,
 /* Of one producer; false: it is not known. */
 bool log_producers_get(const struct log_producers *p, int64_t producer_id,
                        struct log_producer_info *ret);
+/* Of the producer whose open transaction began first; false: none is open. */
+bool log_producers_oldest_open(const struct log_producers *p, struct log_producer_info *ret);
 
 /* Snapshots in Kafka's format, version 1 (kafka-dump-log reads them): int16 version, uint32 CRC-32C
  * over the rest, array of {id, epoch, last sequence, last offset, offset delta, timestamp,

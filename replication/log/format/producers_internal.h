@@ -33,6 +33,7 @@ struct producer {
     TAILQ_ENTRY(producer) link; /* by last activity, oldest first */
     int64_t id;
     uint64_t used_ms;
+    int64_t end_offset; /* all its batches and markers are below it */
     struct producer_state state;
 };
 TAILQ_HEAD(producer_list, producer);
@@ -63,6 +64,8 @@ struct log_producers {
     size_t open_count, open_capacity;
     struct ended_txn *ended; /* by marker offset; marker not known below the high watermark */
     size_t ended_count, ended_capacity;
+    struct log_aborted aborted;
+    int64_t aborted_end;
     struct producer_undo *undo; /* oldest first, from undo_first */
     size_t undo_first, undo_end, undo_capacity;
     int64_t undo_floor; /* truncation below it needs a snapshot */

@@ -15,7 +15,8 @@
  *
  *   uint32 magic | per entry: uint8 flags, uint8 n, n earlier batches {int32 last sequence,
  *   int32 delta, int64 last offset, int64 timestamp} | int32 m, m ended transactions whose marker
- *   was not yet below the high watermark {int64 first offset, int64 marker offset} */
+ *   was not yet below the high watermark {int64 first offset, int64 marker offset} | only if the
+ *   index of aborted transactions has entries: int64 offset after its last marker */
 
 enum {
     SNAPSHOT_VERSION = 1,
@@ -95,6 +96,8 @@ void log_producers_serialize(const struct log_producers *p, struct kb_buf *ret)
         put64(ret, p->ended[i].first_offset);
         put64(ret, p->ended[i].marker_offset);
     }
+    if (p->aborted.count != 0)
+        put64(ret, p->aborted.entries[p->aborted.count - 1].marker_offset + 1);
     uint8_t *data = ret->data + start;
     kb_put_be32(data + SNAPSHOT_CRC_AT,
                 kb_crc32c(0, data + SNAPSHOT_BODY_AT, ret->size - start - SNAPSHOT_BODY_AT));
@@ -106,8 +109,10 @@ static bool state_below(const struct producer *e, int64_t offset, struct produce
     *ret = e->state;
     while (ret->batch_count > 0 && ret->batches[ret->batch_count - 1].last_offset >= offset)
         ret->batch_count--;
+    /* An epoch that began above offset would make the replay skip the batches of earlier ones. */
     if (ret->batch_count == 0)
-        return false;
+        return e->end_offset <= offset ||
+               (ret->txn_first_offset >= 0 && ret->txn_first_offset < offset);
     if (ret->batch_count < e->state.batch_count)
         ret->last_timestamp = ret->batches[ret->batch_count - 1].timestamp;
     if (ret->txn_first_offset >= offset)
@@ -117,7 +122,8 @@ static bool state_below(const struct producer *e, int64_t offset, struct produce
 
 static size_t state_size(const struct producer_state *s)
 {
-    return SNAPSHOT_ENTRY_SIZE + 2 + (size_t)(s->batch_count - 1) * SNAPSHOT_BATCH_SIZE;
+    size_t earlier = s->batch_count > 0 ? s->batch_count - 1U : 0;
+    return SNAPSHOT_ENTRY_SIZE + 2 + earlier * SNAPSHOT_BATCH_SIZE;
 }
 
 size_t log_producers_serialize_below(const struct log_producers *p, int64_t offset, size_t size_max,
@@ -183,6 +189,7 @@ static void read_entry(struct cursor *c, struct log_producers *p, uint64_t now_m
     }
     struct producer *e = producers_add(p, id, now_ms);
     struct producer_state *s = &e->state;
+    e->end_offset = p->end_offset;
     s->epoch = (int16_t)kb_get_be16(raw + 8);
     s->last_timestamp = last.timestamp;
     s->coordinator_epoch = (int32_t)kb_get_be32(raw + 34);
@@ -230,6 +237,8 @@ static void read_own_part(struct cursor *c, struct log_producers *p)
         const uint8_t *raw = take(c, SNAPSHOT_TXN_SIZE);
         producers_ended_txn_add(p, (int64_t)kb_get_be64(raw), (int64_t)kb_get_be64(raw + 8));
     }
+    if (c->size - c->at >= 8)
+        p->aborted_end = (int64_t)kb_get_be64(take(c, 8));
 }
 
 static int read_body(struct cursor *c, struct log_producers *p, uint64_t now_ms)
@@ -262,12 +271,14 @@ int log_producers_load(struct log_producers *p, const uint8_t *data, size_t size
     unlimited.count_max = 0;
     struct log_producers *fresh = log_producers_new(&unlimited);
     struct cursor c = {.data = data, .size = size, .at = SNAPSHOT_BODY_AT};
+    fresh->end_offset = offset;
     int r = read_body(&c, fresh, now_ms);
     if (r < 0) {
         (void)log_producers_free(fresh);
         return r;
     }
     log_producers_reset(p, offset);
+    p->aborted_end = fresh->aborted_end;
     /* Exchange what the table holds; both keep their own allocations. */
     TAILQ_CONCAT(&p->list, &fresh->list, link);
     struct kb_map map = p->map;

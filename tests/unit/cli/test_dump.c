@@ -276,6 +276,30 @@ START_TEST(producers__a_damaged_snapshot)
 }
 END_TEST
 
+START_TEST(aborted__are_listed_and_verified)
+{
+    struct copy c;
+    struct log_aborted_txn txn = {.producer_id = 7, .first_offset = 3, .marker_offset = 5};
+    struct kb_buf bytes = {0};
+    char path[128];
+    make_log(&c);
+    (void)snprintf(path, sizeof(path), "%s/orders-0/aborted-transactions", c.dir);
+    log_aborted_format(&(struct log_aborted){.entries = &txn, .count = 1}, 6, &bytes);
+    write_file(path, bytes.data, bytes.size);
+    struct lines r = dump(path, false, false);
+    ck_assert_int_eq(r.exit, CLI_OK);
+    ck_assert_int_eq(
+        json_integer_value(json_object_get(json_array_get(r.list, 1), "marker_offset")), 5);
+    json_decref(r.list);
+    change_byte(path, 25);
+    r = dump(path, false, false);
+    ck_assert_int_eq(r.exit, CLI_FAILED);
+    json_decref(r.list);
+    kb_buf_release(&bytes);
+    remove_log(&c);
+}
+END_TEST
+
 static int exit_of(const char *path)
 {
     struct lines r = dump(path, false, false);
@@ -349,5 +373,5 @@ END_TEST
 
 UNIT_MAIN("cli_dump", segment__every_batch_and_record, verify__finds_a_changed_byte,
           verify__finds_a_torn_end_and_a_bad_length, index__points_to_batches, epochs__are_listed,
-          producers__a_damaged_snapshot, files__that_are_none, metadata__record_in_words,
-          group__record_in_words)
+          producers__a_damaged_snapshot, aborted__are_listed_and_verified, files__that_are_none,
+          metadata__record_in_words, group__record_in_words)

@@ -1,0 +1,72 @@
+#include "broker/node/coord/marker.h"
+
+#include "broker/node/coord/private.h"
+
+enum { COMMIT_TIMEOUT_MS = 30000 };
+
+static void on_appended(struct node_append_op *append)
+{
+    struct coord_marker_op *op =
+        (struct coord_marker_op *)((char *)append - offsetof(struct coord_marker_op, append_));
+    op->error = append->error;
+    op->done(op);
+}
+
+static enum kw_error check_shard(const struct coord_marker_op *op)
+{
+    const struct coord_shard *s = op->partition->shard;
+    const struct log_producer_batch marker = {
+        .producer_id = op->producer_id,
+        .producer_epoch = op->producer_epoch,
+        .control = true,
+        .marker = op->commit ? LOG_MARKER_COMMIT : LOG_MARKER_ABORT,
+        .coordinator_epoch = op->coordinator_epoch,
+    };
+    if (s == NULL || op->partition->state != NODE_PARTITION_OPEN)
+        return KW_NOT_LEADER_OR_FOLLOWER;
+    if (coord_machine(s) == NULL)
+        return KW_COORDINATOR_LOAD_IN_PROGRESS;
+    if (!coord_is_writable(s))
+        return KW_NOT_ENOUGH_REPLICAS;
+    return coord_commit_check(s, &marker, op->epoch_bumped);
+}
+
+void coord_marker_append(struct coord_marker_op *op)
+{
+    struct node_partition *p = op->partition;
+    const struct coord_type *type = coord_type_of_topic(p->node, p->topic);
+    bool replayed = type != NULL && type->replay_marker != NULL;
+    op->batch_ = NULL;
+    op->error = replayed ? check_shard(op) : KW_NONE;
+    if (op->error != KW_NONE) {
+        op->done(op);
+        return;
+    }
+    struct kb_block *block = kw_batch_new_marker(op->commit ? KW_CONTROL_COMMIT : KW_CONTROL_ABORT,
+                                                 op->coordinator_epoch, op->producer_id,
+                                                 op->producer_epoch, kb_env_wall_ms(p->node->env));
+    if (replayed) {
+        coord_shard_submit_marker(p->shard, op, block);
+    } else {
+        op->append_ = (struct node_append_op){
+            .partition = p,
+            .block = block,
+            .size = block->size,
+            .acks = -1,
+            .timeout_ms = COMMIT_TIMEOUT_MS,
+            .internal = true,
+            .transaction_v2 = op->epoch_bumped,
+            .done = on_appended,
+        };
+        node_append(&op->append_);
+    }
+    (void)kb_block_unref(block);
+}
+
+void coord_marker_cancel(struct coord_marker_op *op)
+{
+    if (op->batch_ != NULL)
+        coord_commit_detach_marker(op->batch_);
+    else
+        node_append_cancel(&op->append_);
+}
