@@ -340,7 +340,7 @@ static struct twin_state twin_replay(const struct twin *t, int64_t id)
             continue;
         bool new_epoch = b->producer_epoch != s.epoch;
         bool aborted = b->marker == LOG_MARKER_ABORT;
-        if (new_epoch || aborted) {
+        if (new_epoch || (aborted && s.last[0] != NULL)) {
             memset(s.last, 0, sizeof(s.last));
             s.any = aborted && (!new_epoch || !s.known);
         }
@@ -464,6 +464,11 @@ static void save_and_load(struct log_producers **p)
     struct log_producers *fresh = log_producers_new(&config);
     ck_assert_int_eq(
         log_producers_load(fresh, bytes.data, bytes.size, log_producers_end_offset(*p), 0), 0);
+    /* The log keeps the aborted transactions in a file of their own. */
+    const struct log_aborted *aborted = log_producers_aborted(*p);
+    for (size_t i = 0; i < aborted->count; i++)
+        log_aborted_add(log_producers_aborted(fresh), &aborted->entries[i]);
+    log_aborted_truncate_end(log_producers_aborted(fresh), log_producers_aborted_end(fresh));
     struct kb_buf again = {0};
     log_producers_serialize(fresh, &again);
     ck_assert_uint_eq(again.size, bytes.size);
