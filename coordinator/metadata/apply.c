@@ -565,6 +565,8 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return apply_producer_ids(image, record->producer_ids);
     case KC__RECORD__KIND_FEATURE:
         return apply_feature(image, record->feature, delta);
+    case KC__RECORD__KIND_SCRAM:
+        return meta_scram_apply(&image->scram, record->scram);
     case KC__RECORD__KIND_ACL:
         return meta_acls_apply(&image->acls, record->acl);
     default:

@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/acl_private.h"
 #include "coordinator/metadata/image.h"
+#include "coordinator/metadata/scram_private.h"
 #include "proto/base/arena.h"
 #include "proto/cluster/metadata.pb-c.h"
 
@@ -56,6 +57,7 @@ struct meta_image {
     int64_t next_producer_id;
     struct meta_deleted_topics deleted;
     struct meta_acls acls;
+    struct meta_scram scram;
 };
 
 /* Position of the first element >= key. */

@@ -103,7 +103,10 @@ static json_t *message_json(const ProtobufCMessage *message)
                 (void)json_object_set(o, f->name, list);
             json_decref(list);
         } else if (present(f, base)) {
-            (void)json_object_set_new(o, f->name, value_json(f, base + f->offset));
+            bool secret = message->descriptor == &kc__scram_record__descriptor &&
+                          f->type == PROTOBUF_C_TYPE_BYTES;
+            (void)json_object_set_new(
+                o, f->name, secret ? json_string("(hidden)") : value_json(f, base + f->offset));
         }
     }
     return o;

@@ -27,6 +27,8 @@ struct node_sasl *node_sasl_unref(struct node_sasl *s)
         ks_server_release(&l->server);
         (void)kb_free(l->name);
         (void)kb_free(l->keys_url);
+        (void)kb_free(l->keys_truststore);
+        (void)kb_free(l->keys_truststore_password);
         (void)kb_free(l);
     }
     (void)kb_free(s->initial);

@@ -14,8 +14,10 @@ struct node_sasl_listener {
 
     /* The process loads server.tokens.keys from here. NULL = it does not. */
     char *keys_url;
+    char *keys_truststore; /* NULL = the system's CAs */
+    char *keys_truststore_password;
     uint64_t keys_refresh_ms;
-    bool keys_wanted;         /* set by the node: a token named an unknown key */
+    uint64_t keys_wanted_ms;  /* set by the node: when a token last named an unknown key */
     uint64_t keys_checked_ms; /* when the last finished load began, by kb_env_now_ms */
     bool keys_unavailable;    /* that load failed */
 

@@ -1,8 +1,10 @@
 /* What only the active controller does: commands of brokers and clients become records, and answers
  * leave once those are committed (replication rules 6.2, 6.3). */
+#include "broker/node/base/sasl.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
 #include "broker/node/quorum/quorum.h"
+#include "coordinator/metadata/scram.h"
 
 enum { COMMAND_ARENA_BYTES = 16 << 20 };
 
@@ -218,6 +220,16 @@ static void run_ticks(struct node *n)
         ctl->ticking = false;
 }
 
+static void create_initial_users(struct node *n)
+{
+    const struct node_sasl *sasl = n->config.sasl;
+    struct meta_result result = {0};
+    if (n->control != NULL && sasl != NULL)
+        meta_controller_seed_scram(n->control->c, sasl->initial, sasl->initial_count, &result);
+    if (result.records.count > 0)
+        (void)node_controller_submit(n, &result, NULL, NULL); /* else in the next tick */
+}
+
 void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 {
     if (n->control == NULL)
@@ -226,6 +238,7 @@ void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
         meta_controller_stood_still(n->control->c, gap_ms);
     if (meta_controller_deadline(n->control->c) <= now_ms)
         run_ticks(n);
+    create_initial_users(n);
 }
 
 void node_controller_link(struct node *n, struct node_peer *p)

@@ -61,13 +61,24 @@ static void start_queued(struct node_request *rq)
     start(rq);
 }
 
-void node_pipeline_add(struct node_client *c, struct node_request *rq)
+static void enqueue(struct node_client *c, struct node_request *rq)
 {
-    bool alone = c->requests_count == 0;
     kb_conn_pause(c->conn);
     rq->client = c;
     TAILQ_INSERT_TAIL(&c->requests, rq, slot_.entries);
     c->requests_count++;
+}
+
+void node_pipeline_reject(struct node_client *c, struct node_request *rq, const char *why)
+{
+    enqueue(c, rq);
+    node_request_reject(rq, why);
+}
+
+void node_pipeline_add(struct node_client *c, struct node_request *rq)
+{
+    bool alone = c->requests_count == 0;
+    enqueue(c, rq);
     if (!alone)
         charge(rq, 0);
     if (alone || rq->header.api_key == KW_API_PRODUCE)

@@ -8,6 +8,7 @@ struct node_client {
     struct node *node;
     struct node_listener *listener;
     struct kb_conn *conn;
+    struct node_session *session;                     /* NULL on a listener without SASL */
     TAILQ_HEAD(node_pipeline, node_request) requests; /* in progress, oldest first */
     size_t requests_count;
     bool closing;
@@ -42,6 +43,9 @@ struct node_client_table {
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     struct node_forwards *forwards;
     struct node_denials denials;
+    struct node_denials failed_logins;
+    struct node_address *addresses; /* of the connections that have not logged in yet */
+    struct kb_budget login_budget;  /* their frames */
     bool stopped;
     struct kb_log_rate rate;
 };
@@ -61,6 +65,8 @@ const struct node_api *node_api_find(const struct node *n, int16_t key);
 /* pipeline.c */
 /* Take a request that has just arrived, and dispatch it now or when its turn comes. */
 void node_pipeline_add(struct node_client *c, struct node_request *rq);
+/* Take a request that has just arrived, and reject it. */
+void node_pipeline_reject(struct node_client *c, struct node_request *rq, const char *why);
 /* Take a request whose handler is done, and its response (NULL: none). With close, the connection
  * closes after the responses to earlier requests. */
 void node_pipeline_finish(struct node_request *rq, struct kb_chain *response, bool close);
