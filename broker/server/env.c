@@ -9,6 +9,7 @@
 
 #include "broker/server/base/log_sink.h"
 #include "broker/server/base/memory.h"
+#include "broker/server/certificates.h"
 #include "broker/server/disk/disk.h"
 #include "broker/server/net/net.h"
 #include "proto/base/assert.h"
@@ -26,6 +27,7 @@ struct srv_env {
     struct srv_loop loop;
     struct srv_disk *disk;
     struct srv_net *net;
+    struct srv_certificates *certificates;
     struct kb_timer *trim_timer;
     uint64_t rounds;
     bool stopping;
@@ -72,12 +74,31 @@ static struct kb_timer *timer_new(struct kb_env *ke, kb_timer_fn *fn, void *arg)
 
 /* ---- network ---- */
 
+static const struct srv_transport *
+transport_of(struct srv_env *e, const struct kb_conn_options *options, bool outgoing)
+{
+    const struct srv_transport *tls = srv_certificates_transport(e->certificates, options->listener,
+                                                                 outgoing);
+    return tls != NULL ? tls : e->options.transport;
+}
+
+static bool conn_may_be_node(const struct kb_conn *conn, int32_t node_id, const char *host)
+{
+    return srv_certificates_may_be_node(env_of(conn->env)->certificates, conn, node_id, host);
+}
+
+static int64_t certificate_expiry_ms(struct kb_env *ke, const char *listener)
+{
+    return srv_certificates_expiry_ms(env_of(ke)->certificates, listener);
+}
+
 static int env_listen(struct kb_env *ke, const char *host, uint16_t port,
                       const struct kb_conn_options *options, kb_accept_fn *fn, void *arg,
                       struct kb_listener **ret)
 {
     struct srv_env *e = env_of(ke);
-    return srv_net_listen(e->net, e->options.transport, host, port, options, fn, arg, ret);
+    return srv_net_listen(e->net, transport_of(e, options, false), host, port, options, fn, arg,
+                          ret);
 }
 
 static struct kb_conn *env_connect(struct kb_env *ke, const char *host, uint16_t port,
@@ -85,8 +106,8 @@ static struct kb_conn *env_connect(struct kb_env *ke, const char *host, uint16_t
                                    const struct kb_conn_handler *handler, void *user)
 {
     struct srv_env *e = env_of(ke);
-    return srv_net_connect(e->net, e->options.transport, host, port, timeout_ms, options, handler,
-                           user);
+    return srv_net_connect(e->net, transport_of(e, options, true), host, port, timeout_ms, options,
+                           handler, user);
 }
 
 /* ---- disk ---- */
@@ -171,6 +192,8 @@ static const struct kb_env_ops ops = {
     .conn_pause = srv_conn_pause,
     .conn_resume = srv_conn_resume,
     .conn_close = srv_conn_close,
+    .conn_may_be_node = conn_may_be_node,
+    .certificate_expiry_ms = certificate_expiry_ms,
     .file_release = file_release,
     .file_new = file_new,
     .file_set_path = file_set_path,
@@ -211,6 +234,18 @@ static void fill_options(struct srv_env_options *o, const struct srv_env_options
         o->transport = &srv_transport_plaintext;
 }
 
+/* A handshake usually holds 100 KB, and a hostile client can make it 250 KB. */
+static struct srv_handshake_limits handshake_limits(const struct srv_config *c)
+{
+    enum { MEMORY_PER_SLOT_BYTES = 2 << 20, SLOTS_MAX = 512 };
+    int64_t slots = srv_config_int(c, "kvorum.memory.max.bytes") / MEMORY_PER_SLOT_BYTES;
+    return (struct srv_handshake_limits){
+        .slots = slots < SLOTS_MAX ? (size_t)slots : SLOTS_MAX,
+        .per_address_max = (size_t)srv_config_int(c, "kvorum.ssl.handshakes.per.ip.max"),
+        .timeout_ms = (uint64_t)srv_config_int(c, "kvorum.ssl.handshake.timeout.ms"),
+    };
+}
+
 static void trim_memory(void *arg)
 {
     struct srv_env *e = arg;
@@ -239,6 +274,10 @@ int srv_env_new(const struct srv_env_options *options, struct srv_env **ret)
         srv_loop_release(&e->loop);
         goto fail;
     }
+    if (e->options.config != NULL) {
+        e->certificates = srv_certificates_new(&e->base, e->options.config);
+        net.handshakes = handshake_limits(e->options.config);
+    }
     e->net = srv_net_new(&net, &e->base, &e->loop, e->disk);
     e->trim_timer = timer_new(&e->base, trim_memory, e);
     trim_memory(e);
@@ -262,6 +301,7 @@ struct srv_env *srv_env_free(struct srv_env *e)
     srv_env_halt(e);
     e->net = srv_net_free(e->net);
     e->disk = srv_disk_free(e->disk);
+    e->certificates = srv_certificates_free(e->certificates);
     e->trim_timer = kb_timer_free(e->trim_timer);
     srv_loop_release(&e->loop);
     return kb_free(e);

@@ -12,6 +12,7 @@
  * here is called on that thread unless a function says otherwise. */
 struct srv_env;
 struct event_base;
+struct srv_config;
 struct srv_transport;
 
 struct srv_env_options {
@@ -22,7 +23,8 @@ struct srv_env_options {
     unsigned reader_threads; /* cold reads; 0 = 2 */
     unsigned job_threads;    /* background jobs; 0 = 2 */
     bool never_read_now;     /* for tests: as on a file system without reads that never wait */
-    const struct srv_transport *transport; /* of all connections; borrowed. NULL = plaintext */
+    const struct srv_transport *transport; /* of connections without TLS; NULL = plaintext */
+    const struct srv_config *config;       /* for TLS; borrowed, like transport. May be NULL */
     /* What kb_env_exit does; NULL = flush the log and _exit. For tests. */
     void (*exit_fn)(void *arg, int status, const char *reason);
     void *exit_arg;

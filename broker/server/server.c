@@ -12,6 +12,7 @@
 
 #include "broker/server/env.h"
 #include "broker/server/base/log_sink.h"
+#include "broker/server/disk/disk.h"
 #include "broker/server/net/port_holder.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
@@ -234,6 +235,7 @@ static void on_started(void *arg, int result, const char *reason)
         return;
     }
     srv_config_mark_directory(p->config);
+    srv_disk_protect_metadata(p->config->log_dir);
     struct kb_buf listeners = {0};
     for (size_t i = 0; i < p->config->listeners_count; i++) {
         const struct srv_listener_setting *l = &p->config->listeners[i];
@@ -270,6 +272,7 @@ int srv_run(const struct srv_config *config, const struct srv_service *service, 
     struct srv_env_options options = {
         .reader_threads = (unsigned)srv_config_int(config, "kvorum.reader.threads"),
         .job_threads = (unsigned)srv_config_int(config, "kvorum.job.threads"),
+        .config = config,
     };
     struct srv_log_options log = {
         .fd = STDERR_FILENO,

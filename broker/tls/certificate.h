@@ -12,6 +12,7 @@
 char *tls_certificate_subject(const X509 *certificate);
 /* In ms since 1970. */
 int64_t tls_certificate_expiry_ms(const X509 *certificate);
+#define TLS_EXPIRY_WARNING_DAYS 21
 /* Whether it is valid for a host name or an IP address. The common name counts only if there is no
  * DNS name, or with always_common_name. */
 bool tls_certificate_has_name(X509 *certificate, const char *name, bool always_common_name);

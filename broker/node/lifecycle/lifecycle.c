@@ -76,6 +76,8 @@ static Kvorum__PeerEndpoint *endpoint_new(struct kb_arena *a, const struct node_
     e->host = l->advertised_host;
     e->has_port = 1;
     e->port = l->advertised_port;
+    e->has_security_protocol = l->protocol != NODE_PLAINTEXT;
+    e->security_protocol = l->protocol;
     return e;
 }
 

@@ -119,6 +119,8 @@ static void take_hello(struct probe *p, const Kvorum__PeerHello *h)
     char text[NODE_HELLO_REFUSAL_SIZE];
     bool self = h->node_id == n->config.node_id && h->incarnation == n->incarnation;
     const char *why = self ? NULL : node_hello_refusal(n, h, text);
+    if (why == NULL)
+        why = node_hello_impostor(n, p->conn, h, text);
     if (why == NULL && !self && id_is_taken(p, h))
         why = "another listed node has the same node id";
     if (why != NULL) {
@@ -197,8 +199,10 @@ void node_discovery_tick(struct node *n, uint64_t now_ms)
 {
     static const struct kb_conn_handler handler = {
         .on_open = on_open, .on_frame = on_frame, .on_close = on_close};
-    static const struct kb_conn_options options = {
-        .frame_bytes_max = PROBE_BYTES_MAX, .send_high_bytes = PROBE_BYTES_MAX, .control = true};
+    const struct kb_conn_options options = {.frame_bytes_max = PROBE_BYTES_MAX,
+                                            .send_high_bytes = PROBE_BYTES_MAX,
+                                            .control = true,
+                                            .listener = n->controller_listener->name};
     for (size_t i = 0; n->network->discovery != NULL && i < n->network->discovery->count; i++) {
         struct probe *p = &n->network->discovery->probes[i];
         if (now_ms < p->due_ms)

@@ -148,3 +148,24 @@ const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
         return text;
     return NULL;
 }
+
+/* The hosts come from the configuration or from nodes that were verified, never from h. */
+const char *node_hello_impostor(struct node *n, const struct kb_conn *conn,
+                                const Kvorum__PeerHello *h, char text[NODE_HELLO_REFUSAL_SIZE])
+{
+    const struct node_peer *p = node_peer_find(n, h->node_id);
+    int32_t listed_id = node_configured_voter(n, h->node_id) != NULL ? h->node_id : -1;
+    if (kb_conn_may_be_node(conn, h->node_id, p != NULL && p->voter ? p->host : NULL))
+        return NULL;
+    for (size_t i = 0; i < n->config.voters_count; i++) {
+        const struct node_voter_config *v = &n->config.voters[i];
+        if (v->id == listed_id && kb_conn_may_be_node(conn, h->node_id, v->host))
+            return NULL;
+    }
+    (void)snprintf(
+        text, NODE_HELLO_REFUSAL_SIZE,
+        "the certificate does not belong to node %d: issue it with the name URI:kvorum:node:%d, or "
+        "list its name in kvorum.peer.certificate.names on all nodes",
+        h->node_id, h->node_id);
+    return text;
+}

@@ -39,6 +39,9 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
 /* Why this node does not talk to the sender of h, or NULL. The result is static or in text. */
 const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
                                char text[NODE_HELLO_REFUSAL_SIZE]);
+/* Likewise, if the certificate on conn does not belong to the node that h names. */
+const char *node_hello_impostor(struct node *n, const struct kb_conn *conn,
+                                const Kvorum__PeerHello *h, char text[NODE_HELLO_REFUSAL_SIZE]);
 struct meta_supported node_hello_supported(const Kvorum__PeerHello *h);
 /* Both this node's bootstrap id and the given one are known, and they differ. */
 bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id);

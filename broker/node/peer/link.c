@@ -221,6 +221,8 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         return;
     }
     const char *why = node_hello_refusal(n, h, text);
+    if (why == NULL)
+        why = node_hello_impostor(n, l->conn, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
     if (why == NULL && node_peers_count(n) >= NODE_BROKERS_MAX &&
         node_peer_find(n, h->node_id) == NULL) {
@@ -260,6 +262,8 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     const char *why = node_hello_refusal(l->node, h, text);
     if (why == NULL && h->node_id != l->peer_id)
         why = "another node id answers at this address";
+    if (why == NULL)
+        why = node_hello_impostor(l->node, l->conn, h, text);
     p->refusal_ms = 0;
     if (h->refusal != NULL || why != NULL) {
         (void)snprintf(p->refusal, sizeof(p->refusal), "%.250s",
@@ -385,8 +389,10 @@ static void report_foreign_protocol(struct node *n, const struct kb_conn *conn)
     if (protocol != NULL)
         kb_log_rate_warn(&n->link_rate, node_now(n), "link",
                          "event=bad_frame listener=%s why=\"the other side speaks %s, but this "
-                         "listener only connects Kvorum nodes, in plaintext\"",
-                         n->controller_listener->name, protocol);
+                         "listener only connects Kvorum nodes, %s\"",
+                         n->controller_listener->name, protocol,
+                         n->controller_listener->protocol == NODE_SSL ? "with TLS"
+                                                                      : "in plaintext");
 }
 
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
@@ -403,6 +409,11 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
         KB_ASSERT(p != NULL);
         KB_ASSERT(p->dialled[l->purpose] == l);
         p->dialled[l->purpose] = NULL;
+        if (reason == KB_CLOSE_HANDSHAKE) {
+            (void)snprintf(p->refusal, sizeof(p->refusal),
+                           "TLS failed; see tls_handshake_failed in the logs of both");
+            p->refusal_ms = node_now(n);
+        }
         if (!was_open) /* all may have moved at once, and nobody could tell the log */
             p->by_config[l->purpose] = !p->by_config[l->purpose];
         if (!n->network->links_stopped) {
@@ -455,6 +466,7 @@ static struct kb_conn_options link_options(struct node *n, enum node_purpose pur
         .send_high_bytes = SEND_HIGH_BYTES,
         .budget = purpose == NODE_DATA ? &n->data_budget : NULL,
         .control = purpose == NODE_CONTROL,
+        .listener = n->controller_listener->name,
     };
 }
 

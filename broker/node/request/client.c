@@ -107,8 +107,9 @@ static void report_bad_frame(const struct node_client *c, const struct kb_conn *
     if (protocol != NULL) {
         kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
                          "event=bad_frame host=%s listener=%s why=\"the client speaks %s, but this "
-                         "port expects a Kafka client with security.protocol=PLAINTEXT\"",
-                         c->host, c->listener->config->name, protocol);
+                         "port expects a Kafka client with security.protocol=%s\"",
+                         c->host, c->listener->config->name, protocol,
+                         node_protocol_name(c->listener->config->protocol));
         return;
     }
     kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
@@ -167,6 +168,8 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     TAILQ_INIT(&c->requests);
     c->number = ++t->accepted;
     (void)snprintf(c->host, sizeof(c->host), "%s", peer_host);
+    if (kb_conn_principal(conn) != NULL)
+        node_client_set_user(c, kb_conn_principal(conn));
     c->active_ms = node_now(l->node);
     TAILQ_INSERT_TAIL(&t->clients, c, entries);
     t->clients_count++;
@@ -207,6 +210,7 @@ int node_clients_start(struct node *n, char **ret_reason)
             .budget = &n->client_budget,
             .answers = &n->answer_budget,
             .on_full = on_full,
+            .listener = config->name,
         };
         if (config->controller)
             continue;

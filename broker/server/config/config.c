@@ -63,6 +63,7 @@ void srv_config_release(struct srv_config *c)
         value_release(&c->values[i]);
         value_release(&c->v1_values[i]);
     }
+    srv_config_release_tls(c);
     (void)kb_free(c->v1_values);
     (void)kb_free(c->values);
     (void)kb_free(c->file);
@@ -365,6 +366,8 @@ void srv_config_finish(struct srv_config *c)
     if (c->errors_count > errors)
         return;
     srv_config_check_protocols(c);
+    if (c->errors_count == errors)
+        srv_config_finish_tls(c);
     srv_config_check_topology(c);
     srv_config_keep_v1_identity(c);
     warn_of_unused_keys(c);

@@ -8,6 +8,8 @@
 #include "broker/node/base/config.h"
 #include "broker/server/config/config_keys.h"
 #include "broker/server/config/host.h"
+#include "broker/tls/context.h"
+#include "broker/tls/principal.h"
 #include "proto/base/bytes.h"
 
 /* The configuration of one broker: every key's value with the place it came from, and what follows
@@ -51,6 +53,16 @@ struct srv_listener_setting {
     uint16_t advertised_port; /* 0 = the port that was bound */
     enum node_protocol protocol;
     bool exposed; /* a controller listener that admits anyone, although clients are secured */
+    /* With TLS. The context and the fingerprint describe the stores at the start. */
+    struct tls_settings tls;
+    SSL_CTX *tls_context;
+    uint64_t tls_fingerprint;
+    struct tls_rules *principal_rules; /* NULL unless certificates identify clients */
+};
+/* An entry of kvorum.peer.certificate.names. */
+struct srv_peer_name {
+    int32_t node_id; /* -1 = any */
+    char *name;
 };
 struct srv_voter_setting {
     int32_t id; /* -1 = a bootstrap server whose id is not known yet */
@@ -90,6 +102,8 @@ struct srv_config {
     size_t listeners_count;
     struct srv_voter_setting *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
+    struct srv_peer_name *peer_names;
+    size_t peer_names_count;
     const char *log_dir;
     bool v1_directory;                /* version 1 created log_dir */
     struct srv_topic_setting *topics; /* to create at start */
@@ -138,6 +152,12 @@ const struct srv_config_value *srv_config_listener_value(const struct srv_config
 /* The text of that setting, else that of the plain key, else NULL. key need not be in srv_keys. */
 const char *srv_config_listener_text(const struct srv_config *c, const char *listener,
                                      const char *key);
+
+/* The ssl.* settings for a listener of that name, which need not exist. They borrow from c. */
+struct tls_settings srv_config_tls(const struct srv_config *c, const char *listener);
+/* Reads the listener's stores, on any thread. The results are those of tls_context_new. */
+SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t node_id,
+                               char **ret_why);
 
 /* Set a key by name: known ones by precedence, ignored and unknown ones are noted. */
 void srv_config_set(struct srv_config *c, const char *key, const char *value,

@@ -56,8 +56,9 @@ static const struct srv_key keys[] = {
     {"listener.security.protocol.map", SRV_KEY_STRING,
      "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
      "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", 0, 0, NULL,
-     "The protocol of each listener, as NAME:PROTOCOL. Only PLAINTEXT is served. Listeners may be "
-     "left out unless the map has secured entries beyond the default ones."},
+     "The protocol of each listener, as NAME:PROTOCOL. Plaintext listeners may be "
+     "left out if no listener is secured and the map has no secured entries beyond the default "
+     "ones."},
     {"socket.request.max.bytes", SRV_KEY_INT, "104857600", "104857600", 1, INT32_MAX, NULL,
      "The largest request accepted. If unset, it shrinks to fit a smaller "
      "kvorum.memory.max.bytes."},
@@ -195,7 +196,68 @@ static const struct srv_key keys[] = {
     {"authorizer.class.name", SRV_KEY_STRING, "", "", 0, 0, NULL,
      "Must be empty: access control lists are not supported."},
     {"security.inter.broker.protocol", SRV_KEY_STRING, "PLAINTEXT", "PLAINTEXT", 0, 0, NULL,
-     "Must be PLAINTEXT: traffic between brokers is not encrypted."},
+     "With SSL or SASL_SSL, the controller listener uses mutual TLS, if need be with the stores of "
+     "the listener that has this protocol."},
+    {"inter.broker.listener.name", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "If this listener has TLS, the controller listener uses mutual TLS too. Replication always "
+     "uses the controller listener."},
+    {"ssl.keystore.location", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "A PEM, PKCS12 or JKS file with the certificate chain and the private key, up to 4 MiB. It is "
+     "reloaded when it changes."},
+    {"ssl.keystore.password", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL,
+     "The password of a PKCS12 or JKS key store."},
+    {"ssl.key.password", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL,
+     "The password of a PEM or JKS private key. Defaults to ssl.keystore.password."},
+    {"ssl.key.location", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "A PEM file with the private key, if ssl.keystore.location holds only certificates. Not a "
+     "Kafka key."},
+    {"ssl.keystore.key", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL, "The private key as PEM text."},
+    {"ssl.keystore.certificate.chain", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL,
+     "The certificate chain as PEM text, in place of ssl.keystore.location."},
+    {"ssl.truststore.location", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "A PEM, PKCS12 or JKS file with the CAs of clients and other nodes. It is reloaded when it "
+     "changes."},
+    {"ssl.truststore.password", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL,
+     "The password of a PKCS12 or JKS trust store."},
+    {"ssl.truststore.certificates", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL,
+     "The trusted CAs as PEM text, in place of ssl.truststore.location."},
+    {"ssl.keystore.filename", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "ssl.keystore.location as a file in /etc/kafka/secrets, as in the Apache and Confluent "
+     "images."},
+    {"ssl.truststore.filename", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "ssl.truststore.location as a file in /etc/kafka/secrets."},
+    {"ssl.keystore.credentials", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "A file that holds ssl.keystore.password: an absolute path, or a name in /etc/kafka/secrets."},
+    {"ssl.key.credentials", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "A file that holds ssl.key.password: an absolute path, or a name in /etc/kafka/secrets."},
+    {"ssl.truststore.credentials", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "A file that holds ssl.truststore.password: an absolute path, or a name in "
+     "/etc/kafka/secrets."},
+    {"certificate.password", SRV_KEY_PASSWORD, NULL, NULL, 0, 0, NULL,
+     "The default password of both stores, as in the Bitnami image."},
+    {"ssl.client.auth", SRV_KEY_STRING, "none", "none", 0, 0, NULL,
+     "Whether clients show a certificate: none, requested or required. A SASL_SSL listener uses "
+     "only listener.name.NAME.ssl.client.auth. Nodes always show one."},
+    {"ssl.principal.mapping.rules", SRV_KEY_STRING, "DEFAULT", "DEFAULT", 0, 0, NULL,
+     "Rules that turn a client certificate's subject into a user name: "
+     "RULE:pattern/replacement/[LU] or DEFAULT. The first match applies."},
+    {"ssl.enabled.protocols", SRV_KEY_LIST, "TLSv1.2,TLSv1.3", "TLSv1.2,TLSv1.3", 0, 0, NULL,
+     "The TLS versions to accept. Versions before 1.2 are never accepted."},
+    {"ssl.cipher.suites", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
+     "The cipher suites to accept, by their IANA names. The default is AES-GCM and "
+     "ChaCha20-Poly1305 with forward secrecy."},
+    {"kvorum.peer.certificate.names", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
+     "The name that each node's certificate must have, as id@name or *@name. The default is a "
+     "voter's host. Not used for certificates with a kvorum:node:ID URI."},
+    {"kvorum.peer.tls.mode", SRV_KEY_STRING, "require", NULL, 0, 0, "accept|connect|require",
+     "The step of a rolling move to TLS between nodes. accept admits both and connects in "
+     "plaintext; connect admits both and connects with TLS; require admits only TLS."},
+    {"kvorum.ssl.reload.interval.ms", SRV_KEY_INT, "5000", NULL, 50, INT32_MAX, NULL,
+     "Time between checks for changed key stores and trust stores."},
+    {"kvorum.ssl.handshake.timeout.ms", SRV_KEY_INT, "10000", NULL, 100, INT32_MAX, NULL,
+     "A connection is closed if its TLS handshake takes longer."},
+    {"kvorum.ssl.handshakes.per.ip.max", SRV_KEY_INT, "1024", NULL, 1, INT32_MAX, NULL,
+     "The most unfinished TLS handshakes of one client address. Further connections are closed."},
     {"cluster.id", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
      "The id of the cluster to create or join, up to 63 characters (CLUSTER_ID). If unset, a new "
      "cluster generates one."},

@@ -10,7 +10,14 @@ static const char security[] =
     "Applies only to TLS, SASL or an authorizer. A setup that turns one of them on is refused.";
 static const char bitnami[] = "Credentials and TLS options of the Bitnami image. They apply only "
                               "to secured listeners, which are refused.";
-static const char per_listener[] = "TLS, SASL and limits for a single listener are not supported.";
+static const char per_listener[] =
+    "The ssl.* and sasl.* keys apply to a single listener with this prefix. Other keys do not.";
+static const char store_type[] = "The format of a store is recognized by its content.";
+static const char java_tls[] = "Applies only to Java's implementation of TLS.";
+static const char node_names[] =
+    "The certificates of other nodes are always checked. See kvorum.peer.certificate.names.";
+static const char bitnami_tls[] = "Of these Bitnami variables, only KAFKA_TLS_CLIENT_AUTH and "
+                                  "KAFKA_TLS_NAME_CLIENT_AUTH apply, to TLS listeners.";
 static const char raft[] = "The metadata log and its Raft quorum use built-in timings and sizes.";
 static const char threads[] =
     "One thread handles all requests. See kvorum.job.threads and kvorum.reader.threads.";
@@ -30,12 +37,10 @@ static const char zookeeper[] = "ZooKeeper is not used.";
 static const char removed[] = "Removed in Apache Kafka 4.0.";
 
 static const struct srv_ignored_key keys[] = {
-    {"inter.broker.listener.name", peer_listener},
     {"control.plane.listener.name", peer_listener},
     {"sasl.mechanism.controller.protocol", security},
     {"early.start.listeners", security},
     {"connection.failed.authentication.delay.ms", security},
-    {"principal.builder.class", security},
     {"sasl.enabled.mechanisms", security},
     {"sasl.mechanism.inter.broker.protocol", security},
     {"sasl.jaas.config", security},
@@ -46,29 +51,17 @@ static const struct srv_ignored_key keys[] = {
     {"delegation.token.max.lifetime.ms", security},
     {"delegation.token.expiry.time.ms", security},
     {"delegation.token.expiry.check.interval.ms", security},
-    {"ssl.client.auth", security},
-    {"ssl.protocol", security},
-    {"ssl.enabled.protocols", security},
-    {"ssl.cipher.suites", security},
-    {"ssl.keystore.type", security},
-    {"ssl.keystore.location", security},
-    {"ssl.keystore.password", security},
-    {"ssl.key.password", security},
-    {"ssl.keystore.key", security},
-    {"ssl.keystore.certificate.chain", security},
-    {"ssl.truststore.type", security},
-    {"ssl.truststore.location", security},
-    {"ssl.truststore.password", security},
-    {"ssl.truststore.certificates", security},
-    {"ssl.endpoint.identification.algorithm", security},
-    {"ssl.principal.mapping.rules", security},
+    {"ssl.protocol", java_tls},
+    {"ssl.keystore.type", store_type},
+    {"ssl.truststore.type", store_type},
+    {"ssl.endpoint.identification.algorithm", node_names},
     {"password.encoder.secret", security},
     {"delegation.token.master.key", security},
     {"super.users", security},
     {"allow.everyone.if.no.acl.found", security},
-    {"ssl.*", security},
+    {"ssl.*", java_tls},
     {"sasl.*", security},
-    {"security.providers", security},
+    {"security.providers", java_tls},
     {"client.users", bitnami},
     {"client.passwords", bitnami},
     {"client.listener.name", bitnami},
@@ -76,8 +69,7 @@ static const struct srv_ignored_key keys[] = {
     {"inter.broker.password", bitnami},
     {"controller.user", bitnami},
     {"controller.password", bitnami},
-    {"certificate.password", bitnami},
-    {"tls.*", bitnami},
+    {"tls.*", bitnami_tls},
     {"listener.name.*", per_listener},
     {"controller.quorum.election.timeout.ms", raft},
     {"controller.quorum.election.backoff.max.ms", raft},

@@ -88,18 +88,14 @@ static void refuse_protocol(struct srv_config *c, const struct srv_listener_sett
 {
     srv_config_error(c,
                      "listener %s has security protocol %s, and this version serves "
-                     "PLAINTEXT only. Remove the listener, or map it to PLAINTEXT in " MAP
+                     "PLAINTEXT and SSL only. Remove the listener, or map it to PLAINTEXT in " MAP
                      " to serve it without encryption and authentication",
                      l->name, node_protocol_name(l->protocol));
 }
 
 static void check_served(struct srv_config *c, const struct srv_listener_setting *l)
 {
-    if (node_protocol_has_sasl(l->protocol)) {
-        refuse_protocol(c, l);
-        return;
-    }
-    if (node_protocol_has_tls(l->protocol) || (l->controller && l->protocol != NODE_PLAINTEXT))
+    if (node_protocol_has_sasl(l->protocol) && !l->controller)
         refuse_protocol(c, l);
 }
 

@@ -49,8 +49,13 @@ void srv_config_check_refused(struct srv_config *c);
 void srv_config_finish_node(struct srv_config *c);
 void srv_config_finish_listeners(struct srv_config *c);
 void srv_config_check_protocols(struct srv_config *c);
+void srv_config_finish_tls(struct srv_config *c);
 void srv_config_check_topology(struct srv_config *c);
 void srv_config_keep_v1_identity(struct srv_config *c);
+
+/* Derives the locations and passwords of stores from the conventions of Kafka's images. */
+void srv_config_find_stores(struct srv_config *c);
+void srv_config_release_tls(struct srv_config *c);
 
 /* Whether Kvorum has used the directory, and whether version 1 created it. */
 bool srv_directory_has_data(const struct srv_host *h, const char *path);

@@ -50,4 +50,7 @@ size_t srv_disk_open_files(struct srv_disk *d);
 void srv_disk_lane_stats(struct srv_disk *d, enum kb_lane lane, uint64_t *ret_writes,
                          uint64_t *ret_syncs);
 
+/* Closes the metadata directory to other users, if an older release created it. May block. */
+void srv_disk_protect_metadata(const char *log_dir);
+
 #endif

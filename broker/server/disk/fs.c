@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "broker/server/disk/file_private.h"
+#include "broker/server/disk/disk.h"
 #include "broker/server/disk/sync.h"
 #include "broker/server/disk/volume_private.h"
 #include "broker/server/base/timer.h"
@@ -29,6 +30,21 @@ static int result_of(int r)
     return r < 0 ? kb_err_from_errno(errno) : 0;
 }
 
+/* The metadata log and its snapshots hold SCRAM credentials, so only the owner may read them. */
+#define METADATA_DIRECTORY "/__cluster_metadata-0"
+
+static mode_t mode_of(const char *path, mode_t usual)
+{
+    return strstr(path, METADATA_DIRECTORY) != NULL ? usual & S_IRWXU : usual;
+}
+
+void srv_disk_protect_metadata(const char *log_dir)
+{
+    char *path = kb_asprintf("%s" METADATA_DIRECTORY, log_dir);
+    (void)chmod(path, S_IRWXU); /* some volumes have no modes */
+    (void)kb_free(path);
+}
+
 static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd **ret)
 {
     int sys = O_CLOEXEC | ((flags & KB_FS_WRITE) != 0 ? O_RDWR : O_RDONLY);
@@ -39,7 +55,7 @@ static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd *
         sys |= O_EXCL;
     if ((flags & KB_FS_TRUNCATE) != 0)
         sys |= O_TRUNC;
-    int fd = open(path, sys, 0644);
+    int fd = open(path, sys, mode_of(path, 0644));
     if (fd < 0)
         return kb_err_from_errno(errno);
     struct kb_fd *f = kb_new(struct kb_fd);
@@ -171,7 +187,7 @@ static int fs_unlink(struct kb_fs *fs, const char *path)
 static int fs_mkdir(struct kb_fs *fs, const char *path)
 {
     (void)fs;
-    return result_of(mkdir(path, 0755));
+    return result_of(mkdir(path, mode_of(path, 0755)));
 }
 
 static int fs_rmdir(struct kb_fs *fs, const char *path)

@@ -15,10 +15,12 @@
 void srv_conn_set_state(struct srv_conn *c, enum srv_conn_state state)
 {
     static const unsigned next[] = {
-        [SRV_CONN_NEW] = 1u << SRV_CONN_RESOLVING | 1u << SRV_CONN_OPEN | 1u << SRV_CONN_CLOSED,
+        [SRV_CONN_NEW] = 1u << SRV_CONN_RESOLVING | 1u << SRV_CONN_HANDSHAKE | 1u << SRV_CONN_OPEN |
+                         1u << SRV_CONN_CLOSED,
         [SRV_CONN_RESOLVING] = 1u << SRV_CONN_CONNECTING | 1u << SRV_CONN_CLOSED,
-        [SRV_CONN_CONNECTING] = 1u << SRV_CONN_CONNECTING | 1u << SRV_CONN_OPEN |
-                                1u << SRV_CONN_CLOSED,
+        [SRV_CONN_CONNECTING] = 1u << SRV_CONN_CONNECTING | 1u << SRV_CONN_HANDSHAKE |
+                                1u << SRV_CONN_OPEN | 1u << SRV_CONN_CLOSED,
+        [SRV_CONN_HANDSHAKE] = 1u << SRV_CONN_OPEN | 1u << SRV_CONN_CLOSED,
         [SRV_CONN_OPEN] = 1u << SRV_CONN_LINGERING | 1u << SRV_CONN_CLOSED,
         [SRV_CONN_LINGERING] = 1u << SRV_CONN_CLOSED,
         [SRV_CONN_CLOSED] = 0,
@@ -141,6 +143,8 @@ void srv_conn_set_timeout(struct srv_conn *c, uint64_t delay_ms)
 
 void srv_conn_drop_socket(struct srv_conn *c)
 {
+    if (c->handshake != NULL)
+        srv_handshake_abandon(c);
     if (c->read_event != NULL)
         event_free(c->read_event);
     if (c->write_event != NULL)
@@ -191,6 +195,7 @@ static void conn_free(struct srv_conn *c)
     else if (c->incoming)
         net->n_clients--;
     KB_ASSERT(net->n_clients + net->n_controls <= net->n_conns);
+    (void)kb_free((char *)c->base.principal);
     (void)kb_free(c->host);
     (void)kb_free(c);
 }

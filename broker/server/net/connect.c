@@ -114,7 +114,13 @@ void srv_conn_finish_dial(struct srv_conn *c)
     c->deadline = kb_timer_free(c->deadline);
     (void)event_del(c->write_event);
     c->writing_on = false;
-    if (!srv_conn_open(c))
+    /* on_open does not wait for a handshake: an accepted TCP connection is what shows that the
+     * other process is alive (rule 7.2). Output stays queued meanwhile. */
+    if (c->transport->handshake != NULL)
+        srv_handshake_start(c, NULL, c->host, c->port);
+    else
+        (void)srv_conn_open(c);
+    if (c->state == SRV_CONN_CLOSED)
         return;
     if (c->handler->on_open != NULL)
         c->handler->on_open(&c->base, c->user);
@@ -196,6 +202,13 @@ static void warn_rarely(struct srv_listener *l, const char *event, const char *w
                     (unsigned long long)suppressed);
 }
 
+void srv_listener_announce(struct srv_listener *l, struct srv_conn *c, const char *host,
+                           uint16_t port)
+{
+    l->fn(&c->base, host, port, l->arg);
+    KB_ASSERT(c->handler != NULL || c->state == SRV_CONN_CLOSED || c->state == SRV_CONN_LINGERING);
+}
+
 static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sockaddr *address,
                       int address_size, void *arg)
 {
@@ -222,10 +235,10 @@ static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sock
         srv_conn_fail(c, KB_CLOSE_ERROR);
         return;
     }
-    if (!srv_conn_open(c))
-        return;
-    l->fn(&c->base, host, port, l->arg);
-    KB_ASSERT(c->handler != NULL || c->state == SRV_CONN_CLOSED || c->state == SRV_CONN_LINGERING);
+    if (c->transport->handshake != NULL)
+        srv_handshake_start(c, l, host, port);
+    else if (srv_conn_open(c))
+        srv_listener_announce(l, c, host, port);
 }
 
 static void on_retry(void *arg)
@@ -359,6 +372,7 @@ void srv_listener_close(struct kb_listener *kl)
     struct srv_listener *l = (struct srv_listener *)kl;
     for (size_t i = 0; i < l->n_sockets; i++)
         evconnlistener_free(l->sockets[i]);
+    srv_handshakes_close_listener(l->net, l);
     LIST_REMOVE(l, all);
     l->retry = kb_timer_free(l->retry);
     (void)kb_free(l);

@@ -46,6 +46,8 @@ struct srv_net *srv_net_free(struct srv_net *net)
     while (!LIST_EMPTY(&net->listeners))
         srv_listener_close((struct kb_listener *)LIST_FIRST(&net->listeners));
     srv_conns_free_all(net);
+    for (int i = 0; i < 2; i++)
+        (void)srv_handshakes_free(net->handshakes[i]);
     KB_ASSERT(net->rest_bytes == 0);
     KB_ASSERT(TAILQ_EMPTY(&net->owing));
     (void)srv_resolver_free(net->resolver);

@@ -14,6 +14,7 @@ struct srv_net_options {
     size_t pool_keep_bytes; /* free buffers kept for reuse */
     size_t conns_max;       /* accepted connections without the control flag */
     size_t controls_max;    /* and with it */
+    struct srv_handshake_limits handshakes;
 };
 struct srv_net_stats {
     size_t connections;

@@ -29,6 +29,7 @@ struct srv_net {
     struct srv_conn_list ready[SRV_PRIORITIES]; /* have input to look at, or output to send */
     struct srv_conn_list closing;               /* on_close is due */
     struct srv_listener_list listeners;
+    struct srv_handshakes *handshakes[2]; /* of clients, of nodes; NULL until needed */
     size_t n_conns;
     size_t n_clients;  /* accepted, without the control flag */
     size_t n_controls; /* and with it */
@@ -40,6 +41,7 @@ enum srv_conn_state {
     SRV_CONN_NEW,
     SRV_CONN_RESOLVING,
     SRV_CONN_CONNECTING,
+    SRV_CONN_HANDSHAKE,
     SRV_CONN_OPEN,
     SRV_CONN_LINGERING, /* all sent, our side shut: waits for the other side's end */
     SRV_CONN_CLOSED,    /* in net->closing until on_close has run */
@@ -57,6 +59,7 @@ struct srv_conn {
     enum kb_close_reason reason;
     const struct srv_transport *transport;
     struct srv_stream stream;
+    struct srv_handshake *handshake; /* in SRV_CONN_HANDSHAKE */
     struct event *read_event;
     struct event *write_event;
     /* One-shot events, created on first use: a read that waits for the socket to be writable, and
@@ -179,5 +182,17 @@ void srv_conns_watch_memory(struct srv_net *net);
 /* connect.c: dialling and listening. */
 void srv_conn_dial_next(struct srv_conn *c, enum kb_close_reason last_reason);
 void srv_conn_finish_dial(struct srv_conn *c);
+/* Hands an open connection to the listener's owner. */
+void srv_listener_announce(struct srv_listener *l, struct srv_conn *c, const char *host,
+                           uint16_t port);
+
+/* handshake.c. In place of srv_conn_open; may close the connection. listener: NULL if outgoing. */
+void srv_handshake_start(struct srv_conn *c, struct srv_listener *listener, const char *host,
+                         uint16_t port);
+/* The connection is closing. If a worker is using its socket, this takes the socket over. */
+void srv_handshake_abandon(struct srv_conn *c);
+void srv_handshakes_close_listener(struct srv_net *net, const struct srv_listener *listener);
+/* After all connections are freed; the loop must not run again. Accepts NULL; returns NULL. */
+struct srv_handshakes *srv_handshakes_free(struct srv_handshakes *pool);
 
 #endif

@@ -7,12 +7,14 @@
 #include <sys/uio.h>
 
 /* How bytes cross a connected socket. Connections do all their I/O through this interface. Its
- * functions run on the loop and never block. A handshake is driven by the first reads and writes.
- */
+ * functions never block, and all but handshake run on the loop. */
 
 struct srv_stream {
     int fd;      /* non-blocking; the connection owns and closes it */
     void *state; /* the transport's, or NULL */
+    /* Set by handshake and valid until release. Both may be NULL. */
+    const char *principal;
+    const char *failure; /* worth logging */
 };
 
 /* Returned in place of a byte count. Any call may have to wait for either direction. */
@@ -23,11 +25,27 @@ enum srv_io_result {
     SRV_IO_ERROR = -4,
 };
 
+enum srv_handshake_result {
+    SRV_HANDSHAKE_DONE,
+    SRV_HANDSHAKE_PLAINTEXT, /* nothing was read; continue with the plaintext transport */
+};
+
+/* See net/handshake.c. Clients and nodes each get this many slots. */
+struct srv_handshake_limits {
+    size_t slots;           /* handshakes in progress; further ones wait */
+    size_t per_address_max; /* unfinished ones of a client address; further ones are closed */
+    uint64_t timeout_ms;
+};
+
 /* An implementation with settings, such as certificates, embeds this struct in its own. It must
  * outlive the listeners and connections that use it. */
 struct srv_transport {
+    const char *name; /* of its listener, for log lines about handshakes */
     /* Optional. host: the name that was dialled, NULL for an accepted socket. 0 or negative. */
     int (*open)(const struct srv_transport *transport, struct srv_stream *s, const char *host);
+    /* Optional; needs open. Runs on a worker thread, before all functions below. Returns an
+     * srv_handshake_result or an srv_io_result. */
+    int (*handshake)(struct srv_stream *s);
     /* Frees s->state. Called only if open set it. */
     void (*release)(struct srv_stream *s);
     /* Bytes read, at least 1. */

@@ -1,0 +1,201 @@
+#include "broker/server/certificates.h"
+
+#include <openssl/ssl.h>
+
+#include "broker/server/net/tls.h"
+#include "broker/tls/certificate.h"
+#include "proto/base/assert.h"
+#include "proto/base/log.h"
+#include "proto/base/quote.h"
+
+#define DAY_MS ((int64_t)86400000)
+
+struct listener {
+    struct kb_job reload;
+    struct srv_certificates *owner;
+    const struct srv_listener_setting *setting;
+    struct srv_tls tls;
+    struct kb_timer *timer;
+    struct kb_log_rate expiry_rate;
+    int64_t expiry_ms;
+
+    /* The job's while it runs. */
+    uint64_t fingerprint; /* of the files as last tried */
+    SSL_CTX *loaded;
+    int64_t loaded_expiry_ms;
+    char *error;
+};
+
+struct srv_certificates {
+    struct kb_env *env;
+    const struct srv_config *config;
+    struct listener listeners[SRV_LISTENERS_MAX];
+    size_t count;
+    struct listener *controller; /* NULL if nodes talk in plaintext */
+    bool dials_plaintext;
+};
+
+/* ---- reloading ---- */
+
+static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
+{
+    struct listener *l = (struct listener *)job;
+    uint64_t fingerprint = tls_settings_fingerprint(&l->setting->tls);
+    if (fingerprint == l->fingerprint)
+        return 0;
+    l->fingerprint = fingerprint;
+    l->loaded = srv_listener_load_tls(l->setting, l->owner->config->node_id, &l->error);
+    if (l->loaded != NULL)
+        l->loaded_expiry_ms = tls_context_expiry_ms(l->loaded);
+    return 0;
+}
+
+static long long days_left(const struct listener *l)
+{
+    return (l->expiry_ms - kb_env_wall_ms(l->owner->env)) / DAY_MS;
+}
+
+static void watch(struct listener *l)
+{
+    const struct srv_config *config = l->owner->config;
+    uint64_t suppressed = 0;
+    if (days_left(l) < TLS_EXPIRY_WARNING_DAYS &&
+        kb_log_rate_allow(&l->expiry_rate, kb_env_now_ms(l->owner->env), DAY_MS, &suppressed))
+        kb_log_warn("server", "event=certificate_expiring listener=%s days_left=%lld",
+                    l->setting->name, days_left(l));
+    kb_timer_arm(l->timer, (uint64_t)srv_config_int(config, "kvorum.ssl.reload.interval.ms"));
+}
+
+static void on_loaded(struct kb_job *job, int result)
+{
+    struct listener *l = (struct listener *)job;
+    if (l->loaded != NULL) {
+        SSL_CTX_free(l->tls.context);
+        l->tls.context = l->loaded;
+        l->expiry_ms = l->loaded_expiry_ms;
+        l->loaded = NULL;
+        kb_log_info("server", "event=certificate_reloaded listener=%s days_left=%lld",
+                    l->setting->name, days_left(l));
+    } else if (l->error != NULL) {
+        kb_log_warn("server",
+                    "event=certificate_reload_failed listener=%s why=%s hint=\"the previous stores "
+                    "remain in use\"",
+                    l->setting->name, KB_QUOTE(l->error));
+        l->error = kb_free(l->error);
+    }
+    watch(l);
+}
+
+static void start_reload(void *arg)
+{
+    struct listener *l = arg;
+    l->reload = (struct kb_job){.run = load_if_changed, .done = on_loaded};
+    kb_env_job(l->owner->env, &l->reload);
+}
+
+/* ---- listeners ---- */
+
+static void add_listener(struct srv_certificates *c, const struct srv_listener_setting *setting)
+{
+    struct listener *l = &c->listeners[c->count++];
+    const char *mode = srv_config_text(c->config, "kvorum.peer.tls.mode");
+    l->owner = c;
+    l->setting = setting;
+    l->fingerprint = setting->tls_fingerprint;
+    l->expiry_ms = tls_context_expiry_ms(setting->tls_context);
+    l->timer = kb_timer_new(c->env, start_reload, l);
+    (void)SSL_CTX_up_ref(setting->tls_context);
+    l->tls.context = setting->tls_context;
+    l->tls.rules = setting->principal_rules;
+    if (setting->controller) {
+        c->controller = l;
+        c->dials_plaintext = strcmp(mode, "accept") == 0;
+        l->tls.between_nodes = true;
+        l->tls.accepts_plaintext = strcmp(mode, "require") != 0;
+    }
+    srv_tls_init(&l->tls, setting->name);
+    watch(l);
+}
+
+struct srv_certificates *srv_certificates_new(struct kb_env *env, const struct srv_config *config)
+{
+    struct srv_certificates *c = kb_new(struct srv_certificates);
+    KB_ASSERT(config->errors_count == 0);
+    c->env = env;
+    c->config = config;
+    for (size_t i = 0; i < config->listeners_count; i++) {
+        if (node_protocol_has_tls(config->listeners[i].protocol))
+            add_listener(c, &config->listeners[i]);
+    }
+    return c->count > 0 ? c : kb_free(c);
+}
+
+struct srv_certificates *srv_certificates_free(struct srv_certificates *c)
+{
+    for (size_t i = 0; c != NULL && i < c->count; i++) {
+        struct listener *l = &c->listeners[i];
+        srv_tls_release(&l->tls);
+        SSL_CTX_free(l->loaded);
+        (void)kb_free(l->error);
+        (void)kb_timer_free(l->timer);
+    }
+    return kb_free(c);
+}
+
+static struct listener *find(struct srv_certificates *c, const char *name)
+{
+    for (size_t i = 0; c != NULL && name != NULL && i < c->count; i++) {
+        if (strcmp(c->listeners[i].setting->name, name) == 0)
+            return &c->listeners[i];
+    }
+    return NULL;
+}
+
+const struct srv_transport *srv_certificates_transport(struct srv_certificates *c,
+                                                       const char *listener, bool outgoing)
+{
+    struct listener *l = find(c, listener);
+    return l == NULL || (outgoing && c->dials_plaintext) ? NULL : &l->tls.transport;
+}
+
+int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *listener)
+{
+    const struct listener *l = find(c, listener);
+    return l != NULL ? l->expiry_ms : 0;
+}
+
+/* ---- certificates of nodes ---- */
+
+static bool has_listed_name(const struct srv_config *config, X509 *certificate, int32_t node_id)
+{
+    for (size_t i = 0; i < config->peer_names_count; i++) {
+        const struct srv_peer_name *entry = &config->peer_names[i];
+        if ((entry->node_id < 0 || entry->node_id == node_id) &&
+            tls_certificate_has_name(certificate, entry->name, true))
+            return true;
+    }
+    return false;
+}
+
+bool srv_certificates_may_be_node(struct srv_certificates *c, const struct kb_conn *conn,
+                                  int32_t node_id, const char *host)
+{
+    if (c == NULL || c->controller == NULL)
+        return true;
+    const SSL *session = srv_tls_session(&c->controller->tls, conn);
+    if (session == NULL)
+        return c->controller->tls.accepts_plaintext;
+    X509 *certificate = SSL_get0_peer_certificate(session);
+    if (certificate == NULL)
+        return false;
+    enum tls_binding binding = tls_certificate_binding(certificate, node_id);
+    if (binding != TLS_UNBOUND)
+        return binding == TLS_THIS_NODE;
+    if (c->config->peer_names_count > 0)
+        return has_listed_name(c->config, certificate, node_id);
+    const X509 *own = SSL_get_certificate(session);
+    if (tls_certificate_binding(own, node_id) != TLS_UNBOUND)
+        return false; /* where nodes carry ids, a certificate without one belongs to no node */
+    return X509_cmp(certificate, own) == 0 ||
+           (host != NULL && tls_certificate_has_name(certificate, host, false));
+}

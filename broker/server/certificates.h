@@ -1,0 +1,25 @@
+#ifndef SRV_CERTIFICATES_H
+#define SRV_CERTIFICATES_H
+
+#include "broker/server/config/config.h"
+#include "broker/server/net/transport.h"
+#include "proto/base/env.h"
+
+/* The TLS transports of a broker's listeners, whose stores it reloads when their files change.
+ * Called on the loop. NULL stands for a broker without TLS in all functions. */
+struct srv_certificates;
+
+/* config must be finished without errors, and outlive the result. */
+struct srv_certificates *srv_certificates_new(struct kb_env *env, const struct srv_config *config);
+/* After the job threads have ended and all connections are freed. Returns NULL. */
+struct srv_certificates *srv_certificates_free(struct srv_certificates *c);
+
+/* NULL means plaintext. listener may be NULL. */
+const struct srv_transport *srv_certificates_transport(struct srv_certificates *c,
+                                                       const char *listener, bool outgoing);
+/* See kb_conn_may_be_node and kb_env_certificate_expiry_ms. */
+bool srv_certificates_may_be_node(struct srv_certificates *c, const struct kb_conn *conn,
+                                  int32_t node_id, const char *host);
+int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *listener);
+
+#endif

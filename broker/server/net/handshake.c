@@ -1,0 +1,395 @@
+/* Handshakes. The loop waits for the socket, and a worker thread computes each step. Clients and
+ * nodes have separate pools, so clients cannot delay a link between nodes.
+ *
+ *   SILENT --first bytes--> QUEUED --free slot--> COMPUTING <--> WAITING
+ *
+ * Only a handshake with a slot holds the transport's memory. Outgoing ones need no free slot. */
+#include <event2/event.h>
+#include <unistd.h>
+#include <uthash.h>
+
+#include "broker/server/base/thread.h"
+#include "broker/server/net/private.h"
+#include "proto/base/log.h"
+#include "proto/base/queue.h"
+#include "proto/base/quote.h"
+
+enum {
+    SWEEP_MS = 250,
+    CONTENDED_LIMIT_MS = 2000, /* for holding a slot that another handshake waits for */
+    PEERS_PER_ADDRESS_MAX = 128,
+};
+
+enum phase { SILENT, QUEUED, COMPUTING, WAITING, PHASES };
+
+struct address {
+    char *host;
+    size_t counts[PHASES];
+    size_t total;
+    UT_hash_handle hh;
+};
+
+struct srv_handshake {
+    struct srv_handshakes *pool;
+    struct srv_conn *conn; /* NULL if it closed while COMPUTING; stream.fd is ours then */
+    const struct srv_transport *transport;
+    struct srv_stream stream;      /* the worker's while COMPUTING */
+    struct srv_listener *listener; /* NULL for an outgoing connection */
+    struct address *address;
+    uint16_t port;
+    enum phase phase;
+    struct event *event;
+    uint64_t began_ms;
+    uint64_t admitted_ms;
+    TAILQ_ENTRY(srv_handshake) phase_link;
+    TAILQ_ENTRY(srv_handshake) work_link;
+};
+TAILQ_HEAD(handshake_list, srv_handshake);
+
+struct srv_handshakes {
+    struct srv_net *net;
+    struct handshake_list phases[PHASES];
+    size_t counts[PHASES];
+    struct address *addresses;
+    size_t per_address_max;
+    struct kb_timer *sweep_timer;
+    struct kb_timer *admit_timer;
+    struct kb_log_rate failure_rate;
+    struct kb_log_rate limit_rate;
+
+    pthread_t thread;
+    bool has_thread;
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    struct handshake_list work; /* under lock */
+    bool stopping;              /* under lock */
+};
+
+static uint64_t now_ms(void)
+{
+    return srv_now_us() / 1000;
+}
+
+static size_t slots_used(const size_t counts[PHASES])
+{
+    return counts[COMPUTING] + counts[WAITING];
+}
+
+static void leave_phase(struct srv_handshake *h)
+{
+    TAILQ_REMOVE(&h->pool->phases[h->phase], h, phase_link);
+    h->pool->counts[h->phase]--;
+    h->address->counts[h->phase]--;
+}
+
+static void enter_phase(struct srv_handshake *h, enum phase phase)
+{
+    h->phase = phase;
+    TAILQ_INSERT_TAIL(&h->pool->phases[phase], h, phase_link);
+    h->pool->counts[phase]++;
+    h->address->counts[phase]++;
+}
+
+static void set_phase(struct srv_handshake *h, enum phase phase)
+{
+    leave_phase(h);
+    enter_phase(h, phase);
+}
+
+static void handshake_free(struct srv_handshake *h)
+{
+    struct srv_handshakes *pool = h->pool;
+    leave_phase(h);
+    if (--h->address->total == 0) {
+        HASH_DEL(pool->addresses, h->address);
+        (void)kb_free(h->address->host);
+        (void)kb_free(h->address);
+    }
+    if (h->event != NULL)
+        event_free(h->event);
+    if (h->stream.state != NULL)
+        h->transport->release(&h->stream);
+    if (h->conn != NULL)
+        h->conn->handshake = NULL;
+    else
+        (void)close(h->stream.fd);
+    (void)kb_free(h);
+    if (pool->counts[QUEUED] > 0)
+        kb_timer_arm(pool->admit_timer, 0);
+}
+
+void srv_handshake_abandon(struct srv_conn *c)
+{
+    struct srv_handshake *h = c->handshake;
+    if (h->phase != COMPUTING) {
+        handshake_free(h);
+        return;
+    }
+    h->conn = NULL;
+    c->handshake = NULL;
+    c->stream.fd = -1;
+}
+
+static void fail(struct srv_handshake *h, struct kb_log_rate *rate, const char *why)
+{
+    kb_log_rate_warn(rate, now_ms(), "server",
+                     "event=tls_handshake_failed listener=%s %s=%s why=%s", h->transport->name,
+                     h->listener != NULL ? "from" : "to", h->address->host, KB_QUOTE(why));
+    srv_conn_fail(h->conn, KB_CLOSE_HANDSHAKE);
+}
+
+/* ---- steps ---- */
+
+static void compute(struct srv_handshake *h)
+{
+    struct srv_handshakes *pool = h->pool;
+    set_phase(h, COMPUTING);
+    (void)pthread_mutex_lock(&pool->lock);
+    TAILQ_INSERT_TAIL(&pool->work, h, work_link);
+    (void)pthread_cond_signal(&pool->wake);
+    (void)pthread_mutex_unlock(&pool->lock);
+}
+
+static void admit(struct srv_handshake *h)
+{
+    h->admitted_ms = now_ms();
+    if (h->transport->open(h->transport, &h->stream, h->conn->host) < 0)
+        srv_conn_fail(h->conn, KB_CLOSE_ERROR);
+    else
+        compute(h);
+}
+
+/* One address gets at most half of the slots. */
+static void admit_queued(void *arg)
+{
+    struct srv_handshakes *pool = arg;
+    size_t slots = pool->net->options.handshakes.slots;
+    struct srv_handshake *h = NULL;
+    struct srv_handshake *next = NULL;
+    TAILQ_FOREACH_SAFE(h, &pool->phases[QUEUED], phase_link, next)
+    {
+        if (slots_used(pool->counts) >= slots)
+            break;
+        if (2 * slots_used(h->address->counts) < slots)
+            admit(h);
+    }
+}
+
+static void on_socket(int fd, short what, void *arg)
+{
+    struct srv_handshake *h = arg;
+    srv_conn_count_slice(h->conn);
+    if (h->phase == WAITING) {
+        compute(h);
+        return;
+    }
+    set_phase(h, QUEUED);
+    kb_timer_arm(h->pool->admit_timer, 0);
+}
+
+static void await_socket(struct srv_handshake *h, short what)
+{
+    if (h->event != NULL)
+        event_free(h->event);
+    h->event = event_new(h->pool->net->loop->events, h->stream.fd, what, on_socket, h);
+    if (h->event == NULL ||
+        event_priority_set(h->event, event_get_priority(h->conn->read_event)) < 0 ||
+        event_add(h->event, NULL) < 0)
+        srv_conn_fail(h->conn, KB_CLOSE_ERROR);
+}
+
+static void complete(struct srv_handshake *h, bool plaintext)
+{
+    struct srv_conn *c = h->conn;
+    struct srv_listener *listener = h->listener;
+    char *host = kb_strdup(h->address->host);
+    uint16_t port = h->port;
+    if (plaintext) {
+        c->transport = &srv_transport_plaintext;
+    } else {
+        c->stream = h->stream;
+        c->base.principal = h->stream.principal != NULL ? kb_strdup(h->stream.principal) : NULL;
+        h->stream.state = NULL;
+    }
+    handshake_free(h);
+    srv_conn_set_state(c, SRV_CONN_OPEN);
+    srv_conn_reading(c, true);
+    srv_conn_make_ready(c); /* for queued output, and input that came with the handshake */
+    if (listener != NULL)
+        srv_listener_announce(listener, c, host, port);
+    (void)kb_free(host);
+}
+
+static void on_computed(void *owner, void *ptr, int64_t result)
+{
+    struct srv_handshake *h = ptr;
+    set_phase(h, WAITING);
+    if (h->conn == NULL)
+        handshake_free(h);
+    else if (result >= 0)
+        complete(h, result == SRV_HANDSHAKE_PLAINTEXT);
+    else if (result == SRV_IO_WANT_READ || result == SRV_IO_WANT_WRITE)
+        await_socket(h, result == SRV_IO_WANT_READ ? EV_READ : EV_WRITE);
+    else if (h->stream.failure != NULL)
+        fail(h, &h->pool->failure_rate, h->stream.failure);
+    else
+        srv_conn_fail(h->conn, KB_CLOSE_PEER);
+}
+
+static void *work(void *arg)
+{
+    struct srv_handshakes *pool = arg;
+    (void)pthread_mutex_lock(&pool->lock);
+    while (!pool->stopping) {
+        struct srv_handshake *h = TAILQ_FIRST(&pool->work);
+        if (h == NULL) {
+            (void)pthread_cond_wait(&pool->wake, &pool->lock);
+            continue;
+        }
+        TAILQ_REMOVE(&pool->work, h, work_link);
+        (void)pthread_mutex_unlock(&pool->lock);
+        struct srv_post post = {on_computed, pool, h, h->transport->handshake(&h->stream)};
+        srv_mailbox_post(&pool->net->loop->mailbox, &post, 1);
+        (void)pthread_mutex_lock(&pool->lock);
+    }
+    (void)pthread_mutex_unlock(&pool->lock);
+    return NULL;
+}
+
+/* ---- deadlines ---- */
+
+static void sweep(void *arg)
+{
+    struct srv_handshakes *pool = arg;
+    const struct srv_handshake_limits *limits = &pool->net->options.handshakes;
+    bool full = pool->counts[QUEUED] > 0 && slots_used(pool->counts) >= limits->slots;
+    uint64_t now = now_ms();
+    for (enum phase phase = SILENT; phase < PHASES; phase++) {
+        struct srv_handshake *h = NULL;
+        struct srv_handshake *next = NULL;
+        TAILQ_FOREACH_SAFE(h, &pool->phases[phase], phase_link, next)
+        {
+            bool contended = phase == WAITING && (full || h->address->counts[QUEUED] > 0);
+            if (h->conn != NULL && now - h->began_ms >= limits->timeout_ms)
+                fail(h, &pool->limit_rate, "it took longer than kvorum.ssl.handshake.timeout.ms");
+            else if (contended && now - h->admitted_ms >= CONTENDED_LIMIT_MS)
+                fail(h, &pool->limit_rate, "it stalled while other handshakes were waiting");
+        }
+    }
+    if (pool->addresses != NULL)
+        kb_timer_arm(pool->sweep_timer, SWEEP_MS);
+}
+
+/* ---- pools ---- */
+
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+static struct srv_handshakes *pool_new(struct srv_net *net, bool peers)
+{
+    const struct srv_net_options *o = &net->options;
+    struct srv_handshakes *pool = kb_new(struct srv_handshakes);
+    pool->net = net;
+    pool->per_address_max = peers ? smaller(PEERS_PER_ADDRESS_MAX, o->controls_max / 2)
+                                  : smaller(o->handshakes.per_address_max, o->conns_max / 2);
+    for (enum phase phase = SILENT; phase < PHASES; phase++)
+        TAILQ_INIT(&pool->phases[phase]);
+    TAILQ_INIT(&pool->work);
+    pool->sweep_timer = kb_timer_new(net->owner, sweep, pool);
+    pool->admit_timer = kb_timer_new(net->owner, admit_queued, pool);
+    (void)pthread_mutex_init(&pool->lock, NULL);
+    (void)pthread_cond_init(&pool->wake, NULL);
+    return pool;
+}
+
+/* Created on first use, so that a plaintext broker has no such threads. */
+static struct srv_handshakes *pool_of(const struct srv_conn *c)
+{
+    bool peers = !c->incoming || c->options.control;
+    if (c->net->handshakes[peers] == NULL)
+        c->net->handshakes[peers] = pool_new(c->net, peers);
+    struct srv_handshakes *pool = c->net->handshakes[peers];
+    if (!pool->has_thread)
+        pool->has_thread = srv_thread_start(peers ? "kv-tls-peers" : "kv-tls-clients", work, pool,
+                                            &pool->thread) == 0;
+    return pool;
+}
+
+static struct address *address_of(struct srv_handshakes *pool, const char *host)
+{
+    struct address *a = NULL;
+    HASH_FIND_STR(pool->addresses, host, a);
+    if (a == NULL) {
+        a = kb_new(struct address);
+        a->host = kb_strdup(host);
+        HASH_ADD_KEYPTR(hh, pool->addresses, a->host, strlen(a->host), a);
+    }
+    return a;
+}
+
+void srv_handshake_start(struct srv_conn *c, struct srv_listener *listener, const char *host,
+                         uint16_t port)
+{
+    struct srv_handshakes *pool = pool_of(c);
+    struct srv_handshake *h = kb_new(struct srv_handshake);
+    *h = (struct srv_handshake){.pool = pool,
+                                .conn = c,
+                                .transport = c->transport,
+                                .stream = c->stream,
+                                .listener = listener,
+                                .address = address_of(pool, host),
+                                .port = port,
+                                .began_ms = now_ms()};
+    h->address->total++;
+    enter_phase(h, SILENT);
+    c->handshake = h;
+    srv_conn_set_state(c, SRV_CONN_HANDSHAKE);
+    if (!kb_timer_armed(pool->sweep_timer))
+        kb_timer_arm(pool->sweep_timer, SWEEP_MS);
+    if (!pool->has_thread)
+        fail(h, &pool->limit_rate, "a thread cannot be started");
+    else if (listener == NULL)
+        admit(h);
+    else if (h->address->total > pool->per_address_max)
+        fail(h, &pool->limit_rate,
+             c->options.control ? "this address has too many unfinished handshakes"
+                                : "this address has too many unfinished handshakes; see "
+                                  "kvorum.ssl.handshakes.per.ip.max");
+    else
+        await_socket(h, EV_READ);
+}
+
+void srv_handshakes_close_listener(struct srv_net *net, const struct srv_listener *listener)
+{
+    struct srv_conn *c = NULL;
+    TAILQ_FOREACH(c, &net->conns, all)
+    {
+        if (c->handshake != NULL && c->handshake->listener == listener)
+            srv_conn_fail(c, KB_CLOSE_LOCAL);
+    }
+}
+
+struct srv_handshakes *srv_handshakes_free(struct srv_handshakes *pool)
+{
+    struct srv_handshake *h = NULL;
+    struct srv_handshake *next = NULL;
+    if (pool == NULL)
+        return NULL;
+    (void)pthread_mutex_lock(&pool->lock);
+    pool->stopping = true;
+    (void)pthread_cond_signal(&pool->wake);
+    (void)pthread_mutex_unlock(&pool->lock);
+    if (pool->has_thread)
+        (void)pthread_join(pool->thread, NULL);
+    TAILQ_FOREACH_SAFE(h, &pool->phases[COMPUTING], phase_link, next)
+    {
+        handshake_free(h);
+    }
+    (void)kb_timer_free(pool->sweep_timer);
+    (void)kb_timer_free(pool->admit_timer);
+    (void)pthread_cond_destroy(&pool->wake);
+    (void)pthread_mutex_destroy(&pool->lock);
+    return kb_free(pool);
+}

@@ -1,0 +1,31 @@
+#ifndef SRV_NET_TLS_H
+#define SRV_NET_TLS_H
+
+#include <openssl/bio.h>
+
+#include "broker/server/net/transport.h"
+#include "broker/tls/principal.h"
+#include "proto/base/env.h"
+
+/* The TLS transport of one listener, and of outgoing connections with its settings. */
+struct srv_tls {
+    struct srv_transport transport;
+    /* Owned. The loop may replace it at any time: open connections keep the one they have. */
+    SSL_CTX *context;
+    const struct tls_rules *rules; /* borrowed; NULL = certificates yield no principal */
+    bool between_nodes;
+    bool accepts_plaintext;
+
+    /* Private. */
+    BIO_METHOD *socket_method;
+    struct kb_buf records; /* the ciphertext of the write in progress */
+};
+
+/* Call it after setting the public fields of a zeroed struct. name is borrowed. */
+void srv_tls_init(struct srv_tls *t, const char *name);
+/* After its listeners and connections have been freed. */
+void srv_tls_release(struct srv_tls *t);
+/* The session of an open connection, borrowed. NULL if it does not use this transport. */
+const SSL *srv_tls_session(const struct srv_tls *t, const struct kb_conn *conn);
+
+#endif

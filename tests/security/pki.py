@@ -1,0 +1,71 @@
+"""Certificate authorities for tests. All keys are created at run time."""
+import datetime
+import ipaddress
+import ssl
+import tempfile
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, PrivateFormat, pkcs12
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+LOOPBACK = ("localhost", "127.0.0.1")
+PASSWORD = "store-s3cret"
+CLIENT_ONLY, SERVER_ONLY = ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.SERVER_AUTH
+
+
+def general_name(text):
+    if ":" in text:
+        return x509.UniformResourceIdentifier(text)
+    return x509.IPAddress(ipaddress.ip_address(text)) if text[0].isdigit() else x509.DNSName(text)
+
+
+class Identity:
+    """A key with its chain. The paths cert, key and pem (both in one) are PEM files."""
+
+    def __init__(self, parent, issuer, subject, extensions, days):
+        self.dir = Path(tempfile.mkdtemp(dir=parent))
+        self.private_key = ec.generate_private_key(ec.SECP256R1())
+        self.name = x509.Name.from_rfc4514_string(subject, {"EMAIL": NameOID.EMAIL_ADDRESS})
+        signer, now = issuer or self, datetime.datetime.now(datetime.timezone.utc)
+        builder = x509.CertificateBuilder(signer.name, self.name, self.private_key.public_key(), x509.random_serial_number(),
+                                          now - datetime.timedelta(days=30), now + datetime.timedelta(days=days))
+        for extension in extensions:
+            builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
+        self.certificate = builder.sign(signer.private_key, hashes.SHA256())
+        self.chain = [self.certificate] + (issuer.chain if issuer else [])
+        self.cert = self.write("cert.pem", b"".join(c.public_bytes(Encoding.PEM) for c in self.chain[:-1] or self.chain))
+        self.key = self.write("key.pem", self.private_key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, serialization.NoEncryption()))
+        self.pem = self.write("both.pem", self.key.read_bytes() + self.cert.read_bytes())
+
+    def write(self, name, data):
+        (self.dir / name).write_bytes(data)
+        return self.dir / name
+
+    def pkcs12(self):
+        """The path of a store that PASSWORD opens."""
+        encryption = serialization.BestAvailableEncryption(PASSWORD.encode())
+        return self.write("store.p12", pkcs12.serialize_key_and_certificates(b"key", self.private_key, self.certificate, self.chain[1:], encryption))
+
+
+class Authority(Identity):
+    """Its cert file is the trust store."""
+
+    def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650):
+        super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=None)], days)
+
+    def issue(self, subject, names=(), days=365, usage=None):
+        extensions = [x509.SubjectAlternativeName([general_name(n) for n in names])] if names else []
+        return Identity(self.dir, self, subject, extensions + ([x509.ExtendedKeyUsage([usage])] if usage else []), days)
+
+    def node(self, node_id, **options):
+        return self.issue(f"CN=node-{node_id}", [*LOOPBACK, f"kvorum:node:{node_id}"], **options)
+
+    def context(self, identity=None):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(self.cert)
+        if identity:
+            context.load_cert_chain(identity.pem)
+        return context
