@@ -5,6 +5,7 @@ from functools import partial
 
 import disturbances
 import throughput
+import transactions
 from light import BATCHES, LARGE, PACED, SINGLE
 
 
@@ -41,6 +42,12 @@ def table(name, title, run, *rows):
     return Scenario(name, "table", title, run, rows, ("kvorum", "kafka", "kafka-flush", "limit"))
 
 
+def commits(clients, title, must):
+    rows = [Row("rate", "commits/s", must=must), p50(), Row("cpu_us", "CPU µs/commit", True)]
+    return Scenario(f"transactions-{clients}", "table", title, partial(transactions.commit, clients=clients), rows,
+                    ("kvorum", "kafka", "kafka-flush"))
+
+
 def isolation(name, title, run, reference="the calm rate", **options):
     rows = [Row("share", f"share of {reference}", must={None: 0.5}), rate(), STALL]
     return Scenario(name, "isolation", title, run, rows, ("kvorum",), **options)
@@ -71,6 +78,8 @@ SCENARIOS = [
           p50(**kafka(0.5, 0.25)), p99(**kafka(0.5, 0.25)), cpu()),
     Scenario("read", "table", "Catch-up read", throughput.read,
              [rate(must={"kafka": 1.5}, aim={"limit": 0.8}), cpu()], ("kvorum", "kafka", "limit")),
+    commits(50, "50 producers, transactions of one 200 B record", {"kafka": 1}),
+    commits(1, "1 producer, transactions of one 200 B record", {"kafka-flush": 2}),
     table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(**kafka(2, 4)), CPU),
     rest("end-to-end", "End-to-end latency at 10 MB/s", produce(12, PACED, mode="end-to-end"), p50(), p99()),
     rest("lz4", "lz4, 12 partitions", produce(12, BATCHES, codec="lz4")),

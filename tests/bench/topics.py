@@ -79,9 +79,9 @@ class Topic:
         if stored != self.acknowledged:
             raise Failure(f"{self.acknowledged} records were acknowledged, but the end offsets add up to {stored}")
 
-    def alter(self, key, value):
+    def alter(self, key, value, name=None):
         change = wire.string(key) + b"\0" + wire.string(value)
-        resource = bytes([TOPIC_RESOURCE]) + wire.string(self.name) + wire.array([change])
+        resource = bytes([TOPIC_RESOURCE]) + wire.string(name or self.name) + wire.array([change])
         with self.connect() as connection:
             response = connection.call(INCREMENTAL_ALTER_CONFIGS, 0, wire.array([resource]) + b"\0")
         if error := response.take(">8xh"):

@@ -29,7 +29,7 @@ var (
 	records    = flag.Int("records", 0, "stop after this many records")
 	keys       = flag.Int("keys", 0, "distinct keys; 0 sends none")
 	codec      = flag.String("codec", "none", "none, lz4 or zstd")
-	mode       = flag.String("mode", "produce", "produce, consume or end-to-end")
+	mode       = flag.String("mode", "produce", "produce, consume, transact or end-to-end")
 )
 
 func connect(options ...kgo.Opt) *kgo.Client {
@@ -60,6 +60,8 @@ func main() {
 		produce(true)
 	case "consume":
 		consume()
+	case "transact":
+		transact()
 	default:
 		log.Fatalf("unknown -mode %q", *mode)
 	}

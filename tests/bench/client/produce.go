@@ -43,15 +43,16 @@ func events(bytes int) (text []byte) {
 	return text
 }
 
-func newProducer() *kgo.Client {
+func newProducer(options ...kgo.Opt) *kgo.Client {
 	compression, known := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}[*codec]
 	if !known {
 		log.Fatalf("unknown -codec %q", *codec)
 	}
-	return connect(kgo.DefaultProduceTopic(*topic), kgo.ProducerLinger(0), kgo.RequiredAcks(kgo.AllISRAcks()),
+	return connect(append(options,
+		kgo.DefaultProduceTopic(*topic), kgo.ProducerLinger(0), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(compression),
-		kgo.ProducerBatchMaxBytes(int32(*batchBytes)), kgo.MaxBufferedRecords(1<<30), kgo.UnknownTopicRetries(-1))
+		kgo.ProducerBatchMaxBytes(int32(*batchBytes)), kgo.MaxBufferedRecords(1<<30), kgo.UnknownTopicRetries(-1))...)
 }
 
 // prime writes one record to each partition of a producer, which also opens its connections.
