@@ -5,6 +5,7 @@ import sys
 import time
 
 from confluent_kafka import Consumer, Producer
+from transform import transform
 
 NAME = "confluent-kafka"
 asked_to_end = []
@@ -63,6 +64,8 @@ def consume(bootstrap, topic, group):
 
 
 if __name__ == "__main__":
+    if sys.argv[1] == "transform":
+        sys.exit(transform(*sys.argv[2:]))
     signal.signal(signal.SIGTERM, lambda *_: asked_to_end.append(True))
     if sys.argv[1] == "produce":
         produce(sys.argv[2], sys.argv[3], int(sys.argv[4]), int(sys.argv[5]), sys.argv[6])

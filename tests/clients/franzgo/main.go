@@ -19,7 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const usage = "usage: client produce BOOTSTRAP TOPIC COUNT INTERVAL_MS CODEC | client consume BOOTSTRAP TOPIC GROUP"
+const usage = "usage: client produce BOOTSTRAP TOPIC COUNT INTERVAL_MS CODEC | client consume BOOTSTRAP TOPIC GROUP" +
+	" | client transform BOOTSTRAP INPUT OUTPUT ID"
 
 var (
 	codecs = map[string]kgo.CompressionCodec{
@@ -169,6 +170,9 @@ func main() {
 			break
 		}
 		os.Exit(produce(ctx, args[1], args[2], count, time.Duration(interval)*time.Millisecond, args[5]))
+	case len(args) == 5 && args[0] == "transform":
+		fmt.Fprintln(os.Stderr, transform(ctx, args[1], args[2], args[3], args[4]))
+		os.Exit(1)
 	case len(args) == 4 && args[0] == "consume":
 		os.Exit(consume(ctx, args[1], args[2], args[3]))
 	}

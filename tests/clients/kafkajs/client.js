@@ -1,6 +1,7 @@
 // A producer and a group member with kafkajs, all settings at their defaults but acks and idempotence. With KAFKAJS_TUNED in the
 // environment its consumer has those of kafkajs-tuned/README.md.
 import kafkajs from 'kafkajs';
+import { transform } from './transform.js';
 
 const { CompressionTypes, Kafka, logLevel } = kafkajs;
 // The other codecs need plugins of their own.
@@ -80,7 +81,10 @@ if (mode === 'produce' && args.length === 5) {
     process.exit(await produce(args[0], args[1], Number(args[2]), Number(args[3]), args[4]));
 } else if (mode === 'consume' && args.length === 3) {
     process.exit(await consume(...args));
+} else if (mode === 'transform' && args.length === 4) {
+    await transform(client(args[0]), ...args.slice(1));
 } else {
-    say('usage: client produce BOOTSTRAP TOPIC COUNT INTERVAL_MS CODEC | client consume BOOTSTRAP TOPIC GROUP');
+    say('usage: client produce BOOTSTRAP TOPIC COUNT INTERVAL_MS CODEC | client consume BOOTSTRAP TOPIC GROUP',
+        '| client transform BOOTSTRAP INPUT OUTPUT ID');
     process.exit(2);
 }

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+	"log"
+	"math/rand"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// transform is the consume-transform-produce loop of tests/clients/README.md.
+func transform(ctx context.Context, bootstrap, input, output, id string) error {
+	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(strings.Split(bootstrap, ",")...),
+		kgo.TransactionalID(id), kgo.DefaultProduceTopic(output), kgo.ConsumerGroup(id), kgo.ConsumeTopics(input),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.SessionTimeout(6*time.Second),
+		kgo.HeartbeatInterval(time.Second), kgo.WithLogger(kgo.BasicLogger(log.Writer(), kgo.LogLevelWarn, nil)))
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for ctx.Err() == nil {
+		fetches := session.PollFetches(ctx)
+		fetches.EachError(func(_ string, _ int32, err error) { log.Print(err) })
+		var records []*kgo.Record
+		fetches.EachRecord(func(r *kgo.Record) {
+			records = append(records, kgo.KeyStringRecord(string(r.Value), "out-"+string(r.Value)))
+		})
+		if err := session.Begin(); err != nil {
+			return err
+		}
+		err := session.ProduceSync(ctx, records...).FirstErr()
+		if err != nil {
+			log.Print(err)
+		}
+		// After an abort the session rewinds to the committed offsets.
+		if _, err := session.End(ctx, err == nil && rand.Intn(4) > 0); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,46 @@
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** The consume-transform-produce loop of tests/clients/README.md. */
+public final class Transform {
+    public static void main(String[] args) {
+        String bootstrap = args[0], input = args[1], output = args[2], id = args[3];
+        var producer = new KafkaProducer<>(Map.of("bootstrap.servers", bootstrap, "transactional.id", id),
+                new StringSerializer(), new StringSerializer());
+        var consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", bootstrap, "group.id", id,
+                "isolation.level", "read_committed", "enable.auto.commit", false, "auto.offset.reset", "earliest",
+                "session.timeout.ms", 6000, "heartbeat.interval.ms", 1000),
+                new StringDeserializer(), new StringDeserializer());
+        producer.initTransactions();
+        consumer.subscribe(List.of(input));
+        while (true) {
+            ConsumerRecords<String, String> records = consumer.poll(Duration.ofSeconds(1));
+            if (records.isEmpty()) {
+                continue;
+            }
+            producer.beginTransaction();
+            try {
+                records.forEach(r -> producer.send(new ProducerRecord<>(output, r.value(), "out-" + r.value())));
+                producer.sendOffsetsToTransaction(records.nextOffsets(), consumer.groupMetadata());
+                producer.flush();
+                if (Math.random() >= 0.25) {
+                    producer.commitTransaction();
+                    continue;
+                }
+            } catch (KafkaException e) {
+                e.printStackTrace(); // if it is fatal, the abort throws too
+            }
+            producer.abortTransaction();
+            consumer.committed(consumer.assignment())
+                    .forEach((partition, at) -> consumer.seek(partition, at == null ? 0 : at.offset()));
+        }
+    }
+}

@@ -1,0 +1,56 @@
+"""librdkafka's own transaction, idempotence and consumer tests. TESTS=0103,0098 in the environment selects some."""
+import os
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+from contract import require
+from testbed import GROUP, HERE, TRANSACTION, output
+
+TRANSACTIONS = (98, 103, 129)
+IDEMPOTENCE = (76, 90, 94)
+CONSUMER = (113, 12, 13, 14, 15, 18, 20, 22, 26, 29, 30, 31, 33, 34, 36, 40, 41, 42, 45, 49, 50, 51, 54, 56, 59, 60, 61,
+            67, 69, 70, 73, 82, 83, 85, 89, 91, 93, 99, 102, 112, 118, 122, 127, 130, 132, 137, 140)
+WITHOUT_AUTO_CREATION = (45, 107, 111)
+TIMEOUT_S = 1800
+
+
+def scenario(bed, tree, name, numbers):
+    """Runs each test in its own process, and returns {test: passed}."""
+    if chosen := os.environ.get("TESTS"):
+        numbers = [n for n in numbers if n in map(int, chosen.split(","))]
+    if not numbers:
+        return {}
+    cluster = bed.cluster(settings={"num.partitions": 4, "auto.create.topics.enable": str(name == "default").lower()})
+    for key_type in (GROUP, TRANSACTION):  # some tests allow no time for creating the internal topics
+        bed.coordinator(cluster, key_type, "any")
+    environment = os.environ | {
+        "RDKAFKA_TEST_CONF": bed.properties({"bootstrap.servers": cluster.bootstrap(), "test.timeout.multiplier": 3}),
+        "BROKERS": cluster.bootstrap(), "KAFKA_PATH": tree, "LD_LIBRARY_PATH": f"{tree}/src:{tree}/src-cpp"}
+
+    def test(number):
+        log = bed.logs / f"{number:04}-{name}.txt"
+        with log.open("w") as out:
+            subprocess.run(["timeout", str(TIMEOUT_S), "./test-runner", "-Q", "-L", "-p1", "-V", "4.4.0", "-s", name],
+                           cwd=f"{tree}/tests", env=environment | {"TESTS": f"{number:04}"}, stdin=subprocess.DEVNULL,
+                           stdout=out, stderr=out, check=False)
+        # The exit status also covers the library's own thread count, so the last summary decides.
+        states = dict(re.findall(rf" ({number:04}_\w+) +\| +(\w+) \|", log.read_text(errors="replace")))
+        passed = set(states.values()) - {"SKIPPED"} == {"PASSED"}
+        print(f"     {log.stem}: {'passed' if passed else f'failed, see {log}'}", flush=True)
+        return log.stem, passed
+    with ThreadPoolExecutor(4) as pool:
+        results = dict(pool.map(test, numbers))
+    bed.wait_in_sync(cluster)
+    cluster.remove()
+    return results
+
+
+def run(bed):
+    tree = output(HERE / "librdkafka-setup")
+    results = (scenario(bed, tree, "default", TRANSACTIONS + IDEMPOTENCE + CONSUMER)
+               | scenario(bed, tree, "noautocreate", WITHOUT_AUTO_CREATION))
+    require(results, "TESTS selects none of the tests in librdkafka_suite.py")
+    failed = [name for name, passed in results.items() if not passed]
+    require(not failed, f"{len(failed)} of {len(results)} tests failed: {', '.join(failed)}")
+    return f"{len(results)} tests"

@@ -1,0 +1,45 @@
+"""The consume-transform-produce loops of tests/clients."""
+from contract import Client
+from faults_crash import cut_power
+from pipeline import Pipeline, Reader, feed_topic
+from testbed import GROUP, TRANSACTION
+
+CLIENTS = ("confluent-kafka", "java", "franzgo", "sarama", "kafkajs")
+# These leave some coordinator errors to the application, which exits and is started again.
+MAY_EXIT = ("sarama", "kafkajs")
+ID = "transform"
+
+
+def start(bed, name, volumes=False):
+    client = Client(name, bed.logs)
+    client.setup()
+    cluster = bed.cluster(volumes=volumes)
+    bed.create(cluster, "output")
+    feeder = feed_topic(bed, cluster, "input")
+    application = bed.application(lambda: [f"{client.dir}/client", "transform", cluster.bootstrap(), "input", "output", ID],
+                                  name in MAY_EXIT)
+    pipeline = Pipeline(bed, cluster, feeder, application, Reader(bed, cluster, "output").values)
+    everything = Reader(bed, cluster, "output", "read_uncommitted")
+    bed.wait("an aborted transaction", lambda: len(values := everything.values()) > len(set(values)))
+    everything.consumer.unassign()
+    return cluster, pipeline
+
+
+def kills(bed, name):
+    cluster, pipeline = start(bed, name)
+    pipeline.kill_broker(bed.coordinator(cluster, TRANSACTION, ID))
+    pipeline.kill_broker(bed.coordinator(cluster, GROUP, ID))
+    pipeline.kill_broker(bed.leader(cluster, "output"))
+    pipeline.kill_application()
+    return pipeline.verify("output")
+
+
+def power_loss(bed):
+    cluster, pipeline = start(bed, "confluent-kafka", volumes=True)
+    for number in range(1, 7):
+        cut_power(cluster, bed.disks)
+        cluster.start()
+        if number % 3 == 0:  # a new instance depends on the offsets that survived
+            pipeline.kill_application()
+        pipeline.progress(f"after power loss {number}")
+    return pipeline.verify("output")
