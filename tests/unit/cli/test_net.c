@@ -1,6 +1,7 @@
 /* Connecting to a host of two addresses, the first of which swallows what is sent to it: as IPv6
  * does where packets find no way back. */
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <pthread.h>
@@ -39,13 +40,18 @@ struct host {
     uint16_t port;
 };
 
+/* -1 if the port is taken at this address. */
 static int listen_at(const char *address, uint16_t *port, int queue)
 {
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(*port)};
     socklen_t size = sizeof(a);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(inet_pton(AF_INET, address, &a.sin_addr), 1);
-    ck_assert_int_eq(bind(fd, (struct sockaddr *)&a, sizeof(a)), 0);
+    if (bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0) {
+        ck_assert_int_eq(errno, EADDRINUSE);
+        (void)close(fd);
+        return -1;
+    }
     ck_assert_int_eq(listen(fd, queue), 0);
     ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&a, &size), 0);
     *port = ntohs(a.sin_port);
@@ -54,9 +60,16 @@ static int listen_at(const char *address, uint16_t *port, int queue)
 
 static void host_open(struct host *h)
 {
-    h->port = 0;
-    h->good = listen_at("127.0.0.2", &h->port, 5);
-    h->silent = listen_at("127.0.0.1", &h->port, 0);
+    /* A port that is free at one address may be in use, or in TIME_WAIT, at the other. */
+    for (;;) {
+        h->port = 0;
+        h->silent = listen_at("127.0.0.1", &h->port, 0);
+        ck_assert_int_ge(h->silent, 0);
+        h->good = listen_at("127.0.0.2", &h->port, 5);
+        if (h->good >= 0)
+            break;
+        (void)close(h->silent);
+    }
     struct sockaddr_in a = {
         .sin_family = AF_INET, .sin_port = htons(h->port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
     for (int i = 0; i < 3; i++) {
