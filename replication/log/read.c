@@ -21,14 +21,20 @@ static int64_t heads_read_now(struct heads *hs, uint64_t position, void *ret, si
 int log_heads_at(struct heads *hs, uint64_t position, struct log_head *ret)
 {
     if (position < hs->start || position + LOG_HEAD_SIZE > hs->start + hs->size) {
-        int64_t n = hs->read(hs, position, hs->window, sizeof(hs->window));
+        /* After a batch longer than the window, the rest of a window would hold no further header.
+         */
+        bool sparse = hs->batch_bytes > sizeof(hs->window);
+        int64_t n = hs->read(hs, position, hs->window, sparse ? LOG_HEAD_SIZE : sizeof(hs->window));
         if (n < 0)
             return (int)n;
         hs->start = position;
         hs->size = (size_t)n;
     }
     size_t at = (size_t)(position - hs->start);
-    return log_head_parse(hs->window + at, hs->size - at, ret) ? 0 : -KB_ECORRUPT;
+    if (!log_head_parse(hs->window + at, hs->size - at, ret))
+        return -KB_ECORRUPT;
+    hs->batch_bytes = ret->size;
+    return 0;
 }
 
 /* No CRC covers base offset and epoch, so that nobody who is given them could tell. A page may have

@@ -19,6 +19,7 @@ struct heads {
     unsigned fills_left; /* on the loop: how often it may go on */
     uint64_t start;
     size_t size;
+    size_t batch_bytes; /* of the last header found */
     uint8_t window[READ_WINDOW_BYTES];
 };
 /* 0, -KB_ECORRUPT when no batch begins there, or another error. */
