@@ -19,6 +19,7 @@ node_lib = static_library('node', files(
     'lifecycle/lifecycle.c',
     'lifecycle/warnings.c',
     'node.c',
+    'partition/catch_up.c',
     'partition/effects.c',
     'partition/fetcher.c',
     'partition/metadata.c',

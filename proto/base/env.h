@@ -209,8 +209,9 @@ void kb_lane_write(struct kb_env *env, enum kb_lane lane, struct kb_write *w);
 struct kb_job {
     int (*run)(struct kb_job *job, struct kb_fs *fs); /* off the loop */
     void (*done)(struct kb_job *job, int result);     /* on the loop, with what run returned */
-    bool any_order; /* in a lane: before or after its other requests, as suits it */
-    bool awaited;   /* in a lane: writes are held back for it, so it can stall as they do */
+    bool any_order;    /* in a lane: before or after its other requests, as suits it */
+    bool awaited;      /* in a lane: writes are held back for it, so it can stall as they do */
+    bool housekeeping; /* no append waits for it, so it may be slowed while clients write */
     struct kb_job *next_;
     struct kb_env *env_;
     void *private_[2];

@@ -60,6 +60,7 @@ static void doom_due(void *arg)
         job->dir = kb_strdup(log->dir);
         job->base_offset = d->base_offset;
         job->token = d->token;
+        job->j.job.housekeeping = true;
         free(d);
         /* In lane order: the same name may be renamed to .deleted again later. */
         log_job_lane(log, &job->j, doom_run, doom_finish, doom_release);
@@ -147,6 +148,7 @@ static void clean_front(struct log *log, size_t count)
     struct clean_job *c = kb_new(struct clean_job);
     c->dir = kb_strdup(log->dir);
     c->count = count;
+    c->j.job.housekeeping = true;
     for (size_t i = 0; i < count; i++) {
         struct log_segment *s = log->segments[i];
         c->bases[i] = s->base_offset;

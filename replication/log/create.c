@@ -4,6 +4,8 @@
 #include "proto/base/mutant.h"
 #include "replication/log/recover.h"
 
+enum { PACED_LOGS_MIN = 64 }; /* fewer logs are created before other writers notice */
+
 /* What the next sync covers. It owns the strings. */
 struct paths {
     struct kb_fs_path *items;
@@ -137,6 +139,10 @@ static void batch_start(struct log_creator *c)
 {
     c->busy = !STAILQ_EMPTY(&c->waiting);
     STAILQ_CONCAT(&c->batch, &c->waiting);
+    size_t count = 0;
+    for (struct log_creation *l = STAILQ_FIRST(&c->batch); l != NULL; l = STAILQ_NEXT(l, link))
+        count++;
+    c->job.housekeeping = count >= PACED_LOGS_MIN;
     if (c->busy)
         kb_env_job(c->env, &c->job);
 }

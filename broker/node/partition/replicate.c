@@ -8,6 +8,7 @@
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
 #include "replication/log/cache.h"
+#include "broker/node/partition/catch_up.h"
 
 enum {
     ITEMS_MAX = 4096,              /* partitions in one answer */
@@ -34,7 +35,9 @@ struct follow {
     bool in_flight; /* records were sent, and the follower has not named its next position */
     enum { HW_NONE, HW_DELAYED, HW_DUE } hw_state;
     struct log_read read;
-    TAILQ_ENTRY(follow) ready_entries, delayed_entries;
+    struct node_catch_up catch_up;
+    bool paused; /* in the paused list */
+    TAILQ_ENTRY(follow) ready_entries, delayed_entries, paused_entries;
     LIST_ENTRY(follow) of_partition;
     UT_hash_handle hh;
     uint8_t key[20];
@@ -46,6 +49,9 @@ struct session {
     TAILQ_HEAD(ready_head, follow) ready;
     TAILQ_HEAD(, follow) delayed; /* those in HW_DELAYED */
     struct kb_timer *hw_timer;
+    struct node_catch_up_pace pace;
+    TAILQ_HEAD(, follow) paused; /* waiting for their turn to catch up */
+    struct kb_timer *pace_timer;
     uint64_t request_id; /* the poll in work or parked; 0 = none */
     uint64_t next_id;    /* a second one: the follower has news; the first is answered at once */
     uint64_t deadline_ms;
@@ -143,6 +149,63 @@ static void on_hw_timer(void *arg)
     session_answer(s);
 }
 
+static void pace_arm(struct session *s)
+{
+    uint64_t now_ms = node_now(s->link->node);
+    if (!TAILQ_EMPTY(&s->paused))
+        kb_timer_arm(s->pace_timer, s->pace.resume_ms > now_ms ? s->pace.resume_ms - now_ms : 1);
+}
+
+static void set_paused(struct follow *f, bool paused)
+{
+    if (paused && !f->paused) {
+        TAILQ_INSERT_TAIL(&f->session->paused, f, paused_entries);
+        pace_arm(f->session);
+    } else if (!paused && f->paused) {
+        TAILQ_REMOVE(&f->session->paused, f, paused_entries);
+    }
+    f->paused = paused;
+}
+
+static void on_pace_timer(void *arg)
+{
+    struct session *s = arg;
+    struct follow *f = TAILQ_FIRST(&s->paused);
+    if (f != NULL && node_now(s->link->node) >= s->pace.resume_ms) {
+        set_paused(f, false);
+        mark_ready(f);
+        session_answer(s);
+    }
+    pace_arm(s);
+}
+
+/* False if the read must wait. A partition that refuses writes for lack of replicas never does. */
+static bool take_turn(struct follow *f, int64_t hw)
+{
+    struct session *s = f->session;
+    if (!f->catch_up.behind)
+        return true;
+    uint64_t now_ms = node_now(s->link->node);
+    bool paced = node_catch_up_is_paced(&s->pace, &f->catch_up, f->fetch.offset, hw, now_ms) &&
+                 rep_check_append(f->partition->rep, -1, now_ms) == REP_APPEND_OK;
+    set_paused(f, paced && now_ms < s->pace.resume_ms);
+    if (paced && !f->paused)
+        node_catch_up_begin(&s->pace, &f->catch_up, now_ms);
+    return !f->paused;
+}
+
+static void note_stored(struct follow *f)
+{
+    struct session *s = f->session;
+    if (s->pace.sending == NULL || f->partition == NULL ||
+        f->partition->state != NODE_PARTITION_OPEN)
+        return;
+    bool synced = log_get_config(f->partition->log)->flush_messages <= 1;
+    int64_t stored = synced ? f->fetch.ends.durable : f->fetch.ends.written;
+    if (node_catch_up_stored(&s->pace, &f->catch_up, stored, node_now(s->link->node)))
+        pace_arm(s);
+}
+
 static void read_begun(struct follow *f)
 {
     f->reading = true;
@@ -171,6 +234,7 @@ static void follow_free(struct follow *f)
     kb_chain_release(&f->read.records);
     unmark_ready(f);
     hw_clear(f);
+    set_paused(f, false);
     if (f->partition != NULL)
         LIST_REMOVE(f, of_partition);
     HASH_DEL(f->session->follows, f);
@@ -292,8 +356,11 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
     f->sent_hw = a->high_watermark;
     f->sent_start = a->log_start;
     f->in_flight = f->read.records.size > 0;
-    if (f->in_flight)
+    if (f->in_flight) {
         f->position = f->read.next_offset;
+        node_catch_up_sent(&s->pace, &f->catch_up, f->fetch.offset, f->position, a->high_watermark,
+                           s->link->polled_ms);
+    }
     hw_clear(f);
     kb_chain_move(&s->payload, &f->read.records);
 }
@@ -339,6 +406,8 @@ static bool read_for(struct follow *f, const struct rep_fetch_answer *a)
         put_off(f);
         return true;
     }
+    if (!take_turn(f, a->high_watermark))
+        return true;
     f->read = (struct log_read){
         .offset = from < log_start_offset(p->log) ? log_start_offset(p->log) : from,
         .bound_offset = rep_log_end(p->rep),
@@ -512,6 +581,8 @@ static struct session *session_of(struct node_link *l)
     s->link = l;
     TAILQ_INIT(&s->ready);
     TAILQ_INIT(&s->delayed);
+    TAILQ_INIT(&s->paused);
+    s->pace_timer = kb_timer_new(l->node->env, on_pace_timer, s);
     s->hw_timer = kb_timer_new(l->node->env, on_hw_timer, s);
     kb_arena_init(&s->arena, 4U << 20);
     s->timer = kb_timer_new(l->node->env, on_timer, s);
@@ -686,6 +757,7 @@ void node_replicate_durable(struct node *n, const struct node_message *msg)
         if (f != NULL && f->fetch.leader_epoch == report.leader_epoch) {
             f->fetch.ends = report.ends;
             f->fetch.partition_epoch = report.partition_epoch;
+            note_stored(f);
         }
         rep_follower_durable(p->rep, &report, node_now(n), &fx);
         node_partition_run(p, &fx);
@@ -739,6 +811,7 @@ void node_replicate_link_free(struct node_link *l)
     }
     (void)kb_timer_free(s->timer);
     (void)kb_timer_free(s->hw_timer);
+    (void)kb_timer_free(s->pace_timer);
     (void)kb_free(s->items);
     kb_chain_release(&s->payload);
     kb_arena_release(&s->arena);

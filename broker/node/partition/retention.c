@@ -355,6 +355,7 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
     size_t producers = 0;
     c->job.run = cleaner_run;
     c->job.done = cleaner_done;
+    c->job.housekeeping = true;
     c->node = n;
     c->topic_id = p->topic_id;
     c->index = p->index;

@@ -9,6 +9,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "broker/server/disk/fs_private.h"
 
 struct srv_disk {
     struct srv_disk_options options;
@@ -168,11 +169,15 @@ void srv_disk_lane_write(struct srv_disk *d, enum kb_lane lane, struct kb_write 
 void srv_disk_lane_job(struct srv_disk *d, enum kb_lane lane, struct kb_job *job)
 {
     d->completions.outstanding++;
+    srv_fs_job_queued(&d->files, job);
     srv_lane_stage(lane_of(d, lane), job, true);
 }
 
 void srv_disk_submit(struct srv_disk *d)
 {
+    const struct srv_lane_queue *appends = &d->lanes[KB_LANE_DATA].staged;
+    if (appends->count > 0)
+        d->files.pace.append_us = appends->entries[0].since_us;
     for (int i = 0; i < KB_LANE_COUNT_; i++)
         srv_lane_submit(&d->lanes[i]);
 }
@@ -185,6 +190,7 @@ uint64_t srv_disk_lane_stall_ms(struct srv_disk *d, enum kb_lane lane)
 void srv_disk_job(struct srv_disk *d, struct kb_job *job)
 {
     d->completions.outstanding++;
+    srv_fs_job_queued(&d->files, job);
     srv_workers_job(&d->jobs, job);
 }
 

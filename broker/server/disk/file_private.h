@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "proto/base/env.h"
+#include "broker/server/disk/pace_private.h"
 
 /* Descriptors behind kb_file: opened on first use, kept in least-recently-used order, shared by all
  * threads. A pin keeps one descriptor open while it is used; a descriptor taken out of the cache
@@ -44,6 +45,7 @@ struct srv_files {
     size_t open_count;
     size_t open_max;
     LIST_HEAD(, srv_held) held; /* under lock */
+    struct srv_pace pace;
 };
 void srv_files_init(struct srv_files *fs, size_t open_max);
 /* Closes what is cached; nothing may be pinned. */

@@ -45,10 +45,17 @@ void srv_disk_protect_metadata(const char *log_dir)
     (void)kb_free(path);
 }
 
+static void pause_if_due(struct kb_fs *fs)
+{
+    struct srv_fs *s = (struct srv_fs *)fs;
+    if (s->working_since_us != 0)
+        srv_pace_pause(&s->files->pace, &s->working_since_us);
+}
+
 static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd **ret)
 {
     int sys = O_CLOEXEC | ((flags & KB_FS_WRITE) != 0 ? O_RDWR : O_RDONLY);
-    (void)fs;
+    pause_if_due(fs);
     if ((flags & KB_FS_CREATE) != 0)
         sys |= O_CREAT;
     if ((flags & KB_FS_EXCLUSIVE) != 0)
@@ -75,7 +82,7 @@ static int64_t fs_pread(struct kb_fs *fs, struct kb_fd *fd, void *ret, size_t si
                         uint64_t position)
 {
     size_t done = 0;
-    (void)fs;
+    pause_if_due(fs);
     while (done < size) {
         ssize_t n = pread(fd->fd, (uint8_t *)ret + done, size - done, (off_t)(position + done));
         if (n < 0 && errno == EINTR)
@@ -93,7 +100,7 @@ static int fs_pwrite(struct kb_fs *fs, struct kb_fd *fd, const void *data, size_
                      uint64_t position)
 {
     size_t done = 0;
-    (void)fs;
+    pause_if_due(fs);
     while (done < size) {
         ssize_t n = pwrite(fd->fd, (const uint8_t *)data + done, size - done,
                            (off_t)(position + done));
@@ -180,7 +187,7 @@ static int fs_link(struct kb_fs *fs, const char *from, const char *to)
 
 static int fs_unlink(struct kb_fs *fs, const char *path)
 {
-    (void)fs;
+    pause_if_due(fs);
     return result_of(unlink(path));
 }
 
@@ -198,7 +205,7 @@ static int fs_rmdir(struct kb_fs *fs, const char *path)
 
 static int fs_sync_dir(struct kb_fs *fs, const char *path)
 {
-    (void)fs;
+    pause_if_due(fs);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return kb_err_from_errno(errno);
@@ -399,6 +406,24 @@ static const struct kb_fs_ops ops = {
 
 void srv_fs_init(struct srv_fs *fs, struct srv_files *files)
 {
-    fs->fs.ops = &ops;
-    fs->files = files;
+    *fs = (struct srv_fs){.fs = {.ops = &ops}, .files = files};
+}
+
+void srv_fs_job_queued(struct srv_files *files, const struct kb_job *job)
+{
+    if (!job->housekeeping)
+        files->pace.jobs_waiting++;
+}
+
+int srv_fs_job_run(struct srv_files *files, struct kb_job *job)
+{
+    struct srv_fs fs;
+    srv_fs_init(&fs, files);
+    if (job->housekeeping)
+        fs.working_since_us = srv_now_us();
+    else
+        files->pace.jobs_waiting--;
+    int r = job->run(job, &fs.fs);
+    pause_if_due(&fs.fs);
+    return r;
 }

@@ -10,7 +10,13 @@ struct srv_files;
 struct srv_fs {
     struct kb_fs fs;
     struct srv_files *files;
+    uint64_t working_since_us; /* since the last pause; 0 unless the job is housekeeping */
 };
 void srv_fs_init(struct srv_fs *fs, struct srv_files *files);
+
+/* Call once for each job, before a thread can take it. */
+void srv_fs_job_queued(struct srv_files *files, const struct kb_job *job);
+/* Run the job on the calling thread and return its result. */
+int srv_fs_job_run(struct srv_files *files, struct kb_job *job);
 
 #endif

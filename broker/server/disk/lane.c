@@ -390,9 +390,7 @@ static void run_writes(struct srv_lane *l, const struct srv_lane_entry *entries,
 
 static void run_job(struct srv_lane *l, struct kb_job *job)
 {
-    struct srv_fs fs;
-    srv_fs_init(&fs, l->files);
-    int r = job->run(job, &fs.fs);
+    int r = srv_fs_job_run(l->files, job);
     struct srv_post post = {srv_complete_job, l->completions, job, r};
     srv_mailbox_post(l->completions->mailbox, &post, 1);
 }

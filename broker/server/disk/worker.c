@@ -49,9 +49,7 @@ static void run_read(struct srv_workers *w, struct kb_read *r)
 
 static void run_job(struct srv_workers *w, struct kb_job *job)
 {
-    struct srv_fs fs;
-    srv_fs_init(&fs, w->files);
-    int r = job->run(job, &fs.fs);
+    int r = srv_fs_job_run(w->files, job);
     struct srv_post post = {srv_complete_job, w->completions, job, r};
     srv_mailbox_post(w->completions->mailbox, &post, 1);
 }

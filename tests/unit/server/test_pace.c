@@ -1,0 +1,81 @@
+/* When housekeeping jobs and a follower's catch-up yield to producers. */
+#include "broker/node/partition/catch_up.h"
+#include "broker/server/disk/pace_private.h"
+#include "tests/unit/unit.h"
+
+START_TEST(job__pauses_only_while_clients_write)
+{
+    struct srv_pace p = {0};
+    ck_assert_uint_eq(srv_pace_pause_us(&p, 1000, 500), 0);
+    p.append_us = 1000;
+    ck_assert_uint_eq(srv_pace_pause_us(&p, 2000, 500), 1000);
+    ck_assert_uint_eq(srv_pace_pause_us(&p, 2000, 60000000), 200000);
+    ck_assert_uint_eq(srv_pace_pause_us(&p, 1000000, 500), 0);
+}
+END_TEST
+
+START_TEST(job__does_not_pause_while_another_waits_for_a_thread)
+{
+    struct srv_pace p = {.append_us = 1000, .jobs_waiting = 1};
+    ck_assert_uint_eq(srv_pace_pause_us(&p, 2000, 500), 0);
+}
+END_TEST
+
+static void write_to_another_partition(struct node_catch_up_pace *pace, uint64_t now_ms)
+{
+    struct node_catch_up in_sync = {0};
+    node_catch_up_sent(pace, &in_sync, 7, 8, 7, now_ms);
+    ck_assert(!node_catch_up_is_paced(pace, &in_sync, 8, 7, now_ms));
+}
+
+START_TEST(catch_up__is_paced_only_while_producers_wait_for_the_follower)
+{
+    struct node_catch_up_pace pace = {0};
+    struct node_catch_up c = {0};
+    node_catch_up_sent(&pace, &c, 0, 100, 9000, 1000);
+    ck_assert(!node_catch_up_is_paced(&pace, &c, 100, 9000, 1000));
+    write_to_another_partition(&pace, 1000);
+    ck_assert(node_catch_up_is_paced(&pace, &c, 100, 9000, 1001));
+    ck_assert(!node_catch_up_is_paced(&pace, &c, 100, 9000, 2000));
+}
+END_TEST
+
+START_TEST(catch_up__pauses_twice_as_long_as_the_follower_took)
+{
+    struct node_catch_up_pace pace = {0};
+    struct node_catch_up c = {0};
+    struct node_catch_up other = {0};
+    node_catch_up_begin(&pace, &c, 1000);
+    ck_assert(!node_catch_up_stored(&pace, &c, 0, 1001));
+    node_catch_up_sent(&pace, &c, 0, 100, 9000, 1002);
+    ck_assert(!node_catch_up_stored(&pace, &c, 99, 1005));
+    ck_assert(!node_catch_up_stored(&pace, &other, 100, 1005));
+    ck_assert_uint_eq(pace.resume_ms, 1200);
+    ck_assert(node_catch_up_stored(&pace, &c, 100, 1010));
+    ck_assert_uint_eq(pace.resume_ms, 1030);
+}
+END_TEST
+
+START_TEST(catch_up__overtakes_the_producers_even_if_it_never_gets_a_turn)
+{
+    struct node_catch_up_pace pace = {0};
+    struct node_catch_up c = {0};
+    int64_t hw = 9000;
+    uint64_t now_ms = 0;
+    for (int64_t offset = 0; offset < hw; hw += 10, now_ms++) {
+        write_to_another_partition(&pace, now_ms);
+        if (!node_catch_up_is_paced(&pace, &c, offset, hw, now_ms)) {
+            node_catch_up_sent(&pace, &c, offset, offset + 100, hw, now_ms);
+            offset += 100;
+        }
+        ck_assert_uint_le(now_ms, 910);
+    }
+    ck_assert_uint_ge(now_ms, 890);
+}
+END_TEST
+
+UNIT_MAIN("pace", job__pauses_only_while_clients_write,
+          job__does_not_pause_while_another_waits_for_a_thread,
+          catch_up__is_paced_only_while_producers_wait_for_the_follower,
+          catch_up__pauses_twice_as_long_as_the_follower_took,
+          catch_up__overtakes_the_producers_even_if_it_never_gets_a_turn)
