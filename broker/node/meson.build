@@ -14,6 +14,7 @@ node_lib = static_library('node', files(
     'coord/gather.c',
     'coord/group.c',
     'coord/loader.c',
+    'coord/marker.c',
     'coord/runtime.c',
     'coord/shard.c',
     'lifecycle/lifecycle.c',
