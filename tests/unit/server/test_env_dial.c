@@ -238,10 +238,20 @@ START_TEST(dial__a_silent_address_leaves_time_for_the_next)
     struct kb_listener *l = NULL;
     int filler[3];
     world_open(&w, NULL);
-    ck_assert_int_eq(kb_env_listen(w.env, "127.0.0.2", 0, &options, on_accept, &server, &l), 0);
-    a.sin_port = htons(kb_listener_port(l));
-    int full = socket(AF_INET, SOCK_STREAM, 0);
-    ck_assert_int_eq(bind(full, (struct sockaddr *)&a, sizeof(a)), 0);
+    /* A port that is free at one address may be in use, or in TIME_WAIT, at the other. */
+    int full = -1;
+    for (int tries = 0;; tries++) {
+        socklen_t size = sizeof(a);
+        a.sin_port = 0;
+        full = socket(AF_INET, SOCK_STREAM, 0);
+        ck_assert_int_eq(bind(full, (struct sockaddr *)&a, size), 0);
+        ck_assert_int_eq(getsockname(full, (struct sockaddr *)&a, &size), 0);
+        if (kb_env_listen(w.env, "127.0.0.2", ntohs(a.sin_port), &options, on_accept, &server,
+                          &l) == 0)
+            break;
+        ck_assert_int_lt(tries, 100);
+        (void)close(full);
+    }
     ck_assert_int_eq(listen(full, 0), 0);
     for (int i = 0; i < 3; i++) {
         filler[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
