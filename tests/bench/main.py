@@ -33,7 +33,7 @@ def parse():
         epilog="scenarios and their groups:\n" + "\n".join(f"  {s.name:18}{s.group:11}{s.title}" for s in SCENARIOS))
     add = parser.add_argument
     add("names", nargs="*", metavar="SCENARIO", help="scenarios or groups (default: all)")
-    add("--quick", action="store_true", help="the groups table and isolation")
+    add("--quick", action="store_true", help="the groups table and isolation, without create-delete")
     add("--tiny", action="store_true", help="one round at a tiny size, to test the benchmark itself")
     add("--contestants", metavar="A,B", help=f"of {','.join(contestants.NAMES)} (default: all but nosync)")
     add("--against", action="append", default=[], metavar="NAME=BINARY",
@@ -54,6 +54,8 @@ def parse():
     if unknown:
         parser.error(f"unknown scenario or contestant: {', '.join(sorted(unknown))}; --help lists them")
     args.scenarios = [s for s in SCENARIOS if names & {s.name, s.group}]
+    if args.quick and "create-delete" not in names:  # it takes as long as half of the others together
+        args.scenarios = [s for s in args.scenarios if s.name != "create-delete"]
     args.against = [text.partition("=")[::2] for text in args.against]
     for name, path in args.against:
         if name in contestants.NAMES or not (shutil.which(path) if path else name == "e1ff2496"):
