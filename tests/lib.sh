@@ -38,7 +38,8 @@ QUICK_BUILD=(-Doptimization=1 -Ddebug=false -Dc_args=-g1)
 build() {
     local dir=$1
     shift
-    [ -f "$dir/build.ninja" ] || meson setup "$dir" "$root" "$@" >"$dir.log" 2>&1 || { cat "$dir.log" >&2; return 1; }
+    need_packages mold # links some 200 test programs in a fraction of the time
+    [ -f "$dir/build.ninja" ] || CC_LD=mold meson setup "$dir" "$root" "$@" >"$dir.log" 2>&1 || { cat "$dir.log" >&2; return 1; }
     ninja -C "$dir" >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
 }
 
@@ -54,12 +55,12 @@ build_with_clang() {
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0
     # Limits are there for what hangs: a slow machine gets four times as long.
-    out=$(meson test -C "$dir" --suite "$suite" --no-rebuild -t 4 2>&1) || status=$?
+    out=$(meson test -C "$dir" --suite "$suite" --no-rebuild --print-errorlogs -t 4 2>&1) || status=$?
     passed=$(sed -n 's/^Ok: *\([0-9]*\).*/\1/p' <<<"$out")
     failed=$(awk '/^(Fail|Timeout|Unexpected Pass): /{n += $NF} END {print n + 0}' <<<"$out")
     skipped=$(sed -n 's/^Skipped: *\([0-9]*\).*/\1/p' <<<"$out")
     if [ "$status" -ne 0 ]; then
-        grep -E 'FAIL|TIMEOUT|ERROR' <<<"$out" >&2 || tail -20 <<<"$out" >&2
+        grep -E 'FAIL|TIMEOUT|ERROR|:[FE]:' <<<"$out" >&2 || tail -20 <<<"$out" >&2
         [ "${failed:-0}" -gt 0 ] || failed=1
     fi
     echo "${passed:-0} passed, ${failed:-0} failed, ${skipped:-0} skipped"
