@@ -76,6 +76,8 @@ static void batch_finish(struct coord_shard *s, struct coord_batch *b, enum kw_e
 {
     KB_ASSERT(b == TAILQ_FIRST(&s->batches));
     TAILQ_REMOVE(&s->batches, b, entries);
+    if (error == KW_NONE && s->type->committed != NULL)
+        s->type->committed(s->machine, (size_t)(b->append.last_offset - b->append.base_offset + 1));
     batch_respond(b, error);
     (void)kb_block_unref(b->block);
     (void)kb_free(b);

@@ -145,6 +145,8 @@ void coord_load_start(struct coord_shard *s)
 {
     const struct node_partition *p = s->partition;
     s->machine = s->type->create(s->node, s->shared);
+    if (s->type->attach != NULL)
+        s->type->attach(s->machine, s);
     coord_shard_set_state(s, COORD_REPLAYING);
     s->load_end = KB_MUTANT("group-loaded-to-hw") ? rep_hw(p->rep) : log_end_offset(p->log);
     if (advance(s, log_start_offset(p->log)))

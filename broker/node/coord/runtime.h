@@ -42,6 +42,10 @@ struct coord_type {
     /* Optional, both or neither: replay of a record in a producer's transaction, and of its end. */
     int (*replay_txn)(void *machine, int64_t producer_id, struct kb_view key, struct kb_view value);
     void (*replay_marker)(void *machine, int64_t producer_id, bool commit);
+    /* Optional, for a machine that runs commands itself. It may keep s until it is destroyed. */
+    void (*attach)(void *machine, struct coord_shard *s);
+    /* Optional. So many more of the submitted records are committed. */
+    void (*committed)(void *machine, size_t records);
     /* Optional. The log is replayed and committed. */
     void (*loaded)(void *machine, struct coord_now now, struct coord_effects *fx);
     /* Optional, both or neither. deadline is monotonic ms, or UINT64_MAX for none. tick is delayed
