@@ -6,10 +6,8 @@ import select
 import signal
 import sys
 import time
-from pathlib import Path
 
 from shell import WAIT_S, Shell
-from wire import crc32c
 
 TOPICS = "kafka-topics.sh --bootstrap-server @"
 PRODUCER = "kafka-console-producer --broker-list @"
@@ -177,22 +175,11 @@ def broker_down(sh):
     eventually(sh, f"{TOPICS} --list --exclude-internal", "\n")
 
 
-def tuning_and_isolation(sh):
+def tuning(sh):
     sh.cluster.start()
     sh.write("tuned", b"buffer.memory=4294967296\nsend.buffer.bytes=-1\nretries=3\nmax.poll.records=10\n")
     sh.expect(f"{PRODUCER} --topic t --batch-size 1 --producer.config tuned", stdin=b"v\n")
-    read = f"{CONSUMER} --topic t --from-beginning --max-messages 1 --consumer.config tuned --isolation-level"
-    sh.expect(f"{read} read_committed", "v\n")
-    # The broker accepts no transactions, so the stored batch is marked as part of one.
-    sh.cluster.stop()
-    segment = Path(sh.cluster.broker(1).dir, "t-0", f"{0:020}.log")
-    batch = bytearray(segment.read_bytes())
-    batch[22] |= 0x10
-    batch[17:21] = crc32c(batch[21:]).to_bytes(4, "big")
-    segment.write_bytes(batch)
-    sh.cluster.start()
-    sh.expect(f"{read} read_uncommitted", "v\n")
-    sh.expect(f"{read} read_committed", code=1, err="transactional records")
+    sh.expect(f"{CONSUMER} --topic t --from-beginning --max-messages 1 --consumer.config tuned", "v\n")
 
 
 def main(build):
@@ -200,7 +187,7 @@ def main(build):
         for part in (bad_command_lines, security_settings, cluster_start, topics, records, groups, broker_down):
             part(sh)
     with Shell(build, nodes=1) as single:
-        tuning_and_isolation(single)
+        tuning(single)
     return 1 if sh.failed or single.failed else 0
 
 

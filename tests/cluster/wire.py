@@ -62,14 +62,14 @@ def array(items):
     return struct.pack(">i", len(items)) + b"".join(items)
 
 
-def batch(values, producer=(-1, -1, -1), magic=2, spoil_crc=False, key=None):
+def batch(values, producer=(-1, -1, -1), magic=2, spoil_crc=False, key=None, attributes=0):
     """A record batch v2; producer is id, epoch, first sequence."""
     records = b""
     for delta, value in enumerate(values):
         body = b"\0" + varint(0) + varint(delta) + (varint(-1) if key is None else varint(len(key)) + key) + varint(len(value)) + value + varint(0)
         records += varint(len(body)) + body
     now = int(time.time() * 1000)
-    tail = struct.pack(">hiqqqhii", 0, len(values) - 1, now, now, producer[0], producer[1], producer[2], len(values)) + records
+    tail = struct.pack(">hiqqqhii", attributes, len(values) - 1, now, now, producer[0], producer[1], producer[2], len(values)) + records
     crc = crc32c(tail) ^ (1 if spoil_crc else 0)
     return struct.pack(">qiibI", 0, 9 + len(tail), -1, magic, crc) + tail
 
@@ -215,8 +215,8 @@ class Connection:
         r.take(">i")
         return r.array(lambda: (r.string(), r.take(">h"), r.string()))[0][1:]
 
-    def send_produce(self, topic, partition, records, acks=-1, timeout_ms=5000):
-        body = string(None) + struct.pack(">hi", acks, timeout_ms)
+    def send_produce(self, topic, partition, records, acks=-1, timeout_ms=5000, transactional_id=None):
+        body = string(transactional_id) + struct.pack(">hi", acks, timeout_ms)
         body += array([string(topic) + array([struct.pack(">ii", partition, len(records)) + records])])
         self.send(PRODUCE, 3, body)
 
@@ -249,8 +249,8 @@ class Connection:
         r = self.call(LIST_OFFSETS, 1, struct.pack(">i", -1) + array([string(topic) + array([struct.pack(">iq", partition, -1)])]))
         return r.array(lambda: (r.string(), r.array(lambda: (r.take(">i"), r.take(">h"), r.take(">q"), r.take(">q")))))[0][1][0][1::2]
 
-    def init_producer_id(self):
+    def init_producer_id(self, transactional_id=None, timeout_ms=60000):
         """(error, id, epoch)"""
-        r = self.call(INIT_PRODUCER_ID, 0, string(None) + struct.pack(">i", 60000))
+        r = self.call(INIT_PRODUCER_ID, 0, string(transactional_id) + struct.pack(">i", timeout_ms))
         r.take(">i")
         return r.take(">h"), r.take(">q"), r.take(">h")

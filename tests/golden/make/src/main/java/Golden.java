@@ -158,10 +158,9 @@ public final class Golden {
         Files.write(dir.resolve(file + ".txt"), lines, StandardCharsets.UTF_8);
     }
 
-    private void api(String name) throws ReflectiveOperationException, IOException {
+    private void api(String name, int high) throws ReflectiveOperationException, IOException {
         ApiMessageType api = Arrays.stream(ApiMessageType.values()).filter(a -> a.name.equals(name)).findFirst().get();
         List<String> lines = new ArrayList<>();
-        int high = api.highestSupportedVersion(false);
         for (String direction : new String[] {"Request", "Response"})
             addAll(lines, name + direction, Class.forName("org.apache.kafka.common.message." + name + direction + "Data"),
                 api.lowestSupportedVersion(), high);
@@ -206,7 +205,8 @@ public final class Golden {
         Golden golden = new Golden(Path.of(args[0]));
         for (int i = 1; i < args.length; i++) {
             try {
-                golden.api(args[i]);
+                String[] nameAndVersion = args[i].split(":");
+                golden.api(nameAndVersion[0], Integer.parseInt(nameAndVersion[1]));
             } catch (InvocationTargetException e) {
                 throw new IllegalStateException(args[i], e.getCause());
             }
@@ -215,6 +215,8 @@ public final class Golden {
             "ConsumerProtocolAssignment");
         golden.data("group_records", "org.apache.kafka.coordinator.group.generated", "OffsetCommitKey",
             "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue");
+        golden.data("transaction_records", "org.apache.kafka.coordinator.transaction.generated", "TransactionLogKey",
+            "TransactionLogValue");
         golden.batches();
     }
 }
