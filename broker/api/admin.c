@@ -1,6 +1,6 @@
 /* Admin commands that run at the active controller: decode, let the controller decide, answer when
  * its records are committed. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "broker/node/controller/controller.h"
 
 /* A command's answer waits for the commit. On the heap, because it may outlive the request. */
@@ -54,9 +54,24 @@ static void on_command(void *arg, int result, uint64_t index)
     node_request_reply(rq, op.write, op.resp);
 }
 
-/* handled: what the controller's function returned. */
-static void submit(struct node_request *rq, int handled, struct meta_result *result,
-                   node_body_write_fn *write, void *resp)
+/* Appending takes the records, and a loss of leadership meanwhile may end the request. */
+static int append_and_audit(const struct node_request *rq, struct meta_result *result,
+                            struct admin_op *op)
+{
+    struct meta_records records = meta_records_copy(&result->records);
+    struct node_request author = *rq;
+    char *principal = kb_strdup(rq->principal);
+    author.principal = principal;
+    int r = node_controller_command(rq->node, result, on_command, op);
+    if (r == 0)
+        api_audit_records(&author, &records);
+    meta_records_release(&records);
+    (void)kb_free(principal);
+    return r;
+}
+
+void api_admin_submit(struct node_request *rq, int handled, struct meta_result *result,
+                      node_body_write_fn *write, void *resp)
 {
     if (handled < 0) {
         meta_result_release(result);
@@ -68,6 +83,8 @@ static void submit(struct node_request *rq, int handled, struct meta_result *res
         node_limit_hit(rq->node, NODE_LIMIT_PARTITIONS, META_PARTITIONS_MAX, NULL);
     if (result->limit == META_LIMIT_BROKER_REPLICAS)
         node_limit_hit(rq->node, NODE_LIMIT_BROKER_REPLICAS, META_BROKER_REPLICAS_MAX, NULL);
+    if (result->limit == META_LIMIT_ACLS)
+        node_limit_hit(rq->node, NODE_LIMIT_ACLS, META_ACLS_MAX, NULL);
     op->rq = rq;
     op->write = write;
     op->resp = resp;
@@ -75,7 +92,7 @@ static void submit(struct node_request *rq, int handled, struct meta_result *res
         op->deadline = kb_timer_new(rq->node->env, on_deadline, op);
         kb_timer_arm(op->deadline, node_request_time_left_ms(rq));
     }
-    int r = node_controller_command(rq->node, result, on_command, op);
+    int r = append_and_audit(rq, result, op);
     if (r < 0) {
         op_free(op);
         node_request_retry_later(rq);
@@ -134,11 +151,10 @@ void api_create_topics(struct node_request *rq)
     BEGIN(create_topics)
     if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
         return;
-    int r = meta_controller_create_topics(c, req, &rq->arena, &result, resp);
-    if (r == 0 && rq->client_host[0] == '\0' &&
-        resp->topics_count == 1) /* a broker's own request */
+    int r = api_run_create_topics(rq, req, &result, resp);
+    if (r == 0 && rq->listener_name == NULL && resp->topics_count == 1) /* a broker's own request */
         api_auto_create_decided(rq->node, &resp->topics[0]);
-    submit(rq, r, &result, write_create_topics, resp);
+    api_admin_submit(rq, r, &result, write_create_topics, resp);
 }
 
 void api_delete_topics(struct node_request *rq)
@@ -146,9 +162,8 @@ void api_delete_topics(struct node_request *rq)
     BEGIN(delete_topics)
     if (out_of_time(rq, req->timeout_ms))
         return;
-    int r = meta_controller_delete_topics(c, rq->header.api_version, req, &rq->arena, &result,
-                                          resp);
-    submit(rq, r, &result, write_delete_topics, resp);
+    int r = api_run_delete_topics(rq, req, &result, resp);
+    api_admin_submit(rq, r, &result, write_delete_topics, resp);
 }
 
 void api_create_partitions(struct node_request *rq)
@@ -156,22 +171,22 @@ void api_create_partitions(struct node_request *rq)
     BEGIN(create_partitions)
     if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
         return;
-    int r = meta_controller_create_partitions(c, req, &rq->arena, &result, resp);
-    submit(rq, r, &result, write_create_partitions, resp);
+    int r = api_run_create_partitions(rq, req, &result, resp);
+    api_admin_submit(rq, r, &result, write_create_partitions, resp);
 }
 
 void api_alter_configs(struct node_request *rq)
 {
     BEGIN(alter_configs)
-    int r = meta_controller_alter_configs(c, req, &rq->arena, &result, resp);
-    submit(rq, r, &result, write_alter_configs, resp);
+    int r = api_run_alter_configs(rq, req, &result, resp);
+    api_admin_submit(rq, r, &result, write_alter_configs, resp);
 }
 
 void api_incremental_alter_configs(struct node_request *rq)
 {
     BEGIN(incremental_alter_configs)
-    int r = meta_controller_incremental_alter_configs(c, req, &rq->arena, &result, resp);
-    submit(rq, r, &result, write_incremental, resp);
+    int r = api_run_incremental_alter_configs(rq, req, &result, resp);
+    api_admin_submit(rq, r, &result, write_incremental, resp);
 }
 
 void api_elect_leaders(struct node_request *rq)
@@ -181,7 +196,7 @@ void api_elect_leaders(struct node_request *rq)
         return;
     int r = meta_controller_elect_leaders(c, node_now(rq->node), rq->header.api_version, req,
                                           &rq->arena, &result, resp);
-    submit(rq, r, &result, write_elect_leaders, resp);
+    api_admin_submit(rq, r, &result, write_elect_leaders, resp);
 }
 
 void api_update_features(struct node_request *rq)
@@ -190,7 +205,7 @@ void api_update_features(struct node_request *rq)
     if (out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq, c))
         return;
     int r = meta_controller_update_features(c, req, &rq->arena, &result, resp);
-    submit(rq, r, &result, write_update_features, resp);
+    api_admin_submit(rq, r, &result, write_update_features, resp);
 }
 
 /* ---- no controller in time

@@ -1,12 +1,19 @@
 /* Read-only questions about the cluster, answered from the committed image by any broker. */
 #include <stdio.h>
 
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 
 API_WRITER(write_configs, kw_describe_configs_response_write, kw_describe_configs_response)
 API_WRITER(write_cluster, kw_describe_cluster_response_write, kw_describe_cluster_response)
 API_WRITER(write_partitions, kw_describe_topic_partitions_response_write,
            kw_describe_topic_partitions_response)
+
+static int32_t topic_operations(const void *rq, struct kw_str topic, bool named)
+{
+    bool visible = (named ? node_authorize : node_allows)(rq, META_ACL_DESCRIBE, META_ACL_TOPIC,
+                                                          topic);
+    return visible ? node_allowed_operations(rq, META_ACL_TOPIC, topic) : 0;
+}
 
 static struct meta_query query_of(struct node_request *rq)
 {
@@ -14,6 +21,8 @@ static struct meta_query query_of(struct node_request *rq)
         .image = rq->node->image,
         .arena = &rq->arena,
         .listener = rq->listener_name,
+        .topic_operations = topic_operations,
+        .client = rq,
     };
 }
 
@@ -36,7 +45,8 @@ void api_describe_cluster(struct node_request *rq)
     } else {
         resp.controller_id = api_controller_id(rq);
         if (req.include_cluster_authorized_operations)
-            resp.cluster_authorized_operations = API_CLUSTER_OPERATIONS;
+            resp.cluster_authorized_operations = node_allowed_operations(rq, META_ACL_CLUSTER,
+                                                                         META_ACL_CLUSTER_NAME);
     }
     node_request_reply(rq, write_cluster, &resp);
 }
@@ -183,6 +193,13 @@ static int describe_one(struct node_request *rq, const struct kw_describe_config
     kw_describe_configs_response_result_init(ret);
     ret->resource_type = resource->resource_type;
     ret->resource_name = resource->resource_name;
+    enum kw_error error = api_check_config(rq, META_ACL_DESCRIBE_CONFIGS, resource->resource_type,
+                                           resource->resource_name);
+    if (error != KW_NONE) {
+        ret->error_code = (int16_t)error;
+        ret->error_message = kw_str_of(kw_error_message(error));
+        return 0;
+    }
     if (resource->configuration_keys_count > *keys_left) {
         ret->error_code = KW_INVALID_REQUEST;
         ret->error_message = KW_STR("the request names more than 250000 config keys: split it");

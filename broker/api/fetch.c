@@ -1,5 +1,6 @@
 /* Fetch: partitions are read one after the other against the limits; too little data parks the
  * request until a high watermark moves or its time is up. */
+#include "broker/api/access.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"
@@ -309,6 +310,11 @@ static enum kw_error find_partition(struct fetch_item *it)
                                                   : meta_image_topic_by_id(n->image, &s->topic_id);
     if (t == NULL && s->topic == NULL)
         return KW_UNKNOWN_TOPIC_ID;
+    /* On every read, so that a revocation also ends sessions and waiting fetches. */
+    if (node_request_is_restricted(it->op->rq) &&
+        !node_authorize(it->op->rq, META_ACL_READ, META_ACL_TOPIC,
+                        kw_str_of(t != NULL ? t->name : s->topic)))
+        return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, s->index) == NULL)
         return api_no_partition(n);
     it->read.partition = node_partition_find(n, &t->id, s->index);

@@ -62,6 +62,7 @@ static void session_free(struct node *n, struct fetch_session *s)
     kb_budget_give(&n->answer_budget, s->charged_bytes);
     while (!TAILQ_EMPTY(&s->partitions))
         partition_drop(s, TAILQ_FIRST(&s->partitions));
+    (void)kb_free(s->principal);
     (void)kb_free(s);
 }
 
@@ -222,7 +223,7 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
     struct api_fetch_sessions *t = sessions_of(n);
     struct fetch_session *s = NULL;
     HASH_FIND(hh, t->by_id, &req->session_id, sizeof(req->session_id), s);
-    if (s == NULL || s->in_use)
+    if (s == NULL || s->in_use || strcmp(s->principal, rq->principal) != 0)
         return KW_FETCH_SESSION_ID_NOT_FOUND;
     if (s->uses_ids != (rq->header.api_version >= 13))
         return KW_FETCH_SESSION_TOPIC_ID_ERROR;
@@ -256,7 +257,7 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
         return continue_session(rq, req, ret);
     if (req->session_id != 0) {
         HASH_FIND(hh, sessions_of(n)->by_id, &req->session_id, sizeof(req->session_id), old);
-        if (old != NULL)
+        if (old != NULL && strcmp(old->principal, rq->principal) == 0)
             session_remove(n, old);
     }
     struct fetch_session *s = session_new(rq->header.api_version >= 13);
@@ -269,6 +270,8 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
     if (s->id == 0) {
         s->charged_bytes = s->bytes;
         kb_budget_charge(&n->answer_budget, s->bytes);
+    } else {
+        s->principal = kb_strdup(rq->principal);
     }
     *ret = s;
     return KW_NONE;

@@ -36,6 +36,7 @@ struct fetch_partition {
 struct fetch_session {
     int32_t id; /* 0 = only for this request */
     int32_t epoch;
+    char *principal; /* of a cached session: nobody else may use or close it */
     bool uses_ids;
     bool incremental; /* this request was */
     bool in_use;      /* a request is being answered */

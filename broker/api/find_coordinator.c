@@ -1,7 +1,7 @@
 /* FindCoordinator: the leader of the group's partition of __consumer_offsets. The topic is made on
  * demand and waited for; a leader whose link closed is not named until the controller has decided
  * (rule 10.5). */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "broker/node/coord/runtime.h"
 #include "broker/node/peer/liveness.h"
 
@@ -25,11 +25,30 @@ static struct kw_str key_at(const struct find_op *op, int32_t i)
     return asks_many(op) ? op->req.coordinator_keys[i] : op->req.key;
 }
 
+static enum kw_error check_key(const struct find_op *op, struct kw_str key)
+{
+    enum meta_acl_resource resource = op->req.key_type == 0 ? META_ACL_GROUP
+                                                            : META_ACL_TRANSACTIONAL_ID;
+    return api_check(op->wait.rq, META_ACL_DESCRIBE, resource, key);
+}
+
+/* A request without one must not create the coordinator's topic. */
+static bool has_authorized_key(const struct find_op *op)
+{
+    for (int32_t i = 0; i < op->count; i++) {
+        if (check_key(op, key_at(op, i)) == KW_NONE)
+            return true;
+    }
+    return false;
+}
+
 static uint64_t wait_until(struct api_wait *w)
 {
     struct find_op *op = (struct find_op *)w;
     uint64_t until = 0;
     if (op->type == NULL)
+        return 0;
+    if (!has_authorized_key(op))
         return 0;
     if (meta_image_topic(op->wait.rq->node->image, op->type->topic) == NULL)
         return api_creation_until(&op->question, op->type->topic);
@@ -54,6 +73,9 @@ static enum kw_error find_one(struct find_op *op, struct kw_str key,
         ret->error_message = KW_STR("only consumer groups have coordinators here");
         return KW_INVALID_REQUEST;
     }
+    enum kw_error denial = check_key(op, key);
+    if (denial != KW_NONE)
+        return denial;
     const struct meta_partition *p = coord_partition_of(op->question.node, op->type, key);
     if (p == NULL || p->leader < 0 || node_leader_dead(rq->node, p->leader) ||
         node_leader_doubtful(rq->node, p)) {

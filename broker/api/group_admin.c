@@ -1,5 +1,5 @@
 /* DescribeGroups, ListGroups, DeleteGroups: over all shards led here. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"
@@ -31,8 +31,8 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
     const struct kw_describe_groups_request *req = s->request;
     struct kw_describe_groups_response *resp = s->body;
     struct kw_describe_groups_response_group *w = &resp->groups[i];
-    enum kw_error error = KW_NONE;
-    *ret = coord_find(rq->node, &coord_groups, req->groups[i], &error);
+    enum kw_error error = api_check(rq, META_ACL_DESCRIBE, META_ACL_GROUP, req->groups[i]);
+    *ret = error == KW_NONE ? coord_find(rq->node, &coord_groups, req->groups[i], &error) : NULL;
     kw_describe_groups_response_group_init(w);
     w->group_id = req->groups[i];
     w->error_code = (int16_t)error;
@@ -41,7 +41,7 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
     int r = group_shard_describe(coord_machine(*ret), rq->header.api_version, req->groups[i],
                                  &rq->arena, w);
     if (req->include_authorized_operations)
-        w->authorized_operations = API_GROUP_OPERATIONS;
+        w->authorized_operations = node_allowed_operations(rq, META_ACL_GROUP, req->groups[i]);
     return r;
 }
 
@@ -108,7 +108,16 @@ static int list_part(struct node_request *rq, const struct coord_gather *s, int3
         return 0;
     }
     *ret = p->shard;
-    return group_shard_list(shard, s->request, &rq->arena, &resp->groups, &resp->groups_count);
+    int32_t kept = resp->groups_count;
+    int r = group_shard_list(shard, s->request, &rq->arena, &resp->groups, &resp->groups_count);
+    if (r < 0 || node_allows_cluster(rq, META_ACL_DESCRIBE))
+        return r;
+    for (int32_t k = kept; k < resp->groups_count; k++) {
+        if (node_allows(rq, META_ACL_DESCRIBE, META_ACL_GROUP, resp->groups[k].group_id))
+            resp->groups[kept++] = resp->groups[k];
+    }
+    resp->groups_count = kept;
+    return 0;
 }
 
 void api_list_groups(struct node_request *rq)
@@ -162,13 +171,18 @@ static int delete_part(struct node_request *rq, const struct coord_gather *s, in
     struct kw_delete_groups_response *resp = s->body;
     struct kw_delete_groups_response_result *w = &resp->results[i];
     struct coord_effects fx;
-    enum kw_error error = KW_NONE;
-    *ret = coord_find_writable(rq->node, &coord_groups, req->groups_names[i], &error);
+    enum kw_error error = api_check(rq, META_ACL_DELETE, META_ACL_GROUP, req->groups_names[i]);
+    *ret = error == KW_NONE
+               ? coord_find_writable(rq->node, &coord_groups, req->groups_names[i], &error)
+               : NULL;
     kw_delete_groups_response_result_init(w);
     w->group_id = req->groups_names[i];
     if (*ret != NULL) {
         coord_effects_init(&fx);
         error = group_shard_delete(coord_machine(*ret), req->groups_names[i], &fx);
+        if (error == KW_NONE)
+            node_audit(rq, "delete_group", "group=%s",
+                       KB_QUOTE_BYTES(w->group_id.data, w->group_id.size));
         coord_submit(*ret, &fx);
     }
     w->error_code = (int16_t)error;

@@ -1,5 +1,5 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"
@@ -36,6 +36,26 @@ static bool is_overtaken(struct node_request *rq, struct coord_shard *g,
            group_shard_rewinds(s, rq->header.api_version, req);
 }
 
+static enum kw_error check_committed_topic(struct node_request *rq, void *item)
+{
+    const struct kw_offset_commit_request_topic *t = item;
+    return api_check_topic(rq, META_ACL_READ,
+                           rq->header.api_version >= 10 ? kw_str_null() : t->name, &t->topic_id);
+}
+
+static int add_denied_commits(struct node_request *rq, const struct api_denied *denied,
+                              struct kw_offset_commit_response *resp)
+{
+    struct kw_offset_commit_request one = {.topics = denied->items, .topics_count = 1};
+    struct kw_offset_commit_response refusal;
+    API_GROW(rq, resp->topics, denied->count);
+    for (int32_t i = 0; !rq->arena.failed && i < denied->count; i++, one.topics++) {
+        if (group_commit_refuse(&one, (enum kw_error)denied->errors[i], &rq->arena, &refusal) == 0)
+            resp->topics[resp->topics_count++] = refusal.topics[0];
+    }
+    return rq->arena.failed ? -KB_ENOMEM : 0;
+}
+
 void api_offset_commit(struct node_request *rq)
 {
     struct kw_offset_commit_request req;
@@ -48,6 +68,16 @@ void api_offset_commit(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_offset_commit_request_read, &req);
+    if (!api_admit_group(rq, META_ACL_READ, req.group_id, fail_commit))
+        return;
+    struct api_denied denied = API_TAKE_DENIED(rq, req.topics, check_committed_topic);
+    if (denied.count > 0 && req.topics_count == 0) {
+        if (add_denied_commits(rq, &denied, resp) < 0)
+            node_request_reject(rq, "its response needs too much memory");
+        else
+            node_request_reply(rq, write_commit, resp);
+        return;
+    }
     struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req.group_id, &error);
     if (g == NULL) {
         if (!coord_wait_for_load(rq, &coord_groups, req.group_id, error))
@@ -63,7 +93,8 @@ void api_offset_commit(struct node_request *rq)
     struct coord_now now = coord_time(g);
     coord_effects_init(&fx);
     if (group_shard_commit(coord_machine(g), now, rq->header.api_version, &req, &rq->arena, resp,
-                           &fx) < 0) {
+                           &fx) < 0 ||
+        add_denied_commits(rq, &denied, resp) < 0) {
         coord_effects_release(&fx);
         node_request_reject(rq, "its answer needs too much memory");
         return;
@@ -74,13 +105,38 @@ void api_offset_commit(struct node_request *rq)
 /* ---- OffsetFetch
  * --------------------------------------------------------------------------------------------- */
 
+/* Topics that the client may not describe get an error if it named them, or else are left out. */
+static void hide_denied_offsets(struct node_request *rq, bool named,
+                                struct kw_offset_fetch_response_group *group)
+{
+    int32_t kept = 0;
+    for (int32_t i = 0; i < group->topics_count; i++) {
+        struct kw_offset_fetch_response_group_topic *t = &group->topics[i];
+        bool by_id = named && rq->header.api_version >= 10;
+        if (!named && !node_allows(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, t->name))
+            continue;
+        enum kw_error error = api_check_topic(rq, META_ACL_DESCRIBE,
+                                              by_id ? kw_str_null() : t->name, &t->topic_id);
+        for (int32_t k = 0; error != KW_NONE && k < t->partitions_count; k++)
+            t->partitions[k] = (struct kw_offset_fetch_response_group_topic_partition){
+                .partition_index = t->partitions[k].partition_index,
+                .committed_offset = -1,
+                .committed_leader_epoch = -1,
+                .metadata = KW_STR(""),
+                .error_code = (int16_t)error};
+        group->topics[kept++] = *t;
+    }
+    group->topics_count = kept;
+}
+
 /* *ret: its shard, when it was asked. */
 static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_request_group *q,
                      bool require_stable, struct kw_offset_fetch_response_group *answer,
                      struct coord_shard **ret)
 {
-    enum kw_error error = KW_NONE;
-    *ret = coord_find_writable(rq->node, &coord_groups, q->group_id, &error);
+    enum kw_error error = api_check(rq, META_ACL_DESCRIBE, META_ACL_GROUP, q->group_id);
+    *ret = error == KW_NONE ? coord_find_writable(rq->node, &coord_groups, q->group_id, &error)
+                            : NULL;
     kw_offset_fetch_response_group_init(answer);
     answer->group_id = q->group_id;
     answer->error_code = (int16_t)error;
@@ -90,6 +146,8 @@ static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_reque
     int r = group_shard_fetch(coord_machine(*ret), q, by_id, &rq->arena, answer);
     if (r == 0 && require_stable)
         group_shard_hide_unstable(coord_machine(*ret), by_id, answer);
+    if (r == 0 && node_request_is_restricted(rq))
+        hide_denied_offsets(rq, q->topics_count >= 0, answer);
     return r;
 }
 
@@ -286,7 +344,8 @@ static int take_known(struct node_request *rq, const struct kw_offset_delete_req
         return -KB_ENOMEM;
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct kw_offset_delete_request_topic *q = &req->topics[i];
-        const struct meta_topic *t = api_topic(rq, q->name, NULL);
+        bool allowed = node_authorize(rq, META_ACL_READ, META_ACL_TOPIC, q->name);
+        const struct meta_topic *t = allowed ? api_topic(rq, q->name, NULL) : NULL;
         struct kw_offset_delete_request_topic *w = &ret->topics[i];
         w->name = q->name;
         w->partitions = api_new_array(rq, struct kw_offset_delete_request_partition,
@@ -311,6 +370,7 @@ static int add_unknown(struct node_request *rq, const struct kw_offset_delete_re
         const struct kw_offset_delete_response_partition *answered = resp->topics[i].partitions;
         struct kw_offset_delete_response_partition *list =
             api_new_array(rq, struct kw_offset_delete_response_partition, q->partitions_count);
+        bool allowed = node_allows(rq, META_ACL_READ, META_ACL_TOPIC, q->name);
         int32_t next = 0;
         if (list == NULL)
             return -KB_ENOMEM;
@@ -323,12 +383,25 @@ static int add_unknown(struct node_request *rq, const struct kw_offset_delete_re
             }
             kw_offset_delete_response_partition_init(&list[k]);
             list[k].partition_index = index;
-            list[k].error_code = KW_UNKNOWN_TOPIC_OR_PARTITION;
+            list[k].error_code = allowed ? KW_UNKNOWN_TOPIC_OR_PARTITION
+                                         : KW_TOPIC_AUTHORIZATION_FAILED;
         }
         resp->topics[i].partitions = list;
         resp->topics[i].partitions_count = q->partitions_count;
     }
     return 0;
+}
+
+static void audit_deleted_offsets(const struct node_request *rq, struct kw_str group,
+                                  const struct kw_offset_delete_response_topic *t)
+{
+    int32_t count = 0;
+    for (int32_t k = 0; k < t->partitions_count; k++)
+        count += t->partitions[k].error_code == KW_NONE;
+    if (count > 0)
+        node_audit(rq, "delete_offsets", "group=%s topic=%s partitions=%d",
+                   KB_QUOTE_BYTES(group.data, group.size),
+                   KB_QUOTE_BYTES(t->name.data, t->name.size), count);
 }
 
 void api_offset_delete(struct node_request *rq)
@@ -344,6 +417,8 @@ void api_offset_delete(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_offset_delete_request_read, &req);
+    if (!api_admit_group(rq, META_ACL_DELETE, req.group_id, fail_delete))
+        return;
     if (req.group_id.size == 0) {
         fail_delete(rq, KW_INVALID_GROUP_ID);
         return;
@@ -363,5 +438,7 @@ void api_offset_delete(struct node_request *rq)
         node_request_reject(rq, "its answer needs too much memory");
         return;
     }
+    for (int32_t i = 0; i < resp->topics_count; i++)
+        audit_deleted_offsets(rq, req.group_id, &resp->topics[i]);
     coord_respond(g, &fx, rq, write_delete, resp, fail_delete);
 }

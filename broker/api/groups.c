@@ -1,5 +1,5 @@
 /* The classic group APIs: find the shard, let it decide, answer what is committed. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"
@@ -33,6 +33,8 @@ void api_join_group(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_join_group_request_read, req);
+    if (!api_admit_group(rq, META_ACL_READ, req->group_id, fail_join))
+        return;
     struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req->group_id, &error);
     if (g != NULL)
         coord_group_join(g, rq, req);
@@ -59,6 +61,8 @@ void api_sync_group(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_sync_group_request_read, req);
+    if (!api_admit_group(rq, META_ACL_READ, req->group_id, fail_sync))
+        return;
     bool named = req->protocol_type.data != NULL && req->protocol_name.data != NULL;
     struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req->group_id, &error);
     if (req->group_id.size == 0)
@@ -91,6 +95,8 @@ void api_heartbeat(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_heartbeat_request_read, &req);
+    if (!api_admit_group(rq, META_ACL_READ, req.group_id, fail_heartbeat))
+        return;
     if (req.group_id.size == 0) {
         fail_heartbeat(rq, KW_INVALID_GROUP_ID);
         return;
@@ -126,6 +132,8 @@ void api_leave_group(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_leave_group_request_read, &req);
+    if (!api_admit_group(rq, META_ACL_READ, req.group_id, fail_leave))
+        return;
     if (req.group_id.size == 0) {
         fail_leave(rq, KW_INVALID_GROUP_ID);
         return;

@@ -5,9 +5,10 @@
 
 struct api_topic_spec {
     const char *name;
-    int32_t partitions;         /* -1 = the cluster's default */
-    int16_t replicas;           /* -1 = the cluster's default */
-    const char *cleanup_policy; /* NULL = the cluster's default */
+    int32_t partitions;                 /* -1 = the cluster's default */
+    int16_t replicas;                   /* -1 = the cluster's default */
+    const char *cleanup_policy;         /* NULL = the cluster's default */
+    const struct node_request *creator; /* whose rights apply; NULL = this broker's */
 };
 
 /* Creates configured topics once the node runs and enough brokers are active. A topic that exists

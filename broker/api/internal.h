@@ -39,14 +39,6 @@ void api_list_groups(struct node_request *rq);
 void api_delete_groups(struct node_request *rq);
 void api_status(struct node_request *rq);
 
-/* Without access control everybody may do everything: bit n is Kafka's AclOperation n. Topics:
- * META_TOPIC_OPERATIONS. */
-enum {
-    API_CLUSTER_OPERATIONS =
-        8096,                    /* Create Alter Describe ClusterAction *Configs IdempotentWrite */
-    API_GROUP_OPERATIONS = 3400, /* Read Delete Describe DescribeConfigs AlterConfigs */
-};
-
 /* For node_api.timeout_ms. */
 int32_t api_create_topics_timeout_ms(struct node_request *rq);
 int32_t api_delete_topics_timeout_ms(struct node_request *rq);
@@ -55,6 +47,11 @@ int32_t api_elect_leaders_timeout_ms(struct node_request *rq);
 int32_t api_update_features_timeout_ms(struct node_request *rq);
 /* Answers an admin command that found no controller in time. */
 void api_admin_fail(struct node_request *rq, int error, const char *text);
+void api_describe_quorum_fail(struct node_request *rq, int error, const char *text);
+/* Take the request and the result of a controller command that returned `handled`. resp, in the
+ * request's arena, is sent when the records are committed. */
+void api_admin_submit(struct node_request *rq, int handled, struct meta_result *result,
+                      node_body_write_fn *write, void *resp);
 
 /* Decode the body into *message with READ, or reject the request and return from the caller. */
 #define API_DECODE(rq, READ, message)                                                              \
@@ -117,6 +114,7 @@ struct api_question {
     struct node *node;
     uint64_t started_ms;
     uint64_t proof_since;
+    const struct node_request *creator; /* of topics made on demand; NULL: this broker */
 };
 void api_question_init(struct api_question *q, struct node *n);
 /* Until when this leader must not be named yet: the image is catching up, its link closed and

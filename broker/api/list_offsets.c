@@ -1,4 +1,5 @@
 /* ListOffsets: ends, starts and lookups by time, of partitions led here. */
+#include "broker/api/access.h"
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 #include "broker/node/partition/partition.h"
@@ -227,13 +228,16 @@ static void serve(void *arg)
     rq->cancel = cancel;
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct meta_topic *t = api_topic(rq, req->topics[i].name, NULL);
+        bool allowed = node_authorize(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, req->topics[i].name);
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
             struct list_item *it = &op->items[op->count++];
             it->op = op;
             it->answer = &op->resp.topics[i].partitions[k];
             it->topic = req->topics[i].name;
             it->request = &req->topics[i].partitions[k];
-            if (is_repeated(&named, it, t, it->request->partition_index))
+            if (!allowed)
+                it->answer->error_code = KW_TOPIC_AUTHORIZATION_FAILED;
+            else if (is_repeated(&named, it, t, it->request->partition_index))
                 it->answer->error_code = KW_INVALID_REQUEST;
         }
     }

@@ -2,6 +2,7 @@
  * and removes stray logs. */
 #include "broker/api/log_dirs.h"
 
+#include "broker/api/access.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/partition/partition.h"
 
@@ -151,6 +152,14 @@ static void respond_log_dirs(struct node_request *rq, const void *req, bool fres
         node_request_reply(rq, write_log_dirs, &resp);
 }
 
+/* Before version 3, a response without directories means that the client is not authorized. */
+void api_describe_log_dirs_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_describe_log_dirs_response resp = {.error_code = (int16_t)error};
+    (void)text;
+    node_request_reply(rq, write_log_dirs, &resp);
+}
+
 void api_describe_log_dirs(struct node_request *rq)
 {
     struct kw_describe_log_dirs_request *req = kb_arena_new(&rq->arena,
@@ -195,6 +204,14 @@ static void respond_strays(struct node_request *rq, const void *arg, bool fresh)
     node_request_reply(rq, api_write_protobuf, &resp);
 }
 
+void api_stray_logs_fail(struct node_request *rq, int error, const char *text)
+{
+    Kvorum__StrayLogsResponse resp = KVORUM__STRAY_LOGS_RESPONSE__INIT;
+    resp.error = kc_str(text);
+    resp.has_denied = resp.denied = error == KW_CLUSTER_AUTHORIZATION_FAILED;
+    node_request_reply(rq, api_write_protobuf, &resp);
+}
+
 void api_stray_logs(struct node_request *rq)
 {
     ProtobufCMessage *message = NULL;
@@ -204,7 +221,14 @@ void api_stray_logs(struct node_request *rq)
         return;
     }
     const Kvorum__StrayLogsRequest *req = (const Kvorum__StrayLogsRequest *)message;
-    for (size_t i = 0; i < req->n_remove; i++)
+    if (req->n_remove > 0 && !node_authorize_cluster(rq, META_ACL_ALTER)) {
+        api_stray_logs_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
+                            "The request needs the Alter permission on the cluster.");
+        return;
+    }
+    for (size_t i = 0; i < req->n_remove; i++) {
+        node_audit(rq, "delete_stray_log", "name=%s", KB_QUOTE(req->remove[i]));
         node_storage_mark_for_removal(rq->node, req->remove[i]);
+    }
     api_after_scan(rq, STRAYS_WAIT_MS, respond_strays, NULL);
 }

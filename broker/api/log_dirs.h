@@ -6,6 +6,8 @@
 #include "broker/node/request/client.h"
 
 void api_describe_log_dirs(struct node_request *rq);
+void api_describe_log_dirs_fail(struct node_request *rq, int error, const char *text);
+void api_stray_logs_fail(struct node_request *rq, int error, const char *text);
 void api_stray_logs(struct node_request *rq);
 
 /* Scan the data directory, then call respond, which must end the request. fresh is false if the

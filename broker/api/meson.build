@@ -1,5 +1,9 @@
 api_lib = static_library('api', files(
+    'access.c',
+    'acls.c',
     'admin.c',
+    'admin_access.c',
+    'admin_audit.c',
     'api_versions.c',
     'describe.c',
     'fetch.c',

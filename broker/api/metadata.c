@@ -1,6 +1,6 @@
 /* Metadata: from the committed image. Unknown topics may be created; a leader whose link closed is
  * not named until the controller has decided (rule 10.5). */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "proto/base/assert.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/partition/partition.h"
@@ -34,6 +34,17 @@ static bool may_create(const struct metadata_op *op)
 {
     struct node *n = op->wait.rq->node;
     return !op->all && n->config.auto_create_topics && op->req.allow_auto_topic_creation;
+}
+
+/* t: the topic that q names, or NULL. A missing topic needs Create too if it would be created. */
+static bool is_denied(const struct metadata_op *op, const struct kw_metadata_request_topic *q,
+                      const struct meta_topic *t)
+{
+    struct node_request *rq = op->wait.rq;
+    if (t == NULL && q->name.data == NULL)
+        return false;
+    return api_check_topic(rq, META_ACL_DESCRIBE, q->name, &q->topic_id) != KW_NONE ||
+           (t == NULL && may_create(op) && !api_may_create_topic(rq, q->name));
 }
 
 /* Whether something is asked for that a node which has not caught up since its start cannot deny:
@@ -78,6 +89,8 @@ static uint64_t wait_until(struct api_wait *w)
         const struct meta_topic *t = api_topic(op->wait.rq, q->name, &q->topic_id);
         uint64_t u = 0;
         char name[META_TOPIC_NAME_MAX + 1];
+        if (is_denied(op, q, t))
+            continue;
         if (t != NULL && kb_map_put(&op->named, (uint64_t)(uintptr_t)t, op) != NULL)
             continue; /* named before */
         if (t != NULL)
@@ -144,6 +157,16 @@ static void fill_unknown(struct metadata_op *op, const struct kw_metadata_reques
                           : KW_INVALID_TOPIC_EXCEPTION;
 }
 
+/* Repeats what the client sent, which gives away neither the id of a name nor the name of an id. */
+static void fill_denied(const struct kw_metadata_request_topic *q,
+                        struct kw_metadata_response_topic *ret)
+{
+    kw_metadata_response_topic_init(ret);
+    ret->name = q->name;
+    ret->topic_id = q->topic_id;
+    ret->error_code = KW_TOPIC_AUTHORIZATION_FAILED;
+}
+
 /* Versions 10 and 11 have a field for topic ids, but a topic cannot be asked for by one. */
 static void refuse_ids(struct node_request *rq, const struct kw_metadata_request *req)
 {
@@ -164,6 +187,15 @@ static void refuse_ids(struct node_request *rq, const struct kw_metadata_request
     node_request_reply(rq, write_response, &resp);
 }
 
+/* The list of all topics omits those that the client may not describe. A topic that a request names
+ * twice appears once, as in Kafka. */
+static bool is_left_out(struct metadata_op *op, const struct meta_topic *t)
+{
+    if (op->all)
+        return !node_allows(op->wait.rq, META_ACL_DESCRIBE, META_ACL_TOPIC, kw_str_of(t->name));
+    return kb_map_put(&op->named, (uint64_t)(uintptr_t)t, op) != NULL;
+}
+
 static int fill_topics(struct metadata_op *op, const struct meta_query *q,
                        struct kw_metadata_response *resp)
 {
@@ -178,17 +210,22 @@ static int fill_topics(struct metadata_op *op, const struct meta_query *q,
         const struct meta_topic *topic = op->all ? meta_image_topic_at(n->image, i)
                                                  : api_topic(op->wait.rq, asked->name,
                                                              &asked->topic_id);
+        if (asked != NULL && is_denied(op, asked, topic)) {
+            fill_denied(asked, t);
+            continue;
+        }
         if (topic == NULL) {
             KB_ASSERT(asked != NULL); /* those of the image are there */
             fill_unknown(op, asked, t);
-        } else if (!op->all && kb_map_put(&op->named, (uint64_t)(uintptr_t)topic, t) != NULL) {
-            resp->topics_count--; /* named before: answered once, like Kafka */
+        } else if (is_left_out(op, topic)) {
+            resp->topics_count--;
             continue;
         } else if (fill_topic(op, q, topic, t) < 0) {
             return -KB_ENOMEM;
         }
         if (op->req.include_topic_authorized_operations)
-            t->topic_authorized_operations = meta_acl_operations_of(META_ACL_TOPIC);
+            t->topic_authorized_operations = node_allowed_operations(op->wait.rq, META_ACL_TOPIC,
+                                                                     t->name);
     }
     return 0;
 }
@@ -238,7 +275,8 @@ static void answer(struct api_wait *w)
         return;
     }
     if (op->req.include_cluster_authorized_operations)
-        resp.cluster_authorized_operations = API_CLUSTER_OPERATIONS;
+        resp.cluster_authorized_operations = node_allowed_operations(rq, META_ACL_CLUSTER,
+                                                                     META_ACL_CLUSTER_NAME);
     resp.cluster_id = kw_str_of(n->cluster_id);
     resp.controller_id = api_controller_id(rq);
     node_request_reply(rq, write_response, &resp);
@@ -261,6 +299,7 @@ void api_metadata(struct node_request *rq)
     }
     op->wait.rq = rq;
     api_question_init(&op->question, rq->node);
+    op->question.creator = rq;
     op->all = op->req.topics_count < 0 ||
               (rq->header.api_version == 0 && op->req.topics_count == 0);
     api_wait_start(&op->wait, rq, wait_until, answer);

@@ -1,5 +1,6 @@
 /* Produce: one batch per partition, appended by the node; answered when every partition is. A
  * request with many batches is handled in slices (rule 7.7). */
+#include "broker/api/access.h"
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 #include "broker/node/peer/liveness.h"
@@ -43,6 +44,7 @@ struct produce_op {
     bool waits;   /* for its next turn */
     bool waited;
     bool leader_moved;
+    bool transaction_denied;
 };
 
 API_WRITER(write_response, kw_produce_response_write, kw_produce_response)
@@ -188,6 +190,9 @@ static enum kw_error find_partition(struct node_request *rq, struct kw_str name,
 {
     struct node *n = rq->node;
     bool by_id = rq->header.api_version >= 13;
+    enum kw_error denial = api_check_topic(rq, META_ACL_WRITE, by_id ? kw_str_null() : name, id);
+    if (denial != KW_NONE)
+        return denial;
     const struct meta_topic *t = api_topic(rq, by_id ? kw_str_null() : name, id);
     if (meta_topic_partition(t, index) == NULL &&
         (*ret = find_unlisted(n, name, id, index, by_id)) != NULL)
@@ -209,7 +214,9 @@ static void check_item(struct produce_op *op, struct produce_item *it)
     const struct kw_produce_request *req = op->req;
     const struct kw_produce_request_topic *topic = it->topic;
     const struct kw_produce_request_partition *q = it->request;
-    if (req->acks < -1 || req->acks > 1)
+    if (op->transaction_denied)
+        it->error = KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    else if (req->acks < -1 || req->acks > 1)
         it->error = KW_INVALID_REQUIRED_ACKS;
     else
         it->error = find_partition(rq, topic->name, &topic->topic_id, q->index,
@@ -327,6 +334,28 @@ static bool prepare(struct produce_op *op, const struct kw_produce_request *req)
     return true;
 }
 
+static bool has_transactional_batch(const struct kw_produce_request *req)
+{
+    for (int32_t i = 0; i < req->topic_data_count; i++) {
+        for (int32_t k = 0; k < req->topic_data[i].partition_data_count; k++) {
+            struct kw_bytes bytes = req->topic_data[i].partition_data[k].records;
+            struct kw_batch batch;
+            if (kw_batch_parse(bytes.data, (size_t)bytes.size, &batch) == KW_BATCH_WHOLE &&
+                kw_batch_is(&batch, KW_BATCH_TRANSACTIONAL))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool is_transaction_denied(const struct node_request *rq,
+                                  const struct kw_produce_request *req)
+{
+    return node_request_is_restricted(rq) && has_transactional_batch(req) &&
+           (req->transactional_id.data == NULL ||
+            !node_authorize(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, req->transactional_id));
+}
+
 static void serve(void *arg)
 {
     struct produce_op *op = arg;
@@ -365,6 +394,7 @@ void api_produce(struct node_request *rq)
         return;
     }
     op->req = req;
+    op->transaction_denied = is_transaction_denied(rq, req);
     api_leader_wait_init(&op->leaders, rq);
     for (int32_t i = 0; i < req->topic_data_count; i++) {
         struct api_partition_ref ref = {

@@ -1,5 +1,5 @@
 /* InitProducerId: ids for idempotent producers, handed out from blocks of the controller. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "broker/node/lifecycle/lifecycle.h"
 
 API_WRITER(write_response, kw_init_producer_id_response_write, kw_init_producer_id_response)
@@ -92,6 +92,15 @@ static void cancel(struct node_request *rq)
     node_request_free(rq);
 }
 
+static enum kw_error check_access(const struct node_request *rq, struct kw_str transactional_id)
+{
+    if (transactional_id.data != NULL)
+        return api_check(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, transactional_id);
+    if (node_allows_some(rq, META_ACL_WRITE, META_ACL_TOPIC))
+        return KW_NONE;
+    return api_check(rq, META_ACL_IDEMPOTENT_WRITE, META_ACL_CLUSTER, META_ACL_CLUSTER_NAME);
+}
+
 void api_init_producer_id(struct node_request *rq)
 {
     struct node *n = rq->node;
@@ -102,6 +111,11 @@ void api_init_producer_id(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_init_producer_id_request_read, &req);
+    enum kw_error denial = check_access(rq, req.transactional_id);
+    if (denial != KW_NONE) {
+        answer(rq, denial, -1, -1);
+        return;
+    }
     if (req.transactional_id.data != NULL) {
         answer(rq, KW_INVALID_REQUEST, -1, -1);
         return;

@@ -64,6 +64,16 @@ static bool fill_nodes(struct node_request *rq, struct kw_describe_quorum_respon
     return true;
 }
 
+void api_describe_quorum_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_describe_quorum_response resp = {.error_code = (int16_t)error,
+                                                     .error_message = kw_str_of(text)};
+    if (error == KW_REQUEST_TIMED_OUT) /* makes the client try another broker */
+        node_request_reject(rq, "no controller answered in time");
+    else
+        node_request_reply(rq, write_response, &resp);
+}
+
 void api_describe_quorum(struct node_request *rq)
 {
     struct kw_describe_quorum_request req;

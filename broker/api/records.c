@@ -1,4 +1,5 @@
 /* DeleteRecords and OffsetForLeaderEpoch, of partitions led here. */
+#include "broker/api/access.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
@@ -9,12 +10,16 @@
 API_WRITER(write_epochs, kw_offset_for_leader_epoch_response_write,
            kw_offset_for_leader_epoch_response)
 
-static void epoch_one(struct node_request *rq, const struct meta_topic *t,
+static void epoch_one(struct node_request *rq, const struct meta_topic *t, bool allowed,
                       const struct kw_offset_for_leader_epoch_request_partition *q,
                       struct kw_offset_for_leader_epoch_response_partition *w)
 {
     kw_offset_for_leader_epoch_response_partition_init(w);
     w->partition = q->partition;
+    if (!allowed) {
+        w->error_code = KW_TOPIC_AUTHORIZATION_FAILED;
+        return;
+    }
     if (meta_topic_partition(t, q->partition) == NULL) {
         w->error_code = (int16_t)api_no_partition(rq->node);
         return;
@@ -47,6 +52,8 @@ static void epoch_serve(void *arg)
                                 req.topics_count);
     for (int32_t i = 0; i < req.topics_count; i++) {
         const struct meta_topic *t = api_topic(rq, req.topics[i].topic, NULL);
+        bool allowed = node_allows_cluster(rq, META_ACL_CLUSTER_ACTION) ||
+                       node_authorize(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, req.topics[i].topic);
         int32_t count = req.topics[i].partitions_count;
         struct kw_offset_for_leader_epoch_response_partition *list =
             resp.topics == NULL
@@ -57,7 +64,7 @@ static void epoch_serve(void *arg)
             return;
         }
         for (int32_t k = 0; k < count; k++)
-            epoch_one(rq, t, &req.topics[i].partitions[k], &list[k]);
+            epoch_one(rq, t, allowed, &req.topics[i].partitions[k], &list[k]);
         resp.topics[i].topic = req.topics[i].topic;
         resp.topics[i].partitions = list;
         resp.topics[i].partitions_count = count;
@@ -148,6 +155,8 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
 {
     struct node_request *rq = it->op->rq;
     struct meta_log_config config;
+    if (!node_authorize(rq, META_ACL_DELETE, META_ACL_TOPIC, it->topic))
+        return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, q->partition_index) == NULL)
         return api_no_partition(rq->node);
     if (meta_topic_name_internal(t->name))
@@ -166,6 +175,8 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
     it->del.done = on_deleted;
     it->pending = true;
     it->op->pending++;
+    node_audit(rq, "delete_records", "topic=%s partition=%d offset=%lld", t->name, p->index,
+               (long long)q->offset);
     node_delete_records(&it->del);
     return (enum kw_error)it->answer->error_code;
 }

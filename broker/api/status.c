@@ -1,4 +1,5 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
+#include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
 #include "broker/node/base/image.h"
 #include "broker/node/peer/discovery.h"
@@ -526,12 +527,32 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
         node_request_reply(rq, api_write_protobuf, &b.resp);
 }
 
+/* A health probe asks for nothing extra, and its denial is not worth a log line. */
+static bool may_describe(const struct node_request *rq, const Kvorum__StatusRequest *req)
+{
+    bool is_probe = !req->partitions && !req->events && !req->storage;
+    return (is_probe ? node_allows_cluster : node_authorize_cluster)(rq, META_ACL_DESCRIBE);
+}
+
+static void respond_denied(struct node_request *rq)
+{
+    Kvorum__StatusResponse resp = KVORUM__STATUS_RESPONSE__INIT;
+    SET(&resp, node_id, rq->node->config.node_id);
+    resp.state = kc_str(node_state_name(rq->node->state));
+    resp.denied = kc_str(node_acls_are_current(rq->node)
+                             ? "it needs the Describe permission on the cluster"
+                             : "only super.users may ask a node that has not joined the cluster");
+    node_request_reply(rq, api_write_protobuf, &resp);
+}
+
 void api_status(struct node_request *rq)
 {
     ProtobufCMessage *message = NULL;
     if (kc_unpack(&kvorum__status_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
                   &message) < 0)
         node_request_reject(rq, "malformed body");
+    else if (!may_describe(rq, (const Kvorum__StatusRequest *)message))
+        respond_denied(rq);
     else if (((const Kvorum__StatusRequest *)message)->storage)
         api_after_scan(rq, SCAN_WAIT_MS, respond, message);
     else

@@ -191,7 +191,10 @@ void api_create_topic(struct node *n, const struct api_topic_spec *spec)
     struct creation_call *c = kb_new(struct creation_call);
     struct kb_block *frame = creation_frame(spec);
     Kvorum__ForwardRequest q = KVORUM__FORWARD_REQUEST__INIT;
-    q.principal = (char *)(uintptr_t)NODE_PRINCIPAL_BROKER;
+    q.principal = kc_str(NODE_PRINCIPAL_BROKER);
+    if (spec->creator != NULL)
+        q = node_request_origin(spec->creator);
+    q.listener = NULL; /* tells the controller that no client sees the response */
     c->node = n;
     memcpy(c->name, topic, strlen(topic) + 1);
     if (node_quorum_is_leader(n)) {
@@ -266,7 +269,9 @@ uint64_t api_creation_until(const struct api_question *q, const char *topic)
     uint64_t now_ms = node_now(q->node);
     if (now_ms >= q->started_ms + CREATE_WAIT_MS)
         return 0;
-    api_auto_create(q->node, topic);
+    api_create_topic(q->node,
+                     &(struct api_topic_spec){
+                         .name = topic, .partitions = -1, .replicas = -1, .creator = q->creator});
     return now_ms + CREATE_AGAIN_MS;
 }
 

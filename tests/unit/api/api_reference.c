@@ -127,13 +127,17 @@ static const struct kafka_api {
 };
 enum { KAFKA_COUNT = sizeof(kafka) / sizeof(kafka[0]) };
 
+static const char *const own[] = {"node status", "stray logs", "ACL check"};
+
 static const char introduction[] =
     "# Kafka APIs\n\n"
     "<!-- Generated from broker/api/table.c by: " REWRITE " -->\n\n"
     "Kvorum advertises only the APIs that it implements. A request with another key or version\n"
     "closes the connection, except that ApiVersions responds with `UNSUPPORTED_VERSION`.\n\n"
     "## Supported\n\n"
-    "| API | Key | Versions | Kafka 4.4, if different | Runs on |\n|---|---|---|---|---|\n";
+    "| API | Key | Versions | Kafka 4.4, if different | Runs on | [Permission](authorization.md) "
+    "|\n"
+    "|---|---|---|---|---|---|\n";
 
 static const char remarks[] =
     "\n- Any broker accepts a request that runs on the controller, and forwards it.\n"
@@ -142,7 +146,7 @@ static const char remarks[] =
     "- InitProducerId serves idempotent producers only. FindCoordinator finds consumer groups "
     "only.\n"
     "- Fetch is for consumers. Followers replicate with Kvorum's own protocol.\n"
-    "- Keys 32000 (node status) and 32001 (stray logs) serve the `kvorum` command and are not "
+    "- Keys from 32000 serve the `kvorum` command and are not "
     "advertised.\n\n"
     "## In Kafka 4.4, not in Kvorum\n\n"
     "Kafka's internal controller APIs are not listed: Kafka and Kvorum nodes cannot share a "
@@ -167,6 +171,22 @@ static void put_range(struct kb_buf *page, int min, int max)
         kb_buf_printf(page, "–%d", max);
 }
 
+/* The last cell of a row. Fails for an API that does not declare its authorization check. */
+static void put_access(struct kb_buf *page, const struct node_api *api)
+{
+    const struct node_access *a = &api->access;
+    KB_ASSERT(a->check != NODE_CHECK_UNDECLARED);
+    KB_ASSERT(api->fail != NULL || (a->check != NODE_CHECK_CLUSTER && !api->forward));
+    if (a->check == NODE_CHECK_NONE)
+        kb_buf_append_str(page, "none");
+    else
+        kb_buf_printf(page, "%s on %s", meta_acl_operation_name((int)a->operation),
+                      meta_acl_resource_name((int)a->resource));
+    if (a->more != NULL)
+        kb_buf_printf(page, " (%s)", a->more);
+    kb_buf_append_str(page, " |\n");
+}
+
 static void put_supported(struct kb_buf *page)
 {
     size_t unlisted = 0;
@@ -181,9 +201,15 @@ static void put_supported(struct kb_buf *page)
         kb_buf_append_str(page, " | ");
         if (api->version_min != k->version_min || api->version_max != k->version_max)
             put_range(page, k->version_min, k->version_max);
-        kb_buf_printf(page, " | %s |\n", api->forward ? "controller" : areas[k->area].runs_on);
+        kb_buf_printf(page, " | %s | ", api->forward ? "controller" : areas[k->area].runs_on);
+        put_access(page, api);
     }
-    KB_ASSERT(unlisted == 2); /* our own; add any other to the list or the remarks above */
+    for (int i = 0; i < (int)(sizeof(own) / sizeof(own[0])); i++, unlisted--) {
+        kb_buf_printf(page, "| (%s) | %d | 0 | absent | each broker | ", own[i],
+                      KW_API_KVORUM_STATUS + i);
+        put_access(page, find_served(KW_API_KVORUM_STATUS + i));
+    }
+    KB_ASSERT(unlisted == 0); /* add a new API to one of the lists above */
 }
 
 static void put_missing(struct kb_buf *page, enum area area)

@@ -1,0 +1,92 @@
+/* Audit lines for metadata changes. They are derived from the records, so that requests which
+ * change nothing log nothing. They are written on append, because this node may lose its leadership
+ * before it sees the commit. */
+#include "broker/api/access.h"
+
+enum { RECORD_ARENA_BYTES = 4 * META_RECORD_BYTES_MAX };
+
+/* The id of a topic whose creation is not committed yet stands in for its name. */
+static const char *topic_name(const struct node_request *rq, const ProtobufCBinaryData *field,
+                              char id_text[KB_UUID_TEXT_SIZE])
+{
+    struct kb_uuid id;
+    memcpy(id.bytes, field->data, sizeof(id.bytes));
+    kb_uuid_format(&id, id_text);
+    const struct meta_topic *t = meta_image_topic_by_id(rq->node->image, &id);
+    return t != NULL ? t->name : id_text;
+}
+
+static void audit_config(const struct node_request *rq, const Kc__ConfigRecord *r)
+{
+    const char *resource = r->resource_type == META_RESOURCE_TOPIC ? "Topic" : "Broker";
+    if (r->value != NULL)
+        node_audit(rq, "set_config", "resource=%s name=%s key=%s value=%s", resource,
+                   KB_QUOTE(r->resource_name), KB_QUOTE(r->name), KB_QUOTE(r->value));
+    else
+        node_audit(rq, "unset_config", "resource=%s name=%s key=%s", resource,
+                   KB_QUOTE(r->resource_name), KB_QUOTE(r->name));
+}
+
+static void audit_acl(const struct node_request *rq, const Kc__AclRecord *r)
+{
+    node_audit(
+        rq, r->removed ? "delete_acl" : "create_acl",
+        "permission=%s acl_principal=%s acl_host=%s operation=%s resource=%s pattern=%s name=%s",
+        meta_acl_permission_name((int)r->permission_type), KB_QUOTE(r->principal),
+        KB_QUOTE(r->host), meta_acl_operation_name((int)r->operation),
+        meta_acl_resource_name((int)r->resource_type), meta_acl_pattern_name((int)r->pattern_type),
+        KB_QUOTE(r->resource_name));
+}
+
+/* In other requests, partition records only follow from a change that has its own line. */
+static void audit_partition(const struct node_request *rq, const Kc__PartitionRecord *r)
+{
+    char id[KB_UUID_TEXT_SIZE];
+    bool created = rq->header.api_key == KW_API_CREATE_PARTITIONS;
+    if (created || rq->header.api_key == KW_API_ELECT_LEADERS)
+        node_audit(rq, created ? "create_partition" : "elect_leader",
+                   "topic=%s partition=%d leader=%d", topic_name(rq, &r->topic_id, id),
+                   r->partition, r->has_leader ? r->leader : -1);
+}
+
+static void audit_record(const struct node_request *rq, const Kc__Record *r)
+{
+    char id[KB_UUID_TEXT_SIZE];
+    switch (r->kind_case) {
+    case KC__RECORD__KIND_TOPIC:
+        node_audit(rq, "create_topic", "topic=%s", r->topic->name);
+        break;
+    case KC__RECORD__KIND_TOPIC_REMOVE:
+        node_audit(rq, "delete_topic", "topic=%s", topic_name(rq, &r->topic_remove->topic_id, id));
+        break;
+    case KC__RECORD__KIND_PARTITION:
+        audit_partition(rq, r->partition);
+        break;
+    case KC__RECORD__KIND_CONFIG:
+        audit_config(rq, r->config);
+        break;
+    case KC__RECORD__KIND_FEATURE:
+        node_audit(rq, "update_feature", "feature=%s level=%d", r->feature->name,
+                   r->feature->level);
+        break;
+    case KC__RECORD__KIND_ACL:
+        audit_acl(rq, r->acl);
+        break;
+    default:
+        break;
+    }
+}
+
+void api_audit_records(const struct node_request *rq, const struct meta_records *records)
+{
+    struct kb_arena arena;
+    kb_arena_init(&arena, RECORD_ARENA_BYTES);
+    for (size_t i = 0; i < records->count; i++) {
+        ProtobufCMessage *record = NULL;
+        if (kc_unpack(&kc__record__descriptor, &arena, meta_records_at(records, i),
+                      META_RECORD_BYTES_MAX, &record) == 0)
+            audit_record(rq, (const Kc__Record *)record);
+        kb_arena_reset(&arena);
+    }
+    kb_arena_release(&arena);
+}
