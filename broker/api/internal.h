@@ -34,6 +34,8 @@ void api_leave_group(struct node_request *rq);
 void api_offset_commit(struct node_request *rq);
 void api_offset_fetch(struct node_request *rq);
 void api_offset_delete(struct node_request *rq);
+void api_txn_offset_commit(struct node_request *rq);
+void api_describe_producers(struct node_request *rq);
 void api_describe_groups(struct node_request *rq);
 void api_list_groups(struct node_request *rq);
 void api_delete_groups(struct node_request *rq);

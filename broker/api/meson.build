@@ -6,6 +6,7 @@ api_lib = static_library('api', files(
     'admin_audit.c',
     'api_versions.c',
     'describe.c',
+    'describe_producers.c',
     'fetch.c',
     'fetch_session.c',
     'find_coordinator.c',
@@ -24,6 +25,7 @@ api_lib = static_library('api', files(
     'state.c',
     'status.c',
     'table.c',
+    'txn_offsets.c',
     'util.c',
   ),
   include_directories: root_inc, dependencies: [node_dep])

@@ -105,6 +105,8 @@ static struct node_api table[] = {
     {.key = KW_API_OFFSET_DELETE,
      .access = NEEDS(DELETE, GROUP, "and Read on Topic"),
      .handle = api_offset_delete},
+    {.key = KW_API_TXN_OFFSET_COMMIT, .handle = api_txn_offset_commit},
+    {.key = KW_API_DESCRIBE_PRODUCERS, .handle = api_describe_producers},
     {.key = KW_API_DESCRIBE_GROUPS,
      .access = NEEDS(DESCRIBE, GROUP, NULL),
      .handle = api_describe_groups},
