@@ -307,7 +307,7 @@ END_TEST
 
 /* ---- transactions ---- */
 
-static const struct crash_limits txn_limits = {.images = 20, .states = 40};
+static const struct crash_limits txn_limits = {.images = 20, .states = 40, .stride = 3};
 
 static void end_txn(struct store *s, int producer, enum kw_control_type type)
 {
@@ -343,7 +343,7 @@ START_TEST(aborted__follow_roll_truncation_and_deletion)
     append_keyed(&s, 0, 1);
     end_txn(&s, 1, KW_CONTROL_ABORT);
     store_delete(&s, 3);
-    store_close(&s);
+    roll(&s);
     store_walk(&s, "aborted transactions", &txn_limits);
     store_release(&s);
 }

@@ -307,6 +307,7 @@ void coord_commit_start_marker(struct coord_shard *s, struct coord_marker_op *op
 {
     struct coord_batch *b = queue_batch(s, kb_block_ref(block), op->producer_id);
     b->marker = op;
+    b->append.transaction_v2 = op->epoch_bumped;
     op->batch_ = b;
     s->type->replay_marker(s->machine, op->producer_id, op->commit);
     batch_append(b);
