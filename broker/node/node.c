@@ -373,3 +373,15 @@ void node_stop(struct node *n, uint64_t timeout_ms, node_stopped_fn *done, void 
     node_set_state(n, NODE_STOPPING);
     node_lifecycle_stop(n, timeout_ms, stop_handed_over);
 }
+
+const char *node_next_console_url(struct node *n, size_t *cursor, int32_t *ret_id)
+{
+    const struct node_peer *p = NULL;
+    while (n->network != NULL && (p = node_peer_next(n, cursor)) != NULL) {
+        if (p->console_url[0] != '\0') {
+            *ret_id = p->id;
+            return p->console_url;
+        }
+    }
+    return NULL;
+}

@@ -31,5 +31,7 @@ struct node *node_free(struct node *n);
 
 enum node_state node_state(const struct node *n);
 int32_t node_id(const struct node *n);
+/* The next peer's console URL, borrowed, or NULL at the end. Start with *cursor = 0. */
+const char *node_next_console_url(struct node *n, size_t *cursor, int32_t *ret_id);
 
 #endif

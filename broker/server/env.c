@@ -158,6 +158,11 @@ static uint64_t lane_stall_ms(struct kb_env *ke, enum kb_lane lane)
     return srv_disk_lane_stall_ms(env_of(ke)->disk, lane);
 }
 
+static void lane_sync_times(struct kb_env *ke, enum kb_lane lane, struct kb_histogram *ret)
+{
+    srv_disk_lane_sync_times(env_of(ke)->disk, lane, ret);
+}
+
 /* ---- the end ---- */
 
 static void env_exit(struct kb_env *ke, int status, const char *reason)
@@ -201,6 +206,7 @@ static const struct kb_env_ops ops = {
     .lane_job = lane_job,
     .job = env_job,
     .lane_stall_ms = lane_stall_ms,
+    .lane_sync_times = lane_sync_times,
     .read_now = read_now,
     .read = read_file,
     .exit = env_exit,

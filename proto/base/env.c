@@ -5,6 +5,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/base/histogram.h"
 #include "proto/base/mutant.h"
 
 static const char *const close_reason_names[KB_CLOSE_REASON_MAX_] = {
@@ -252,6 +253,13 @@ uint64_t kb_lane_stall_ms(struct kb_env *env, enum kb_lane lane)
     uint64_t own = env->ops->lane_stall_ms(env, lane);
     uint64_t files = lane == KB_LANE_DATA ? env->ops->lane_stall_ms(env, KB_LANE_FILES) : 0;
     return own > files ? own : files;
+}
+
+void kb_lane_sync_times(struct kb_env *env, enum kb_lane lane, struct kb_histogram *ret)
+{
+    *ret = (struct kb_histogram){0};
+    if (env->ops->lane_sync_times != NULL)
+        env->ops->lane_sync_times(env, lane, ret);
 }
 
 int64_t kb_env_read_now(struct kb_env *env, struct kb_file *file, uint64_t position, void *ret,

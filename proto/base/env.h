@@ -17,6 +17,7 @@
  * Nothing here aborts on behalf of the world: failures arrive as negative kb_err results. */
 
 struct kb_env;
+struct kb_histogram;
 struct kb_timer;
 struct kb_listener;
 struct kb_conn;
@@ -225,6 +226,8 @@ void kb_env_job(struct kb_env *env, struct kb_job *job);
 /* Age in ms of the lane's oldest unfinished write, sync or awaited job; 0 when there is none
  * (replication rule 9.4). KB_LANE_DATA includes KB_LANE_FILES, where appends wait for rolls. */
 uint64_t kb_lane_stall_ms(struct kb_env *env, enum kb_lane lane);
+/* How long the lane's sync rounds took. Empty if the env does not measure them. */
+void kb_lane_sync_times(struct kb_env *env, enum kb_lane lane, struct kb_histogram *ret);
 
 /* Read what is resident, without waiting. Bytes read (short only at the end of the file),
  * -KB_EAGAIN when it would wait for the disk, or another error. The one file call allowed on the
@@ -401,6 +404,7 @@ struct kb_env_ops {
     void (*lane_job)(struct kb_env *, enum kb_lane lane, struct kb_job *job);
     void (*job)(struct kb_env *, struct kb_job *job);
     uint64_t (*lane_stall_ms)(struct kb_env *, enum kb_lane lane);
+    void (*lane_sync_times)(struct kb_env *, enum kb_lane, struct kb_histogram *); /* optional */
     int64_t (*read_now)(struct kb_env *, struct kb_file *, uint64_t position, void *ret, size_t);
     void (*read)(struct kb_env *, struct kb_read *r);
     void (*exit)(struct kb_env *, int status, const char *reason);

@@ -7,6 +7,8 @@
 #include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
 
+enum { NODE_URL_BYTES = 288 };
+
 struct node;
 struct node_request;
 
@@ -119,7 +121,8 @@ struct node_api {
 
 struct node_config {
     int32_t node_id;
-    char *rack; /* may be NULL */
+    char *rack;                       /* may be NULL */
+    char console_url[NODE_URL_BYTES]; /* passed on to peers; empty = no HTTP listener */
     char *log_dir;
     char *cluster_id; /* configured; NULL = made at founding */
     char *version;    /* for people */

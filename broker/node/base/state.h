@@ -15,6 +15,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/base/histogram.h"
 #include "proto/base/log.h"
 #include "proto/base/map.h"
 #include "proto/base/prng.h"
@@ -41,6 +42,7 @@ enum {
     NODE_COMMAND_BYTES_MAX = 8 << 20,     /* a client's request for the controller: control links
                                              carry it */
     NODE_BROKERS_MAX = 256,
+    NODE_TIMED_APIS = 96,      /* above Kafka's highest API key */
     NODE_DISK_RETRY_MS = 1000, /* after a full disk */
     NODE_VOTERS_MAX = RAFT_VOTERS_MAX,
     NODE_FETCH_PARTITION_BYTES = 1 << 20, /* follower fetch: per partition */
@@ -60,6 +62,8 @@ struct node_counters {
     uint64_t isr_shrinks;
     uint64_t isr_expands;
     uint64_t elections_seen;
+    struct kb_histogram request_times[NODE_TIMED_APIS]; /* by API key */
+    struct kb_histogram failover_times; /* seen as active controller, so each counts once */
 };
 
 struct node {

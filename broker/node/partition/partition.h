@@ -83,6 +83,9 @@ struct node_partition {
     int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
     uint64_t led_since_ms;
     struct {
+        uint64_t produce_bytes, produce_records, fetch_bytes;
+    } traffic; /* for metrics */
+    struct {
         int64_t producer_id;
         uint64_t seen_ms; /* 0: none */
     } gap;                /* in a producer's sequences, that may have another reason (produce.c) */

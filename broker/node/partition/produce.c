@@ -188,6 +188,8 @@ static bool append_now(struct node_partition *p, struct node_append_op *op)
     op->log_start_offset = log_start_offset(p->log);
     p->node->counters.produce_bytes += op->size_;
     p->node->counters.produce_records += (uint64_t)(op->last_offset - op->base_offset + 1);
+    p->traffic.produce_bytes += op->size_;
+    p->traffic.produce_records += (uint64_t)(op->last_offset - op->base_offset + 1);
     rep_on_appended(p->rep, log_end_offset(p->log), node_now(p->node), &fx);
     node_partition_run(p, &fx);
     wait_or_finish(p, op);

@@ -66,6 +66,7 @@ static void log_result(struct node_read_op *op, int result)
         }
         op->more = op->records.size > 0 && op->log_read.next_offset < op->log_read.bound_offset;
         p->node->counters.fetch_bytes += op->records.size;
+        p->traffic.fetch_bytes += op->records.size;
         finish(op, KW_NONE);
         return;
     case LOG_READ_OUT_OF_RANGE: /* retention passed by meanwhile */

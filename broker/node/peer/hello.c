@@ -108,6 +108,8 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.has_founded = 1;
     ret->body.founded = n->network->handler->quorum(n).founded;
     ret->body.configured_cluster_id = n->config.cluster_id;
+    if (n->config.console_url[0] != '\0')
+        ret->body.console_url = n->config.console_url;
     ret->body.n_features = node_wire_features_fill(&n->config, &ret->features);
     ret->body.features = ret->features.list;
     fill_voters(n, ret);

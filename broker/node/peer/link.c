@@ -169,6 +169,8 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     p->directory = l->peer_directory;
     p->has_directory = true;
     p->wants_vote = h->voter;
+    (void)snprintf(p->console_url, sizeof(p->console_url), "%s",
+                   h->console_url != NULL ? h->console_url : "");
     p->blank = h->cluster_id == NULL;
     if (former != 0 && former != h->incarnation && !p->dead && p->closed_ms != 0)
         peer_judge_dead(p, "new_incarnation");

@@ -4,6 +4,7 @@
 /* Connections between brokers. Higher layers read links and peers, and write only the fields that
  * are marked as theirs. */
 
+#include "broker/node/base/config.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
 #include "proto/base/map.h"
@@ -77,11 +78,12 @@ struct node_peer {
     bool blank;           /* its hello named no cluster */
     struct kb_uuid directory;
     bool has_directory;
-    struct meta_supported supported; /* by its last hello; valid if incarnation is not 0 */
-    bool wants_vote;                 /* configured as a voter, by its hello */
-    uint64_t directory_since_ms;     /* it is the one that speaks */
-    char refusal[256];               /* why our last hello failed, for status */
-    uint64_t refusal_ms;             /* when; 0: it did not fail */
+    struct meta_supported supported;  /* by its last hello; valid if incarnation is not 0 */
+    bool wants_vote;                  /* configured as a voter, by its hello */
+    uint64_t directory_since_ms;      /* it is the one that speaks */
+    char refusal[256];                /* why our last hello failed, for status */
+    uint64_t refusal_ms;              /* when; 0: it did not fail */
+    char console_url[NODE_URL_BYTES]; /* by its last hello; may be empty */
     struct kb_timer *grace;
     void *fetcher;         /* fetcher.c: what we follow there */
     uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */

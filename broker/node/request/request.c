@@ -36,8 +36,18 @@ void node_request_free(struct node_request *rq)
     (void)kb_free(rq);
 }
 
+/* A forwarded request counts at the broker that the client sent it to. */
+static void record_time(const struct node_request *rq)
+{
+    struct node *n = rq->node;
+    if (rq->client != NULL && rq->header.api_key >= 0 && rq->header.api_key < NODE_TIMED_APIS)
+        kb_histogram_add(&n->counters.request_times[rq->header.api_key],
+                         kb_env_now_us(n->env) - rq->received_us);
+}
+
 void node_request_send(struct node_request *rq, struct kb_chain *frame)
 {
+    record_time(rq);
     answer_forwarder(rq, frame, false);
     node_pipeline_finish(rq, frame, false);
     kb_chain_release(frame);
@@ -65,6 +75,7 @@ void node_request_reply(struct node_request *rq, node_body_write_fn *encode, con
 
 void node_request_done(struct node_request *rq)
 {
+    record_time(rq);
     node_pipeline_finish(rq, NULL, false);
 }
 

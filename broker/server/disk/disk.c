@@ -187,6 +187,11 @@ uint64_t srv_disk_lane_stall_ms(struct srv_disk *d, enum kb_lane lane)
     return srv_lane_stall_ms(lane_of(d, lane));
 }
 
+void srv_disk_lane_sync_times(struct srv_disk *d, enum kb_lane lane, struct kb_histogram *ret)
+{
+    srv_lane_sync_times(lane_of(d, lane), ret);
+}
+
 void srv_disk_job(struct srv_disk *d, struct kb_job *job)
 {
     d->completions.outstanding++;

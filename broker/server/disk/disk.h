@@ -42,6 +42,7 @@ void srv_disk_lane_write(struct srv_disk *d, enum kb_lane lane, struct kb_write 
 void srv_disk_lane_job(struct srv_disk *d, enum kb_lane lane, struct kb_job *job);
 void srv_disk_submit(struct srv_disk *d);
 uint64_t srv_disk_lane_stall_ms(struct srv_disk *d, enum kb_lane lane);
+void srv_disk_lane_sync_times(struct srv_disk *d, enum kb_lane lane, struct kb_histogram *ret);
 void srv_disk_job(struct srv_disk *d, struct kb_job *job);
 
 /* Whether every write, job and read has had its last callback. */

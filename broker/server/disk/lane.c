@@ -111,7 +111,14 @@ void srv_lane_figures(struct srv_lane *l, uint64_t *ret_writes, uint64_t *ret_sy
 {
     (void)pthread_mutex_lock(&l->lock);
     *ret_writes = l->n_writes;
-    *ret_syncs = l->n_syncs;
+    *ret_syncs = l->syncs.count;
+    (void)pthread_mutex_unlock(&l->lock);
+}
+
+void srv_lane_sync_times(struct srv_lane *l, struct kb_histogram *ret)
+{
+    (void)pthread_mutex_lock(&l->lock);
+    *ret = l->syncs;
     (void)pthread_mutex_unlock(&l->lock);
 }
 
@@ -378,10 +385,12 @@ static void run_writes(struct srv_lane *l, const struct srv_lane_entry *entries,
     if (!sync)
         set_done(l, done);
     report(l, items, count, false);
+    uint64_t began_us = srv_now_us();
     synced = commit_direct(l, items, count) || synced;
     synced = settle(l, items, count, n_dirty) || synced;
     (void)pthread_mutex_lock(&l->lock);
-    l->n_syncs += synced;
+    if (synced)
+        kb_histogram_add(&l->syncs, srv_now_us() - began_us);
     (void)pthread_mutex_unlock(&l->lock);
     if (sync)
         set_done(l, done);

@@ -8,6 +8,7 @@
 #include "broker/server/disk/direct_private.h"
 #include "broker/server/disk/sync.h"
 #include "proto/base/env.h"
+#include "proto/base/histogram.h"
 
 /* One ordered lane of writes and barrier jobs with its own thread. The loop stages requests and
  * hands them over once per round; the thread takes all that waits, writes (adjacent writes of one
@@ -39,7 +40,7 @@ struct srv_lane {
     bool started;
     pthread_t thread;
     uint64_t n_writes; /* under lock */
-    uint64_t n_syncs;
+    struct kb_histogram syncs;
     struct srv_lane_item *items; /* the thread's, with what follows */
     size_t items_capacity;
     struct srv_direct direct;
@@ -68,5 +69,6 @@ void srv_lane_submit(struct srv_lane *l);
  * an end. */
 uint64_t srv_lane_stall_ms(struct srv_lane *l);
 void srv_lane_figures(struct srv_lane *l, uint64_t *ret_writes, uint64_t *ret_syncs);
+void srv_lane_sync_times(struct srv_lane *l, struct kb_histogram *ret);
 
 #endif
