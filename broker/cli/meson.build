@@ -67,6 +67,7 @@ cli_lib = static_library('cli', files(
     'report/levels.c',
     'report/notices.c',
     'report/produce_words.c',
+    'report/timeline.c',
     'report/words.c',
     'util/args.c',
     'util/clock.c',

@@ -240,6 +240,9 @@ const struct kw_metadata_response_topic *cli_client_topic(const struct cli_clien
 const struct kw_metadata_response_partition *
 cli_client_partition(const struct kw_metadata_response_topic *topic, int32_t index)
 {
+    if (topic != NULL && index >= 0 && index < topic->partitions_count &&
+        topic->partitions[index].partition_index == index)
+        return &topic->partitions[index];
     for (int32_t i = 0; topic != NULL && i < topic->partitions_count; i++) {
         if (topic->partitions[i].partition_index == index)
             return &topic->partitions[i];

@@ -49,15 +49,23 @@ static struct kw_list_offsets_request *make_request(struct kb_arena *arena, stru
     return arena->failed ? NULL : r;
 }
 
+struct cursor {
+    int32_t topic;
+    int32_t partition;
+};
+
+/* Starts at the previous match, because responses usually keep the order of the request. */
 static const struct kw_list_offsets_response_partition *
-find_answer(const struct kw_list_offsets_response *r, const struct cli_offset *o)
+find_answer(const struct kw_list_offsets_response *r, const struct cli_offset *o, struct cursor *at)
 {
     for (int32_t i = 0; i < r->topics_count; i++) {
-        const struct kw_list_offsets_response_topic *t = &r->topics[i];
+        const struct kw_list_offsets_response_topic *t = &r->topics[at->topic];
         for (int32_t k = 0; kw_str_equal(t->name, o->topic) && k < t->partitions_count; k++) {
-            if (t->partitions[k].partition_index == o->partition)
-                return &t->partitions[k];
+            if (t->partitions[at->partition].partition_index == o->partition)
+                return &t->partitions[at->partition];
+            at->partition = (at->partition + 1) % t->partitions_count;
         }
+        *at = (struct cursor){.topic = (at->topic + 1) % r->topics_count};
     }
     return NULL;
 }
@@ -65,13 +73,14 @@ find_answer(const struct kw_list_offsets_response *r, const struct cli_offset *o
 static void take_answers(struct cli_offset *list, const int32_t *leaders, size_t count,
                          const struct cli_request *r)
 {
+    struct cursor at = {0};
     for (size_t i = 0; i < count; i++) {
         struct cli_offset *o = &list[i];
         const struct kw_list_offsets_response_partition *p = NULL;
         if (!open_of(o) || leaders[i] != r->node_id)
             continue;
         if (r->result == 0)
-            p = find_answer(r->response, o);
+            p = find_answer(r->response, o, &at);
         o->result = r->result < 0 ? r->result : p == NULL ? -EPROTO : p->error_code;
         if (o->result == 0)
             o->offset = p->offset;

@@ -2,6 +2,7 @@
 #define CLI_GROUP_H
 
 #include "broker/cli/report/client_text.h"
+#include "proto/base/map.h"
 
 /* What the group commands share. Everything lives in the arena of the command. */
 
@@ -21,6 +22,8 @@ struct cli_group {
     struct cli_group_row *rows;                            /* by topic and partition */
     size_t count;
     size_t capacity;
+    struct kb_map seen_; /* hashes of the rows, so that adding one needs no search */
+    size_t found_;       /* where the next search starts */
 };
 
 /* Ask the coordinator for state, members and committed offsets. CLI_OK, or the exit code, told on

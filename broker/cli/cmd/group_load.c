@@ -4,6 +4,7 @@
 
 #include "broker/cli/cmd/broadcast.h"
 #include "broker/cli/cmd/group.h"
+#include "proto/base/crc32c.h"
 
 enum { DESCRIBE_CAP = 6, OFFSETS_CAP = 7, LIST_CAP = 5 };
 
@@ -19,9 +20,13 @@ static int compare_str(struct kw_str a, struct kw_str b)
 
 struct cli_group_row *cli_group_row(struct cli_group *g, struct kw_str topic, int32_t partition)
 {
-    for (size_t i = 0; i < g->count; i++) {
-        if (g->rows[i].partition == partition && kw_str_equal(g->rows[i].topic, topic))
-            return &g->rows[i];
+    uint64_t hash = (uint64_t)kb_crc32c(0, topic.data, (size_t)topic.size) << 32 |
+                    (uint32_t)partition;
+    bool seen = kb_map_put(&g->seen_, hash, g) != NULL;
+    for (size_t i = 0; seen && i < g->count; i++) {
+        struct cli_group_row *row = &g->rows[g->found_++ % g->count];
+        if (row->partition == partition && kw_str_equal(row->topic, topic))
+            return row;
     }
     kb_array_reserve(g->rows, g->count, g->capacity);
     g->rows[g->count] = (struct cli_group_row){
@@ -46,6 +51,7 @@ void cli_group_sort(struct cli_group *g)
 void cli_group_release(struct cli_group *g)
 {
     g->rows = kb_free(g->rows);
+    kb_map_release(&g->seen_);
     g->count = g->capacity = 0;
 }
 

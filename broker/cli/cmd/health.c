@@ -68,7 +68,7 @@ static int health_cluster(const struct cli_args *args, const struct cli_cluster 
 
 static int render_health(const struct cli_args *args, FILE *key)
 {
-    struct cli_cluster c = {0};
+    struct cli_cluster c = {.summary = true};
     int r = cli_cluster_gather(args, args->local, &c);
     if (r == CLI_OK)
         cli_cluster_key(&c, key);

@@ -1,4 +1,6 @@
 /* kvorum status. */
+#include "broker/cli/cmd/status.h"
+
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/report/cluster.h"
 #include "broker/cli/report/failover.h"
@@ -71,7 +73,7 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     return o;
 }
 
-static void print_json(const struct cli_args *args, const struct cli_cluster *c)
+json_t *cli_status_json(const struct cli_cluster *c)
 {
     json_t *o = cli_cluster_json(c);
     json_t *nodes = json_array();
@@ -85,7 +87,12 @@ static void print_json(const struct cli_args *args, const struct cli_cluster *c)
     (void)json_object_set_new(o, "isr_left", cli_isr_leavers_json(c));
     (void)json_object_set_new(o, "last_failover", cli_last_failover_json(c));
     (void)json_object_set_new(o, "events", cli_events_json(c));
-    cli_json_print(args, o);
+    return o;
+}
+
+static void print_json(const struct cli_args *args, const struct cli_cluster *c)
+{
+    cli_json_print(args, cli_status_json(c));
 }
 
 static void print_quorum(const struct cli_args *args, const struct cli_cluster *c)

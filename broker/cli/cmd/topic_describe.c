@@ -39,7 +39,9 @@ static const Kvorum__StatusPartition *status_of(struct cli_cluster *cluster, int
 {
     const struct cli_node *n = find_node(cluster, node);
     for (size_t i = 0; n != NULL && n->status != NULL && i < n->status->n_partitions; i++) {
-        const Kvorum__StatusPartition *p = n->status->partitions[i];
+        /* The list of a single topic has the partition at its index. */
+        const Kvorum__StatusPartition *p =
+            n->status->partitions[((uint32_t)index + i) % n->status->n_partitions];
         if (p->index == index && kw_str_is(topic, p->topic))
             return p->has_log_end ? p : NULL;
     }
@@ -49,15 +51,24 @@ static const Kvorum__StatusPartition *status_of(struct cli_cluster *cluster, int
 /* ---- gathering --------------------------------------------------------------------------------
  */
 
+static int by_index(const void *a, const void *b)
+{
+    int32_t x = ((const struct partition *)a)->meta->partition_index;
+    int32_t y = ((const struct partition *)b)->meta->partition_index;
+    return (x > y) - (x < y);
+}
+
 /* Eligible leaders, a page at a time. Brokers that do not tell leave the pointers NULL. */
 static void take_page(struct topic *t,
                       const struct kw_describe_topic_partitions_response_topic *got)
 {
-    for (size_t i = 0; i < t->count; i++) {
-        for (int32_t k = 0; k < got->partitions_count; k++) {
-            if (got->partitions[k].partition_index == t->partitions[i].meta->partition_index)
-                t->partitions[i].elr = &got->partitions[k];
-        }
+    for (int32_t k = 0; k < got->partitions_count; k++) {
+        struct kw_metadata_response_partition meta = {
+            .partition_index = got->partitions[k].partition_index};
+        const struct partition key = {.meta = &meta};
+        struct partition *p = bsearch(&key, t->partitions, t->count, sizeof(key), by_index);
+        if (p != NULL)
+            p->elr = &got->partitions[k];
     }
 }
 
@@ -126,13 +137,6 @@ static void gather_status(struct cli_cluster *cluster, struct topic *t)
         if (p->min_isr > m->replica_nodes_count)
             p->min_isr = m->replica_nodes_count;
     }
-}
-
-static int by_index(const void *a, const void *b)
-{
-    int32_t x = ((const struct partition *)a)->meta->partition_index;
-    int32_t y = ((const struct partition *)b)->meta->partition_index;
-    return (x > y) - (x < y);
 }
 
 static bool passes(const struct cli_args *a, const struct partition *p)

@@ -29,6 +29,10 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port)
     q.has_partitions = q.has_events = q.has_storage = true;
     q.partitions = q.events = !c->local_;
     q.storage = c->storage;
+    q.has_summary = q.summary = c->summary;
+    q.has_metrics = q.metrics = c->metrics;
+    q.has_topic_metrics = q.topic_metrics = c->topic_metrics;
+    q.has_log_metrics = q.log_metrics = c->log_metrics;
     q.topic = kc_str(c->topic);
     cli_calls_add(&c->calls_, host, port, KW_API_KVORUM_STATUS, &q.base)->tag = order;
 }
@@ -244,19 +248,20 @@ static void judge_partition(struct cli_cluster *c, const Kvorum__StatusPartition
 {
     struct cli_node *leader = p->leader >= 0 ? find_node(c, p->leader) : NULL;
     size_t isr_up = 0;
-    c->partitions++;
-    c->leaderless += leader == NULL || leader->status == NULL;
+    size_t count = (size_t)p->folded + 1;
+    c->partitions += count;
+    c->leaderless += leader == NULL || leader->status == NULL ? count : 0;
     if (leader != NULL)
-        leader->leaders++; /* not touched below: nodes that are added move the others */
+        leader->leaders += count; /* not touched below: nodes that are added move the others */
     for (size_t i = 0; i < p->n_replicas; i++)
-        get_node(c, p->replicas[i])->assigned++;
+        get_node(c, p->replicas[i])->assigned += count;
     for (size_t i = 0; i < p->n_isr; i++) {
         struct cli_node *n = get_node(c, p->isr[i]);
-        n->in_isr++;
+        n->in_isr += count;
         isr_up += n->status != NULL;
     }
-    c->under_replicated += isr_up < p->n_replicas;
-    c->under_min_isr += (int32_t)isr_up < p->min_isr;
+    c->under_replicated += isr_up < p->n_replicas ? count : 0;
+    c->under_min_isr += (int32_t)isr_up < p->min_isr ? count : 0;
 }
 
 bool cli_node_votes(const struct cli_node *n)

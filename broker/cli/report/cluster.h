@@ -62,6 +62,9 @@ struct cli_cluster {
     size_t shown_cluster;
     size_t conflicts; /* responses that are not shown */
     bool storage;     /* set before gathering: nodes measure their stray logs and free space */
+    /* Set before gathering, as in StatusRequest. A summary is cheap at any size and gives the same
+     * counts and sentences, but no log ends. */
+    bool summary, metrics, topic_metrics, log_metrics;
     /* Private. */
     size_t listed_;
     struct kb_arena arena_;

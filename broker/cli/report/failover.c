@@ -72,16 +72,10 @@ static void take_event(struct cli_failover *f, const Kvorum__StatusEvent *e, boo
     }
 }
 
-bool cli_failover_find(Kvorum__StatusEvent *const *events, size_t count, struct cli_failover *ret)
+struct cli_failover cli_failover_at(Kvorum__StatusEvent *const *events, size_t count, size_t fenced)
 {
     struct cli_failover f = {
         .detected_ms = -1, .controller_ms = -1, .leaders_ms = -1, .controller_id = -1};
-    size_t fenced = count;
-    while (fenced > 0 && !is_about(events[fenced - 1], "fenced", -1))
-        fenced--;
-    if (fenced == 0)
-        return false;
-    fenced--;
     f.node_id = events[fenced]->node_id;
     for (size_t i = find_begin(events, count, fenced, &f); i < count; i++) {
         const Kvorum__StatusEvent *e = events[i];
@@ -90,7 +84,17 @@ bool cli_failover_find(Kvorum__StatusEvent *const *events, size_t count, struct 
             break;
         take_event(&f, e, i > fenced);
     }
-    *ret = f;
+    return f;
+}
+
+bool cli_failover_find(Kvorum__StatusEvent *const *events, size_t count, struct cli_failover *ret)
+{
+    size_t fenced = count;
+    while (fenced > 0 && !is_about(events[fenced - 1], "fenced", -1))
+        fenced--;
+    if (fenced == 0)
+        return false;
+    *ret = cli_failover_at(events, count, fenced - 1);
     return true;
 }
 
@@ -156,7 +160,7 @@ static json_t *number_or_null(int64_t v)
     return v < 0 ? json_null() : json_integer((json_int_t)v);
 }
 
-static json_t *failover_json(const struct cli_failover *f)
+json_t *cli_failover_json(const struct cli_failover *f)
 {
     return json_pack("{s:i, s:b, s:b, s:I, s:I, s:o, s:o, s:o, s:o, s:i}", "node_id", f->node_id,
                      "stopped", f->stopped, "silent", f->silent, "wall_ms", (json_int_t)f->wall_ms,
@@ -169,7 +173,7 @@ static json_t *failover_json(const struct cli_failover *f)
 json_t *cli_last_failover_json(const struct cli_cluster *c)
 {
     struct cli_failover f;
-    return cli_failover_of_cluster(c, &f) ? failover_json(&f) : json_null();
+    return cli_failover_of_cluster(c, &f) ? cli_failover_json(&f) : json_null();
 }
 
 static json_t *event_json(const Kvorum__StatusEvent *e)

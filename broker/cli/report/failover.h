@@ -19,6 +19,10 @@ struct cli_failover {
     uint32_t leaders_moved;
 };
 
+/* The failover around events[fenced], which is of the kind "fenced". */
+struct cli_failover cli_failover_at(Kvorum__StatusEvent *const *events, size_t count,
+                                    size_t fenced);
+json_t *cli_failover_json(const struct cli_failover *f);
 /* The last one within these events (oldest first). False when there was none. */
 bool cli_failover_find(Kvorum__StatusEvent *const *events, size_t count, struct cli_failover *ret);
 /* The last one any node tells of, the best view first. */

@@ -253,7 +253,7 @@ static void gather(const struct cli_cluster *c, enum trouble t, struct gathered 
             g->topic = p->topic;
             kb_buf_printf(&g->topics, " %s", p->topic);
         }
-        g->count++;
+        g->count += (size_t)p->folded + 1;
         g->unnamed |= !is_named(c, p);
         blame(c, t, p, g);
     }

@@ -207,8 +207,7 @@ static json_t *headers_json(const struct kw_record *record)
     return list;
 }
 
-void cli_record_json_print(const char *topic, int32_t partition, const struct kw_record *record,
-                           FILE *out)
+json_t *cli_record_json(const char *topic, int32_t partition, const struct kw_record *record)
 {
     json_t *o = json_pack("{s:i, s:s, s:i, s:I, s:I}", "schema_version", CLI_SCHEMA_VERSION,
                           "topic", topic, "partition", (int)partition, "offset",
@@ -216,6 +215,13 @@ void cli_record_json_print(const char *topic, int32_t partition, const struct kw
     set_bytes(o, "key", record->key);
     set_bytes(o, "value", record->value);
     (void)json_object_set_new(o, "headers", headers_json(record));
+    return o;
+}
+
+void cli_record_json_print(const char *topic, int32_t partition, const struct kw_record *record,
+                           FILE *out)
+{
+    json_t *o = cli_record_json(topic, partition, record);
     (void)json_dumpf(o, out, JSON_COMPACT);
     (void)fputc('\n', out);
     json_decref(o);
