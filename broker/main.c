@@ -7,6 +7,8 @@
 #include "broker/cli/cli.h"
 #include "broker/cli/compat/compat.h"
 #include "broker/cli/util/local.h"
+#include "broker/http/query/query.h"
+#include "broker/http/service.h"
 #include "broker/server/config/catalog.h"
 #include "broker/server/config/local.h"
 #include "broker/server/server.h"
@@ -23,7 +25,7 @@ static int run_server(int argc, char *const *argv)
 {
     struct srv_node_apis apis;
     apis.apis = api_table(&apis.count);
-    return srv_main(argc, argv, environ, &srv_node_service, &apis);
+    return srv_main(argc, argv, environ, &http_node_service, &apis);
 }
 
 static int run_version(int argc, char *const *argv)
@@ -70,6 +72,8 @@ int main(int argc, char **argv)
 {
     static char status[] = "status"; /* the command when none is named */
     bool bare = argc < 2;
+    if (argc == 2 && strcmp(argv[1], HTTP_QUERY_COMMAND) == 0)
+        return http_query_main();
     cli_local_set(&local);
     if (argc > 0 && compat_find(argv[0]) != NULL)
         return compat_main(argc, argv);

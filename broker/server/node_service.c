@@ -1,3 +1,4 @@
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/api/initial_topics.h"
@@ -198,6 +199,11 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
     replace(&ret->log_dir, kb_strdup(c->log_dir));
     replace(&ret->cluster_id, copy_or_null(srv_config_text(c, "cluster.id")));
     copy_listeners(c, ret);
+    if (c->http.client != NULL) {
+        char *url = srv_url_format(&c->http.urls[0]);
+        (void)snprintf(ret->console_url, sizeof(ret->console_url), "%s", url);
+        (void)kb_free(url);
+    }
     copy_times(c, &ret->times);
     copy_numbers(c, ret);
     copy_topic_defaults(c, ret);
@@ -232,6 +238,11 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
         api_initial_topics_add(b->topics, &spec);
     }
     return b;
+}
+
+struct node *srv_service_node(void *service)
+{
+    return ((struct broker *)service)->node;
 }
 
 static void service_start(void *service, srv_started_fn *started, void *arg)

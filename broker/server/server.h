@@ -33,6 +33,8 @@ int srv_main(int argc, char *const *argv, char *const *environment,
 
 /* The broker itself; arg is a srv_node_apis. */
 extern const struct srv_service srv_node_service;
+/* The node of what srv_node_service.open returned. */
+struct node *srv_service_node(void *service);
 struct node_api;
 struct srv_node_apis {
     const struct node_api *apis; /* of broker/api; static storage */

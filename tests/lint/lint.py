@@ -20,7 +20,7 @@ import sublayers
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "replication/log", "replication/replica",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
          "coordinator/transactions", "broker/node", "broker/api",
-         "broker/tls", "broker/server", "broker/cli"]
+         "broker/tls", "broker/server", "broker/cli", "broker/http"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")
 PURE = ["coordinator/", "replication/replica"]
@@ -43,7 +43,7 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"}
 # Static variables that change: the log sink, and tables filled once.
 GLOBALS = {"libsrv.a": {"sink"}, "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
-WORLDLY = ("broker/tls/", "broker/server/", "broker/cli/", "broker/main.c", "tests/")
+WORLDLY = ("broker/tls/", "broker/server/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")
 COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|\"(?:\\.|[^\"\\])*\"", re.S)
 
 

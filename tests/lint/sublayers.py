@@ -9,6 +9,7 @@ ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "txn", "."],
     "broker/server": ["base", "config", "disk", "net", "."],
     "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
+    "broker/http": ["query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }
 PRIVATE = re.compile(r"(^|[/_])(private|internal)\.h$")

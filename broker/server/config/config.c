@@ -368,6 +368,7 @@ void srv_config_finish(struct srv_config *c)
     srv_config_check_protocols(c);
     if (c->errors_count == errors)
         srv_config_finish_tls(c);
+    srv_config_finish_http(c);
     srv_config_check_topology(c);
     srv_config_keep_v1_identity(c);
     warn_of_unused_keys(c);

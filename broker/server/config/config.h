@@ -8,6 +8,7 @@
 #include "broker/node/base/config.h"
 #include "broker/server/config/config_keys.h"
 #include "broker/server/config/host.h"
+#include "broker/server/config/url.h"
 #include "broker/tls/context.h"
 #include "broker/tls/principal.h"
 #include "proto/base/bytes.h"
@@ -75,6 +76,15 @@ struct srv_topic_setting {
     int32_t replicas;     /* -1 = the cluster's default */
     char *cleanup_policy; /* NULL = the cluster's default */
 };
+#define SRV_HTTP_URLS_MAX 16
+struct srv_http_setting {
+    const struct srv_listener_setting *client; /* which the console reads from; NULL = no HTTP */
+    struct srv_url listener;
+    struct srv_url urls[SRV_HTTP_URLS_MAX]; /* peers learn the first */
+    size_t urls_count;
+    struct tls_settings tls; /* if listener.tls */
+    const char *mechanisms;  /* of SASL; NULL = no login */
+};
 #define SRV_LISTENERS_MAX 16
 #define SRV_VOTERS_MAX 15
 
@@ -109,6 +119,7 @@ struct srv_config {
     struct srv_topic_setting *topics; /* to create at start */
     size_t topics_count;
     size_t topics_capacity;
+    struct srv_http_setting http;
 
     char **errors; /* one sentence each, without the program's name */
     size_t errors_count;

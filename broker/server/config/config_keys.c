@@ -280,6 +280,14 @@ static const struct srv_key keys[] = {
      "Disk space reserved so that the metadata log can still be written on a full disk."},
     {"kvorum.scrub.interval.ms", SRV_KEY_LONG, "604800000", NULL, 0, INT64_MAX, NULL,
      "Time between scans of all closed segments for corruption. 0 turns them off."},
+    {"kvorum.http.listener", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "Serve the web console, metrics and probes at HOST:PORT or https://HOST:PORT. Off if unset."},
+    {"kvorum.http.advertised.urls", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
+     "The URLs at which browsers and Prometheus reach this node, if they differ from the listener. "
+     "An open page moves to the first when its own node fails."},
+    {"kvorum.http.client.listener", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "The listener through which the console reads the cluster. If unset, a secured cluster uses "
+     "one with SASL. Without SASL, every visitor is User:ANONYMOUS."},
     {"kvorum.log.level", SRV_KEY_STRING, "info", NULL, 0, 0, "debug|info|warn|error",
      "The lowest level that is logged."},
     {"kvorum.log.format", SRV_KEY_STRING, "text", NULL, 0, 0, "text|json",

@@ -50,6 +50,7 @@ void srv_config_finish_node(struct srv_config *c);
 void srv_config_finish_listeners(struct srv_config *c);
 void srv_config_check_protocols(struct srv_config *c);
 void srv_config_finish_tls(struct srv_config *c);
+void srv_config_finish_http(struct srv_config *c);
 void srv_config_check_topology(struct srv_config *c);
 void srv_config_keep_v1_identity(struct srv_config *c);
 

@@ -1,0 +1,116 @@
+// The frame around the pages: navigation, theme, keyboard and the state of the connection. Every module
+// loads at the start, because the node that served them may be gone later.
+import { findNode, poll, session } from "./lib/api.js";
+import { cluster, watchCluster } from "./lib/cluster.js";
+import { h, mount } from "./lib/dom.js";
+import { capital } from "./lib/format.js";
+import { badge, brand, icon, notice } from "./lib/widgets.js";
+import { groupPage, groupsPage } from "./pages/groups.js";
+import { loginPage } from "./pages/login.js";
+import { overviewPage, VERDICT_TONES } from "./pages/overview.js";
+import { quorumPage } from "./pages/quorum.js";
+import { topicPage } from "./pages/topic.js";
+import { topicsPage } from "./pages/topics.js";
+import { transactionPage, transactionsPage } from "./pages/transactions.js";
+
+/** @type {{id: string, page: Page, detail?: Page}[]} */
+const SECTIONS = [
+  { id: "overview", page: overviewPage },
+  { id: "topics", page: topicsPage, detail: topicPage },
+  { id: "groups", page: groupsPage, detail: groupPage },
+  { id: "transactions", page: transactionsPage, detail: transactionPage },
+  { id: "quorum", page: quorumPage },
+];
+
+let visit = new AbortController();
+/** Lasts while a user is signed in. @type {AbortController | undefined} */
+let watching;
+
+function toggleTheme() {
+  const { dataset } = document.documentElement;
+  const dark = dataset.theme ? dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  dataset.theme = dark ? "light" : "dark";
+  localStorage.setItem("theme", dataset.theme);
+}
+
+function signOut() {
+  session.user = undefined;
+  watching?.abort();
+  watching = undefined;
+  navigate();
+}
+
+/** @param {string} current */
+const sidebar = (current) => h("aside", {},
+  brand(),
+  h("nav", { "aria-label": "Sections" }, SECTIONS.map(({ id }, i) =>
+    h("a", { href: `#/${id}`, "aria-current": id === current && "page", "aria-keyshortcuts": i + 1 },
+      icon(id), capital(id), h("kbd", { "aria-hidden": "true" }, i + 1)))),
+  h("div.account", {},
+    cluster.overview.data?.cluster_id && h("p", {}, "Cluster", h("code", {}, cluster.overview.data.cluster_id)),
+    session.user && h("button.button", { onclick: signOut }, `Sign out ${session.user.name}`),
+    h("button.button", { onclick: toggleTheme }, icon("theme"), "Theme")));
+
+function connection() {
+  const { data, error } = cluster.overview;
+  const lost = data?.node_list.find((node) => node.node_id === session.lostNode && !node.up);
+  if (session.offline) return badge("bad", "Disconnected");
+  return [
+    h("span.source", { role: "status" }, lost ? `Lost node ${lost.node_id}, reading` : "Reading", ` from node ${session.node?.node_id}`),
+    data && !error && badge(VERDICT_TONES[data.verdict], capital(data.verdict)),
+  ];
+}
+
+function navigate() {
+  visit.abort();
+  visit = new AbortController();
+  if (typeof session.node?.mechanisms === "string" && !session.user) {
+    mount(loginPage(session.node.mechanisms, navigate));
+    return;
+  }
+  if (!watching) {
+    watching = new AbortController();
+    watchCluster(watching.signal);
+  }
+  const route = location.hash;
+  const [path, query] = route.slice(2).split("?");
+  const params = new URLSearchParams(query);
+  const { id, page, detail } = SECTIONS.find((section) => section.id === path) ?? SECTIONS[0];
+  const name = detail ? params.get("name") : null;
+  const view = (detail && name !== null ? detail : page)(visit.signal, params);
+  document.title = `${name ?? capital(id)} · Kvorum`;
+  mount(() => [
+    sidebar(id),
+    h("main", { "data-key": route, tabindex: -1 },
+      h("header", {},
+        h("h1", {}, name === null ? capital(id) : [h("a", { href: `#/${id}` }, capital(id)), h("bdi", {}, name)]),
+        connection()),
+      session.offline && notice("bad", "No node responds. The page continues as soon as one is back."),
+      view()),
+  ]);
+}
+
+/** @param {KeyboardEvent} event */
+function onKey(event) {
+  if (event.ctrlKey || event.metaKey || event.altKey || /** @type {Element} */ (event.target).matches("input, select")) return;
+  const section = SECTIONS[Number(event.key) - 1];
+  if (section) location.hash = `#/${section.id}`;
+  if (event.key === "t") toggleTheme();
+  if (event.key === "/") {
+    event.preventDefault();
+    /** @type {HTMLElement | null} */ (document.querySelector("main input:not([type=checkbox])"))?.focus();
+  }
+}
+
+addEventListener("keydown", onKey);
+addEventListener("signout", signOut);
+addEventListener("hashchange", () => {
+  navigate();
+  scrollTo(0, 0);
+  queueMicrotask(() => document.querySelector("main")?.focus({ preventScroll: true }));
+});
+findNode().then(() => {
+  navigate();
+  poll(new AbortController().signal, findNode, () => 1000);
+});
+document.documentElement.dataset.theme = localStorage.getItem("theme") ?? "";

@@ -1,0 +1,105 @@
+// Requests to the cluster. The page talks to one node, and moves to another when that one fails.
+import { redraw } from "./dom.js";
+
+const PATIENCE_MS = 400; // before the other nodes are asked too
+const PROBE_TIMEOUT_MS = 3000;
+const QUERY_TIMEOUT_MS = 20000;
+
+export class HttpError extends Error {
+  /** @param {number} status @param {string} message */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export const session = {
+  url: location.origin,
+  /** @type {ServingNode | undefined} */
+  node: undefined,
+  /** The node that served the page until it failed. @type {number | undefined} */
+  lostNode: undefined,
+  offline: false,
+  /** Kept only in memory. @type {{name: string, authorization: string, mechanism: string} | undefined} */
+  user: undefined,
+};
+
+/** By node id. @type {Map<number, string>} */
+const urls = new Map();
+let nodeChange = new AbortController();
+
+/** @param {string} url @param {AbortSignal} signal @param {Record<string, string>} headers */
+async function fetchJson(url, signal, headers = {}) {
+  const response = await fetch(url, { signal, headers, credentials: "omit" });
+  const body = await response.json();
+  if (!response.ok) throw new HttpError(response.status, body.error);
+  return body;
+}
+
+/** @param {number} ms */
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** @param {string} url @returns {Promise<{url: string, node: ServingNode}>} */
+const probe = async (url) => ({ url, node: await fetchJson(`${url}/api/v1/node`, AbortSignal.timeout(PROBE_TIMEOUT_MS)) });
+
+/** Stay with the current node if it responds promptly. Otherwise take the first that responds. */
+export async function findNode() {
+  const current = probe(session.url);
+  const others = [...new Set([location.origin, ...urls.values()])].filter((url) => url !== session.url);
+  const found = await Promise.race([current.catch(() => undefined), sleep(PATIENCE_MS).then(() => undefined)])
+    ?? await Promise.any([current, ...others.map(probe)]).catch(() => undefined);
+  session.offline = !found;
+  if (!found) return;
+  const previous = session.node?.node_id;
+  Object.assign(session, found);
+  for (const peer of found.node.peers) urls.set(peer.node_id, peer.url);
+  if (previous !== undefined && previous !== found.node.node_id) {
+    session.lostNode = previous;
+    nodeChange.abort();
+    nodeChange = new AbortController();
+  }
+}
+
+/** @template T @param {string} path @param {Record<string, string>} params @returns {Promise<T>} */
+export async function get(path, params = {}, user = session.user) {
+  const { url } = session;
+  const query = new URLSearchParams(user ? { ...params, mechanism: user.mechanism } : params);
+  const signal = AbortSignal.any([nodeChange.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
+  try {
+    return await fetchJson(`${url}/api/v1/${path}?${query}`, signal, user && { Authorization: user.authorization });
+  } catch (error) {
+    if (error instanceof HttpError) {
+      if (error.status === 401 && user === session.user) dispatchEvent(new Event("signout"));
+      throw error;
+    }
+    await findNode();
+    if (session.url === url) throw new Error("the node did not respond", { cause: error });
+    return get(path, params, user);
+  }
+}
+
+/** Load again and again while the tab is visible. A failure keeps the last data, unless it is a refusal.
+ * @template T @param {AbortSignal} signal @param {() => Promise<T>} load
+ * @param {(tookMs: number) => number} pauseMs by default, expensive queries run less often */
+export function poll(signal, load, pauseMs = (tookMs) => Math.min(10000, Math.max(2000, 10 * tookMs))) {
+  /** @type {Resource<T>} */
+  const resource = {};
+  (async () => {
+    while (!signal.aborted) {
+      const began = performance.now();
+      let refused = false;
+      try {
+        resource.data = await load();
+        resource.error = undefined;
+      } catch (error) {
+        resource.error = /** @type {Error} */ (error);
+        refused = error instanceof HttpError && error.status < 500;
+        if (refused) resource.data = undefined;
+      }
+      redraw();
+      await sleep(refused ? 10000 : pauseMs(performance.now() - began));
+      while (document.hidden) await sleep(200);
+    }
+  })();
+  return resource;
+}

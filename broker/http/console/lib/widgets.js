@@ -1,0 +1,59 @@
+// Small parts that the pages share.
+import { HttpError } from "./api.js";
+import { h } from "./dom.js";
+import { capital } from "./format.js";
+
+const RING = "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18z";
+/** @type {Record<string, string>} */
+const ICONS = {
+  good: `${RING}M8 12.5l2.8 2.8L16 9.5`,
+  warn: "M12 4 2.5 20h19zM12 10v4.5M12 17.2v.1",
+  bad: `${RING}M9 9l6 6M15 9l-6 6`,
+  info: `${RING}M12 11v5M12 8v.1`,
+  overview: "M3 12h4l3-7 4 14 3-7h4",
+  topics: "M4 5h16v5H4zM4 14h16v5H4zM9 5v5M14 14v5",
+  groups: "M9 5a3 3 0 1 0 0 6 3 3 0 0 0 0-6zM3 20c0-7 12-7 12 0M16 5a3 3 0 0 1 0 6M18 15c2 1 3 2 3 5",
+  transactions: "M4 8h16l-4-4M20 16H4l4 4",
+  quorum: "M9 3h6v6H9zM3 15h6v6H3zM15 15h6v6h-6zM10 9l-4 6M14 9l4 6M9 18h6",
+  theme: `${RING}M12 3v18M12 8h8M12 12h9M12 16h8`,
+  logo: "M12 5a1.5 1.5 0 1 0 .01 0zM6 15.5a1.5 1.5 0 1 0 .01 0zM18 15.5a1.5 1.5 0 1 0 .01 0zM12 6.5 6 17h12z",
+};
+
+/** @param {string} name */
+export const icon = (name) => h("svg.icon", { viewBox: "0 0 24 24", "aria-hidden": "true" }, h("path", { d: ICONS[name] }));
+
+export const brand = () => h("div.brand", {}, icon("logo"), "Kvorum");
+
+/** States have a shape and a word besides their colour. @param {Tone} tone @param {string} text */
+export const badge = (tone, text) => h(`span.badge.${tone}`, {}, tone !== "plain" && tone !== "info" && icon(tone), text);
+
+/** @param {Tone} tone @param {Child} content */
+export const notice = (tone, content) => h(`div.notice.${tone}`, { role: "status" }, icon(tone), h("div", {}, content));
+
+/** @param {string} title @param {Child} hint */
+export const empty = (title, hint = "") => h("div.empty", {}, h("strong", {}, title), h("p", {}, hint));
+
+/** @param {string} title @param {Child} tools @param {Child[]} content */
+export const card = (title, tools, ...content) =>
+  h("section.card", { "aria-label": title }, h("header", {}, h("h2", {}, title), tools), content);
+
+/** @param {Record<string, Child>} values */
+export const facts = (values) => h("dl.facts", {},
+  Object.entries(values).map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
+
+/** @param {string} page @param {Record<string, string>} params */
+export const href = (page, params) => `#/${page}?${new URLSearchParams(params)}`;
+
+/** @param {string} page @param {string} name */
+export const link = (page, name) => h("a.name", { href: href(page, { name }) }, name || "(empty)");
+
+/** @template T @param {Resource<T>} resource @param {(data: T) => Child} view */
+export function loaded({ data, error }, view) {
+  if (data !== undefined) {
+    return [error && notice("warn", `Showing older data: ${error.message}`), view(data)];
+  }
+  if (!error) return h("div.card.loading", { role: "status", "aria-label": "Loading" });
+  const status = error instanceof HttpError ? error.status : 0;
+  const title = { 400: "Invalid request", 403: "Not authorized", 404: "Not found" }[status] ?? "Not available";
+  return h("div.card", { role: "alert" }, empty(title, capital(error.message)));
+}

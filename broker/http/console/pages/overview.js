@@ -1,0 +1,79 @@
+// Health in words, the nodes, the last failover and live traffic.
+import { chart } from "../lib/chart.js";
+import { cluster } from "../lib/cluster.js";
+import { h } from "../lib/dom.js";
+import { byteRate, bytes, capital, duration, millis, number, plural, short } from "../lib/format.js";
+import { badge, facts, icon, loaded, notice } from "../lib/widgets.js";
+import { eventTable } from "./events.js";
+import { spareVoters, viewsTable } from "./quorum.js";
+import { failoversOf, timeline } from "./timeline.js";
+
+/** @type {Record<Overview["verdict"], Tone>} */
+export const VERDICT_TONES = { healthy: "good", degraded: "warn", unavailable: "bad" };
+
+/** @param {Overview} o */
+function healthText(o) {
+  const sentences = o.node_list.filter((n) => n.state !== "running").map((n) => `Node ${n.node_id} is ${n.state.toLowerCase()}.`);
+  if (o.verdict === "healthy") sentences.push("All nodes are up and all replicas are in sync.");
+  if (o.verdict === "degraded") sentences.push("Every partition has a leader and enough replicas in sync.");
+  if (o.metadata_changes && o.voters > 1) {
+    sentences.push(spareVoters(o) > 0 ? `The quorum can lose ${plural(spareVoters(o), "node")}.` : "The quorum cannot lose another node.");
+  }
+  return sentences.join(" ");
+}
+
+/** @param {Overview} o */
+const health = (o) => h(`section.card.health.${VERDICT_TONES[o.verdict]}`, { "aria-label": "Health" },
+  icon(VERDICT_TONES[o.verdict]),
+  h("div", { role: "status" }, h("h2", {}, capital(o.verdict)), h("p", {}, healthText(o))),
+  facts({
+    Nodes: `${o.nodes_up} / ${o.nodes}`,
+    Partitions: number(o.partitions.total),
+    "Under-replicated": number(o.partitions.under_replicated),
+    Leaderless: number(o.partitions.leaderless),
+  }));
+
+/** @param {ClusterNode} node */
+function nodeCard(node) {
+  const catchingUp = node.state === "running" && node.in_isr < node.assigned;
+  const tone = !node.up ? "bad" : node.state !== "running" || catchingUp ? "warn" : "good";
+  return h(`section.card.node.${tone}`, { "aria-label": `Node ${node.node_id}` },
+    h("header", {},
+      h("h2", {}, `Node ${node.node_id}`),
+      node.role === "controller" && badge("info", "Controller"),
+      badge(tone, catchingUp ? "Catching up" : capital(node.state.toLowerCase()))),
+    h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${node.up ? `version ${node.version}` : node.error}`),
+    facts({
+      Leaders: number(node.leaders),
+      "In sync": `${short(node.up ? node.in_isr : 0)} / ${short(node.assigned)}`,
+      ...(node.up
+        ? { Data: bytes(node.disk_bytes), Uptime: duration(node.uptime_ms) }
+        : { "Last seen": node.seen_age_ms === undefined ? "never" : `${duration(node.seen_age_ms)} ago` }),
+    }));
+}
+
+/** @type {Page} */
+export function overviewPage() {
+  const failover = timeline();
+  const views = viewsTable();
+  const events = eventTable("Events");
+  const charts = [
+    chart("Throughput", { bytesIn: "Produced", bytesOut: "Consumed" }, byteRate),
+    chart("Records and requests", { records: "Records", requests: "Requests" }, (value) => `${short(value)}/s`),
+    chart("Produce latency", { p50: "Median", p99: "p99", sync: "Disk sync p99" }, millis),
+  ];
+  return () => loaded(cluster.overview, (o) => {
+    const now = cluster.samples.at(-1)?.at ?? Date.now();
+    const outages = failoversOf(o).map((f) => ({ from: now - f.age_ms, to: now - f.age_ms + (f.returned_ms ?? f.age_ms) }));
+    return [
+      health(o),
+      o.problems.length > 0 && notice("bad", o.problems.map((text) => h("p", {}, capital(text)))),
+      o.warnings.length > 0 && notice("warn", o.warnings.map((text) => h("p", {}, capital(text)))),
+      h("div.columns", {}, o.node_list.map(nodeCard)),
+      !o.metadata_changes && views(o.node_list),
+      failover(o),
+      h("div.columns", {}, charts.map((draw) => draw(cluster.samples, outages))),
+      events(o.events.toReversed()),
+    ];
+  });
+}

@@ -1,0 +1,86 @@
+// One topic: its records, partitions and configuration.
+import { get, poll } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { capital, number, sum } from "../lib/format.js";
+import { table } from "../lib/table.js";
+import { badge, empty, facts, href, loaded } from "../lib/widgets.js";
+import { nodeName } from "./quorum.js";
+import { recordsTab } from "./records.js";
+
+/** @param {Partition} p @returns {[Tone, string]} */
+function stateOf(p) {
+  if (p.leader < 0) return ["bad", "Leaderless"];
+  if (p.isr.length < (p.min_isr ?? 0)) return ["bad", "Below min ISR"];
+  return p.isr.length < p.replicas.length ? ["warn", "Under-replicated"] : ["good", "In sync"];
+}
+
+/** @param {Partition} p */
+const replicas = (p) => p.log_ends.map(({ node_id: id, lag }) => {
+  if (p.offline.includes(id)) return badge("bad", `${id} offline`);
+  if (!p.isr.includes(id)) return badge("warn", `${id} behind${lag ? ` by ${number(lag)}` : ""}`);
+  return badge(id === p.leader ? "info" : "plain", String(id));
+});
+
+/** @param {AbortSignal} signal @param {string} name @returns {Resource<{topics: Topic[]}>} */
+const pollTopic = (signal, name) => poll(signal, () => get("topic", { name }));
+
+/** @type {Page} */
+function partitionsTab(signal, params) {
+  const name = params.get("name") ?? "";
+  const topic = pollTopic(signal, name);
+  /** @type {Column<Partition>[]} */
+  const columns = [
+    {
+      title: "Partition",
+      value: (p) => p.partition,
+      cell: (p) => h("a.name", { href: href("topics", { name, partition: String(p.partition) }) }, p.partition),
+    },
+    { title: "State", value: (p) => stateOf(p)[1], cell: (p) => badge(...stateOf(p)) },
+    { title: "Leader", value: (p) => nodeName(p.leader) },
+    { title: "Replicas", value: (p) => p.replicas.join(), cell: replicas },
+    { title: "ISR", value: (p) => p.isr.join(", ") },
+    { title: "Leader epoch", numeric: true, value: (p) => p.leader_epoch },
+    { title: "Log start", numeric: true, value: (p) => p.log_start },
+    { title: "High watermark", numeric: true, value: (p) => p.high_watermark },
+  ];
+  const list = table("Partitions", columns);
+  return () => loaded(topic, ({ topics: [{ partitions }] }) => [
+    h("div.card.tiles", {}, facts({
+      Partitions: number(partitions.length),
+      "Not in sync": number(partitions.filter((p) => stateOf(p)[0] !== "good").length),
+      Replicas: number(partitions[0]?.replicas.length),
+      "Minimum ISR": number(partitions[0]?.min_isr),
+      "Retained offsets": number(sum(partitions.map((p) => Math.max(0, (p.high_watermark ?? 0) - (p.log_start ?? 0))))),
+    })),
+    list(partitions),
+  ]);
+}
+
+/** @type {Page} */
+function configurationTab(signal, params) {
+  const topic = pollTopic(signal, params.get("name") ?? "");
+  /** @param {Config} config */
+  const isDefault = (config) => config.source === "DEFAULT_CONFIG";
+  /** @type {Column<Config>[]} */
+  const columns = [
+    { title: "Key", value: (c) => c.name },
+    { title: "Value", value: (c) => c.value, cell: (c) => h("code", {}, c.value) },
+    { title: "Source", value: (c) => c.source, cell: (c) => badge(isDefault(c) ? "plain" : "info", capital(c.source.replace("_CONFIG", "").replaceAll("_", " ").toLowerCase())) },
+  ];
+  const list = table("Configuration", columns, { none: () => empty("Not available", "It needs the DescribeConfigs permission on the topic.") });
+  return () => loaded(topic, ({ topics: [{ configs }] }) => list(configs.toSorted((a, b) => Number(isDefault(a)) - Number(isDefault(b)))));
+}
+
+const TABS = Object.entries({ records: recordsTab, partitions: partitionsTab, configuration: configurationTab });
+
+/** @type {Page} */
+export function topicPage(signal, params) {
+  const name = params.get("name") ?? "";
+  const [current, open] = TABS.find(([tab]) => tab === params.get("tab")) ?? TABS[0];
+  const view = open(signal, params);
+  return () => [
+    h("nav.tabs", { "aria-label": "Topic" }, TABS.map(([tab]) =>
+      h("a", { href: href("topics", { name, tab }), "aria-current": tab === current && "page" }, capital(tab)))),
+    view(),
+  ];
+}

@@ -1,0 +1,75 @@
+// The list of topics, with their size and traffic.
+import { get, poll } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { byteRate, bytes, number, sum } from "../lib/format.js";
+import { table } from "../lib/table.js";
+import { badge, empty, facts, link, loaded } from "../lib/widgets.js";
+
+/** @param {Traffic | undefined} before @param {Traffic} after */
+function usageByTopic(before, after) {
+  /** @type {Map<string, {size: number, produced?: number, consumed?: number}>} */
+  const usage = new Map();
+  for (const node of after.nodes) {
+    const then = before?.nodes.find((other) => other.node_id === node.node_id && other.uptime_ms < node.uptime_ms);
+    const earlier = new Map(then?.topics.map((topic) => [topic.name, topic]));
+    for (const topic of node.topics) {
+      const total = usage.get(topic.name) ?? { size: 0 };
+      const old = earlier.get(topic.name);
+      usage.set(topic.name, total);
+      total.size += topic.size_bytes;
+      if (!then || !old) continue;
+      const seconds = (node.uptime_ms - then.uptime_ms) / 1000;
+      total.produced = (total.produced ?? 0) + Math.max(0, topic.produce_bytes - old.produce_bytes) / seconds;
+      total.consumed = (total.consumed ?? 0) + Math.max(0, topic.fetch_bytes - old.fetch_bytes) / seconds;
+    }
+  }
+  return usage;
+}
+
+/** @param {TopicSummary} topic @returns {[Tone, string]} */
+function stateOf(topic) {
+  if (topic.leaderless > 0) return ["bad", `${number(topic.leaderless)} leaderless`];
+  return topic.under_replicated > 0 ? ["warn", `${number(topic.under_replicated)} under-replicated`] : ["good", "In sync"];
+}
+
+/** @type {Page} */
+export function topicsPage(signal) {
+  /** @type {Traffic | undefined} */
+  let traffic;
+  let internal = false;
+  /** @type {Resource<{topics: TopicSummary[]}>} */
+  const topics = poll(signal, () => get("topics"));
+  const usage = poll(signal, async () => {
+    const before = traffic;
+    traffic = /** @type {Traffic} */ (await get("traffic"));
+    return usageByTopic(before, traffic);
+  });
+  /** @param {TopicSummary} topic */
+  const used = (topic) => usage.data?.get(topic.name);
+  /** @type {Column<TopicSummary>[]} */
+  const columns = [
+    { title: "Name", value: (t) => t.name, cell: (t) => link("topics", t.name) },
+    { title: "State", value: (t) => stateOf(t)[1], cell: (t) => badge(...stateOf(t)) },
+    { title: "Partitions", numeric: true, value: (t) => t.partitions },
+    { title: "Replicas", numeric: true, value: (t) => t.replication_factor },
+    { title: "Produced", numeric: true, value: (t) => used(t)?.produced, cell: (t) => byteRate(used(t)?.produced) },
+    { title: "Consumed", numeric: true, value: (t) => used(t)?.consumed, cell: (t) => byteRate(used(t)?.consumed) },
+    { title: "Size", numeric: true, value: (t) => used(t)?.size, cell: (t) => bytes(used(t)?.size) },
+  ];
+  const list = table("All topics", columns, {
+    none: () => empty("No topics to show", ["Create one with ", h("code", {}, "kvorum topic create NAME")]),
+  });
+  return () => loaded(topics, (data) => {
+    const shown = data.topics.filter((topic) => internal || !topic.internal);
+    return [
+      h("div.card.tiles", {}, facts({
+        Topics: number(shown.length),
+        Partitions: number(sum(shown.map((t) => t.partitions))),
+        "Under-replicated": number(sum(shown.map((t) => t.under_replicated))),
+        "Size of all replicas": bytes(usage.data && sum(shown.map((t) => used(t)?.size ?? 0))),
+      })),
+      list(shown, h("label.check", {},
+        h("input", { type: "checkbox", checked: internal, onchange: () => (internal = !internal) }), "Internal topics")),
+    ];
+  });
+}

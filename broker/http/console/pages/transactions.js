@@ -1,0 +1,54 @@
+// Transactional producers and their current transactions.
+import { get, poll } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { dateTime, duration } from "../lib/format.js";
+import { table } from "../lib/table.js";
+import { badge, empty, facts, link, loaded } from "../lib/widgets.js";
+import { nodeName } from "./quorum.js";
+
+/** @param {string} state */
+function stateBadge(state) {
+  if (state.endsWith("Commit")) return badge("good", state);
+  return badge(state === "Ongoing" ? "info" : state === "Empty" ? "plain" : "warn", state);
+}
+
+/** @type {Column<TransactionSummary>[]} */
+const COLUMNS = [
+  { title: "Transactional id", value: (t) => t.transactional_id, cell: (t) => link("transactions", t.transactional_id) },
+  { title: "State", value: (t) => t.state, cell: (t) => stateBadge(t.state) },
+  { title: "Coordinator", value: (t) => nodeName(t.coordinator_id) },
+  { title: "Producer id", value: (t) => t.producer_id },
+];
+
+/** @type {Column<Transaction["partitions"][number]>[]} */
+const PARTITION_COLUMNS = [
+  { title: "Topic", value: (p) => p.topic, cell: (p) => link("topics", p.topic) },
+  { title: "Partition", value: (p) => p.partition },
+];
+
+/** @type {Page} */
+export function transactionsPage(signal) {
+  /** @type {Resource<{transactions: TransactionSummary[]}>} */
+  const all = poll(signal, () => get("transactions"));
+  const list = table("Transactional producers", COLUMNS, {
+    none: () => empty("No transactions to show", ["Producers appear here when they set ", h("code", {}, "transactional.id")]),
+  });
+  return () => loaded(all, ({ transactions }) => list(transactions));
+}
+
+/** @type {Page} */
+export function transactionPage(signal, params) {
+  /** @type {Resource<{transactions: Transaction[]}>} */
+  const one = poll(signal, () => get("transaction", { name: params.get("name") ?? "" }));
+  const partitions = table("Partitions in the transaction", PARTITION_COLUMNS, { none: () => empty("No transaction is open") });
+  return () => loaded(one, ({ transactions: [t] }) => [
+    h("div.card.tiles", {}, facts({
+      State: stateBadge(t.state),
+      Started: t.start_time_ms === null ? "–" : dateTime(t.start_time_ms).slice(5, -4),
+      Timeout: duration(t.timeout_ms),
+      "Producer id / epoch": `${t.producer_id} / ${t.producer_epoch}`,
+      Coordinator: nodeName(t.coordinator_id),
+    })),
+    partitions(t.partitions),
+  ]);
+}

@@ -1,0 +1,98 @@
+// The parts of the HTTP API that the page uses, for JSDoc annotations. Not embedded.
+
+type Child = Node | string | number | false | null | undefined | Child[];
+type View = () => Child;
+/** A page starts its polling, which ends with the signal, and returns its view. */
+type Page = (signal: AbortSignal, params: URLSearchParams) => View;
+type Tone = "good" | "warn" | "bad" | "info" | "plain";
+
+interface Resource<T> { data?: T; error?: Error }
+
+interface Column<T> {
+  title: string;
+  /** For sorting and filtering, and what is shown unless there is a cell. */
+  value: (row: T) => string | number | null | undefined;
+  cell?: (row: T) => Child;
+  numeric?: boolean;
+}
+
+interface Peer { node_id: number; url: string }
+interface ServingNode { node_id: number; mechanisms: string | null; peers: Peer[] }
+
+interface NodeBase {
+  node_id: number; state: string; role: string; voter: boolean; host: string | null; port: number;
+  leaders: number; in_isr: number; assigned: number;
+}
+interface DownNode extends NodeBase { up: false; error: string; seen_age_ms?: number }
+interface UpNode extends NodeBase {
+  up: true; version: string; uptime_ms: number; disk_bytes: number;
+  term: number; leader_id: number; last_index: number; commit_index: number; applied_index: number;
+  counters: Record<string, number>;
+  histograms: { produce: number[]; sync: number[] };
+  view: { leaders: number; leaderless: number; peers: { node_id: number; connected: boolean }[] };
+}
+type ClusterNode = UpNode | DownNode;
+
+interface Failover {
+  node_id: number; wall_ms: number; age_ms: number; stopped?: boolean; silent?: boolean;
+  detected_ms?: number | null; controller_ms?: number | null; controller_id?: number | null;
+  leaders_moved_ms?: number | null; returned_ms?: number | null; in_sync_ms?: number | null;
+  leaders_moved: number; new_leaders: { node_id: number; count: number }[];
+  /** Set by the page: the node is down, but no controller has fenced it. */
+  pending?: boolean;
+}
+interface ClusterEvent {
+  kind: string; wall_ms: number; age_ms: number;
+  node_id?: number; other_id?: number; term?: number; count?: number; reason?: string;
+}
+interface Overview {
+  cluster_id: string | null; verdict: "healthy" | "degraded" | "unavailable"; controller_id: number;
+  nodes: number; nodes_up: number; voters: number; voters_up: number; metadata_changes: boolean;
+  partitions: { total: number; leaderless: number; under_replicated: number; under_min_isr: number };
+  node_list: ClusterNode[]; problems: string[]; warnings: string[];
+  events: ClusterEvent[]; failovers: Failover[]; bucket_bounds_us: number[];
+}
+
+interface TopicSummary {
+  name: string; internal: boolean; partitions: number; replication_factor: number;
+  under_replicated: number; leaderless: number;
+}
+interface TopicTraffic { name: string; size_bytes: number; produce_bytes: number; fetch_bytes: number }
+interface Traffic { nodes: { node_id: number; uptime_ms: number; topics: TopicTraffic[] }[] }
+interface Partition {
+  partition: number; leader: number; leader_epoch: number; replicas: number[]; isr: number[]; offline: number[];
+  min_isr: number | null; log_start: number | null; high_watermark: number | null;
+  log_ends: { node_id: number; lag: number | null }[];
+}
+interface Config { name: string; value: string | null; source: string }
+interface Topic { partitions: Partition[]; configs: Config[] }
+
+interface KeyValue { key?: string | null; key_base64?: string; value?: string | null; value_base64?: string }
+interface KafkaRecord extends KeyValue {
+  partition: number; offset: number; timestamp: number; headers: KeyValue[];
+  value_bytes: number; truncated: boolean; transactional: boolean;
+}
+interface RecordPage {
+  records: KafkaRecord[]; partitions_omitted: number; errors: { partition: number; error: string }[];
+  partitions: { partition: number; log_start: number; log_end: number; begin: number; end: number }[];
+}
+
+interface GroupSummary {
+  group: string; state: string; coordinator_id: number; members: number;
+  topics: { topic: string; lag: number | null }[];
+}
+interface Member { member_id: string; instance_id: string | null; client_id: string; host: string }
+interface GroupOffset {
+  topic: string; partition: number; committed: number | null; log_end: number | null; lag: number | null;
+  member_id: string | null;
+}
+interface Group {
+  state: string; coordinator_id: number; protocol: string; total_lag: number;
+  members: Member[]; partitions: GroupOffset[];
+}
+
+interface TransactionSummary { transactional_id: string; state: string; producer_id: number; coordinator_id: number }
+interface Transaction extends TransactionSummary {
+  producer_epoch: number; timeout_ms: number; start_time_ms: number | null;
+  partitions: { topic: string; partition: number }[];
+}

@@ -1,0 +1,137 @@
+/* The limits that evhttp 2.1 lacks: the number of connections, a deadline that a trickle of bytes
+ * does not extend, and the memory of their buffers. */
+#include <event2/bufferevent_ssl.h>
+#include <openssl/ssl.h>
+#include <sys/socket.h>
+
+#include "broker/http/listener/private.h"
+#include "proto/base/assert.h"
+
+enum { INPUT_BYTES_MAX = 4 * HTTP_HEADER_BYTES_MAX };
+
+struct http_connection {
+    struct http_listener *listener;
+    struct bufferevent *stream;
+    struct event *adopt; /* while it is set, we hold a reference to stream */
+    uint64_t deadline_ms;
+    bool closing;
+    TAILQ_ENTRY(http_connection) entries;
+};
+
+/* evhttp sees the socket fail and frees the connection in its own time. */
+static void shut_down(struct bufferevent *stream)
+{
+    (void)shutdown(bufferevent_getfd(stream), SHUT_RDWR);
+}
+
+/* evhttp keeps reading, without a limit, while it sends a response. */
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *stream)
+{
+    if (info->n_added > 0 && evbuffer_get_length(input) > INPUT_BYTES_MAX)
+        shut_down(stream);
+}
+
+static void on_close(struct evhttp_connection *connection, void *arg)
+{
+    struct http_connection *c = arg;
+    TAILQ_REMOVE(&c->listener->connections, c, entries);
+    (void)kb_free(c);
+}
+
+/* evhttp has no callback for a new connection. It creates one around our stream, and makes it the
+ * argument of the stream's callbacks until it frees it. */
+static void on_adopt(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_connection *c = arg;
+    void *connection = NULL;
+    event_free(c->adopt);
+    c->adopt = NULL;
+    bufferevent_getcb(c->stream, NULL, NULL, NULL, &connection);
+    (void)bufferevent_decref(c->stream);
+    if (connection == NULL) {
+        on_close(NULL, c);
+        return;
+    }
+    evhttp_connection_set_closecb(connection, on_close, c);
+    http_connections_trim(c->listener);
+}
+
+struct bufferevent *http_connection_new(struct event_base *base, void *listener)
+{
+    struct http_listener *l = listener;
+    struct http_connection *c = kb_new(struct http_connection);
+    c->listener = l;
+    c->deadline_ms = cli_now_ms() + HTTP_EXCHANGE_MS;
+    if (l->tls != NULL)
+        c->stream = bufferevent_openssl_socket_new(
+            base, -1, SSL_new(l->tls), BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
+    else
+        c->stream = bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+    c->adopt = event_new(base, -1, 0, on_adopt, c);
+    KB_ASSERT(c->stream != NULL); /* evhttp would fall back to plaintext */
+    KB_ASSERT(c->adopt != NULL);
+    (void)evbuffer_add_cb(bufferevent_get_input(c->stream), on_input, c->stream);
+    bufferevent_incref(c->stream);
+    event_active(c->adopt, 0, 0);
+    TAILQ_INSERT_TAIL(&l->connections, c, entries);
+    return c->stream;
+}
+
+void http_connection_touch(struct http_listener *l, struct evhttp_request *rq)
+{
+    const struct bufferevent *stream =
+        evhttp_connection_get_bufferevent(evhttp_request_get_connection(rq));
+    struct http_connection *c = TAILQ_FIRST(&l->connections);
+    while (c != NULL && c->stream != stream)
+        c = TAILQ_NEXT(c, entries);
+    if (c == NULL)
+        return;
+    c->deadline_ms = cli_now_ms() + HTTP_EXCHANGE_MS;
+    TAILQ_REMOVE(&l->connections, c, entries);
+    TAILQ_INSERT_TAIL(&l->connections, c, entries);
+}
+
+static size_t unsent_bytes(const struct http_connection *c)
+{
+    return evbuffer_get_length(bufferevent_get_output(c->stream));
+}
+
+/* The least recently used go first, so stalled clients cannot lock out a probe. */
+void http_connections_trim(struct http_listener *l)
+{
+    uint64_t now_ms = cli_now_ms();
+    struct http_connection *c = NULL;
+    size_t count = 0;
+    size_t bytes = 0;
+    TAILQ_FOREACH(c, &l->connections, entries)
+    {
+        count += !c->closing;
+        bytes += c->closing ? 0 : unsent_bytes(c);
+    }
+    TAILQ_FOREACH(c, &l->connections, entries)
+    {
+        bool excess = count > HTTP_CONNECTIONS_MAX ||
+                      (bytes > HTTP_RESPONSE_BYTES_MAX && unsent_bytes(c) > 0);
+        if (c->closing || c->adopt != NULL || (!excess && now_ms < c->deadline_ms))
+            continue;
+        if (excess)
+            kb_log_rate_warn(&l->rate, now_ms, "http",
+                             "event=http_connection_dropped open=%zu unsent_bytes=%zu", count,
+                             bytes);
+        count--;
+        bytes -= unsent_bytes(c);
+        c->closing = true;
+        shut_down(c->stream);
+    }
+}
+
+void http_connections_free(struct http_listener *l)
+{
+    struct http_connection *next = NULL;
+    for (struct http_connection *c = TAILQ_FIRST(&l->connections); c != NULL; c = next) {
+        next = TAILQ_NEXT(c, entries);
+        event_free(c->adopt); /* evhttp_free has closed the adopted ones */
+        (void)bufferevent_decref(c->stream);
+        (void)kb_free(c);
+    }
+}

@@ -1,0 +1,101 @@
+#include "broker/http/listener/guard.h"
+
+#include <event2/http.h>
+#include <event2/keyvalq_struct.h>
+#include <openssl/evp.h>
+#include <string.h>
+
+#include "broker/tls/certificate.h"
+#include "proto/base/mem.h"
+
+static bool parse(const char *text, struct srv_url *ret)
+{
+    return text != NULL && srv_url_parse(text, strlen(text), ret);
+}
+
+static bool is_localhost(const char *host)
+{
+    return strcasecmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0;
+}
+
+bool http_host_allowed(const struct srv_config *c, const char *host)
+{
+    struct srv_url url;
+    if (!parse(host, &url))
+        return false;
+    bool allowed = is_localhost(url.host) || tls_is_ip_address(url.host);
+    for (size_t i = 0; i < c->http.urls_count; i++)
+        allowed |= strcasecmp(url.host, c->http.urls[i].host) == 0;
+    for (size_t i = 0; i < c->listeners_count; i++)
+        allowed |= !c->listeners[i].controller &&
+                   strcasecmp(url.host, c->listeners[i].advertised_host) == 0;
+    return allowed;
+}
+
+static bool same_origin(const struct srv_url *a, const struct srv_url *b)
+{
+    return a->tls == b->tls && a->port == b->port &&
+           (strcasecmp(a->host, b->host) == 0 || (is_localhost(a->host) && is_localhost(b->host)));
+}
+
+bool http_origin_allowed(const struct srv_config *c, const json_t *peers, const char *host,
+                         const char *origin)
+{
+    struct srv_url from;
+    struct srv_url url;
+    if (strstr(origin, "://") == NULL || !parse(origin, &from))
+        return false;
+    char *own = kb_asprintf("%s://%s", c->http.listener.tls ? "https" : "http", host);
+    bool allowed = parse(own, &url) && same_origin(&from, &url);
+    (void)kb_free(own);
+    for (size_t i = 0; i < c->http.urls_count; i++)
+        allowed |= same_origin(&from, &c->http.urls[i]);
+    for (size_t i = 0; i < json_array_size(peers); i++) {
+        const json_t *text = json_object_get(json_array_get(peers, i), "url");
+        allowed |= parse(json_string_value(text), &url) && same_origin(&from, &url);
+    }
+    return allowed;
+}
+
+static json_t *parse_basic(const char *base64)
+{
+    size_t size = strlen(base64);
+    char *text = kb_alloc(size + 1);
+    json_t *login = NULL;
+    if (EVP_DecodeBlock((unsigned char *)text, (const unsigned char *)base64, (int)size) > 0) {
+        const char *colon = strchr(text, ':');
+        if (colon != NULL && colon != text && colon[1] != '\0')
+            login = json_pack("{s:s%, s:s}", "user", text, (size_t)(colon - text), "password",
+                              colon + 1);
+    }
+    (void)kb_free(text);
+    return login;
+}
+
+json_t *http_parse_authorization(const char *header)
+{
+    if (header != NULL && strncasecmp(header, "Basic ", 6) == 0)
+        return parse_basic(header + 6);
+    if (header != NULL && strncasecmp(header, "Bearer ", 7) == 0 && header[7] != '\0')
+        return json_pack("{s:s}", "token", header + 7);
+    return NULL;
+}
+
+json_t *http_parse_params(const char *query)
+{
+    struct evkeyvalq list;
+    if (query == NULL)
+        return json_object();
+    if (strstr(query, "%00") != NULL || evhttp_parse_query_str(query, &list) < 0)
+        return NULL;
+    json_t *params = json_object();
+    for (const struct evkeyval *p = list.tqh_first; p != NULL && params != NULL;
+         p = p->next.tqe_next) {
+        if (json_object_set_new(params, p->key, json_string(p->value)) < 0) {
+            json_decref(params);
+            params = NULL;
+        }
+    }
+    evhttp_clear_headers(&list);
+    return params;
+}

@@ -1,0 +1,232 @@
+/* Runs queries in child processes, a few at a time. Equal queries, which includes their
+ * credentials, share one process and one copy of the response. */
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "broker/http/listener/private.h"
+#include "proto/base/quote.h"
+
+enum { WAITING_MAX = HTTP_CONNECTIONS_MAX / 2, STATUS_DIGITS = 3 };
+
+struct http_job {
+    struct http_listener *listener;
+    json_t *query;
+    /* evhttp keeps a request until we respond, even if its connection closes. */
+    struct evhttp_request *requests[WAITING_MAX];
+    size_t requests_count;
+    char client_host[64]; /* of the first request */
+    uint64_t deadline_ms;
+    pid_t pid;                  /* 0 while it is queued */
+    struct bufferevent *stream; /* the child's stdin and stdout */
+    TAILQ_ENTRY(http_job) entries;
+};
+
+static void start_queued(struct http_listener *l);
+
+static void job_free(struct http_job *j)
+{
+    TAILQ_REMOVE(&j->listener->jobs, j, entries);
+    if (j->stream != NULL)
+        bufferevent_free(j->stream);
+    json_decref(j->query);
+    (void)kb_free(j);
+}
+
+static void fail(struct http_job *j, const char *why)
+{
+    if (j->pid > 0 && kill(j->pid, SIGKILL) == 0)
+        (void)waitpid(j->pid, NULL, 0);
+    for (size_t i = 0; i < j->requests_count; i++)
+        http_reply_error(j->requests[i], HTTP_STATUS_UNAVAILABLE, why);
+    job_free(j);
+}
+
+/* The broker's own audit line shows only the address of the query process. */
+static void log_refusal(struct http_job *j, enum http_status status, const char *path)
+{
+    const char *user =
+        json_string_value(json_object_get(json_object_get(j->query, "login"), "user"));
+    kb_log_rate_warn(&j->listener->audit_rate, cli_now_ms(), "audit",
+                     "event=%s user=%s host=%s path=%s",
+                     status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
+                     KB_QUOTE(user != NULL ? user : ""), j->client_host, path);
+}
+
+static void succeed(struct http_job *j, enum http_status status, struct evbuffer *body)
+{
+    const char *path = json_string_value(json_object_get(j->query, "path"));
+    bool metrics = status == HTTP_STATUS_OK && strcmp(path, "/metrics") == 0;
+    if (status == HTTP_STATUS_UNAUTHORIZED || status == HTTP_STATUS_FORBIDDEN)
+        log_refusal(j, status, path);
+    for (size_t i = 0; i < j->requests_count; i++) {
+        (void)evbuffer_add_buffer_reference(evhttp_request_get_output_buffer(j->requests[i]), body);
+        http_reply(j->requests[i], status,
+                   metrics ? "text/plain; version=0.0.4; charset=utf-8" : "application/json");
+    }
+    job_free(j);
+}
+
+static void on_output(struct bufferevent *stream, void *arg)
+{
+    struct http_job *j = arg;
+    struct http_listener *l = j->listener;
+    if (evbuffer_get_length(bufferevent_get_input(stream)) <= HTTP_RESPONSE_BYTES_MAX)
+        return;
+    fail(j, "the response exceeds 64 MiB. Use the admin command, or /metrics?partitions=false");
+    start_queued(l);
+}
+
+static void on_end(struct bufferevent *stream, short what, void *arg)
+{
+    struct http_job *j = arg;
+    struct http_listener *l = j->listener;
+    struct evbuffer *body = evbuffer_new(); /* references to it outlive the stream */
+    char digits[STATUS_DIGITS + 1] = "";
+    int exit_status = 0;
+    if ((what & BEV_EVENT_EOF) != 0) { /* the child is exiting */
+        (void)waitpid(j->pid, &exit_status, 0);
+        j->pid = 0;
+    }
+    if (j->pid == 0 && exit_status == 0 && body != NULL &&
+        bufferevent_read(stream, digits, STATUS_DIGITS) == STATUS_DIGITS &&
+        bufferevent_read_buffer(stream, body) == 0) {
+        succeed(j, (enum http_status)strtol(digits, NULL, 10), body);
+    } else {
+        kb_log_rate_warn(&l->rate, cli_now_ms(), "http", "event=http_query_failed wait_status=%d",
+                         exit_status);
+        fail(j, "the query process failed");
+    }
+    if (body != NULL)
+        evbuffer_free(body);
+    http_connections_trim(l);
+    start_queued(l);
+}
+
+/* A new array. The admin command's variables could lend an operator's credentials to a visitor. */
+static char **child_environment(void)
+{
+    size_t count = 0;
+    while (environ[count] != NULL)
+        count++;
+    char **list = kb_new_array(char *, count + 1);
+    for (size_t i = 0, kept = 0; i < count; i++) {
+        if (strncmp(environ[i], "KVORUM_", 7) != 0 && strncmp(environ[i], "KAFKA_", 6) != 0)
+            list[kept++] = environ[i];
+    }
+    return list;
+}
+
+/* posix_spawn copies no page tables, so the state thread does not pause. Returns the pid, or 0. */
+static pid_t spawn(int fd)
+{
+    char program[] = "kvorum";
+    char command[] = HTTP_QUERY_COMMAND;
+    char *const argv[] = {program, command, NULL};
+    posix_spawn_file_actions_t actions;
+    pid_t pid = 0;
+    if (posix_spawn_file_actions_init(&actions) != 0)
+        return 0;
+    char **environment = child_environment();
+    if (posix_spawn_file_actions_adddup2(&actions, fd, STDIN_FILENO) != 0 ||
+        posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO) != 0 ||
+        posix_spawn(&pid, "/proc/self/exe", &actions, NULL, argv, environment) != 0)
+        pid = 0;
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)kb_free(environment);
+    return pid;
+}
+
+static int write_json(const char *text, size_t size, void *stream)
+{
+    return bufferevent_write(stream, text, size);
+}
+
+static bool start(struct http_job *j)
+{
+    int fds[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
+        return false;
+    j->pid = spawn(fds[1]);
+    (void)close(fds[1]);
+    if (j->pid > 0 && evutil_make_socket_nonblocking(fds[0]) == 0)
+        j->stream = bufferevent_socket_new(j->listener->base, fds[0], BEV_OPT_CLOSE_ON_FREE);
+    if (j->stream == NULL) {
+        (void)close(fds[0]);
+        return false;
+    }
+    bufferevent_setcb(j->stream, on_output, NULL, on_end, j);
+    return json_dump_callback(j->query, write_json, j->stream, JSON_COMPACT) == 0 &&
+           bufferevent_enable(j->stream, EV_READ) == 0;
+}
+
+/* Browsing can block until its timeout when the cluster is down, which is when monitoring matters.
+ * So the two have separate shares of processes. */
+static bool is_monitoring(const struct http_job *j)
+{
+    const char *path = json_string_value(json_object_get(j->query, "path"));
+    return strncmp(path, "/api/", 5) != 0 || strcmp(path, "/api/v1/overview") == 0;
+}
+
+static void start_queued(struct http_listener *l)
+{
+    struct http_job *next = NULL;
+    size_t running[2] = {0};
+    for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
+        size_t *count = &running[is_monitoring(j)];
+        next = TAILQ_NEXT(j, entries);
+        if (*count == HTTP_QUERIES_MAX)
+            continue;
+        if (j->pid > 0 || start(j))
+            ++*count;
+        else
+            fail(j, "cannot start a query process. Check the limits on processes and open files");
+    }
+}
+
+void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query)
+{
+    struct http_job *same = NULL;
+    struct http_job *j = NULL;
+    size_t waiting = 0;
+    TAILQ_FOREACH(j, &l->jobs, entries)
+    {
+        waiting += j->requests_count;
+        if (json_equal(j->query, query))
+            same = j;
+    }
+    if (waiting >= WAITING_MAX) {
+        http_add_header(rq, "Retry-After", "1");
+        http_reply_error(rq, HTTP_STATUS_UNAVAILABLE, "too many requests are waiting. Try again");
+    } else if (same != NULL) {
+        same->requests[same->requests_count++] = rq;
+    } else {
+        char *host = NULL;
+        uint16_t port = 0;
+        evhttp_connection_get_peer(evhttp_request_get_connection(rq), &host, &port);
+        j = kb_new(struct http_job);
+        *j = (struct http_job){.listener = l,
+                               .query = json_incref(query),
+                               .requests = {rq},
+                               .requests_count = 1,
+                               .deadline_ms = cli_now_ms() + HTTP_QUERY_MS};
+        (void)snprintf(j->client_host, sizeof(j->client_host), "%s", host);
+        TAILQ_INSERT_TAIL(&l->jobs, j, entries);
+        start_queued(l);
+    }
+    json_decref(query);
+}
+
+void http_jobs_expire(struct http_listener *l, uint64_t now_ms)
+{
+    struct http_job *next = NULL;
+    for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL && j->deadline_ms <= now_ms;
+         j = next) {
+        next = TAILQ_NEXT(j, entries);
+        fail(j, "the cluster did not respond in time");
+    }
+    start_queued(l);
+}

@@ -1,0 +1,175 @@
+/* The socket, the event loop and the thread. */
+#include <errno.h>
+#include <event2/listener.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <openssl/ssl.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "broker/http/listener/private.h"
+#include "broker/server/base/thread.h"
+
+/* Loads the certificate if its files have changed. Returns NULL, or an error to be freed. */
+static char *load_certificate(struct http_listener *l)
+{
+    char *why = NULL;
+    if (!l->config->http.listener.tls)
+        return NULL;
+    struct tls_settings settings = l->config->http.tls;
+    uint64_t fingerprint = tls_settings_fingerprint(&settings);
+    if (l->tls != NULL && fingerprint == l->tls_fingerprint)
+        return NULL;
+    l->tls_fingerprint = fingerprint;
+    SSL_CTX *context = tls_context_new(&settings, TLS_SERVER, &why);
+    if (context == NULL)
+        return why;
+    /* libevent does not see records that OpenSSL has read ahead. */
+    (void)SSL_CTX_set_read_ahead(context, 0);
+    SSL_CTX_free(l->tls);
+    l->tls = context;
+    return NULL;
+}
+
+static void on_tick(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_listener *l = arg;
+    char *why = load_certificate(l);
+    if (why != NULL)
+        kb_log_warn("http", "event=http_certificate_kept why=\"%s\"", why);
+    (void)kb_free(why);
+    http_jobs_expire(l, cli_now_ms());
+    http_connections_trim(l);
+    (void)evconnlistener_enable(l->acceptor);
+}
+
+/* Without descriptors, accepting would spin. The next tick tries again. */
+static void on_accept_error(struct evconnlistener *acceptor, void *arg)
+{
+    (void)evconnlistener_disable(acceptor);
+}
+
+static void on_stop(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_listener *l = arg;
+    http_jobs_expire(l, UINT64_MAX);
+    (void)event_base_loopbreak(l->base);
+}
+
+static void *run(void *arg)
+{
+    struct http_listener *l = arg;
+    (void)event_base_dispatch(l->base);
+    return NULL;
+}
+
+/* Returns NULL or a static error. */
+static const char *listen_on(struct http_listener *l, const char *host, int family)
+{
+    const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *address = NULL;
+    char port[8];
+    int on = 1;
+    (void)snprintf(port, sizeof(port), "%u", l->config->http.listener.port);
+    int r = getaddrinfo(host, port, &hints, &address);
+    if (r != 0)
+        return gai_strerror(r);
+    l->acceptor = evconnlistener_new_bind(
+        l->base, NULL, NULL, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_REUSEABLE,
+        HTTP_CONNECTIONS_MAX, address->ai_addr, (int)address->ai_addrlen);
+    int error = errno;
+    freeaddrinfo(address);
+    if (l->acceptor == NULL)
+        return strerror(error);
+    (void)setsockopt(evconnlistener_get_fd(l->acceptor), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    evconnlistener_set_error_cb(l->acceptor, on_accept_error);
+    return evhttp_bind_listener(l->http, l->acceptor) != NULL ? NULL : strerror(ENOMEM);
+}
+
+static const char *start(struct http_listener *l)
+{
+    const struct timeval second = {.tv_sec = 1};
+    const char *host = l->config->http.listener.host;
+    l->base = event_base_new();
+    if (l->base == NULL || l->stop_fd < 0)
+        return strerror(EMFILE);
+    l->http = evhttp_new(l->base);
+    l->stop = event_new(l->base, l->stop_fd, EV_READ, on_stop, l);
+    l->tick = event_new(l->base, -1, EV_PERSIST, on_tick, l);
+    if (l->http == NULL || l->stop == NULL || l->tick == NULL || event_add(l->stop, NULL) < 0 ||
+        event_add(l->tick, &second) < 0)
+        return strerror(ENOMEM);
+    evhttp_set_max_headers_size(l->http, HTTP_HEADER_BYTES_MAX);
+    evhttp_set_max_body_size(l->http, HTTP_HEADER_BYTES_MAX);
+    evhttp_set_allowed_methods(l->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS |
+                                            EVHTTP_REQ_POST | EVHTTP_REQ_PUT | EVHTTP_REQ_DELETE);
+    evhttp_set_timeout(l->http, HTTP_EXCHANGE_MS / 1000);
+    evhttp_set_bevcb(l->http, http_connection_new, l);
+    evhttp_set_gencb(l->http, http_route, l);
+    const char *why = listen_on(l, *host != '\0' ? host : "0.0.0.0",
+                                strchr(host, ':') != NULL ? AF_INET6 : AF_INET);
+    if (why != NULL)
+        return why;
+    l->running = srv_thread_start("http", run, l, &l->thread) == 0;
+    return l->running ? NULL : "cannot start a thread";
+}
+
+struct http_listener *http_listener_open(const struct srv_config *config, char **ret_why)
+{
+    struct http_listener *l = kb_new(struct http_listener);
+    json_object_seed(0); /* before a second thread uses jansson */
+    l->config = config;
+    l->stop_fd = eventfd(0, EFD_CLOEXEC);
+    TAILQ_INIT(&l->connections);
+    TAILQ_INIT(&l->jobs);
+    (void)pthread_mutex_init(&l->lock, NULL);
+    http_listener_publish(l, NODE_STARTING, json_array());
+    char *tls_error = load_certificate(l);
+    const char *why = tls_error != NULL ? tls_error : start(l);
+    if (why == NULL)
+        return l;
+    *ret_why =
+        kb_asprintf("cannot serve HTTP on %s: %s. Correct this, or change kvorum.http.listener",
+                    srv_config_text(config, "kvorum.http.listener"), why);
+    (void)kb_free(tls_error);
+    return http_listener_close(l);
+}
+
+struct http_listener *http_listener_close(struct http_listener *l)
+{
+    if (l == NULL)
+        return NULL;
+    if (l->running) {
+        (void)eventfd_write(l->stop_fd, 1);
+        (void)pthread_join(l->thread, NULL);
+    }
+    if (l->http != NULL)
+        evhttp_free(l->http);
+    http_connections_free(l);
+    if (l->stop != NULL)
+        event_free(l->stop);
+    if (l->tick != NULL)
+        event_free(l->tick);
+    if (l->base != NULL) {
+        (void)event_base_loop(l->base, EVLOOP_NONBLOCK); /* deferred callbacks hold references */
+        event_base_free(l->base);
+    }
+    if (l->stop_fd >= 0)
+        (void)close(l->stop_fd);
+    SSL_CTX_free(l->tls);
+    json_decref(l->snapshot.peers);
+    (void)pthread_mutex_destroy(&l->lock);
+    return kb_free(l);
+}
+
+void http_listener_publish(struct http_listener *l, enum node_state state, json_t *peers)
+{
+    /* The state thread never waits for this one. The next call makes up for a skipped one. */
+    if (pthread_mutex_trylock(&l->lock) != 0) {
+        json_decref(peers);
+        return;
+    }
+    json_decref(l->snapshot.peers);
+    l->snapshot = (struct http_snapshot){state, peers, cli_now_ms()};
+    (void)pthread_mutex_unlock(&l->lock);
+}

@@ -1,0 +1,18 @@
+#ifndef HTTP_LISTENER_H
+#define HTTP_LISTENER_H
+
+#include <jansson.h>
+
+#include "broker/server/config/config.h"
+
+/* The HTTP listener and its thread. The broker's state thread calls these functions. */
+struct http_listener;
+
+/* config outlives the listener. On failure, returns NULL and a sentence that the caller frees. */
+struct http_listener *http_listener_open(const struct srv_config *config, char **ret_why);
+/* Ends the thread and its queries. Accepts NULL; returns NULL. */
+struct http_listener *http_listener_close(struct http_listener *l);
+/* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */
+void http_listener_publish(struct http_listener *l, enum node_state state, json_t *peers);
+
+#endif

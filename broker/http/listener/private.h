@@ -1,0 +1,83 @@
+#ifndef HTTP_LISTENER_PRIVATE_H
+#define HTTP_LISTENER_PRIVATE_H
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <event2/http.h>
+#include <pthread.h>
+
+#include "broker/cli/util/util.h"
+#include "broker/http/listener/listener.h"
+#include "broker/http/query/query.h"
+#include "broker/tls/context.h"
+#include "proto/base/log.h"
+#include "proto/base/queue.h"
+
+enum {
+    HTTP_CONNECTIONS_MAX = 128,
+    HTTP_HEADER_BYTES_MAX = 32 << 10,
+    HTTP_RESPONSE_BYTES_MAX = 64 << 20, /* of one response, and of all unsent ones together */
+    HTTP_EXCHANGE_MS = 30000,           /* from one request of a connection to the next */
+    HTTP_QUERIES_MAX = 3,               /* for monitoring, and as many for browsing */
+    HTTP_QUERY_MS = 15000,              /* including its time in the queue */
+};
+
+/* What the state thread last published. */
+struct http_snapshot {
+    enum node_state state;
+    json_t *peers;
+    uint64_t at_ms;
+};
+
+struct http_listener {
+    const struct srv_config *config;
+    pthread_t thread;
+    bool running;
+    int stop_fd;
+    pthread_mutex_t lock;
+    struct http_snapshot snapshot; /* under lock */
+
+    /* The rest belongs to the HTTP thread. */
+    struct event_base *base;
+    struct evhttp *http;
+    struct evconnlistener *acceptor; /* owned by http */
+    struct event *stop;
+    struct event *tick;
+    SSL_CTX *tls; /* NULL without TLS */
+    uint64_t tls_fingerprint;
+    TAILQ_HEAD(, http_connection) connections; /* least recently used first */
+    TAILQ_HEAD(, http_job) jobs;               /* oldest first */
+    struct kb_log_rate rate;
+    struct kb_log_rate audit_rate;
+};
+
+/* ---- reply.c: each ends the request ---- */
+
+void http_add_header(struct evhttp_request *rq, const char *name, const char *value);
+/* The body is in the request's output buffer. */
+void http_reply(struct evhttp_request *rq, enum http_status status, const char *type);
+void http_reply_json(struct evhttp_request *rq, enum http_status status, json_t *taken);
+void http_reply_error(struct evhttp_request *rq, enum http_status status, const char *text);
+
+/* ---- connections.c ---- */
+
+struct bufferevent *http_connection_new(struct event_base *base, void *listener);
+void http_connection_touch(struct http_listener *l, struct evhttp_request *rq);
+/* Close the connections that exceed a limit. */
+void http_connections_trim(struct http_listener *l);
+/* After evhttp_free. */
+void http_connections_free(struct http_listener *l);
+
+/* ---- jobs.c ---- */
+
+/* Respond to rq with the result of a query (query/query.h). Takes the query. */
+void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query);
+/* Fail the jobs whose deadline is not after now_ms. */
+void http_jobs_expire(struct http_listener *l, uint64_t now_ms);
+
+/* ---- routes.c ---- */
+
+void http_route(struct evhttp_request *rq, void *listener);
+
+#endif

@@ -1,0 +1,47 @@
+http_console = files(
+  'console/app.js',
+  'console/icon.svg',
+  'console/index.html',
+  'console/lib/api.js',
+  'console/lib/chart.js',
+  'console/lib/cluster.js',
+  'console/lib/dom.js',
+  'console/lib/format.js',
+  'console/lib/payload.js',
+  'console/lib/table.js',
+  'console/lib/widgets.js',
+  'console/pages/events.js',
+  'console/pages/groups.js',
+  'console/pages/login.js',
+  'console/pages/overview.js',
+  'console/pages/quorum.js',
+  'console/pages/records.js',
+  'console/pages/timeline.js',
+  'console/pages/topic.js',
+  'console/pages/topics.js',
+  'console/pages/transactions.js',
+  'console/style.css',
+)
+http_assets = custom_target('http_assets', input: http_console, output: 'assets.c',
+  command: [python, files('embed.py'), '@OUTPUT@', '@INPUT@'])
+
+http_deps = [srv_dep, cli_dep, dependency('libevent_extra'), dependency('libevent_openssl')]
+http_lib = static_library('http', http_assets, files(
+    'listener/connections.c',
+    'listener/guard.c',
+    'listener/jobs.c',
+    'listener/listener.c',
+    'listener/reply.c',
+    'listener/routes.c',
+    'query/exposition.c',
+    'query/lag.c',
+    'query/metrics.c',
+    'query/overview.c',
+    'query/page.c',
+    'query/query.c',
+    'query/records.c',
+    'service.c',
+  ),
+  include_directories: root_inc, dependencies: http_deps)
+http_dep = declare_dependency(link_with: http_lib, include_directories: root_inc,
+  dependencies: http_deps)

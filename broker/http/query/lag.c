@@ -1,0 +1,192 @@
+/* The lag of many groups at once, as JSON and as metrics. */
+#include "broker/cli/cmd/group.h"
+#include "broker/http/query/exposition.h"
+#include "broker/http/query/private.h"
+
+enum { METRICS_TIMEOUT_MS = 2000 }; /* an unreachable leader must not fail the scrape */
+
+struct groups {
+    struct cli_group *list;
+    size_t count;
+    size_t capacity;
+    bool incomplete; /* a group or a log end is missing */
+};
+
+static void load(struct cli_client *c, struct kb_arena *arena, struct kw_str id, struct groups *all)
+{
+    const char *name = kb_arena_strndup(arena, id.data, (size_t)id.size);
+    struct cli_group g;
+    if (name == NULL || strlen(name) != (size_t)id.size || cli_now_ms() >= c->deadline_ms ||
+        cli_group_load(c, arena, name, &g) != CLI_OK) {
+        all->incomplete = true;
+        return;
+    }
+    if (g.about == NULL) { /* deleted meanwhile */
+        cli_group_release(&g);
+        return;
+    }
+    cli_group_ends(c, arena, &g, false);
+    for (size_t i = 0; i < g.count; i++)
+        all->incomplete |= g.rows[i].log_end < 0;
+    kb_array_reserve(all->list, all->count, all->capacity);
+    all->list[all->count++] = g;
+}
+
+static void release(struct groups *all)
+{
+    for (size_t i = 0; i < all->count; i++)
+        cli_group_release(&all->list[i]);
+    (void)kb_free(all->list);
+}
+
+/* The lag in the topic whose rows start at *row, which moves on to the next topic. -1 if a log end
+ * is unknown: a partial sum would look like progress. */
+static int64_t topic_lag(const struct cli_group *g, size_t *row)
+{
+    struct kw_str topic = g->rows[*row].topic;
+    int64_t sum = 0;
+    bool known = true;
+    for (; *row < g->count && kw_str_equal(g->rows[*row].topic, topic); ++*row) {
+        const struct cli_group_row *r = &g->rows[*row];
+        known = known && r->log_end >= 0;
+        sum += r->committed >= 0 ? cli_group_lag(r) : 0;
+    }
+    return known ? sum : -1;
+}
+
+static json_t *group_json(const struct cli_group *g)
+{
+    json_t *topics = json_array();
+    for (size_t row = 0; row < g->count;) {
+        json_t *name = cli_str_json(g->rows[row].topic);
+        int64_t lag = topic_lag(g, &row);
+        (void)json_array_append_new(topics, json_pack("{s:o, s:o}", "topic", name, "lag",
+                                                      lag >= 0 ? json_integer(lag) : json_null()));
+    }
+    return json_pack("{s:o, s:o, s:i, s:i, s:o}", "group", cli_str_json(kw_str_of(g->name)),
+                     "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
+                     "members", g->about->members_count, "topics", topics);
+}
+
+static int print_lag(struct cli_client *c, struct kb_arena *arena)
+{
+    struct cli_listed_group *listed = NULL;
+    size_t count = 0;
+    int r = cli_groups_list(c, arena, &listed, &count);
+    if (r != CLI_OK && count == 0)
+        return r;
+    struct groups all = {.incomplete = r != CLI_OK};
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++)
+        load(c, arena, listed[i].group->group_id, &all);
+    for (size_t i = 0; i < all.count; i++)
+        (void)json_array_append_new(list, group_json(&all.list[i]));
+    cli_json_print(c->args, json_pack("{s:o, s:b}", "groups", list, "complete", !all.incomplete));
+    release(&all);
+    return CLI_OK;
+}
+
+int http_query_lag(const struct cli_args *args, const json_t *params)
+{
+    return cli_with_client(args, print_lag);
+}
+
+/* ---- metrics ---- */
+
+/* series: the metric's name and the group's label, without the closing brace. */
+typedef void print_fn(FILE *out, const char *series, const struct cli_group *g);
+
+static void print_members(FILE *out, const char *series, const struct cli_group *g)
+{
+    (void)fprintf(out, "%s} %d\n", series, g->about->members_count);
+}
+
+/* A group's leader can put any topic name into an assignment, so it is escaped. */
+static void print_sample(FILE *out, const char *series, struct kw_str topic, int32_t partition,
+                         int64_t value)
+{
+    if (value < 0)
+        return;
+    char *label = http_metric_label("topic", topic);
+    if (partition >= 0)
+        (void)fprintf(out, "%s,%s,partition=\"%d\"} %" PRId64 "\n", series, label, partition,
+                      value);
+    else
+        (void)fprintf(out, "%s,%s} %" PRId64 "\n", series, label, value);
+    (void)kb_free(label);
+}
+
+static void print_lag_sums(FILE *out, const char *series, const struct cli_group *g)
+{
+    for (size_t row = 0; row < g->count;) {
+        struct kw_str topic = g->rows[row].topic;
+        print_sample(out, series, topic, -1, topic_lag(g, &row));
+    }
+}
+
+static void print_lags(FILE *out, const char *series, const struct cli_group *g)
+{
+    for (size_t i = 0; i < g->count; i++)
+        print_sample(out, series, g->rows[i].topic, g->rows[i].partition,
+                     cli_group_lag(&g->rows[i]));
+}
+
+static void print_offsets(FILE *out, const char *series, const struct cli_group *g)
+{
+    for (size_t i = 0; i < g->count; i++)
+        print_sample(out, series, g->rows[i].topic, g->rows[i].partition, g->rows[i].committed);
+}
+
+static void print_family(FILE *out, const struct groups *all, const char *name, const char *help,
+                         print_fn *print)
+{
+    http_metric_family(out, name, "gauge", help);
+    for (size_t i = 0; i < all->count; i++) {
+        char *label = http_metric_label("consumergroup", kw_str_of(all->list[i].name));
+        char *series = kb_asprintf("%s{%s", name, label);
+        print(out, series, &all->list[i]);
+        (void)kb_free(series);
+        (void)kb_free(label);
+    }
+}
+
+static void load_local(struct cli_client *c, struct kb_arena *arena, struct groups *all)
+{
+    struct kw_list_groups_request request;
+    struct cli_request r = {.api_key = KW_API_LIST_GROUPS, .request = &request};
+    kw_list_groups_request_init(&request);
+    all->incomplete = true;
+    if (cli_client_ask(c, arena, &r) < 0) /* the client knows no other node yet */
+        return;
+    const struct kw_list_groups_response *got = r.response;
+    if (got->groups_count > 0 && cli_client_refresh(c, NULL, -1) < 0)
+        return;
+    all->incomplete = got->error_code != KW_NONE;
+    for (int32_t i = 0; i < got->groups_count; i++)
+        load(c, arena, got->groups[i].group_id, all);
+}
+
+void http_group_metrics(const struct cli_args *args, bool partitions)
+{
+    FILE *out = args->out;
+    struct cli_client c;
+    struct kb_arena arena;
+    struct groups all = {0};
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    if (cli_client_open(&c, args) == 0) {
+        c.deadline_ms = cli_now_ms() + METRICS_TIMEOUT_MS;
+        load_local(&c, &arena, &all);
+    }
+    http_metric_single(out, "kvorum_consumergroup_scrape_complete", "gauge",
+                       "0 if a group or a log end is missing from this scrape.", !all.incomplete);
+    print_family(out, &all, "kafka_consumergroup_members", "Members of the group.", print_members);
+    print_family(out, &all, "kafka_consumergroup_lag_sum", "Lag in the topic.", print_lag_sums);
+    if (partitions) {
+        print_family(out, &all, "kafka_consumergroup_lag", "Lag in the partition.", print_lags);
+        print_family(out, &all, "kafka_consumergroup_current_offset", "The committed offset.",
+                     print_offsets);
+    }
+    release(&all);
+    kb_arena_release(&arena);
+    cli_client_release(&c);
+}

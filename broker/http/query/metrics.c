@@ -1,0 +1,285 @@
+/* /metrics: one node's status under the names of Kafka's JMX exporter and of kafka_exporter.
+ * Cluster-wide values come from the controller or the leader alone, so sums over nodes are right.
+ */
+#include <stdlib.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "broker/cli/report/cluster.h"
+#include "broker/http/query/exposition.h"
+#include "broker/http/query/private.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define CONTROLLER "kafka_controller_kafkacontroller_"
+#define REPLICAS "kafka_server_replicamanager_"
+#define RAFT "kafka_server_raft_metrics_"
+#define TOPICS "kafka_server_brokertopicmetrics_"
+
+struct family {
+    const char *name;
+    const char *type;
+    const char *help;
+};
+
+static void gauge(FILE *out, const char *name, const char *help, int64_t value)
+{
+    http_metric_single(out, name, "gauge", help, (double)value);
+}
+
+/* Kafka's BrokerState. */
+static int broker_state(const char *state)
+{
+    if (strcmp(state, "running") == 0)
+        return 3;
+    if (strcmp(state, "stopping") == 0)
+        return 6;
+    return strcmp(state, "fenced") == 0 ? 2 : 1;
+}
+
+static void print_node(FILE *out, const Kvorum__StatusResponse *s)
+{
+    char *version = http_metric_label("version", kw_str_of(s->version));
+    char *cluster = http_metric_label("cluster_id", kw_str_of(s->cluster_id));
+    http_metric_family(out, "kvorum_node_info", "gauge", "The node's identity.");
+    (void)fprintf(out, "kvorum_node_info{node_id=\"%d\",%s,%s} 1\n", s->node_id, cluster, version);
+    (void)kb_free(version);
+    (void)kb_free(cluster);
+    gauge(out, "kafka_server_kafkaserver_brokerstate",
+          "1 joining, 2 catching up, 3 running, 6 shutting down.", broker_state(s->state));
+    gauge(out, "kvorum_uptime_seconds", "Time since the process started.",
+          (int64_t)s->uptime_ms / 1000);
+    gauge(out, "kvorum_log_bytes", "Size of all local replicas.", (int64_t)s->disk_bytes);
+    gauge(out, "kvorum_disk_full", "1 if a write recently found no space.", s->disk_full);
+    gauge(out, RAFT "current_leader", "The metadata quorum's leader, or -1.", s->leader_id);
+    gauge(out, RAFT "current_epoch", "The Raft term.", (int64_t)s->term);
+    gauge(out, RAFT "high_watermark", "End of the committed metadata log.",
+          (int64_t)s->commit_index + 1);
+    gauge(out, RAFT "log_end_offset", "End of the local metadata log.", (int64_t)s->last_index + 1);
+    http_metric_family(out, "kvorum_limit_hits_total", "counter",
+                       "Times that a limit was reached.");
+    for (size_t i = 0; i < s->n_limits; i++)
+        (void)fprintf(out, "kvorum_limit_hits_total{limit=\"%s\"} %" PRIu64 "\n",
+                      s->limits[i]->name, s->limits[i]->hits);
+}
+
+/* The broker is our parent process, so we also share its working directory and mounts. */
+static void print_resources(FILE *out, const Kvorum__StatusResponse *s)
+{
+    struct statvfs volume;
+    struct timespec cpu;
+    clockid_t clock = 0;
+    char text[128];
+    if (s->log_dir != NULL && statvfs(s->log_dir, &volume) == 0) {
+        gauge(out, "kvorum_volume_bytes", "Size of the data volume.",
+              (int64_t)(volume.f_blocks * volume.f_frsize));
+        gauge(out, "kvorum_volume_free_bytes", "Free space on the data volume.",
+              (int64_t)(volume.f_bavail * volume.f_frsize));
+    }
+    if (clock_getcpuclockid(getppid(), &clock) == 0 && clock_gettime(clock, &cpu) == 0)
+        http_metric_single(out, "process_cpu_seconds_total", "counter", "The broker's CPU time.",
+                           (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
+    (void)snprintf(text, sizeof(text), "/proc/%d/statm", (int)getppid());
+    FILE *statm = fopen(text, "re");
+    if (statm == NULL)
+        return;
+    if (fgets(text, sizeof(text), statm) != NULL)
+        gauge(out, "process_resident_memory_bytes", "The broker's resident memory.",
+              strtoll(text + strcspn(text, " "), NULL, 10) * sysconf(_SC_PAGESIZE));
+    (void)fclose(statm);
+}
+
+static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
+{
+    static const struct {
+        const char *counter;
+        struct family family;
+    } table[] = {
+        {"isr_shrinks", {REPLICAS "isrshrinkspersec", "counter", "Replicas that left an ISR."}},
+        {"isr_expands", {REPLICAS "isrexpandspersec", "counter", "Replicas that joined an ISR."}},
+        {"requests_rejected",
+         {"kvorum_requests_rejected_total", "counter", "Requests that closed their connection."}},
+        {"client_memory_bytes",
+         {"kvorum_request_memory_bytes", "gauge", "Memory held by client requests."}},
+        {"client_memory_limit_bytes",
+         {"kvorum_request_memory_limit_bytes", "gauge", "The budget for client requests."}},
+    };
+    for (size_t i = 0; i < COUNT(table); i++) {
+        const struct family *f = &table[i].family;
+        for (size_t k = 0; k < s->n_counters; k++) {
+            if (kw_str_is(kw_str_of(s->counters[k]->name), table[i].counter))
+                http_metric_single(out, f->name, f->type, f->help, (double)s->counters[k]->value);
+        }
+    }
+}
+
+static void print_controller(FILE *out, const Kvorum__StatusResponse *s)
+{
+    int64_t active = s->in_office ? 1 : 0;
+    int64_t fenced = 0;
+    int64_t imbalance = 0;
+    for (size_t i = 0; i < s->n_brokers; i++)
+        fenced += s->brokers[i]->fenced;
+    for (size_t i = 0; i < s->metrics->n_topics; i++)
+        imbalance += s->metrics->topics[i]->not_preferred;
+    int64_t unfenced = (int64_t)s->n_brokers - fenced;
+    gauge(out, CONTROLLER "activecontrollercount", "1 on the active controller.", active);
+    gauge(out, CONTROLLER "activebrokercount", "Unfenced brokers.", active * unfenced);
+    gauge(out, CONTROLLER "fencedbrokercount", "Fenced brokers.", active * fenced);
+    gauge(out, CONTROLLER "globaltopiccount", "Topics.", active * s->metrics->topics_total);
+    gauge(out, CONTROLLER "globalpartitioncount", "Partitions.", active * s->partitions_total);
+    gauge(out, CONTROLLER "offlinepartitionscount", "Partitions without a leader.",
+          active * s->partitions_leaderless);
+    gauge(out, CONTROLLER "preferredreplicaimbalancecount",
+          "Partitions that their preferred replica does not lead.", active * imbalance);
+    if (s->in_office)
+        gauge(out, "kafka_brokers", "Unfenced brokers.", unfenced);
+}
+
+static void print_replicas(FILE *out, const Kvorum__StatusResponse *s)
+{
+    int64_t under_replicated = 0;
+    int64_t under_min = 0;
+    int64_t at_min = 0;
+    for (size_t t = 0; t < s->metrics->n_topics; t++) {
+        for (size_t i = 0; i < s->metrics->topics[t]->n_logs; i++) {
+            const Kvorum__StatusLog *l = s->metrics->topics[t]->logs[i];
+            under_replicated += l->isr < l->replicas;
+            under_min += l->isr < l->min_isr;
+            at_min += l->has_isr && l->isr == l->min_isr;
+        }
+    }
+    gauge(out, REPLICAS "leadercount", "Partitions that this node leads.", s->partitions_led);
+    gauge(out, REPLICAS "partitioncount", "Replicas on this node.", s->partitions_assigned);
+    gauge(out, REPLICAS "underreplicatedpartitions", "Led partitions with an incomplete ISR.",
+          under_replicated);
+    gauge(out, REPLICAS "underminisrpartitioncount", "Led partitions below the minimum ISR.",
+          under_min);
+    gauge(out, REPLICAS "atminisrpartitioncount", "Led partitions at the minimum ISR.", at_min);
+}
+
+static void print_histograms(FILE *out, const Kvorum__StatusMetrics *m)
+{
+    const char *name = "kafka_network_requestmetrics_requestspersec";
+    http_metric_family(out, name, "counter", "Completed client requests.");
+    for (size_t i = 0; i < m->n_requests; i++) {
+        const Kvorum__StatusHistogram *h = m->requests[i];
+        uint64_t count = 0;
+        for (size_t k = 0; k < h->n_counts; k++)
+            count += h->counts[k];
+        (void)fprintf(out, "%s{request=\"%s\"} %" PRIu64 "\n", name, h->name, count);
+        if (kw_str_is(kw_str_of(h->name), "Fetch")) /* Kafka counts it under both names */
+            (void)fprintf(out, "%s{request=\"FetchConsumer\"} %" PRIu64 "\n", name, count);
+    }
+    name = "kvorum_request_duration_seconds";
+    http_metric_family(out, name, "histogram", "Time from a request to its response.");
+    for (size_t i = 0; i < m->n_requests; i++) {
+        char *label = http_metric_label("request", kw_str_of(m->requests[i]->name));
+        http_metric_histogram(out, name, label, m->requests[i]);
+        (void)kb_free(label);
+    }
+    name = "kvorum_sync_duration_seconds";
+    http_metric_family(out, name, "histogram", "Time to make one round of writes durable.");
+    http_metric_histogram(out, name, "log=\"data\"", m->data_syncs);
+    http_metric_histogram(out, name, "log=\"metadata\"", m->metadata_syncs);
+    name = "kvorum_failover_duration_seconds";
+    http_metric_family(out, name, "histogram", "Time from losing a broker to new leaders.");
+    http_metric_histogram(out, name, "", m->failovers);
+}
+
+/* Topic names need no escaping: the controller accepts only letters, digits and ".-_". */
+static void print_topics(FILE *out, const Kvorum__StatusResponse *s)
+{
+    static const struct family families[] = {
+        {TOPICS "bytesinpersec", "counter", "Bytes appended as leader."},
+        {TOPICS "messagesinpersec", "counter", "Records appended as leader."},
+        {TOPICS "bytesoutpersec", "counter", "Bytes read for consumers."},
+        {"kafka_topic_partitions", "gauge", "Partitions of the topic."}, /* controller only */
+    };
+    for (size_t f = 0; f < COUNT(families) - !s->in_office; f++) {
+        http_metric_family(out, families[f].name, families[f].type, families[f].help);
+        for (size_t i = 0; i < s->metrics->n_topics; i++) {
+            const Kvorum__StatusTopic *t = s->metrics->topics[i];
+            const uint64_t values[COUNT(families)] = {t->produce_bytes, t->produce_records,
+                                                      t->fetch_bytes, t->partitions};
+            (void)fprintf(out, "%s{topic=\"%s\"} %" PRIu64 "\n", families[f].name, t->name,
+                          values[f]);
+        }
+    }
+}
+
+enum log_value { SIZE, START, END, HIGH_WATERMARK, LEADER, ISR, UNDER_REPLICATED, UNDER_MIN_ISR };
+
+static int64_t log_value(const Kvorum__StatusLog *l, enum log_value which, int32_t node_id)
+{
+    const int64_t values[] = {
+        [SIZE] = (int64_t)l->size_bytes,
+        [START] = l->log_start,
+        [END] = l->log_end,
+        [HIGH_WATERMARK] = l->high_watermark,
+        [LEADER] = node_id,
+        [ISR] = l->isr,
+        [UNDER_REPLICATED] = l->isr < l->replicas,
+        [UNDER_MIN_ISR] = l->isr < l->min_isr,
+    };
+    return values[which];
+}
+
+static void print_partitions(FILE *out, const Kvorum__StatusResponse *s)
+{
+    static const struct {
+        const char *name;
+        enum log_value value;
+        bool leader_only;
+        const char *help;
+    } families[] = {
+        {"kafka_log_log_size", SIZE, false, "Bytes in the replica."},
+        {"kafka_log_log_logstartoffset", START, false, "The replica's first offset."},
+        {"kafka_log_log_logendoffset", END, false, "The replica's next offset."},
+        {"kafka_cluster_partition_underminisr", UNDER_MIN_ISR, true, "1 below the minimum ISR."},
+        {"kafka_topic_partition_current_offset", HIGH_WATERMARK, true, "The high watermark."},
+        {"kafka_topic_partition_oldest_offset", START, true, "The first offset."},
+        {"kafka_topic_partition_leader", LEADER, true, "The leader's node id."},
+        {"kafka_topic_partition_in_sync_replica", ISR, true, "Size of the ISR."},
+        {"kafka_topic_partition_under_replicated_partition", UNDER_REPLICATED, true,
+         "1 if the ISR is incomplete."},
+    };
+    for (size_t f = 0; f < COUNT(families); f++) {
+        http_metric_family(out, families[f].name, "gauge", families[f].help);
+        for (size_t i = 0; i < s->metrics->n_topics; i++) {
+            const Kvorum__StatusTopic *t = s->metrics->topics[i];
+            for (size_t k = 0; k < t->n_logs; k++) {
+                const Kvorum__StatusLog *l = t->logs[k];
+                if (l->has_isr || !families[f].leader_only)
+                    (void)fprintf(out, "%s{topic=\"%s\",partition=\"%d\"} %" PRId64 "\n",
+                                  families[f].name, t->name, l->index,
+                                  log_value(l, families[f].value, s->node_id));
+            }
+        }
+    }
+}
+
+int http_query_metrics(const struct cli_args *args, const json_t *params)
+{
+    struct cli_cluster c = {.metrics = true, .topic_metrics = true, .log_metrics = true};
+    bool partitions = !kw_str_is(kw_str_of(http_param(params, "partitions")), "false");
+    int r = cli_cluster_gather(args, true, &c);
+    if (r == CLI_OK && c.best->metrics == NULL) {
+        cli_error("the node at %s reports no metrics", args->bootstrap);
+        r = CLI_FAILED;
+    }
+    if (r == CLI_OK) {
+        print_node(args->out, c.best);
+        print_resources(args->out, c.best);
+        print_counters(args->out, c.best);
+        print_controller(args->out, c.best);
+        print_replicas(args->out, c.best);
+        print_histograms(args->out, c.best->metrics);
+        print_topics(args->out, c.best);
+        if (partitions)
+            print_partitions(args->out, c.best);
+        http_group_metrics(args, partitions);
+    }
+    cli_cluster_release(&c);
+    return r;
+}

@@ -1,0 +1,99 @@
+/* The cluster's state and traffic, cheap enough to poll at any number of partitions. */
+#include "broker/cli/cmd/status.h"
+#include "broker/cli/report/timeline.h"
+#include "broker/http/query/private.h"
+#include "proto/base/histogram.h"
+
+static json_t *counts_json(const Kvorum__StatusHistogram *h)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; h != NULL && i < h->n_counts; i++)
+        (void)json_array_append_new(list, json_integer((json_int_t)h->counts[i]));
+    return list;
+}
+
+static json_t *histograms_json(const Kvorum__StatusMetrics *m)
+{
+    const Kvorum__StatusHistogram *produce = NULL;
+    for (size_t i = 0; m != NULL && i < m->n_requests; i++) {
+        if (kw_str_is(kw_str_of(m->requests[i]->name), "Produce"))
+            produce = m->requests[i];
+    }
+    return json_pack("{s:o, s:o}", "produce", counts_json(produce), "sync",
+                     counts_json(m != NULL ? m->data_syncs : NULL));
+}
+
+/* What this node alone believes. Without a quorum, the views may differ. */
+static json_t *view_json(const Kvorum__StatusResponse *s)
+{
+    json_t *peers = json_array();
+    for (size_t i = 0; i < s->n_peers; i++) {
+        const Kvorum__StatusPeer *p = s->peers[i];
+        json_t *age = p->has_heard_age_ms ? json_integer((json_int_t)p->heard_age_ms) : json_null();
+        (void)json_array_append_new(peers,
+                                    json_pack("{s:i, s:b, s:o}", "node_id", p->node_id, "connected",
+                                              p->control_open, "heard_age_ms", age));
+    }
+    return json_pack("{s:o, s:I, s:I}", "peers", peers, "leaders", (json_int_t)s->partitions_led,
+                     "leaderless", (json_int_t)s->partitions_leaderless);
+}
+
+static json_t *overview_json(const struct cli_cluster *c)
+{
+    json_t *o = cli_status_json(c);
+    json_t *bounds = json_array();
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        json_t *node = json_array_get(json_object_get(o, "node_list"), i);
+        if (s == NULL)
+            continue;
+        (void)json_object_set_new(node, "view", view_json(s));
+        (void)json_object_set_new(node, "histograms", histograms_json(s->metrics));
+    }
+    for (size_t i = 0; i + 1 < KB_HISTOGRAM_BUCKETS; i++)
+        (void)json_array_append_new(bounds, json_integer((json_int_t)kb_histogram_bound_us(i)));
+    (void)json_object_del(o, "isr_left"); /* a summary does not have it */
+    (void)json_object_set_new(o, "bucket_bounds_us", bounds);
+    (void)json_object_set_new(o, "failovers", cli_timeline_json(c));
+    return o;
+}
+
+int http_query_overview(const struct cli_args *args, const json_t *params)
+{
+    struct cli_cluster c = {.summary = true, .metrics = true};
+    int r = cli_cluster_gather(args, false, &c);
+    if (r == CLI_OK)
+        cli_json_print(args, overview_json(&c));
+    cli_cluster_release(&c);
+    return r;
+}
+
+static json_t *traffic_json(const Kvorum__StatusResponse *s)
+{
+    json_t *topics = json_array();
+    for (size_t i = 0; s->metrics != NULL && i < s->metrics->n_topics; i++) {
+        const Kvorum__StatusTopic *t = s->metrics->topics[i];
+        (void)json_array_append_new(topics,
+                                    json_pack("{s:s, s:I, s:I, s:I, s:I}", "name", t->name,
+                                              "size_bytes", (json_int_t)t->size_bytes,
+                                              "produce_bytes", (json_int_t)t->produce_bytes,
+                                              "produce_records", (json_int_t)t->produce_records,
+                                              "fetch_bytes", (json_int_t)t->fetch_bytes));
+    }
+    return json_pack("{s:i, s:I, s:o}", "node_id", s->node_id, "uptime_ms",
+                     (json_int_t)s->uptime_ms, "topics", topics);
+}
+
+int http_query_traffic(const struct cli_args *args, const json_t *params)
+{
+    struct cli_cluster c = {.summary = true, .metrics = true, .topic_metrics = true};
+    int r = cli_cluster_gather(args, false, &c);
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < c.nodes_count; i++) {
+        if (c.nodes[i].status != NULL)
+            (void)json_array_append_new(nodes, traffic_json(c.nodes[i].status));
+    }
+    cli_json_print(args, json_pack("{s:o}", "nodes", nodes));
+    cli_cluster_release(&c);
+    return r;
+}

@@ -1,0 +1,145 @@
+/* The table of queries, and the process around one of them. */
+#include "broker/http/query/query.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "broker/cli/cmd/cmd.h"
+#include "broker/http/query/private.h"
+
+enum { TIMEOUT_MS = 8000, NICENESS = 5, ERROR_BYTES = 2048 };
+
+static const struct query {
+    const char *path;
+    int (*command)(const struct cli_args *args); /* an admin command, */
+    const char *operand;                         /* with this parameter as its operand; */
+    http_query_fn *run;                          /* or a query of our own */
+} queries[] = {
+    {"/health", cli_health},
+    {"/metrics", .run = http_query_metrics},
+    {"/api/v1/status", cli_status},
+    {"/api/v1/overview", .run = http_query_overview},
+    {"/api/v1/quorum", cli_quorum_status},
+    {"/api/v1/topics", cli_topic_ls},
+    {"/api/v1/topic", cli_topic_describe, "name"},
+    {"/api/v1/traffic", .run = http_query_traffic},
+    {"/api/v1/records", .run = http_query_records},
+    {"/api/v1/groups", cli_group_ls},
+    {"/api/v1/group", cli_group_describe, "name"},
+    {"/api/v1/lag", .run = http_query_lag},
+    {"/api/v1/transactions", cli_txn_ls},
+    {"/api/v1/transaction", cli_txn_describe, "name"},
+};
+
+static const struct query *find_query(const char *path)
+{
+    for (size_t i = 0; path != NULL && i < sizeof(queries) / sizeof(queries[0]); i++) {
+        if (strcmp(queries[i].path, path) == 0)
+            return &queries[i];
+    }
+    return NULL;
+}
+
+bool http_query_exists(const char *path)
+{
+    return find_query(path) != NULL;
+}
+
+static int run_query(const struct query *q, struct cli_args *args, const json_t *params)
+{
+    if (q->run != NULL)
+        return q->run(args, params);
+    if (q->operand != NULL) {
+        args->operands[args->operands_count++] = http_param(params, q->operand);
+        if (args->operands[0] == NULL) {
+            cli_error("the parameter \"%s\" is missing", q->operand);
+            return CLI_USAGE;
+        }
+    }
+    return q->command(args);
+}
+
+static enum http_status status_of(int exit_code)
+{
+    switch (exit_code) {
+    case CLI_OK:
+        return HTTP_STATUS_OK;
+    case CLI_USAGE:
+        return HTTP_STATUS_BAD_REQUEST;
+    case CLI_NOT_FOUND:
+        return HTTP_STATUS_NOT_FOUND;
+    case CLI_UNAUTHORIZED:
+        return HTTP_STATUS_FORBIDDEN;
+    default:
+        return HTTP_STATUS_UNAVAILABLE;
+    }
+}
+
+/* The first message that went to stderr. */
+static json_t *error_json(void)
+{
+    static const char prefix[] = "kvorum: ";
+    char text[ERROR_BYTES] = "";
+    if (pread(STDERR_FILENO, text, sizeof(text) - 1, 0) < (ssize_t)sizeof(prefix))
+        return json_pack("{s:s}", "error", "the query failed");
+    text[strcspn(text, "\n")] = '\0';
+    return json_pack("{s:o}", "error", cli_str_json(kw_str_of(text + strlen(prefix))));
+}
+
+static void respond(const struct query *q, const json_t *request)
+{
+    struct cli_args args;
+    char *body = NULL;
+    size_t size = 0;
+    cli_args_init(&args);
+    args.out = open_memstream(&body, &size);
+    if (args.out == NULL)
+        abort();
+    args.json = args.json_lines = args.internal = true;
+    args.timeout_ms = TIMEOUT_MS;
+    args.client_id = "kvorum-console";
+    args.bootstrap = http_param(json_object_get(request, "client"), "bootstrap.servers");
+    int code = run_query(q, &args, json_object_get(request, "params"));
+    (void)fclose(args.out);
+    args.out = stdout;
+    (void)printf("%d", status_of(code));
+    if (code == CLI_OK || code == CLI_UNHEALTHY)
+        (void)fwrite(body, 1, size, stdout);
+    else
+        cli_json_print(&args, error_json());
+    free(body);
+}
+
+/* When CPU or memory is short, the kernel should prefer the broker. */
+static void yield_to_broker(void)
+{
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    (void)prctl(PR_SET_NAME, "kvorum-query");
+    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + NICENESS);
+    FILE *score = fopen("/proc/self/oom_score_adj", "we");
+    if (score != NULL) {
+        (void)fputs("1000", score);
+        (void)fclose(score);
+    }
+}
+
+int http_query_main(void)
+{
+    yield_to_broker();
+    json_t *request = isatty(STDIN_FILENO) ? NULL : json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL);
+    const struct query *q = find_query(http_param(request, "path"));
+    int code = CLI_FAILED;
+    if (q == NULL || http_param(json_object_get(request, "client"), "bootstrap.servers") == NULL) {
+        cli_error(HTTP_QUERY_COMMAND " is internal to the broker. See: kvorum help");
+        code = CLI_USAGE;
+    } else if (dup2(memfd_create("errors", MFD_CLOEXEC), STDERR_FILENO) >= 0) {
+        respond(q, request);
+        code = fflush(stdout) == 0 && !ferror(stdout) ? CLI_OK : CLI_FAILED;
+    }
+    json_decref(request);
+    return code;
+}

@@ -1,0 +1,31 @@
+#ifndef HTTP_QUERY_H
+#define HTTP_QUERY_H
+
+#include <stdbool.h>
+
+/* The process that produces one HTTP response, as a Kafka client of the cluster. It reads one JSON
+ * object from stdin:
+ *
+ *   {"path": "/api/v1/topic", "params": {"name": "orders"}, "client": {Kafka client properties},
+ *    "mechanisms": "PLAIN,…", "login": {"user": …, "password": …} or {"token": …}}
+ *
+ * and writes the three digits of the HTTP status, then the body, to stdout. */
+
+#define HTTP_QUERY_COMMAND "http-query"
+
+enum http_status {
+    HTTP_STATUS_OK = 200,
+    HTTP_STATUS_NO_CONTENT = 204,
+    HTTP_STATUS_BAD_REQUEST = 400,
+    HTTP_STATUS_UNAUTHORIZED = 401,
+    HTTP_STATUS_FORBIDDEN = 403,
+    HTTP_STATUS_NOT_FOUND = 404,
+    HTTP_STATUS_BAD_METHOD = 405,
+    HTTP_STATUS_UNAVAILABLE = 503,
+};
+
+bool http_query_exists(const char *path);
+/* Returns the exit code, which is 0 if the whole response was written. */
+int http_query_main(void);
+
+#endif

@@ -1,0 +1,91 @@
+/* The only part of this module that runs on the state thread. */
+#include "broker/http/service.h"
+
+#include <string.h>
+
+#include "broker/http/listener/listener.h"
+#include "broker/node/node.h"
+#include "proto/base/err.h"
+#include "proto/base/log.h"
+#include "proto/base/mem.h"
+
+enum { PUBLISH_MS = 100 };
+
+struct service {
+    const struct srv_config *config;
+    void *broker;
+    struct http_listener *listener;
+    struct kb_timer *timer;
+};
+
+static void publish(void *arg)
+{
+    struct service *s = arg;
+    struct node *n = srv_service_node(s->broker);
+    json_t *peers = json_array();
+    const char *text = NULL;
+    size_t cursor = 0;
+    int32_t id = 0;
+    while ((text = node_next_console_url(n, &cursor, &id)) != NULL) {
+        struct srv_url url;
+        if (strstr(text, "://") != NULL && srv_url_parse(text, strlen(text), &url))
+            (void)json_array_append_new(peers, json_pack("{s:i, s:s}", "node_id", id, "url", text));
+    }
+    http_listener_publish(s->listener, node_state(n), peers);
+    kb_timer_arm(s->timer, PUBLISH_MS);
+}
+
+static void *service_open(struct kb_env *env, const struct srv_config *config, void *arg)
+{
+    struct service *s = kb_new(struct service);
+    s->config = config;
+    s->broker = srv_node_service.open(env, config, arg);
+    if (s->broker == NULL)
+        return kb_free(s);
+    s->timer = kb_timer_new(env, publish, s);
+    return s;
+}
+
+/* The listener opens first, so that probes get a response during a long recovery. */
+static void service_start(void *service, srv_started_fn *started, void *arg)
+{
+    struct service *s = service;
+    char *why = NULL;
+    if (s->config->http.client != NULL)
+        s->listener = http_listener_open(s->config, &why);
+    if (why != NULL) {
+        started(arg, -KB_EINVAL, why);
+        (void)kb_free(why);
+        return;
+    }
+    if (s->listener != NULL) {
+        char *url = srv_url_format(&s->config->http.urls[0]);
+        kb_log_info("http", "event=http_listening url=%s client_listener=%s", url,
+                    s->config->http.client->name);
+        (void)kb_free(url);
+        kb_timer_arm(s->timer, PUBLISH_MS);
+    }
+    srv_node_service.start(s->broker, started, arg);
+}
+
+static void service_stop(void *service, uint64_t timeout_ms, srv_stopped_fn *stopped, void *arg)
+{
+    struct service *s = service;
+    srv_node_service.stop(s->broker, timeout_ms, stopped, arg);
+}
+
+static void service_close(void *service)
+{
+    struct service *s = service;
+    (void)kb_timer_free(s->timer);
+    (void)http_listener_close(s->listener);
+    srv_node_service.close(s->broker);
+    (void)kb_free(s);
+}
+
+const struct srv_service http_node_service = {
+    .open = service_open,
+    .start = service_start,
+    .stop = service_stop,
+    .close = service_close,
+};

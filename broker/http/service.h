@@ -1,0 +1,9 @@
+#ifndef HTTP_SERVICE_H
+#define HTTP_SERVICE_H
+
+#include "broker/server/server.h"
+
+/* srv_node_service, plus the HTTP listener if kvorum.http.listener is set. */
+extern const struct srv_service http_node_service;
+
+#endif

@@ -1,0 +1,128 @@
+/* The HTTP listener: where it listens, under which URLs, and how it reads the cluster. */
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/server/config/config_steps.h"
+
+#define LISTENER "kvorum.http.listener"
+#define URLS "kvorum.http.advertised.urls"
+#define CLIENT "kvorum.http.client.listener"
+
+static bool asks_for_certificates(const struct srv_config *c, const struct srv_listener_setting *l)
+{
+    const char *mode = srv_config_listener_text(c, l->name, "ssl.client.auth");
+    return l->protocol == NODE_SSL && mode != NULL && *mode != '\0' &&
+           strcasecmp(mode, "none") != 0;
+}
+
+static bool is_secured(const struct srv_config *c)
+{
+    bool secured = srv_config_has(c, "authorizer.class.name");
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        const struct srv_listener_setting *l = &c->listeners[i];
+        secured |= !l->controller &&
+                   (node_protocol_has_sasl(l->protocol) || asks_for_certificates(c, l));
+    }
+    return secured;
+}
+
+/* The console connects to every broker at that listener's advertised address. In a container, an
+ * address on localhost works only from outside. */
+static int rank(const struct srv_config *c, const struct srv_listener_setting *l)
+{
+    const char *internal = srv_config_listener_text(c, l->name, "inter.broker.listener.name");
+    if (l->controller)
+        return 0;
+    if (srv_config_has(c, CLIENT))
+        return strcasecmp(l->name, srv_config_text(c, CLIENT)) == 0;
+    if (is_secured(c) && !node_protocol_has_sasl(l->protocol))
+        return 0;
+    if (internal != NULL && strcasecmp(l->name, internal) == 0)
+        return 3;
+    return srv_is_loopback(l->advertised_host) ? 1 : 2;
+}
+
+static void choose_client_listener(struct srv_config *c)
+{
+    int best = 0;
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        if (rank(c, &c->listeners[i]) > best) {
+            c->http.client = &c->listeners[i];
+            best = rank(c, c->http.client);
+        }
+    }
+    if (best == 0 && srv_config_has(c, CLIENT))
+        srv_config_error(c, CLIENT ": \"%s\" is not a client listener. Use a name from listeners",
+                         srv_config_text(c, CLIENT));
+    else if (best == 0)
+        srv_config_error(c, LISTENER " needs a login on a secured cluster, but no listener uses "
+                                     "SASL. Add one, or name a listener in " CLIENT
+                                     " to give every visitor the rights of User:ANONYMOUS");
+    else if (c->http.client->port == 0)
+        srv_config_error(c, LISTENER " needs a fixed port for listener %s", c->http.client->name);
+    else if (node_protocol_has_sasl(c->http.client->protocol) && !c->http.listener.tls &&
+             !srv_is_loopback(c->http.listener.host))
+        srv_config_warn(c, "the console receives passwords without encryption. Set " LISTENER
+                           "=https://HOST:PORT");
+}
+
+static void finish_urls(struct srv_config *c)
+{
+    struct srv_http_setting *h = &c->http;
+    const char *at = srv_config_has(c, URLS) ? srv_config_text(c, URLS) : "";
+    const char *item = NULL;
+    size_t size = 0;
+    while (srv_next_item(&at, &item, &size)) {
+        struct srv_url *url = &h->urls[h->urls_count];
+        if (h->urls_count == SRV_HTTP_URLS_MAX || !srv_url_parse(item, size, url) ||
+            srv_is_wildcard(url->host)) {
+            srv_config_error(c,
+                             URLS ": cannot use \"%.*s\". List up to %d URLs without a path, such "
+                                  "as http://localhost:8080",
+                             (int)size, item, SRV_HTTP_URLS_MAX);
+            return;
+        }
+        h->urls_count++;
+    }
+    if (h->urls_count > 0)
+        return;
+    h->urls[h->urls_count++] = h->listener;
+    if (srv_is_wildcard(h->listener.host))
+        (void)snprintf(h->urls[0].host, sizeof(h->urls[0].host), "%s", h->client->advertised_host);
+}
+
+static void finish_tls(struct srv_config *c)
+{
+    c->http.tls = srv_config_tls(c, "HTTP");
+    /* The plain key is meant for Kafka clients. Browsers and probes rarely have a certificate. */
+    if (srv_config_listener_value(c, "HTTP", "ssl.client.auth") == NULL)
+        c->http.tls.client_auth = "none";
+    if (!tls_settings_have_key(&c->http.tls))
+        srv_config_error(c, LISTENER
+                         " uses https, but there is no certificate. Set ssl.keystore.location or "
+                         "listener.name.http.ssl.keystore.location");
+}
+
+void srv_config_finish_http(struct srv_config *c)
+{
+    if (!srv_config_has(c, LISTENER))
+        return;
+    const char *text = srv_config_text(c, LISTENER);
+    if (strchr(text, ':') == NULL || !srv_url_parse(text, strlen(text), &c->http.listener)) {
+        srv_config_error(
+            c, LISTENER ": \"%s\" is not HOST:PORT or https://HOST:PORT, as in 127.0.0.1:8080%s",
+            text, srv_template_hint(text));
+        return;
+    }
+    choose_client_listener(c);
+    if (c->http.client == NULL)
+        return;
+    finish_urls(c);
+    if (node_protocol_has_sasl(c->http.client->protocol)) {
+        const char *list = srv_config_listener_text(c, c->http.client->name,
+                                                    "sasl.enabled.mechanisms");
+        c->http.mechanisms = list != NULL ? list : "";
+    }
+    if (c->http.listener.tls)
+        finish_tls(c);
+}

@@ -1,0 +1,73 @@
+groups:
+  - name: kvorum-alerts
+    rules:
+      - alert: KvorumNodeDown
+        expr: up{job="kafka-broker"} == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond. Run kvorum status."
+      - alert: KvorumNoController
+        expr: sum by (env) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "No controller is active, so leaders cannot move. Start a majority of the voters."
+      - alert: KvorumOfflinePartitions
+        expr: sum by (env) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader. kvorum health names the nodes to start."
+      - alert: KvorumUnderMinIsr
+        expr: sum by (env) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions refuse writes with acks=all. Run kvorum health."
+      - alert: KvorumUnderReplicated
+        expr: sum by (env) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions lack a replica. Run kvorum topic describe --under-replicated."
+      - alert: KvorumFrequentFailovers
+        expr: sum by (env) (increase(kvorum_failover_duration_seconds_count[15m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes keep failing. The console's timeline shows which."
+      - alert: KvorumDiskFull
+        expr: kvorum_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full. Free space or shorten retention."
+      - alert: KvorumDiskAlmostFull
+        expr: kvorum_volume_free_bytes / kvorum_volume_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
+      - alert: KvorumSlowDisk
+        expr: histogram_quantile(0.99, rate(kvorum_sync_duration_seconds_bucket[5m])) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}. Check what else uses the disk."
+      - alert: KvorumConsumerFallingBehind
+        expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[10m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing."
+  # Kafka reports request times as quantiles in ms. These rules derive them from the histograms.
+  - name: kafka-names
+    rules:
+      - record: kafka_network_requestmetrics_totaltimems
+        expr: 1000 * histogram_quantile(0.50, rate(kvorum_request_duration_seconds_bucket[1m]))
+        labels: {quantile: "0.50"}
+      - record: kafka_network_requestmetrics_totaltimems
+        expr: 1000 * histogram_quantile(0.95, rate(kvorum_request_duration_seconds_bucket[1m]))
+        labels: {quantile: "0.95"}
+      - record: kafka_network_requestmetrics_totaltimems
+        expr: 1000 * histogram_quantile(0.99, rate(kvorum_request_duration_seconds_bucket[1m]))
+        labels: {quantile: "0.99"}
