@@ -1,9 +1,10 @@
-/* FindCoordinator: the leader of the group's partition of __consumer_offsets. The topic is made on
+/* FindCoordinator: the leader of the key's partition of an internal topic. The topic is made on
  * demand and waited for; a leader whose link closed is not named until the controller has decided
  * (rule 10.5). */
 #include "broker/api/access.h"
 #include "broker/node/coord/runtime.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/txn/txn.h"
 
 API_WRITER(write_response, kw_find_coordinator_response_write, kw_find_coordinator_response)
 
@@ -42,11 +43,17 @@ static bool has_authorized_key(const struct find_op *op)
     return false;
 }
 
+static bool needs_upgrade(const struct find_op *op)
+{
+    return op->type == &coord_transactions &&
+           !meta_kvorum_at_least(op->question.node->image, META_KVORUM_V2);
+}
+
 static uint64_t wait_until(struct api_wait *w)
 {
     struct find_op *op = (struct find_op *)w;
     uint64_t until = 0;
-    if (op->type == NULL)
+    if (op->type == NULL || needs_upgrade(op))
         return 0;
     if (!has_authorized_key(op))
         return 0;
@@ -70,8 +77,15 @@ static enum kw_error find_one(struct find_op *op, struct kw_str key,
     ret->node_id = -1;
     ret->port = -1;
     if (op->type == NULL) {
-        ret->error_message = KW_STR("only consumer groups have coordinators here");
+        ret->error_message = KW_STR("only consumer groups and transactions have coordinators here");
         return KW_INVALID_REQUEST;
+    }
+    if (needs_upgrade(op)) {
+        if (!node_txn_is_disabled(rq->node))
+            return KW_COORDINATOR_NOT_AVAILABLE;
+        ret->error_message = KW_STR(NODE_TXN_DISABLED_TEXT);
+        /* librdkafka, which sends the older versions, retries all but authorization errors. */
+        return asks_many(op) ? KW_INVALID_REQUEST : KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     }
     enum kw_error denial = check_key(op, key);
     if (denial != KW_NONE)

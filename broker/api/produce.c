@@ -139,6 +139,8 @@ static void on_appended(struct node_append_op *append)
     struct kw_produce_response_partition *a = it->answer;
     it->pending = false;
     op->pending--;
+    if (append->error == KW_TRANSACTION_ABORTABLE && op->rq->header.api_version < 11)
+        append->error = KW_INVALID_TXN_STATE;
     set_error(op, a, append->error);
     if (append->error == KW_NONE) {
         op->in_log += !it->in_log; /* a duplicate may be done without waiting */
@@ -231,6 +233,8 @@ static void check_item(struct produce_op *op, struct produce_item *it)
     it->append.acks = req->acks;
     it->append.timeout_ms = api_time_left_ms(rq, req->timeout_ms);
     it->append.zstd_allowed = rq->header.api_version >= 7;
+    it->append.transactional_id = req->transactional_id;
+    it->append.transaction_v2 = rq->header.api_version >= 12;
     it->append.done = on_appended;
     it->append.in_log = on_in_log;
 }

@@ -1,5 +1,6 @@
-/* InitProducerId: ids for idempotent producers, handed out from blocks of the controller. */
+/* InitProducerId: producer ids, handed out from blocks of the controller. */
 #include "broker/api/access.h"
+#include "broker/api/transactions.h"
 #include "broker/node/lifecycle/lifecycle.h"
 
 API_WRITER(write_response, kw_init_producer_id_response_write, kw_init_producer_id_response)
@@ -7,6 +8,8 @@ API_WRITER(write_response, kw_init_producer_id_response_write, kw_init_producer_
 /* A request that waits for a block. */
 struct ids_op {
     struct node_request *rq;
+    api_producer_id_fn *fn;
+    void *arg;
     TAILQ_ENTRY(ids_op) entries;
 };
 struct api_producer_ids {
@@ -51,7 +54,7 @@ static void serve(struct node *n)
     while (t->left > 0 && (op = TAILQ_FIRST(&t->waits)) != NULL) {
         TAILQ_REMOVE(&t->waits, op, entries);
         t->left--;
-        answer(op->rq, KW_NONE, t->next++, 0);
+        op->fn(op->rq, op->arg, t->next++);
     }
     if (!TAILQ_EMPTY(&t->waits))
         ask(n);
@@ -73,7 +76,7 @@ static void on_block(void *arg, int64_t first, int32_t count)
     }
     while ((op = TAILQ_FIRST(&t->waits)) != NULL) {
         TAILQ_REMOVE(&t->waits, op, entries);
-        answer(op->rq, KW_COORDINATOR_LOAD_IN_PROGRESS, -1, -1); /* retriable: no controller now */
+        op->fn(op->rq, op->arg, -1);
     }
 }
 
@@ -101,32 +104,41 @@ static enum kw_error check_access(const struct node_request *rq, struct kw_str t
     return api_check(rq, META_ACL_IDEMPOTENT_WRITE, META_ACL_CLUSTER, META_ACL_CLUSTER_NAME);
 }
 
-void api_init_producer_id(struct node_request *rq)
+void api_take_producer_id(struct node_request *rq, api_producer_id_fn *fn, void *arg)
 {
     struct node *n = rq->node;
-    struct kw_init_producer_id_request req;
     struct ids_op *op = kb_arena_new(&rq->arena, struct ids_op);
     if (op == NULL) {
         node_request_reject(rq, "out of memory");
         return;
     }
-    API_DECODE(rq, kw_init_producer_id_request_read, &req);
-    enum kw_error denial = check_access(rq, req.transactional_id);
-    if (denial != KW_NONE) {
-        answer(rq, denial, -1, -1);
-        return;
-    }
-    if (req.transactional_id.data != NULL) {
-        answer(rq, KW_INVALID_REQUEST, -1, -1);
-        return;
-    }
-    if ((req.producer_id == -1) != (req.producer_epoch == -1)) {
-        answer(rq, KW_INVALID_REQUEST, -1, -1);
-        return;
-    }
-    op->rq = rq;
+    *op = (struct ids_op){.rq = rq, .fn = fn, .arg = arg};
     rq->op = op;
     rq->cancel = cancel;
     TAILQ_INSERT_TAIL(&ids_of(n)->waits, op, entries);
     serve(n);
+}
+
+static void respond_with_id(struct node_request *rq, void *arg, int64_t id)
+{
+    (void)arg;
+    if (id >= 0)
+        answer(rq, KW_NONE, id, 0);
+    else
+        answer(rq, KW_COORDINATOR_LOAD_IN_PROGRESS, -1, -1); /* retriable: no controller now */
+}
+
+void api_init_producer_id(struct node_request *rq)
+{
+    struct kw_init_producer_id_request req;
+    API_DECODE(rq, kw_init_producer_id_request_read, &req);
+    enum kw_error denial = check_access(rq, req.transactional_id);
+    if (denial != KW_NONE)
+        answer(rq, denial, -1, -1);
+    else if ((req.producer_id == -1) != (req.producer_epoch == -1))
+        answer(rq, KW_INVALID_REQUEST, -1, -1);
+    else if (req.transactional_id.data != NULL)
+        api_init_transactions(rq, &req);
+    else
+        api_take_producer_id(rq, respond_with_id, NULL);
 }

@@ -2,6 +2,7 @@
 
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/transactions.h"
 
 /* Every row declares its authorization check with one of these. See struct node_access. */
 #define OPEN(text)                                                                                 \
@@ -116,6 +117,22 @@ static struct node_api table[] = {
     {.key = KW_API_DELETE_GROUPS,
      .access = NEEDS(DELETE, GROUP, NULL),
      .handle = api_delete_groups},
+    {.key = KW_API_ADD_PARTITIONS_TO_TXN,
+     .access = NEEDS(WRITE, TRANSACTIONAL_ID, "and on Topic; from v4, ClusterAction on Cluster"),
+     .handle = api_add_partitions_to_txn},
+    {.key = KW_API_ADD_OFFSETS_TO_TXN,
+     .access = NEEDS(WRITE, TRANSACTIONAL_ID, "and Read on Group"),
+     .handle = api_add_offsets_to_txn},
+    {.key = KW_API_END_TXN, .access = NEEDS(WRITE, TRANSACTIONAL_ID, NULL), .handle = api_end_txn},
+    {.key = KW_API_WRITE_TXN_MARKERS,
+     .access = NEEDS(ALTER, CLUSTER, "or ClusterAction"),
+     .handle = api_write_txn_markers},
+    {.key = KW_API_DESCRIBE_TRANSACTIONS,
+     .access = NEEDS(DESCRIBE, TRANSACTIONAL_ID, NULL),
+     .handle = api_describe_transactions},
+    {.key = KW_API_LIST_TRANSACTIONS,
+     .access = NEEDS(DESCRIBE, TRANSACTIONAL_ID, NULL),
+     .handle = api_list_transactions},
     {.key = KW_API_DESCRIBE_CLUSTER,
      .access = OPEN("Describe on Cluster for the authorized operations"),
      .handle = api_describe_cluster},

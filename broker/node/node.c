@@ -3,6 +3,7 @@
 #include "broker/node/peer/discovery.h"
 #include "broker/node/private.h"
 #include "broker/node/coord/group.h"
+#include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/identity.h"
 #include "broker/node/controller/controller.h"
@@ -69,6 +70,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_watch_init(n);
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
+    node_txn_init(n);
     return n;
 }
 
@@ -110,6 +112,7 @@ struct node *node_free(struct node *n)
     node_retention_free(n);
     node_scrub_free(n);
     node_storage_free(n);
+    node_txn_free(n);
     coord_runtime_free(n);
     node_fetcher_free(n);
     node_partitions_free(n);

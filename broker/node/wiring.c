@@ -1,6 +1,7 @@
 /* Connects the layers: which of them hear of each event, and in what order. */
 #include "broker/node/private.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/identity.h"
 #include "broker/node/lifecycle/lifecycle.h"
@@ -49,14 +50,16 @@ static void on_dead(struct node *n, struct node_peer *p, const char *why)
     node_peer_suspect(n, p->id);
 }
 
-/* Followers ask on the data link they have dialled; everything else goes over control links, but a
- * ping between brokers that have none (peer/liveness.c). */
+/* Replication and transactions use the data link that the sender dialled; everything else goes over
+ * control links, but a ping between brokers that have none (peer/liveness.c). */
 static bool on_its_link(const struct node_message *msg)
 {
     const struct node_link *l = msg->link;
     switch (msg->m->body_case) {
     case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
+    case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
         return l->purpose == NODE_DATA && !l->dialled;
     case KVORUM__PEER_MESSAGE__BODY_PING:
         return true;
@@ -130,6 +133,10 @@ static void on_message(struct node *n, const struct node_message *msg)
         break;
     case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
         node_replicate_durable(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
+        node_txn_serve(n, msg->m, &msg->reply);
         break;
     default:
         refuse_message(n, msg, "unexpected_message");
@@ -220,4 +227,5 @@ const struct node_partition_handler node_partition_wiring = {
     .recovered = node_lifecycle_recovered,
     .leadership_changed = coord_leadership_changed,
     .high_watermark_advanced = coord_high_watermark_advanced,
+    .verify = node_txn_verify,
 };

@@ -48,10 +48,6 @@ static void check(struct node_validation *v, const struct kw_batch_rules *rules)
         reject(v, KW_UNKNOWN_SERVER_ERROR, NULL);
     if (v->verdict.error != KW_NONE)
         return;
-    if (kw_batch_is(&v->verdict.batch, KW_BATCH_TRANSACTIONAL)) {
-        reject(v, KW_INVALID_TXN_STATE, "transactions are not supported");
-        return;
-    }
     kw_batch_settle(data, v->size, rules, &v->verdict);
     (void)kw_batch_parse(data, v->size, &v->verdict.batch); /* now with the stored timestamps */
 }

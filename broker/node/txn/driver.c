@@ -1,0 +1,227 @@
+/* Connects coordinator/transactions to the coordinator runtime, and keeps commands waiting. */
+#include "broker/node/quorum/quorum.h"
+#include "broker/node/txn/private.h"
+
+enum { TRANSACTIONS_SHARE_PERCENT = 5 }; /* of the memory limit, for all shards */
+
+static const enum node_limit limits[TXN_LIMIT_COUNT_] = {
+    [TXN_LIMIT_MEMORY] = NODE_LIMIT_TRANSACTION_MEMORY,
+    [TXN_LIMIT_IDLE_IDS] = NODE_LIMIT_TRANSACTIONAL_IDS,
+    [TXN_LIMIT_TIMEOUT] = NODE_LIMIT_TRANSACTION_TIMEOUT,
+};
+
+void node_txn_init(struct node *n)
+{
+    n->transactions = kb_new(struct node_transactions);
+    node_txn_verify_start(n);
+    coord_register(n, &coord_transactions);
+}
+
+void node_txn_free(struct node *n)
+{
+    node_txn_verify_stop(n);
+    node_txn_serve_stop(n);
+    n->transactions = kb_free(n->transactions);
+}
+
+bool node_txn_is_disabled(struct node *n)
+{
+    if (node_required_levels(n).level[META_FEATURE_KVORUM] >= META_KVORUM_V2 ||
+        node_image_may_be_outdated(n))
+        return false;
+    kb_log_rate_warn(&n->transactions->disabled_rate, node_now(n), "transactions",
+                     "event=transactions_disabled why=\"%s\"", NODE_TXN_DISABLED_TEXT);
+    return true;
+}
+
+const struct txn_shard *node_txn_state(const struct coord_shard *s)
+{
+    const struct node_txn_driver *d = coord_machine(s);
+    return d != NULL ? d->state : NULL;
+}
+
+/* ---- commands ---- */
+
+void node_txn_cancel(struct node_txn_op *op)
+{
+    if (op->driver_ != NULL)
+        TAILQ_REMOVE(&op->driver_->ops, op, entries_);
+    op->driver_ = NULL;
+}
+
+static void finish(struct node_txn_op *op)
+{
+    node_txn_cancel(op);
+    op->done(op);
+}
+
+static void fail(struct node_txn_op *op, enum kw_error error)
+{
+    op->result = (struct txn_result){.error = error, .producer = TXN_NO_PRODUCER};
+    finish(op);
+}
+
+static void execute(struct node_txn_driver *d, struct node_txn_op *op)
+{
+    struct coord_effects fx;
+    coord_effects_init(&fx);
+    op->result = txn_shard_run(d->state, coord_time(d->shard), &op->command, &fx);
+    if (fx.limit != TXN_LIMIT_NONE)
+        node_limit_hit(d->node, limits[fx.limit], fx.limit_value, op->client_host);
+    coord_submit(d->shard, &fx);
+}
+
+/* A blocked command waits here, because CONCURRENT_TRANSACTIONS would cost the client a backoff. */
+static void finish_if_ready(struct node_txn_driver *d, struct node_txn_op *op, uint64_t now_ms)
+{
+    bool blocked = op->result.outcome == TXN_BLOCKED;
+    if (!blocked && txn_shard_may_respond(d->state, op->command.id, &op->result))
+        finish(op);
+    else if (now_ms >= op->deadline_ms_)
+        fail(op, blocked ? KW_CONCURRENT_TRANSACTIONS : KW_COORDINATOR_NOT_AVAILABLE);
+}
+
+static void keep_polling(struct node_txn_driver *d)
+{
+    if (!kb_timer_armed(d->timer) && !(TAILQ_EMPTY(&d->ops) && TAILQ_EMPTY(&d->senders)))
+        kb_timer_arm(d->timer, NODE_TXN_RETRY_MS);
+}
+
+void node_txn_run(struct node *n, struct node_txn_op *op)
+{
+    enum kw_error error = KW_COORDINATOR_NOT_AVAILABLE;
+    struct coord_shard *s = NULL;
+    op->driver_ = NULL;
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
+        s = coord_find_writable(n, &coord_transactions, op->command.id, &error);
+    if (s == NULL) {
+        fail(op, error);
+        return;
+    }
+    struct node_txn_driver *d = coord_machine(s);
+    uint64_t now_ms = node_now(n);
+    op->driver_ = d;
+    op->coordinator_epoch = d->epoch;
+    op->deadline_ms_ = now_ms + NODE_TXN_WAIT_MS;
+    TAILQ_INSERT_TAIL(&d->ops, op, entries_);
+    execute(d, op);
+    finish_if_ready(d, op, now_ms);
+    keep_polling(d);
+}
+
+static void on_timer(void *arg)
+{
+    struct node_txn_driver *d = arg;
+    struct node_txn_op *op = NULL;
+    struct node_txn_op *next = NULL;
+    uint64_t now_ms = node_now(d->node);
+    if (coord_machine(d->shard) == NULL)
+        return; /* an append has failed, and the runtime is about to destroy d */
+    if (node_txn_markers_poll(d)) {
+        struct coord_effects none; /* reschedules the tick, for the Complete records */
+        coord_effects_init(&none);
+        coord_submit(d->shard, &none);
+    }
+    TAILQ_FOREACH_SAFE(op, &d->ops, entries_, next)
+    {
+        if (op->result.outcome == TXN_BLOCKED && !txn_shard_is_ending(d->state, op->command.id) &&
+            coord_is_writable(d->shard))
+            execute(d, op);
+        finish_if_ready(d, op, now_ms);
+    }
+    keep_polling(d);
+}
+
+/* ---- the coord_type ---- */
+
+static void *create(struct node *n, void *shared)
+{
+    struct node_txn_driver *d = kb_new(struct node_txn_driver);
+    struct txn_options options = {
+        .timeout_max_ms = (int32_t)n->config.transaction_timeout_max_ms,
+        .id_expiration_ms = n->config.transactional_id_expiration_ms,
+        .expiry_interval_ms = n->config.transactional_id_check_ms,
+        .memory = shared,
+        .first_connection = node_clients_accepted(n) + 1,
+    };
+    options.memory->limit_bytes =
+        (size_t)(n->config.memory_max_bytes / 100 * TRANSACTIONS_SHARE_PERCENT);
+    d->node = n;
+    d->state = txn_shard_new(&options);
+    d->timer = kb_timer_new(n->env, on_timer, d);
+    TAILQ_INIT(&d->ops);
+    TAILQ_INIT(&d->senders);
+    return d;
+}
+
+static void attach(void *machine, struct coord_shard *s)
+{
+    struct node_txn_driver *d = machine;
+    d->shard = s;
+    d->epoch = rep_leader_epoch(coord_partition(s)->rep);
+}
+
+static void destroy(void *machine, enum kw_error error, struct coord_effects *fx)
+{
+    struct node_txn_driver *d = machine;
+    (void)fx;
+    while (!TAILQ_EMPTY(&d->ops))
+        fail(TAILQ_FIRST(&d->ops), error);
+    node_txn_markers_stop(d);
+    (void)kb_timer_free(d->timer);
+    (void)txn_shard_free(d->state);
+    (void)kb_free(d);
+}
+
+static int replay(void *machine, struct kb_view key, struct kb_view value)
+{
+    return txn_shard_replay(((struct node_txn_driver *)machine)->state, key, value);
+}
+
+static void no_op(void *machine, struct coord_effects *fx)
+{
+    (void)machine;
+    txn_add_no_op(fx);
+}
+
+static void loaded(void *machine, struct coord_now now, struct coord_effects *fx)
+{
+    struct node_txn_driver *d = machine;
+    (void)fx;
+    txn_shard_loaded(d->state, now);
+    kb_timer_arm(d->timer, 0);
+}
+
+static void committed(void *machine, size_t records)
+{
+    struct node_txn_driver *d = machine;
+    txn_shard_committed(d->state, records);
+    kb_timer_arm(d->timer, 0);
+}
+
+static uint64_t deadline(const void *machine)
+{
+    return txn_shard_deadline(((const struct node_txn_driver *)machine)->state);
+}
+
+static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
+{
+    txn_shard_tick(((struct node_txn_driver *)machine)->state, now, fx);
+}
+
+const struct coord_type coord_transactions = {
+    .name = "transactions",
+    .topic = NODE_TRANSACTIONS_TOPIC,
+    .key_type = 1,
+    .shared_bytes = sizeof(struct kb_budget),
+    .limits = limits,
+    .create = create,
+    .attach = attach,
+    .destroy = destroy,
+    .replay = replay,
+    .no_op = no_op,
+    .loaded = loaded,
+    .committed = committed,
+    .deadline = deadline,
+    .tick = tick,
+};
