@@ -3,6 +3,7 @@ import subprocess
 from dataclasses import dataclass, field
 
 import machine
+import tls
 from brokers import Cluster
 from load import wait_until
 from topics import registered_brokers
@@ -25,7 +26,8 @@ class Kvorum:
             return False
         self.down()
         self.settings = settings
-        self.cluster = Cluster(self.binary, settings=COMMON | settings)
+        self.cluster = Cluster(self.binary, settings=COMMON | settings | tls.stores(settings))
+        self.cluster.ca = tls.stores(settings).get("ssl.truststore.location")
         self.format()
         for broker in self.cluster.brokers:
             self.start(broker)
@@ -57,7 +59,7 @@ class Kafka(Kvorum):
 
     def format(self):
         for broker in self.cluster.brokers:
-            broker.write_config(COMMON | self.settings | {
+            broker.write_config(COMMON | self.settings | tls.stores(self.settings) | {
                 "controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 0,
                 "log.initial.task.delay.ms": 100})
             machine.output(*machine.java("kafka.tools.StorageTool", "-XX:TieredStopAtLevel=1"), "format",

@@ -21,6 +21,8 @@ class Client:
         self.topic = topic
         self.writes = flags.get("mode") != "consume"
         flags |= {"bootstrap": topic.cluster.bootstrap(), "topic": topic.name, "partitions": topic.partitions}
+        if topic.cluster.ca:
+            flags["ca"] = topic.cluster.ca
         self.process = subprocess.Popen([machine.tool("client"), *(f"-{k}={v}" for k, v in flags.items())],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
 

@@ -79,7 +79,7 @@ def play(scenario, players, args, context):
 
     def start(who):
         started = who.system and who.system.up(scenario.settings)
-        if started and who.kind.startswith("kafka") and scenario.name not in ("failover", "restart"):
+        if started and who.kind.startswith("kafka") and scenario.name not in ("failover", "tls-failover", "restart"):
             context["warm_up"] = throughput.warm(who, args.sizes)
 
     def step(who):

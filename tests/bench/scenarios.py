@@ -5,6 +5,7 @@ from functools import partial
 
 import disturbances
 import throughput
+import tls
 import transactions
 from light import BATCHES, LARGE, PACED, SINGLE
 
@@ -90,10 +91,14 @@ SCENARIOS = [
     rest("java", "Kafka's performance tools", throughput.java, Row("rate", "produced records/s"), cpu(),
          Row("read_rate", "consumed records/s"), Row("read_cpu_us", "CPU µs/record", True)),
     rest("partitions-10000", "16 KB batches, 10,000 partitions", produce(10000, BATCHES)),
-    # These two leave one of Kafka's JVMs cold, so they are its last.
+    # These two leave one of Kafka's JVMs cold, so they are the last on this cluster.
     rest("failover", "Leader killed", disturbances.failover, STALL),
     rest("restart", "Restart with 10 GB", disturbances.restart,
          Row("killed_s", "s after SIGKILL", True), Row("stopped_s", "s after SIGTERM", True)),
+    Scenario("tls", "rest", "TLS, 16 KB batches, 12 partitions", produce(12, BATCHES),
+             [rate(must={"kafka": 1.5}), cpu()], settings=tls.SETTINGS),
+    Scenario("tls-failover", "rest", "TLS, leader killed", disturbances.failover,
+             [Row("max_ms", STALL.unit, True, must={None: 500})], settings=tls.SETTINGS),
     isolation("dd", "Beside dd", disturbances.beside_dd, "one partition's rate"),
     isolation("catch-up", "While a replica catches up", disturbances.catch_up),
     isolation("retention", "During retention", partial(disturbances.cleanup, key="retention.bytes", value="1"),

@@ -4,6 +4,7 @@ import itertools
 import os
 import struct
 
+import tls
 import wire
 from load import Failure, wait_until
 
@@ -15,7 +16,7 @@ numbers = itertools.count()
 def registered_brokers(broker):
     if not broker.alive():
         raise Failure(f"broker {broker.id} exited with status {broker.process.returncode}")
-    with contextlib.suppress(OSError, wire.Closed), wire.Connection(broker.port) as connection:
+    with contextlib.suppress(OSError, wire.Closed), tls.connect(broker) as connection:
         return connection.call(wire.METADATA, 1, wire.array([])).take(">i")
     return 0
 
@@ -47,7 +48,7 @@ class Topic:
             self.delete()
 
     def connect(self, node=1):
-        return wire.Connection(self.cluster.broker(node).port, PATIENCE)
+        return tls.connect(self.cluster.broker(node), PATIENCE)
 
     def wait(self, what, probe):
         return wait_until(f"{self.name}: {what}", probe, PATIENCE, self.pause)

@@ -6,8 +6,11 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"flag"
 	"log"
+	"os"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -29,10 +32,18 @@ var (
 	records    = flag.Int("records", 0, "stop after this many records")
 	keys       = flag.Int("keys", 0, "distinct keys; 0 sends none")
 	codec      = flag.String("codec", "none", "none, lz4 or zstd")
+	ca         = flag.String("ca", "", "use TLS and trust this PEM file")
 	mode       = flag.String("mode", "produce", "produce, consume, transact or end-to-end")
 )
 
 func connect(options ...kgo.Opt) *kgo.Client {
+	if *ca != "" {
+		roots := x509.NewCertPool()
+		if text, err := os.ReadFile(*ca); err != nil || !roots.AppendCertsFromPEM(text) {
+			log.Fatalf("-ca %s is not a readable PEM certificate", *ca)
+		}
+		options = append(options, kgo.DialTLSConfig(&tls.Config{RootCAs: roots}))
+	}
 	// The default backoffs would hide how soon a new leader is ready. Large Metadata responses
 	// are expensive, so they are requested less often.
 	refresh := 50*time.Millisecond + time.Duration(*partitions)*50*time.Microsecond
