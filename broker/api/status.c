@@ -313,6 +313,25 @@ static void fill_unknown_servers(struct status_build *b)
     }
 }
 
+static void fill_listeners(struct status_build *b)
+{
+    const struct node_config *config = &b->n->config;
+    b->resp.listeners = pointers(b, config->listeners_count);
+    for (size_t i = 0; !b->refused && i < config->listeners_count; i++) {
+        const struct node_listener_config *l = &config->listeners[i];
+        int64_t expiry_ms = kb_env_certificate_expiry_ms(b->n->env, l->name);
+        Kvorum__StatusListener *w = array(b, 1, sizeof(*w));
+        if (w == NULL)
+            return;
+        kvorum__status_listener__init(w);
+        w->name = l->name;
+        SET(w, exposed, l->exposed);
+        if (expiry_ms != 0)
+            SET(w, certificate_left_ms, expiry_ms - kb_env_wall_ms(b->n->env));
+        b->resp.listeners[b->resp.n_listeners++] = w;
+    }
+}
+
 static void fill_features(struct status_build *b)
 {
     struct meta_supported own = node_config_supported(&b->n->config);
@@ -516,6 +535,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_voters(&b);
     fill_unknown_servers(&b);
     fill_features(&b);
+    fill_listeners(&b);
     fill_peers(&b);
     fill_brokers(&b);
     fill_partitions(&b);

@@ -2,9 +2,12 @@
  * warning does not. */
 #include "broker/cli/report/cluster.h"
 
+#include "broker/tls/certificate.h"
+
 enum {
     LIMIT_PROBLEM_MS = 30000, /* refused clients retry more often than this */
     LIMIT_WARNING_MS = 3600000,
+    DAY_MS = 86400000,
 };
 
 void cli_sentence_add(json_t *list, struct kb_buf *text)
@@ -107,6 +110,28 @@ static void warn_of_strays(const Kvorum__StatusResponse *s, json_t *list)
     cli_sentence_add(list, &text);
 }
 
+static void warn_of_listener(int32_t node_id, const Kvorum__StatusListener *l, json_t *list)
+{
+    struct kb_buf text = {0};
+    int64_t days = l->certificate_left_ms / DAY_MS;
+    if (l->has_certificate_left_ms && days < TLS_EXPIRY_WARNING_DAYS) {
+        kb_buf_printf(&text, "the certificate chain of listener %s on node %d ", l->name, node_id);
+        if (l->certificate_left_ms <= 0)
+            kb_buf_printf(&text, "has expired, so new connections fail");
+        else
+            kb_buf_printf(&text, "expires within %d day%s", (int)days + 1, days > 0 ? "s" : "");
+        kb_buf_printf(&text, ". Replace the key store; the node reloads it.");
+    }
+    cli_sentence_add(list, &text);
+    if (l->exposed)
+        kb_buf_printf(
+            &text,
+            "listener %s on node %d admits nodes without authentication: whoever reaches it can "
+            "read and change all data. Map it to SSL, with kvorum.peer.tls.mode=require.",
+            l->name, node_id);
+    cli_sentence_add(list, &text);
+}
+
 /* 0: the topic does not exist. Older brokers only show it in their list of partitions. */
 static size_t offsets_replicas(const Kvorum__StatusResponse *s)
 {
@@ -197,6 +222,8 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
             continue;
         report_limits(c->nodes[i].status, false, list);
         warn_of_strays(c->nodes[i].status, list);
+        for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)
+            warn_of_listener(c->nodes[i].id, c->nodes[i].status->listeners[k], list);
     }
     return list;
 }
