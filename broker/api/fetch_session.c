@@ -1,5 +1,7 @@
 #include "broker/api/fetch_session.h"
 
+#include "broker/node/base/shares.h"
+
 #include "proto/base/siphash.h"
 
 struct api_fetch_sessions {
@@ -18,7 +20,7 @@ static size_t partition_bytes(const struct fetch_partition *p)
 
 static size_t kept_bytes_max(const struct node *n)
 {
-    return (size_t)(n->config.memory_max_bytes / 100 * FETCH_SESSIONS_SHARE_PERCENT);
+    return node_share_bytes(&n->config, NODE_SHARE_FETCH_SESSIONS, 0);
 }
 
 /* Ids are part of the key where the session speaks ids; of names a hash stands in, so long that no

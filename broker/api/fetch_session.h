@@ -13,7 +13,6 @@
 
 enum {
     FETCH_SESSION_PARTITIONS_MAX = 10000, /* of one session; larger requests get no session */
-    FETCH_SESSIONS_SHARE_PERCENT = 4,     /* of the memory limit: all that are kept */
     FETCH_SESSION_PROTECTED_MS = 120000,
 };
 

@@ -29,6 +29,7 @@ api_lib = static_library('api', files(
     'txn_describe.c',
     'txn_markers.c',
     'txn_partitions.c',
+    'txn_status.c',
     'txn_offsets.c',
     'util.c',
   ),

@@ -1,6 +1,7 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/txn_status.h"
 #include "broker/node/base/image.h"
 #include "broker/node/peer/discovery.h"
 
@@ -541,7 +542,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_partitions(&b);
     fill_counters(&b);
     fill_events(&b);
-    if (b.refused)
+    if (b.refused || !api_status_transactions(rq, &b.resp))
         node_request_reject(rq, "its answer needs too much memory");
     else
         node_request_reply(rq, api_write_protobuf, &b.resp);

@@ -6,6 +6,7 @@ node_lib = static_library('node', files(
     'base/limits.c',
     'base/load.c',
     'base/sasl.c',
+    'base/shares.c',
     'base/state.c',
     'base/storage.c',
     'controller/controller.c',

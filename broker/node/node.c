@@ -1,4 +1,5 @@
 /* The life of a node: start, clock, stop. */
+#include "broker/node/base/shares.h"
 #include "broker/node/base/storage.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/private.h"
@@ -11,15 +12,7 @@
 #include "broker/node/base/hold.h"
 #include "broker/node/base/image.h"
 
-enum {
-    FOUNDING_BYTES_MAX = 4096,
-    /* Of the memory limit. deploy/docs/limits.md lists all shares. */
-    CLIENT_SHARE_PERCENT = 45, /* frames of clients */
-    DATA_SHARE_PERCENT = 12,   /* frames of data links */
-    READ_SHARE_PERCENT = 8,    /* what clients read that was not in memory, until it is sent */
-    ANSWER_SHARE_PERCENT = 14, /* requests in work, and answers until they are sent */
-    CACHE_SHARE_PERCENT = 7,   /* newest batches */
-};
+enum { FOUNDING_BYTES_MAX = 4096 };
 
 /* ---- making and freeing
  * -------------------------------------------------------------------------- */
@@ -53,12 +46,10 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     n->env = env;
     node_config_copy(&n->config, config);
     n->incarnation = kb_env_random_u64(env) | 1;
-    n->client_budget.limit_bytes =
-        (size_t)(n->config.memory_max_bytes / 100 * CLIENT_SHARE_PERCENT);
-    n->data_budget.limit_bytes = (size_t)(n->config.memory_max_bytes / 100 * DATA_SHARE_PERCENT);
-    n->read_budget.limit_bytes = (size_t)(n->config.memory_max_bytes / 100 * READ_SHARE_PERCENT);
-    n->answer_budget.limit_bytes =
-        (size_t)(n->config.memory_max_bytes / 100 * ANSWER_SHARE_PERCENT);
+    n->client_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_REQUESTS, 0);
+    n->data_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_REPLICATION, 0);
+    n->read_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_READS, 0);
+    n->answer_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_RESPONSES, 0);
     n->controller_listener = find_controller_listener(n);
     default_voters(n);
     node_static_configs_init(n);
@@ -158,12 +149,21 @@ static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_
     b->awaited_bytes = 0;
 }
 
+static void make_room_for_coordinators(struct node *n)
+{
+    size_t used = coord_memory_bytes(n);
+    n->data_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_REPLICATION, used);
+    n->read_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
+    log_cache_set_limit(n->cache, node_share_bytes(&n->config, NODE_SHARE_CACHE, used));
+}
+
 static void on_tick(void *arg)
 {
     struct node *n = arg;
     uint64_t now_ms = node_now(n);
     uint64_t gap_ms = node_clock_tick(n, now_ms);
     kb_timer_arm(n->process->tick, NODE_TICK_MS);
+    make_room_for_coordinators(n);
     make_room_for_frames(n, &n->data_budget, NODE_LIMIT_REPLICATION_MEMORY);
     make_room_for_frames(n, &n->client_budget, NODE_LIMIT_REQUEST_MEMORY);
     if (kb_budget_above(&n->answer_budget, 2))
@@ -305,7 +305,7 @@ void node_start(struct node *n, node_started_fn *started, void *arg)
     n->process->started_arg = arg;
     n->started_ms = node_now(n);
     (void)node_wall_ms(n); /* what it says now is believed, not what it says after recovery */
-    n->cache = log_cache_new((size_t)(n->config.memory_max_bytes / 100 * CACHE_SHARE_PERCENT));
+    n->cache = log_cache_new(node_share_bytes(&n->config, NODE_SHARE_CACHE, 0));
     n->read_pool = kb_pool_new(4U << 20);
     if (n->controller_listener == NULL) {
         start_failed(n, -KB_EINVAL, kb_strdup("no controller listener is configured"));

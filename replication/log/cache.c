@@ -62,6 +62,18 @@ static void pop_first(struct log *log)
     log->cached_count--;
 }
 
+static void evict(struct log_cache *c)
+{
+    while (c->bytes > c->limit_bytes)
+        pop_first(TAILQ_FIRST(&c->ages)->log);
+}
+
+void log_cache_set_limit(struct log_cache *c, size_t limit_bytes)
+{
+    c->limit_bytes = limit_bytes;
+    evict(c);
+}
+
 void log_cache_clear(struct log_cache *c)
 {
     while (!TAILQ_EMPTY(&c->ages))
@@ -113,8 +125,7 @@ void log_cache_add(struct log *log, struct kb_block *block, size_t position,
     push_last(log, e);
     TAILQ_INSERT_TAIL(&c->ages, e, age);
     c->bytes += cost;
-    while (c->bytes > c->limit_bytes)
-        pop_first(TAILQ_FIRST(&c->ages)->log);
+    evict(c);
 }
 
 void log_cache_cut(struct log *log, int64_t offset)

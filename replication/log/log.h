@@ -59,6 +59,7 @@ void log_config_init(struct log_config *c);
 struct log_cache *log_cache_new(size_t limit_bytes);
 struct log_cache *log_cache_free(struct log_cache *c);
 size_t log_cache_bytes(const struct log_cache *c);
+void log_cache_set_limit(struct log_cache *c, size_t limit_bytes); /* evicts at once */
 void log_cache_clear(struct log_cache *c);
 
 struct log_handler {

@@ -132,6 +132,30 @@ static void warn_of_listener(int32_t node_id, const Kvorum__StatusListener *l, j
     cli_sentence_add(list, &text);
 }
 
+static void warn_of_transactions(const Kvorum__StatusResponse *s, json_t *list)
+{
+    for (size_t i = 0; i < s->n_overdue_transactions; i++) {
+        const Kvorum__StatusTransaction *t = s->overdue_transactions[i];
+        struct kb_buf text = {0};
+        if (t->topic != NULL)
+            kb_buf_printf(&text,
+                          "a transaction of producer %" PRId64
+                          " holds read_committed consumers of %s-%d at offset %" PRId64 ", %" PRIu64
+                          " s past transaction.max.timeout.ms. See: kvorum txn abort --help",
+                          t->producer_id, t->topic, t->partition, t->start_offset,
+                          t->overdue_ms / 1000);
+        else if (t->state != NULL && t->transactional_id.len > 0)
+            kb_buf_printf(
+                &text,
+                "transaction \"%.*s\" is still in %s %" PRIu64
+                " s past its timeout and holds read_committed consumers back. It ends when its "
+                "partitions and __transaction_state accept writes. See: kvorum txn describe",
+                (int)t->transactional_id.len, (const char *)t->transactional_id.data, t->state,
+                t->overdue_ms / 1000);
+        cli_sentence_add(list, &text);
+    }
+}
+
 /* 0: the topic does not exist. Older brokers only show it in their list of partitions. */
 static size_t offsets_replicas(const Kvorum__StatusResponse *s)
 {
@@ -222,6 +246,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
             continue;
         report_limits(c->nodes[i].status, false, list);
         warn_of_strays(c->nodes[i].status, list);
+        warn_of_transactions(c->nodes[i].status, list);
         for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)
             warn_of_listener(c->nodes[i].id, c->nodes[i].status->listeners[k], list);
     }

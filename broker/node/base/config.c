@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/node/base/sasl.h"
+#include "broker/node/base/shares.h"
 #include "broker/node/base/state.h"
 #include "proto/base/mem.h"
 #include "replication/log/journal/entry.h"
@@ -98,8 +99,7 @@ void node_config_release(struct node_config *c)
 
 uint64_t node_config_cleaner_bytes(const struct node_config *c)
 {
-    enum { CLEANER_SHARE_PERCENT = 3 };
-    uint64_t share = c->memory_max_bytes / 100 * CLEANER_SHARE_PERCENT;
+    uint64_t share = node_share_bytes(c, NODE_SHARE_COMPACTION, 0);
     return c->cleaner_dedupe_bytes < share ? c->cleaner_dedupe_bytes : share;
 }
 

@@ -1,13 +1,11 @@
 /* Connects coordinator/groups to the coordinator runtime. */
 #include "broker/node/coord/group.h"
 
+#include "broker/node/base/shares.h"
 #include "broker/node/coord/private.h"
 
 enum {
     DELETED_AT_ONCE = 8, /* topics whose offsets are deleted in the same event */
-    /* Of the memory limit, for all shards. The first release allowed 7 but charged small groups
-     * as little as 40 % of what they are charged now, and all that it accepted must still fit. */
-    GROUPS_SHARE_PERCENT = 18,
 };
 
 static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {
@@ -43,12 +41,17 @@ static bool find_topic(void *arg, struct kw_str *name, struct kb_uuid *id, int32
     return true;
 }
 
+static size_t memory_bytes(const void *shared)
+{
+    return ((const struct group_memory *)shared)->used_bytes;
+}
+
 static void *create(struct node *n, void *shared)
 {
     struct group_options o;
     group_options_init(&o);
     o.memory = shared;
-    o.memory->limit_bytes = (size_t)(n->config.memory_max_bytes / 100 * GROUPS_SHARE_PERCENT);
+    o.memory->limit_bytes = (size_t)(n->config.memory_max_bytes / 100 * NODE_GROUPS_PERCENT);
     o.shard_bytes_max = o.memory->limit_bytes;
     o.session_min_ms = n->config.group_session_min_ms;
     o.session_max_ms = n->config.group_session_max_ms;
@@ -209,6 +212,7 @@ const struct coord_type coord_groups = {
     .topic = NODE_OFFSETS_TOPIC,
     .key_type = 0,
     .shared_bytes = sizeof(struct group_memory),
+    .memory_bytes = memory_bytes,
     .limits = limits,
     .create = create,
     .destroy = destroy,

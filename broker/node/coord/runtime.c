@@ -75,6 +75,16 @@ void coord_high_watermark_advanced(struct node_partition *p)
         coord_load_finish(p->shard);
 }
 
+size_t coord_memory_bytes(const struct node *n)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < n->coord->types_count; i++) {
+        const struct coord_registration *r = &n->coord->types[i];
+        bytes += r->type->memory_bytes != NULL ? r->type->memory_bytes(r->shared) : 0;
+    }
+    return bytes;
+}
+
 void coord_metadata_changed(struct node *n, const struct meta_delta *delta)
 {
     for (size_t i = 0; i < n->coord->types_count; i++) {

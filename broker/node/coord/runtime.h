@@ -27,7 +27,8 @@ struct coord_type {
     int8_t key_type; /* of FindCoordinator */
     /* The runtime keeps this many zeroed bytes for all shards of the type, such as a budget. */
     size_t shared_bytes;
-    const enum node_limit *limits; /* indexed by coord_effects.limit */
+    size_t (*memory_bytes)(const void *shared); /* optional: what those shards use */
+    const enum node_limit *limits;              /* indexed by coord_effects.limit */
 
     /* An empty machine, which accepts only replay until loaded is called. */
     void *(*create)(struct node *n, void *shared);
@@ -70,6 +71,7 @@ void coord_register(struct node *n, const struct coord_type *type);
 void coord_runtime_free(struct node *n);
 void coord_leadership_changed(struct node_partition *p, bool leading);
 void coord_high_watermark_advanced(struct node_partition *p);
+size_t coord_memory_bytes(const struct node *n); /* of all shards */
 void coord_metadata_changed(struct node *n, const struct meta_delta *delta);
 
 /* ---- finding a shard ---- */

@@ -366,6 +366,15 @@ const struct log_handler node_partition_log_handler = {
  * --------------------------------------------------------------------------------------------------------
  */
 
+/* For status. Record timestamps cannot tell a transaction's age, because producers choose them. */
+static void watch_unstable(struct node_partition *p, uint64_t now_ms)
+{
+    int64_t offset = p->leading ? log_producers_first_unstable(log_producers(p->log)) : -1;
+    if (offset != p->unstable_offset)
+        p->unstable_since_ms = now_ms;
+    p->unstable_offset = offset;
+}
+
 static void partition_tick(struct node_partition *p, uint64_t now_ms)
 {
     struct rep_effects fx;
@@ -386,6 +395,7 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
         return;
     node_produce_expire(p, now_ms);
     node_refused_expire(p, now_ms);
+    watch_unstable(p, now_ms);
     node_deletes_check(p);
     if (p->cut_retry_ms != 0 && now_ms >= p->cut_retry_ms) {
         p->cut_retry_ms = 0;

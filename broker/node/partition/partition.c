@@ -81,6 +81,7 @@ static struct node_partition *partition_new(struct node *n, const char *topic,
     TAILQ_INIT(&p->delete_waits);
     TAILQ_INIT(&p->fetch_waits);
     TAILQ_INIT(&p->pending_fx);
+    p->unstable_offset = -1;
     node_partition_insert(p);
     return p;
 }

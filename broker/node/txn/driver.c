@@ -1,8 +1,7 @@
 /* Connects coordinator/transactions to the coordinator runtime, and keeps commands waiting. */
+#include "broker/node/base/shares.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/txn/private.h"
-
-enum { TRANSACTIONS_SHARE_PERCENT = 5 }; /* of the memory limit, for all shards */
 
 static const enum node_limit limits[TXN_LIMIT_COUNT_] = {
     [TXN_LIMIT_MEMORY] = NODE_LIMIT_TRANSACTION_MEMORY,
@@ -134,6 +133,11 @@ static void on_timer(void *arg)
 
 /* ---- the coord_type ---- */
 
+static size_t memory_bytes(const void *shared)
+{
+    return ((const struct kb_budget *)shared)->used_bytes;
+}
+
 static void *create(struct node *n, void *shared)
 {
     struct node_txn_driver *d = kb_new(struct node_txn_driver);
@@ -145,7 +149,7 @@ static void *create(struct node *n, void *shared)
         .first_connection = node_clients_accepted(n) + 1,
     };
     options.memory->limit_bytes =
-        (size_t)(n->config.memory_max_bytes / 100 * TRANSACTIONS_SHARE_PERCENT);
+        (size_t)(n->config.memory_max_bytes / 100 * NODE_TRANSACTIONS_PERCENT);
     d->node = n;
     d->state = txn_shard_new(&options);
     d->timer = kb_timer_new(n->env, on_timer, d);
@@ -214,6 +218,7 @@ const struct coord_type coord_transactions = {
     .topic = NODE_TRANSACTIONS_TOPIC,
     .key_type = 1,
     .shared_bytes = sizeof(struct kb_budget),
+    .memory_bytes = memory_bytes,
     .limits = limits,
     .create = create,
     .attach = attach,

@@ -1,0 +1,30 @@
+#include "broker/node/base/shares.h"
+
+enum { COORDINATORS_MIN = 7, COORDINATORS_MAX = NODE_GROUPS_PERCENT + NODE_TRANSACTIONS_PERCENT };
+
+/* Percent with small coordinators, and with full ones. Cached batches stay charged to replication,
+ * so the two shrink together. */
+static const struct {
+    unsigned normal, full;
+} shares[NODE_SHARE_COUNT_] = {
+    [NODE_SHARE_REQUESTS] = {45, 45},
+    [NODE_SHARE_RESPONSES] = {14, 14},
+    [NODE_SHARE_REPLICATION] = {12, 6},
+    [NODE_SHARE_READS] = {8, 3},
+    [NODE_SHARE_CACHE] = {7, 2},
+    [NODE_SHARE_FETCH_SESSIONS] = {4, 4},
+    [NODE_SHARE_COMPACTION] = {3, 3},
+    [NODE_SHARE_COORDINATORS] = {COORDINATORS_MIN, COORDINATORS_MAX},
+};
+
+size_t node_share_bytes(const struct node_config *c, enum node_share share,
+                        size_t coordinator_bytes)
+{
+    size_t percent = (size_t)(c->memory_max_bytes / 100);
+    size_t least = percent * COORDINATORS_MIN;
+    size_t most = percent * COORDINATORS_MAX;
+    size_t used = coordinator_bytes < most ? coordinator_bytes : most;
+    /* From 0 to percent. */
+    size_t fullness = used > least ? (used - least) / (COORDINATORS_MAX - COORDINATORS_MIN) : 0;
+    return (percent - fullness) * shares[share].normal + fullness * shares[share].full;
+}
