@@ -25,6 +25,14 @@ enum kw_error api_check_config(const struct node_request *rq, enum meta_acl_oper
     }
 }
 
+enum kw_error api_check_txn_group(const struct node_request *rq, struct kw_str transactional_id,
+                                  struct kw_str group)
+{
+    enum kw_error error = api_check(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID,
+                                    transactional_id);
+    return error != KW_NONE ? error : api_check(rq, META_ACL_READ, META_ACL_GROUP, group);
+}
+
 bool api_admit_group(struct node_request *rq, enum meta_acl_operation operation,
                      struct kw_str group,
                      void (*fail)(struct node_request *rq, enum kw_error error))

@@ -21,6 +21,9 @@ enum kw_error api_check_topic(struct node_request *rq, enum meta_acl_operation o
 /* A resource of the config APIs. */
 enum kw_error api_check_config(const struct node_request *rq, enum meta_acl_operation operation,
                                int8_t type, struct kw_str name);
+/* For the offsets of a transaction: Write on its id, and Read on the group. */
+enum kw_error api_check_txn_group(const struct node_request *rq, struct kw_str transactional_id,
+                                  struct kw_str group);
 /* False: fail has responded with GROUP_AUTHORIZATION_FAILED. */
 bool api_admit_group(struct node_request *rq, enum meta_acl_operation operation,
                      struct kw_str group,

@@ -1,5 +1,5 @@
 /* DescribeProducers: the producer state of local replicas. Followers respond too, as in Kafka. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "broker/node/partition/partition.h"
 #include "replication/log/format/producers.h"
 
@@ -56,6 +56,13 @@ static bool describe_topic(struct node_request *rq,
     ret->partitions = api_new_array(rq, struct kw_describe_producers_response_partition,
                                     ret->partitions_count);
     bool ok = ret->partitions != NULL;
+    if (ok && !node_authorize(rq, META_ACL_READ, META_ACL_TOPIC, q->name)) {
+        for (int32_t i = 0; i < ret->partitions_count; i++) {
+            ret->partitions[i].partition_index = q->partition_indexes[i];
+            ret->partitions[i].error_code = KW_TOPIC_AUTHORIZATION_FAILED;
+        }
+        return true;
+    }
     for (int32_t i = 0; ok && i < ret->partitions_count; i++)
         ok = describe_partition(rq, t, q->partition_indexes[i], &ret->partitions[i]);
     return ok;

@@ -1,6 +1,7 @@
 /* InitProducerId with a transactional id, AddOffsetsToTxn and EndTxn: one command each. */
 #include "broker/api/transactions.h"
 
+#include "broker/api/access.h"
 #include "broker/node/coord/gather.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/txn/txn.h"
@@ -112,6 +113,10 @@ void api_end_txn(struct node_request *rq)
 {
     struct kw_end_txn_request req;
     API_DECODE(rq, kw_end_txn_request_read, &req);
+    if (!node_authorize(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, req.transactional_id)) {
+        respond(rq, KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, TXN_NO_PRODUCER);
+        return;
+    }
     start(rq, (struct txn_command){.kind = TXN_END,
                                    .id = req.transactional_id,
                                    .producer = {req.producer_id, req.producer_epoch},
@@ -161,6 +166,11 @@ void api_add_offsets_to_txn(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_add_offsets_to_txn_request_read, &op->req);
+    enum kw_error denial = api_check_txn_group(rq, op->req.transactional_id, op->req.group_id);
+    if (denial != KW_NONE) {
+        respond(rq, denial, TXN_NO_PRODUCER);
+        return;
+    }
     api_question_init(&op->question, rq->node);
     api_wait_start(&op->wait, rq, offsets_topic_until, add_offsets);
 }

@@ -1,6 +1,7 @@
 /* DescribeTransactions and ListTransactions. */
 #include <stdlib.h>
 
+#include "broker/api/access.h"
 #include "broker/api/transactions.h"
 #include "broker/node/coord/gather.h"
 #include "broker/node/txn/txn.h"
@@ -59,6 +60,8 @@ static int describe(struct node_request *rq, const struct txn_record *r,
     ret->producer_id = r->producer.id;
     ret->producer_epoch = r->producer.epoch;
     for (int32_t i = 0; !rq->arena.failed && i < r->partitions_count; i++) {
+        if (!node_allows(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, r->partitions[i].topic))
+            continue;
         if (txn_starts_topic(r, i))
             ret->topics[ret->topics_count++] = (struct kw_describe_transactions_response_topic){
                 .topic = copy_of(rq, r->partitions[i].topic), .partitions = &indexes[i]};
@@ -79,8 +82,10 @@ static int describe_part(struct node_request *rq, const struct coord_gather *g, 
     struct kw_describe_transactions_response *resp = g->body;
     struct kw_str id = describe_key(g->request, i);
     struct txn_record record;
-    enum kw_error error = KW_INVALID_REQUEST;
-    *ret = id.size > 0 ? coord_find(rq->node, &coord_transactions, id, &error) : NULL;
+    enum kw_error error = api_check(rq, META_ACL_DESCRIBE, META_ACL_TRANSACTIONAL_ID, id);
+    if (error == KW_NONE && id.size == 0)
+        error = KW_INVALID_REQUEST;
+    *ret = error == KW_NONE ? coord_find(rq->node, &coord_transactions, id, &error) : NULL;
     if (*ret != NULL && txn_shard_describe(node_txn_state(*ret), id, &record))
         return describe(rq, &record, &resp->transaction_states[i]);
     resp->transaction_states[i].error_code = (int16_t)(*ret != NULL ? KW_TRANSACTIONAL_ID_NOT_FOUND
@@ -194,7 +199,8 @@ static int list_part(struct node_request *rq, const struct coord_gather *g, int3
     }
     *ret = p->shard;
     while (!rq->arena.failed && txn_shard_next(state, &cursor, &record)) {
-        if (is_selected(op, &record))
+        if (node_allows(rq, META_ACL_DESCRIBE, META_ACL_TRANSACTIONAL_ID, record.id) &&
+            is_selected(op, &record))
             add_listing(rq, op, &record);
     }
     return rq->arena.failed ? -KB_ENOMEM : 0;

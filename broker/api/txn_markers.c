@@ -1,5 +1,6 @@
 /* WriteTxnMarkers, with which an administrator aborts a hanging transaction (KIP-664). Coordinators
  * use a peer message instead. */
+#include "broker/api/access.h"
 #include "broker/api/transactions.h"
 #include "broker/node/coord/marker.h"
 #include "broker/node/txn/txn.h"
@@ -53,6 +54,9 @@ static enum kw_error find_partition(struct node_request *rq, struct item *it)
 {
     struct node *n = rq->node;
     const struct meta_topic *t = api_topic(rq, it->topic, NULL);
+    if (!node_allows_cluster(rq, META_ACL_CLUSTER_ACTION) &&
+        !node_authorize_cluster(rq, META_ACL_ALTER))
+        return KW_CLUSTER_AUTHORIZATION_FAILED;
     if (it->marker.producer_id < 0 || it->marker.producer_epoch < 0 || node_txn_is_disabled(n))
         return KW_INVALID_REQUEST;
     if (meta_topic_partition(t, it->result->partition_index) == NULL)
@@ -73,6 +77,9 @@ static void run_slice(struct node_request *rq)
         it->result->error_code = (int16_t)find_partition(rq, it);
         if (it->result->error_code != KW_NONE)
             continue;
+        node_audit(rq, "write_txn_marker", "topic=%.*s partition=%d producer_id=%lld result=%s",
+                   it->topic.size, it->topic.data, it->result->partition_index,
+                   (long long)it->marker.producer_id, it->marker.commit ? "commit" : "abort");
         it->pending = true;
         op->pending++;
         coord_marker_append(&it->marker);

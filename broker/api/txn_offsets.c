@@ -1,6 +1,6 @@
 /* TxnOffsetCommit: verifies with the transaction coordinator that a marker will follow, then runs
  * as an OffsetCommit whose records belong to the transaction. */
-#include "broker/api/internal.h"
+#include "broker/api/access.h"
 #include "broker/node/coord/gather.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/partition/verify.h"
@@ -49,6 +49,29 @@ static bool prepare_topic(struct node_request *rq,
     return true;
 }
 
+static enum kw_error check_topic(struct node_request *rq, void *item)
+{
+    const struct kw_txn_offset_commit_request_topic *t = item;
+    bool by_id = rq->header.api_version >= VERSION_TOPIC_IDS;
+    return api_check_topic(rq, META_ACL_READ, by_id ? kw_str_null() : t->name, &t->topic_id);
+}
+
+/* They follow the topics of the commit in the response. */
+static bool add_denied(struct node_request *rq, const struct api_denied *denied,
+                       struct kw_txn_offset_commit_response *response)
+{
+    const struct kw_txn_offset_commit_request_topic *items = denied->items;
+    struct kw_offset_commit_request_topic unused;
+    API_GROW(rq, response->topics, denied->count);
+    for (int32_t i = 0; !rq->arena.failed && i < denied->count; i++) {
+        struct kw_txn_offset_commit_response_topic *t = &response->topics[response->topics_count++];
+        bool ok = prepare_topic(rq, &items[i], &unused, t);
+        for (int32_t k = 0; ok && k < t->partitions_count; k++)
+            t->partitions[k].error_code = denied->errors[i];
+    }
+    return !rq->arena.failed;
+}
+
 /* NULL when the request's arena is full. */
 static struct commit_op *prepare(struct node_request *rq,
                                  const struct kw_txn_offset_commit_request *req)
@@ -86,7 +109,7 @@ static enum kw_error client_error(enum kw_error error, int16_t version)
 static void fail(struct node_request *rq, enum kw_error error)
 {
     struct commit_op *op = rq->op;
-    for (int32_t i = 0; i < op->response.topics_count; i++) {
+    for (int32_t i = 0; i < op->commit.topics_count; i++) {
         struct kw_txn_offset_commit_response_topic *t = &op->response.topics[i];
         for (int32_t k = 0; k < t->partitions_count; k++)
             t->partitions[k].error_code = (int16_t)client_error(error, rq->header.api_version);
@@ -148,13 +171,18 @@ static void cancel(struct node_request *rq)
 void api_txn_offset_commit(struct node_request *rq)
 {
     struct kw_txn_offset_commit_request req;
-    enum kw_error error = KW_NONE;
+    struct api_denied denied = {0};
+    struct coord_shard *s = NULL;
     API_DECODE(rq, kw_txn_offset_commit_request_read, &req);
-    struct coord_shard *s = coord_find_writable(rq->node, &coord_groups, req.group_id, &error);
+    enum kw_error error = api_check_txn_group(rq, req.transactional_id, req.group_id);
+    if (error == KW_NONE)
+        denied = API_TAKE_DENIED(rq, req.topics, check_topic);
+    if (error == KW_NONE && (req.topics_count > 0 || denied.count == 0))
+        s = coord_find_writable(rq->node, &coord_groups, req.group_id, &error);
     if (s == NULL && coord_wait_for_load(rq, &coord_groups, req.group_id, error))
         return;
     struct commit_op *op = prepare(rq, &req);
-    if (op == NULL) {
+    if (op == NULL || !add_denied(rq, &denied, &op->response)) {
         node_request_reject(rq, "it needs too much memory");
         return;
     }

@@ -1,5 +1,6 @@
 /* AddPartitionsToTxn. Producers send one transaction. From v4 a request has several, and may only
  * verify them; Kafka's brokers send that form, while ours use a peer message. */
+#include "broker/api/access.h"
 #include "broker/api/transactions.h"
 #include "broker/node/txn/txn.h"
 
@@ -85,6 +86,8 @@ static bool prepare(struct add_op *op, const struct kw_add_partitions_to_txn_req
 
 static enum kw_error check_partition(struct node_request *rq, const struct txn_partition *p)
 {
+    if (rq->header.api_version < 4 && !node_authorize(rq, META_ACL_WRITE, META_ACL_TOPIC, p->topic))
+        return KW_TOPIC_AUTHORIZATION_FAILED;
     const struct meta_topic *t = api_topic(rq, p->topic, NULL);
     if (meta_topic_partition(t, p->index) == NULL)
         return KW_UNKNOWN_TOPIC_OR_PARTITION;
@@ -93,15 +96,23 @@ static enum kw_error check_partition(struct node_request *rq, const struct txn_p
     return meta_topic_name_internal(t->name) && !offsets ? KW_TOPIC_AUTHORIZATION_FAILED : KW_NONE;
 }
 
+static enum kw_error check_id(struct node_request *rq, struct kw_str id)
+{
+    if (rq->header.api_version < 4 &&
+        !node_authorize(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, id))
+        return KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    return id.size == 0 || node_txn_is_disabled(rq->node) ? KW_INVALID_REQUEST : KW_NONE;
+}
+
 /* One bad partition fails all. */
 static bool check_partitions(struct add_op *op)
 {
     const struct txn_command *c = &op->txn.command;
-    bool invalid = c->id.size == 0 || node_txn_is_disabled(op->rq->node);
-    bool passed = true;
+    enum kw_error id_error = check_id(op->rq, c->id);
+    bool passed = id_error == KW_NONE;
     for (int32_t i = 0; i < c->partitions_count; i++) {
-        enum kw_error error = invalid ? KW_INVALID_REQUEST
-                                      : check_partition(op->rq, &c->partitions[i]);
+        enum kw_error error = id_error != KW_NONE ? id_error
+                                                  : check_partition(op->rq, &c->partitions[i]);
         op->results[i].partition_error_code =
             (int16_t)(error != KW_NONE ? error : KW_OPERATION_NOT_ATTEMPTED);
         passed = passed && error == KW_NONE;
@@ -153,6 +164,10 @@ void api_add_partitions_to_txn(struct node_request *rq)
         unify_versions(op);
         if (!api_txn_is_ready(rq, op->single.transactional_id))
             return;
+    } else if (!node_authorize_cluster(rq, META_ACL_CLUSTER_ACTION)) {
+        op->resp.error_code = KW_CLUSTER_AUTHORIZATION_FAILED;
+        node_request_reply(rq, write_response, &op->resp);
+        return;
     }
     op->rq = rq;
     op->txn.client_host = rq->client_host;

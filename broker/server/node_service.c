@@ -198,6 +198,11 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
     replace(&ret->rack, copy_or_null(srv_config_text(c, "broker.rack")));
     replace(&ret->log_dir, kb_strdup(c->log_dir));
     replace(&ret->cluster_id, copy_or_null(srv_config_text(c, "cluster.id")));
+    replace(&ret->super_users, copy_or_null(srv_config_text(c, "super.users")));
+    if (srv_config_text(c, "authorizer.class.name")[0] != '\0')
+        ret->acl_mode = srv_config_bool(c, "allow.everyone.if.no.acl.found")
+                            ? NODE_ACL_ALLOW_BY_DEFAULT
+                            : NODE_ACL_DENY_BY_DEFAULT;
     copy_listeners(c, ret);
     if (c->http.client != NULL) {
         char *url = srv_url_format(&c->http.urls[0]);

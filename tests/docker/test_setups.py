@@ -182,8 +182,8 @@ REFUSALS = {
         ["listener OUT", "SASL_PLAINTEXT", "map it to PLAINTEXT"],
     ),
     "bitnami-authorizer": (
-        ["-eKAFKA_CFG_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
-        ["KAFKA_CFG_AUTHORIZER_CLASS_NAME", "Remove the setting"],
+        ["-eKAFKA_CFG_AUTHORIZER_CLASS_NAME=com.example.CustomAuthorizer"],
+        ["KAFKA_CFG_AUTHORIZER_CLASS_NAME", "StandardAuthorizer"],
     ),
     "misspelt-secured-listener": (
         ["-eKAFKA_LISTENERS=OUT://:9092", "-eKAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUTER:SSL"],

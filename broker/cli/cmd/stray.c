@@ -26,6 +26,7 @@ struct strays {
     size_t capacity;
     bool matched[CLI_OPERANDS_MAX];
     bool failed;
+    bool denied;
 };
 
 /* NULL after an error, which is printed. */
@@ -48,7 +49,10 @@ static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct
     }
     if (response != NULL && response->error == NULL)
         return response;
-    if (response != NULL)
+    s->denied |= response != NULL && response->denied;
+    if (response != NULL && response->denied)
+        cli_error("node %d: not authorized. %s", n->id, response->error);
+    else if (response != NULL)
         cli_error("node %d cannot list its stray logs: %s", n->id, response->error);
     else if (result == -ETIMEDOUT)
         cli_error("node %d has not finished yet. Check with a longer --timeout: kvorum stray ls",
@@ -211,6 +215,8 @@ static int run(const struct cli_args *args, bool removing)
     (void)kb_free(s.items);
     kb_arena_release(&s.arena);
     cli_cluster_release(&s.cluster);
+    if (s.denied)
+        return CLI_UNAUTHORIZED;
     return r == CLI_OK && s.failed ? CLI_FAILED : r;
 }
 

@@ -422,6 +422,12 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
     if (c->best == NULL) {
         return args->quiet ? CLI_NO_NODE : tell_unreachable(args, c);
     }
+    if (c->best->denied != NULL && !local) {
+        if (!args->quiet)
+            cli_error("not authorized to see the cluster's status: %s", c->best->denied);
+        c->best = NULL;
+        return CLI_UNAUTHORIZED;
+    }
     merge_peers(c);
     judge(c);
     take_failures(c);

@@ -89,6 +89,8 @@ static const struct {
                           "move forward by N records, or back if negative"},
     [CLI_OPT_UNCLEAN] = {0, "unclean", NULL, SWITCH, AT(unclean), 0, 0,
                          "allow a leader that may lack acknowledged records"},
+    [CLI_OPT_CLIENT_HOST] = {0, "host", "ADDRESS", TEXT, AT(client_host), 0, 0,
+                             "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8"},
     [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "print records as well as batches"},
     [CLI_OPT_VERIFY] = {0, "verify", NULL, SWITCH, AT(verify), 0, 0,
                         "print only problems; exit with 1 if there are any"},

@@ -48,6 +48,7 @@ enum cli_option {
     CLI_OPT_TO_DATETIME,
     CLI_OPT_SHIFT_BY,
     CLI_OPT_UNCLEAN,
+    CLI_OPT_CLIENT_HOST,
     CLI_OPT_DEEP,
     CLI_OPT_VERIFY,
     /* produce, consume, demo */
@@ -108,6 +109,7 @@ struct cli_args {
     const char *to_datetime;
     int64_t shift_by;
     bool unclean;
+    const char *client_host;
     bool deep;
     bool verify;
     int64_t partition; /* -1 = not given */

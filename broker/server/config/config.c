@@ -359,6 +359,7 @@ void srv_config_finish(struct srv_config *c)
     srv_config_check_combinations(c);
     srv_config_finish_topics(c);
     srv_config_check_refused(c);
+    srv_config_check_authorizer(c);
     size_t errors = c->errors_count;
     srv_config_finish_node(c);
     if (c->errors_count == errors)

@@ -194,7 +194,12 @@ static const struct srv_key keys[] = {
     {"producer.id.expiration.ms", SRV_KEY_INT, "86400000", "86400000", 1, INT32_MAX, NULL,
      "A partition forgets an idempotent producer that has not written for this long."},
     {"authorizer.class.name", SRV_KEY_STRING, "", "", 0, 0, NULL,
-     "Must be empty: access control lists are not supported."},
+     "org.apache.kafka.metadata.authorizer.StandardAuthorizer turns on access control lists. So "
+     "does the name of Kafka's older AclAuthorizer. Empty allows everything."},
+    {"super.users", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "Principals to which no ACL applies, separated by semicolons: User:admin;User:ops."},
+    {"allow.everyone.if.no.acl.found", SRV_KEY_BOOL, "false", "false", 0, 0, NULL,
+     "Whether the authorizer allows everything on a resource that no ACL covers."},
     {"security.inter.broker.protocol", SRV_KEY_STRING, "PLAINTEXT", "PLAINTEXT", 0, 0, NULL,
      "With SSL or SASL_SSL, the controller listener uses mutual TLS, if need be with the stores of "
      "the listener that has this protocol."},

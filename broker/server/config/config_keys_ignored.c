@@ -57,8 +57,6 @@ static const struct srv_ignored_key keys[] = {
     {"ssl.endpoint.identification.algorithm", node_names},
     {"password.encoder.secret", security},
     {"delegation.token.master.key", security},
-    {"super.users", security},
-    {"allow.everyone.if.no.acl.found", security},
     {"ssl.*", java_tls},
     {"sasl.*", security},
     {"security.providers", java_tls},

@@ -17,8 +17,9 @@
     }
 
 static const struct srv_refused_key keys[] = {
-    {"authorizer.class.name", SRV_REFUSED_IF_SET, NULL,
-     "Access control lists are not enforced yet. Remove the setting to run without them"},
+    {"authorizer.class.name", SRV_REFUSED_BY_CONTEXT, "it is not one of Apache Kafka's authorizers",
+     "Java plug-ins cannot be loaded. Set it to "
+     "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
     {"security.inter.broker.protocol", SRV_REFUSED_BY_CONTEXT,
      "no listener has that protocol, or several nodes would use it without TLS and a trust store",
      "Nodes authenticate each other only by mutual TLS. Map the controller listener to SSL"},

@@ -46,6 +46,7 @@ void srv_config_finish_limits(struct srv_config *c);
 void srv_config_check_combinations(struct srv_config *c);
 void srv_config_finish_topics(struct srv_config *c);
 void srv_config_check_refused(struct srv_config *c);
+void srv_config_check_authorizer(struct srv_config *c);
 void srv_config_finish_node(struct srv_config *c);
 void srv_config_finish_listeners(struct srv_config *c);
 void srv_config_check_protocols(struct srv_config *c);

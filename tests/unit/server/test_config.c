@@ -184,7 +184,12 @@ START_TEST(config__invalid_values_are_one_sentence)
     check_error("group.min.session.timeout.ms=1800001", "no consumer could join");
     check_error("broker.session.timeout.ms=500\nbroker.heartbeat.interval.ms=300",
                 "at least twice");
-    check_error("authorizer.class.name=org.X", "not enforced yet");
+    check_error("authorizer.class.name=org.X", "Java plug-ins cannot be loaded");
+    check_error(
+        "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:a;b",
+        "\"b\" is not a principal");
+    check_fine("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+               "super.users=User:CN=a,OU=b; User:c;\n");
     check_error("cluster.id=a b", "without spaces");
     check_fine("log.cleanup.policy=compact, delete\nDELETE=1\ncompression.type=zstd\n"
                "delete.topic.enable=TRUE\nlog.retention.ms=-1\n");

@@ -54,7 +54,7 @@ START_TEST(protocols__secured_or_doubtful_listeners_are_refused)
     check_env("KAFKA_CFG_LISTENERS=OUT://"
               ":9092|KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=OUT:SASL_PLAINTEXT",
               "error: listener OUT has security protocol SASL_PLAINTEXT");
-    check_env("KAFKA_CFG_AUTHORIZER_CLASS_NAME=x.Y", "error|not enforced");
+    check_env("KAFKA_CFG_AUTHORIZER_CLASS_NAME=x.Y", "error|StandardAuthorizer");
     check_env("KAFKA_LISTENERS=A://:1|KAFKA_CFG_LISTENERS=SSL://:1", "error|Remove one");
     check_env("KAFKA_LISTENERS=A_B://:1|KAFKA_LISTENER_NAME_A_B_SSL_CLIENT_AUTH=required",
               "error|TLS or SASL settings");

@@ -1,0 +1,28 @@
+#ifndef CLI_ACL_WORDS_H
+#define CLI_ACL_WORDS_H
+
+/* How `kvorum acl` reads and shows ACLs: allow User:app read,write topic:orders group:app-* */
+
+#include "broker/cli/util/util.h"
+#include "coordinator/metadata/acl.h"
+
+/* The operands, which may come in any order. Texts are borrowed from them. */
+struct cli_acl_words {
+    int8_t permission;                           /* META_ACL_ANY if not given */
+    struct kw_str principal;                     /* null if not given */
+    struct kw_str host;                          /* likewise */
+    uint32_t operations;                         /* bit n is operation n */
+    struct meta_acl resources[CLI_OPERANDS_MAX]; /* resource, pattern and name */
+    size_t resources_count;
+};
+/* With complete, a principal, operations and a resource are required, and the operations must fit
+ * the resources. CLI_OK, or CLI_USAGE after printing the reason. */
+int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_acl_words *ret);
+
+/* The text with its control characters escaped, in the arena. */
+const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text);
+/* The resource pattern as an operand, escaped, in the arena. */
+const char *cli_acl_resource_text(struct kb_arena *arena, const struct meta_acl *acl);
+json_t *cli_acl_json(const struct meta_acl *acl);
+
+#endif
