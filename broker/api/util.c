@@ -217,6 +217,8 @@ static const char *key_behind(const char *topic, int16_t error)
     bool offsets = strcmp(topic, NODE_OFFSETS_TOPIC) == 0;
     if (error != KW_INVALID_REPLICATION_FACTOR)
         return "none";
+    if (strcmp(topic, "__transaction_state") == 0)
+        return "transaction.state.log.replication.factor";
     return offsets ? "offsets.topic.replication.factor" : "default.replication.factor";
 }
 

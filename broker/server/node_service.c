@@ -170,6 +170,15 @@ static void copy_numbers(const struct srv_config *c, struct node_config *n)
     n->group_session_min_ms = u32(c, "group.min.session.timeout.ms");
     n->group_session_max_ms = u32(c, "group.max.session.timeout.ms");
     n->group_members_max = u32(c, "group.max.size");
+    n->transaction_topic_partitions =
+        (int32_t)srv_config_int(c, "transaction.state.log.num.partitions");
+    n->transaction_topic_replication_factor =
+        i32_if_set(c, "transaction.state.log.replication.factor");
+    n->transaction_topic_min_isr = i32_if_set(c, "transaction.state.log.min.isr");
+    n->transaction_timeout_max_ms = u32(c, "transaction.max.timeout.ms");
+    n->transactional_id_expiration_ms = u32(c, "transactional.id.expiration.ms");
+    n->transactional_id_check_ms =
+        u32(c, "transaction.remove.expired.transaction.cleanup.interval.ms");
     n->producer_id_expiration_ms = (uint64_t)srv_config_int(c, "producer.id.expiration.ms");
     n->retention_check_ms = u32(c, "log.retention.check.interval.ms");
     n->cleaner_dedupe_bytes = (uint64_t)srv_config_int(c, "log.cleaner.dedupe.buffer.size");

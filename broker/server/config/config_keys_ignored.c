@@ -28,7 +28,8 @@ static const char leader_only[] = "Consumers always fetch from the leader.";
 static const char replication[] = "Replication uses built-in sizes and timings.";
 static const char built_in[] = "Kvorum uses a built-in value.";
 static const char groups[] = "Only the classic consumer group protocol is supported.";
-static const char transactions[] = "Transactions are not supported.";
+static const char transactions[] = "Transactions use built-in sizes and timings, always verify "
+                                   "writes and have no two-phase commit with other systems.";
 static const char metrics[] = "Metrics are served at kvorum.http.listener.";
 static const char tiers[] = "Applies only to tiered storage. A setup that turns it on is refused.";
 static const char providers[] = "Placeholders in values are not expanded.";
@@ -147,15 +148,9 @@ static const struct srv_ignored_key keys[] = {
     {"group.share.*", groups},
     {"group.streams.*", groups},
     {"share.*", groups},
-    {"transaction.state.log.num.partitions", transactions},
-    {"transaction.state.log.replication.factor", transactions},
-    {"transaction.state.log.min.isr", transactions},
     {"transaction.state.log.segment.bytes", transactions},
     {"transaction.state.log.load.buffer.size", transactions},
-    {"transaction.max.timeout.ms", transactions},
-    {"transactional.id.expiration.ms", transactions},
     {"transaction.abort.timed.out.transaction.cleanup.interval.ms", transactions},
-    {"transaction.remove.expired.transaction.cleanup.interval.ms", transactions},
     {"transaction.partition.verification.enable", transactions},
     {"transaction.two.phase.commit.enable", transactions},
     {"add.partitions.to.txn.retry.backoff.ms", transactions},
