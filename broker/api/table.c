@@ -2,6 +2,8 @@
 
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/scram.h"
+#include "broker/node/request/login.h"
 #include "broker/api/transactions.h"
 
 /* Every row declares its authorization check with one of these. See struct node_access. */
@@ -31,6 +33,8 @@ static struct node_api table[] = {
      .access = NEEDS(DESCRIBE, TOPIC, "to create it, also Create on Topic or Cluster"),
      .handle = api_metadata},
     {.key = KW_API_API_VERSIONS, .access = OPEN(NULL), .handle = api_api_versions},
+    {.key = KW_API_SASL_HANDSHAKE, .access = OPEN(NULL), .handle = node_sasl_handshake},
+    {.key = KW_API_SASL_AUTHENTICATE, .access = OPEN(NULL), .handle = node_sasl_authenticate},
     {.key = KW_API_CREATE_TOPICS,
      .access = NEEDS(CREATE, TOPIC, "or on Cluster"),
      .handle = api_create_topics,
@@ -155,6 +159,16 @@ static struct node_api table[] = {
     {.key = KW_API_KVORUM_ACL_CHECK,
      .access = NEEDS(DESCRIBE, CLUSTER, "unless a client asks about itself"),
      .handle = api_acl_check},
+    {.key = KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
+     .access = NEEDS_CLUSTER(DESCRIBE, NULL),
+     .handle = api_describe_scram,
+     .fail = api_describe_scram_fail},
+    {.key = KW_API_ALTER_USER_SCRAM_CREDENTIALS,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_alter_scram,
+     .forward = true,
+     .controller_level = META_KVORUM_V2,
+     .fail = api_alter_scram_fail},
     {.key = KW_API_KVORUM_STATUS,
      .access = OPEN("Describe on Cluster for more than the node's id and state"),
      .handle = api_status},

@@ -196,6 +196,7 @@ static const struct kb_env_ops ops = {
     .conn_congested = srv_conn_congested,
     .conn_pause = srv_conn_pause,
     .conn_resume = srv_conn_resume,
+    .conn_set_limits = srv_conn_set_limits,
     .conn_close = srv_conn_close,
     .conn_may_be_node = conn_may_be_node,
     .certificate_expiry_ms = certificate_expiry_ms,

@@ -4,7 +4,7 @@
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
-#include "broker/node/request/private.h"
+#include "broker/node/request/session_private.h"
 
 enum {
     SEND_HIGH_BYTES = 1 << 20,
@@ -85,12 +85,17 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     }
     if (rq->header.api_key != KW_API_METADATA && rq->header.api_key != KW_API_FIND_COORDINATOR)
         c->leaderless_ms = 0;
-    node_pipeline_add(c, rq);
+    const char *refusal = c->session != NULL ? node_session_admit(c, rq) : NULL;
+    if (refusal != NULL)
+        node_pipeline_reject(c, rq, refusal);
+    else
+        node_pipeline_add(c, rq);
 }
 
 static void client_free(struct node_client *c)
 {
     node_pipeline_cancel(c);
+    node_session_close(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     c->node->clients->clients_count--;
     (void)kb_block_unref(c->principal);
@@ -110,6 +115,11 @@ static void report_bad_frame(const struct node_client *c, const struct kb_conn *
                          "port expects a Kafka client with security.protocol=%s\"",
                          c->host, c->listener->config->name, protocol,
                          node_protocol_name(c->listener->config->protocol));
+        return;
+    }
+    if (c->session != NULL && (c->session->login != NULL || !node_session_has_user(c->session))) {
+        node_session_log_failure(c, "A request before login exceeds 8 KiB, or a token exceeds "
+                                    "sasl.server.max.receive.size");
         return;
     }
     kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
@@ -174,6 +184,8 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     TAILQ_INSERT_TAIL(&t->clients, c, entries);
     t->clients_count++;
     kb_conn_set_handler(conn, &client_handler, c);
+    if (!node_session_open(c))
+        kb_conn_close(conn);
 }
 
 /* connections.max.idle.ms. Who waits for an answer, or still reads one, is not idle. */

@@ -330,6 +330,12 @@ void srv_conn_resume(struct kb_conn *kc)
     }
 }
 
+void srv_conn_set_limits(struct kb_conn *kc, uint32_t frame_bytes_max, struct kb_budget *budget)
+{
+    conn_of(kc)->options.frame_bytes_max = frame_bytes_max;
+    conn_of(kc)->options.budget = budget;
+}
+
 void srv_conn_close(struct kb_conn *kc, bool after_send)
 {
     struct srv_conn *c = conn_of(kc);

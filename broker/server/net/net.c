@@ -33,6 +33,7 @@ void srv_net_halt(struct srv_net *net)
     struct srv_conn *c = NULL;
     TAILQ_FOREACH(c, &net->conns, all)
     {
+        srv_conn_forget_input(c); /* a partial frame is charged to a budget of the node */
         srv_conn_forget_output(c);
     }
     srv_cold_reads_free(net);

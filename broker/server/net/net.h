@@ -54,6 +54,7 @@ struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_si
 bool srv_conn_congested(const struct kb_conn *kc);
 void srv_conn_pause(struct kb_conn *kc);
 void srv_conn_resume(struct kb_conn *kc);
+void srv_conn_set_limits(struct kb_conn *kc, uint32_t frame_bytes_max, struct kb_budget *budget);
 void srv_conn_close(struct kb_conn *kc, bool after_send);
 
 #endif
