@@ -3,7 +3,10 @@
 
 #include "broker/api/initial_topics.h"
 #include "broker/node/node.h"
+#include "broker/server/env.h"
+#include "broker/server/probe.h"
 #include "broker/server/server.h"
+#include "broker/server/signing_keys.h"
 #include "coordinator/metadata/topic_config.h"
 #include "coordinator/metadata/v1_ignored.h"
 #include "proto/base/mem.h"
@@ -213,6 +216,7 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
                             ? NODE_ACL_ALLOW_BY_DEFAULT
                             : NODE_ACL_DENY_BY_DEFAULT;
     copy_listeners(c, ret);
+    ret->sasl = node_sasl_ref(c->sasl);
     if (c->http.client != NULL) {
         char *url = srv_url_format(&c->http.urls[0]);
         (void)snprintf(ret->console_url, sizeof(ret->console_url), "%s", url);
@@ -229,6 +233,8 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
 struct broker {
     struct node *node;
     struct api_initial_topics *topics;
+    struct srv_signing_keys *signing_keys;
+    struct srv_probes *probes;
 };
 
 static void *service_open(struct kb_env *env, const struct srv_config *config, void *arg)
@@ -244,6 +250,8 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
     struct broker *b = kb_new(struct broker);
     b->node = node_new(env, &n);
     node_config_release(&n);
+    b->signing_keys = srv_signing_keys_new(env, config->sasl);
+    b->probes = srv_probes_new(srv_env_loop((struct srv_env *)env), b->node);
     b->topics = api_initial_topics_new(env, b->node);
     for (size_t i = 0; i < config->topics_count; i++) {
         const struct srv_topic_setting *t = &config->topics[i];
@@ -274,6 +282,8 @@ static void service_stop(void *service, uint64_t timeout_ms, srv_stopped_fn *sto
 static void service_close(void *service)
 {
     struct broker *b = service;
+    (void)srv_probes_free(b->probes);
+    (void)srv_signing_keys_free(b->signing_keys);
     (void)api_initial_topics_free(b->topics);
     (void)node_free(b->node);
     (void)kb_free(b);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/node/base/sasl.h"
 #include "broker/server/config/config_steps.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
@@ -64,6 +65,7 @@ void srv_config_release(struct srv_config *c)
         value_release(&c->v1_values[i]);
     }
     srv_config_release_tls(c);
+    (void)node_sasl_unref(c->sasl);
     (void)kb_free(c->v1_values);
     (void)kb_free(c->values);
     (void)kb_free(c->file);
@@ -369,6 +371,7 @@ void srv_config_finish(struct srv_config *c)
     srv_config_check_protocols(c);
     if (c->errors_count == errors)
         srv_config_finish_tls(c);
+    srv_config_finish_sasl(c);
     srv_config_finish_http(c);
     srv_config_check_topology(c);
     srv_config_keep_v1_identity(c);

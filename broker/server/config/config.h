@@ -110,6 +110,7 @@ struct srv_config {
     bool observer;
     struct srv_listener_setting *listeners;
     size_t listeners_count;
+    struct node_sasl *sasl;           /* a reference */
     struct srv_voter_setting *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
     struct srv_peer_name *peer_names;

@@ -138,6 +138,7 @@ static void set_variable(struct srv_config *c, const char *variable, const char 
 void srv_config_load_env(struct srv_config *c, char *const *environment)
 {
     c->container = srv_config_in_container(environment);
+    srv_config_load_jaas_path(c, environment);
     for (; *environment != NULL; environment++) {
         const char *equals = strchr(*environment, '=');
         if (equals == NULL)

@@ -6,10 +6,9 @@
  * or data location: such a key belongs in config_keys.c or config_keys_refused.c. */
 static const char peer_listener[] =
     "All traffic between nodes, including replication, uses the controller listener.";
-static const char security[] =
-    "Applies only to TLS, SASL or an authorizer. A setup that turns one of them on is refused.";
-static const char bitnami[] = "Credentials and TLS options of the Bitnami image. They apply only "
-                              "to secured listeners, which are refused.";
+static const char peer_login[] = "Nodes authenticate each other by mutual TLS, not by SASL.";
+static const char delegation[] = "Delegation tokens are not supported.";
+static const char java_sasl[] = "Applies only to Kerberos or to Java's SASL clients.";
 static const char per_listener[] =
     "The ssl.* and sasl.* keys apply to a single listener with this prefix. Other keys do not.";
 static const char store_type[] = "The format of a store is recognized by its content.";
@@ -39,35 +38,25 @@ static const char removed[] = "Removed in Apache Kafka 4.0.";
 
 static const struct srv_ignored_key keys[] = {
     {"control.plane.listener.name", peer_listener},
-    {"sasl.mechanism.controller.protocol", security},
-    {"early.start.listeners", security},
-    {"connection.failed.authentication.delay.ms", security},
-    {"sasl.enabled.mechanisms", security},
-    {"sasl.mechanism.inter.broker.protocol", security},
-    {"sasl.jaas.config", security},
-    {"sasl.server.callback.handler.class", security},
-    {"sasl.server.max.receive.size", security},
-    {"connections.max.reauth.ms", security},
-    {"delegation.token.secret.key", security},
-    {"delegation.token.max.lifetime.ms", security},
-    {"delegation.token.expiry.time.ms", security},
-    {"delegation.token.expiry.check.interval.ms", security},
+    {"sasl.mechanism.controller.protocol", peer_login},
+    {"early.start.listeners", built_in},
+    {"sasl.mechanism.inter.broker.protocol", peer_login},
+    {"delegation.token.max.lifetime.ms", delegation},
+    {"delegation.token.expiry.time.ms", delegation},
+    {"delegation.token.expiry.check.interval.ms", delegation},
     {"ssl.protocol", java_tls},
     {"ssl.keystore.type", store_type},
     {"ssl.truststore.type", store_type},
     {"ssl.endpoint.identification.algorithm", node_names},
-    {"password.encoder.secret", security},
-    {"delegation.token.master.key", security},
+    {"password.encoder.secret", removed},
     {"ssl.*", java_tls},
-    {"sasl.*", security},
+    {"sasl.*", java_sasl},
     {"security.providers", java_tls},
-    {"client.users", bitnami},
-    {"client.passwords", bitnami},
-    {"client.listener.name", bitnami},
-    {"inter.broker.user", bitnami},
-    {"inter.broker.password", bitnami},
-    {"controller.user", bitnami},
-    {"controller.password", bitnami},
+    {"client.listener.name", built_in},
+    {"inter.broker.user", peer_login},
+    {"inter.broker.password", peer_login},
+    {"controller.user", peer_login},
+    {"controller.password", peer_login},
     {"tls.*", bitnami_tls},
     {"listener.name.*", per_listener},
     {"controller.quorum.election.timeout.ms", raft},

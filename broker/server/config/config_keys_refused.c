@@ -5,6 +5,7 @@
 #define NO_PLUGINS "Java plug-ins cannot be loaded. Remove the setting to run without this policy"
 #define NO_TIERS                                                                                   \
     "Tiered storage is not supported. Remove the setting to keep all data on the local disk"
+#define NO_TOKENS "Delegation tokens are not supported. Remove the setting and use SCRAM users"
 #define NO_FILTER "Connections are not filtered by address. Use a firewall and remove the setting"
 #define COMMAND(name, key)                                                                         \
     {                                                                                              \
@@ -28,6 +29,11 @@ static const struct srv_refused_key keys[] = {
      "Java classes cannot be loaded. Use ssl.principal.mapping.rules"},
     {"ssl.engine.factory.class", SRV_REFUSED_BY_CONTEXT, "a TLS listener would use a custom class",
      "Java classes cannot be loaded. Use ssl.keystore.location"},
+    {"sasl.server.callback.handler.class", SRV_REFUSED_BY_CONTEXT,
+     "a SASL listener would use a custom class",
+     "Java classes cannot be loaded. Use JAAS users, SCRAM users or signed tokens"},
+    {"delegation.token.secret.key", SRV_REFUSED_BY_CONTEXT, "a listener has SASL", NO_TOKENS},
+    {"delegation.token.master.key", SRV_REFUSED_BY_CONTEXT, "a listener has SASL", NO_TOKENS},
     {"create.topic.policy.class.name", SRV_REFUSED_IF_SET, NULL, NO_PLUGINS},
     {"alter.config.policy.class.name", SRV_REFUSED_IF_SET, NULL, NO_PLUGINS},
     {"max.connections.per.ip", SRV_REFUSED_IF_ZERO, NULL, NO_FILTER},

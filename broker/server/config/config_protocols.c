@@ -84,21 +84,6 @@ static const char *doubt(const struct srv_config *c, const struct map *map,
     return NULL;
 }
 
-static void refuse_protocol(struct srv_config *c, const struct srv_listener_setting *l)
-{
-    srv_config_error(c,
-                     "listener %s has security protocol %s, and this version serves "
-                     "PLAINTEXT and SSL only. Remove the listener, or map it to PLAINTEXT in " MAP
-                     " to serve it without encryption and authentication",
-                     l->name, node_protocol_name(l->protocol));
-}
-
-static void check_served(struct srv_config *c, const struct srv_listener_setting *l)
-{
-    if (node_protocol_has_sasl(l->protocol) && !l->controller)
-        refuse_protocol(c, l);
-}
-
 void srv_config_check_protocols(struct srv_config *c)
 {
     struct map map = {0};
@@ -121,7 +106,6 @@ void srv_config_check_protocols(struct srv_config *c)
         const struct srv_listener_setting *l = &c->listeners[i];
         bool known = map.has_listener[i] || l->protocol != NODE_PLAINTEXT;
         const char *why = known ? NULL : doubt(c, &map, l);
-        check_served(c, l);
         if (why != NULL)
             srv_config_error(c,
                              "listener %s is not in " MAP

@@ -15,6 +15,8 @@ void srv_config_warn(struct srv_config *c, const char *format, ...)
 /* The value of a variable, borrowed from environment, or NULL. */
 const char *srv_config_variable(char *const *environment, const char *name);
 bool srv_config_in_container(char *const *environment);
+/* Set kvorum.sasl.jaas.file from the JVM's options. */
+void srv_config_load_jaas_path(struct srv_config *c, char *const *environment);
 
 /* srv_config_set for a source that version 1 did not read (see config_upgrade.c). */
 void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
@@ -51,6 +53,7 @@ void srv_config_finish_node(struct srv_config *c);
 void srv_config_finish_listeners(struct srv_config *c);
 void srv_config_check_protocols(struct srv_config *c);
 void srv_config_finish_tls(struct srv_config *c);
+void srv_config_finish_sasl(struct srv_config *c);
 void srv_config_finish_http(struct srv_config *c);
 void srv_config_check_topology(struct srv_config *c);
 void srv_config_keep_v1_identity(struct srv_config *c);

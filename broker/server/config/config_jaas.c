@@ -1,0 +1,120 @@
+/* The JAAS configuration of a listener: PLAIN's users, and the trust store of the JWKS endpoint. */
+#include "broker/server/config/sasl_private.h"
+#include "proto/sasl/jaas.h"
+
+#define JAAS_FILE "kvorum.sasl.jaas.file"
+
+static void add_users(const struct srv_sasl_scope *s, const struct ks_jaas_entry *e,
+                      const char *where)
+{
+    for (const struct ks_jaas_option *o = e->options; o != NULL; o = o->next) {
+        struct kb_view name = kb_view_str(o->name);
+        char user[KS_NAME_BYTES_MAX + 1];
+        const char *variable = strstr(o->value, "${");
+        if (!ks_skip_prefix(&name, "user_"))
+            continue;
+        if (!ks_name_copy(name, user))
+            srv_config_error(s->config, "%s: " KS_NAME_RULE, where);
+        else if (o->value[0] == '\0')
+            srv_config_error(s->config, "%s: user %s has an empty password. Set one", where, user);
+        else if (variable != NULL && strchr(variable, '}') != NULL)
+            srv_config_error(s->config,
+                             "%s: the password of user %s contains a ${...} placeholder, which is "
+                             "not expanded. Write the password itself",
+                             where, user);
+        else
+            ks_server_add_user(&s->listener->server, user, o->value);
+    }
+}
+
+static void copy_option(const struct ks_jaas_entry *e, const char *name, char **to)
+{
+    const char *value = ks_jaas_option(e, name);
+    if (value != NULL && *to == NULL)
+        *to = kb_strdup(value);
+}
+
+static void read_entry(const struct srv_sasl_scope *s, const struct ks_jaas_entry *e,
+                       const char *where)
+{
+    enum ks_mechanism m = 0;
+    while (m < KS_MECHANISMS && strcmp(e->module, ks_mechanism_login_module(m)) != 0)
+        m++;
+    if (m == KS_MECHANISMS) {
+        srv_config_error(s->config, "%s: the login module %.100s is not supported%s. Use %s", where,
+                         e->module, strstr(e->module, "Krb5") != NULL ? " (Kerberos)" : "",
+                         ks_mechanism_login_module(s->mechanism));
+    } else if (m == s->mechanism && m == KS_PLAIN) {
+        add_users(s, e, where);
+    } else if (m == s->mechanism && m == KS_OAUTHBEARER) {
+        copy_option(e, "ssl.truststore.location", &s->listener->keys_truststore);
+        copy_option(e, "ssl.truststore.password", &s->listener->keys_truststore_password);
+    }
+}
+
+/* Returns whether the section exists. */
+static bool read_section(const struct srv_sasl_scope *s, const struct ks_jaas *jaas,
+                         const char *section, const char *where)
+{
+    bool found = false;
+    for (const struct ks_jaas_entry *e = jaas->entries; e != NULL; e = e->next) {
+        if (strcasecmp(e->section, section) == 0) {
+            read_entry(s, e, where);
+            found = true;
+        }
+    }
+    return found;
+}
+
+static void read_text(const struct srv_sasl_scope *s, enum ks_jaas_form form, struct kb_view text,
+                      const char *where)
+{
+    struct ks_jaas jaas;
+    char *own = kb_asprintf("%s.KafkaServer", s->listener->name);
+    if (!ks_jaas_parse(form, text, &jaas))
+        srv_config_error(s->config, "%s, line %u: %s", where, jaas.line, jaas.error);
+    else if (!read_section(s, &jaas, own, where))
+        (void)read_section(s, &jaas, form == KS_JAAS_FILE ? "KafkaServer" : "", where);
+    (void)kb_free(own);
+    ks_jaas_release(&jaas);
+}
+
+static void read_file(const struct srv_sasl_scope *s, const struct srv_config_value *path)
+{
+    struct kb_buf text = {0};
+    int error = srv_host_read(s->config->host, path->text, KS_JAAS_BYTES_MAX, &text);
+    if (error != 0)
+        srv_config_error(s->config, "%s: cannot read the JAAS file %s (" JAAS_FILE "): %s",
+                         path->where, path->text, strerror(error));
+    else
+        read_text(s, KS_JAAS_FILE, ks_view(&text), path->text);
+    kb_buf_release(&text);
+}
+
+void srv_sasl_read_jaas(const struct srv_sasl_scope *s)
+{
+    const char *text = srv_sasl_text(s, "sasl.jaas.config");
+    char *key = kb_asprintf("%s.sasl.jaas.config", ks_mechanism_name(s->mechanism));
+    char *where = kb_asprintf("listener.name.%s.%s", s->listener->name, key);
+    /* Kafka ignores a value without the mechanism's prefix, so the file comes before that. */
+    bool prefixed = srv_config_listener_value(s->config, s->listener->name, key) != NULL;
+    if (!prefixed && srv_config_has(s->config, JAAS_FILE))
+        read_file(s, srv_config_value(s->config, JAAS_FILE));
+    else if (text != NULL)
+        read_text(s, KS_JAAS_INLINE, kb_view_str(text), prefixed ? where : "sasl.jaas.config");
+    (void)kb_free(key);
+    (void)kb_free(where);
+}
+
+void srv_config_load_jaas_path(struct srv_config *c, char *const *environment)
+{
+    static const char *const variables[] = {"KAFKA_OPTS", "EXTRA_ARGS"};
+    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+        char *path = ks_jaas_path(srv_config_variable(environment, variables[i]));
+        bool anything_set = c->anything_set; /* a shell may export it for Kafka's client tools */
+        if (path != NULL)
+            srv_config_set_v2(c, JAAS_FILE, path, SRV_FROM_ENVIRONMENT, variables[i]);
+        c->anything_set = anything_set;
+        (void)kb_free(path);
+    }
+}
