@@ -35,6 +35,15 @@ endif
 if get_option('mutants')
   add_project_arguments('-DKB_MUTANTS', language: 'c')
 endif
+# Release builds are hardened. Builds with tests are not, because tests intercept libc calls that
+# _FORTIFY_SOURCE would rename.
+hardened = not get_option('tests') and get_option('optimization') not in ['0', 'plain']
+if hardened
+  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-Wno-error=unused-result',
+    cc.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection',
+      '-fcf-protection', '-mbranch-protection=standard'), language: 'c')
+  add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
+endif
 
 python = find_program('python3')
 root_inc = include_directories('.')
