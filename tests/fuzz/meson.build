@@ -9,6 +9,7 @@ fuzz_targets = {
   'frame': [node_dep],
   'groups': [group_dep],
   'journal': [log_dep],
+  'keystore': [tls_dep],
   'log': [log_dep],
   'metadata': [meta_dep],
   'peer': [sim_cluster_dep, api_dep],

@@ -1,6 +1,6 @@
 # Unit tests of this room: one executable per module.
 foreach name : ['broker', 'config', 'config_container', 'config_local', 'config_setups',
-                'env_dial', 'env_frames', 'env_lanes', 'env_memory', 'env_ranges', 'pace', 'process']
+                'env_dial', 'env_frames', 'env_lanes', 'env_memory', 'env_ranges', 'pace', 'process', 'tls']
   test(name, executable('test_server_' + name, 'test_' + name + '.c',
     dependencies: [srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach
