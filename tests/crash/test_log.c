@@ -325,7 +325,7 @@ START_TEST(aborted__follow_roll_truncation_and_deletion)
 {
     struct store s;
     store_init(&s, 8);
-    s.dir_options.journal_file_bytes = 2048;
+    s.dir_options.journal_file_bytes = 1024;
     s.dir_options.journal_interval_ms = 5000;
     store_open(&s);
     store_create_log(&s);

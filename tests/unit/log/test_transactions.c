@@ -23,13 +23,15 @@ struct model {
     int64_t first_dirty;
     int64_t committed; /* no truncation goes below it */
     size_t purged;
+    uint64_t merged_bytes; /* 0: compaction keeps all segments, and so their snapshots */
 };
 
-static void start(struct model *m, uint64_t seed, uint32_t segment_bytes)
+static void start(struct model *m, uint64_t seed)
 {
     *m = (struct model){0};
     lw_init(&m->l, seed);
-    m->l.options.config.segment_bytes = segment_bytes;
+    m->l.options.config.segment_bytes = 600;
+    m->merged_bytes = seed % 2 == 0 ? 600 : 0;
     lw_create(&m->l, 0);
 }
 
@@ -152,7 +154,7 @@ static void compact(struct model *m)
         .first_dirty = m->first_dirty,
         .end_offset = log_segment_info(log, count).base_offset,
         .replicated_offset = INT64_MAX,
-        .config = {.segment_bytes = 600,
+        .config = {.segment_bytes = m->merged_bytes,
                    .index_interval_bytes = 200,
                    .map_bytes = 4096,
                    .batch_bytes_max = 4096},
@@ -224,7 +226,7 @@ START_TEST(consumer__sees_exactly_the_committed_records)
         struct model m;
         struct kb_prng prng;
         kb_prng_init(&prng, seed);
-        start(&m, seed, 600);
+        start(&m, seed);
         for (int round = 0; round < 30; round++) {
             for (uint64_t i = kb_prng_below(&prng, 16); i > 0; i--) {
                 int producer = (int)kb_prng_below(&prng, PRODUCERS);
@@ -240,10 +242,40 @@ START_TEST(consumer__sees_exactly_the_committed_records)
 }
 END_TEST
 
+static void roll(struct model *m)
+{
+    log_roll(m->l.log, lw_on_done, &m->l);
+    ck_assert_int_eq(lw_wait_done(&m->l), 0);
+}
+
+START_TEST(purged_marker__neither_its_entry_nor_its_transaction_returns)
+{
+    struct model m;
+    start(&m, 1);
+    append(&m, 0, DATA);
+    append(&m, 1, DATA);
+    append(&m, 1, COMMIT);
+    roll(&m); /* this snapshot has the open transaction */
+    append(&m, 0, ABORT);
+    for (int run = 0; run < 3; run++) {
+        append(&m, 1, DATA);
+        append(&m, 1, COMMIT);
+        roll(&m);
+        compact(&m);
+    }
+    ck_assert_uint_eq(m.purged, 1);
+    restart(&m, false, NULL);
+    ck_assert_uint_eq(log_aborted(m.l.log)->count, 0);
+    restart(&m, false, INDEX_PATH);
+    check(&m, 1000);
+    lw_release(&m.l);
+}
+END_TEST
+
 START_TEST(last_stable__waits_for_the_marker_to_commit)
 {
     struct model m;
-    start(&m, 1, 600);
+    start(&m, 1);
     append(&m, 0, DATA);
     append(&m, 1, DATA);
     append(&m, 0, COMMIT);
@@ -261,7 +293,7 @@ START_TEST(index__exists_only_after_an_abort_and_survives_every_bit_flip)
 {
     struct model m;
     struct kb_buf bytes = {0};
-    start(&m, 1, 600);
+    start(&m, 1);
     append(&m, 0, DATA);
     append(&m, 0, COMMIT);
     restart(&m, true, NULL);
@@ -293,7 +325,7 @@ END_TEST
 START_TEST(reset__drops_the_aborts_of_the_old_log)
 {
     struct model m;
-    start(&m, 1, 600);
+    start(&m, 1);
     append(&m, 0, DATA);
     append(&m, 0, ABORT);
     restart(&m, true, NULL);
@@ -312,7 +344,7 @@ START_TEST(weak_log__reports_a_marker_only_after_its_sync)
 {
     for (int producer = 0; producer < 2; producer++) {
         struct model m;
-        start(&m, 1, 600);
+        start(&m, 1);
         m.l.options.config.flush_messages = LOG_FLUSH_NEVER;
         log_set_config(m.l.log, &m.l.options.config);
         append(&m, producer, DATA);
@@ -382,6 +414,7 @@ START_TEST(reset__keeps_an_epoch_only_if_its_marker_is_deleted)
 END_TEST
 
 UNIT_MAIN("log_transactions", consumer__sees_exactly_the_committed_records,
+          purged_marker__neither_its_entry_nor_its_transaction_returns,
           last_stable__waits_for_the_marker_to_commit,
           index__exists_only_after_an_abort_and_survives_every_bit_flip,
           reset__drops_the_aborts_of_the_old_log, weak_log__reports_a_marker_only_after_its_sync,
