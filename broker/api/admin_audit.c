@@ -72,6 +72,11 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
     case KC__RECORD__KIND_ACL:
         audit_acl(rq, r->acl);
         break;
+    case KC__RECORD__KIND_SCRAM:
+        node_audit(rq, r->scram->has_stored_key ? "set_credential" : "delete_credential",
+                   "user=%s mechanism=SCRAM-SHA-%d", KB_QUOTE(r->scram->user),
+                   r->scram->mechanism == 1 ? 256 : 512);
+        break;
     default:
         break;
     }
