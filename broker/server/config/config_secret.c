@@ -24,7 +24,7 @@ char *srv_config_read_secret(struct srv_config *c, const char *key, const char *
         srv_config_error(c, "%s: cannot read %s: %s", key, path, strerror(error));
     else if (binary)
         srv_config_error(c, "%s: %s is UTF-16 or binary. Save it as UTF-8 text", key, path);
-    else if (size == 0 || text[size + strspn(text + size, "\r\n")] != '\0')
+    else if (size == 0 || text[size + strspn(text + size, " \t\r\n")] != '\0')
         srv_config_error(c, "%s: %s must hold the password on its first and only line", key, path);
     else
         secret = kb_strndup(text, size);

@@ -3,6 +3,15 @@
 
 #include "broker/server/config/config_steps.h"
 
+/* The images copy it into a properties file, from which Kafka reads it trimmed. */
+static char *read_password(struct srv_config *c, const char *key, const char *path)
+{
+    char *line = srv_config_read_secret(c, key, path);
+    char *password = line != NULL ? srv_trimmed(line, strlen(line)) : NULL;
+    (void)kb_free(line);
+    return password;
+}
+
 /* KAFKA_SSL_KEYSTORE_FILENAME and its siblings. As in the images, they override the plain keys. */
 static void apply_secrets_directory(struct srv_config *c)
 {
@@ -22,8 +31,7 @@ static void apply_secrets_directory(struct srv_config *c)
             continue;
         const char *name = srv_config_text(c, files[i].from);
         char *path = kb_asprintf("%s%s", name[0] == '/' ? "" : "/etc/kafka/secrets/", name);
-        char *password = files[i].is_password ? srv_config_read_secret(c, files[i].from, path)
-                                              : NULL;
+        char *password = files[i].is_password ? read_password(c, files[i].from, path) : NULL;
         srv_config_derive(c, files[i].to, files[i].is_password ? password : path);
         (void)kb_free(password);
         (void)kb_free(path);
