@@ -25,6 +25,7 @@ api_lib = static_library('api', files(
     'scram.c',
     'state.c',
     'status.c',
+    'status_metrics.c',
     'table.c',
     'transactions.c',
     'txn_describe.c',

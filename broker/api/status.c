@@ -1,6 +1,7 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/status_metrics.h"
 #include "broker/api/txn_status.h"
 #include "broker/node/base/image.h"
 #include "broker/node/peer/discovery.h"
@@ -13,6 +14,7 @@
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
+    SUMMARY_NAMES = 5,  /* as many as the admin command names in a sentence */
     SCAN_WAIT_MS = 100, /* a node whose disk hangs must still respond */
 };
 
@@ -23,6 +25,8 @@ struct status_build {
     uint64_t now_ms;
     const char *topic;
     bool list;
+    bool summary;
+    struct kb_map placements; /* placement_hash -> struct placement */
     bool events;
     bool refused; /* the arena is full */
     Kvorum__StatusResponse resp;
@@ -218,6 +222,46 @@ static void list_partition(struct status_build *b, const struct meta_partition *
     b->resp.partitions[b->resp.n_partitions++] = w;
 }
 
+struct placement {
+    size_t listed;
+    Kvorum__StatusPartition *last;
+};
+
+static uint64_t hash_ids(uint64_t hash, const int32_t *ids, size_t count)
+{
+    const uint64_t prime = UINT64_C(0x100000001b3); /* FNV-1a */
+    hash = (hash ^ count) * prime;
+    for (size_t i = 0; i < count; i++)
+        hash = (hash ^ (uint32_t)ids[i]) * prime;
+    return hash;
+}
+
+static uint64_t placement_hash(const struct status_build *b, const struct meta_partition *p)
+{
+    const int32_t head[] = {p->leader, meta_min_isr(b->n->image, p)};
+    uint64_t hash = hash_ids(hash_ids(0, head, 2), p->replicas, p->replicas_count);
+    return hash_ids(hash_ids(hash, p->isr, p->isr_count), p->elr, p->elr_count);
+}
+
+/* Leaderless partitions are all listed, because the remedy names their topics. */
+static void summarize_partition(struct status_build *b, const struct meta_partition *p)
+{
+    uint64_t hash = placement_hash(b, p);
+    struct placement *same = kb_map_get(&b->placements, hash);
+    if (same != NULL && same->listed >= SUMMARY_NAMES && p->leader >= 0) {
+        SET(same->last, folded, same->last->folded + 1);
+        return;
+    }
+    list_partition(b, p, NULL);
+    if (same == NULL)
+        same = array(b, 1, sizeof(*same));
+    if (same == NULL || b->refused || b->resp.partitions_cut)
+        return;
+    same->listed++;
+    same->last = b->resp.partitions[b->resp.n_partitions - 1];
+    (void)kb_map_put(&b->placements, hash, same);
+}
+
 static void count_partition(struct status_build *b, const struct meta_partition *p,
                             const struct node_partition *local)
 {
@@ -253,10 +297,13 @@ static void fill_partitions(struct status_build *b)
             const struct meta_partition *p = topic->partitions[i];
             struct node_partition *local = node_partition_find(b->n, &topic->id, p->index);
             count_partition(b, p, local);
-            if (b->list && wanted)
+            if (b->list && wanted && b->summary)
+                summarize_partition(b, p);
+            else if (b->list && wanted)
                 list_partition(b, p, local);
         }
     }
+    kb_map_release(&b->placements);
 }
 
 /* ---- the node itself --------------------------------------------------------------------------
@@ -526,6 +573,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     b.list = req->has_partitions && req->partitions;
     b.events = req->has_events && req->events;
     b.topic = req->topic;
+    b.summary = req->summary;
     kvorum__status_response__init(&b.resp);
     fill_self(&b);
     fill_settings(&b);
@@ -542,6 +590,10 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_partitions(&b);
     fill_counters(&b);
     fill_events(&b);
+    if (req->metrics) {
+        b.resp.metrics = api_status_metrics(rq, req);
+        b.refused |= b.resp.metrics == NULL;
+    }
     if (b.refused || !api_status_transactions(rq, &b.resp))
         node_request_reject(rq, "its answer needs too much memory");
     else

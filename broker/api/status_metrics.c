@@ -1,0 +1,109 @@
+/* Histograms, traffic and offsets for the status response. This only copies numbers: the client
+ * formats them, off the state thread. */
+#include "broker/api/status_metrics.h"
+
+#include "broker/node/base/state.h"
+#include "broker/node/partition/partition.h"
+
+static Kvorum__StatusHistogram *make_histogram(struct kb_arena *arena, const char *name,
+                                               const struct kb_histogram *from)
+{
+    Kvorum__StatusHistogram *w = kb_arena_new(arena, Kvorum__StatusHistogram);
+    uint64_t *counts = kb_arena_new_array(arena, uint64_t, KB_HISTOGRAM_BUCKETS);
+    if (w == NULL || counts == NULL)
+        return NULL;
+    kvorum__status_histogram__init(w);
+    w->name = kc_str(name);
+    w->counts = memcpy(counts, from->counts, sizeof(from->counts));
+    w->n_counts = KB_HISTOGRAM_BUCKETS;
+    w->has_sum_us = true;
+    w->sum_us = from->sum_us;
+    return w;
+}
+
+static void fill_histograms(struct node *n, struct kb_arena *arena, Kvorum__StatusMetrics *m)
+{
+    struct kb_histogram syncs;
+    m->requests = kb_arena_calloc(arena, NODE_TIMED_APIS, sizeof(void *));
+    for (int key = 0; m->requests != NULL && key < NODE_TIMED_APIS; key++) {
+        const struct kw_api *api = kw_api_find((int16_t)key);
+        const struct kb_histogram *h = &n->counters.request_times[key];
+        if (api != NULL && (h->count > 0 || key == KW_API_PRODUCE || key == KW_API_FETCH))
+            m->requests[m->n_requests++] = make_histogram(arena, api->name, h);
+    }
+    kb_lane_sync_times(n->env, KB_LANE_DATA, &syncs);
+    m->data_syncs = make_histogram(arena, NULL, &syncs);
+    kb_lane_sync_times(n->env, KB_LANE_RAFT, &syncs);
+    m->metadata_syncs = make_histogram(arena, NULL, &syncs);
+    m->failovers = make_histogram(arena, NULL, &n->counters.failover_times);
+}
+
+static void fill_log(Kvorum__StatusLog *w, const struct meta_partition *p,
+                     const struct node_partition *local)
+{
+    kvorum__status_log__init(w);
+    w->has_index = w->has_log_start = w->has_log_end = w->has_size_bytes = true;
+    w->index = p->index;
+    w->log_start = log_start_offset(local->log);
+    w->log_end = log_end_offset(local->log);
+    w->size_bytes = log_size_bytes(local->log);
+    if (p->leader != local->node->config.node_id)
+        return;
+    w->has_high_watermark = w->has_replicas = w->has_isr = w->has_min_isr = true;
+    w->high_watermark = rep_hw(local->rep);
+    w->replicas = (uint32_t)p->replicas_count;
+    w->isr = (uint32_t)p->isr_count;
+    w->min_isr = (uint32_t)meta_min_isr(local->node->image, p);
+}
+
+static Kvorum__StatusTopic *make_topic(struct node_request *rq, const struct meta_topic *topic,
+                                       bool with_logs)
+{
+    size_t capacity = with_logs ? topic->partitions_count : 0;
+    Kvorum__StatusTopic *w = kb_arena_new(&rq->arena, Kvorum__StatusTopic);
+    Kvorum__StatusLog *logs = kb_arena_new_array(&rq->arena, Kvorum__StatusLog, capacity);
+    Kvorum__StatusLog **list = kb_arena_calloc(&rq->arena, capacity, sizeof(void *));
+    if (w == NULL || logs == NULL || list == NULL)
+        return NULL;
+    kvorum__status_topic__init(w);
+    w->name = topic->name;
+    w->logs = list;
+    w->has_partitions = w->has_size_bytes = w->has_not_preferred = true;
+    w->has_produce_bytes = w->has_produce_records = w->has_fetch_bytes = true;
+    w->partitions = (uint32_t)topic->partitions_count;
+    for (size_t i = 0; i < topic->partitions_count; i++) {
+        const struct meta_partition *p = topic->partitions[i];
+        const struct node_partition *local = node_partition_find(rq->node, &topic->id, p->index);
+        w->not_preferred += p->leader != p->replicas[0];
+        if (local == NULL)
+            continue;
+        w->produce_bytes += local->traffic.produce_bytes;
+        w->produce_records += local->traffic.produce_records;
+        w->fetch_bytes += local->traffic.fetch_bytes;
+        if (local->log == NULL || local->rep == NULL)
+            continue;
+        w->size_bytes += log_size_bytes(local->log);
+        if (with_logs) {
+            fill_log(&logs[i], p, local);
+            w->logs[w->n_logs++] = &logs[i];
+        }
+    }
+    return w;
+}
+
+Kvorum__StatusMetrics *api_status_metrics(struct node_request *rq, const Kvorum__StatusRequest *req)
+{
+    const struct meta_image *image = rq->node->image;
+    size_t count = req->topic_metrics ? meta_image_topics_count(image) : 0;
+    Kvorum__StatusMetrics *m = kb_arena_new(&rq->arena, Kvorum__StatusMetrics);
+    if (m == NULL)
+        return NULL;
+    kvorum__status_metrics__init(m);
+    m->has_topics_total = true;
+    m->topics_total = (uint32_t)meta_image_topics_count(image);
+    fill_histograms(rq->node, &rq->arena, m);
+    m->topics = kb_arena_calloc(&rq->arena, count, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < count; i++)
+        m->topics[m->n_topics++] = make_topic(rq, meta_image_topic_at(image, i), req->log_metrics);
+    return rq->arena.failed ? NULL : m;
+}
