@@ -97,6 +97,23 @@ enum sim_check_id {
     /* Compaction keeps the last value of each key and all offsets, tombstones for their time and no
      * longer, and brings nothing back. */
     SIM_CHECK_P17,
+
+    SIM_CHECK_G9,  /* transactional offsets are visible from their commit on, and not before */
+    SIM_CHECK_T1,  /* a transaction commits whole or not at all, and only if its producer asks */
+    SIM_CHECK_T2,  /* read_committed delivers no aborted and no open record */
+    SIM_CHECK_T3,  /* a commit that succeeded is durable */
+    SIM_CHECK_T4,  /* a repeated EndTxn has the same result; only a fenced producer gets a fatal
+                      error */
+    SIM_CHECK_T5,  /* an epoch is given out once, and fences those below it */
+    SIM_CHECK_T6,  /* a record belongs to its coordinator's transaction; protocol 2 bumps the epoch
+                    */
+    SIM_CHECK_T7,  /* the last stable offset is right, and no transaction hangs */
+    SIM_CHECK_T8,  /* the coordinator's records make only legal transitions */
+    SIM_CHECK_T9,  /* markers follow the decision, reach all partitions and agree */
+    SIM_CHECK_T10, /* each replica's index of aborted transactions agrees with its log */
+    SIM_CHECK_T11, /* each replica's open transactions agree with its log */
+    SIM_CHECK_T12, /* expiry spares a producer with an open transaction */
+    SIM_CHECK_T13, /* consume-transform-produce copies each input once */
     SIM_CHECK_MAX_
 };
 

@@ -31,6 +31,7 @@ static void configure(const struct member *m, struct node_config *c)
     c->snapshot_bytes = 8 << 10; /* snapshots happen in every run */
     c->auto_create_topics = false;
     c->offsets_topic_partitions = 1;
+    c->transaction_topic_partitions = 1;
     /* Longer than clocks of two nodes differ, unless they begin right. */
     c->offsets_retention_ms = cluster->options.offsets_retention_ms != 0
                                   ? cluster->options.offsets_retention_ms
@@ -38,6 +39,9 @@ static void configure(const struct member *m, struct node_config *c)
     c->offsets_retention_check_ms = 1000;
     if (cluster->options.producers_kept_ms != 0)
         c->producer_id_expiration_ms = cluster->options.producers_kept_ms;
+    if (cluster->options.txn_ids_kept_ms != 0)
+        c->transactional_id_expiration_ms = cluster->options.txn_ids_kept_ms;
+    c->transactional_id_check_ms = 1000;
     c->cleaner_backoff_ms = 1000;
     c->retention_check_ms = 700;
     c->scrub_interval_ms = 5000;

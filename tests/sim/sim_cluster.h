@@ -30,6 +30,7 @@ struct sim_cluster_options {
     bool right_clocks;              /* a host's clock is right when its broker starts */
     uint64_t offsets_retention_ms;  /* 0: longer than any run */
     uint64_t producers_kept_ms;     /* producer.id.expiration.ms; 0: the same */
+    uint64_t txn_ids_kept_ms;       /* transactional.id.expiration.ms; 0: the same */
     /* Changes a node's configuration at each of its starts; may be NULL. */
     void (*adjust)(void *arg, uint32_t node, struct node_config *config);
     void *adjust_arg;

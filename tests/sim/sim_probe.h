@@ -10,7 +10,7 @@
 #include "tests/sim/sim_raft_check.h"
 #include "tests/sim/sim_recovery_check.h"
 
-/* Looks inside a node; the only file of the simulator that knows its insides. */
+/* Looks inside a node; only this and sim_txn_probe.h know its insides. */
 
 /* What the node's Raft core believes (life is left out); false before it has one. */
 bool sim_probe_raft(const struct node *n, struct sim_raft_view *ret);

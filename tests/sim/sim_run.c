@@ -16,6 +16,7 @@
 #include "tests/sim/sim_life.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
+#include "tests/sim/sim_txn_run.h"
 #include "tests/sim/sim_upgrade.h"
 
 #define RUN_START_LIMIT_MS 20000
@@ -56,6 +57,7 @@ struct run {
     struct sim_producer *producers[RUN_PRODUCERS];
     struct sim_consumer *consumers[2];
     struct sim_groups *groups;               /* NULL: a run without */
+    struct sim_txns *txns;                   /* NULL: a run without */
     struct sim_admin *topics_admin;          /* NULL: a run without */
     bool writing[SIM_CLUSTER_NODES_MAX + 1]; /* asks this broker to change a topic's config */
     uint32_t writes;
@@ -204,6 +206,7 @@ static void make_world(struct run *run)
     co.starts = sim_life_starts(run->life);
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
     co.offsets_retention_ms = sim_groups_retention_ms(run->options->seed);
+    co.txn_ids_kept_ms = sim_txns_expiration_ms(run->options->seed);
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
     run->voters = co.voters;
@@ -219,6 +222,10 @@ static void make_world(struct run *run)
         .client = options, .checks = &run->checks, .cluster = run->cluster};
     if (sim_groups_wanted(run->options->seed))
         run->groups = sim_groups_new(run->world, &go);
+    struct sim_txns_options to = {
+        .client = options, .checks = &run->checks, .cluster = run->cluster};
+    if (sim_txns_wanted(run->options->seed))
+        run->txns = sim_txns_new(run->world, &to);
     sim_life_begin(run->life, run->world, run->cluster, &options);
 }
 
@@ -236,7 +243,7 @@ static bool start(struct run *run)
     for (uint64_t ms = 0; ms < RUN_START_LIMIT_MS; ms += 100) {
         if (run->created == all && nodes_running(run) && isrs_full(run) &&
             (run->groups == NULL || sim_groups_prepare(run->groups)) &&
-            sim_life_prepare(run->life)) {
+            sim_life_prepare(run->life) && sim_txns_prepare(run->txns)) {
             assign(run);
             return true;
         }
@@ -379,6 +386,7 @@ static void work(struct run *run)
         sim_groups_start(run->groups);
     if (run->options->seed % RUN_ADMIN_EVERY == 2)
         start_admin(run);
+    sim_txns_start(run->txns);
     sim_life_start(run->life);
     run->faults = sim_faults_new(run->world, run->cluster, 500, RUN_WORK_MS);
     for (uint64_t ms = 0; ms < RUN_WORK_MS; ms += RUN_COMPARE_MS) {
@@ -570,7 +578,9 @@ static void outlast_producers(struct run *run)
     struct sim_producer *producer = run->producers[0];
     if (run->producers_kept_ms == 0)
         return;
+    sim_txns_before_expiry(run->txns);
     sim_world_run_for(run->world, run->producers_kept_ms + RUN_COMPARE_MS);
+    sim_txns_after_expiry(run->txns);
     for (uint32_t i = 0; i < RUN_PIPELINE * run->partitions; i++)
         sim_producer_push(producer, i % run->partitions);
     for (uint64_t ms = 0; ms < RUN_READ_LIMIT_MS && !sim_producer_is_idle(producer); ms += 50)
@@ -633,6 +643,7 @@ static void judge(struct run *run)
 {
     if (run->groups != NULL)
         sim_groups_probe(run->groups);
+    sim_txns_finish(run->txns);
     settle(run);
     if (run->groups != NULL)
         sim_groups_judge(run->groups);
@@ -678,6 +689,7 @@ static void end_clients(struct run *run)
     run->admin = sim_client_free(run->admin);
     run->topics_admin = sim_admin_free(run->topics_admin);
     sim_life_end(run->life);
+    run->txns = sim_txns_free(run->txns);
     sim_groups_end(run->groups);
 }
 
