@@ -89,7 +89,7 @@ def refuse_configurations(bench, directory):
         ("a controller alone", ["process.roles"], dict(process__roles="controller")),
         ("a number that is none", ["num.partitions", "abc"], dict(num__partitions="abc")),
         ("a number out of range", ["num.partitions"], dict(num__partitions="-5")),
-        ("a listener mapped to SSL", ["PLAINTEXT only", "SSL"],
+        ("a listener mapped to SSL", ["TLS needs a certificate", "ssl.keystore.location"],
          dict(listener__security__protocol__map="PLAINTEXT:SSL,CONTROLLER:PLAINTEXT")),
         ("a listener mapped to SASL", ["SASL_PLAINTEXT"],
          dict(listener__security__protocol__map="PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")),

@@ -179,7 +179,7 @@ def test_volume_with_kafka_data_is_refused_untouched(mount, folder):
 REFUSALS = {
     "bitnami-sasl": (
         ["-eKAFKA_CFG_LISTENERS=OUT://:9092", "-eKAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=OUT:SASL_PLAINTEXT"],
-        ["listener OUT", "SASL_PLAINTEXT", "map it to PLAINTEXT"],
+        ["listener OUT", "SASL_PLAINTEXT", "Set sasl.enabled.mechanisms"],
     ),
     "bitnami-authorizer": (
         ["-eKAFKA_CFG_AUTHORIZER_CLASS_NAME=com.example.CustomAuthorizer"],
@@ -191,7 +191,7 @@ REFUSALS = {
     ),
     "mounted-sasl": (
         ["-v", f"{SETUPS}/secured.properties:/mnt/shared/config/server.properties:ro"],
-        ["listener SASL_PLAINTEXT", "Remove the listener"],
+        ["listener SASL_PLAINTEXT", "Set sasl.enabled.mechanisms"],
     ),
     "unfilled-template": (
         ["-eKAFKA_ADVERTISED_LISTENERS=IN://${HOST}:9092"],

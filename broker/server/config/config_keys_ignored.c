@@ -179,6 +179,8 @@ const struct srv_ignored_key *srv_ignored_keys(size_t *ret_count)
 
 const struct srv_ignored_key *srv_ignored_key_find(const char *name)
 {
+    if (srv_key_find(name) >= 0 || srv_refused_key_find(name) != NULL) /* despite a prefix */
+        return NULL;
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         size_t size = strcspn(keys[i].name, "*");
         if (strncmp(keys[i].name, name, size) == 0 &&

@@ -182,6 +182,21 @@ static void read_settings(struct srv_config *c, struct srv_listener_setting *l)
         l->tls.client_auth = NULL;
 }
 
+/* The prefixes of ignored keys would hide a typo that leaves a listener open to everyone. */
+static void check_client_auth_keys(struct srv_config *c)
+{
+    for (size_t i = 0; i < c->others_count; i++) {
+        const struct srv_other_setting *other = &c->others[i];
+        const char *tail = strstr(other->key, "ssl.c");
+        const char *nearest = tail != NULL && !other->used ? srv_key_nearest(tail) : NULL;
+        if (nearest != NULL && strcmp(nearest, "ssl.client.auth") == 0)
+            srv_config_warn(
+                c,
+                "%s: %s applies to no listener, so it requires no certificates. Check its spelling",
+                other->value.where, other->key);
+    }
+}
+
 void srv_config_finish_tls(struct srv_config *c)
 {
     size_t errors = c->errors_count;
@@ -194,6 +209,8 @@ void srv_config_finish_tls(struct srv_config *c)
         secured = true;
         read_settings(c, &c->listeners[i]);
     }
+    if (secured)
+        check_client_auth_keys(c);
     for (size_t i = 0; i < c->listeners_count && c->errors_count == errors; i++) {
         struct srv_listener_setting *l = &c->listeners[i];
         if (l->controller)

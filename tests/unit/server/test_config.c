@@ -313,9 +313,9 @@ START_TEST(config__bad_listeners_are_explained)
     check_error("listeners=,", "names no listener");
     check_error("listeners=A://h:1,A://h:2", "A is named twice");
     check_error("listeners=A://h:1,B://h:1", "B has the same address");
-    check_error("listeners=SSL://h:1", "serves PLAINTEXT only");
-    check_error("listeners=A://h:1\nlistener.security.protocol.map=A:SASL_SSL",
-                "listener A has security protocol SASL_SSL");
+    check_error("listeners=SSL://h:1", "TLS needs a certificate");
+    check_error("listeners=A://h:1\nlistener.security.protocol.map=A:SASL_PLAINTEXT",
+                "listener A has security protocol SASL_PLAINTEXT");
     check_error("listeners=CONTROLLER://:9093", "only the controller's listener");
     check_error("listeners=A://h:1\nadvertised.listeners=B://h:1", "not in listeners");
     check_error("listeners=A://h:1\nadvertised.listeners=A://0.0.0.0:1", "could connect to");

@@ -63,7 +63,7 @@ START_TEST(mounted_file__is_read_below_the_environment)
                 .files = MOUNTED "node.id=2\nadvertised.listeners=A://a:1",
                 .expect = "node 3;|as a:1;");
     CHECK_SETUP(CONTAINER, .files = MOUNTED "listeners=SASL_PLAINTEXT://:9092",
-                .expect = "error|PLAINTEXT only");
+                .expect = "error|sasl.enabled.mechanisms");
     CHECK_SETUP(CONTAINER, .files = "/bitnami/kafka/config/server.properties=node.id=2",
                 .expect = "node 2;");
     CHECK_SETUP(CONTAINER, .files = MOUNTED "node.id=2|/etc/kafka/server.properties=node.id=3",

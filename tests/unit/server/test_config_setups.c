@@ -12,7 +12,7 @@ START_TEST(environment__bitnami_names_are_read)
               "node 2;|voter 3@c:9093;|[cluster.id=shop]|!warning");
     check_env("KAFKA_CFG_NODE_ID=2|KAFKA_NODE_ID=3", "node 3;|to different values");
     check_env("KAFKA_NODE_ID=3|KAFKA_CFG_NODE_ID=2", "node 3;|to different values");
-    check_env("KAFKA_CLIENT_PASSWORDS=secret", "no effect here: client.passwords|!secret");
+    check_env("KAFKA_CONTROLLER_PASSWORD=secret", "no effect here: controller.password|!secret");
 }
 END_TEST
 
@@ -60,8 +60,8 @@ START_TEST(protocols__secured_or_doubtful_listeners_are_refused)
               "error|TLS or SASL settings");
     check_env("KAFKA_LISTENERS=A://:1|KAFKA_LISTENERS_SECURITY_PROTOCOL_MAP=A:SSL",
               "error|not safe to ignore");
-    check_file(OUT_MAP "OUT : SSL", "error|security protocol SSL");
-    check_file(OUT_MAP "OUT:PLAINTEXT,out:ssl", "error|security protocol SSL");
+    check_file(OUT_MAP "OUT : SSL", "error|TLS needs a certificate");
+    check_file(OUT_MAP "OUT:PLAINTEXT,out:ssl", "error|TLS needs a certificate");
     check_file(OUT_MAP "OUTER:SSL", "error|add OUT:PLAINTEXT");
     check_file(OUT_MAP "SSL:SSL", "error|add OUT:PLAINTEXT");
     check_file(OUT_MAP "OUT=SSL", "error|is not NAME:PROTOCOL");
