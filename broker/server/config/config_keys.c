@@ -310,9 +310,10 @@ static const struct srv_key keys[] = {
     {"kvorum.peer.certificate.names", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
      "The name that each node's certificate must have, as id@name or *@name. The default is a "
      "voter's host. Not used for certificates with a kvorum:node:ID URI."},
-    {"kvorum.peer.tls.mode", SRV_KEY_STRING, "require", NULL, 0, 0, "accept|connect|require",
+    {"kvorum.peer.tls.mode", SRV_KEY_STRING, NULL, NULL, 0, 0, "accept|connect|require",
      "The step of a rolling move to TLS between nodes. accept admits both and connects in "
-     "plaintext; connect admits both and connects with TLS; require admits only TLS."},
+     "plaintext; connect admits both and connects with TLS; require, the default with TLS, admits "
+     "only TLS."},
     {"kvorum.ssl.reload.interval.ms", SRV_KEY_INT, "5000", NULL, 50, INT32_MAX, NULL,
      "Time between checks for changed key stores and trust stores."},
     {"kvorum.ssl.handshake.timeout.ms", SRV_KEY_INT, "10000", NULL, 100, INT32_MAX, NULL,

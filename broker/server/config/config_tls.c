@@ -124,8 +124,10 @@ static void parse_peer_names(struct srv_config *c)
 
 static void check_exposure(struct srv_config *c, struct srv_listener_setting *l, bool secured)
 {
-    const char *mode = srv_config_text(c, PEER_MODE);
     bool has_tls = l->protocol == NODE_SSL;
+    if (has_tls && !srv_config_has(c, PEER_MODE))
+        srv_config_derive(c, PEER_MODE, "require");
+    const char *mode = srv_config_text(c, PEER_MODE);
     if (!has_tls && (srv_config_is_set(c, PEER_MODE) || c->peer_names_count > 0))
         srv_config_error(c,
                          "%s is set, but listener %s has no TLS. Map it to SSL in "
