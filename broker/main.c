@@ -11,6 +11,7 @@
 #include "broker/http/service.h"
 #include "broker/server/config/catalog.h"
 #include "broker/server/config/local.h"
+#include "broker/server/probe.h"
 #include "broker/server/server.h"
 
 /* The one binary: `kvorum server` is the broker, the other sub-commands administer a cluster. */
@@ -66,7 +67,8 @@ static char *local_address(void)
     return srv_local_address("", environ);
 }
 
-static const struct cli_local local = {local_address, srv_key_catalog, srv_config_env_key};
+static const struct cli_local local = {local_address, srv_key_catalog, srv_config_env_key,
+                                       srv_probe_ask};
 
 int main(int argc, char **argv)
 {

@@ -4,6 +4,7 @@
 
 #include "broker/cli/cli.h"
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/credentials.h"
 #include "broker/cli/command.h"
 #include "broker/cli/demo/demo.h"
 #include "broker/cli/dump/dump.h"
@@ -72,6 +73,11 @@ static const struct cli_command commands[] = {
      "list finalized and supported feature levels"},
     {"feature", "upgrade", NULL, cli_feature_upgrade, CLI_ONLINE | B(YES), "[FEATURE=LEVEL…]", 0,
      CLI_OPERANDS_MAX, "finalize an upgrade; by default to the newest levels"},
+    {"user", "ls", "list", cli_user_ls, CLI_ONLINE, "[USER…]", 0, CLI_OPERANDS_MAX,
+     "list SCRAM users"},
+    {"user", "set", "add", cli_user_set, CLI_ONLINE | B(ITERATIONS), "USER", 1, 1,
+     "create a SCRAM user or change its password, read from stdin"},
+    {"user", "rm", "delete", cli_user_rm, CLI_ONLINE | B(YES), "USER", 1, 1, "delete a SCRAM user"},
     {"stray", "ls", "list", cli_stray_ls, CLI_ONLINE | B(LOCAL), "[TOPIC|NAME…]", 0,
      CLI_OPERANDS_MAX, "list logs that brokers renamed as stray, with their size"},
     {"stray", "rm", "delete", cli_stray_rm, CLI_ONLINE | B(LOCAL) | B(YES), "[TOPIC|NAME…]", 0,
@@ -208,7 +214,11 @@ int cli_main(int argc, char *const *argv)
         cli_args_help(c, stdout);
         return CLI_OK;
     }
-    r = c->run(&args);
+    if ((c->options & CLI_BIT(BOOTSTRAP)) != 0)
+        r = cli_credentials_load(&args, NULL);
+    if (r == CLI_OK)
+        r = c->run(&args);
+    (void)cli_security_free(args.security);
     if (fflush(stdout) != 0 && r == CLI_OK)
         r = CLI_FAILED;
     return r;

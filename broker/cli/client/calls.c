@@ -11,6 +11,7 @@ struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t
     if (set->wire_ == NULL) {
         const struct cli_wire_options options = {.use = CLI_WIRE_PRIVATE,
                                                  .loop = &set->loop_,
+                                                 .security = set->security,
                                                  .connect_timeout_ms = CLI_NODE_TIMEOUT_MS};
         cli_loop_init(&set->loop_);
         set->wire_ = cli_wire_new(&options);
@@ -83,6 +84,11 @@ const void *cli_call_response(struct cli_call *call, const ProtobufCMessageDescr
     if (call->result == 0 && kc_unpack(type, arena, body, CLI_ANSWER_BYTES_MAX, &message) < 0)
         call->result = -EPROTO;
     return call->result == 0 ? message : NULL;
+}
+
+const char *cli_calls_refusal(const struct cli_calls *set)
+{
+    return set->wire_ != NULL ? cli_wire_refusal(set->wire_) : NULL;
 }
 
 void cli_calls_release(struct cli_calls *set)

@@ -24,6 +24,7 @@ struct cli_call {
 };
 /* Zero-initialise to start. Owns its calls, and must not be moved once it has one. */
 struct cli_calls {
+    struct cli_security *security; /* borrowed; set before the first call. NULL: plaintext */
     struct cli_call **calls;
     size_t count;
     size_t capacity;
@@ -42,6 +43,8 @@ void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *don
  * then says why. */
 const void *cli_call_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
                               struct kb_arena *arena);
+/* As cli_wire_refusal. */
+const char *cli_calls_refusal(const struct cli_calls *set);
 void cli_calls_release(struct cli_calls *set);
 
 #endif

@@ -12,6 +12,7 @@ int cli_client_open(struct cli_client *c, const struct cli_args *args)
         .loop = &c->loop_,
         .bootstrap = args->bootstrap,
         .client_id = args->client_id != NULL ? args->client_id : "kvorum-cli",
+        .security = args->security,
         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
     };
     *c = (struct cli_client){.args = args};
@@ -61,7 +62,7 @@ static struct wire_peer *first_peer(const struct cli_client *c,
 static void finish_connecting(struct cli_client *c, bool race)
 {
     struct wire_peer *p = NULL;
-    uint64_t deadline_ms = cli_now_ms() + CLI_NODE_TIMEOUT_MS;
+    uint64_t deadline_ms = cli_now_ms() + cli_security_node_timeout_ms(c->args->security);
     bool in_time = true;
     if (deadline_ms > c->deadline_ms)
         deadline_ms = c->deadline_ms;
@@ -171,7 +172,7 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
 bool cli_client_pause(struct cli_client *c)
 {
     uint64_t now_ms = cli_now_ms();
-    if (now_ms + CLI_RETRY_MS >= c->deadline_ms)
+    if (now_ms + CLI_RETRY_MS >= c->deadline_ms || cli_wire_is_locked_out(c->wire))
         return false;
     while (cli_loop_step(&c->loop_, now_ms + CLI_RETRY_MS))
         continue;

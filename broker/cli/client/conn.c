@@ -9,6 +9,8 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
+#include "broker/cli/client/tunnel.h"
+
 enum { LOOKUP_POLL_MS = 5, READ_BYTES = 256 << 10, READS_MAX = 8 };
 
 /* A lookup outlives its connection: getaddrinfo_a writes to it until it is done. */
@@ -37,8 +39,9 @@ struct cli_conn {
     struct cli_timer timer; /* the lookup is polled; then the limit of connecting */
     uint64_t deadline_ms;
     bool open;
-    bool closed;          /* on_close ran */
-    struct in_hand *hand; /* while a frame is handed over */
+    struct cli_tunnel *tunnel; /* NULL without TLS; `in` is decrypted, `out` encrypted */
+    bool closed;               /* on_close ran */
+    struct in_hand *hand;      /* while a frame is handed over */
     struct kb_buf in;
     size_t in_used;
     struct kb_buf out;
@@ -112,7 +115,7 @@ static void on_timer(void *arg)
             return;
         }
     }
-    if (cli_now_ms() >= c->deadline_ms) {
+    if (c->open || cli_now_ms() >= c->deadline_ms) {
         fail(c, -ETIMEDOUT);
     } else if (!c->begun) {
         cli_timer_arm(c->loop, &c->timer, LOOKUP_POLL_MS);
@@ -124,6 +127,25 @@ static void on_timer(void *arg)
         arm_limit(c);
         try_addresses(c, -ETIMEDOUT);
     }
+}
+
+/* Pass on `size` received bytes, which lie behind the end of c->in. False: the connection failed.
+ */
+static bool decrypt(struct cli_conn *c, size_t size)
+{
+    bool established = cli_tunnel_is_established(c->tunnel);
+    struct kb_view received = kb_view_of(size > 0 ? c->in.data + c->in.size : NULL, size);
+    if (!cli_tunnel_receive(c->tunnel, received, &c->in, &c->out)) {
+        fail(c, CLI_REFUSED);
+        return false;
+    }
+    if (c->out.size > 0)
+        c->watch.events = POLLIN | POLLOUT;
+    if (!established && cli_tunnel_is_established(c->tunnel)) {
+        cli_timer_cancel(&c->timer);
+        c->handler->on_open(c->arg);
+    }
+    return true;
 }
 
 static void on_connected(struct cli_conn *c)
@@ -141,7 +163,13 @@ static void on_connected(struct cli_conn *c)
     cli_timer_cancel(&c->timer);
     c->open = true;
     c->watch.events = POLLIN;
-    c->handler->on_open(c->arg);
+    if (c->tunnel == NULL) {
+        c->handler->on_open(c->arg);
+        return;
+    }
+    c->address = NULL; /* the handshake gets all the remaining time */
+    arm_limit(c);
+    (void)decrypt(c, 0);
 }
 
 /* ---- bytes -------------------------------------------------------------------------------------
@@ -199,10 +227,15 @@ static void read_some(struct cli_conn *c)
         if (n < 0 && (errno == EAGAIN || errno == EINTR))
             return;
         if (n <= 0) {
-            fail(c, n == 0 ? -ECONNRESET : -errno);
+            int result = n == 0 ? -ECONNRESET : -errno;
+            bool in_handshake = c->tunnel != NULL && !cli_tunnel_is_established(c->tunnel);
+            fail(c, in_handshake ? -ENOKEY : result);
             return;
         }
-        c->in.size += (size_t)n;
+        if (c->tunnel == NULL)
+            c->in.size += (size_t)n;
+        else if (!decrypt(c, (size_t)n))
+            return;
         struct in_hand hand = {.alive = true};
         c->hand = &hand;
         bool goes_on = take_frames(c, &hand);
@@ -263,6 +296,16 @@ struct cli_conn *cli_conn_new(struct cli_loop *l, const char *host, uint16_t por
     return c;
 }
 
+void cli_conn_secure(struct cli_conn *c, const struct cli_security *security)
+{
+    c->tunnel = cli_tunnel_new(security, c->lookup->host);
+}
+
+const char *cli_conn_tls_failure(const struct cli_conn *c)
+{
+    return cli_tunnel_failure(c->tunnel);
+}
+
 static void lookup_free(struct lookup *k, bool numeric)
 {
     if (!numeric && gai_error(&k->block) == EAI_INPROGRESS &&
@@ -285,6 +328,7 @@ struct cli_conn *cli_conn_free(struct cli_conn *c)
     close_fd(c);
     cli_timer_cancel(&c->timer);
     lookup_free(c->lookup, c->numeric);
+    (void)cli_tunnel_free(c->tunnel);
     kb_buf_release(&c->in);
     kb_buf_release(&c->out);
     return kb_free(c);
@@ -294,7 +338,11 @@ void cli_conn_send(struct cli_conn *c, struct kb_chain *chain)
 {
     for (size_t i = 0; i < chain->count; i++) {
         const struct kb_slice *s = &chain->slices[i];
-        kb_buf_append(&c->out, s->block->data + s->position, s->size);
+        struct kb_view bytes = kb_view_of(s->block->data + s->position, s->size);
+        if (c->tunnel != NULL)
+            cli_tunnel_send(c->tunnel, bytes, &c->out);
+        else
+            kb_buf_append(&c->out, bytes.data, bytes.size);
     }
     kb_chain_release(chain);
     /* A failure to write shows as an event. */
@@ -324,6 +372,10 @@ const char *cli_result_text(int result)
         return "no client address known";
     case ECONNRESET:
         return "closed the connection";
+    case ENOKEY:
+        return "closed the connection in the TLS handshake (is it a TLS listener?)";
+    case -CLI_REFUSED:
+        return "authentication failed";
     default:
         return strerror(-result);
     }

@@ -1,7 +1,10 @@
 #ifndef CLI_CONN_H
 #define CLI_CONN_H
 
+#include <errno.h>
+
 #include "broker/cli/client/loop.h"
+#include "broker/cli/client/security.h"
 #include "broker/cli/util/util.h"
 
 /* A connection that carries frames (int32 size, then bytes) on a loop. Never blocks: names are
@@ -11,6 +14,7 @@ enum {
     CLI_NODE_TIMEOUT_MS = 1000, /* a dead node must not slow the command */
     CLI_ADDRESS_MS = 300,       /* for an address of a host that has others */
     CLI_ANSWER_BYTES_MAX = 128 << 20,
+    CLI_REFUSED = -EKEYREJECTED, /* a result: TLS or the login failed, and would fail again */
 };
 
 struct cli_conn;
@@ -25,6 +29,11 @@ struct cli_conn_handler {
 struct cli_conn *cli_conn_new(struct cli_loop *l, const char *host, uint16_t port,
                               uint64_t connect_timeout_ms, const struct cli_conn_handler *handler,
                               void *arg);
+/* Use TLS if security, which may be NULL, has it. Call it before the loop runs again. on_open then
+ * follows the handshake. */
+void cli_conn_secure(struct cli_conn *c, const struct cli_security *security);
+/* After on_close with CLI_REFUSED: why TLS failed. Owned by c. */
+const char *cli_conn_tls_failure(const struct cli_conn *c);
 /* No callback runs any more. NULL accepted; returns NULL. */
 struct cli_conn *cli_conn_free(struct cli_conn *c);
 /* Queue bytes; the chain (blocks only) is emptied. */

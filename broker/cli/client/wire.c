@@ -45,11 +45,20 @@ static void call_end(struct wire_call *call, int result, const void *response)
     (void)kb_free(call);
 }
 
+static void forget_session(struct wire_peer *p)
+{
+    TAILQ_CONCAT(&p->calls, &p->held, entries);
+    kb_chain_release(&p->held_frames);
+    p->login = wire_login_free(p->login);
+    p->renew_ms = 0;
+}
+
 /* The connection is gone first, so that whoever is told may send elsewhere at once. */
 void wire_peer_close(struct wire_peer *p, int result)
 {
     struct wire_calls calls = TAILQ_HEAD_INITIALIZER(calls);
     struct wire_call *call = NULL;
+    forget_session(p);
     TAILQ_CONCAT(&calls, &p->calls, entries);
     p->conn = cli_conn_free(p->conn);
     p->retry_ms = p->ready || p->retry_ms == 0 ? RETRY_MS_FIRST : p->retry_ms * 2;
@@ -66,9 +75,44 @@ void wire_peer_close(struct wire_peer *p, int result)
     cli_wire_poke_in(p->wire, p->retry_ms);
 }
 
+void wire_peer_refuse(struct wire_peer *p, char *why)
+{
+    if (p->wire->refusal == NULL)
+        p->wire->refusal = kb_asprintf("%s:%u: %s", p->host, p->port, why);
+    (void)kb_free(why);
+    p->refused = true;
+    wire_peer_close(p, CLI_REFUSED);
+}
+
+const char *cli_wire_refusal(const struct cli_wire *w)
+{
+    return w->refusal;
+}
+
+bool cli_wire_is_locked_out(const struct cli_wire *w)
+{
+    const struct wire_peer *p = NULL;
+    bool hope = false;
+    if (w->refusal == NULL)
+        return false;
+    TAILQ_FOREACH(p, &w->peers, entries)
+    {
+        if (p->refused && p->id >= 0)
+            return true;
+        hope |= p->conn != NULL && p->result == 0;
+    }
+    return !hope;
+}
+
 static void on_close(void *arg, int result)
 {
-    wire_peer_close(arg, result);
+    struct wire_peer *p = arg;
+    if (result == CLI_REFUSED)
+        wire_peer_refuse(
+            p, kb_asprintf("TLS failed: %s. Check --tls-ca and --tls-cert, or the ssl.* properties",
+                           cli_conn_tls_failure(p->conn)));
+    else
+        wire_peer_close(p, result);
 }
 
 static int decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *scratch,
@@ -93,6 +137,7 @@ static void on_frame(void *arg, const uint8_t *data, size_t size)
     } else {
         TAILQ_REMOVE(&p->calls, call, entries);
         p->wire->reached = true;
+        p->served |= p->ready;
         call_end(call, 0, response);
         cli_wire_poke(p->wire);
     }
@@ -102,20 +147,26 @@ static void on_frame(void *arg, const uint8_t *data, size_t size)
 int wire_send(struct wire_peer *p, const struct wire_call *call, const void *request)
 {
     struct kb_chain chain = {0};
+    if (p->renew_ms != 0 && cli_now_ms() >= p->renew_ms)
+        wire_login_start(p);
+    bool held = p->login != NULL && call->api_key != KW_API_SASL_HANDSHAKE &&
+                call->api_key != KW_API_SASL_AUTHENTICATE;
     struct wire_call *pending = kb_new(struct wire_call);
     *pending = *call;
     pending->correlation_id = p->correlation;
     p->correlation = p->correlation < INT32_MAX ? p->correlation + 1 : 0;
     int r = wire_encode(pending, p->wire->options.client_id, request, &chain);
-    if (r == 0)
+    if (r == 0 && held)
+        kb_chain_move(&p->held_frames, &chain);
+    else if (r == 0)
         cli_conn_send(p->conn, &chain);
-    else
-        kb_chain_release(&chain);
+    kb_chain_release(&chain);
     if (r < 0 || call->fn == NULL) {
         (void)kb_free(pending);
         return r;
     }
-    TAILQ_INSERT_TAIL(&p->calls, pending, entries);
+    struct wire_calls *queue = held ? &p->held : &p->calls;
+    TAILQ_INSERT_TAIL(queue, pending, entries);
     cli_timer_arm_sooner(p->wire->options.loop, &p->wire->check, CHECK_MS);
     return 0;
 }
@@ -143,24 +194,30 @@ void cli_wire_send(struct cli_wire *w, int32_t broker, int16_t api_key, const vo
     send_call(p, api_key, version, request, timeout_ms, fn, arg);
 }
 
+static void forget_calls(struct wire_calls *calls, const void *arg)
+{
+    struct wire_call *call = NULL;
+    TAILQ_FOREACH(call, calls, entries)
+    {
+        if (call->arg == arg)
+            call->fn = NULL;
+    }
+}
+
 void cli_wire_forget(struct cli_wire *w, const void *arg)
 {
     struct wire_peer *p = NULL;
-    struct wire_call *call = NULL;
     TAILQ_FOREACH(p, &w->peers, entries)
     {
-        TAILQ_FOREACH(call, &p->calls, entries)
-        {
-            if (call->arg == arg)
-                call->fn = NULL;
-        }
+        forget_calls(&p->calls, arg);
+        forget_calls(&p->held, arg);
     }
 }
 
 size_t cli_wire_unsent(const struct cli_wire *w, int32_t broker)
 {
     const struct wire_peer *p = wire_peer_find(w, broker);
-    return p != NULL && p->conn != NULL ? cli_conn_unsent(p->conn) : 0;
+    return p != NULL && p->conn != NULL ? cli_conn_unsent(p->conn) + p->held_frames.size : 0;
 }
 
 size_t cli_wire_unsent_all(const struct cli_wire *w)
@@ -168,7 +225,7 @@ size_t cli_wire_unsent_all(const struct cli_wire *w)
     const struct wire_peer *p = NULL;
     size_t bytes = 0;
     TAILQ_FOREACH(p, &w->peers, entries)
-    bytes += p->conn != NULL ? cli_conn_unsent(p->conn) : 0;
+    bytes += p->conn != NULL ? cli_conn_unsent(p->conn) + p->held_frames.size : 0;
     return bytes;
 }
 
@@ -211,13 +268,27 @@ static bool speaks_enough(const struct wire_peer *p)
     return true;
 }
 
-/* Every connection of the admin command passes here before its first request. */
-static void handshake_done(struct wire_peer *p)
+void wire_peer_ready(struct wire_peer *p)
 {
+    p->login = wire_login_free(p->login);
+    TAILQ_CONCAT(&p->calls, &p->held, entries);
+    cli_conn_send(p->conn, &p->held_frames);
     p->ready = true;
     p->retry_ms = 0;
     p->result = 0;
     cli_wire_poke(p->wire);
+}
+
+/* Every connection of the admin command passes here before its first request. */
+static void handshake_done(struct wire_peer *p)
+{
+    /* A listener that needs a login just closes the connection at the first other request. */
+    bool suspect = p->result == -ECONNRESET && !p->served &&
+                   wire_peer_version(p, KW_API_SASL_HANDSHAKE, 1, 1) == 1;
+    if (suspect || cli_security_has_sasl(p->wire->options.security))
+        wire_login_start(p);
+    else
+        wire_peer_ready(p);
 }
 
 static void on_versions(void *arg, int result, const void *response)
@@ -255,9 +326,14 @@ static const struct cli_conn_handler conn_handler = {
 
 void wire_peer_open(struct wire_peer *p)
 {
-    if (p->conn == NULL)
-        p->conn = cli_conn_new(p->wire->options.loop, p->host, p->port,
-                               p->wire->options.connect_timeout_ms, &conn_handler, p);
+    const struct cli_wire_options *o = &p->wire->options;
+    if (p->conn != NULL || p->refused)
+        return;
+    uint64_t timeout_ms = cli_security_has_tls(o->security)
+                              ? cli_security_node_timeout_ms(o->security)
+                              : o->connect_timeout_ms;
+    p->conn = cli_conn_new(o->loop, p->host, p->port, timeout_ms, &conn_handler, p);
+    cli_conn_secure(p->conn, o->security);
 }
 
 static void peer_connect(struct wire_peer *p)
@@ -342,6 +418,7 @@ struct wire_peer *wire_peer_add(struct cli_wire *w, int32_t id, const char *host
         p->wire = w;
         p->id = id;
         TAILQ_INIT(&p->calls);
+        TAILQ_INIT(&p->held);
         TAILQ_INSERT_TAIL(&w->peers, p, entries);
         w->peers_count++;
     } else if (p->conn != NULL) {
@@ -433,6 +510,7 @@ struct cli_wire *cli_wire_free(struct cli_wire *w)
         return NULL;
     while ((p = TAILQ_FIRST(&w->peers)) != NULL) {
         TAILQ_REMOVE(&w->peers, p, entries);
+        forget_session(p);
         while ((call = TAILQ_FIRST(&p->calls)) != NULL) {
             TAILQ_REMOVE(&p->calls, call, entries);
             call_end(call, -ECANCELED, NULL);
@@ -444,5 +522,6 @@ struct cli_wire *cli_wire_free(struct cli_wire *w)
     cli_timer_cancel(&w->poke);
     cli_timer_cancel(&w->check);
     wire_metadata_free(w);
+    (void)kb_free(w->refusal);
     return kb_free(w);
 }

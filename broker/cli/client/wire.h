@@ -22,8 +22,9 @@ enum cli_wire_use {
 struct cli_wire_options {
     enum cli_wire_use use;
     struct cli_loop *loop;
-    const char *bootstrap; /* HOST:PORT,…; NULL: none */
-    const char *client_id; /* borrowed; NULL: "kvorum" */
+    const char *bootstrap;         /* HOST:PORT,…; NULL: none */
+    const char *client_id;         /* borrowed; NULL: "kvorum" */
+    struct cli_security *security; /* borrowed; NULL: plaintext */
     uint64_t connect_timeout_ms;
     bool auto_create; /* asking for a topic may make it */
     /* Something changed: a connection, an answer, the metadata. Called from a timer of its own,
@@ -46,6 +47,11 @@ void cli_wire_poke_in(struct cli_wire *w, uint64_t ms);
 bool cli_wire_ready(struct cli_wire *w, int32_t broker);
 /* A broker that is ready, any; -1 when there is none, and then connections are begun. */
 int32_t cli_wire_any(struct cli_wire *w);
+/* Why TLS or the login failed at some address, which is then not tried again. NULL if it has not.
+ */
+const char *cli_wire_refusal(const struct cli_wire *w);
+/* Whether that makes waiting pointless: it was a known broker, or no other address works. */
+bool cli_wire_is_locked_out(const struct cli_wire *w);
 /* The best common version for an API; -1 when there is none. The broker must be ready. */
 int16_t cli_wire_version(const struct cli_wire *w, int32_t broker, int16_t api_key);
 

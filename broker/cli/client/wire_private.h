@@ -40,6 +40,12 @@ struct wire_peer {
     struct wire_version versions[WIRE_APIS_MAX];
     size_t versions_count;
     struct wire_calls calls;
+    bool refused;
+    bool served;              /* it has responded to a request after a handshake */
+    struct wire_login *login; /* NULL: none is in progress */
+    uint64_t renew_ms;        /* of the SASL session; 0 = never */
+    struct wire_calls held;   /* made during the renewal, and sent after it */
+    struct kb_chain held_frames;
 };
 TAILQ_HEAD(wire_peers, wire_peer);
 
@@ -48,6 +54,7 @@ struct cli_wire {
     struct wire_peers peers;
     size_t peers_count;
     bool reached;
+    char *refusal;
     struct cli_timer poke;
     struct cli_timer check;
     struct cli_topic *topics;
@@ -66,6 +73,10 @@ struct wire_peer *wire_peer_add(struct cli_wire *w, int32_t id, const char *host
 void wire_peer_open(struct wire_peer *p);
 /* Drop the connection; its pending calls fail with this result. */
 void wire_peer_close(struct wire_peer *p, int result);
+/* Drop it for good, with CLI_REFUSED. Takes why. */
+void wire_peer_refuse(struct wire_peer *p, char *why);
+/* The handshake, a login or its renewal is complete. */
+void wire_peer_ready(struct wire_peer *p);
 /* The newest version from min to max that the peer supports, or -1. */
 int16_t wire_peer_version(const struct wire_peer *p, int16_t api_key, int16_t min, int16_t max);
 /* Send a request on an open connection. `call` is copied and gets a correlation id. 0, or the
@@ -79,6 +90,11 @@ int wire_encode(const struct wire_call *call, const char *client_id, const void 
 /* The response points into the frame and the arena. 0, -EPROTO or -ENOMEM. */
 int wire_decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *arena,
                 void **ret_response);
+
+/* Ends in wire_peer_ready or closes the connection. Without credentials, it only finds out whether
+ * the listener needs any. */
+void wire_login_start(struct wire_peer *p);
+struct wire_login *wire_login_free(struct wire_login *l);
 
 void wire_metadata_pump(struct cli_wire *w);
 void wire_metadata_free(struct cli_wire *w);

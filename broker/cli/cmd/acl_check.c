@@ -56,7 +56,7 @@ static const Kvorum__AclCheckResponse *ask(struct cli_client *c, struct kb_arena
     const Kvorum__AclCheckResponse *resp = NULL;
     for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++) {
         const struct kw_metadata_response_broker *b = &c->metadata->brokers[i];
-        struct cli_calls calls = {0};
+        struct cli_calls calls = {.security = c->args->security};
         char *host = kb_strndup(b->host.data, (size_t)b->host.size);
         struct cli_call *call = cli_calls_add(&calls, host, (uint16_t)b->port,
                                               KW_API_KVORUM_ACL_CHECK, &req->base);

@@ -199,6 +199,11 @@ static void end_if_idle(struct consume *c)
 static void on_change(void *arg)
 {
     struct consume *c = arg;
+    if (cli_wire_is_locked_out(c->wire) && !c->ending) {
+        c->code = cli_unreachable_fail(c->wire);
+        end(c);
+        return;
+    }
     if (c->style->idle_ms >= 0 && !c->ending)
         end_if_idle(c);
     if (!c->begun)
@@ -280,6 +285,7 @@ static void start(struct consume *c)
     const struct cli_wire_options wo = {.loop = &c->loop,
                                         .bootstrap = c->args->bootstrap,
                                         .client_id = c->args->client_id,
+                                        .security = c->args->security,
                                         .auto_create = c->style->auto_create,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
                                         .on_change = on_change,

@@ -4,6 +4,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/report/cluster.h"
+#include "broker/cli/util/local.h"
 
 enum { WAIT_MS = 250 };
 
@@ -30,9 +31,8 @@ static json_t *reasons(const struct cli_cluster *c)
     return list;
 }
 
-static int health_local(const struct cli_args *args, const struct cli_cluster *c)
+static int health_local(const struct cli_args *args, const Kvorum__StatusResponse *s)
 {
-    const Kvorum__StatusResponse *s = c->best;
     bool healthy = strcmp(s->state, "running") == 0;
     json_t *why = json_array();
     cli_node_problems(s, why);
@@ -69,11 +69,18 @@ static int health_cluster(const struct cli_args *args, const struct cli_cluster 
 static int render_health(const struct cli_args *args, FILE *key)
 {
     struct cli_cluster c = {.summary = true};
+    Kvorum__StatusResponse probed = KVORUM__STATUS_RESPONSE__INIT;
+    if (args->local)
+        probed.state = kc_str(cli_local_probe(args->bootstrap, &probed.node_id));
+    if (probed.state != NULL) {
+        (void)fputs(probed.state, key);
+        return health_local(args, &probed);
+    }
     int r = cli_cluster_gather(args, args->local, &c);
     if (r == CLI_OK)
         cli_cluster_key(&c, key);
     if (r == CLI_OK)
-        r = args->local ? health_local(args, &c) : health_cluster(args, &c);
+        r = args->local ? health_local(args, c.best) : health_cluster(args, &c);
     cli_cluster_release(&c);
     return r;
 }

@@ -236,6 +236,11 @@ static void begin(struct produce *p)
 static void on_change(void *arg)
 {
     struct produce *p = arg;
+    if (cli_wire_is_locked_out(p->wire)) {
+        p->code = cli_unreachable_fail(p->wire);
+        p->loop.stop = true;
+        return;
+    }
     if (!p->reading) {
         begin(p);
         return;
@@ -303,6 +308,7 @@ static void start(struct produce *p, struct cli_producer_options *o)
     const struct cli_wire_options wo = {.loop = &p->loop,
                                         .bootstrap = p->args->bootstrap,
                                         .client_id = p->args->client_id,
+                                        .security = p->args->security,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
                                         .auto_create = true,
                                         .on_change = on_change,

@@ -33,7 +33,7 @@ struct strays {
 static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct cli_node *n,
                                                   const Kvorum__StrayLogsRequest *request)
 {
-    struct cli_calls calls = {0};
+    struct cli_calls calls = {.security = s->args->security};
     struct cli_call *call = cli_calls_add(&calls, n->host, n->port, KW_API_KVORUM_STRAY_LOGS,
                                           &request->base);
     cli_calls_run(&calls, cli_now_ms() + (uint64_t)s->args->timeout_ms, NULL, NULL);

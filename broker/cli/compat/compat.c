@@ -1,4 +1,5 @@
 /* Chooses the front end by the program's name and runs it. */
+#include "broker/cli/cmd/credentials.h"
 #include "broker/cli/compat/private.h"
 #include "proto/base/assert.h"
 
@@ -44,7 +45,11 @@ static int run(struct compat_line *line)
                                     compat_millis(line, "request.timeout.ms", TIMEOUT_MS));
     if (*args.bootstrap == '\0' && !compat_require(line, "bootstrap-server"))
         return CLI_USAGE;
-    return line->tool->run(line, &args);
+    int r = cli_credentials_load(&args, line->properties);
+    if (r == CLI_OK)
+        r = line->tool->run(line, &args);
+    (void)cli_security_free(args.security);
+    return r;
 }
 
 int compat_main(int argc, char *const *argv)

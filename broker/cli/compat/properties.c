@@ -1,16 +1,16 @@
 /* Client, reader and formatter properties. A key that is in no table is an error. */
-#include <errno.h>
 #include <strings.h>
 
 #include "broker/cli/compat/private.h"
-#include "proto/base/properties.h"
+#include "broker/cli/util/files.h"
 
 #define TUNING "tunes the Java client; no effect"
 
 /* One file often serves several tools, so each tool accepts the whole table. */
 const struct compat_property compat_client_properties[] = {
     {"bootstrap.servers", "TEXT", "brokers to connect to"},
-    {"security.protocol", "PLAINTEXT", "TLS and SASL are not supported"},
+    {"security.protocol", "PLAINTEXT|SSL|SASL_PLAINTEXT|SASL_SSL",
+     "with the ssl.* and sasl.* properties of Kafka's client"},
     {"client.id", "TEXT", "the client id sent with each request"},
     {"default.api.timeout.ms", "MS", "how long to wait for the cluster (default 60000)"},
     {"request.timeout.ms", "MS", "used if default.api.timeout.ms is not set"},
@@ -55,13 +55,6 @@ const struct compat_property compat_client_properties[] = {
     {NULL},
 };
 
-static bool asks_for_security(const char *key, const char *value)
-{
-    if (strcmp(key, "security.protocol") == 0)
-        return strcasecmp(value, "PLAINTEXT") != 0;
-    return strncmp(key, "ssl.", 4) == 0 || strncmp(key, "sasl.", 5) == 0;
-}
-
 /* The value to store, or NULL if it is invalid. */
 static json_t *checked_value(const struct compat_property *p, const char *value)
 {
@@ -86,11 +79,9 @@ static int set(struct compat_line *line, const struct compat_property *p, const 
                const char *key, const char *value)
 {
     struct cli_nearest near = {.word = key};
-    if (asks_for_security(key, value)) {
-        cli_error("%s: %s configures TLS or SASL, which this tool does not support. Nothing was "
-                  "sent. Remove the setting to connect in plaintext",
-                  where, key);
-        return CLI_USAGE;
+    if (p == compat_client_properties && cli_security_owns(key)) { /* checked together, later */
+        (void)json_object_set_new_nocheck(line->properties, key, json_string_nocheck(value));
+        return CLI_OK;
     }
     for (; p->key != NULL && strcmp(p->key, key) != 0; p++)
         cli_nearest_offer(&near, p->key);
@@ -124,26 +115,7 @@ static int on_file_property(void *arg, const char *key, const char *value, unsig
 int compat_properties_load(struct compat_line *line)
 {
     const char *path = compat_value(line, "command-config");
-    unsigned number = 0;
-    int r = CLI_USAGE;
-    if (path == NULL)
-        return CLI_OK;
-    char *text = kb_new_array(char, KB_PROPERTIES_BYTES_MAX + 1);
-    FILE *f = fopen(path, "re");
-    size_t size = f != NULL ? fread(text, 1, KB_PROPERTIES_BYTES_MAX + 1, f) : 0;
-    size_t bom = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    if (f == NULL || ferror(f))
-        cli_error("cannot read %s: %s", path, strerror(errno));
-    else if (size > KB_PROPERTIES_BYTES_MAX)
-        cli_error("%s is larger than %zu bytes", path, KB_PROPERTIES_BYTES_MAX);
-    else
-        r = kb_properties_parse(text + bom, size - bom, on_file_property, line, &number);
-    if (r < 0)
-        cli_error("%s:%u: not a properties file in UTF-8", path, number);
-    if (f != NULL)
-        (void)fclose(f);
-    (void)kb_free(text);
-    return r == CLI_OK ? CLI_OK : CLI_USAGE;
+    return path == NULL || cli_read_properties(path, on_file_property, line) ? CLI_OK : CLI_USAGE;
 }
 
 /* Each KEY=VALUE that was given with this flag. */

@@ -17,7 +17,7 @@ int compat_connect(struct cli_client *c, const struct cli_args *args)
             c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
             return CLI_OK;
         }
-        if (!warned)
+        if (!warned && !cli_wire_is_locked_out(c->wire))
             cli_error("waiting up to %g s for a broker at %s", (double)args->timeout_ms / 1000,
                       args->bootstrap);
         warned = true;

@@ -18,8 +18,8 @@ int cli_bootstrap_fail(const char *list)
     if (*list == '\0')
         cli_error("the list of brokers is empty");
     else if (r == -EPROTONOSUPPORT)
-        cli_error("\"%.*s\" asks for TLS or SASL, which this command does not support. Give "
-                  "HOST:PORT of a plaintext listener",
+        cli_error("\"%.*s\" asks for TLS or SASL, but the options do not select that protocol. Use "
+                  "--tls-ca, --user or --command-config",
                   (int)strcspn(at, ","), at);
     else
         cli_error("\"%.*s\" is not HOST:PORT", (int)strcspn(at, ","), at);
@@ -43,12 +43,31 @@ const char *cli_client_name(const struct cli_client *c, int32_t node_id)
     return text;
 }
 
+int cli_refusal_fail(const char *refusal)
+{
+    cli_error("cannot connect to %s", refusal);
+    return CLI_UNAUTHORIZED;
+}
+
+const char *cli_unreachable_hint(const struct kb_buf *states)
+{
+    const char *closed = cli_result_text(-ECONNRESET);
+    const char *garbled = cli_result_text(-EPROTO);
+    bool listening = states->size > 0 &&
+                     (memmem(states->data, states->size, closed, strlen(closed)) != NULL ||
+                      memmem(states->data, states->size, garbled, strlen(garbled)) != NULL);
+    return listening ? "Is the cluster up? Do the TLS options and credentials match the listener?"
+                     : "Is the cluster up?";
+}
+
 int cli_unreachable_fail(const struct cli_wire *wire)
 {
     struct kb_buf text = {0};
+    if (cli_wire_refusal(wire) != NULL)
+        return cli_refusal_fail(cli_wire_refusal(wire));
     cli_wire_states(wire, &text);
-    cli_error("cannot reach any node: %.*s. Is the cluster up?", (int)text.size,
-              (const char *)text.data);
+    cli_error("cannot reach any node: %.*s. %s", (int)text.size, (const char *)text.data,
+              cli_unreachable_hint(&text));
     kb_buf_release(&text);
     return CLI_NO_NODE;
 }
@@ -79,7 +98,7 @@ int cli_client_fail(struct cli_client *c, const char *what, const struct cli_req
                   request->result == -EPROTO ? "cannot be read" : "is too large");
         return CLI_FAILED;
     }
-    if (request->node_id == CLI_ANY_NODE)
+    if (request->node_id == CLI_ANY_NODE || request->result == CLI_REFUSED)
         return fail_any(c, what, request->result);
     if (request->result == -ETIMEDOUT)
         cli_error("%s: no answer from %s within %.3g s", what, name,

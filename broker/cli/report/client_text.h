@@ -18,7 +18,11 @@ int cli_with_client(const struct cli_args *args, cli_client_fn *run);
 
 /* Print why this bootstrap list was refused. Returns CLI_USAGE. */
 int cli_bootstrap_fail(const char *list);
-/* Print why each address failed. Returns CLI_NO_NODE. */
+/* Print the result of cli_wire_refusal. Returns CLI_UNAUTHORIZED. */
+int cli_refusal_fail(const char *refusal);
+/* What to check, given the text of cli_wire_states. */
+const char *cli_unreachable_hint(const struct kb_buf *states);
+/* Print why each address failed. Returns CLI_NO_NODE, or CLI_UNAUTHORIZED after a refusal. */
 int cli_unreachable_fail(const struct cli_wire *wire);
 /* "node 2 (host:port)". Valid until the next call. */
 const char *cli_client_name(const struct cli_client *c, int32_t node_id);

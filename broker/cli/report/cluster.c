@@ -361,18 +361,23 @@ static void mark_foreign(struct cli_cluster *c)
     }
 }
 
-/* Some other cluster: it speaks Kafka's protocol but closes the connection at our own request. */
-static bool tell_foreign(const struct cli_args *args, const struct cli_cluster *c)
+/* Some other cluster: it speaks Kafka's protocol but closes the connection at our own request.
+ * So does a listener that needs a login. Returns the exit code, or CLI_OK if there was nothing to
+ * explain. */
+static int tell_foreign(const struct cli_args *args, const struct cli_cluster *c)
 {
     struct cli_client client;
     const struct cli_call *closed = NULL;
     bool foreign = false;
+    int code = CLI_OK;
     for (size_t i = 0; i < c->calls_.count && closed == NULL; i++) {
         int result = c->calls_.calls[i]->result;
         closed = result == -ECONNRESET || result == -EPROTO ? c->calls_.calls[i] : NULL;
     }
     if (closed != NULL) {
         foreign = cli_client_open(&client, args) == 0 && cli_client_refresh(&client, NULL, 0) == 0;
+        if (!foreign && client.wire != NULL && cli_wire_refusal(client.wire) != NULL)
+            code = cli_refusal_fail(cli_wire_refusal(client.wire));
         cli_client_release(&client);
     }
     if (foreign)
@@ -380,21 +385,22 @@ static bool tell_foreign(const struct cli_args *args, const struct cli_cluster *
                   "tell what they believe. The commands topic, group, config, leader and quorum "
                   "replication work with it",
                   closed->host, closed->port);
-    return foreign;
+    return foreign ? CLI_FAILED : code;
 }
 
 static int tell_unreachable(const struct cli_args *args, const struct cli_cluster *c)
 {
     struct kb_buf text = {0};
-    if (tell_foreign(args, c))
-        return CLI_FAILED;
+    int code = tell_foreign(args, c);
+    if (code != CLI_OK)
+        return code;
     for (size_t i = 0; i < c->calls_.count; i++) {
         const struct cli_call *call = c->calls_.calls[i];
         kb_buf_printf(&text, "%s%s:%u %s", i > 0 ? ", " : "", call->host, call->port,
                       cli_result_text(call->result));
     }
-    cli_error("cannot reach any node: %.*s. Is the cluster up?", (int)text.size,
-              (const char *)text.data);
+    cli_error("cannot reach any node: %.*s. %s", (int)text.size, (const char *)text.data,
+              cli_unreachable_hint(&text));
     kb_buf_release(&text);
     return CLI_NO_NODE;
 }
@@ -404,6 +410,7 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
     struct cli_cluster *c = ret;
     const char *at = args->bootstrap;
     c->local_ = local;
+    c->calls_.security = args->security;
     kb_arena_init(&c->arena_, ARENA_BYTES);
     while (*at != '\0') {
         char *host = NULL;
@@ -416,9 +423,12 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
             break;
     }
     c->listed_ = c->calls_.count;
-    cli_calls_run(&c->calls_, cli_now_ms() + CLI_NODE_TIMEOUT_MS, on_answer, c);
+    cli_calls_run(&c->calls_, cli_now_ms() + cli_security_node_timeout_ms(args->security),
+                  on_answer, c);
     take_responses(c);
     pick_best(c);
+    if (c->best == NULL && cli_calls_refusal(&c->calls_) != NULL)
+        return args->quiet ? CLI_UNAUTHORIZED : cli_refusal_fail(cli_calls_refusal(&c->calls_));
     if (c->best == NULL) {
         return args->quiet ? CLI_NO_NODE : tell_unreachable(args, c);
     }

@@ -8,8 +8,9 @@
 
 #include "broker/cli/util/local.h"
 #include "broker/cli/util/util.h"
+#include "proto/sasl/scram.h"
 
-enum { TIMEOUT_MS = 5000, NEAREST_BYTES_MAX = 63, LONGS_AT = 256 };
+enum { TIMEOUT_MS = 5000, NEAREST_BYTES_MAX = 63, LONGS_AT = 256, LOGIN_AT = 512 };
 
 enum option_kind {
     SWITCH,
@@ -94,6 +95,9 @@ static const struct {
     [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "print records as well as batches"},
     [CLI_OPT_VERIFY] = {0, "verify", NULL, SWITCH, AT(verify), 0, 0,
                         "print only problems; exit with 1 if there are any"},
+    [CLI_OPT_ITERATIONS] = {0, "iterations", "4096..16384", NUMBER, AT(iterations),
+                            KS_ITERATIONS_MIN, KS_ITERATIONS_MAX,
+                            "rounds of password hashing (default 4096)"},
     [CLI_OPT_PARTITION] = {'P', "partition", "N", NUMBER, AT(partition), 0, INT32_MAX,
                            "only this partition"},
     [CLI_OPT_OFFSET] = {'O', "offset", "beginning|end|N|-N", OFFSET, AT(offset), 0, INT64_MAX,
@@ -289,6 +293,11 @@ static uint64_t taken_by(const struct cli_command *command)
     return command->options | CLI_ALWAYS;
 }
 
+static size_t login_options_of(const struct cli_command *command)
+{
+    return (command->options & CLI_BIT(BOOTSTRAP)) != 0 ? CLI_LOGIN_OPTIONS : 0;
+}
+
 static int usage(const struct cli_command *command)
 {
     const char *verb = command->verb;
@@ -311,6 +320,8 @@ static int refuse_option(const struct cli_command *command, const char *word, bo
         if ((taken_by(command) >> i & 1) != 0)
             cli_nearest_offer(&near, options[i].name);
     }
+    for (size_t i = 0; i < login_options_of(command) && strncmp(word, "--", 2) == 0; i++)
+        cli_nearest_offer(&near, cli_login_options[i].name);
     if (near.best != NULL)
         cli_error("no such option here: %s. Did you mean --%s?", word, near.best);
     else
@@ -321,11 +332,19 @@ static int refuse_option(const struct cli_command *command, const char *word, bo
 static int parse_options(const struct cli_command *command, int argc, char *const *argv,
                          struct cli_args *a)
 {
-    struct option longs[CLI_OPT_COUNT_ + 1] = {0};
+    struct option longs[CLI_OPT_COUNT_ + CLI_LOGIN_OPTIONS + 2] = {0};
     char shorts[2 * CLI_OPT_COUNT_ + 2] = ":";
     size_t at = 1;
     int got = 0;
-    for (size_t i = 0, k = 0; i < CLI_OPT_COUNT_; i++) {
+    size_t k = 0;
+    for (; k < login_options_of(command); k++)
+        longs[k] = (struct option){cli_login_options[k].name, cli_login_options[k].value != NULL,
+                                   NULL, LOGIN_AT + (int)k};
+    /* Otherwise it would abbreviate --password-file, and an error would print the password. */
+    if (k > 0)
+        longs[k++] = (struct option){"password", optional_argument, NULL,
+                                     LOGIN_AT + CLI_LOGIN_OPTIONS};
+    for (size_t i = 0; i < CLI_OPT_COUNT_; i++) {
         if ((taken_by(command) >> i & 1) == 0)
             continue;
         longs[k++] = (struct option){options[i].name, options[i].value != NULL, NULL,
@@ -343,6 +362,15 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
         bool is_letter = optopt > 0 && optopt < LONGS_AT;
         if (got == '?' || got == ':')
             return refuse_option(command, is_letter ? letter : argv[optind - 1], got == ':');
+        if (got == LOGIN_AT + CLI_LOGIN_OPTIONS) {
+            cli_error("other users can see a password on the command line. Use --password-file, or "
+                      "set KVORUM_PASSWORD");
+            return CLI_USAGE;
+        }
+        if (got >= LOGIN_AT) {
+            a->login[got - LOGIN_AT] = optarg != NULL ? optarg : "true";
+            continue;
+        }
         while (got < LONGS_AT && (options[o].letter != got || (taken_by(command) >> o & 1) == 0))
             o++;
         a->given |= UINT64_C(1) << o;
@@ -436,6 +464,8 @@ void cli_args_print_options(uint64_t mask, bool markdown, FILE *out)
         cli_help_row(out, markdown, name, options[i].doc);
         (void)kb_free(name);
     }
+    if ((mask & CLI_BIT(BOOTSTRAP)) != 0)
+        cli_login_options_print(markdown, out);
 }
 
 void cli_args_help(const struct cli_command *command, FILE *out)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "broker/cli/util/exit.h"
+#include "broker/cli/util/login_options.h"
 
 /* The command line: one table of options for all commands (args.c); each command takes some of
  * them. A new option is a name here, a row in args.c and a member of cli_args. */
@@ -51,6 +52,7 @@ enum cli_option {
     CLI_OPT_CLIENT_HOST,
     CLI_OPT_DEEP,
     CLI_OPT_VERIFY,
+    CLI_OPT_ITERATIONS,
     /* produce, consume, demo */
     CLI_OPT_PARTITION,
     CLI_OPT_OFFSET,
@@ -87,8 +89,10 @@ struct cli_args {
     bool no_color;
     bool help;
     const char *bootstrap;
-    const char *client_id; /* NULL: the default */
-    int64_t timeout_ms;    /* of the whole command */
+    const char *login[CLI_LOGIN_OPTIONS]; /* NULL: not given */
+    struct cli_security *security;        /* client/security.h; NULL: plaintext */
+    const char *client_id;                /* NULL: the default */
+    int64_t timeout_ms;                   /* of the whole command */
     bool quiet;
     bool local;
     bool watch;
@@ -112,6 +116,7 @@ struct cli_args {
     const char *client_host;
     bool deep;
     bool verify;
+    int64_t iterations;
     int64_t partition; /* -1 = not given */
     int64_t offset;    /* -2 beginning, -1 end */
     int64_t last;      /* instead of an offset: that many records before the end; 0 = not given */

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "proto/base/mem.h"
+#include "broker/cli/util/util.h"
 
 static const struct cli_local *broker;
 
@@ -17,6 +17,17 @@ bool cli_local_address(char *ret, size_t ret_size)
     bool found = address != NULL && (size_t)snprintf(ret, ret_size, "%s", address) < ret_size;
     (void)kb_free(address);
     return found;
+}
+
+const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id)
+{
+    char *host = NULL;
+    uint16_t port = 0;
+    if (broker == NULL || broker->probe == NULL || cli_address_next(&bootstrap, &host, &port) < 0)
+        return NULL;
+    const char *state = broker->probe(host, port, ret_node_id);
+    (void)kb_free(host);
+    return state;
 }
 
 json_t *cli_local_keys(void)

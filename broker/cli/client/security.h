@@ -1,0 +1,33 @@
+#ifndef CLI_SECURITY_H
+#define CLI_SECURITY_H
+
+/* The TLS settings and credentials of one user. Clients on one thread may share them, and must be
+ * released first. Nothing here reads the environment or prints. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cli_security;
+
+struct cli_security *cli_security_new(void);
+struct cli_security *cli_security_free(struct cli_security *s);
+
+/* Whether a client property is about security: security.*, ssl.* or sasl.*. */
+bool cli_security_owns(const char *key);
+/* Kafka's client keys, and sasl.username, sasl.password, sasl.oauthbearer.token and
+ * ssl.key.location. The value is copied, and NULL removes it. Without sasl.mechanism, a password
+ * is used with the best mechanism that the broker offers. */
+void cli_security_set(struct cli_security *s, const char *key, const char *value);
+/* NULL if the key is not set or empty. */
+const char *cli_security_get(const struct cli_security *s, const char *key);
+/* Check the settings, and load stores and tokens. Call it once, before the first use. Returns NULL,
+ * or the problem in a new string that contains no secret. */
+char *cli_security_finish(struct cli_security *s);
+
+/* The rest accept NULL, which stands for plaintext. */
+bool cli_security_has_tls(const struct cli_security *s);
+bool cli_security_has_sasl(const struct cli_security *s);
+/* How long a node may take to become ready for requests. */
+uint64_t cli_security_node_timeout_ms(const struct cli_security *s);
+
+#endif

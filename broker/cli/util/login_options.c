@@ -1,0 +1,32 @@
+#include "broker/cli/util/login_options.h"
+
+#include "broker/cli/util/util.h"
+
+const struct cli_login_option_info cli_login_options[CLI_LOGIN_OPTIONS] = {
+    [CLI_LOGIN_CONFIG] = {"command-config", "FILE", "KVORUM_COMMAND_CONFIG",
+                          "Kafka client properties"},
+    [CLI_LOGIN_TLS] = {"tls", NULL, "KVORUM_TLS", "use TLS with the system's CAs"},
+    [CLI_LOGIN_CA] = {"tls-ca", "FILE", "KVORUM_TLS_CA", "use TLS with these CAs"},
+    [CLI_LOGIN_CERT] = {"tls-cert", "FILE", "KVORUM_TLS_CERT", "client certificate"},
+    [CLI_LOGIN_KEY] = {"tls-key", "FILE", "KVORUM_TLS_KEY", "its private key"},
+    [CLI_LOGIN_USER] = {"user", "NAME", "KVORUM_USER", "log in as this user"},
+    [CLI_LOGIN_PASSWORD_FILE] = {"password-file", "FILE", "KVORUM_PASSWORD_FILE",
+                                 "that user's password"},
+    [CLI_LOGIN_TOKEN_FILE] = {"token-file", "FILE", "KVORUM_TOKEN_FILE",
+                              "log in with this OAuth token"},
+    [CLI_LOGIN_MECHANISM] = {"mechanism", "NAME", "KVORUM_MECHANISM",
+                             "SASL mechanism; by default the best on offer"},
+};
+
+void cli_login_options_print(bool markdown, FILE *out)
+{
+    for (size_t i = 0; i < CLI_LOGIN_OPTIONS; i++) {
+        const struct cli_login_option_info *o = &cli_login_options[i];
+        char *name = kb_asprintf("    --%s%s%s", o->name, o->value != NULL ? " " : "",
+                                 o->value != NULL ? o->value : "");
+        char *doc = kb_asprintf("%s ($%s)", o->doc, o->variable);
+        cli_help_row(out, markdown, name, doc);
+        (void)kb_free(name);
+        (void)kb_free(doc);
+    }
+}
