@@ -8,7 +8,7 @@ from wire import Connection, array, string
 
 YEAR_MS = str(365 * 24 * 3600 * 1000)
 SETTINGS = {"log.retention.hours": 365 * 24, "log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 200,
-            "offsets.topic.num.partitions": 3}
+            "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3}
 RECORDS = [f"record {i}" for i in range(2000)]
 COMMITTED = 700
 KEYS, VERSIONS = 20, 5

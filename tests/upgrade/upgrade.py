@@ -10,6 +10,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import contents
+import transactions
 from bench import Bench
 from contents import Admin
 from load import Failure, expect, wait_until
@@ -84,6 +85,7 @@ def rolling(bench, old):
         start(broker, old)
     wait_healthy(bench, cluster)
     contents.fill(old_admin)
+    transactions.fill(old_admin)
     contents.verify(old_admin)
     load = bench.load(cluster, groups=(1, 2))
     load.start()
@@ -101,6 +103,8 @@ def rolling(bench, old):
     expect("INVALID_UPDATE_VERSION" in refusal, "the refusal is: %s", refusal)
     contents.verify(admin)
     yield "a mixed cluster serves and cannot be finalized"
+    transactions.expect_refused(others[0])
+    yield "transactions are refused, with the remedy"
 
     roll(bench, load, [controller], new)
     wait_status(admin, "can be finalized")
@@ -126,6 +130,8 @@ def rolling(bench, old):
     admin("feature", "upgrade", "kvorum.version=1", "--yes", code=1)
     contents.verify(admin)
     yield "upgraded again and finalized"
+    producer = transactions.start(admin)
+    yield "transactions commit and abort"
 
     refuse_old_build(bench, load, admin, brokers[0], old)
     yield "the release is refused and its logs are unchanged"
@@ -134,6 +140,7 @@ def rolling(bench, old):
     expect(cluster.stop(60), "a node did not stop cleanly")
     bench.start(cluster)
     contents.verify(admin)
+    transactions.finish(admin, producer)
     yield "everything is there after a restart of all nodes"
 
 
