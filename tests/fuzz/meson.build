@@ -20,6 +20,7 @@ fuzz_targets = {
   'sasl': [ks_dep],
   'start': [sim_cluster_dep, api_dep],
   'stream': [srv_dep],
+  'transactions': [txn_dep],
   'words': [cli_dep],
 }
 
