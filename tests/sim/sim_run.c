@@ -16,6 +16,7 @@
 #include "tests/sim/sim_life.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
+#include "tests/sim/sim_security.h"
 #include "tests/sim/sim_txn_run.h"
 #include "tests/sim/sim_upgrade.h"
 
@@ -31,8 +32,9 @@
 #define RUN_VIRTUAL_MS_MIN 20000
 #define RUN_PRODUCERS 4
 #define RUN_REPLICAS 3
-#define RUN_RENEWS_EVERY 25 /* batches of an idempotent producer, on average */
-#define RUN_ADMIN_EVERY 3   /* seeds */
+#define RUN_RENEWS_EVERY 25  /* batches of an idempotent producer, on average */
+#define RUN_ADMIN_EVERY 3    /* seeds */
+#define RUN_SECURITY_EVERY 9 /* seeds: a third of those with an admin */
 #define RUN_ADMIN_CALLS_MIN 5
 #define RUN_AUDIT_LIMIT_MS 1000
 #define RUN_FORGETS_EVERY 8         /* seeds without groups, on average */
@@ -59,6 +61,7 @@ struct run {
     struct sim_groups *groups;               /* NULL: a run without */
     struct sim_txns *txns;                   /* NULL: a run without */
     struct sim_admin *topics_admin;          /* NULL: a run without */
+    struct sim_security *security;           /* NULL: a run without */
     bool writing[SIM_CLUSTER_NODES_MAX + 1]; /* asks this broker to change a topic's config */
     uint32_t writes;
     uint64_t producers_kept_ms; /* 0: for ever */
@@ -80,6 +83,19 @@ static struct sim_client_options client_options(struct run *run)
                                        .port = SIM_CLUSTER_PORT,
                                        .request_timeout_ms = 3000,
                                        .client_id = "sim"};
+}
+
+static bool has_security(const struct run *run)
+{
+    return run->options->seed % RUN_SECURITY_EVERY == 2;
+}
+
+static void adjust_config(void *arg, uint32_t node, struct node_config *config)
+{
+    struct run *run = arg;
+    sim_upgrade_adjust(&run->upgrade, node, config);
+    if (has_security(run) && config->kvorum_version_max != META_KVORUM_V1)
+        sim_security_configure(config);
 }
 
 /* ---- the admin: makes the topics, watches their ISRs ---- */
@@ -200,8 +216,8 @@ static void make_world(struct run *run)
                                      .apis_count = run->options->apis_count};
     draw_shape(run, &co);
     sim_upgrade_init(&run->upgrade, run->options->seed);
-    co.adjust = sim_upgrade_adjust;
-    co.adjust_arg = &run->upgrade;
+    co.adjust = adjust_config;
+    co.adjust_arg = run;
     run->life = sim_life_new(run->options->seed, &run->checks, &run->topics);
     co.starts = sim_life_starts(run->life);
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
@@ -346,6 +362,9 @@ static void start_admin(struct run *run)
                                    .arg = run,
                                    .brokers = (int32_t)sim_cluster_nodes(run->cluster)};
     run->topics_admin = sim_admin_new(sim_env_kb(sim_world_add_env(run->world, "admin")), &ao);
+    if (has_security(run))
+        run->security = sim_security_new(sim_env_kb(sim_world_add_env(run->world, "security")),
+                                         &ao.client);
 }
 
 static struct kb_uuid any_topic(void *arg, uint64_t chance)
@@ -494,6 +513,7 @@ static bool heal(struct run *run)
         sim_groups_heal(run->groups);
     if (run->topics_admin != NULL)
         sim_admin_stop(run->topics_admin);
+    sim_security_stop(run->security);
     sim_life_heal(run->life);
     for (uint32_t i = 0; i < RUN_PRODUCERS; i++)
         sim_producer_stop(run->producers[i]);
@@ -649,6 +669,7 @@ static void judge(struct run *run)
         sim_groups_judge(run->groups);
     if (run->topics_admin != NULL)
         judge_admin(run);
+    sim_security_check(run->security, run->world, run->cluster, &run->checks);
     sim_life_judge(run->life);
     read_all(run, "reader1");
     read_all(run, "reader2");
@@ -688,6 +709,7 @@ static void end_clients(struct run *run)
     run->auditor = sim_auditor_free(run->auditor);
     run->admin = sim_client_free(run->admin);
     run->topics_admin = sim_admin_free(run->topics_admin);
+    run->security = sim_security_free(run->security);
     sim_life_end(run->life);
     run->txns = sim_txns_free(run->txns);
     sim_groups_end(run->groups);

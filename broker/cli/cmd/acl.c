@@ -1,4 +1,6 @@
 /* kvorum acl ls, allow, deny and rm. They use Kafka's APIs, so they also work with Apache Kafka. */
+#include <libsmartcols/libsmartcols.h>
+
 #include "broker/cli/cmd/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/report/client_text.h"
@@ -24,6 +26,7 @@ static void print_table(const struct cli_args *args, struct kb_arena *arena,
     static const char *const columns[] = {"PERMISSION", "PRINCIPAL", "OPERATION",
                                           "RESOURCE",   "HOST",      NULL};
     struct libscols_table *t = cli_table_new(args, columns);
+    (void)scols_table_enable_noencoding(t, true); /* the cells are escaped already */
     for (size_t i = 0; i < list->count; i++) {
         const struct meta_acl *a = &list->items[i];
         cli_table_row(t, "%s\t%s\t%s\t%s\t%s", meta_acl_permission_name(a->permission),

@@ -19,7 +19,7 @@ struct cli_acl_words {
  * the resources. CLI_OK, or CLI_USAGE after printing the reason. */
 int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_acl_words *ret);
 
-/* The text with its control characters escaped, in the arena. */
+/* The text with its control characters and invalid UTF-8 escaped, in the arena. */
 const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text);
 /* The resource pattern as an operand, escaped, in the arena. */
 const char *cli_acl_resource_text(struct kb_arena *arena, const struct meta_acl *acl);

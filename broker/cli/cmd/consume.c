@@ -58,7 +58,7 @@ static void on_error(void *arg, size_t topic, int32_t partition, int16_t error, 
     cli_error("cannot read %s-%d: %s (%s)", cli_wire_topic_at(c->wire, topic)->name, partition,
               text, kw_error_name(error));
     c->failed++;
-    c->code = CLI_FAILED;
+    c->code = cli_denied_or_failed(error);
 }
 
 static void on_gap(void *arg, size_t topic, int32_t partition, int64_t from, int64_t offset)
@@ -79,7 +79,7 @@ static void on_group_error(void *arg, int16_t error, const char *text)
     struct consume *c = arg;
     cli_error("cannot be a member of group \"%s\": %s (%s)", c->args->group, text,
               kw_error_name(error));
-    c->code = CLI_FAILED;
+    c->code = cli_denied_or_failed(error);
     c->loop.stop = true;
 }
 

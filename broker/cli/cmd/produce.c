@@ -78,7 +78,7 @@ static void on_delivery(void *arg, const struct cli_delivery *d)
     if (p->failed == 0)
         cli_produce_tell(p->args, p->wire, d);
     p->failed += d->count;
-    p->code = CLI_FAILED;
+    p->code = cli_denied_or_failed(d->error);
 }
 
 static void on_retry(void *arg, size_t topic, int32_t partition, int16_t error)

@@ -120,6 +120,7 @@ int cli_kafka_exit(int16_t error)
         return CLI_NOT_FOUND;
     case KW_TOPIC_AUTHORIZATION_FAILED:
     case KW_GROUP_AUTHORIZATION_FAILED:
+    case KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
     case KW_CLUSTER_AUTHORIZATION_FAILED:
         return CLI_UNAUTHORIZED;
     case KW_REQUEST_TIMED_OUT:
@@ -127,6 +128,11 @@ int cli_kafka_exit(int16_t error)
     default:
         return CLI_FAILED;
     }
+}
+
+int cli_denied_or_failed(int16_t error)
+{
+    return cli_kafka_exit(error) == CLI_UNAUTHORIZED ? CLI_UNAUTHORIZED : CLI_FAILED;
 }
 
 int cli_kafka_fail(const char *what, int16_t error, struct kw_str message)

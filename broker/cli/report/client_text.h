@@ -31,6 +31,8 @@ int cli_client_fail(struct cli_client *c, const char *what, const struct cli_req
 /* Tell a Kafka error: "WHAT: message (NAME)", and give the exit code. message may be null. */
 int cli_kafka_fail(const char *what, int16_t error, struct kw_str message);
 int cli_kafka_exit(int16_t error);
+/* CLI_UNAUTHORIZED for an authorization error, otherwise CLI_FAILED. */
+int cli_denied_or_failed(int16_t error);
 /* When metadata changes are stopped: say so on stderr (true). */
 bool cli_tell_no_quorum(const struct cli_args *args);
 

@@ -35,7 +35,7 @@ static int tell_topic(const struct cli_args *args, const struct cli_topic *t)
         return cli_with_client(&one, offer_similar);
     cli_error("topic \"%s\" cannot be used: %s (%s)", t->name, kw_error_message(t->error),
               kw_error_name(t->error));
-    return is_final(t->error) ? CLI_FAILED : CLI_TIMEOUT;
+    return is_final(t->error) ? cli_denied_or_failed(t->error) : CLI_TIMEOUT;
 }
 
 int cli_topic_wait(const struct cli_args *args, struct cli_wire *wire, size_t topic,

@@ -60,6 +60,8 @@ static enum kw_error choose_mechanism(struct node_request *rq, struct kw_str nam
     enum ks_mechanism mechanism = ks_mechanism_find(kw_str_view(name));
     enum kw_error error = KW_UNSUPPORTED_SASL_MECHANISM;
     const char *why = NULL;
+    if (node_session_has_user(s) && s->expires_ms == 0)
+        return KW_ILLEGAL_SASL_STATE; /* as in Kafka, only a session that expires can be renewed */
     if (kw_str_is(name, "GSSAPI")) {
         why = "Kerberos (GSSAPI) is not supported. Set sasl.mechanism in the client";
     } else if (mechanism == KS_MECHANISMS || !s->settings->server.enabled[mechanism]) {
