@@ -141,9 +141,9 @@ static void warn_of_transactions(const Kvorum__StatusResponse *s, json_t *list)
             kb_buf_printf(&text,
                           "a transaction of producer %" PRId64
                           " holds read_committed consumers of %s-%d at offset %" PRId64 ", %" PRIu64
-                          " s past transaction.max.timeout.ms. See: kvorum txn abort --help",
+                          " s past transaction.max.timeout.ms. See: kvorum txn describe --topic %s",
                           t->producer_id, t->topic, t->partition, t->start_offset,
-                          t->overdue_ms / 1000);
+                          t->overdue_ms / 1000, t->topic);
         else if (t->state != NULL && t->transactional_id.len > 0)
             kb_buf_printf(
                 &text,

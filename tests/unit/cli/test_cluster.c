@@ -279,7 +279,35 @@ START_TEST(limits__fade_from_problem_to_warning)
 }
 END_TEST
 
-UNIT_MAIN("cli_cluster", clusters__are_told_apart_without_a_bootstrap_id,
+START_TEST(overdue_transactions__are_named)
+{
+    static int32_t three[] = {1, 2, 3};
+    Kvorum__StatusTransaction known = KVORUM__STATUS_TRANSACTION__INIT;
+    Kvorum__StatusTransaction hanging = KVORUM__STATUS_TRANSACTION__INIT;
+    Kvorum__StatusTransaction *list[] = {&known, &hanging};
+    struct cluster w;
+    struct cli_cluster c = {0};
+    cluster_init(&w, 3, 3, three, 3, "shop");
+    known.has_transactional_id = true;
+    known.transactional_id = (ProtobufCBinaryData){4, (uint8_t *)kc_str("app\033")};
+    known.state = kc_str("PrepareCommit");
+    hanging.topic = kc_str("orders");
+    w.nodes[1].overdue_transactions = list;
+    w.nodes[1].n_overdue_transactions = 2;
+    cluster_ask(&w, &c);
+    json_t *warnings = cli_cluster_warnings(&c);
+    ck_assert_uint_eq(json_array_size(warnings), 2);
+    const char *text = json_string_value(json_array_get(warnings, 0));
+    ck_assert(strstr(text, "transaction \"app") != NULL && strchr(text, '\033') == NULL);
+    text = json_string_value(json_array_get(warnings, 1));
+    ck_assert_ptr_nonnull(strstr(text, "kvorum txn describe --topic orders"));
+    json_decref(warnings);
+    cli_cluster_release(&c);
+}
+END_TEST
+
+UNIT_MAIN("cli_cluster", overdue_transactions__are_named,
+          clusters__are_told_apart_without_a_bootstrap_id,
           clusters__a_stale_node_is_no_other_cluster, partitions__count_even_if_not_listed,
           limits__fade_from_problem_to_warning, nodes__out_of_space_are_not_well,
           voters__are_not_who_a_file_names, voters__are_not_who_has_lost_its_directory,

@@ -41,9 +41,10 @@ START_TEST(batch_behind_a_refused_one__refused_likewise)
 {
     struct scenario s;
     scenario_start(&s, 31);
+    scenario_run_for(&s, 5000); /* a new leader reports no gaps */
     ck_assert_int_eq(send(&s, 0), KW_NONE);
     scenario_set_config(&s, "orders", "min.insync.replicas", "3");
-    sim_cluster_kill(s.cluster, bystander(&s), true);
+    sim_cluster_kill(s.cluster, bystander(&s), false);
     scenario_until(&s, refuses, 10000, "writes are refused with two of three in sync");
     ck_assert_int_eq(send(&s, 1), KW_NOT_ENOUGH_REPLICAS);
     ck_assert_int_eq(send(&s, 2), KW_NOT_ENOUGH_REPLICAS);
@@ -69,7 +70,7 @@ START_TEST(refused_batch__forgotten_after_ten_seconds)
     scenario_start(&s, 32);
     ck_assert_int_eq(send(&s, 0), KW_NONE);
     scenario_set_config(&s, "orders", "min.insync.replicas", "3");
-    sim_cluster_kill(s.cluster, bystander(&s), true);
+    sim_cluster_kill(s.cluster, bystander(&s), false);
     scenario_until(&s, refuses, 10000, "writes are refused with two of three in sync");
     ck_assert_int_eq(send(&s, 1), KW_NOT_ENOUGH_REPLICAS);
     scenario_set_config(&s, "orders", "min.insync.replicas", "1");
