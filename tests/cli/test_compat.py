@@ -47,7 +47,7 @@ def bad_command_lines(sh):
         (f"{TOPICS} --alter --topic a --replication-factor 2", "cannot be used with --alter"),
         (f"{TOPICS} --list --command-config missing", "cannot read missing"),
         (f"{PRODUCER} --topic a --property parse.keys=true", 'Did you mean "parse.key"'),
-        (f"{PRODUCER} --topic a --producer-property security.protocol=SSL", "TLS or SASL"),
+        (f"{PRODUCER} --topic a --producer-property security.protocol=TLS", "set security.protocol to"),
         (f"{PRODUCER} --topic a --producer-property transactional.id=x", "not supported"),
         (f"{CONSUMER} --topic a --formatter my.Formatter", "not supported"),
         (f"{PRODUCER} --topic a --producer-property batch.size=big", "Use batch.size=N"),
@@ -66,8 +66,8 @@ def security_settings(sh):
             f"{TOPICS} --list --command-config", f"{GROUPS} --list --command-config", f"{VERSIONS} --command-config",
             f"{CLUSTER_ID} --config", f"{PRODUCER} --topic a --producer.config",
             f"{CONSUMER} --topic a --consumer.config")]
-        refused = all(c == 1 and re.search("secure:2: .* TLS or SASL", e) and "secret" not in e for c, _, e in got)
-        sh.check(f"every tool refuses {setting!r}", refused, got)
+        refused = all(c == 1 and re.search("needs a user name|set security.protocol", e) and "secret" not in e for c, _, e in got)
+        sh.check(f"every tool refuses the incomplete {setting!r}", refused, got)
 
 
 def cluster_start(sh):
