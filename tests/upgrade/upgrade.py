@@ -11,6 +11,7 @@ from unittest.mock import patch
 
 import contents
 import transactions
+from access import access_control
 from bench import Bench
 from contents import Admin
 from load import Failure, expect, wait_until
@@ -236,7 +237,7 @@ def retention(bench, old):
 
 
 def main():
-    tests = {t.__name__: t for t in (rolling, mixed_bootstrap, bootstrap_servers, retention)}
+    tests = {t.__name__: t for t in (rolling, mixed_bootstrap, bootstrap_servers, retention, access_control)}
     parser = argparse.ArgumentParser(description=__doc__)
     for option in ("--old", "--new", "--judge"):
         parser.add_argument(option, required=True)
