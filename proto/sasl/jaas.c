@@ -11,6 +11,7 @@ struct parser {
     struct ks_jaas *jaas;
     struct kb_view rest;
     unsigned line;
+    unsigned token_line; /* where the last token ended; 0 before the first */
     int token;
     struct kb_buf text; /* of TOKEN_TEXT */
     struct ks_jaas_entry **tail;
@@ -50,7 +51,8 @@ static bool at_line_end(const struct parser *p)
 static void skip_blanks(struct parser *p)
 {
     while (peek(p) != 0) {
-        if (ks_skip_prefix(&p->rest, "//")) {
+        /* Within a line, '#' may be part of a password that lacks its quotes. */
+        if (ks_skip_prefix(&p->rest, "//") || (peek(p) == '#' && p->line > p->token_line)) {
             while (!at_line_end(p))
                 (void)take(p);
         } else if (ks_skip_prefix(&p->rest, "/*")) {
@@ -135,6 +137,7 @@ static void next_token(struct parser *p)
         read_word(p);
     else
         p->token = peek(p) != 0 ? take(p) : TOKEN_END;
+    p->token_line = p->line;
 }
 
 static void expect(struct parser *p, int token, const char *error)

@@ -156,6 +156,7 @@ def test_users(cluster, alice):
     assert json.loads(run(cluster, "user ls -o json", name, *alice))["users"] == [
         {"name": name, "credentials": [{"mechanism": m, "iterations": 8192} for m in MECHANISMS[1:3]]}]
     assert "first and only line" in run(cluster, "user set", name, *alice, input="", code=USAGE)
+    assert "white space" in run(cluster, "user set", name, *alice, input="s3cret \n", code=USAGE)
     assert "--yes" in run(cluster, "user rm", name, *alice, input="", code=USAGE)
     run(cluster, "user rm --yes", name, *alice)
     run(cluster, "user rm --yes", name, *alice, code=NOT_FOUND)

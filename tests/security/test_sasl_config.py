@@ -32,6 +32,12 @@ def test_refused_settings(settings, message):
     assert result.returncode == 2 and message in result.stderr and "s3cret" not in result.stderr
 
 
+def test_first_password_with_a_trailing_space(tmp_path):
+    (tmp_path / "password").write_text("s3cret \n")
+    result = check_config(VALID | {"kvorum.initial.user": "admin", "kvorum.initial.password.file": tmp_path / "password"})
+    assert result.returncode == 2 and "white space" in result.stderr
+
+
 def test_users_on_a_line_of_their_own_are_not_logged():
     """The line before them lacks its backslash, so they become keys."""
     result = check_config(VALID | {"user_b": '"s3cret";'})

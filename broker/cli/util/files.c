@@ -52,9 +52,15 @@ char *cli_read_password(const char *path)
         return NULL;
     size_t size = strcspn(text, "\r\n");
     if (size == 0 || size > PASSWORD_BYTES_MAX ||
-        text[size + strspn(text + size, "\r\n")] != '\0') {
+        text[size + strspn(text + size, " \t\r\n")] != '\0') {
         cli_error("%s must hold a password of 1 to %d bytes on its first and only line",
                   name_of(path), PASSWORD_BYTES_MAX);
+        return kb_free(text);
+    }
+    if (text[size - 1] == ' ' || text[size - 1] == '\t') {
+        cli_error("the password in %s ends with white space. Remove it or, if it is meant, type "
+                  "the password at the prompt",
+                  name_of(path));
         return kb_free(text);
     }
     text[size] = '\0';

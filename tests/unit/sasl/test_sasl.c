@@ -241,7 +241,7 @@ START_TEST(jaas__reads_sections_comments_and_escapes)
     ck_assert(ks_jaas_parse(KS_JAAS_FILE,
                             BYTES("\xef\xbb\xbf// users\r\nKafkaServer { /* a\n */ a.B Required\n"
                                   " user_a-b.c = \"x\\\"\\\\;//\\t\\101\\344\" q='it\"s' n=1 n=2;\n"
-                                  " c.D optional; };\nEmpty {};"),
+                                  " c.D optional; };\n # unused\nEmpty {};"),
                             &j));
     ck_assert_str_eq(j.entries->section, "KafkaServer");
     ck_assert_str_eq(j.entries->module, "a.B");
@@ -265,6 +265,7 @@ START_TEST(jaas__explains_mistakes)
         {"\nM a=\"b\";", "'required'"},
         {"M required\r\na=\"b\"", "expected ';'"},
         {"M required\na=\"b;\n", "not closed"},
+        {"M required\na=b#c\n;", "double quotes"},
         {"M required\ra;", "expected '='"},
         {"M required\na=\"\\0\";", "escape"},
         {"M required;\n/* ", "comment"},
