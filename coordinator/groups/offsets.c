@@ -427,7 +427,8 @@ void group_shard_hide_unstable(struct group_shard *s, bool by_id,
         (void)find_topic(s, &name, &id, &partitions);
         for (int32_t k = 0; k < t->partitions_count; k++) {
             struct kw_offset_fetch_response_group_topic_partition *p = &t->partitions[k];
-            if (!group_offset_is_unstable(g, name, p->partition_index))
+            if (!group_offset_is_unstable(g, name, p->partition_index) ||
+                KB_MUTANT("txn-pending-offsets-stable"))
                 continue;
             fill_offset(NULL, p);
             p->committed_leader_epoch = -1;

@@ -3,6 +3,7 @@
  * When an offset takes effect, the earlier pending ones of its partition are dropped. So the later
  * record wins without a log position in every committed offset. */
 #include "coordinator/groups/internal.h"
+#include "proto/base/mutant.h"
 
 struct pending {
     struct group_unstable *slot;
@@ -140,7 +141,7 @@ void group_shard_replay_marker(struct group_shard *s, int64_t producer_id, bool 
     while ((t = kb_map_get(&s->transactions, (uint64_t)producer_id)) != NULL) {
         struct pending *p = TAILQ_FIRST(&t->offsets);
         struct group *g = p->slot->group;
-        if (commit) {
+        if (commit || KB_MUTANT("txn-aborted-offsets-apply")) {
             group_offset_put(g, p->slot->topic, p->slot->partition, &p->value);
             pending_free_through(p);
         } else {

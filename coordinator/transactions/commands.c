@@ -1,5 +1,6 @@
 /* InitProducerId, AddPartitionsToTxn, verification and EndTxn, in both protocols. */
 #include "coordinator/transactions/internal.h"
+#include "proto/base/mutant.h"
 
 /* One command in progress. */
 struct run {
@@ -42,7 +43,7 @@ static void note_limit(const struct run *r, enum txn_limit limit, uint64_t value
 static bool is_sender(const struct run *r, struct txn_producer p)
 {
     return p.id >= 0 && p.epoch <= TXN_EPOCH_MAX && p.id == r->command->producer.id &&
-           p.epoch == r->command->producer.epoch;
+           (p.epoch == r->command->producer.epoch || KB_MUTANT("txn-epoch-unchecked"));
 }
 
 static enum kw_error check_sender(const struct run *r)
@@ -72,8 +73,9 @@ static bool is_late(const struct run *r)
 static bool bump_epoch(struct run *r)
 {
     struct txn_producer *p = &r->record.producer;
-    if (p->id >= 0 && p->epoch < TXN_EPOCH_MAX) {
-        p->epoch++;
+    if (p->id >= 0 && (p->epoch < TXN_EPOCH_MAX || KB_MUTANT("txn-epoch-overflows"))) {
+        if (!KB_MUTANT("txn-init-keeps-epoch"))
+            p->epoch++;
         return true;
     }
     *p = (struct txn_producer){r->command->unused_id, 0};
@@ -218,7 +220,7 @@ static struct txn_result prepare(struct run *r)
             return undecided(TXN_NEEDS_ID);
         r->record.next_producer_id = c->unused_id;
     }
-    if (c->v2) {
+    if (c->v2 && !KB_MUTANT("txn-end-keeps-epoch")) {
         r->record.previous = r->record.producer;
         r->record.producer.epoch++;
     }
@@ -226,7 +228,7 @@ static struct txn_result prepare(struct run *r)
     r->record.v2 = c->v2;
     struct txn_result result = store(r);
     /* An OffsetFetch after the response must see the outcome, even without require_stable. */
-    result.after_markers = has_offsets(&r->record);
+    result.after_markers = has_offsets(&r->record) && !KB_MUTANT("txn-end-before-offset-marker");
     return result;
 }
 
@@ -235,7 +237,8 @@ static struct txn_result end_again(struct run *r)
 {
     enum txn_state state = r->record.state;
     bool committed = state == TXN_PREPARE_COMMIT || state == TXN_COMPLETE_COMMIT;
-    if (state == TXN_EMPTY || committed != r->command->commit)
+    if (state == TXN_EMPTY || committed != r->command->commit ||
+        KB_MUTANT("txn-repeated-end-fails"))
         return failure(KW_INVALID_TXN_STATE);
     if (is_ending(r))
         return undecided(TXN_BLOCKED);

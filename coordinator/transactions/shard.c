@@ -1,5 +1,6 @@
 /* The table of transactional ids, and the phases that each goes through. */
 #include "coordinator/transactions/internal.h"
+#include "proto/base/mutant.h"
 
 enum {
     OVERHEAD_BYTES = 48, /* of two allocations and a hash bucket */
@@ -103,7 +104,9 @@ struct txn_record txn_current(const struct txn *t)
     struct txn_record r = t->record;
     if (t->phase != TXN_MARKED)
         return r;
-    r.state = r.state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT;
+    r.state = r.state == TXN_PREPARE_COMMIT && !KB_MUTANT("txn-commit-completes-as-abort")
+                  ? TXN_COMPLETE_COMMIT
+                  : TXN_COMPLETE_ABORT;
     r.producer = txn_successor(&r);
     r.next_producer_id = -1;
     r.partitions_count = 0;
@@ -126,7 +129,7 @@ bool txn_shard_is_ending(const struct txn_shard *s, struct kw_str id)
 
 bool txn_shard_may_respond(const struct txn_shard *s, struct kw_str id, const struct txn_result *r)
 {
-    if (r->sequence > s->committed)
+    if (r->sequence > s->committed && !KB_MUTANT("txn-responds-before-commit"))
         return false;
     const struct txn *t = r->after_markers ? txn_find(s, id) : NULL;
     return t == NULL || t->sequence != r->sequence || t->phase == TXN_MARKED;
@@ -135,7 +138,7 @@ bool txn_shard_may_respond(const struct txn_shard *s, struct kw_str id, const st
 const struct txn_record *txn_shard_take_prepared(struct txn_shard *s)
 {
     struct txn *t = TAILQ_FIRST(&s->phases[TXN_PREPARING]);
-    if (t == NULL || t->sequence > s->committed)
+    if (t == NULL || (t->sequence > s->committed && !KB_MUTANT("txn-markers-before-decision")))
         return NULL;
     set_phase(s, t, TXN_MARKING);
     return &t->record;

@@ -1,5 +1,6 @@
 /* What time does: timeouts, delayed Complete records, and the expiry of ids. */
 #include "coordinator/transactions/internal.h"
+#include "proto/base/mutant.h"
 
 enum {
     TICK_RECORDS_MAX = 1000,
@@ -52,7 +53,8 @@ static void abort_timed_out(struct txn_shard *s, struct coord_now now, struct co
     s->next_timeout_ms = UINT64_MAX;
     TAILQ_FOREACH(t, &s->phases[TXN_OPEN], entries)
     {
-        t->timed_out = t->deadline_ms <= now.mono_ms && fx->records_count < TICK_RECORDS_MAX;
+        t->timed_out = t->deadline_ms <= now.mono_ms && !KB_MUTANT("txn-never-times-out") &&
+                       fx->records_count < TICK_RECORDS_MAX;
         if (t->timed_out)
             txn_write_fence(t, true, now, fx);
         else

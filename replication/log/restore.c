@@ -4,6 +4,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/log.h"
+#include "proto/base/mutant.h"
 #include "replication/log/recover.h"
 
 #define FILE_BYTES_MAX (256u << 20)
@@ -35,7 +36,7 @@ static int load_aborted(struct restore *s, int64_t offset)
     struct log_aborted *index = log_producers_aborted(s->producers);
     struct kb_buf bytes = {0};
     int64_t end = 0;
-    if (needed_end <= s->floor)
+    if (needed_end <= s->floor || KB_MUTANT("txn-aborts-not-loaded"))
         return 1;
     if (s->index_lost || needed_end > offset)
         return 0;

@@ -1,4 +1,5 @@
 /* What readers and compaction need to know about a log's transactions. */
+#include "proto/base/mutant.h"
 #include "replication/log/impl.h"
 
 int64_t log_last_stable_offset(struct log *log, int64_t high_watermark)
@@ -6,7 +7,7 @@ int64_t log_last_stable_offset(struct log *log, int64_t high_watermark)
     /* After recovery the high watermark of an idle partition may never move. */
     log_producers_settle(log->producers, high_watermark);
     int64_t offset = log_producers_first_unstable(log->producers);
-    if (offset < 0)
+    if (offset < 0 || KB_MUTANT("txn-lso-is-hw"))
         return high_watermark;
     if (offset < log->start)
         offset = log->start;

@@ -4,10 +4,9 @@ import re
 
 SIM = "sim"
 
-COMPACTION = "the simulator has no transactions"
-
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13) if n != 9])
+PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13)]
+            + [f"T{n}" for n in range(1, 14)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
 
 MUTANTS = []
@@ -153,9 +152,39 @@ mutant("offsets-expire-in-use", "G8", "offsets of a group in use expire")
 mutant("expiry-by-wall-clock", "G8", "offsets expire by a wall clock that may jump")
 mutant("offset-committed-one-further", "G10", "offsets are committed one too far")
 mutant("offset-tombstone-ignored", "G11", "deleted offsets come back at a load")
-mutant("compaction-drops-markers", "G11", "compaction drops markers of transactions whose data stays", "log_compact", COMPACTION)
+mutant("compaction-drops-markers", "G11 T11", "compaction drops markers of transactions whose data stays")
 mutant("static-member-rebalances", "G12", "a static member's return starts a rebalance")
 mutant("duplicate-instance-served", "G12 G5", "two members use one instance id")
+
+# ---- transactions
+mutant("txn-abort-marker-commits", "T1 T9", "an aborted transaction gets commit markers")
+mutant("txn-abort-keeps-sequences", "T1", "a sequence that is reused after an abort counts as a duplicate", "log_producers",
+       "simulated producers never reuse a sequence")
+mutant("txn-read-past-lso", "T2", "read_committed reads up to the high watermark")
+mutant("txn-aborts-not-listed", "T2", "a fetch does not list aborted transactions")
+mutant("txn-responds-before-commit", "T3", "the coordinator responds before its record is committed")
+mutant("txn-repeated-end-fails", "T4", "a repeated EndTxn gets an error")
+mutant("txn-init-keeps-epoch", "T5", "a new instance gets the epoch of the old one")
+mutant("txn-epoch-unchecked", "T5", "the coordinator accepts any epoch of a producer")
+mutant("txn-epoch-overflows", "T5", "an exhausted epoch is bumped again", "transactions_shard",
+       "no seed runs 32,767 transactions")
+mutant("txn-write-unverified", "T6", "a leader appends without asking the coordinator")
+mutant("txn-verification-outlives-marker", "T6", "a verification still counts after the marker of its transaction", "transactions_brokers",
+       "few seeds deliver a marker between a verification and its append")
+mutant("txn-end-keeps-epoch", "T6", "EndTxn of protocol 2 does not bump the epoch")
+mutant("txn-never-times-out", "T7", "an abandoned transaction stays open")
+mutant("txn-lso-is-hw", "T7", "open transactions do not hold the last stable offset back")
+mutant("txn-commit-completes-as-abort", "T8", "PrepareCommit is followed by CompleteAbort")
+mutant("txn-markers-before-decision", "T9", "markers are sent before the decision is committed")
+mutant("txn-marker-not-retried", "T9", "a marker that failed counts as written")
+mutant("txn-repeated-marker-refused", "T9", "a repeated marker of protocol 2 is refused", "log_producers",
+       "the coordinator takes that error for success")
+mutant("txn-aborts-not-loaded", "T10", "recovery does not load the index of aborted transactions")
+mutant("txn-open-not-in-snapshot", "T11", "a producer snapshot omits open transactions")
+mutant("txn-open-producer-expires", "T12", "a producer expires although its transaction is open")
+mutant("txn-aborted-offsets-apply", "T13 G9", "the offsets of an aborted transaction take effect")
+mutant("txn-end-before-offset-marker", "G9 T13", "EndTxn succeeds before its offsets are visible")
+mutant("txn-pending-offsets-stable", "G9", "require_stable ignores pending offsets")
 
 mutant("new-log-not-synced", "P20", "a new log is used before its files are durable", "crash_log",
        "the epoch file soon syncs the directory")

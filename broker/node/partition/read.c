@@ -1,5 +1,6 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes. */
 #include "broker/node/partition/private.h"
+#include "proto/base/mutant.h"
 
 static enum kw_error read_error(enum rep_read_result r)
 {
@@ -58,7 +59,7 @@ static void log_result(struct node_read_op *op, int result)
     node_scrub_read_ended(p, &op->log_read, result);
     switch (result) {
     case LOG_READ_OK:
-        if (op->read_committed && !find_aborted(op)) {
+        if (op->read_committed && !KB_MUTANT("txn-aborts-not-listed") && !find_aborted(op)) {
             node_read_release(op);
             op->more = true; /* the consumer gets an empty response at once, and asks again */
             finish(op, KW_NONE);
@@ -114,7 +115,8 @@ void node_read(struct node_read_op *op)
         .offset = op->offset,
         .leader_epoch = op->current_leader_epoch,
         .last_epoch = op->last_fetched_epoch,
-        .isolation = op->read_committed ? REP_READ_COMMITTED : REP_READ_UNCOMMITTED,
+        .isolation = op->read_committed && !KB_MUTANT("txn-read-past-lso") ? REP_READ_COMMITTED
+                                                                           : REP_READ_UNCOMMITTED,
         .last_stable = node_partition_last_stable(p),
     };
     enum rep_read_result r = rep_consumer_read(p->rep, &read, node_now(p->node), &answer);

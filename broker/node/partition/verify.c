@@ -4,6 +4,7 @@
  * The append queue keeps its order. So a verification holds for a batch that enters it before the
  * producer's next marker does. */
 #include "broker/node/partition/private.h"
+#include "proto/base/mutant.h"
 
 /* The producer's state once the markers in the append queue are in the log. */
 static struct log_producer_info producer_state(const struct node_partition *p, int64_t id)
@@ -39,7 +40,8 @@ static bool decide_locally(const struct node_verify_op *op, enum kw_error *ret)
         *ret = KW_INVALID_PRODUCER_ID_MAPPING;
     else if (op->producer_epoch < state.epoch)
         *ret = KW_INVALID_PRODUCER_EPOCH;
-    else if (op->producer_epoch == state.epoch && state.txn_first_offset >= 0)
+    else if ((op->producer_epoch == state.epoch && state.txn_first_offset >= 0) ||
+             KB_MUTANT("txn-write-unverified"))
         *ret = KW_NONE;
     else
         return false;
@@ -101,7 +103,8 @@ static bool applies(const struct node_verification *v, const struct node_verify_
 {
     if (error == KW_COORDINATOR_NOT_AVAILABLE)
         return true;
-    return op->asked_ && (error != KW_NONE || !v->outdated_);
+    return op->asked_ &&
+           (error != KW_NONE || !v->outdated_ || KB_MUTANT("txn-verification-outlives-marker"));
 }
 
 void node_verification_done(struct node_verification *v, enum kw_error error,

@@ -4,6 +4,7 @@
  * the last attempt cannot be appended after the new one: it has failed, its link has closed, or it
  * names an older leader epoch. Only the last attempt counts (rule 13.6). */
 #include "broker/node/txn/private.h"
+#include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 
 enum { WARN_AFTER_MS = 10000 };
@@ -70,7 +71,8 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
         t->call = NULL;
         t->error = valid ? (enum kw_error)m->txn_response->errors[i] : KW_LEADER_NOT_AVAILABLE;
         /* A partition that has seen a later epoch has nothing open of this transaction. */
-        if (t->error == KW_NONE || t->error == KW_INVALID_PRODUCER_EPOCH)
+        if (t->error == KW_NONE || t->error == KW_INVALID_PRODUCER_EPOCH ||
+            KB_MUTANT("txn-marker-not-retried"))
             target_done(s, t);
     }
     (void)kb_free(call);
@@ -107,7 +109,7 @@ static void send_to_leader(struct marker_sender *s, const struct meta_partition 
     q.producer_id = r->producer.id;
     q.producer_epoch = r->producer.epoch;
     q.coordinator_epoch = s->driver->epoch;
-    q.commit = r->state == TXN_PREPARE_COMMIT;
+    q.commit = r->state == TXN_PREPARE_COMMIT || KB_MUTANT("txn-abort-marker-commits");
     q.epoch_bumped = r->v2;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST;
     m.txn_markers_request = &q;

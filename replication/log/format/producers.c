@@ -88,7 +88,7 @@ static void producers_make_room(struct log_producers *p)
     struct producer *e = TAILQ_FIRST(&p->list);
     while (e != NULL && p->map.count >= p->config.count_max && p->config.count_max != 0) {
         struct producer *next = TAILQ_NEXT(e, link);
-        if (e->state.txn_first_offset < 0)
+        if (e->state.txn_first_offset < 0 || KB_MUTANT("txn-open-producer-expires"))
             producers_remove(p, e);
         e = next;
     }
@@ -153,7 +153,8 @@ static enum log_producers_verdict check_marker(const struct producer_state *s,
     bool stale = b->producer_epoch < s->epoch;
     /* A repeated marker of a transaction that ended is answered like the first (KAFKA-19999).
      * The highest epoch cannot be bumped. */
-    if (rules->marker_above && b->producer_epoch == s->epoch && s->txn_first_offset >= 0 &&
+    if (rules->marker_above && b->producer_epoch == s->epoch &&
+        (s->txn_first_offset >= 0 || KB_MUTANT("txn-repeated-marker-refused")) &&
         s->epoch != INT16_MAX)
         stale = true;
     if (stale)
@@ -337,7 +338,7 @@ static bool end_txn(struct log_producers *p, struct producer *e, const struct lo
         producer_state_clear_batches(s);
         s->any_sequence = aborted && unknown;
         s->epoch = b->producer_epoch;
-    } else if (aborted && s->batch_count > 0) {
+    } else if (aborted && s->batch_count > 0 && !KB_MUTANT("txn-abort-keeps-sequences")) {
         /* Sequences of aborted batches may be used anew: they must not count as duplicates (P12).
          * After the repeat of a marker that bumped the epoch, the sequence still starts at 0. */
         producer_state_clear_batches(s);

@@ -3,6 +3,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "replication/log/format/producers_internal.h"
 
 /* Kafka's snapshot, version 1:
@@ -63,7 +64,7 @@ static void put_entry(struct kb_buf *b, const struct producer *e)
     put32(b, (uint32_t)last->delta);
     put64(b, s->last_timestamp);
     put32(b, (uint32_t)s->coordinator_epoch);
-    put64(b, s->txn_first_offset);
+    put64(b, KB_MUTANT("txn-open-not-in-snapshot") ? -1 : s->txn_first_offset);
 }
 
 static void put_earlier(struct kb_buf *b, const struct producer_state *s)
