@@ -3,6 +3,7 @@
 #   docker compose -f deploy/docker-compose.yml run --rm cli status
 # From this machine they are at localhost:19092, localhost:29092 and localhost:39092 (KVORUM_PORT_1, _2, _3),
 # from containers of the same network at kvorum-1:9092, kvorum-2:9092 and kvorum-3:9092.
+# Their web consoles are at http://localhost:19081, :19082 and :19083 (KVORUM_HTTP_PORT_1, _2, _3).
 x-env: &env
   CLUSTER_ID: MkU3OEVBNTcwNTJENDM2Qk
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kvorum-1:9093,2@kvorum-2:9093,3@kvorum-3:9093
@@ -10,6 +11,7 @@ x-env: &env
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 3
+  KAFKA_KVORUM_HTTP_LISTENER: 0.0.0.0:8080
 x-image: &image
   image: ${KVORUM_IMAGE:-kvorum:latest}
   read_only: true
@@ -24,27 +26,53 @@ services:
     # Only this broker builds the shared image: Compose v2 would run three builds of one tag at once.
     build: &build {context: .., dockerfile: deploy/Dockerfile}
     hostname: kvorum-1
-    ports: ["${KVORUM_PORT_1:-19092}:19092"]
+    ports: ["${KVORUM_PORT_1:-19092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"]
     volumes: ["kvorum-1:/var/lib/kvorum"]
-    environment: {<<: *env, KAFKA_NODE_ID: 1, KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-1:9092,EXTERNAL://localhost:${KVORUM_PORT_1:-19092}"}
+    environment:
+      <<: *env
+      KAFKA_NODE_ID: 1
+      KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-1:9092,EXTERNAL://localhost:${KVORUM_PORT_1:-19092}"
+      KAFKA_KVORUM_HTTP_ADVERTISED_URLS: "http://localhost:${KVORUM_HTTP_PORT_1:-19081}"
   kvorum-2:
     <<: *broker
     pull_policy: never
     hostname: kvorum-2
-    ports: ["${KVORUM_PORT_2:-29092}:19092"]
+    ports: ["${KVORUM_PORT_2:-29092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_2:-19082}:8080"]
     volumes: ["kvorum-2:/var/lib/kvorum"]
-    environment: {<<: *env, KAFKA_NODE_ID: 2, KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-2:9092,EXTERNAL://localhost:${KVORUM_PORT_2:-29092}"}
+    environment:
+      <<: *env
+      KAFKA_NODE_ID: 2
+      KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-2:9092,EXTERNAL://localhost:${KVORUM_PORT_2:-29092}"
+      KAFKA_KVORUM_HTTP_ADVERTISED_URLS: "http://localhost:${KVORUM_HTTP_PORT_2:-19082}"
   kvorum-3:
     <<: *broker
     pull_policy: never
     hostname: kvorum-3
-    ports: ["${KVORUM_PORT_3:-39092}:19092"]
+    ports: ["${KVORUM_PORT_3:-39092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_3:-19083}:8080"]
     volumes: ["kvorum-3:/var/lib/kvorum"]
-    environment: {<<: *env, KAFKA_NODE_ID: 3, KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-3:9092,EXTERNAL://localhost:${KVORUM_PORT_3:-39092}"}
+    environment:
+      <<: *env
+      KAFKA_NODE_ID: 3
+      KAFKA_ADVERTISED_LISTENERS: "INTERNAL://kvorum-3:9092,EXTERNAL://localhost:${KVORUM_PORT_3:-39092}"
+      KAFKA_KVORUM_HTTP_ADVERTISED_URLS: "http://localhost:${KVORUM_HTTP_PORT_3:-19083}"
   cli:                               # the admin command: docker compose run --rm cli status
     <<: *image
     build: *build
     profiles: ["cli"]
     healthcheck: {disable: true}
     environment: {KVORUM_BOOTSTRAP: "kvorum-1:9092,kvorum-2:9092,kvorum-3:9092"}
+  prometheus:                        # with Grafana: docker compose --profile monitoring up -d
+    image: prom/prometheus:v3.5.0
+    profiles: ["monitoring"]
+    ports: ["127.0.0.1:${KVORUM_PROMETHEUS_PORT:-19090}:9090"]
+    volumes: ["./monitoring:/etc/prometheus:ro"]
+  grafana:
+    image: grafana/grafana:12.1.0
+    profiles: ["monitoring"]
+    ports: ["127.0.0.1:${KVORUM_GRAFANA_PORT:-19030}:3000"]
+    volumes: ["./monitoring/grafana:/etc/grafana/provisioning:ro"]
+    environment:                     # anonymous viewers, and no admin account with a default password
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/provisioning/dashboards/kvorum.json
 volumes: {kvorum-1: {}, kvorum-2: {}, kvorum-3: {}}

@@ -3,6 +3,7 @@
 restarted on the data that was kept. Judged by librdkafka through the published ports and inside the network."""
 import argparse
 import datetime
+import http.client
 import json
 import os
 import subprocess
@@ -238,6 +239,27 @@ def check_status(check, compose, victim, partitions):
     check("the dead container stays dead", compose.state(victim)["Status"] == "exited")
 
 
+def check_console(check, compose, victim):
+    """The requests of a page that the dead node served, through a survivor's published port."""
+    origin = "http://localhost:%d" % compose.http_ports[victim - 1]
+
+    def get(path, **headers):
+        deadline = time.monotonic() + HEALTHY_S
+        while True:
+            connection = http.client.HTTPConnection("127.0.0.1", compose.http_ports[victim % 3], HEALTHY_S)
+            connection.request("GET", path, headers=headers)
+            response = connection.getresponse()
+            if response.status != 503 or time.monotonic() > deadline:
+                return response
+            time.sleep(0.2)
+    response = get("/api/v1/overview", Origin=origin)
+    check("another node's console takes over the page and shows the failover",
+          response.getheader("Access-Control-Allow-Origin") == origin
+          and victim in [f["node_id"] for f in json.load(response).get("failovers", [])])
+    check("metrics are served under the service's name",
+          b"kvorum_node_info" in get("/metrics", Host="kvorum-%d:8080" % (victim % 3 + 1)).read())
+
+
 def check_return(check, compose, judge, victim):
     begin = time.monotonic()
     compose.must("start", "kvorum-%d" % victim)
@@ -355,6 +377,7 @@ def play(check, compose, judge_binary):
     judge.hear("first_ack")
     victim, partitions = check_kill(check, compose, judge)
     check_status(check, compose, victim, partitions)
+    check_console(check, compose, victim)
     check_return(check, compose, judge, victim)
     check_stop_one(check, compose, judge)
     stopped = judge.ask("stop", "stopped")

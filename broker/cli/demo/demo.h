@@ -26,6 +26,7 @@ struct demo_node {
     int32_t id;
     uint16_t port;
     uint16_t controller_port;
+    uint16_t http_port;
     char *config;
     char *log;
     pid_t pid; /* 0 = not running */

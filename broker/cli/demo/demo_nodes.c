@@ -141,14 +141,14 @@ static uint16_t pick_port(uint16_t not_this)
     return 0;
 }
 
-/* Six different free ones. */
+/* Nine different free ones. */
 static bool pick_ports(struct demo_nodes *n)
 {
     uint16_t base = 0;
     for (int tries = 0; tries < PORT_TRIES; tries++) {
         bool all = true;
         base = pick_port(0);
-        for (uint16_t i = 0; base != 0 && i < 2 * DEMO_NODES; i++)
+        for (uint16_t i = 0; base != 0 && i < 3 * DEMO_NODES; i++)
             all = all && base + i < PORT_FIRST + PORT_COUNT && is_free((uint16_t)(base + i));
         if (base == 0 || all)
             break;
@@ -156,6 +156,7 @@ static bool pick_ports(struct demo_nodes *n)
     for (int i = 0; i < DEMO_NODES; i++) {
         n->nodes[i].port = (uint16_t)(base + i);
         n->nodes[i].controller_port = (uint16_t)(base + DEMO_NODES + i);
+        n->nodes[i].http_port = (uint16_t)(base + 2 * DEMO_NODES + i);
     }
     if (base == 0)
         cli_error("no free ports were found between %d and %d", PORT_FIRST,
@@ -183,7 +184,7 @@ static int write_config(const struct demo_nodes *n, struct demo_node *node)
     for (int i = 0; i < DEMO_NODES; i++)
         (void)fprintf(f, "%s%d@127.0.0.1:%u", i > 0 ? "," : "", n->nodes[i].id,
                       n->nodes[i].controller_port);
-    (void)fputc('\n', f);
+    (void)fprintf(f, "\nkvorum.http.listener=127.0.0.1:%u\n", node->http_port);
     if (fclose(f) != 0) {
         cli_error("cannot write %s: %s", node->config, strerror(errno));
         return CLI_FAILED;

@@ -73,7 +73,7 @@ static void print_nodes(const struct screen *s, FILE *out)
 static void print_help(const struct screen *s, FILE *out)
 {
     (void)fprintf(out,
-                  "\n%s\n\nin another terminal:\n"
+                  "\n%s\nweb console: http://127.0.0.1:%u\nin another terminal:\n"
                   "  export KVORUM_BOOTSTRAP=%s\n"
                   "  kvorum topic describe " DEMO_TOPIC "\n"
                   "  echo hello | kvorum produce greetings; kvorum consume greetings -e\n"
@@ -82,7 +82,7 @@ static void print_help(const struct screen *s, FILE *out)
                   s->pausing ? "pause or revive which one?  1 2 3, or p: the leader of most"
                              : "keys:  1 2 3 kill or restart a node   p pause or revive one   q "
                                "quit",
-                  s->nodes->bootstrap, s->nodes->dir,
+                  s->nodes->nodes[0].http_port, s->nodes->bootstrap, s->nodes->dir,
                   s->nodes->keep ? "" : " (removed at the end)");
 }
 
