@@ -3,6 +3,7 @@ import subprocess
 from dataclasses import dataclass, field
 
 import machine
+import scrape
 import tls
 from brokers import Cluster
 from load import wait_until
@@ -28,6 +29,8 @@ class Kvorum:
         self.settings = settings
         self.cluster = Cluster(self.binary, settings=COMMON | settings | tls.stores(settings))
         self.cluster.ca = tls.stores(settings).get("ssl.truststore.location")
+        if scrape.LISTENER in settings:
+            scrape.add_listeners(self.cluster)
         self.format()
         for broker in self.cluster.brokers:
             self.start(broker)

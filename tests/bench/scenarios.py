@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import disturbances
+import scrape
 import throughput
 import tls
 import transactions
@@ -105,6 +106,9 @@ SCENARIOS = [
               settings=PROMPT),
     isolation("compaction", "During compaction", partial(disturbances.cleanup, key="cleanup.policy", value="compact"),
               settings=PROMPT),
+    Scenario("scrape", "isolation", "A scrape every 5 s, 10,000 partitions", scrape.run,
+             [Row("share", "share of the rate without scrapes", must={None: 0.95}), rate(),
+              Row("scrape_ms", "slowest scrape, ms", True)], ("kvorum",), scrape.SETTINGS),
     Scenario("create-delete", "isolation", "A topic of 10,000 partitions", disturbances.create_and_delete,
              [Row("seconds", "s until writable", True, must={"release": 1 / 3}),
               Row("share", "share of the calm rate, creation", must={None: 0.5}), STALL,
