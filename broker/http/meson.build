@@ -35,6 +35,7 @@ http_lib = static_library('http', http_assets, files(
     'listener/routes.c',
     'query/exposition.c',
     'query/lag.c',
+    'query/login.c',
     'query/metrics.c',
     'query/overview.c',
     'query/page.c',

@@ -34,7 +34,7 @@ def interval(topic, sizes, scraped):
     """Produces for one interval. As Prometheus does, it spreads the nodes' scrapes over that time."""
     slot, slowest = (INTERVAL if sizes.seconds >= 1 else sizes.seconds) / len(topic.cluster.brokers), 0
     machine.settle(6 * sizes.bytes)
-    with light.Client(topic, **light.BATCHES) as client:
+    with light.Client(topic, records=20_000_000, **light.BATCHES) as client:
         for broker in topic.cluster.brokers:
             began = time.monotonic()
             if scraped:

@@ -24,8 +24,24 @@ static void reply_probe(struct evhttp_request *rq, const struct http_snapshot *s
 static json_t *client_properties(const struct srv_config *c)
 {
     const struct srv_listener_setting *l = c->http.client;
-    char *address = srv_format_host_port(srv_is_wildcard(l->host) ? "127.0.0.1" : l->host, l->port);
-    json_t *o = json_pack("{s:s}", "bootstrap.servers", address);
+    const char *bound = srv_is_wildcard(l->host) ? "127.0.0.1" : l->host;
+    /* A certificate is issued for the advertised name. */
+    char *address = node_protocol_has_tls(l->protocol)
+                        ? srv_format_host_port(l->advertised_host, l->advertised_port)
+                        : srv_format_host_port(bound, l->port);
+    const char *const pairs[][2] = {
+        {"bootstrap.servers", address},
+        {"security.protocol", node_protocol_name(l->protocol)},
+        {"ssl.truststore.location", l->tls.truststore_location},
+        {"ssl.truststore.password", l->tls.truststore_password},
+        {"ssl.truststore.certificates", l->tls.truststore_certificates},
+        {"ssl.endpoint.identification.algorithm", c->http.host_check},
+    };
+    json_t *o = json_object();
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+        if (pairs[i][1] != NULL)
+            (void)json_object_set_new(o, pairs[i][0], json_string(pairs[i][1]));
+    }
     (void)kb_free(address);
     return o;
 }
@@ -43,9 +59,8 @@ static void submit_query(struct http_listener *l, struct evhttp_request *rq, con
                          "parameters must be NAME=VALUE pairs in UTF-8");
     else
         http_job_submit(l, rq,
-                        json_pack("{s:s, s:O, s:o, s:s*, s:O*}", "path", path, "params", params,
-                                  "client", client_properties(l->config), "mechanisms", offered,
-                                  "login", login));
+                        json_pack("{s:s, s:O, s:o, s:O*}", "path", path, "params", params, "client",
+                                  client_properties(l->config), "login", login));
     json_decref(params);
     json_decref(login);
 }

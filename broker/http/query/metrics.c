@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/cli/report/cluster.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 
@@ -259,27 +258,37 @@ static void print_partitions(FILE *out, const Kvorum__StatusResponse *s)
     }
 }
 
+static int print_all(const struct cli_args *args, const Kvorum__StatusResponse *s, bool partitions)
+{
+    if (s->metrics == NULL) {
+        cli_error("cannot read the metrics: %s",
+                  s->denied != NULL ? s->denied : "the node reports none");
+        return s->denied != NULL ? CLI_UNAUTHORIZED : CLI_FAILED;
+    }
+    print_node(args->out, s);
+    print_resources(args->out, s);
+    print_counters(args->out, s);
+    print_controller(args->out, s);
+    print_replicas(args->out, s);
+    print_histograms(args->out, s->metrics);
+    print_topics(args->out, s);
+    if (partitions)
+        print_partitions(args->out, s);
+    http_group_metrics(args, partitions);
+    return CLI_OK;
+}
+
 int http_query_metrics(const struct cli_args *args, const json_t *params)
 {
-    struct cli_cluster c = {.metrics = true, .topic_metrics = true, .log_metrics = true};
-    bool partitions = !kw_str_is(kw_str_of(http_param(params, "partitions")), "false");
-    int r = cli_cluster_gather(args, true, &c);
-    if (r == CLI_OK && c.best->metrics == NULL) {
-        cli_error("the node at %s reports no metrics", args->bootstrap);
-        r = CLI_FAILED;
-    }
-    if (r == CLI_OK) {
-        print_node(args->out, c.best);
-        print_resources(args->out, c.best);
-        print_counters(args->out, c.best);
-        print_controller(args->out, c.best);
-        print_replicas(args->out, c.best);
-        print_histograms(args->out, c.best->metrics);
-        print_topics(args->out, c.best);
-        if (partitions)
-            print_partitions(args->out, c.best);
-        http_group_metrics(args, partitions);
-    }
-    cli_cluster_release(&c);
+    Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
+    const Kvorum__StatusResponse *s = NULL;
+    struct kb_arena arena;
+    request.has_metrics = request.has_topic_metrics = request.has_log_metrics = true;
+    request.metrics = request.topic_metrics = request.log_metrics = true;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    int r = http_local_status(args, &request, &arena, &s);
+    if (r == CLI_OK)
+        r = print_all(args, s, !kw_str_is(kw_str_of(http_param(params, "partitions")), "false"));
+    kb_arena_release(&arena);
     return r;
 }

@@ -2,11 +2,13 @@
 #define HTTP_QUERY_PRIVATE_H
 
 #include "broker/cli/report/client_text.h"
+#include "proto/cluster/status.pb-c.h"
 
 /* Queries work like admin commands: they print to args->out, report errors with cli_error and
  * return an exit code. params is an object of strings. */
 typedef int http_query_fn(const struct cli_args *args, const json_t *params);
 
+http_query_fn http_query_login;
 http_query_fn http_query_overview;
 http_query_fn http_query_traffic;
 http_query_fn http_query_lag;
@@ -18,6 +20,13 @@ static inline const char *http_param(const json_t *params, const char *name)
 {
     return json_string_value(json_object_get(params, name));
 }
+
+/* These three report errors and return an exit code too; CLI_UNAUTHORIZED is a failed login. */
+int http_security_of(const json_t *request, struct cli_security *ret);
+int http_check_login(const struct cli_args *args);
+/* The serving node's status, in the arena. */
+int http_local_status(const struct cli_args *args, const Kvorum__StatusRequest *request,
+                      struct kb_arena *arena, const Kvorum__StatusResponse **ret);
 
 /* Print the metrics of the groups that the bootstrap node coordinates. */
 void http_group_metrics(const struct cli_args *args, bool partitions);

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "broker/cli/client/security.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/http/query/private.h"
 
@@ -21,6 +22,7 @@ static const struct query {
 } queries[] = {
     {"/health", cli_health},
     {"/metrics", .run = http_query_metrics},
+    {"/api/v1/login", .run = http_query_login},
     {"/api/v1/status", cli_status},
     {"/api/v1/overview", .run = http_query_overview},
     {"/api/v1/quorum", cli_quorum_status},
@@ -103,15 +105,22 @@ static void respond(const struct query *q, const json_t *request)
     args.timeout_ms = TIMEOUT_MS;
     args.client_id = "kvorum-console";
     args.bootstrap = http_param(json_object_get(request, "client"), "bootstrap.servers");
-    int code = run_query(q, &args, json_object_get(request, "params"));
+    args.security = cli_security_new();
+    int code = http_security_of(request, args.security);
+    if (code == CLI_OK)
+        code = http_check_login(&args);
+    bool bad_login = code == CLI_UNAUTHORIZED;
+    if (code == CLI_OK)
+        code = run_query(q, &args, json_object_get(request, "params"));
     (void)fclose(args.out);
     args.out = stdout;
-    (void)printf("%d", status_of(code));
+    (void)printf("%d", bad_login ? HTTP_STATUS_UNAUTHORIZED : status_of(code));
     if (code == CLI_OK || code == CLI_UNHEALTHY)
         (void)fwrite(body, 1, size, stdout);
     else
         cli_json_print(&args, error_json());
     free(body);
+    (void)cli_security_free(args.security);
 }
 
 /* When CPU or memory is short, the kernel should prefer the broker. */

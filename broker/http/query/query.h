@@ -7,7 +7,7 @@
  * object from stdin:
  *
  *   {"path": "/api/v1/topic", "params": {"name": "orders"}, "client": {Kafka client properties},
- *    "mechanisms": "PLAIN,…", "login": {"user": …, "password": …} or {"token": …}}
+ *    "login": {"user": …, "password": …} or {"token": …}}
  *
  * and writes the three digits of the HTTP status, then the body, to stdout. */
 

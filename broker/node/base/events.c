@@ -40,8 +40,10 @@ const struct node_event *node_events_at(const struct node_events *e, size_t i)
 
 static bool same_kind(const struct node_event *a, const struct node_event *b)
 {
+    bool same_reason = a->reason == b->reason || (a->reason != NULL && b->reason != NULL &&
+                                                  strcmp(a->reason, b->reason) == 0);
     return a->kind == b->kind && a->node_id == b->node_id && a->other_id == b->other_id &&
-           a->term == b->term && a->reason == b->reason;
+           a->term == b->term && same_reason;
 }
 
 /* The recent event this one is counted into; NULL: it stands for itself. */

@@ -84,6 +84,7 @@ struct srv_http_setting {
     size_t urls_count;
     struct tls_settings tls; /* if listener.tls */
     const char *mechanisms;  /* of SASL; NULL = no login */
+    const char *host_check;  /* ssl.endpoint.identification.algorithm, or NULL */
 };
 #define SRV_LISTENERS_MAX 16
 #define SRV_VOTERS_MAX 15

@@ -118,6 +118,8 @@ void srv_config_finish_http(struct srv_config *c)
     if (c->http.client == NULL)
         return;
     finish_urls(c);
+    c->http.host_check = srv_config_listener_text(c, c->http.client->name,
+                                                  "ssl.endpoint.identification.algorithm");
     if (node_protocol_has_sasl(c->http.client->protocol)) {
         const char *list = srv_config_listener_text(c, c->http.client->name,
                                                     "sasl.enabled.mechanisms");

@@ -1,8 +1,10 @@
 // The cluster's recent events in words.
 import { h } from "../lib/dom.js";
-import { dateTime, plural } from "../lib/format.js";
+import { dateTime, plural, time } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { empty, icon } from "../lib/widgets.js";
+
+const HALF_DAY_MS = 12 * 3600 * 1000;
 
 /** @param {ClusterEvent} event @returns {[Tone, string]} */
 function describe({ kind, node_id: id, other_id: other, count = 0, term, reason }) {
@@ -36,7 +38,12 @@ const COLUMNS = [
       return h(`span.event.${tone}`, {}, icon(tone), text);
     },
   },
-  { title: "Time", numeric: true, value: (event) => event.wall_ms, cell: (event) => h("span.muted", {}, dateTime(event.wall_ms)) },
+  {
+    title: "Time",
+    numeric: true,
+    value: (event) => event.wall_ms,
+    cell: (event) => h("span.muted", {}, (event.age_ms < HALF_DAY_MS ? time : dateTime)(event.wall_ms)),
+  },
 ];
 
 /** @param {string} title */

@@ -28,7 +28,7 @@ const COLUMNS = [
     title: "Its connections",
     value: ifUp((n) => n.view.peers.filter((peer) => peer.connected).length),
     cell: (n) => (n.up ? n.view.peers.toSorted((a, b) => a.node_id - b.node_id)
-      .map((peer) => badge(peer.connected ? "good" : "bad", `${peer.node_id} ${peer.connected ? "open" : "closed"}`)) : null),
+      .map((peer) => badge(peer.connected ? "good" : "bad", `Node ${peer.node_id}${peer.connected ? "" : " lost"}`)) : null),
   },
   { title: "Term", numeric: true, value: ifUp((n) => n.term) },
   { title: "Last index", numeric: true, value: ifUp((n) => n.last_index) },

@@ -46,36 +46,43 @@ class RecordBrowser {
     return page;
   }
 
-  stopTail() {
+  stopLoading() {
     this.live = false;
     this.loading.abort();
     this.page = { data: this.page.data }; // a late response goes to the old object
   }
 
-  /** @param {Record<string, string>} params */
+  /** The current page stays until the first result. @param {(done: AbortController) => Promise<RecordPage>} load */
+  repeat(load) {
+    const shown = this.page.data;
+    const done = (this.loading = new AbortController());
+    this.page = poll(AbortSignal.any([this.signal, done.signal]), () => load(done), () => 1000);
+    this.page.data = shown;
+  }
+
+  /** Tries until it succeeds. @param {Record<string, string>} params */
   load(params) {
-    this.stopTail();
-    const { page } = this;
-    this.fetch(params)
-      .then((data) => (page.data = data), (error) => Object.assign(page, { data: undefined, error }))
-      .finally(redraw);
+    this.stopLoading();
+    this.repeat(async (done) => {
+      const page = await this.fetch(params);
+      done.abort();
+      return page;
+    });
   }
 
   startTail() {
-    const shown = this.page.data;
+    this.stopLoading();
     /** Where each partition continues, also while its leader is away. @type {Map<number, number>} */
     const next = new Map();
     /** @type {KafkaRecord[]} */
     let records = [];
     this.live = this.newestFirst = true;
-    this.loading = new AbortController();
-    this.page = poll(AbortSignal.any([this.signal, this.loading.signal]), async () => {
+    this.repeat(async () => {
       const page = await this.fetch({ limit: String(TAIL_RECORDS), begin: [...next].map((entry) => entry.join(":")).join() });
       for (const { partition, end } of page.partitions) next.set(partition, end);
       records = [...page.records, ...records].slice(0, TAIL_RECORDS);
       return { ...page, records };
-    }, () => 1000);
-    this.page.data = shown;
+    });
   }
 
   /** @param {Record<string, string>} fields */
@@ -103,7 +110,7 @@ class RecordBrowser {
       this.start === "offset" && field("First offset", h("input", { name: "offset", type: "number", min: 0, required: true })),
       this.start === "time" && field("Local time", h("input", { name: "time", type: "datetime-local", step: 1, required: true })),
       h("button.button.primary", {}, "Show"),
-      h("button.button.live", { type: "button", "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopTail() : this.startTail()) },
+      h("button.button.live", { type: "button", "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopLoading() : this.startTail()) },
         "Live tail"));
   }
 
@@ -122,7 +129,7 @@ class RecordBrowser {
   row(record) {
     const open = this.expanded.has(idOf(record));
     const onclick = () => {
-      if (this.live) this.stopTail(); // or the record would scroll away
+      if (this.live) this.stopLoading(); // or the record would scroll away
       if (!this.expanded.delete(idOf(record))) this.expanded.add(idOf(record));
     };
     return [

@@ -1,0 +1,75 @@
+/* The visitor's credentials, which the serving broker checks like any client's. */
+#include "broker/cli/client/calls.h"
+#include "broker/cli/client/security.h"
+#include "broker/http/query/private.h"
+
+int http_security_of(const json_t *request, struct cli_security *ret)
+{
+    const json_t *login = json_object_get(request, "login");
+    const char *token = http_param(login, "token");
+    const char *mechanism = http_param(json_object_get(request, "params"), "mechanism");
+    json_t *client = json_object_get(request, "client");
+    for (void *at = json_object_iter(client); at != NULL; at = json_object_iter_next(client, at)) {
+        if (cli_security_owns(json_object_iter_key(at)))
+            cli_security_set(ret, json_object_iter_key(at),
+                             json_string_value(json_object_iter_value(at)));
+    }
+    if (login != NULL) {
+        cli_security_set(ret, "sasl.mechanism", token != NULL ? "OAUTHBEARER" : mechanism);
+        cli_security_set(ret, "sasl.username", http_param(login, "user"));
+        cli_security_set(ret, "sasl.password", http_param(login, "password"));
+        cli_security_set(ret, "sasl.oauthbearer.token", token);
+    }
+    char *why = cli_security_finish(ret);
+    if (why == NULL)
+        return CLI_OK;
+    cli_error("%s", why);
+    (void)kb_free(why);
+    return CLI_USAGE;
+}
+
+int http_local_status(const struct cli_args *args, const Kvorum__StatusRequest *request,
+                      struct kb_arena *arena, const Kvorum__StatusResponse **ret)
+{
+    struct cli_calls calls = {.security = args->security};
+    char *host = NULL;
+    uint16_t port = 0;
+    int code = CLI_OK;
+    if (cli_address_parse(args->bootstrap, strlen(args->bootstrap), &host, &port) < 0)
+        return cli_bootstrap_fail(args->bootstrap);
+    struct cli_call *call = cli_calls_add(&calls, host, port, KW_API_KVORUM_STATUS, &request->base);
+    cli_calls_run(&calls, cli_now_ms() + (uint64_t)args->timeout_ms, NULL, NULL);
+    *ret = cli_call_response(call, &kvorum__status_response__descriptor, arena);
+    if (cli_calls_refusal(&calls) != NULL) {
+        code = cli_refusal_fail(cli_calls_refusal(&calls));
+    } else if (*ret == NULL) {
+        cli_error("cannot reach this node's broker at %s: %s", args->bootstrap,
+                  cli_result_text(call->result));
+        code = CLI_NO_NODE;
+    }
+    cli_calls_release(&calls);
+    (void)kb_free(host);
+    return code;
+}
+
+/* A status request gets a response without rights and without a quorum. */
+int http_check_login(const struct cli_args *args)
+{
+    const Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
+    const Kvorum__StatusResponse *response = NULL;
+    struct kb_arena arena;
+    if (!cli_security_has_sasl(args->security))
+        return CLI_OK;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    int code = http_local_status(args, &request, &arena, &response);
+    kb_arena_release(&arena);
+    return code;
+}
+
+int http_query_login(const struct cli_args *args, const json_t *params)
+{
+    /* Like every query, this runs after http_check_login. */
+    cli_json_print(args,
+                   json_pack("{s:b}", "authenticated", cli_security_has_sasl(args->security)));
+    return CLI_OK;
+}
