@@ -35,6 +35,13 @@ static void start(struct model *m, uint64_t seed)
     lw_create(&m->l, 0);
 }
 
+/* A log with writes in flight may be freed only after its process has ended. */
+static void finish(struct model *m)
+{
+    lw_kill(&m->l);
+    lw_release(&m->l);
+}
+
 static struct kb_block *batch_new(int producer, enum kind kind, uint8_t key)
 {
     struct kw_batch_builder b;
@@ -236,7 +243,7 @@ START_TEST(consumer__sees_exactly_the_committed_records)
             check(&m, 1 + kb_prng_below(&prng, 900));
         }
         purged += m.purged;
-        lw_release(&m.l);
+        finish(&m);
     }
     ck_assert_uint_gt(purged, seeds);
 }
@@ -268,7 +275,7 @@ START_TEST(purged_marker__neither_its_entry_nor_its_transaction_returns)
     ck_assert_uint_eq(log_aborted(m.l.log)->count, 0);
     restart(&m, false, INDEX_PATH);
     check(&m, 1000);
-    lw_release(&m.l);
+    finish(&m);
 }
 END_TEST
 
@@ -285,7 +292,7 @@ START_TEST(last_stable__waits_for_the_marker_to_commit)
     ck_assert_int_eq(log_last_stable_offset(m.l.log, 3), 2);
     append(&m, 1, ABORT);
     ck_assert_int_eq(log_last_stable_offset(m.l.log, 4), 4);
-    lw_release(&m.l);
+    finish(&m);
 }
 END_TEST
 
@@ -318,7 +325,7 @@ START_TEST(index__exists_only_after_an_abort_and_survives_every_bit_flip)
     lw_open(&m.l, true, 0);
     check(&m, 1000);
     kb_buf_release(&bytes);
-    lw_release(&m.l);
+    finish(&m);
 }
 END_TEST
 
@@ -336,7 +343,7 @@ START_TEST(reset__drops_the_aborts_of_the_old_log)
     check(&m, 1000);
     restart(&m, true, NULL);
     check(&m, 1000);
-    lw_release(&m.l);
+    finish(&m);
 }
 END_TEST
 
@@ -356,7 +363,7 @@ START_TEST(weak_log__reports_a_marker_only_after_its_sync)
         }
         restart(&m, false, NULL);
         ck_assert_int_ge(log_end_offset(m.l.log), 2);
-        lw_release(&m.l);
+        finish(&m);
     }
 }
 END_TEST
