@@ -21,6 +21,7 @@ api_lib = static_library('api', files(
     'produce.c',
     'producer_id.c',
     'quorum.c',
+    'quotas.c',
     'records.c',
     'scram.c',
     'state.c',

@@ -2,6 +2,7 @@
 
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/quotas.h"
 #include "broker/api/scram.h"
 #include "broker/node/request/login.h"
 #include "broker/api/transactions.h"
@@ -163,6 +164,10 @@ static struct node_api table[] = {
     {.key = KW_API_KVORUM_ACL_CHECK,
      .access = NEEDS(DESCRIBE, CLUSTER, "unless a client asks about itself"),
      .handle = api_acl_check},
+    {.key = KW_API_DESCRIBE_CLIENT_QUOTAS,
+     .access = NEEDS_CLUSTER(DESCRIBE_CONFIGS, NULL),
+     .handle = api_describe_quotas,
+     .fail = api_describe_quotas_fail},
     {.key = KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
      .access = NEEDS_CLUSTER(DESCRIBE, NULL),
      .handle = api_describe_scram,

@@ -1,6 +1,7 @@
 #include "proto/kafka/dump.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 #include "proto/kafka/messages_table.h"
@@ -25,6 +26,18 @@ void kw_dump_bool(struct kb_buf *out, bool v)
 void kw_dump_number(struct kb_buf *out, int64_t v)
 {
     kb_buf_printf(out, "%" PRId64, v);
+}
+
+void kw_dump_float64(struct kb_buf *out, double v)
+{
+    size_t start = out->size;
+    if (!isfinite(v)) {
+        kb_buf_append_str(out, "null");
+        return;
+    }
+    kb_buf_printf(out, "%.17g", v);
+    if (strpbrk((const char *)out->data + start, ".e") == NULL)
+        kb_buf_append_str(out, ".0");
 }
 
 void kw_dump_uuid(struct kb_buf *out, const struct kb_uuid *v)

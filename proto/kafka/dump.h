@@ -13,6 +13,8 @@ void kw_dump_comma(struct kb_buf *out);
 void kw_dump_name(struct kb_buf *out, const char *name);
 void kw_dump_bool(struct kb_buf *out, bool v);
 void kw_dump_number(struct kb_buf *out, int64_t v);
+/* Inexact fractions get more digits than in Java. Infinities and NaN become null. */
+void kw_dump_float64(struct kb_buf *out, double v);
 void kw_dump_uuid(struct kb_buf *out, const struct kb_uuid *v);
 /* Null as null where nullable, else as empty. Bytes are base64. */
 void kw_dump_str(struct kb_buf *out, struct kw_str v, bool nullable);

@@ -6,7 +6,7 @@ def put_element(c, f, x, nullable):
     if f.is_struct:
         c.add(f'dump_{f.struct.stem}(out, version, {x if f.pointer else "&" + x});')
     elif f.base in NUMBERS or f.base == 'bool':
-        c.add(f'kw_dump_{"bool" if f.base == "bool" else "number"}(out, {x});')
+        c.add(f'kw_dump_{f.base if f.base in ("bool", "float64") else "number"}(out, {x});')
     elif f.base == 'uuid':
         c.add(f'kw_dump_uuid(out, &{x});')
     elif f.base == 'string':

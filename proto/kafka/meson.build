@@ -3,6 +3,7 @@ kw_schemas = [
   'add_offsets_to_txn', 'add_partitions_to_txn', 'alter_configs', 'alter_user_scram_credentials',
   'api_versions', 'consumer_protocol', 'create_acls', 'create_partitions', 'create_topics',
   'delete_acls', 'delete_groups', 'delete_records', 'delete_topics', 'describe_acls',
+  'describe_client_quotas',
   'describe_cluster', 'describe_configs', 'describe_groups', 'describe_log_dirs',
   'describe_producers', 'describe_quorum', 'describe_topic_partitions', 'describe_transactions',
   'describe_user_scram_credentials', 'elect_leaders', 'end_txn', 'fetch', 'find_coordinator',

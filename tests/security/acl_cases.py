@@ -209,6 +209,7 @@ CASES = [
     Case("CreateAcls/invalid", "Alter on Cluster", lambda s: dict(creations=[
         acl("new", "Read on Topic") | bad for bad in (dict(principal="new"), dict(host=""), dict(host="10.0.0.0/33"))])),
     Case("DeleteAcls", "Alter on Cluster", lambda s: dict(filters=[acl_filter(principal_filter="User:owner")])),
+    Case("DescribeClientQuotas", "DescribeConfigs on Cluster", lambda s: {}),
     Case("DescribeUserScramCredentials", "Describe on Cluster", lambda s: {}),  # Kafka never responds to a denied null list
     Case("AlterUserScramCredentials", "Alter on Cluster", lambda s: scram_user(s.name)),
 ]
