@@ -84,7 +84,7 @@ static int call_coordinator(struct cli_client *c, struct kb_arena *arena, const 
         return CLI_NOT_FOUND;
     }
     (void)snprintf(what, sizeof(what), "cannot %s the transaction of \"%s\"", verb, id);
-    if (result > 0)
+    if (result > 0 || result == KW_UNKNOWN_SERVER_ERROR)
         return cli_kafka_fail(what, (int16_t)result, kw_str_null());
     return result < 0 ? cli_client_fail(c, what, r) : CLI_OK;
 }

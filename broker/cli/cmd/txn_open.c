@@ -35,7 +35,7 @@ static int call_leader(struct scan *s, const char *verb, struct cli_request *r,
              cli_client_refresh(c, NULL, -1) == 0);
     (void)snprintf(what, sizeof(what), "cannot %s the transactions of %.*s-%d", verb,
                    CLI_STR(s->topic), s->partition);
-    if (result > 0)
+    if (result > 0 || result == KW_UNKNOWN_SERVER_ERROR)
         return cli_kafka_fail(what, (int16_t)result, kw_str_null());
     return result < 0 ? cli_client_fail(c, what, r) : CLI_OK;
 }
