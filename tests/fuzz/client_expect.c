@@ -62,6 +62,10 @@ static void judge_request(struct cstage *s, const void *message, struct cstage_w
         s->group_wait_ms = longer(s->group_wait_ms, positive(join->rebalance_timeout_ms));
         s->group_wait_ms = longer(s->group_wait_ms, positive(join->session_timeout_ms));
         break;
+    case KW_API_INIT_PRODUCER_ID:
+        s->transactions |=
+            ((const struct kw_init_producer_id_request *)message)->transactional_id.size > 0;
+        break;
     case KW_API_CREATE_TOPICS:
         ret->wait_ms = positive(((const struct kw_create_topics_request *)message)->timeout_ms);
         break;
@@ -107,6 +111,14 @@ static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_wai
     kb_arena_release(&arena);
 }
 
+/* The broker closes the connection of such a request if a newer connection has overtaken it. */
+static bool is_commit(int16_t api_key)
+{
+    return api_key == KW_API_OFFSET_COMMIT || api_key == KW_API_END_TXN ||
+           api_key == KW_API_ADD_PARTITIONS_TO_TXN || api_key == KW_API_ADD_OFFSETS_TO_TXN ||
+           api_key == KW_API_INIT_PRODUCER_ID;
+}
+
 static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t size)
 {
     struct kw_request_header header;
@@ -114,6 +126,7 @@ static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t siz
     if (slot->waiting_count == CSTAGE_WAITING_MAX) {
         slot->mute = true;
         slot->stage->commits++; /* for all we know */
+        slot->stage->transactions = true;
         return;
     }
     struct cstage_waiting *w = &slot->waiting[slot->waiting_count++];
@@ -126,8 +139,8 @@ static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t siz
         judge_body(slot->stage, &rd, w);
     }
     slot->broken = w->must_close;
-    slot->commits += w->api_key == KW_API_OFFSET_COMMIT;
-    slot->stage->commits += w->api_key == KW_API_OFFSET_COMMIT;
+    slot->commits += is_commit(w->api_key);
+    slot->stage->commits += is_commit(w->api_key);
 }
 
 void expect_sent(struct cstage_slot *slot, const uint8_t *data, size_t size)
@@ -188,10 +201,20 @@ static void take_produced(struct words_handles *h, const struct kw_produce_respo
     }
 }
 
+static void take_producer(struct words_handles *h, int16_t error, int64_t id, int16_t epoch)
+{
+    if (error != KW_NONE || id < 0)
+        return;
+    h->producer_id = id;
+    h->producer_epoch = epoch;
+    h->sequence = 0;
+}
+
 static void take_handles(struct words_handles *h, int16_t api_key, const void *message)
 {
     const struct kw_join_group_response *join = message;
     const struct kw_init_producer_id_response *producer = message;
+    const struct kw_end_txn_response *ended = message;
     const struct kw_metadata_response *metadata = message;
     const struct kw_fetch_response *fetch = message;
     const struct kw_create_topics_response *created = message;
@@ -202,11 +225,10 @@ static void take_handles(struct words_handles *h, int16_t api_key, const void *m
             h->generation = join->generation_id;
         break;
     case KW_API_INIT_PRODUCER_ID:
-        if (producer->error_code != KW_NONE)
-            break;
-        h->producer_id = producer->producer_id;
-        h->producer_epoch = producer->producer_epoch;
-        h->sequence = 0;
+        take_producer(h, producer->error_code, producer->producer_id, producer->producer_epoch);
+        break;
+    case KW_API_END_TXN:
+        take_producer(h, ended->error_code, ended->producer_id, ended->producer_epoch);
         break;
     case KW_API_METADATA:
         for (int32_t i = metadata->topics_count - 1; i >= 0; i--) {
@@ -283,7 +305,7 @@ void expect_answer(struct cstage_slot *slot, struct kb_view frame)
 
 static bool ends_it(const struct cstage_slot *slot, const struct cstage_waiting *w)
 {
-    bool overtaken = w->api_key == KW_API_OFFSET_COMMIT && slot->stage->commits > slot->commits;
+    bool overtaken = is_commit(w->api_key) && slot->stage->commits > slot->commits;
     return w->must_close || w->may_close || overtaken;
 }
 

@@ -187,6 +187,7 @@ static void hurry(struct node_config *c)
     c->retention_check_ms = 2000;
     c->cleaner_backoff_ms = c->offsets_retention_check_ms = 100;
     c->scrub_interval_ms = c->offsets_retention_ms = c->producer_id_expiration_ms = 1000;
+    c->transactional_id_expiration_ms = c->transactional_id_check_ms = 1000;
     c->topic_defaults_count = sizeof(defaults) / sizeof(defaults[0]);
     c->topic_defaults = kb_new_array(struct node_topic_default, c->topic_defaults_count);
     for (size_t i = 0; i < c->topic_defaults_count; i++)
@@ -357,7 +358,9 @@ static void check_reopen(struct cstage *s)
     broker_start(&s->solo);
     struct offsets after = ask_offsets_settled(s);
     KB_ASSERT(memcmp(before.errors, after.errors, sizeof(before.errors)) == 0);
-    KB_ASSERT(memcmp(before.offsets, after.offsets, sizeof(before.offsets)) == 0);
+    for (size_t i = 0; i < before.count; i++)
+        KB_ASSERT(after.offsets[i] == before.offsets[i] ||
+                  (s->transactions && after.offsets[i] > before.offsets[i]));
 }
 
 void cstage_release(struct cstage *s, bool reopen)

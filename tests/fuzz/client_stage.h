@@ -39,7 +39,7 @@ struct cstage_slot {
     struct kb_buf pending; /* bytes of a frame that is not whole yet */
     struct cstage_waiting waiting[CSTAGE_WAITING_MAX];
     size_t waiting_count;
-    size_t commits; /* OffsetCommits sent */
+    size_t commits; /* OffsetCommits and transactional requests sent */
     bool broken;    /* what was sent last must close it: nothing after it is read */
     bool mute;      /* more requests than are followed: no longer judged */
 };
@@ -51,7 +51,8 @@ struct cstage {
     struct words_handles handles;
     uint32_t group_wait_ms; /* the longest session or rebalance timeout that was asked for */
     int32_t correlation_id;
-    size_t commits; /* on all connections, those of the past too */
+    size_t commits;    /* on all connections, those of the past too */
+    bool transactions; /* one may be open, so a timeout may append a marker at any time */
 };
 
 /* The broker runs and a client is connected in slot 0. hurried: its logs roll at once, are

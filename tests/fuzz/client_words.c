@@ -12,6 +12,7 @@ enum {
     ELEMENTS_MAX = 3,
     WORD_BYTES_MAX = 300,
     RECORDS_MAX = 6,
+    TXN_CHOICES_FROM = 0xe0,
     MEMBER_ID_BYTES = 38, /* "f-" and a UUID with dashes */
 };
 
@@ -169,6 +170,7 @@ static struct kw_bytes batch(struct words *w)
     kw_batch_builder_init(&b);
     b.codec = shape % KW_CODEC_COUNT;
     if ((shape & 0x08) != 0) {
+        b.attributes = w->transactional ? KW_BATCH_TRANSACTIONAL : 0;
         b.producer_id = w->h->producer_id;
         b.producer_epoch = w->h->producer_epoch;
         b.base_sequence = w->h->sequence;
@@ -229,6 +231,7 @@ static void produce(struct words *w, void *message)
     static const int16_t acks[] = {-1, 1, -1, 0, 2, -1};
     struct kw_produce_request *m = message;
     m->transactional_id = TEXT(w, NULL, NULL, NULL, "tx");
+    w->transactional = m->transactional_id.size > 0;
     m->acks = acks[words_pick(w, 6)];
     m->timeout_ms = words_timeout(w);
     EACH(w, i, m->topic_data, false)
@@ -349,7 +352,7 @@ static void api_versions(struct words *w, void *message)
 
 /* ---- all of them ---- */
 
-static const struct {
+static const struct words_api {
     int16_t key;
     void (*fill)(struct words *w, void *message);
 } words_table[] = {
@@ -384,6 +387,25 @@ static const struct {
     {KW_API_DESCRIBE_TOPIC_PARTITIONS, words_describe_topic_partitions},
 };
 
+static const struct words_api txn_table[] = {
+    {KW_API_ADD_PARTITIONS_TO_TXN, words_add_partitions},
+    {KW_API_ADD_OFFSETS_TO_TXN, words_add_offsets},
+    {KW_API_END_TXN, words_end_txn},
+    {KW_API_WRITE_TXN_MARKERS, words_write_markers},
+    {KW_API_TXN_OFFSET_COMMIT, words_txn_commit},
+    {KW_API_DESCRIBE_PRODUCERS, words_describe_producers},
+    {KW_API_DESCRIBE_TRANSACTIONS, words_describe_txns},
+    {KW_API_LIST_TRANSACTIONS, words_list_txns},
+};
+
+/* A longer words_table would change the meaning of most inputs in the corpus. */
+static const struct words_api *api_of(uint8_t choice)
+{
+    if (choice >= TXN_CHOICES_FROM)
+        return &txn_table[choice % (sizeof(txn_table) / sizeof(txn_table[0]))];
+    return &words_table[choice % (sizeof(words_table) / sizeof(words_table[0]))];
+}
+
 static const struct kw_message *request_of(int16_t key)
 {
     size_t count = 0;
@@ -401,17 +423,16 @@ bool words_request(struct kb_view *in, struct words_handles *h, int32_t correlat
     struct words w = {.in = in, .h = h};
     struct kb_chain chain = {0};
     struct kw_writer out;
-    size_t index = fuzz_take_byte(in) % (sizeof(words_table) / sizeof(words_table[0]));
-    const struct kw_message *type = request_of(words_table[index].key);
+    const struct words_api *api = api_of(fuzz_take_byte(in));
+    const struct kw_message *type = request_of(api->key);
     KB_ASSERT(type != NULL);
     int versions = type->version_max - type->version_min + 1;
     w.version = (int16_t)(type->version_max - fuzz_take_byte(in) % versions);
     kb_arena_init(&w.arena, ARENA_BYTES);
     void *m = kb_arena_alloc(&w.arena, type->size);
     type->init(m);
-    words_table[index].fill(&w, m);
-    const struct kw_request_header header = {words_table[index].key, w.version, correlation_id,
-                                             KW_STR("f")};
+    api->fill(&w, m);
+    const struct kw_request_header header = {api->key, w.version, correlation_id, KW_STR("f")};
     kw_writer_init(&out, &chain);
     kw_request_header_write(&out, &header);
     type->write(&out, w.version, m);

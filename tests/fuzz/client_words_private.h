@@ -10,6 +10,7 @@ struct words {
     struct words_handles *h;
     struct kb_arena arena;
     int16_t version;
+    bool transactional; /* of a Produce request */
 };
 
 uint8_t words_pick(struct words *w, size_t count);
@@ -64,5 +65,16 @@ void words_incremental_configs(struct words *w, void *message);
 void words_describe_cluster(struct words *w, void *message);
 void words_describe_quorum(struct words *w, void *message);
 void words_describe_topic_partitions(struct words *w, void *message);
+
+/* ---- client_words_txn.c ---- */
+
+void words_add_partitions(struct words *w, void *message);
+void words_add_offsets(struct words *w, void *message);
+void words_end_txn(struct words *w, void *message);
+void words_write_markers(struct words *w, void *message);
+void words_txn_commit(struct words *w, void *message);
+void words_describe_producers(struct words *w, void *message);
+void words_describe_txns(struct words *w, void *message);
+void words_list_txns(struct words *w, void *message);
 
 #endif

@@ -52,6 +52,11 @@ static const char *const commands[] = {
     "produce t --acks all",
     "produce t --codec gzip --key-separator :",
     "status --watch",
+    "txn ls",
+    "txn describe tx",
+    "txn abort tx --yes",
+    "txn abort --topic t --yes",
+    "consume t -e --isolation read_committed",
 };
 #define COMMANDS (sizeof(commands) / sizeof(commands[0]))
 
@@ -230,6 +235,30 @@ static void tell_sync(struct kw_sync_group_response *r)
     r->assignment = kw_bytes_of("\0\0\0\0\0\1\0\1t\0\0\0\1\0\0\0\0\xff\xff\xff\xff", 21);
 }
 
+/* Producer 0 has an open transaction that its coordinator does not have. */
+static void tell_transactions(int16_t api_key, void *message)
+{
+    static struct kw_list_transactions_response_transaction_state listed = {
+        .transactional_id = {"tx", 2}, .transaction_state = {"Ongoing", 7}};
+    static struct kw_describe_transactions_response_transaction_state described = {
+        .transactional_id = {"tx", 2}, .transaction_state = {"Ongoing", 7}};
+    static struct kw_describe_producers_response_producer producer;
+    static struct kw_describe_producers_response_partition partition = {
+        .active_producers = &producer, .active_producers_count = 1};
+    static struct kw_describe_producers_response_topic topic = {.partitions = &partition,
+                                                                .partitions_count = 1};
+    if (api_key == KW_API_LIST_TRANSACTIONS)
+        *(struct kw_list_transactions_response *)message = (struct kw_list_transactions_response){
+            .transaction_states = &listed, .transaction_states_count = 1};
+    else if (api_key == KW_API_DESCRIBE_TRANSACTIONS)
+        *(struct kw_describe_transactions_response *)message =
+            (struct kw_describe_transactions_response){.transaction_states = &described,
+                                                       .transaction_states_count = 1};
+    else if (api_key == KW_API_DESCRIBE_PRODUCERS)
+        *(struct kw_describe_producers_response *)message =
+            (struct kw_describe_producers_response){.topics = &topic, .topics_count = 1};
+}
+
 static void tell(int16_t api_key, int16_t version, void *message)
 {
     switch (api_key) {
@@ -258,6 +287,7 @@ static void tell(int16_t api_key, int16_t version, void *message)
         tell_sync(message);
         break;
     default:
+        tell_transactions(api_key, message);
         break;
     }
 }

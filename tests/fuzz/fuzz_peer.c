@@ -101,6 +101,11 @@ static void put_present(const struct stage *s, size_t slot, Kvorum__PeerMessage 
             put_leader_epoch(s, m->alter_partition_request->items[i]->partition,
                              &m->alter_partition_request->items[i]->leader_epoch);
         break;
+    case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
+        for (size_t i = 0; i < m->txn_markers_request->n_partitions; i++)
+            put_leader_epoch(s, m->txn_markers_request->partitions[i]->partition,
+                             &m->txn_markers_request->partitions[i]->leader_epoch);
+        break;
     case KVORUM__PEER_MESSAGE__BODY_ELECTION_REQUEST:
         put_broker_epoch(s, slot, &m->election_request->broker_epoch);
         break;

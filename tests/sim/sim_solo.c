@@ -51,6 +51,7 @@ static void configure(const struct sim_solo *s, struct node_config *c)
     if (s->snapshot_bytes != 0)
         c->snapshot_bytes = s->snapshot_bytes;
     c->offsets_topic_partitions = 1;
+    c->transaction_topic_partitions = 1;
     c->memory_max_bytes = 64 << 20;
     c->listeners = kb_new_array(struct node_listener_config, 2);
     c->listeners[0] = listener(s, "PLAINTEXT", SIM_SOLO_PORT, false);
