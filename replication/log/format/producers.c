@@ -88,7 +88,7 @@ static void producers_make_room(struct log_producers *p)
     struct producer *e = TAILQ_FIRST(&p->list);
     while (e != NULL && p->map.count >= p->config.count_max && p->config.count_max != 0) {
         struct producer *next = TAILQ_NEXT(e, link);
-        if (e->state.txn_first_offset < 0 || KB_MUTANT("txn-open-producer-expires"))
+        if (e->state.txn_first_offset < 0)
             producers_remove(p, e);
         e = next;
     }
@@ -117,7 +117,7 @@ size_t log_producers_expire(struct log_producers *p, uint64_t now_ms)
     struct producer *e = TAILQ_FIRST(&p->list);
     while (e != NULL && now_ms - e->used_ms >= p->config.expiration_ms && now_ms >= e->used_ms) {
         struct producer *next = TAILQ_NEXT(e, link);
-        if (e->state.txn_first_offset < 0) {
+        if (e->state.txn_first_offset < 0 || KB_MUTANT("txn-open-producer-expires")) {
             producers_remove(p, e);
             gone++;
         }
