@@ -120,11 +120,8 @@ void srv_config_finish_http(struct srv_config *c)
     finish_urls(c);
     c->http.host_check = srv_config_listener_text(c, c->http.client->name,
                                                   "ssl.endpoint.identification.algorithm");
-    if (node_protocol_has_sasl(c->http.client->protocol)) {
-        const char *list = srv_config_listener_text(c, c->http.client->name,
-                                                    "sasl.enabled.mechanisms");
-        c->http.mechanisms = list != NULL ? list : "";
-    }
+    if (node_protocol_has_sasl(c->http.client->protocol))
+        c->http.mechanisms = srv_config_mechanisms(c, c->http.client->name);
     if (c->http.listener.tls)
         finish_tls(c);
 }

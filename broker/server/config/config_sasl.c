@@ -198,7 +198,7 @@ static void finish_mechanism(const struct srv_sasl_scope *s)
             l->name, l->name, ks_mechanism_login_module(KS_PLAIN));
 }
 
-static const char *mechanisms_of(const struct srv_config *c, const char *listener)
+const char *srv_config_mechanisms(const struct srv_config *c, const char *listener)
 {
     const char *list = srv_config_listener_text(c, listener, MECHANISMS);
     if (list != NULL)
@@ -213,7 +213,7 @@ static bool finish_listener(struct srv_config *c, const struct srv_listener_sett
 {
     struct srv_sasl_scope s = {c, node_sasl_add_listener(c->sasl, setting->name)};
     const bool *enabled = s.listener->server.enabled;
-    const char *list = mechanisms_of(c, setting->name);
+    const char *list = srv_config_mechanisms(c, setting->name);
     const char *item = NULL;
     size_t size = 0;
     size_t count = 0;

@@ -37,6 +37,8 @@ int64_t srv_config_retention_ms(const struct srv_config_value *values, const cha
 const char *srv_config_quorum_key(const struct srv_config *c);
 struct srv_voter_setting *srv_config_voter(const struct srv_config *c, int32_t id);
 
+/* The SASL mechanisms of a listener, separated by commas. Never NULL. */
+const char *srv_config_mechanisms(const struct srv_config *c, const char *listener);
 /* The password in the file that key names, as a new string. NULL after reporting an error. */
 char *srv_config_read_secret(struct srv_config *c, const char *key, const char *path);
 
