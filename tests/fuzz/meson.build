@@ -9,6 +9,7 @@ fuzz_targets = {
   'frame': [node_dep],
   'groups': [group_dep],
   'jaas': [ks_dep],
+  'http': [http_dep],
   'journal': [log_dep],
   'keystore': [tls_dep],
   'jwt': [ks_dep],

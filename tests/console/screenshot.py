@@ -1,0 +1,86 @@
+"""Kills the controller of a cluster under load, and photographs the console that it was serving."""
+import itertools
+import json
+import math
+import sys
+import threading
+import time
+from pathlib import Path
+
+from playwright.sync_api import expect
+from secured import ROOT
+from served import ServedCluster, chromium
+
+DESKTOP, PHONE = {"width": 1360, "height": 850}, {"width": 390, "height": 844}
+
+
+def traffic(cluster, stop):
+    producer, consumer = cluster.producer(), cluster.consumer("billing")
+    consumer.subscribe(["orders"])
+    numbers = itertools.count(1)
+    while not stop.wait(0.02):
+        for number in itertools.islice(numbers, round(40 + 10 * math.sin(time.monotonic() / 3))):
+            order = {"id": number, "status": "paid", "total": number % 9000 / 100, "items": [{"sku": f"A-{number % 97}", "count": 2}]}
+            producer.produce("orders" if number % 4 else "payments", json.dumps(order), f"customer-{number % 500}", headers={"source": "shop"})
+        producer.poll(0)
+        consumer.consume(1000, 0)
+
+
+def failover(cluster, page):
+    """The pauses give the charts something to draw."""
+    victim = cluster.broker(cluster.api("overview")["controller_id"])
+    page.goto(cluster.url(victim.id))
+    page.wait_for_timeout(16000)
+    victim.kill()
+    page.wait_for_timeout(5000)
+    victim.start()
+    expect(page.locator("[data-step=synced] strong")).to_be_visible()
+    page.wait_for_timeout(10000)
+
+
+def gallery(cluster, page, out):
+    def shoot(name, route=None):
+        if route:
+            page.evaluate("route => location.hash = route", route)
+            page.wait_for_timeout(2500)
+            expect(page.locator(".loading, [role=alert]")).to_have_count(0)
+        for look, size, scheme in ("narrow", PHONE, "light"), ("dark", DESKTOP, "dark"), ("light", DESKTOP, "light"):
+            page.set_viewport_size(size)
+            page.emulate_media(color_scheme=scheme)
+            page.screenshot(path=out / f"{name}-{look}.png", full_page=name in ("overview", "no-quorum"), scale="css")
+
+    shoot("overview")
+    shoot("records", "/topics?name=orders")
+    page.locator(".expand").nth(1).click()
+    shoot("record")
+    shoot("configuration", "/topics?name=orders&tab=configuration")
+    shoot("group", "/groups?name=billing")
+    for section in "groups", "transactions", "quorum":
+        shoot(section, f"/{section}")
+    cluster.admin("topic", "create", "sensors", "-p", 10000)
+    cluster.admin("produce", "sensors", "--partition", 9999, input="21.5\n")
+    cluster.broker(3).kill()
+    shoot("degraded", "/overview")
+    shoot("topics", "/topics")
+    shoot("partitions", "/topics?name=sensors&tab=partitions")
+    cluster.broker(2).kill()
+    shoot("no-quorum", "/overview")
+
+
+def main():
+    stop = threading.Event()
+    with ServedCluster().running() as cluster, chromium() as browser:
+        cluster.admin("topic", "create", "orders", "payments", "-p", 12)
+        threading.Thread(target=traffic, args=(cluster, stop), daemon=True).start()
+        page = browser.new_page(viewport=DESKTOP, device_scale_factor=1.5)
+        page.on("pageerror", print)
+        failover(cluster, page)
+        if len(sys.argv) > 1:
+            gallery(cluster, page, Path(sys.argv[1]))
+        else:
+            page.screenshot(path=ROOT / "deploy/docs/console.png")
+        stop.set()
+
+
+if __name__ == "__main__":
+    main()

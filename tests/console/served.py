@@ -1,0 +1,119 @@
+"""A cluster with HTTP listeners on loopback, and a browser for it."""
+import contextlib
+import http.client
+import json
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlencode
+
+from brokers import Cluster, free_ports
+from confluent_kafka import Consumer, Producer
+from playwright.sync_api import expect, sync_playwright
+from secured import KVORUM, kvorum, wait_for
+
+PATIENCE = 90  # seconds
+MARKUP = '<img src=x onerror="window.injected=1"><script>window.injected=1</script>'
+GROUP = MARKUP + '\\"} 1\nforged 1 ?&#/'
+
+
+@dataclass
+class Response:
+    status: int
+    headers: http.client.HTTPMessage
+    text: str
+
+    def json(self):
+        return json.loads(self.text)
+
+
+class ServedCluster(Cluster):
+    """tls is a client's SSL context, and admin the admin command's security flags."""
+
+    def __init__(self, nodes=3, settings=None, tls=None, admin=()):
+        super().__init__(KVORUM, nodes)
+        self.tls, self.admin_flags = tls, admin
+        ports = free_ports(3 * nodes)
+        for b in self.brokers:
+            b.port, b.controller_port, b.http_port = ports.pop(), ports.pop(), ports.pop()
+        for b in self.brokers:
+            b.write_config({
+                "listeners": f"CLIENT://{b.host}:{b.port},CONTROLLER://{b.host}:{b.controller_port}",
+                "kvorum.http.listener": self.url(b.id),
+                "kvorum.reserve.bytes": 1 << 20,
+                "offsets.topic.num.partitions": 3,
+                "transaction.state.log.num.partitions": 3,
+                "group.initial.rebalance.delay.ms": 0,
+                **(settings or {})})
+
+    @contextlib.contextmanager
+    def running(self):
+        try:
+            self.start()
+            self.wait_healthy()
+            yield self
+            assert all(b.process.poll() in (None, 0, -9) for b in self.brokers), "a broker crashed"
+        finally:
+            self.remove()
+
+    def url(self, node=1):
+        return f"http{'s' if self.tls else ''}://127.0.0.1:{self.broker(node).http_port}"
+
+    def log(self, node=1):
+        return Path(self.broker(node).log).read_text(errors="replace")
+
+    def admin(self, *words, **options):
+        result = kvorum(*words, "-b", self.bootstrap(), "--timeout", PATIENCE, *self.admin_flags, **options)
+        assert result.returncode == 0, result.stdout + result.stderr + self.log()[-2000:]
+        return result.stdout
+
+    def wait_healthy(self):
+        def healthy():
+            assert all(b.alive() for b in self.brokers), [self.log(b.id)[-2000:] for b in self.brokers]
+            return kvorum("health", "-b", self.bootstrap(), *self.admin_flags).returncode == 0
+        wait_for(healthy, "a healthy cluster")
+
+    def request(self, path, node=1, method="GET", headers=None, **params):
+        address = "127.0.0.1", self.broker(node).http_port
+        connection = (http.client.HTTPSConnection(*address, timeout=PATIENCE, context=self.tls) if self.tls
+                      else http.client.HTTPConnection(*address, timeout=PATIENCE))
+        with contextlib.closing(connection):
+            connection.request(method, path + (f"?{urlencode(params)}" if params else ""), headers=headers or {})
+            response = connection.getresponse()
+            return Response(response.status, response.headers, response.read().decode())
+
+    def get(self, path, **options):
+        """Retries while the response is 503, which a busy machine can cause at any time."""
+        return wait_for(lambda: (r := self.request(path, **options)).status != 503 and r, path)
+
+    def api(self, query, **options):
+        response = self.get(f"/api/v1/{query}", **options)
+        assert response.status == 200, response.text
+        return response.json()
+
+    def producer(self, config=None):
+        return Producer({"bootstrap.servers": self.bootstrap(), "enable.idempotence": True, "log_level": 0, **(config or {})})
+
+    def produce(self, topic, records, config=None):
+        """records: keyword arguments of Producer.produce."""
+        producer, results = self.producer(config), []
+        producer.list_topics(topic, PATIENCE)
+        for record in records:
+            producer.produce(topic, on_delivery=lambda error, _: results.append(error), **record)
+        producer.flush(PATIENCE)
+        assert results == [None] * len(records)
+
+    def consumer(self, group):
+        return Consumer({"bootstrap.servers": self.bootstrap(), "group.id": group, "log_level": 0})
+
+    def commit(self, group, topic, offset):
+        self.admin("group", "reset", group, "--topic", topic, "--to-offset", offset, "--yes")
+
+
+@contextlib.contextmanager
+def chromium():
+    expect.set_options(timeout=PATIENCE * 1000)
+    with sync_playwright() as playwright:
+        yield playwright.chromium.launch(executable_path=shutil.which("chromium"), args=[
+            "--disable-gpu", "--disable-quic", "--no-proxy-server",
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"])

@@ -1,0 +1,125 @@
+"""The console of a cluster with TLS, SASL and ACLs."""
+import base64
+import json
+import ssl
+import time
+
+import pytest
+from pki import Authority
+from playwright.sync_api import expect
+from secured import wait_for
+from served import ServedCluster
+
+PASSWORD = "pass:wörd-for-tests"
+PATHS = ["/metrics", "/health", *(f"/api/v1/{query}" for query in (
+    "status", "overview", "quorum", "traffic", "topics", "groups", "lag", "transactions", "topic?name=payroll",
+    "records?topic=payroll", "group?name=accounting", "transaction?name=transfer"))]
+
+
+def basic(user, password=PASSWORD):
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+
+
+@pytest.fixture(scope="module")
+def secured(tmp_path_factory):
+    """admin may do everything, reader may read news and describe payroll, and nobody has no rights."""
+    pki = Authority(tmp_path_factory.mktemp("pki"))
+    password = pki.write("password", PASSWORD.encode())
+    web = pki.node(1)
+    cluster = ServedCluster(tls=pki.context(), admin=("--tls-ca", pki.cert, "--user", "admin", "--password-file", password), settings={
+        "listener.security.protocol.map": "CLIENT:SASL_SSL,CONTROLLER:PLAINTEXT",
+        "ssl.keystore.location": pki.node(1).pem,
+        "ssl.truststore.location": pki.cert,
+        "listener.name.http.ssl.keystore.location": web.pem,
+        "kvorum.initial.user": "admin",
+        "kvorum.initial.password.file": password,
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": "User:admin"})
+    cluster.pki, cluster.web = pki, web
+    with cluster.running():
+        for user in "reader", "nobody":
+            cluster.admin("user", "set", user, input=PASSWORD + "\n")
+        cluster.admin("topic", "create", "news", "payroll")
+        for topic, operation, value in ("payroll", "describe", "confidential"), ("news", "read", "hello"):
+            cluster.admin("produce", topic, input=value + "\n")
+            cluster.admin("acl", "allow", "User:reader", operation, f"topic:{topic}")
+        cluster.commit("accounting", "payroll", 0)
+        for b in cluster.brokers:
+            wait_for(lambda b=b: "hello" in cluster.get("/api/v1/records?topic=news", node=b.id, headers=basic("reader")).text, "the ACLs")
+        yield cluster
+
+
+def test_data_needs_a_login(secured):
+    assert {secured.get(path).status for path in PATHS} == {401}
+    assert {secured.get(path).status for path in ("/", "/livez", "/readyz")} == {200}
+
+
+def test_wrong_credentials(secured):
+    wrong, unknown = (secured.get("/metrics", headers=basic(user, "wrong")) for user in ("admin", "ghost"))
+    assert (wrong.status, unknown.status) == (401, 401)
+    assert wrong.text.replace("admin", "ghost") == unknown.text
+    wait_for(lambda: secured.get("/metrics", headers=basic("admin", "wrong"))
+             and 'event=http_login_failed user="admin" host=127.0.0.1' in secured.log(), "the rate-limited audit line")
+    assert "for-tests" not in secured.log()
+
+
+@pytest.mark.parametrize("path", PATHS)
+def test_a_user_without_rights_sees_nothing(secured, path):
+    response = secured.get(path, headers=basic("nobody"))
+    empty_list = {"topics": "topics", "groups": "groups", "lag": "groups", "transactions": "transactions"}.get(path.split("/")[-1])
+    if empty_list:
+        assert response.json()[empty_list] == []
+    else:
+        assert response.status in (403, 404)
+        assert set(response.json()) == {"error", "schema_version"}
+
+
+def test_records_need_the_read_permission(secured):
+    assert secured.api("topic", name="payroll", headers=basic("reader"))["topics"]
+    assert secured.get("/api/v1/records?topic=payroll", headers=basic("reader")).status == 403
+    wait_for(lambda: "confidential" in secured.get("/api/v1/records?topic=payroll", headers=basic("admin")).text, "the record")
+
+
+def test_metrics_with_a_login(secured):
+    wait_for(lambda: any('lag_sum{consumergroup="accounting",topic="payroll"} 1' in secured.get("/metrics", node=b.id, headers=basic("admin")).text
+                         for b in secured.brokers), "the lag")
+
+
+def test_bearer_tokens(tmp_path):
+    def token(seconds):
+        parts = {"alg": "none"}, {"sub": "app", "exp": int(time.time()) + seconds}
+        return "".join(base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") + "." for part in parts)
+
+    (tmp_path / "token").write_text(token(3600))
+    settings = {"listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+                "sasl.enabled.mechanisms": "OAUTHBEARER", "kvorum.sasl.oauthbearer.allow.unsigned": "true"}
+    with ServedCluster(1, settings, admin=("--token-file", tmp_path / "token")).running() as cluster:
+        for seconds, status in (3600, 200), (-3600, 401):
+            assert cluster.get("/metrics", headers={"Authorization": f"Bearer {token(seconds)}"}).status == status
+
+
+def test_the_certificate_reloads(secured):
+    renewed = secured.pki.node(1)
+    renewed.pem.replace(secured.web.pem)
+    wait_for(lambda: ssl.get_server_certificate(("127.0.0.1", secured.broker(1).http_port)) == renewed.cert.read_text(), "the new certificate")
+
+
+def test_signing_in_and_failing_over(page, secured):
+    def sign_in(user, password=PASSWORD):
+        page.get_by_label("User").fill(user)
+        page.get_by_label("Password").fill(password)
+        page.get_by_role("button", name="Sign in").click()
+
+    page.goto(secured.url(3))
+    sign_in("admin", "wrong")
+    expect(page.locator(".login .notice.bad")).to_contain_text("credentials")
+    sign_in("nobody")
+    expect(page.get_by_role("alert")).to_contain_text("Not authorized")
+    page.goto(f"{secured.url(3)}/#/topics?name=payroll")
+    expect(page.get_by_role("alert")).to_contain_text("TOPIC_AUTHORIZATION_FAILED")
+    page.get_by_role("button", name="Sign out").click()
+    sign_in("admin")
+    expect(page.locator(".record")).to_contain_text("confidential")
+    secured.broker(3).kill()
+    page.get_by_role("link", name="Overview").click()
+    expect(page.get_by_role("region", name="Node 3")).to_contain_text("Down")

@@ -1,0 +1,100 @@
+"""Metrics, rules and the dashboard, as Prometheus reads them."""
+import contextlib
+import http.client
+import json
+import re
+import shutil
+import subprocess
+from urllib.parse import urlencode
+
+import pytest
+from brokers import free_ports
+from secured import ROOT, wait_for
+from served import GROUP, PATIENCE
+
+MONITORING = ROOT / "deploy/monitoring"
+NAME = re.compile(r"\b(?:kafka|kvorum|process)_\w+")
+# Names that Kafka's dashboards use, although they break Prometheus's conventions.
+STYLE_NOTE = re.compile(r'kafka_\w+persec counter metrics should have "_total" suffix|kafka_consumergroup_lag_sum .* "_sum" suffix')
+
+
+def promtool(*words, text=None):
+    return subprocess.run(["promtool", *words], input=text, capture_output=True, text=True, check=False)
+
+
+@pytest.fixture(scope="module")
+def query(cluster, tmp_path_factory):
+    """Runs Prometheus with the shipped configuration, aimed at the test's nodes."""
+    home = tmp_path_factory.mktemp("prometheus")
+    config = re.sub(r"kvorum-(\d):8080", lambda m: f"127.0.0.1:{cluster.broker(int(m[1])).http_port}",
+                    (MONITORING / "prometheus.yml").read_text())
+    (home / "prometheus.yml").write_text(config.replace(": 5s", ": 1s"))
+    shutil.copy(MONITORING / "rules.yml", home)
+    [port] = free_ports(1)
+
+    def run(expression):
+        assert process.poll() is None
+        with contextlib.suppress(ConnectionError), contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, PATIENCE)) as c:
+            c.request("GET", "/api/v1/query?" + urlencode({"query": expression}))
+            response = c.getresponse()
+            if response.status != 503:
+                assert response.status == 200, response.read()
+                return json.load(response)["data"]["result"]
+        return []
+
+    with subprocess.Popen(["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=warn",
+                           f"--web.listen-address=127.0.0.1:{port}"], cwd=home) as process:
+        yield run
+        process.kill()
+
+
+@pytest.mark.parametrize("node", [1, 2, 3])
+def test_promtool_accepts_the_metrics(cluster, node):
+    result = promtool("check", "metrics", text=cluster.get("/metrics", node=node).text)
+    assert result.returncode == 3  # it parsed them and has style notes
+    assert [line for line in result.stderr.splitlines() if not STYLE_NOTE.fullmatch(line)] == []
+
+
+def test_promtool_accepts_the_rules():
+    for kind, file in ("rules", "rules.yml"), ("config", "prometheus.yml"):
+        result = promtool("check", kind, MONITORING / file)
+        assert result.returncode == 0, result.stderr
+
+
+def test_partition_series_can_be_left_out(cluster):
+    assert 'partition="' in cluster.get("/metrics").text
+    assert 'partition="' not in cluster.get("/metrics", partitions="false").text
+
+
+def test_every_metric_is_documented(cluster):
+    documented = set()
+    for prefix, choices in re.findall(r"`(\w+)(?:\{([\w, ]+)\})?`", (ROOT / "deploy/docs/metrics.md").read_text()):
+        documented |= {prefix + choice.strip() for choice in choices.split(",")}
+    served = "".join(cluster.get("/metrics", node=node).text for node in (1, 2, 3))
+    assert set(re.findall(r"# TYPE (\w+)", served)) - documented == set()
+
+
+def test_prometheus_answers_every_query_of_the_dashboard(query):
+    panels = json.loads((MONITORING / "grafana/dashboards/kvorum.json").read_text())["panels"]
+    assert panels
+    for expression in (target["expr"] for panel in panels for target in panel["targets"]):
+        wait_for(lambda e=expression: query(e.replace("$__rate_interval", "1m")), expression)
+
+
+def test_the_rules_use_existing_metrics(query):
+    for name in set(NAME.findall((MONITORING / "rules.yml").read_text())):
+        wait_for(lambda n=name: query(n), name)
+
+
+@pytest.mark.parametrize("condition", [
+    "sum(kafka_controller_kafkacontroller_activecontrollercount) == 1",
+    "sum(kafka_controller_kafkacontroller_activebrokercount) == 3",
+    'sum(kafka_server_brokertopicmetrics_messagesinpersec{topic="orders"}) == 120',
+    'sum(kafka_topic_partition_current_offset{topic="orders"}) == 120',
+    'sum(kafka_log_log_logendoffset{topic="orders"}) == 360',
+    'sum(kvorum_request_duration_seconds_sum{request="Produce"}) > 0',
+    'min(kvorum_sync_duration_seconds_count) > 0',
+    f"sum(kafka_consumergroup_lag{{consumergroup={json.dumps(GROUP)}}}) == 90 unless on () forged",
+])
+def test_values(query, condition):
+    wait_for(lambda: query(condition), condition)
