@@ -11,6 +11,7 @@ x-env: &env
   KAFKA_KVORUM_INITIAL_PASSWORD_FILE: /secrets/shared/admin.password
   KAFKA_AUTHORIZER_CLASS_NAME: org.apache.kafka.metadata.authorizer.StandardAuthorizer
   KAFKA_SUPER_USERS: User:admin
+  KAFKA_KVORUM_HTTP_LISTENER: https://0.0.0.0:8080
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 3
@@ -29,32 +30,35 @@ services:
     <<: *broker
     build: {context: .., dockerfile: deploy/Dockerfile}
     hostname: kvorum-1
-    ports: ["${KVORUM_PORT_1:-19092}:19092"]
+    ports: ["${KVORUM_PORT_1:-19092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"]
     volumes: ["kvorum-1:/var/lib/kvorum", "${KVORUM_SECRETS}/node-1:/secrets/node:ro,z", *shared]
     environment:
       <<: *env
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: INTERNAL://kvorum-1:9092,EXTERNAL://${KVORUM_HOST:-localhost}:${KVORUM_PORT_1:-19092}
+      KAFKA_KVORUM_HTTP_ADVERTISED_URLS: https://localhost:${KVORUM_HTTP_PORT_1:-19081}
   kvorum-2:
     <<: *broker
     pull_policy: never
     hostname: kvorum-2
-    ports: ["${KVORUM_PORT_2:-29092}:19092"]
+    ports: ["${KVORUM_PORT_2:-29092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_2:-19082}:8080"]
     volumes: ["kvorum-2:/var/lib/kvorum", "${KVORUM_SECRETS}/node-2:/secrets/node:ro,z", *shared]
     environment:
       <<: *env
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: INTERNAL://kvorum-2:9092,EXTERNAL://${KVORUM_HOST:-localhost}:${KVORUM_PORT_2:-29092}
+      KAFKA_KVORUM_HTTP_ADVERTISED_URLS: https://localhost:${KVORUM_HTTP_PORT_2:-19082}
   kvorum-3:
     <<: *broker
     pull_policy: never
     hostname: kvorum-3
-    ports: ["${KVORUM_PORT_3:-39092}:19092"]
+    ports: ["${KVORUM_PORT_3:-39092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_3:-19083}:8080"]
     volumes: ["kvorum-3:/var/lib/kvorum", "${KVORUM_SECRETS}/node-3:/secrets/node:ro,z", *shared]
     environment:
       <<: *env
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: INTERNAL://kvorum-3:9092,EXTERNAL://${KVORUM_HOST:-localhost}:${KVORUM_PORT_3:-39092}
+      KAFKA_KVORUM_HTTP_ADVERTISED_URLS: https://localhost:${KVORUM_HTTP_PORT_3:-19083}
   cli:                               # the admin command: deploy/secure-cluster run --rm cli status
     <<: *image
     pull_policy: never
