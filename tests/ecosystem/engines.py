@@ -58,7 +58,7 @@ def connect(bed):
     application = bed.application(lambda: [*java, "org.apache.kafka.connect.cli.ConnectDistributed", worker])
     source = bed.enter_context((bed.dir / "input").open("w", buffering=1))
     bed.wait("the connector", lambda: put_connector(port, {
-        "connector.class": "FileStreamSource", "file": source.name, "topic": "output", "batch.size": 10,
+        "connector.class": "FileStreamSource", "file": source.name, "topic": "output",
         "exactly.once.support": "required"}))
     feeder = Feeder(bed, lambda batch: source.write("\n".join(batch) + "\n"))
     pipeline = Pipeline(bed, cluster, feeder, application, Reader(bed, cluster, "output").values, list)
@@ -73,6 +73,7 @@ def mirrormaker(bed):
     bed.create(old, "orders", {"retention.ms": "123456789"})
     feeder = feed_topic(bed, old, "orders")
     settings = bed.properties(QUICK_WORKER | {
+        **{f"kvorum.{key}": value for key, value in QUICK_WORKER.items()},
         "kafka.bootstrap.servers": old.bootstrap(), "kvorum.bootstrap.servers": new.bootstrap(),
         "listeners": f"http://127.0.0.1:{free_ports(1)[0]}"}, (EXAMPLES / "mirrormaker/mm2.properties").read_text())
     application = bed.application(lambda: [*java, "org.apache.kafka.connect.mirror.MirrorMaker", settings])

@@ -1,13 +1,17 @@
 """The consume-transform-produce loops of tests/clients."""
+import os
+import signal
+
 from contract import Client
 from faults_crash import cut_power
 from pipeline import Pipeline, Reader, feed_topic
 from testbed import GROUP, TRANSACTION
 
 CLIENTS = ("confluent-kafka", "java", "franzgo", "sarama", "kafkajs")
-# These leave some coordinator errors to the application, which exits and is started again.
-MAY_EXIT = ("sarama", "kafkajs")
+# Exit statuses after which a loop is started again. README.md has the reasons.
+MAY_EXIT = {"sarama": 1, "kafkajs": 1, "confluent-kafka": -signal.SIGALRM}
 ID = "transform"
+ROUNDS = int(os.environ.get("FAULT_ROUNDS", "1"))
 
 
 def start(bed, name, volumes=False):
@@ -17,7 +21,7 @@ def start(bed, name, volumes=False):
     bed.create(cluster, "output")
     feeder = feed_topic(bed, cluster, "input")
     application = bed.application(lambda: [f"{client.dir}/client", "transform", cluster.bootstrap(), "input", "output", ID],
-                                  name in MAY_EXIT)
+                                  MAY_EXIT.get(name))
     pipeline = Pipeline(bed, cluster, feeder, application, Reader(bed, cluster, "output").values)
     everything = Reader(bed, cluster, "output", "read_uncommitted")
     bed.wait("an aborted transaction", lambda: len(values := everything.values()) > len(set(values)))
@@ -27,16 +31,17 @@ def start(bed, name, volumes=False):
 
 def kills(bed, name):
     cluster, pipeline = start(bed, name)
-    pipeline.kill_broker(bed.coordinator(cluster, TRANSACTION, ID))
-    pipeline.kill_broker(bed.coordinator(cluster, GROUP, ID))
-    pipeline.kill_broker(bed.leader(cluster, "output"))
+    for _ in range(ROUNDS):
+        pipeline.kill_broker(bed.coordinator(cluster, TRANSACTION, ID))
+        pipeline.kill_broker(bed.coordinator(cluster, GROUP, ID))
+        pipeline.kill_broker(bed.leader(cluster, "output"))
     pipeline.kill_application()
     return pipeline.verify("output")
 
 
 def power_loss(bed):
     cluster, pipeline = start(bed, "confluent-kafka", volumes=True)
-    for number in range(1, 7):
+    for number in range(1, 6 * ROUNDS + 1):
         cut_power(cluster, bed.disks)
         cluster.start()
         if number % 3 == 0:  # a new instance depends on the offsets that survived

@@ -21,7 +21,7 @@ CASES = {name: partial(loops.kills, name=name) for name in loops.CLIENTS} | {
     "power-loss": loops.power_loss, "kafka-transactions": transactions_tool.run, "streams": engines.streams,
     "connect": engines.connect, "mirrormaker": engines.mirrormaker, "flink": engines.flink, "spark": engines.spark,
     "librdkafka-suite": librdkafka_suite.run}
-DEFAULT = ["confluent-kafka", "streams"]
+DEFAULT = ["franzgo", "streams"]
 
 
 def run_case(name, binary):

@@ -11,7 +11,7 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from contract import require
+from contract import Failed, require
 from testbed import PARTITIONS, client_settings, log
 from transform import retry, transact
 
@@ -107,7 +107,13 @@ class Pipeline:
 
     def catch_up(self, when):
         expected = set(self.expected(list(self.feeder.sent)))
-        self.bed.wait(f"complete output {when}", lambda: expected <= set(self.read()))
+        try:
+            self.bed.wait(f"complete output {when}", lambda: expected <= set(self.read()))
+        except Failed as error:
+            self.bed.save_state(self.cluster)
+            missing = sorted(expected - set(found := self.read()))
+            raise Failed(f"{error}; {len(found)} records arrived, and {len(missing)} of the first {len(expected)} "
+                         f"are missing: {missing[:10]}") from None
 
     def progress(self, when):
         """Waits until input that is not yet written has reached the output."""

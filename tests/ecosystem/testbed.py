@@ -52,7 +52,7 @@ def in_sync(connection, nodes):
 
 
 class Application:
-    """A program that runs until it is killed. `command` is called at each start."""
+    """A program that runs until it is killed. `command` is called at each start, and exit status `may_exit` restarts it."""
 
     def __init__(self, bed, command, may_exit):
         self.bed, self.command, self.may_exit = bed, command, may_exit
@@ -72,7 +72,8 @@ class Application:
     def check(self):
         if self.process.poll() is not None:
             self.exits += 1
-            require(self.may_exit, f"the application exited with status {self.process.returncode}: {tail(self.log)}")
+            require(self.process.returncode == self.may_exit,
+                    f"the application exited with status {self.process.returncode}: {tail(self.log)}")
             self.start()
 
 
@@ -127,6 +128,14 @@ class Testbed(contextlib.ExitStack):
     def wait_in_sync(self, cluster):
         self.wait("full ISRs", lambda: all(ask(b, lambda c: in_sync(c, len(cluster.brokers))) for b in cluster.brokers))
 
+    def save_state(self, cluster):
+        """Keeps the brokers' data and their list of transactions beside the logs, for debugging."""
+        if self.binary:
+            with (self.logs / "transactions.log").open("w") as out:
+                subprocess.run([self.binary, "txn", "ls", "-b", cluster.bootstrap()], stdout=out, stderr=out, check=False)
+        for broker in cluster.brokers:
+            subprocess.run(["cp", "-r", "--sparse=always", broker.dir, self.logs / f"data-{broker.id}"], check=False)
+
     def create(self, cluster, topic, configs=None):
         def created(connection):
             error, _ = connection.create_topic(topic, PARTITIONS, len(cluster.brokers), configs)
@@ -150,7 +159,7 @@ class Testbed(contextlib.ExitStack):
             return not error and node
         return cluster.broker(self.wait(f"the coordinator of {key}", lambda: ask(cluster.broker(1), find)))
 
-    def application(self, command, may_exit=False):
+    def application(self, command, may_exit=None):
         application = Application(self, command, may_exit)
         self.callback(application.kill)
         self.checks.append(application.check)

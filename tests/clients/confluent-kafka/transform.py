@@ -1,8 +1,11 @@
 """The consume-transform-produce loop of tests/clients/README.md."""
 import random
+import signal
 import sys
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+SEND_OFFSETS_S = 15
 
 
 def retry(call, *arguments):
@@ -14,6 +17,18 @@ def retry(call, *arguments):
                 raise
 
 
+def send_offsets(producer, offsets, group):
+    """SIGALRM ends the process if the call hangs.
+
+    librdkafka 2.16 can wait forever, whatever the call's timeout, for a cached group coordinator that has left the metadata.
+    """
+    signal.alarm(SEND_OFFSETS_S)
+    try:
+        producer.send_offsets_to_transaction(offsets, group)
+    finally:
+        signal.alarm(0)
+
+
 def transact(producer, topic, values, commit, offsets=None):
     """Writes the values in one transaction and returns whether it committed. Fatal errors are raised."""
     producer.begin_transaction()
@@ -21,7 +36,7 @@ def transact(producer, topic, values, commit, offsets=None):
         for value in values:
             producer.produce(topic, value, value)
         if offsets:
-            retry(producer.send_offsets_to_transaction, *offsets)
+            retry(send_offsets, producer, *offsets)
         producer.flush()
         if commit:
             retry(producer.commit_transaction)

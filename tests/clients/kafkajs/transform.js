@@ -1,9 +1,12 @@
 // The consume-transform-produce loop of tests/clients/README.md.
 
+const PARTITIONS = 3;
+
 async function transact(producer, batch, output, consumerGroupId) {
     const transaction = await producer.transaction();
-    await transaction.send({ topic: output,
-        messages: batch.messages.map(({ value }) => ({ key: value, value: `out-${value}` })) });
+    // One partition per send: a retry skips brokers that have responded, even one that now leads the failed partition.
+    for (const [partition, messages] of Map.groupBy(batch.messages, ({ value }) => Number(value) % PARTITIONS))
+        await transaction.send({ topic: output, messages: messages.map(({ value }) => ({ partition, value: `out-${value}` })) });
     const offset = String(Number(batch.messages.at(-1).offset) + 1);
     await transaction.sendOffsets({ consumerGroupId,
         topics: [{ topic: batch.topic, partitions: [{ partition: batch.partition, offset }] }] });
