@@ -282,6 +282,21 @@ static void answer(struct api_wait *w)
     node_request_reply(rq, write_response, &resp);
 }
 
+/* librdkafka asks for all topics with a null array of four zero bytes, where flexible versions have
+ * one. Kafka accepts that, because it ignores the bytes that are then left over. */
+static int read_request(struct kw_reader *rd, int16_t version, struct kb_arena *arena,
+                        struct kw_metadata_request *ret)
+{
+    struct kw_reader padded = *rd;
+    int r = kw_metadata_request_read(rd, version, arena, ret);
+    struct kw_reader peek = padded;
+    if (r != -KB_EINVAL || version < 9 || kw_get_int32(&peek) != 0)
+        return r;
+    *rd = padded;
+    (void)kw_get_raw(rd, 3);
+    return kw_metadata_request_read(rd, version, arena, ret);
+}
+
 void api_metadata(struct node_request *rq)
 {
     struct metadata_op *op = kb_arena_new(&rq->arena, struct metadata_op);
@@ -289,7 +304,7 @@ void api_metadata(struct node_request *rq)
         node_request_reject(rq, "out of memory");
         return;
     }
-    API_DECODE(rq, kw_metadata_request_read, &op->req);
+    API_DECODE(rq, read_request, &op->req);
     for (int32_t i = 0; i < op->req.topics_count; i++) {
         bool has_id = !kb_uuid_is_zero(&op->req.topics[i].topic_id);
         if (rq->header.api_version < 12 && (op->req.topics[i].name.data == NULL || has_id)) {

@@ -31,18 +31,45 @@ static void dial(struct scenario *s, struct peer *p)
                              &handler, p);
 }
 
-static void ask_versions(struct peer *p)
+static void send_request(struct peer *p, int16_t api, int16_t version, const char *body,
+                         size_t size)
 {
     struct kb_chain chain = {0};
     struct kw_writer w;
-    struct kw_request_header header = {.api_key = KW_API_API_VERSIONS};
+    struct kw_request_header header = {.api_key = api, .api_version = version};
     kw_writer_init(&w, &chain);
     kw_frame_begin(&w);
     kw_request_header_write(&w, &header);
+    for (size_t i = 0; i < size; i++)
+        kw_put_int8(&w, (int8_t)body[i]);
     kw_frame_end(&w);
     ck_assert_int_eq(kw_writer_finish(&w), 0);
     kb_conn_send(p->conn, &chain);
 }
+
+static void ask_versions(struct peer *p)
+{
+    send_request(p, KW_API_API_VERSIONS, 0, "", 0);
+}
+
+START_TEST(metadata__all_topics_as_librdkafka_encodes_it)
+{
+    struct scenario s;
+    struct peer p = {0};
+    scenario_start(&s, 31);
+    dial(&s, &p);
+    send_request(&p, KW_API_METADATA, 13, "\0\0\0\0\1\0\0", 7);
+    send_request(&p, KW_API_METADATA, 10, "\0\0\0\0\0\1\0\0", 8);
+    send_request(&p, KW_API_METADATA, 13, "\0\0\0\0", 4); /* the standard encoding */
+    scenario_run_for(&s, 2000);
+    ck_assert_int_eq(p.answers, 3);
+    ck_assert(!p.closed);
+    send_request(&p, KW_API_METADATA, 13, "\0\0", 2);
+    scenario_run_for(&s, 2000);
+    ck_assert(p.closed);
+    scenario_end(&s);
+}
+END_TEST
 
 /* connections.max.idle.ms: who says nothing for ten minutes is closed; who speaks, or waits for an
  * answer that long, is not. */
@@ -336,4 +363,5 @@ UNIT_MAIN("node_clients", produce__append_time_of_a_recoded_batch,
           fetch__is_tried_again_when_there_is_memory, held_metadata__costs_no_more_each_time,
           parked_fetch__keeps_no_records, out_of_touch__no_leader_is_named_that_may_be_none,
           out_of_date__leaders_that_answer_are_named, idle_connections__are_closed,
-          idle_connections__active_after_the_tick_began)
+          idle_connections__active_after_the_tick_began,
+          metadata__all_topics_as_librdkafka_encodes_it)
