@@ -11,7 +11,7 @@ from brokers import free_ports
 from confluent_kafka.admin import AdminClient, ConfigResource
 from contract import require
 from pipeline import Feeder, Pipeline, Reader, feed_topic, require_same
-from testbed import HERE, PATIENCE, ROOT, client_settings
+from testbed import GROUP, HERE, PATIENCE, ROOT, client_settings
 
 EXAMPLES = ROOT / "deploy/examples"
 # A Connect worker otherwise scans every jar, and waits five minutes for its killed predecessor.
@@ -70,6 +70,7 @@ def mirrormaker(bed):
     """The steps of deploy/docs/migration.md."""
     java = bed.java(HERE / "connect")
     old, new = bed.cluster(nodes=1, apache=True), bed.cluster()
+    bed.coordinator(old, GROUP, "lagging")  # a reader's first OffsetFetch fails while __consumer_offsets is created
     bed.create(old, "orders", {"retention.ms": "123456789"})
     feeder = feed_topic(bed, old, "orders")
     settings = bed.properties(QUICK_WORKER | {

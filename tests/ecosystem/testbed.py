@@ -100,7 +100,7 @@ class Testbed(contextlib.ExitStack):
     def cluster(self, nodes=3, apache=False, volumes=False, settings=None):
         binary, settings = self.binary, dict(settings or {})
         if apache or not binary:
-            os.environ["KAFKA_LIBS"] = output(ROOT / "tests/bench/setup", "kafka")
+            os.environ["APACHE_JARS"] = output(ROOT / "tests/bench/setup", "kafka")
             binary = HERE / "apache-kafka"
             settings |= {"controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 100,
                          "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
