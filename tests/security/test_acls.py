@@ -143,6 +143,13 @@ def test_names_stay_text_in_logs_and_on_terminals(cluster):
         assert not re.search("\x1b|\x9b|\nevent=forged", text)
 
 
+def test_the_largest_request_is_logged_completely(new_cluster):
+    single = new_cluster(protocol="SASL_PLAINTEXT", settings=settings([]))
+    with connect(single, "admin") as admin:
+        succeed(admin, "CreateAcls", dict(creations=[cases.acl("app", "Read on Topic", f"t{i}") for i in range(10000)]))
+    wait_for(lambda: single.log().count("event=create_acl") == 10000, "all audit lines")
+
+
 def test_private_requests_need_rights_on_the_cluster(cluster):
     for words in ("status", "stray ls --local", "acl ls", "quorum replication"):
         wait_for(lambda words=words: "Describe permission" in run(cluster, None, *words.split(), code=None), f"{words} to be denied")

@@ -14,6 +14,8 @@
 #include "proto/base/mem.h"
 
 #define RING_BYTES ((size_t)64 * 1024)
+/* One request may log 10,000 changes faster than the thread can write them. */
+#define AUDIT_BYTES ((size_t)4 * 1024 * 1024)
 #define FLUSH_LIMIT_S 1
 
 /* The one global, as kb_log's sink is. */
@@ -26,7 +28,8 @@ static struct {
     bool stopping;
     bool writing; /* the thread holds bytes that are not out yet */
     struct srv_log_options options;
-    struct kb_buf pending; /* at most RING_BYTES */
+    struct kb_buf pending; /* at most RING_BYTES, plus audit_bytes */
+    size_t audit_bytes;    /* at most AUDIT_BYTES */
     uint64_t dropped;
 } sink = {.lock = PTHREAD_MUTEX_INITIALIZER,
           .filled = PTHREAD_COND_INITIALIZER,
@@ -200,9 +203,12 @@ static void *sink_main(void *arg)
         taken = sink.pending;
         sink.pending = tmp;
         sink.pending.size = 0;
+        sink.audit_bytes = 0;
         sink.writing = true;
         (void)pthread_mutex_unlock(&sink.lock);
         write_out(sink.options.fd, taken.data, taken.size);
+        if (taken.size > RING_BYTES)
+            kb_buf_release(&taken);
         (void)pthread_mutex_lock(&sink.lock);
         sink.writing = false;
         (void)pthread_cond_broadcast(&sink.emptied);
@@ -219,7 +225,11 @@ static void on_line(void *arg, enum kb_log_level level, const char *component, c
     (void)arg;
     srv_log_format(&line, sink.options.json, now_ms, level, component, sink.options.node_id, text);
     (void)pthread_mutex_lock(&sink.lock);
-    if (sink.pending.size + line.size + 256 > RING_BYTES) {
+    if (strcmp(component, "audit") == 0 && sink.audit_bytes + line.size <= AUDIT_BYTES) {
+        sink.audit_bytes += line.size;
+        kb_buf_append(&sink.pending, line.data, line.size);
+        (void)pthread_cond_signal(&sink.filled);
+    } else if (sink.pending.size - sink.audit_bytes + line.size + 256 > RING_BYTES) {
         sink.dropped++;
     } else {
         if (sink.dropped > 0) {

@@ -12,7 +12,7 @@
 static void check_super_users(struct srv_config *c)
 {
     const struct srv_config_value *v = srv_config_value(c, "super.users");
-    for (const char *at = v->text; at != NULL; at = strchr(at, ';')) {
+    for (const char *at = v->text; *at != '\0'; at += strcspn(at, ";")) {
         at += strspn(at, "; \t");
         size_t size = strcspn(at, ";");
         if (size > 0 && memchr(at, ':', size) == NULL)
