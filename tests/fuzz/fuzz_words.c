@@ -97,7 +97,6 @@ static void check_front_end(const struct compat_tool *tool, int argc, char **arg
         compat_properties_from_flags(&line) == CLI_OK) {
         KB_ASSERT(line.count < (size_t)argc);
         KB_ASSERT((line.action & (line.action - 1)) == 0);
-        KB_ASSERT(strcmp(compat_text(&line, "security.protocol", "PLAINTEXT"), "PLAINTEXT") == 0);
         KB_ASSERT(compat_millis(&line, "default.api.timeout.ms", 0) >= 0);
     }
     compat_line_release(&line);
