@@ -13,7 +13,14 @@ import time
 import pytest
 import wire
 from client_setups import SETUPS, bootstrap, librdkafka_settings, start_cluster
-from login import MECHANISMS, OAUTH_MODULE, PASSWORD, PLAIN_MODULE, SCRAM_MODULE, outcome
+from login import (
+    MECHANISMS,
+    OAUTH_MODULE,
+    PASSWORD,
+    PLAIN_MODULE,
+    SCRAM_MODULE,
+    outcome,
+)
 from secured import BUILD, ROOT, kvorum, wait_for
 
 SESSION_SECONDS = 12

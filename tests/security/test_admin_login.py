@@ -5,7 +5,14 @@ import subprocess
 import time
 
 import pytest
-from login import MECHANISMS, OAUTH_MODULE, PASSWORD, SCRAM_MODULE, outcome, sasl_settings
+from login import (
+    MECHANISMS,
+    OAUTH_MODULE,
+    PASSWORD,
+    SCRAM_MODULE,
+    outcome,
+    sasl_settings,
+)
 from oauth import Provider
 from pki import PASSWORD as STORE_PASSWORD
 from pki import Authority

@@ -6,8 +6,20 @@ from pathlib import Path
 
 import pytest
 import wire
-from login import (AUTHENTICATE, AUTHENTICATION_FAILED, ILLEGAL_STATE, MECHANISMS, OAUTH_MODULE, PASSWORD, UNSUPPORTED_MECHANISM, Login,
-                   Refused, is_served, outcome, sasl_settings)
+from login import (
+    AUTHENTICATE,
+    AUTHENTICATION_FAILED,
+    ILLEGAL_STATE,
+    MECHANISMS,
+    OAUTH_MODULE,
+    PASSWORD,
+    UNSUPPORTED_MECHANISM,
+    Login,
+    Refused,
+    is_served,
+    outcome,
+    sasl_settings,
+)
 from oauth import Provider, Signer
 from secured import kvorum, wait_for
 

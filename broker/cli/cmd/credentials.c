@@ -140,7 +140,7 @@ static void settle_bootstrap(struct cli_args *args, bool use_file)
     char *prefix = kb_asprintf("%s://", protocol);
     char *list = kb_strdup(args->bootstrap);
     size_t size = strlen(prefix);
-    for (char *at = list; at != NULL; at = strchr(at, ',')) {
+    for (char *at = list; *at != '\0'; at += strcspn(at, ",")) {
         at += strspn(at, ", ");
         if (strncasecmp(at, prefix, size) == 0 && at[size] != '\0')
             memmove(at, at + size, strlen(at + size) + 1);
