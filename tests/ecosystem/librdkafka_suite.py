@@ -12,6 +12,7 @@ IDEMPOTENCE = (76, 90, 94)
 CONSUMER = (113, 12, 13, 14, 15, 18, 20, 22, 26, 29, 30, 31, 33, 34, 36, 40, 41, 42, 45, 49, 50, 51, 54, 56, 59, 60, 61,
             67, 69, 70, 73, 82, 83, 85, 89, 91, 93, 99, 102, 112, 118, 122, 127, 130, 132, 137, 140)
 WITHOUT_AUTO_CREATION = (45, 107, 111)
+NOT_QUICK = (82, 94, 98, 113)  # quick mode would skip cases of these, and only shrinks the others
 TIMEOUT_S = 1800
 
 
@@ -30,13 +31,14 @@ def scenario(bed, tree, name, numbers):
 
     def test(number):
         log = bed.logs / f"{number:04}-{name}.txt"
+        quick = [] if number in NOT_QUICK else ["-Q"]
         with log.open("w") as out:
-            subprocess.run(["timeout", str(TIMEOUT_S), "./test-runner", "-Q", "-L", "-p1", "-V", "4.4.0", "-s", name],
+            subprocess.run(["timeout", str(TIMEOUT_S), "./test-runner", "-L", "-p1", "-V", "4.4.0", "-s", name, *quick],
                            cwd=f"{tree}/tests", env=environment | {"TESTS": f"{number:04}"}, stdin=subprocess.DEVNULL,
                            stdout=out, stderr=out, check=False)
-        # The exit status also covers the library's own thread count, so the last summary decides.
-        states = dict(re.findall(rf" ({number:04}_\w+) +\| +(\w+) \|", log.read_text(errors="replace")))
-        passed = set(states.values()) - {"SKIPPED"} == {"PASSED"}
+        # The runner can abort while it exits, so its output decides. It also prints "ALL TESTS" if all were skipped.
+        text = log.read_text(errors="replace")
+        passed = "ALL TESTS PASSED" in text and bool(re.search(rf"= Test {number:04}_\w+ PASSED =", text))
         print(f"     {log.stem}: {'passed' if passed else f'failed, see {log}'}", flush=True)
         return log.stem, passed
     with ThreadPoolExecutor(4) as pool:

@@ -16,7 +16,7 @@ from volumes import Volume
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-PATIENCE = 240  # seconds
+PATIENCE = int(os.environ.get("WAIT_SECONDS", "240"))
 PARTITIONS = 3
 GROUP, TRANSACTION = 0, 1  # key types of FindCoordinator
 log = logging.getLogger("ecosystem")
