@@ -29,7 +29,7 @@ class Identity:
         self.dir = Path(tempfile.mkdtemp(dir=parent))
         self.private_key = ec.generate_private_key(ec.SECP256R1())
         self.name = x509.Name.from_rfc4514_string(subject, {"EMAIL": NameOID.EMAIL_ADDRESS})
-        signer, now = issuer or self, datetime.datetime.now(datetime.timezone.utc)
+        signer, now = issuer or self, datetime.datetime.now(datetime.UTC)
         builder = x509.CertificateBuilder(signer.name, self.name, self.private_key.public_key(), x509.random_serial_number(),
                                           now - datetime.timedelta(days=30), now + datetime.timedelta(days=days))
         for extension in extensions:

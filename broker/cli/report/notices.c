@@ -114,6 +114,8 @@ static void warn_of_listener(int32_t node_id, const Kvorum__StatusListener *l, j
 {
     struct kb_buf text = {0};
     int64_t days = l->certificate_left_ms / DAY_MS;
+    if (l->name == NULL)
+        return;
     if (l->has_certificate_left_ms && days < TLS_EXPIRY_WARNING_DAYS) {
         kb_buf_printf(&text, "the certificate chain of listener %s on node %d ", l->name, node_id);
         if (l->certificate_left_ms <= 0)
