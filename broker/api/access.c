@@ -1,6 +1,6 @@
 #include "broker/api/access.h"
 
-enum kw_error api_check_topic(struct node_request *rq, enum meta_acl_operation operation,
+enum kw_error api_check_topic(struct node_request *rq, enum kw_acl_operation operation,
                               struct kw_str name, const struct kb_uuid *id)
 {
     if (name.data == NULL && node_request_is_restricted(rq)) {
@@ -9,35 +9,33 @@ enum kw_error api_check_topic(struct node_request *rq, enum meta_acl_operation o
             return KW_UNKNOWN_TOPIC_ID;
         name = kw_str_of(t->name);
     }
-    return api_check(rq, operation, META_ACL_TOPIC, name);
+    return api_check(rq, operation, KW_ACL_TOPIC, name);
 }
 
-enum kw_error api_check_config(const struct node_request *rq, enum meta_acl_operation operation,
+enum kw_error api_check_config(const struct node_request *rq, enum kw_acl_operation operation,
                                int8_t type, struct kw_str name)
 {
     switch (type) {
     case META_RESOURCE_TOPIC:
-        return api_check(rq, operation, META_ACL_TOPIC, name);
+        return api_check(rq, operation, KW_ACL_TOPIC, name);
     case META_RESOURCE_GROUP:
-        return api_check(rq, operation, META_ACL_GROUP, name);
+        return api_check(rq, operation, KW_ACL_GROUP, name);
     default:
-        return api_check(rq, operation, META_ACL_CLUSTER, META_ACL_CLUSTER_NAME);
+        return api_check(rq, operation, KW_ACL_CLUSTER, KW_ACL_CLUSTER_NAME);
     }
 }
 
 enum kw_error api_check_txn_group(const struct node_request *rq, struct kw_str transactional_id,
                                   struct kw_str group)
 {
-    enum kw_error error = api_check(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID,
-                                    transactional_id);
-    return error != KW_NONE ? error : api_check(rq, META_ACL_READ, META_ACL_GROUP, group);
+    enum kw_error error = api_check(rq, KW_ACL_WRITE, KW_ACL_TRANSACTIONAL_ID, transactional_id);
+    return error != KW_NONE ? error : api_check(rq, KW_ACL_READ, KW_ACL_GROUP, group);
 }
 
-bool api_admit_group(struct node_request *rq, enum meta_acl_operation operation,
-                     struct kw_str group,
+bool api_admit_group(struct node_request *rq, enum kw_acl_operation operation, struct kw_str group,
                      void (*fail)(struct node_request *rq, enum kw_error error))
 {
-    if (node_authorize(rq, operation, META_ACL_GROUP, group))
+    if (node_authorize(rq, operation, KW_ACL_GROUP, group))
         return true;
     fail(rq, KW_GROUP_AUTHORIZATION_FAILED);
     return false;
@@ -45,12 +43,12 @@ bool api_admit_group(struct node_request *rq, enum meta_acl_operation operation,
 
 bool api_may_create_topic(const struct node_request *rq, struct kw_str name)
 {
-    return node_allows_cluster(rq, META_ACL_CREATE) ||
-           node_authorize(rq, META_ACL_CREATE, META_ACL_TOPIC, name);
+    return node_allows_cluster(rq, KW_ACL_CREATE) ||
+           node_authorize(rq, KW_ACL_CREATE, KW_ACL_TOPIC, name);
 }
 
 struct api_denied api_take_denied(struct node_request *rq, void *items, int32_t *count, size_t size,
-                                  api_item_check_fn *check)
+                                  enum kw_error (*check)(struct node_request *rq, void *item))
 {
     struct api_denied denied = {0};
     if (!node_request_is_restricted(rq) || *count <= 0)

@@ -9,24 +9,23 @@
 
 /* KW_NONE, or the error with which Kafka denies access to this type of resource. */
 static inline enum kw_error api_check(const struct node_request *rq,
-                                      enum meta_acl_operation operation,
-                                      enum meta_acl_resource resource, struct kw_str name)
+                                      enum kw_acl_operation operation,
+                                      enum kw_acl_resource resource, struct kw_str name)
 {
     return node_authorize(rq, operation, resource, name) ? KW_NONE : node_denial_error(resource);
 }
 /* A topic by name or, if name is null, by id. An unknown id has no name to check and gives
  * UNKNOWN_TOPIC_ID to restricted requests. */
-enum kw_error api_check_topic(struct node_request *rq, enum meta_acl_operation operation,
+enum kw_error api_check_topic(struct node_request *rq, enum kw_acl_operation operation,
                               struct kw_str name, const struct kb_uuid *id);
 /* A resource of the config APIs. */
-enum kw_error api_check_config(const struct node_request *rq, enum meta_acl_operation operation,
+enum kw_error api_check_config(const struct node_request *rq, enum kw_acl_operation operation,
                                int8_t type, struct kw_str name);
 /* For the offsets of a transaction: Write on its id, and Read on the group. */
 enum kw_error api_check_txn_group(const struct node_request *rq, struct kw_str transactional_id,
                                   struct kw_str group);
 /* False: fail has responded with GROUP_AUTHORIZATION_FAILED. */
-bool api_admit_group(struct node_request *rq, enum meta_acl_operation operation,
-                     struct kw_str group,
+bool api_admit_group(struct node_request *rq, enum kw_acl_operation operation, struct kw_str group,
                      void (*fail)(struct node_request *rq, enum kw_error error));
 /* Create on the cluster or on the topic. */
 bool api_may_create_topic(const struct node_request *rq, struct kw_str name);
@@ -38,10 +37,9 @@ struct api_denied {
     int16_t *errors;
     int32_t count;
 };
-typedef enum kw_error api_item_check_fn(struct node_request *rq, void *item);
 /* Keeps the order of the items that pass. If the arena refuses, no item remains. */
 struct api_denied api_take_denied(struct node_request *rq, void *items, int32_t *count, size_t size,
-                                  api_item_check_fn *check);
+                                  enum kw_error (*check)(struct node_request *rq, void *item));
 /* The array with room for more zeroed items. Check rq->arena.failed before using it. */
 void *api_grow(struct node_request *rq, void *items, int32_t count, int32_t more, size_t size);
 /* For an array member of a message, whose length is in the member ARRAY_count. */

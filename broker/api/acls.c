@@ -113,7 +113,7 @@ void api_delete_acls(struct node_request *rq)
 
 /* ---- kvorum acl check ---- */
 
-static void set_rule(Kvorum__AclCheckResponse *resp, const struct meta_acl *rule)
+static void set_rule(Kvorum__AclCheckResponse *resp, const struct kw_acl *rule)
 {
     resp->rule_principal = kc_str(rule->principal.data);
     resp->rule_host = kc_str(rule->host.data);
@@ -137,8 +137,8 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
         return;
     }
     struct meta_acl_decision d =
-        meta_acl_decide(rq->node->image, &client, (enum meta_acl_operation)req->operation,
-                        (enum meta_acl_resource)req->resource_type, kw_str_of(req->resource_name));
+        meta_acl_decide(rq->node->image, &client, (enum kw_acl_operation)req->operation,
+                        (enum kw_acl_resource)req->resource_type, kw_str_of(req->resource_name));
     resp->allowed = d.allowed;
     resp->reason = kc_str(d.rule != NULL ? "acl" : d.has_acls ? "no_matching_acl" : "no_acls");
     if (d.rule != NULL)
@@ -153,7 +153,7 @@ void api_acl_check(struct node_request *rq)
                       KC_FRAME_BYTES_MAX, &message);
     const Kvorum__AclCheckRequest *req = (const Kvorum__AclCheckRequest *)message;
     if (r < 0 || req->principal == NULL || req->resource_name == NULL ||
-        req->operation > META_ACL_TWO_PHASE_COMMIT || req->resource_type > META_ACL_USER) {
+        req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
         node_request_reject(rq, "malformed body");
         return;
     }
@@ -162,7 +162,7 @@ void api_acl_check(struct node_request *rq)
         return;
     }
     bool about_itself = req->host == NULL && strcmp(req->principal, rq->principal) == 0;
-    if (about_itself || node_authorize_cluster(rq, META_ACL_DESCRIBE))
+    if (about_itself || node_authorize_cluster(rq, KW_ACL_DESCRIBE))
         explain(rq, req, &resp);
     node_request_reply(rq, api_write_protobuf, &resp);
 }

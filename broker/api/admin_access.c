@@ -16,8 +16,7 @@ static enum kw_error check_creation(struct node_request *rq, void *item)
 
 static void hide_configs(const struct node_request *rq, struct kw_create_topics_response_topic *t)
 {
-    if (t->error_code != KW_NONE ||
-        node_allows(rq, META_ACL_DESCRIBE_CONFIGS, META_ACL_TOPIC, t->name))
+    if (t->error_code != KW_NONE || node_allows(rq, KW_ACL_DESCRIBE_CONFIGS, KW_ACL_TOPIC, t->name))
         return;
     t->topic_config_error_code = KW_TOPIC_AUTHORIZATION_FAILED;
     t->num_partitions = -1;
@@ -57,13 +56,13 @@ static enum kw_error check_deletion_by_name(struct node_request *rq, void *item)
 {
     const struct kw_str *name = item;
     char text[META_TOPIC_NAME_MAX + 1];
-    if (node_allows_cluster(rq, META_ACL_DELETE))
+    if (node_allows_cluster(rq, KW_ACL_DELETE))
         return KW_NONE;
-    if (!node_authorize(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, *name))
+    if (!node_authorize(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, *name))
         return KW_TOPIC_AUTHORIZATION_FAILED;
     if (!api_topic_name(*name, text) || meta_image_topic(controller_image(rq), text) == NULL)
         return KW_UNKNOWN_TOPIC_OR_PARTITION;
-    return api_check(rq, META_ACL_DELETE, META_ACL_TOPIC, *name);
+    return api_check(rq, KW_ACL_DELETE, KW_ACL_TOPIC, *name);
 }
 
 /* The controller rejects an item with an unknown id, or with both a name and an id. */
@@ -73,10 +72,10 @@ static enum kw_error check_deletion(struct node_request *rq, void *item)
     if (q->name.data != NULL)
         return check_deletion_by_name(rq, &q->name);
     const struct meta_topic *t = meta_image_topic_by_id(controller_image(rq), &q->topic_id);
-    if (t == NULL || node_allows_cluster(rq, META_ACL_DELETE) ||
-        node_authorize(rq, META_ACL_DELETE, META_ACL_TOPIC, kw_str_of(t->name)))
+    if (t == NULL || node_allows_cluster(rq, KW_ACL_DELETE) ||
+        node_authorize(rq, KW_ACL_DELETE, KW_ACL_TOPIC, kw_str_of(t->name)))
         return KW_NONE;
-    if (node_allows(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, kw_str_of(t->name)))
+    if (node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name)))
         q->name = kw_str_of(api_text(rq, kw_str_of(t->name))); /* for the response */
     return KW_TOPIC_AUTHORIZATION_FAILED;
 }
@@ -107,7 +106,7 @@ int api_run_delete_topics(struct node_request *rq, struct kw_delete_topics_reque
 static enum kw_error check_growth(struct node_request *rq, void *item)
 {
     const struct kw_create_partitions_request_topic *t = item;
-    return api_check(rq, META_ACL_ALTER, META_ACL_TOPIC, t->name);
+    return api_check(rq, KW_ACL_ALTER, KW_ACL_TOPIC, t->name);
 }
 
 int api_run_create_partitions(struct node_request *rq, struct kw_create_partitions_request *req,
@@ -132,7 +131,7 @@ int api_run_create_partitions(struct node_request *rq, struct kw_create_partitio
 static enum kw_error check_alter_configs(struct node_request *rq, void *item)
 {
     const struct kw_alter_configs_request_resource *r = item;
-    return api_check_config(rq, META_ACL_ALTER_CONFIGS, r->resource_type, r->resource_name);
+    return api_check_config(rq, KW_ACL_ALTER_CONFIGS, r->resource_type, r->resource_name);
 }
 
 int api_run_alter_configs(struct node_request *rq, struct kw_alter_configs_request *req,
@@ -157,7 +156,7 @@ int api_run_alter_configs(struct node_request *rq, struct kw_alter_configs_reque
 static enum kw_error check_incremental_alter_configs(struct node_request *rq, void *item)
 {
     const struct kw_incremental_alter_configs_request_resource *r = item;
-    return api_check_config(rq, META_ACL_ALTER_CONFIGS, r->resource_type, r->resource_name);
+    return api_check_config(rq, KW_ACL_ALTER_CONFIGS, r->resource_type, r->resource_name);
 }
 
 int api_run_incremental_alter_configs(struct node_request *rq,

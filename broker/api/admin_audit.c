@@ -32,10 +32,9 @@ static void audit_acl(const struct node_request *rq, const Kc__AclRecord *r)
     node_audit(
         rq, r->removed ? "delete_acl" : "create_acl",
         "permission=%s acl_principal=%s acl_host=%s operation=%s resource=%s pattern=%s name=%s",
-        meta_acl_permission_name((int)r->permission_type), KB_QUOTE(r->principal),
-        KB_QUOTE(r->host), meta_acl_operation_name((int)r->operation),
-        meta_acl_resource_name((int)r->resource_type), meta_acl_pattern_name((int)r->pattern_type),
-        KB_QUOTE(r->resource_name));
+        kw_acl_permission_name((int)r->permission_type), KB_QUOTE(r->principal), KB_QUOTE(r->host),
+        kw_acl_operation_name((int)r->operation), kw_acl_resource_name((int)r->resource_type),
+        kw_acl_pattern_name((int)r->pattern_type), KB_QUOTE(r->resource_name));
 }
 
 /* In other requests, partition records only follow from a change that has its own line. */

@@ -10,9 +10,8 @@ API_WRITER(write_partitions, kw_describe_topic_partitions_response_write,
 
 static int32_t topic_operations(const void *rq, struct kw_str topic, bool named)
 {
-    bool visible = (named ? node_authorize : node_allows)(rq, META_ACL_DESCRIBE, META_ACL_TOPIC,
-                                                          topic);
-    return visible ? node_allowed_operations(rq, META_ACL_TOPIC, topic) : 0;
+    bool visible = (named ? node_authorize : node_allows)(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, topic);
+    return visible ? node_allowed_operations(rq, KW_ACL_TOPIC, topic) : 0;
 }
 
 static struct meta_query query_of(struct node_request *rq)
@@ -45,8 +44,8 @@ void api_describe_cluster(struct node_request *rq)
     } else {
         resp.controller_id = api_controller_id(rq);
         if (req.include_cluster_authorized_operations)
-            resp.cluster_authorized_operations = node_allowed_operations(rq, META_ACL_CLUSTER,
-                                                                         META_ACL_CLUSTER_NAME);
+            resp.cluster_authorized_operations = node_allowed_operations(rq, KW_ACL_CLUSTER,
+                                                                         KW_ACL_CLUSTER_NAME);
     }
     node_request_reply(rq, write_cluster, &resp);
 }
@@ -193,7 +192,7 @@ static int describe_one(struct node_request *rq, const struct kw_describe_config
     kw_describe_configs_response_result_init(ret);
     ret->resource_type = resource->resource_type;
     ret->resource_name = resource->resource_name;
-    enum kw_error error = api_check_config(rq, META_ACL_DESCRIBE_CONFIGS, resource->resource_type,
+    enum kw_error error = api_check_config(rq, KW_ACL_DESCRIBE_CONFIGS, resource->resource_type,
                                            resource->resource_name);
     if (error != KW_NONE) {
         ret->error_code = (int16_t)error;

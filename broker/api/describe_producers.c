@@ -56,7 +56,7 @@ static bool describe_topic(struct node_request *rq,
     ret->partitions = api_new_array(rq, struct kw_describe_producers_response_partition,
                                     ret->partitions_count);
     bool ok = ret->partitions != NULL;
-    if (ok && !node_authorize(rq, META_ACL_READ, META_ACL_TOPIC, q->name)) {
+    if (ok && !node_authorize(rq, KW_ACL_READ, KW_ACL_TOPIC, q->name)) {
         for (int32_t i = 0; i < ret->partitions_count; i++) {
             ret->partitions[i].partition_index = q->partition_indexes[i];
             ret->partitions[i].error_code = KW_TOPIC_AUTHORIZATION_FAILED;

@@ -312,7 +312,7 @@ static enum kw_error find_partition(struct fetch_item *it)
         return KW_UNKNOWN_TOPIC_ID;
     /* On every read, so that a revocation also ends sessions and waiting fetches. */
     if (node_request_is_restricted(it->op->rq) &&
-        !node_authorize(it->op->rq, META_ACL_READ, META_ACL_TOPIC,
+        !node_authorize(it->op->rq, KW_ACL_READ, KW_ACL_TOPIC,
                         kw_str_of(t != NULL ? t->name : s->topic)))
         return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, s->index) == NULL)

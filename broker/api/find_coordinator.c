@@ -28,9 +28,8 @@ static struct kw_str key_at(const struct find_op *op, int32_t i)
 
 static enum kw_error check_key(const struct find_op *op, struct kw_str key)
 {
-    enum meta_acl_resource resource = op->req.key_type == 0 ? META_ACL_GROUP
-                                                            : META_ACL_TRANSACTIONAL_ID;
-    return api_check(op->wait.rq, META_ACL_DESCRIBE, resource, key);
+    enum kw_acl_resource resource = op->req.key_type == 0 ? KW_ACL_GROUP : KW_ACL_TRANSACTIONAL_ID;
+    return api_check(op->wait.rq, KW_ACL_DESCRIBE, resource, key);
 }
 
 /* A request without one must not create the coordinator's topic. */

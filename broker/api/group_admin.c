@@ -31,7 +31,7 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
     const struct kw_describe_groups_request *req = s->request;
     struct kw_describe_groups_response *resp = s->body;
     struct kw_describe_groups_response_group *w = &resp->groups[i];
-    enum kw_error error = api_check(rq, META_ACL_DESCRIBE, META_ACL_GROUP, req->groups[i]);
+    enum kw_error error = api_check(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, req->groups[i]);
     *ret = error == KW_NONE ? coord_find(rq->node, &coord_groups, req->groups[i], &error) : NULL;
     kw_describe_groups_response_group_init(w);
     w->group_id = req->groups[i];
@@ -41,7 +41,7 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
     int r = group_shard_describe(coord_machine(*ret), rq->header.api_version, req->groups[i],
                                  &rq->arena, w);
     if (req->include_authorized_operations)
-        w->authorized_operations = node_allowed_operations(rq, META_ACL_GROUP, req->groups[i]);
+        w->authorized_operations = node_allowed_operations(rq, KW_ACL_GROUP, req->groups[i]);
     return r;
 }
 
@@ -110,10 +110,10 @@ static int list_part(struct node_request *rq, const struct coord_gather *s, int3
     *ret = p->shard;
     int32_t kept = resp->groups_count;
     int r = group_shard_list(shard, s->request, &rq->arena, &resp->groups, &resp->groups_count);
-    if (r < 0 || node_allows_cluster(rq, META_ACL_DESCRIBE))
+    if (r < 0 || node_allows_cluster(rq, KW_ACL_DESCRIBE))
         return r;
     for (int32_t k = kept; k < resp->groups_count; k++) {
-        if (node_allows(rq, META_ACL_DESCRIBE, META_ACL_GROUP, resp->groups[k].group_id))
+        if (node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, resp->groups[k].group_id))
             resp->groups[kept++] = resp->groups[k];
     }
     resp->groups_count = kept;
@@ -171,7 +171,7 @@ static int delete_part(struct node_request *rq, const struct coord_gather *s, in
     struct kw_delete_groups_response *resp = s->body;
     struct kw_delete_groups_response_result *w = &resp->results[i];
     struct coord_effects fx;
-    enum kw_error error = api_check(rq, META_ACL_DELETE, META_ACL_GROUP, req->groups_names[i]);
+    enum kw_error error = api_check(rq, KW_ACL_DELETE, KW_ACL_GROUP, req->groups_names[i]);
     *ret = error == KW_NONE
                ? coord_find_writable(rq->node, &coord_groups, req->groups_names[i], &error)
                : NULL;

@@ -39,8 +39,8 @@ static bool is_overtaken(struct node_request *rq, struct coord_shard *g,
 static enum kw_error check_committed_topic(struct node_request *rq, void *item)
 {
     const struct kw_offset_commit_request_topic *t = item;
-    return api_check_topic(rq, META_ACL_READ,
-                           rq->header.api_version >= 10 ? kw_str_null() : t->name, &t->topic_id);
+    return api_check_topic(rq, KW_ACL_READ, rq->header.api_version >= 10 ? kw_str_null() : t->name,
+                           &t->topic_id);
 }
 
 static int add_denied_commits(struct node_request *rq, const struct api_denied *denied,
@@ -68,7 +68,7 @@ void api_offset_commit(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_offset_commit_request_read, &req);
-    if (!api_admit_group(rq, META_ACL_READ, req.group_id, fail_commit))
+    if (!api_admit_group(rq, KW_ACL_READ, req.group_id, fail_commit))
         return;
     struct api_denied denied = API_TAKE_DENIED(rq, req.topics, check_committed_topic);
     if (denied.count > 0 && req.topics_count == 0) {
@@ -113,10 +113,10 @@ static void hide_denied_offsets(struct node_request *rq, bool named,
     for (int32_t i = 0; i < group->topics_count; i++) {
         struct kw_offset_fetch_response_group_topic *t = &group->topics[i];
         bool by_id = named && rq->header.api_version >= 10;
-        if (!named && !node_allows(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, t->name))
+        if (!named && !node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, t->name))
             continue;
-        enum kw_error error = api_check_topic(rq, META_ACL_DESCRIBE,
-                                              by_id ? kw_str_null() : t->name, &t->topic_id);
+        enum kw_error error = api_check_topic(rq, KW_ACL_DESCRIBE, by_id ? kw_str_null() : t->name,
+                                              &t->topic_id);
         for (int32_t k = 0; error != KW_NONE && k < t->partitions_count; k++)
             t->partitions[k] = (struct kw_offset_fetch_response_group_topic_partition){
                 .partition_index = t->partitions[k].partition_index,
@@ -134,7 +134,7 @@ static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_reque
                      bool require_stable, struct kw_offset_fetch_response_group *answer,
                      struct coord_shard **ret)
 {
-    enum kw_error error = api_check(rq, META_ACL_DESCRIBE, META_ACL_GROUP, q->group_id);
+    enum kw_error error = api_check(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, q->group_id);
     *ret = error == KW_NONE ? coord_find_writable(rq->node, &coord_groups, q->group_id, &error)
                             : NULL;
     kw_offset_fetch_response_group_init(answer);
@@ -344,7 +344,7 @@ static int take_known(struct node_request *rq, const struct kw_offset_delete_req
         return -KB_ENOMEM;
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct kw_offset_delete_request_topic *q = &req->topics[i];
-        bool allowed = node_authorize(rq, META_ACL_READ, META_ACL_TOPIC, q->name);
+        bool allowed = node_authorize(rq, KW_ACL_READ, KW_ACL_TOPIC, q->name);
         const struct meta_topic *t = allowed ? api_topic(rq, q->name, NULL) : NULL;
         struct kw_offset_delete_request_topic *w = &ret->topics[i];
         w->name = q->name;
@@ -370,7 +370,7 @@ static int add_unknown(struct node_request *rq, const struct kw_offset_delete_re
         const struct kw_offset_delete_response_partition *answered = resp->topics[i].partitions;
         struct kw_offset_delete_response_partition *list =
             api_new_array(rq, struct kw_offset_delete_response_partition, q->partitions_count);
-        bool allowed = node_allows(rq, META_ACL_READ, META_ACL_TOPIC, q->name);
+        bool allowed = node_allows(rq, KW_ACL_READ, KW_ACL_TOPIC, q->name);
         int32_t next = 0;
         if (list == NULL)
             return -KB_ENOMEM;
@@ -417,7 +417,7 @@ void api_offset_delete(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_offset_delete_request_read, &req);
-    if (!api_admit_group(rq, META_ACL_DELETE, req.group_id, fail_delete))
+    if (!api_admit_group(rq, KW_ACL_DELETE, req.group_id, fail_delete))
         return;
     if (req.group_id.size == 0) {
         fail_delete(rq, KW_INVALID_GROUP_ID);

@@ -33,7 +33,7 @@ void api_join_group(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_join_group_request_read, req);
-    if (!api_admit_group(rq, META_ACL_READ, req->group_id, fail_join))
+    if (!api_admit_group(rq, KW_ACL_READ, req->group_id, fail_join))
         return;
     struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req->group_id, &error);
     if (g != NULL)
@@ -61,7 +61,7 @@ void api_sync_group(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_sync_group_request_read, req);
-    if (!api_admit_group(rq, META_ACL_READ, req->group_id, fail_sync))
+    if (!api_admit_group(rq, KW_ACL_READ, req->group_id, fail_sync))
         return;
     bool named = req->protocol_type.data != NULL && req->protocol_name.data != NULL;
     struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req->group_id, &error);
@@ -95,7 +95,7 @@ void api_heartbeat(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_heartbeat_request_read, &req);
-    if (!api_admit_group(rq, META_ACL_READ, req.group_id, fail_heartbeat))
+    if (!api_admit_group(rq, KW_ACL_READ, req.group_id, fail_heartbeat))
         return;
     if (req.group_id.size == 0) {
         fail_heartbeat(rq, KW_INVALID_GROUP_ID);
@@ -132,7 +132,7 @@ void api_leave_group(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_leave_group_request_read, &req);
-    if (!api_admit_group(rq, META_ACL_READ, req.group_id, fail_leave))
+    if (!api_admit_group(rq, KW_ACL_READ, req.group_id, fail_leave))
         return;
     if (req.group_id.size == 0) {
         fail_leave(rq, KW_INVALID_GROUP_ID);

@@ -228,7 +228,7 @@ static void serve(void *arg)
     rq->cancel = cancel;
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct meta_topic *t = api_topic(rq, req->topics[i].name, NULL);
-        bool allowed = node_authorize(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, req->topics[i].name);
+        bool allowed = node_authorize(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, req->topics[i].name);
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
             struct list_item *it = &op->items[op->count++];
             it->op = op;

@@ -221,7 +221,7 @@ void api_stray_logs(struct node_request *rq)
         return;
     }
     const Kvorum__StrayLogsRequest *req = (const Kvorum__StrayLogsRequest *)message;
-    if (req->n_remove > 0 && !node_authorize_cluster(rq, META_ACL_ALTER)) {
+    if (req->n_remove > 0 && !node_authorize_cluster(rq, KW_ACL_ALTER)) {
         api_stray_logs_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
                             "The request needs the Alter permission on the cluster.");
         return;

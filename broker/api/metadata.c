@@ -43,7 +43,7 @@ static bool is_denied(const struct metadata_op *op, const struct kw_metadata_req
     struct node_request *rq = op->wait.rq;
     if (t == NULL && q->name.data == NULL)
         return false;
-    return api_check_topic(rq, META_ACL_DESCRIBE, q->name, &q->topic_id) != KW_NONE ||
+    return api_check_topic(rq, KW_ACL_DESCRIBE, q->name, &q->topic_id) != KW_NONE ||
            (t == NULL && may_create(op) && !api_may_create_topic(rq, q->name));
 }
 
@@ -192,7 +192,7 @@ static void refuse_ids(struct node_request *rq, const struct kw_metadata_request
 static bool is_left_out(struct metadata_op *op, const struct meta_topic *t)
 {
     if (op->all)
-        return !node_allows(op->wait.rq, META_ACL_DESCRIBE, META_ACL_TOPIC, kw_str_of(t->name));
+        return !node_allows(op->wait.rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name));
     return kb_map_put(&op->named, (uint64_t)(uintptr_t)t, op) != NULL;
 }
 
@@ -224,7 +224,7 @@ static int fill_topics(struct metadata_op *op, const struct meta_query *q,
             return -KB_ENOMEM;
         }
         if (op->req.include_topic_authorized_operations)
-            t->topic_authorized_operations = node_allowed_operations(op->wait.rq, META_ACL_TOPIC,
+            t->topic_authorized_operations = node_allowed_operations(op->wait.rq, KW_ACL_TOPIC,
                                                                      t->name);
     }
     return 0;
@@ -275,8 +275,8 @@ static void answer(struct api_wait *w)
         return;
     }
     if (op->req.include_cluster_authorized_operations)
-        resp.cluster_authorized_operations = node_allowed_operations(rq, META_ACL_CLUSTER,
-                                                                     META_ACL_CLUSTER_NAME);
+        resp.cluster_authorized_operations = node_allowed_operations(rq, KW_ACL_CLUSTER,
+                                                                     KW_ACL_CLUSTER_NAME);
     resp.cluster_id = kw_str_of(n->cluster_id);
     resp.controller_id = api_controller_id(rq);
     node_request_reply(rq, write_response, &resp);

@@ -192,7 +192,7 @@ static enum kw_error find_partition(struct node_request *rq, struct kw_str name,
 {
     struct node *n = rq->node;
     bool by_id = rq->header.api_version >= 13;
-    enum kw_error denial = api_check_topic(rq, META_ACL_WRITE, by_id ? kw_str_null() : name, id);
+    enum kw_error denial = api_check_topic(rq, KW_ACL_WRITE, by_id ? kw_str_null() : name, id);
     if (denial != KW_NONE)
         return denial;
     const struct meta_topic *t = api_topic(rq, by_id ? kw_str_null() : name, id);
@@ -357,7 +357,7 @@ static bool is_transaction_denied(const struct node_request *rq,
 {
     return node_request_is_restricted(rq) && has_transactional_batch(req) &&
            (req->transactional_id.data == NULL ||
-            !node_authorize(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, req->transactional_id));
+            !node_authorize(rq, KW_ACL_WRITE, KW_ACL_TRANSACTIONAL_ID, req->transactional_id));
 }
 
 static void serve(void *arg)

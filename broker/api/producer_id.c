@@ -98,10 +98,10 @@ static void cancel(struct node_request *rq)
 static enum kw_error check_access(const struct node_request *rq, struct kw_str transactional_id)
 {
     if (transactional_id.data != NULL)
-        return api_check(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, transactional_id);
-    if (node_allows_some(rq, META_ACL_WRITE, META_ACL_TOPIC))
+        return api_check(rq, KW_ACL_WRITE, KW_ACL_TRANSACTIONAL_ID, transactional_id);
+    if (node_allows_some(rq, KW_ACL_WRITE, KW_ACL_TOPIC))
         return KW_NONE;
-    return api_check(rq, META_ACL_IDEMPOTENT_WRITE, META_ACL_CLUSTER, META_ACL_CLUSTER_NAME);
+    return api_check(rq, KW_ACL_IDEMPOTENT_WRITE, KW_ACL_CLUSTER, KW_ACL_CLUSTER_NAME);
 }
 
 void api_take_producer_id(struct node_request *rq, api_producer_id_fn *fn, void *arg)

@@ -52,8 +52,8 @@ static void epoch_serve(void *arg)
                                 req.topics_count);
     for (int32_t i = 0; i < req.topics_count; i++) {
         const struct meta_topic *t = api_topic(rq, req.topics[i].topic, NULL);
-        bool allowed = node_allows_cluster(rq, META_ACL_CLUSTER_ACTION) ||
-                       node_authorize(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, req.topics[i].topic);
+        bool allowed = node_allows_cluster(rq, KW_ACL_CLUSTER_ACTION) ||
+                       node_authorize(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, req.topics[i].topic);
         int32_t count = req.topics[i].partitions_count;
         struct kw_offset_for_leader_epoch_response_partition *list =
             resp.topics == NULL
@@ -155,7 +155,7 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
 {
     struct node_request *rq = it->op->rq;
     struct meta_log_config config;
-    if (!node_authorize(rq, META_ACL_DELETE, META_ACL_TOPIC, it->topic))
+    if (!node_authorize(rq, KW_ACL_DELETE, KW_ACL_TOPIC, it->topic))
         return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, q->partition_index) == NULL)
         return api_no_partition(rq->node);

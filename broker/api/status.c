@@ -604,7 +604,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
 static bool may_describe(const struct node_request *rq, const Kvorum__StatusRequest *req)
 {
     bool is_probe = !req->partitions && !req->events && !req->storage;
-    return (is_probe ? node_allows_cluster : node_authorize_cluster)(rq, META_ACL_DESCRIBE);
+    return (is_probe ? node_allows_cluster : node_authorize_cluster)(rq, KW_ACL_DESCRIBE);
 }
 
 static void respond_denied(struct node_request *rq)

@@ -14,11 +14,11 @@
     }
 #define NEEDS(operation, resource, text)                                                           \
     {                                                                                              \
-        NODE_CHECK_IN_HANDLER, META_ACL_##operation, META_ACL_##resource, (text)                   \
+        NODE_CHECK_IN_HANDLER, KW_ACL_##operation, KW_ACL_##resource, (text)                       \
     }
 #define NEEDS_CLUSTER(operation, text)                                                             \
     {                                                                                              \
-        NODE_CHECK_CLUSTER, META_ACL_##operation, META_ACL_CLUSTER, (text)                         \
+        NODE_CHECK_CLUSTER, KW_ACL_##operation, KW_ACL_CLUSTER, (text)                             \
     }
 
 /* Versions are those of proto/kafka/api.h; below a schema's minimum only Produce is advertised. */

@@ -113,7 +113,7 @@ void api_end_txn(struct node_request *rq)
 {
     struct kw_end_txn_request req;
     API_DECODE(rq, kw_end_txn_request_read, &req);
-    if (!node_authorize(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, req.transactional_id)) {
+    if (!node_authorize(rq, KW_ACL_WRITE, KW_ACL_TRANSACTIONAL_ID, req.transactional_id)) {
         respond(rq, KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, TXN_NO_PRODUCER);
         return;
     }

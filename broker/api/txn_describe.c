@@ -60,7 +60,7 @@ static int describe(struct node_request *rq, const struct txn_record *r,
     ret->producer_id = r->producer.id;
     ret->producer_epoch = r->producer.epoch;
     for (int32_t i = 0; !rq->arena.failed && i < r->partitions_count; i++) {
-        if (!node_allows(rq, META_ACL_DESCRIBE, META_ACL_TOPIC, r->partitions[i].topic))
+        if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, r->partitions[i].topic))
             continue;
         if (txn_starts_topic(r, i))
             ret->topics[ret->topics_count++] = (struct kw_describe_transactions_response_topic){
@@ -82,7 +82,7 @@ static int describe_part(struct node_request *rq, const struct coord_gather *g, 
     struct kw_describe_transactions_response *resp = g->body;
     struct kw_str id = describe_key(g->request, i);
     struct txn_record record;
-    enum kw_error error = api_check(rq, META_ACL_DESCRIBE, META_ACL_TRANSACTIONAL_ID, id);
+    enum kw_error error = api_check(rq, KW_ACL_DESCRIBE, KW_ACL_TRANSACTIONAL_ID, id);
     if (error == KW_NONE && id.size == 0)
         error = KW_INVALID_REQUEST;
     *ret = error == KW_NONE ? coord_find(rq->node, &coord_transactions, id, &error) : NULL;
@@ -199,7 +199,7 @@ static int list_part(struct node_request *rq, const struct coord_gather *g, int3
     }
     *ret = p->shard;
     while (!rq->arena.failed && txn_shard_next(state, &cursor, &record)) {
-        if (node_allows(rq, META_ACL_DESCRIBE, META_ACL_TRANSACTIONAL_ID, record.id) &&
+        if (node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TRANSACTIONAL_ID, record.id) &&
             is_selected(op, &record))
             add_listing(rq, op, &record);
     }

@@ -54,8 +54,8 @@ static enum kw_error find_partition(struct node_request *rq, struct item *it)
 {
     struct node *n = rq->node;
     const struct meta_topic *t = api_topic(rq, it->topic, NULL);
-    if (!node_allows_cluster(rq, META_ACL_CLUSTER_ACTION) &&
-        !node_authorize_cluster(rq, META_ACL_ALTER))
+    if (!node_allows_cluster(rq, KW_ACL_CLUSTER_ACTION) &&
+        !node_authorize_cluster(rq, KW_ACL_ALTER))
         return KW_CLUSTER_AUTHORIZATION_FAILED;
     if (it->marker.producer_id < 0 || it->marker.producer_epoch < 0 || node_txn_is_disabled(n))
         return KW_INVALID_REQUEST;

@@ -53,7 +53,7 @@ static enum kw_error check_topic(struct node_request *rq, void *item)
 {
     const struct kw_txn_offset_commit_request_topic *t = item;
     bool by_id = rq->header.api_version >= VERSION_TOPIC_IDS;
-    return api_check_topic(rq, META_ACL_READ, by_id ? kw_str_null() : t->name, &t->topic_id);
+    return api_check_topic(rq, KW_ACL_READ, by_id ? kw_str_null() : t->name, &t->topic_id);
 }
 
 /* They follow the topics of the commit in the response. */

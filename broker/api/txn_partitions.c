@@ -86,7 +86,7 @@ static bool prepare(struct add_op *op, const struct kw_add_partitions_to_txn_req
 
 static enum kw_error check_partition(struct node_request *rq, const struct txn_partition *p)
 {
-    if (rq->header.api_version < 4 && !node_authorize(rq, META_ACL_WRITE, META_ACL_TOPIC, p->topic))
+    if (rq->header.api_version < 4 && !node_authorize(rq, KW_ACL_WRITE, KW_ACL_TOPIC, p->topic))
         return KW_TOPIC_AUTHORIZATION_FAILED;
     const struct meta_topic *t = api_topic(rq, p->topic, NULL);
     if (meta_topic_partition(t, p->index) == NULL)
@@ -99,7 +99,7 @@ static enum kw_error check_partition(struct node_request *rq, const struct txn_p
 static enum kw_error check_id(struct node_request *rq, struct kw_str id)
 {
     if (rq->header.api_version < 4 &&
-        !node_authorize(rq, META_ACL_WRITE, META_ACL_TRANSACTIONAL_ID, id))
+        !node_authorize(rq, KW_ACL_WRITE, KW_ACL_TRANSACTIONAL_ID, id))
         return KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     return id.size == 0 || node_txn_is_disabled(rq->node) ? KW_INVALID_REQUEST : KW_NONE;
 }
@@ -164,7 +164,7 @@ void api_add_partitions_to_txn(struct node_request *rq)
         unify_versions(op);
         if (!api_txn_is_ready(rq, op->single.transactional_id))
             return;
-    } else if (!node_authorize_cluster(rq, META_ACL_CLUSTER_ACTION)) {
+    } else if (!node_authorize_cluster(rq, KW_ACL_CLUSTER_ACTION)) {
         op->resp.error_code = KW_CLUSTER_AUTHORIZATION_FAILED;
         node_request_reply(rq, write_response, &op->resp);
         return;

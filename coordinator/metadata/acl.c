@@ -1,68 +1,9 @@
-/* A single ACL entry: its names, its validity, and the filters and hosts that it matches. */
+/* A single ACL entry: its validity, and the filters and hosts that it matches. */
 #include <arpa/inet.h>
 
 #include "coordinator/metadata/acl_private.h"
 
-#define NAME_OF(names, value) name_of((names), sizeof(names) / sizeof((names)[0]), (value))
-
-static const char *name_of(const char *const *names, size_t count, int value)
-{
-    return value >= META_ACL_ANY && (size_t)value <= count ? names[value - 1] : "Unknown";
-}
-
-const char *meta_acl_resource_name(int resource)
-{
-    static const char *const names[] = {
-        "Any", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User"};
-    return NAME_OF(names, resource);
-}
-
-const char *meta_acl_pattern_name(int pattern)
-{
-    static const char *const names[] = {"Any", "Match", "Literal", "Prefixed"};
-    return NAME_OF(names, pattern);
-}
-
-const char *meta_acl_operation_name(int operation)
-{
-    static const char *const names[] = {"Any",           "All",
-                                        "Read",          "Write",
-                                        "Create",        "Delete",
-                                        "Alter",         "Describe",
-                                        "ClusterAction", "DescribeConfigs",
-                                        "AlterConfigs",  "IdempotentWrite",
-                                        "CreateTokens",  "DescribeTokens",
-                                        "TwoPhaseCommit"};
-    return NAME_OF(names, operation);
-}
-
-const char *meta_acl_permission_name(int permission)
-{
-    static const char *const names[] = {"Any", "Deny", "Allow"};
-    return NAME_OF(names, permission);
-}
-
-int32_t meta_acl_operations_of(enum meta_acl_resource resource)
-{
-    const int32_t common = 1 << META_ACL_DESCRIBE | 1 << META_ACL_DESCRIBE_CONFIGS |
-                           1 << META_ACL_ALTER_CONFIGS;
-    switch (resource) {
-    case META_ACL_TOPIC:
-        return common | 1 << META_ACL_READ | 1 << META_ACL_WRITE | 1 << META_ACL_CREATE |
-               1 << META_ACL_DELETE | 1 << META_ACL_ALTER;
-    case META_ACL_GROUP:
-        return common | 1 << META_ACL_READ | 1 << META_ACL_DELETE;
-    case META_ACL_CLUSTER:
-        return common | 1 << META_ACL_CREATE | 1 << META_ACL_ALTER | 1 << META_ACL_CLUSTER_ACTION |
-               1 << META_ACL_IDEMPOTENT_WRITE;
-    case META_ACL_TRANSACTIONAL_ID:
-        return 1 << META_ACL_DESCRIBE | 1 << META_ACL_WRITE | 1 << META_ACL_TWO_PHASE_COMMIT;
-    default:
-        return 0;
-    }
-}
-
-size_t meta_acl_text_bytes(const struct meta_acl *acl)
+size_t meta_acl_text_bytes(const struct kw_acl *acl)
 {
     return (size_t)acl->name.size + (size_t)acl->principal.size + (size_t)acl->host.size;
 }
@@ -127,29 +68,28 @@ static bool is_text(struct kw_str text)
     return text.size > 0 && text.size <= META_TEXT_MAX && !contains(text, '\0');
 }
 
-const char *meta_acl_filter_problem(const struct meta_acl *filter)
+const char *meta_acl_filter_problem(const struct kw_acl *filter)
 {
-    if (filter->resource < META_ACL_ANY || filter->resource > META_ACL_USER)
+    if (filter->resource < KW_ACL_ANY || filter->resource > KW_ACL_USER)
         return "The resource type is unknown.";
-    if (filter->pattern < META_ACL_ANY || filter->pattern > META_ACL_PREFIXED)
+    if (filter->pattern < KW_ACL_ANY || filter->pattern > KW_ACL_PREFIXED)
         return "The pattern type is unknown.";
-    if (filter->operation < META_ACL_ANY || filter->operation > META_ACL_TWO_PHASE_COMMIT)
+    if (filter->operation < KW_ACL_ANY || filter->operation > KW_ACL_TWO_PHASE_COMMIT)
         return "The operation is unknown.";
-    if (filter->permission < META_ACL_ANY || filter->permission > META_ACL_ALLOW)
+    if (filter->permission < KW_ACL_ANY || filter->permission > KW_ACL_ALLOW)
         return "The permission type is unknown.";
     return NULL;
 }
 
-const char *meta_acl_problem(const struct meta_acl *acl)
+const char *meta_acl_problem(const struct kw_acl *acl)
 {
     struct subnet net;
-    if (acl->resource == META_ACL_ANY || acl->operation == META_ACL_ANY ||
-        acl->permission == META_ACL_ANY || acl->pattern == META_ACL_ANY ||
-        acl->pattern == META_ACL_MATCH)
+    if (acl->resource == KW_ACL_ANY || acl->operation == KW_ACL_ANY ||
+        acl->permission == KW_ACL_ANY || acl->pattern == KW_ACL_ANY || acl->pattern == KW_ACL_MATCH)
         return "ANY and MATCH are for filters. An ACL needs a specific value.";
     if (!is_text(acl->name) || !is_text(acl->principal) || !is_text(acl->host))
         return "The resource name, principal and host must each have 1 to 32767 bytes and no NUL.";
-    if (acl->resource == META_ACL_CLUSTER && !kw_str_equal(acl->name, META_ACL_CLUSTER_NAME))
+    if (acl->resource == KW_ACL_CLUSTER && !kw_str_equal(acl->name, KW_ACL_CLUSTER_NAME))
         return "The cluster resource must be named kafka-cluster.";
     if (!contains(acl->principal, ':'))
         return "The principal needs a type, as in User:alice.";
@@ -162,7 +102,7 @@ const char *meta_acl_problem(const struct meta_acl *acl)
 
 static bool value_matches(int8_t wanted, int8_t value)
 {
-    return wanted == META_ACL_ANY || wanted == value;
+    return wanted == KW_ACL_ANY || wanted == value;
 }
 
 static bool text_matches(struct kw_str wanted, struct kw_str text)
@@ -170,19 +110,19 @@ static bool text_matches(struct kw_str wanted, struct kw_str text)
     return wanted.data == NULL || kw_str_equal(wanted, text);
 }
 
-static bool pattern_matches(const struct meta_acl *filter, const struct meta_acl *acl)
+static bool pattern_matches(const struct kw_acl *filter, const struct kw_acl *acl)
 {
     struct kw_str name = filter->name;
-    if (filter->pattern != META_ACL_MATCH)
+    if (filter->pattern != KW_ACL_MATCH)
         return value_matches(filter->pattern, acl->pattern) && text_matches(name, acl->name);
-    if (acl->pattern == META_ACL_LITERAL && kw_str_is(acl->name, "*"))
+    if (acl->pattern == KW_ACL_LITERAL && kw_str_is(acl->name, "*"))
         return true;
-    if (acl->pattern == META_ACL_PREFIXED && name.size > acl->name.size)
+    if (acl->pattern == KW_ACL_PREFIXED && name.size > acl->name.size)
         name.size = acl->name.size;
     return text_matches(name, acl->name);
 }
 
-bool meta_acl_matches(const struct meta_acl *filter, const struct meta_acl *acl)
+bool meta_acl_matches(const struct kw_acl *filter, const struct kw_acl *acl)
 {
     return value_matches(filter->resource, acl->resource) &&
            value_matches(filter->operation, acl->operation) &&

@@ -9,13 +9,13 @@ enum { EXAMINED_MAX = 5000000 };
 
 /* DescribeAcls and DeleteAcls name these fields alike. */
 #define FILTER_OF(m)                                                                               \
-    ((struct meta_acl){.resource = (m)->resource_type_filter,                                      \
-                       .pattern = (m)->pattern_type_filter,                                        \
-                       .operation = (m)->operation,                                                \
-                       .permission = (m)->permission_type,                                         \
-                       .name = (m)->resource_name_filter,                                          \
-                       .principal = (m)->principal_filter,                                         \
-                       .host = (m)->host_filter})
+    ((struct kw_acl){.resource = (m)->resource_type_filter,                                        \
+                     .pattern = (m)->pattern_type_filter,                                          \
+                     .operation = (m)->operation,                                                  \
+                     .permission = (m)->permission_type,                                           \
+                     .name = (m)->resource_name_filter,                                            \
+                     .principal = (m)->principal_filter,                                           \
+                     .host = (m)->host_filter})
 
 struct change {
     const struct meta_image *image;
@@ -40,7 +40,7 @@ static struct meta_verdict check_size(const struct change *c, size_t count, size
 }
 
 /* Returns the entry with its texts in the arena, where they outlive the replay of the record. */
-static struct meta_acl emit(struct change *c, struct meta_acl acl, bool removed)
+static struct kw_acl emit(struct change *c, struct kw_acl acl, bool removed)
 {
     struct meta_acl_record r;
     acl.name.data = meta_text(c->arena, acl.name);
@@ -52,7 +52,7 @@ static struct meta_acl emit(struct change *c, struct meta_acl acl, bool removed)
     return acl;
 }
 
-static struct meta_verdict create_one(struct change *c, const struct meta_acl *acl)
+static struct meta_verdict create_one(struct change *c, const struct kw_acl *acl)
 {
     const struct meta_acls *acls = &c->image->acls;
     const char *problem = meta_acl_problem(acl);
@@ -88,13 +88,13 @@ int meta_controller_create_acls(struct meta_controller *c, const struct kw_creat
                                       (size_t)req->creations_count);
     for (int32_t i = 0; !arena->failed && i < req->creations_count; i++) {
         const struct kw_create_acls_request_creation *q = &req->creations[i];
-        const struct meta_acl acl = {.resource = q->resource_type,
-                                     .pattern = q->resource_pattern_type,
-                                     .operation = q->operation,
-                                     .permission = q->permission_type,
-                                     .name = q->resource_name,
-                                     .principal = q->principal,
-                                     .host = q->host};
+        const struct kw_acl acl = {.resource = q->resource_type,
+                                   .pattern = q->resource_pattern_type,
+                                   .operation = q->operation,
+                                   .permission = q->permission_type,
+                                   .name = q->resource_name,
+                                   .principal = q->principal,
+                                   .host = q->host};
         struct meta_verdict v = create_one(&change, &acl);
         ret->results[i].error_code = v.error;
         ret->results[i].error_message = v.message;
@@ -108,12 +108,12 @@ static size_t count_matches(struct meta_acl_scan scan, size_t *ret_text_bytes)
 {
     size_t count = 0;
     *ret_text_bytes = 0;
-    for (const struct meta_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL; count++)
+    for (const struct kw_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL; count++)
         *ret_text_bytes += meta_acl_text_bytes(acl);
     return count;
 }
 
-static struct meta_verdict delete_matches(struct change *c, const struct meta_acl *filter,
+static struct meta_verdict delete_matches(struct change *c, const struct kw_acl *filter,
                                           struct kw_delete_acls_response_filter_result *ret)
 {
     const char *problem = meta_acl_filter_problem(filter);
@@ -132,7 +132,7 @@ static struct meta_verdict delete_matches(struct change *c, const struct meta_ac
     ret->matching_acls = kb_arena_new_array(c->arena, struct kw_delete_acls_response_matching_acl,
                                             count);
     for (size_t i = 0; !c->arena->failed && i < count; i++) {
-        struct meta_acl acl = emit(c, *meta_acl_next(&scan), true);
+        struct kw_acl acl = emit(c, *meta_acl_next(&scan), true);
         ret->matching_acls[ret->matching_acls_count++] =
             (struct kw_delete_acls_response_matching_acl){.resource_type = acl.resource,
                                                           .resource_name = acl.name,
@@ -166,8 +166,8 @@ int meta_controller_delete_acls(struct meta_controller *c, const struct kw_delet
 int meta_describe_acls(const struct meta_image *image, const struct kw_describe_acls_request *req,
                        struct kb_arena *arena, struct kw_describe_acls_response *ret)
 {
-    const struct meta_acl filter = FILTER_OF(req);
-    const struct meta_acl *previous = NULL;
+    const struct kw_acl filter = FILTER_OF(req);
+    const struct kw_acl *previous = NULL;
     size_t bytes = 0;
     kw_describe_acls_response_init(ret);
     ret->error_message = kw_str_of(meta_acl_filter_problem(&filter));
@@ -182,7 +182,7 @@ int meta_describe_acls(const struct meta_image *image, const struct kw_describe_
     ret->resources = kb_arena_new_array(arena, struct kw_describe_acls_response_resource, count);
     if (arena->failed)
         return -KB_ENOMEM;
-    for (const struct meta_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL; previous = acl) {
+    for (const struct kw_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL; previous = acl) {
         if (previous == NULL || meta_acl_compare(previous, acl, META_ACL_BY_NAME) != 0)
             ret->resources[ret->resources_count++] =
                 (struct kw_describe_acls_response_resource){.resource_type = acl->resource,

@@ -7,31 +7,31 @@
 struct search {
     const struct meta_acls *acls;
     const struct meta_acl_client *client;
-    enum meta_acl_operation operation;
+    enum kw_acl_operation operation;
     struct meta_acl_decision decision;
 };
 
-static bool covers_operation(const struct meta_acl *acl, enum meta_acl_operation operation)
+static bool covers_operation(const struct kw_acl *acl, enum kw_acl_operation operation)
 {
-    if (acl->operation == META_ACL_ALL || acl->operation == (int8_t)operation)
+    if (acl->operation == KW_ACL_ALL || acl->operation == (int8_t)operation)
         return true;
-    if (acl->permission == META_ACL_DENY) /* denying Read does not deny Describe */
+    if (acl->permission == KW_ACL_DENY) /* denying Read does not deny Describe */
         return false;
-    if (operation == META_ACL_DESCRIBE)
-        return acl->operation == META_ACL_READ || acl->operation == META_ACL_WRITE ||
-               acl->operation == META_ACL_DELETE || acl->operation == META_ACL_ALTER;
-    return operation == META_ACL_DESCRIBE_CONFIGS && acl->operation == META_ACL_ALTER_CONFIGS;
+    if (operation == KW_ACL_DESCRIBE)
+        return acl->operation == KW_ACL_READ || acl->operation == KW_ACL_WRITE ||
+               acl->operation == KW_ACL_DELETE || acl->operation == KW_ACL_ALTER;
+    return operation == KW_ACL_DESCRIBE_CONFIGS && acl->operation == KW_ACL_ALTER_CONFIGS;
 }
 
-static void search_principal(struct search *s, struct meta_acl key, const char *principal)
+static void search_principal(struct search *s, struct kw_acl key, const char *principal)
 {
     key.principal = kw_str_of(principal);
     for (size_t at = meta_acls_lower_bound(s->acls, &key, META_ACL_BY_PRINCIPAL);
          meta_acls_has_at(s->acls, at, &key, META_ACL_BY_PRINCIPAL); at++) {
-        const struct meta_acl *acl = s->acls->entries[at];
-        const struct meta_acl *found = s->decision.rule;
+        const struct kw_acl *acl = s->acls->entries[at];
+        const struct kw_acl *found = s->decision.rule;
         bool overrides = found == NULL ||
-                         (found->permission == META_ACL_ALLOW && acl->permission == META_ACL_DENY);
+                         (found->permission == KW_ACL_ALLOW && acl->permission == KW_ACL_DENY);
         if (overrides && covers_operation(acl, s->operation) &&
             meta_acl_host_covers(acl->host, s->client->host))
             s->decision.rule = acl;
@@ -39,7 +39,7 @@ static void search_principal(struct search *s, struct meta_acl key, const char *
 }
 
 /* The entries of one resource pattern, of which there is at least one. */
-static void search_pattern(struct search *s, const struct meta_acl *key)
+static void search_pattern(struct search *s, const struct kw_acl *key)
 {
     s->decision.has_acls = true;
     if (s->client->principal[0] == '\0') /* unknown, so a Deny entry might be meant for it */
@@ -50,7 +50,7 @@ static void search_pattern(struct search *s, const struct meta_acl *key)
 
 static void search_literal(struct search *s, int8_t resource, struct kw_str name)
 {
-    const struct meta_acl key = {.resource = resource, .pattern = META_ACL_LITERAL, .name = name};
+    const struct kw_acl key = {.resource = resource, .pattern = KW_ACL_LITERAL, .name = name};
     size_t at = meta_acls_lower_bound(s->acls, &key, META_ACL_BY_NAME);
     if (meta_acls_has_at(s->acls, at, &key, META_ACL_BY_NAME))
         search_pattern(s, &key);
@@ -60,12 +60,12 @@ static void search_literal(struct search *s, int8_t resource, struct kw_str name
  * the name, so each step cuts the name down to what the two share. */
 static void search_prefixes(struct search *s, int8_t resource, struct kw_str name)
 {
-    struct meta_acl key = {.resource = resource, .pattern = META_ACL_PREFIXED, .name = name};
+    struct kw_acl key = {.resource = resource, .pattern = KW_ACL_PREFIXED, .name = name};
     while (key.name.size > 0) {
         size_t above = meta_acls_upper_bound(s->acls, &key, META_ACL_BY_NAME);
         if (above == 0 || !meta_acls_has_at(s->acls, above - 1, &key, META_ACL_BY_PATTERN))
             return;
-        const struct meta_acl *nearest = s->acls->entries[above - 1];
+        const struct kw_acl *nearest = s->acls->entries[above - 1];
         int32_t shared = 0;
         while (shared < key.name.size && shared < nearest->name.size &&
                name.data[shared] == nearest->name.data[shared])
@@ -80,14 +80,14 @@ static void search_prefixes(struct search *s, int8_t resource, struct kw_str nam
 
 struct meta_acl_decision meta_acl_decide(const struct meta_image *image,
                                          const struct meta_acl_client *client,
-                                         enum meta_acl_operation operation,
-                                         enum meta_acl_resource resource, struct kw_str name)
+                                         enum kw_acl_operation operation,
+                                         enum kw_acl_resource resource, struct kw_str name)
 {
     struct search s = {.acls = &image->acls, .client = client, .operation = operation};
     search_literal(&s, (int8_t)resource, name);
     search_prefixes(&s, (int8_t)resource, name);
     search_literal(&s, (int8_t)resource, KW_STR("*"));
-    s.decision.allowed = s.decision.rule != NULL ? s.decision.rule->permission == META_ACL_ALLOW
+    s.decision.allowed = s.decision.rule != NULL ? s.decision.rule->permission == KW_ACL_ALLOW
                                                  : !s.decision.has_acls && client->allow_if_no_acl;
     return s.decision;
 }
@@ -95,18 +95,18 @@ struct meta_acl_decision meta_acl_decide(const struct meta_image *image,
 /* Tries one name for each Allow entry. No entry contains a NUL, so a prefix followed by NUL stands
  * for the names under it that no more specific entry covers. */
 bool meta_acl_allows_some(const struct meta_image *image, const struct meta_acl_client *client,
-                          enum meta_acl_operation operation, enum meta_acl_resource resource)
+                          enum kw_acl_operation operation, enum kw_acl_resource resource)
 {
-    const struct meta_acl filter = {.resource = (int8_t)resource,
-                                    .pattern = META_ACL_ANY,
-                                    .operation = META_ACL_ANY,
-                                    .permission = META_ACL_ALLOW};
+    const struct kw_acl filter = {.resource = (int8_t)resource,
+                                  .pattern = KW_ACL_ANY,
+                                  .operation = KW_ACL_ANY,
+                                  .permission = KW_ACL_ALLOW};
     struct meta_acl_scan scan = meta_acl_scan(image, &filter);
     struct kw_str principal = kw_str_of(client->principal);
     if (meta_acl_decide(image, client, operation, resource, KW_STR("\0")).allowed)
         return true;
-    for (const struct meta_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL;) {
-        struct kw_str name = {acl->name.data, acl->name.size + (acl->pattern == META_ACL_PREFIXED)};
+    for (const struct kw_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL;) {
+        struct kw_str name = {acl->name.data, acl->name.size + (acl->pattern == KW_ACL_PREFIXED)};
         if (covers_operation(acl, operation) &&
             (kw_str_equal(acl->principal, principal) || kw_str_is(acl->principal, EVERYONE)) &&
             meta_acl_decide(image, client, operation, resource, name).allowed)

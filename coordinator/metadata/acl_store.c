@@ -10,7 +10,7 @@ static int text_compare(struct kw_str a, struct kw_str b)
     return order != 0 ? order : a.size - b.size;
 }
 
-int meta_acl_compare(const struct meta_acl *a, const struct meta_acl *b, enum meta_acl_key last)
+int meta_acl_compare(const struct kw_acl *a, const struct kw_acl *b, enum meta_acl_key last)
 {
     int order = a->resource - b->resource;
     if (order == 0 && last >= META_ACL_BY_PATTERN)
@@ -28,8 +28,8 @@ int meta_acl_compare(const struct meta_acl *a, const struct meta_acl *b, enum me
     return text_compare(a->host, b->host);
 }
 
-static size_t search(const struct meta_acls *acls, const struct meta_acl *key,
-                     enum meta_acl_key last, bool skip_equal)
+static size_t search(const struct meta_acls *acls, const struct kw_acl *key, enum meta_acl_key last,
+                     bool skip_equal)
 {
     size_t low = 0;
     size_t high = acls->count;
@@ -44,42 +44,42 @@ static size_t search(const struct meta_acls *acls, const struct meta_acl *key,
     return low;
 }
 
-size_t meta_acls_lower_bound(const struct meta_acls *acls, const struct meta_acl *key,
+size_t meta_acls_lower_bound(const struct meta_acls *acls, const struct kw_acl *key,
                              enum meta_acl_key last)
 {
     return search(acls, key, last, false);
 }
 
-size_t meta_acls_upper_bound(const struct meta_acls *acls, const struct meta_acl *key,
+size_t meta_acls_upper_bound(const struct meta_acls *acls, const struct kw_acl *key,
                              enum meta_acl_key last)
 {
     return search(acls, key, last, true);
 }
 
-bool meta_acls_has_at(const struct meta_acls *acls, size_t at, const struct meta_acl *key,
+bool meta_acls_has_at(const struct meta_acls *acls, size_t at, const struct kw_acl *key,
                       enum meta_acl_key last)
 {
     return at < acls->count && meta_acl_compare(acls->entries[at], key, last) == 0;
 }
 
-struct meta_acl_scan meta_acl_scan(const struct meta_image *image, const struct meta_acl *filter)
+struct meta_acl_scan meta_acl_scan(const struct meta_image *image, const struct kw_acl *filter)
 {
     struct meta_acl_scan scan = {.image = image, .filter = filter, .end = image->acls.count};
-    if (filter->resource == META_ACL_ANY)
+    if (filter->resource == KW_ACL_ANY)
         return scan;
-    enum meta_acl_key last = filter->pattern < META_ACL_LITERAL ? META_ACL_BY_RESOURCE
-                             : filter->name.data == NULL        ? META_ACL_BY_PATTERN
-                             : filter->principal.data == NULL   ? META_ACL_BY_NAME
-                                                                : META_ACL_BY_PRINCIPAL;
+    enum meta_acl_key last = filter->pattern < KW_ACL_LITERAL ? META_ACL_BY_RESOURCE
+                             : filter->name.data == NULL      ? META_ACL_BY_PATTERN
+                             : filter->principal.data == NULL ? META_ACL_BY_NAME
+                                                              : META_ACL_BY_PRINCIPAL;
     scan.next = meta_acls_lower_bound(&image->acls, filter, last);
     scan.end = meta_acls_upper_bound(&image->acls, filter, last);
     return scan;
 }
 
-const struct meta_acl *meta_acl_next(struct meta_acl_scan *scan)
+const struct kw_acl *meta_acl_next(struct meta_acl_scan *scan)
 {
     while (scan->next < scan->end) {
-        const struct meta_acl *acl = scan->image->acls.entries[scan->next++];
+        const struct kw_acl *acl = scan->image->acls.entries[scan->next++];
         if (meta_acl_matches(scan->filter, acl))
             return acl;
     }
@@ -87,9 +87,9 @@ const struct meta_acl *meta_acl_next(struct meta_acl_scan *scan)
 }
 
 /* One heap block with the entry and its three texts. */
-static struct meta_acl *entry_copy(const struct meta_acl *from)
+static struct kw_acl *entry_copy(const struct kw_acl *from)
 {
-    struct meta_acl *acl = kb_alloc(sizeof(*acl) + meta_acl_text_bytes(from) + 3);
+    struct kw_acl *acl = kb_alloc(sizeof(*acl) + meta_acl_text_bytes(from) + 3);
     struct kw_str *texts[] = {&acl->name, &acl->principal, &acl->host};
     char *next = (char *)(acl + 1);
     *acl = *from;
@@ -103,7 +103,7 @@ static struct meta_acl *entry_copy(const struct meta_acl *from)
 void meta_acls_copy(struct meta_acls *to, const struct meta_acls *from)
 {
     *to = *from;
-    to->entries = kb_new_array(struct meta_acl *, from->count);
+    to->entries = kb_new_array(struct kw_acl *, from->count);
     to->capacity = from->count;
     for (size_t i = 0; i < from->count; i++)
         to->entries[i] = entry_copy(from->entries[i]);
@@ -119,7 +119,7 @@ void meta_acls_release(struct meta_acls *acls)
 
 int meta_acls_apply(struct meta_acls *acls, const Kc__AclRecord *r)
 {
-    const struct meta_acl acl = {
+    const struct kw_acl acl = {
         .resource = (int8_t)r->resource_type,
         .pattern = (int8_t)r->pattern_type,
         .operation = (int8_t)r->operation,
@@ -147,7 +147,7 @@ int meta_acls_apply(struct meta_acls *acls, const Kc__AclRecord *r)
     return 0;
 }
 
-const Kc__Record *meta_acl_record_fill(struct meta_acl_record *r, const struct meta_acl *acl,
+const Kc__Record *meta_acl_record_fill(struct meta_acl_record *r, const struct kw_acl *acl,
                                        bool removed)
 {
     Kc__AclRecord *m = &r->acl;

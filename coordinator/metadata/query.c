@@ -163,8 +163,8 @@ static bool authorize(struct describe *d, struct kw_str name, bool named)
 {
     d->operations = d->q->topic_operations != NULL
                         ? d->q->topic_operations(d->q->client, name, named)
-                        : meta_acl_operations_of(META_ACL_TOPIC);
-    return (d->operations & 1 << META_ACL_DESCRIBE) != 0;
+                        : kw_acl_operations_of(KW_ACL_TOPIC);
+    return (d->operations & 1 << KW_ACL_DESCRIBE) != 0;
 }
 
 static void describe_denied(struct describe *d, struct kw_str name)

@@ -10,7 +10,7 @@ import wire
 
 RESOURCES = {"Topic": 2, "Group": 3, "Cluster": 4, "TransactionalId": 5}
 OPERATIONS = {name: code for code, name in enumerate(
-    "All Read Write Create Delete Alter Describe ClusterAction DescribeConfigs AlterConfigs IdempotentWrite".split(), 2)}
+    ["All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs", "AlterConfigs", "IdempotentWrite"], 2)}
 ANY, MATCH, LITERAL, PREFIXED = 1, 2, 3, 4
 DENY, ALLOW = 2, 3
 TIMEOUT = {"timeout_ms": 60000}
@@ -34,17 +34,17 @@ def acl(user, right, name="our-", pattern=PREFIXED, permission=ALLOW, host="*"):
     operation, resource = right.split(" on ")
     if resource == "Cluster":
         name, pattern = "kafka-cluster", LITERAL
-    return dict(resource_type=RESOURCES[resource], resource_name=name, resource_pattern_type=pattern, principal=f"User:{user}",
-                host=host, operation=OPERATIONS[operation], permission_type=permission)
+    return {"resource_type": RESOURCES[resource], "resource_name": name, "resource_pattern_type": pattern, "principal": f"User:{user}",
+                "host": host, "operation": OPERATIONS[operation], "permission_type": permission}
 
 
 def acl_filter(**fields):
-    return dict(resource_type_filter=ANY, resource_name_filter=None, pattern_type_filter=ANY, principal_filter=None,
-                host_filter=None, operation=ANY, permission_type=ANY) | fields
+    return {"resource_type_filter": ANY, "resource_name_filter": None, "pattern_type_filter": ANY, "principal_filter": None,
+                "host_filter": None, "operation": ANY, "permission_type": ANY} | fields
 
 
 def produce(*topics, batch=None):
-    data = [dict(index=0, records=batch or wire.batch([b"payload"]))]
+    data = [{"index": 0, "records": batch or wire.batch([b"payload"])}]
     return dict(acks=-1, topic_data=[dict(t, partition_data=data) for t in topics], **TIMEOUT)
 
 
@@ -55,94 +55,94 @@ def produce_in_transaction(s):
 
 
 def fetch(*topics):
-    return dict(topics=[dict(topic=t["name"], topic_id=t["topic_id"], partitions=[dict(partition_max_bytes=9999)]) for t in topics])
+    return {"topics": [{"topic": t["name"], "topic_id": t["topic_id"], "partitions": [{"partition_max_bytes": 9999}]} for t in topics]}
 
 
 def partitions(*topics, **fields):
-    return [dict(name=t["name"], partitions=[fields]) for t in topics]
+    return [{"name": t["name"], "partitions": [fields]} for t in topics]
 
 
 def commit(group, *topics, offset=7):
-    return dict(group_id=group, topics=[dict(t, partitions=[dict(committed_offset=offset)]) for t in topics])
+    return {"group_id": group, "topics": [dict(t, partitions=[{"committed_offset": offset}]) for t in topics]}
 
 
 def fetch_offsets(group, *topics):
-    return dict(group_id=group, topics=[dict(name=t["name"], partition_indexes=[0]) for t in topics] or None,
-                groups=[dict(group_id=group, topics=[dict(t, partition_indexes=[0]) for t in topics] or None)])
+    return {"group_id": group, "topics": [{"name": t["name"], "partition_indexes": [0]} for t in topics] or None,
+                "groups": [{"group_id": group, "topics": [dict(t, partition_indexes=[0]) for t in topics] or None}]}
 
 
 def metadata(*topics, create=False):
-    return dict(topics=list(topics) or None, allow_auto_topic_creation=create, include_topic_authorized_operations=True)
+    return {"topics": list(topics) or None, "allow_auto_topic_creation": create, "include_topic_authorized_operations": True}
 
 
 def create(*names):
-    return dict(topics=[dict(name=n, num_partitions=-1, replication_factor=-1, assignments=[dict(broker_ids=[1])]) for n in names])
+    return {"topics": [{"name": n, "num_partitions": -1, "replication_factor": -1, "assignments": [{"broker_ids": [1]}]} for n in names]}
 
 
 def delete(*names):
-    return dict(topic_names=list(names), topics=[dict(name=n) for n in names], **TIMEOUT)
+    return dict(topic_names=list(names), topics=[{"name": n} for n in names], **TIMEOUT)
 
 
 def grow(*topics):
-    return dict(topics=[dict(name=t["name"], count=2, assignments=[dict(broker_ids=[1])]) for t in topics], **TIMEOUT)
+    return dict(topics=[{"name": t["name"], "count": 2, "assignments": [{"broker_ids": [1]}]} for t in topics], **TIMEOUT)
 
 
 def configure(*topics):
-    configs = [dict(name="retention.ms", value="99999999")]
-    return dict(resources=[dict(resource_type=2, resource_name=t["name"], configs=configs) for t in topics])
+    configs = [{"name": "retention.ms", "value": "99999999"}]
+    return {"resources": [{"resource_type": 2, "resource_name": t["name"], "configs": configs} for t in topics]}
 
 
 def configure_brokers(_):
-    return dict(resources=[dict(resource_type=4, configs=[dict(name="log.retention.ms", value="888888888")])])
+    return {"resources": [{"resource_type": 4, "configs": [{"name": "log.retention.ms", "value": "888888888"}]}]}
 
 
 def describe_configs(kind, name):
-    return dict(resources=[dict(resource_type=kind, resource_name=name, configuration_keys=["retention.ms", "log.retention.ms"])])
+    return {"resources": [{"resource_type": kind, "resource_name": name, "configuration_keys": ["retention.ms", "log.retention.ms"]}]}
 
 
 def find(key, kind):
-    return dict(key=key, coordinator_keys=[key], key_type=kind)
+    return {"key": key, "coordinator_keys": [key], "key_type": kind}
 
 
 def add_partitions(producer, *topics):
-    fields = dict(producer, topics=[dict(name=t["name"], partitions=[0]) for t in topics])
+    fields = dict(producer, topics=[{"name": t["name"], "partitions": [0]} for t in topics])
     return {f"v3_and_below_{key}": value for key, value in fields.items()} | {"transactions": [fields]}
 
 
 def abort_marker(s):
-    return dict(markers=[dict(producer_id=987654, topics=[dict(name=s.topic["name"], partition_indexes=[0])])])
+    return {"markers": [{"producer_id": 987654, "topics": [{"name": s.topic["name"], "partition_indexes": [0]}]}]}
 
 
 def epochs(s):
-    return dict(topics=[dict(topic=s.topic["name"], partitions=[{}])])
+    return {"topics": [{"topic": s.topic["name"], "partitions": [{}]}]}
 
 
 def scram_user(name):
-    return dict(upsertions=[dict(name=name, mechanism=1, iterations=4096, salt=b"s" * 16, salted_password=b"p" * 32)])
+    return {"upsertions": [{"name": name, "mechanism": 1, "iterations": 4096, "salt": b"s" * 16, "salted_password": b"p" * 32}]}
 
 
-MISSING = dict(name="our-missing", topic_id=b"no topic has it!")
+MISSING = {"name": "our-missing", "topic_id": b"no topic has it!"}
 WRITE_ID = "Write on TransactionalId"
 
 # The first case of each API has the permission that deploy/docs/api.md states.
 CASES = [
-    Case("ApiVersions", "", lambda s: dict(client_software_name="test", client_software_version="1")),
-    Case("SaslHandshake", "", lambda s: dict(mechanism="PLAIN"), since=1),
+    Case("ApiVersions", "", lambda s: {"client_software_name": "test", "client_software_version": "1"}),
+    Case("SaslHandshake", "", lambda s: {"mechanism": "PLAIN"}, since=1),
     Case("SaslAuthenticate", "", lambda s: {}),
-    Case("Metadata", "Describe on Topic", lambda s: metadata(dict(name=s.topic["name"]), dict(name="hidden"))),
+    Case("Metadata", "Describe on Topic", lambda s: metadata({"name": s.topic["name"]}, {"name": "hidden"})),
     Case("Metadata/id", "Read on Topic", lambda s: metadata(dict(s.topic, name=None)), since=12),
     Case("Metadata/all", "Write on Topic", lambda s: metadata(), since=1),
-    Case("Metadata/missing", "Describe on Topic", lambda s: metadata(dict(name="our-missing")), since=4),
+    Case("Metadata/missing", "Describe on Topic", lambda s: metadata({"name": "our-missing"}), since=4),
     Case("Metadata/create", "Describe on Topic, Create on Topic",
-         lambda s: metadata(dict(name=s.name + "-new"), create=True), since=13, changes=True),
-    Case("Metadata/cluster", "Alter on Cluster", lambda s: dict(include_cluster_authorized_operations=True), 8, 10),
-    Case("DescribeTopicPartitions", "Describe on Topic", lambda s: dict(topics=[dict(name=s.topic["name"]), dict(name="hidden")])),
+         lambda s: metadata({"name": s.name + "-new"}, create=True), since=13, changes=True),
+    Case("Metadata/cluster", "Alter on Cluster", lambda s: {"include_cluster_authorized_operations": True}, 8, 10),
+    Case("DescribeTopicPartitions", "Describe on Topic", lambda s: {"topics": [{"name": s.topic["name"]}, {"name": "hidden"}]}),
     Case("DescribeTopicPartitions/all", "Delete on Topic", lambda s: {}),
     Case("DescribeCluster", "", lambda s: {}),
     Case("DescribeCluster/operations", "Describe on Cluster, AlterConfigs on Cluster",
-         lambda s: dict(include_cluster_authorized_operations=True)),
-    Case("DescribeQuorum", "Describe on Cluster", lambda s: dict(topics=[dict(topic_name="__cluster_metadata", partitions=[{}])])),
-    Case("DescribeLogDirs", "Describe on Cluster", lambda s: dict(topics=None)),
+         lambda s: {"include_cluster_authorized_operations": True}),
+    Case("DescribeQuorum", "Describe on Cluster", lambda s: {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{}]}]}),
+    Case("DescribeLogDirs", "Describe on Cluster", lambda s: {"topics": None}),
     Case("DescribeConfigs", "DescribeConfigs on Topic", lambda s: describe_configs(2, s.topic["name"])),
     Case("DescribeConfigs/missing", "AlterConfigs on Topic", lambda s: describe_configs(2, "our-missing")),
     Case("DescribeConfigs/broker", "DescribeConfigs on Cluster", lambda s: describe_configs(4, "1")),
@@ -152,33 +152,33 @@ CASES = [
     Case("Produce/transaction", f"Write on Topic, {WRITE_ID}", produce_in_transaction, since=11, changes=True),
     Case("Fetch", "Read on Topic", lambda s: fetch(s.topic, s.hidden)),
     Case("Fetch/missing", "Read on Topic", lambda s: fetch(MISSING)),
-    Case("ListOffsets", "Describe on Topic", lambda s: dict(replica_id=-1, topics=partitions(s.topic, s.hidden, timestamp=-1))),
+    Case("ListOffsets", "Describe on Topic", lambda s: {"replica_id": -1, "topics": partitions(s.topic, s.hidden, timestamp=-1)}),
     Case("OffsetForLeaderEpoch", "Describe on Topic", epochs),
     Case("OffsetForLeaderEpoch/cluster", "ClusterAction on Cluster", epochs),
     Case("DeleteRecords", "Delete on Topic", lambda s: dict(topics=partitions(s.topic, s.hidden, offset=1), **TIMEOUT), changes=True),
 
     Case("FindCoordinator", "Describe on Group", lambda s: find(s.name, 0)),
     Case("FindCoordinator/transaction", "Describe on TransactionalId", lambda s: find(s.name, 1), since=1),
-    Case("JoinGroup", "Read on Group", lambda s: dict(
-        group_id=s.name, session_timeout_ms=60000, rebalance_timeout_ms=60000, protocol_type="test", protocols=[dict(name="p")]),
+    Case("JoinGroup", "Read on Group", lambda s: {
+        "group_id": s.name, "session_timeout_ms": 60000, "rebalance_timeout_ms": 60000, "protocol_type": "test", "protocols": [{"name": "p"}]},
         changes=True),
-    Case("SyncGroup", "Read on Group", lambda s: dict(group_id=s.group, member_id="m", protocol_type="test", protocol_name="p")),
-    Case("Heartbeat", "Read on Group", lambda s: dict(group_id=s.group, member_id="m")),
-    Case("LeaveGroup", "Read on Group", lambda s: dict(group_id=s.group, member_id="m", members=[dict(member_id="m")])),
+    Case("SyncGroup", "Read on Group", lambda s: {"group_id": s.group, "member_id": "m", "protocol_type": "test", "protocol_name": "p"}),
+    Case("Heartbeat", "Read on Group", lambda s: {"group_id": s.group, "member_id": "m"}),
+    Case("LeaveGroup", "Read on Group", lambda s: {"group_id": s.group, "member_id": "m", "members": [{"member_id": "m"}]}),
     Case("OffsetFetch", "Describe on Group, Describe on Topic", lambda s: fetch_offsets(s.group, s.topic, s.hidden)),
     Case("OffsetFetch/all", "Describe on Group, Describe on Topic", lambda s: fetch_offsets(s.group), since=2),
     Case("OffsetCommit", "Read on Group, Read on Topic", lambda s: commit(s.group, s.hidden, s.topic)),
     Case("OffsetCommit/missing", "Read on Group, Read on Topic", lambda s: commit(s.group, MISSING)),
     Case("OffsetDelete", "Delete on Group, Read on Topic",
-         lambda s: dict(group_id=s.group, topics=partitions(s.hidden, s.topic)), changes=True),
-    Case("DescribeGroups", "Describe on Group", lambda s: dict(groups=[s.group, "hidden"], include_authorized_operations=True)),
+         lambda s: {"group_id": s.group, "topics": partitions(s.hidden, s.topic)}, changes=True),
+    Case("DescribeGroups", "Describe on Group", lambda s: {"groups": [s.group, "hidden"], "include_authorized_operations": True}),
     Case("ListGroups", "Describe on Group", lambda s: {}),
     Case("ListGroups/cluster", "Describe on Cluster", lambda s: {}),
-    Case("DeleteGroups", "Delete on Group", lambda s: dict(groups_names=["hidden", s.group]), changes=True),
+    Case("DeleteGroups", "Delete on Group", lambda s: {"groups_names": ["hidden", s.group]}, changes=True),
 
-    Case("InitProducerId", WRITE_ID, lambda s: dict(transactional_id=s.name, transaction_timeout_ms=60000), changes=True),
-    Case("InitProducerId/topic", "Write on Topic", lambda s: dict(transactional_id=None)),
-    Case("InitProducerId/cluster", "IdempotentWrite on Cluster", lambda s: dict(transactional_id=None)),
+    Case("InitProducerId", WRITE_ID, lambda s: {"transactional_id": s.name, "transaction_timeout_ms": 60000}, changes=True),
+    Case("InitProducerId/topic", "Write on Topic", lambda s: {"transactional_id": None}),
+    Case("InitProducerId/cluster", "IdempotentWrite on Cluster", lambda s: {"transactional_id": None}),
     Case("AddPartitionsToTxn", f"{WRITE_ID}, Write on Topic", lambda s: add_partitions(s.transaction, s.topic), until=3),
     Case("AddPartitionsToTxn/partly", f"{WRITE_ID}, Write on Topic", lambda s: add_partitions(s.transaction, s.topic, s.hidden), until=3),
     Case("AddPartitionsToTxn/broker", "ClusterAction on Cluster", lambda s: add_partitions(s.transaction, s.topic), since=4),
@@ -187,8 +187,8 @@ CASES = [
     Case("EndTxn", WRITE_ID, lambda s: dict(s.transaction, committed=True), changes=True),
     Case("WriteTxnMarkers", "Alter on Cluster", abort_marker),
     Case("WriteTxnMarkers/broker", "ClusterAction on Cluster", abort_marker),
-    Case("DescribeProducers", "Read on Topic", lambda s: dict(topics=[dict(name=n, partition_indexes=[0]) for n in (s.name, "hidden")])),
-    Case("DescribeTransactions", "Describe on TransactionalId, Describe on Topic", lambda s: dict(transactional_ids=[s.name])),
+    Case("DescribeProducers", "Read on Topic", lambda s: {"topics": [{"name": n, "partition_indexes": [0]} for n in (s.name, "hidden")]}),
+    Case("DescribeTransactions", "Describe on TransactionalId, Describe on Topic", lambda s: {"transactional_ids": [s.name]}),
     Case("ListTransactions", "Describe on TransactionalId", lambda s: {}),
 
     Case("CreateTopics", "Create on Topic", lambda s: create("hidden", s.name + "-new"), changes=True),
@@ -202,13 +202,13 @@ CASES = [
     Case("AlterConfigs", "AlterConfigs on Topic", lambda s: configure(s.hidden, s.topic)),
     Case("IncrementalAlterConfigs", "AlterConfigs on Topic", lambda s: configure(s.hidden, s.topic)),
     Case("IncrementalAlterConfigs/brokers", "AlterConfigs on Cluster", configure_brokers),
-    Case("ElectLeaders", "Alter on Cluster", lambda s: dict(topic_partitions=[dict(topic=s.topic["name"], partitions=[0])])),
-    Case("UpdateFeatures", "Alter on Cluster", lambda s: dict(feature_updates=[dict(feature="unknown", max_version_level=1)])),
+    Case("ElectLeaders", "Alter on Cluster", lambda s: {"topic_partitions": [{"topic": s.topic["name"], "partitions": [0]}]}),
+    Case("UpdateFeatures", "Alter on Cluster", lambda s: {"feature_updates": [{"feature": "unknown", "max_version_level": 1}]}),
     Case("DescribeAcls", "Describe on Cluster", lambda s: acl_filter(pattern_type_filter=MATCH, resource_name_filter="hidden")),
-    Case("CreateAcls", "Alter on Cluster", lambda s: dict(creations=[acl("new", "Read on Topic", host="10.0.0.0/8")])),
-    Case("CreateAcls/invalid", "Alter on Cluster", lambda s: dict(creations=[
-        acl("new", "Read on Topic") | bad for bad in (dict(principal="new"), dict(host=""), dict(host="10.0.0.0/33"))])),
-    Case("DeleteAcls", "Alter on Cluster", lambda s: dict(filters=[acl_filter(principal_filter="User:owner")])),
+    Case("CreateAcls", "Alter on Cluster", lambda s: {"creations": [acl("new", "Read on Topic", host="10.0.0.0/8")]}),
+    Case("CreateAcls/invalid", "Alter on Cluster", lambda s: {"creations": [
+        acl("new", "Read on Topic") | bad for bad in ({"principal": "new"}, {"host": ""}, {"host": "10.0.0.0/33"})]}),
+    Case("DeleteAcls", "Alter on Cluster", lambda s: {"filters": [acl_filter(principal_filter="User:owner")]}),
     Case("DescribeClientQuotas", "DescribeConfigs on Cluster", lambda s: {}),
     Case("DescribeUserScramCredentials", "Describe on Cluster", lambda s: {}),  # Kafka never responds to a denied null list
     Case("AlterUserScramCredentials", "Alter on Cluster", lambda s: scram_user(s.name)),

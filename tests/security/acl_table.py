@@ -59,7 +59,7 @@ def succeed(client, api, fields, version=None):
 
 def create_topic(admin, name):
     """With one record."""
-    topic = dict(name=name, topic_id=succeed(admin, "CreateTopics", cases.create(name))["topics"][0]["topic_id"])
+    topic = {"name": name, "topic_id": succeed(admin, "CreateTopics", cases.create(name))["topics"][0]["topic_id"]}
     succeed(admin, "Produce", cases.produce(topic))
     return topic
 
@@ -81,8 +81,8 @@ class Scene:
 
     @cached_property
     def transaction(self):
-        started = succeed(self.admin, "InitProducerId", dict(transactional_id=self.name, transaction_timeout_ms=900000))
-        producer = dict(transactional_id=self.name, producer_id=started["producer_id"], producer_epoch=started["producer_epoch"])
+        started = succeed(self.admin, "InitProducerId", {"transactional_id": self.name, "transaction_timeout_ms": 900000})
+        producer = {"transactional_id": self.name, "producer_id": started["producer_id"], "producer_epoch": started["producer_epoch"]}
         succeed(self.admin, "AddPartitionsToTxn", cases.add_partitions(producer, self.topic), 3)
         succeed(self.admin, "AddOffsetsToTxn", dict(producer, group_id=self.group))
         return producer
@@ -111,7 +111,7 @@ class Table:
         self.ports = {}  # by API, for requests that go to another broker
         self.admin = admin = Client(port, "admin", PASSWORD)
         acls = [cases.acl(user, right) for rights, user in USERS.items() for right in rights.split(", ") if right]
-        succeed(admin, "CreateAcls", dict(creations=[*acls, cases.acl("owner", "All on Topic", "hidden")]))
+        succeed(admin, "CreateAcls", {"creations": [*acls, cases.acl("owner", "All on Topic", "hidden")]})
         succeed(admin, "AlterUserScramCredentials", cases.scram_user("hidden"))
         for kind in (0, 1):
             succeed(admin, "FindCoordinator", cases.find("any", kind))
@@ -121,16 +121,16 @@ class Table:
 
     def state(self, name):
         """Of the topic and the group with this name."""
-        topic = dict(name=name)
-        requests = [("ListOffsets", 8, dict(replica_id=-1, topics=cases.partitions(topic, timestamp=t))) for t in (-1, -2)]
+        topic = {"name": name}
+        requests = [("ListOffsets", 8, {"replica_id": -1, "topics": cases.partitions(topic, timestamp=t)}) for t in (-1, -2)]
         requests += [("OffsetFetch", 7, cases.fetch_offsets(group, topic) | {"require_stable": True}) for group in (name, "our-shared")]
-        requests += [("DescribeGroups", 5, dict(groups=[name])), ("DescribeConfigs", 4, cases.describe_configs(2, name)),
-                     ("DescribeTopicPartitions", 0, dict(topics=[topic]))]
+        requests += [("DescribeGroups", 5, {"groups": [name]}), ("DescribeConfigs", 4, cases.describe_configs(2, name)),
+                     ("DescribeTopicPartitions", 0, {"topics": [topic]})]
         return [self.admin.request(api, version, **fields) for api, version, fields in requests]
 
     def whole_state(self):
         requests = {"DescribeTopicPartitions": {}, "ListGroups": {}, "DescribeAcls": cases.acl_filter(),
-                    "DescribeUserScramCredentials": dict(users=None), "DescribeTransactions": dict(transactional_ids=["our-shared"])}
+                    "DescribeUserScramCredentials": {"users": None}, "DescribeTransactions": {"transactional_ids": ["our-shared"]}}
         return [self.state("hidden"), self.state("our-shared"), *(self.admin.request(a, **fields) for a, fields in requests.items())]
 
     def send(self, case, version, user, scene):

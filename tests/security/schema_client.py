@@ -10,7 +10,7 @@ import wire
 from secured import ROOT
 
 sys.path.append(str(ROOT / "proto/kafka"))
-from kw_schema import Schema  # noqa: E402
+from kw_schema import Schema
 
 APIS = {s.api["name"]: s for s in map(Schema, (ROOT / "proto/kafka/schema").glob("*.kw")) if s.api}
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q", "float64": ">d"}

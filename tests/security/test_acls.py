@@ -120,7 +120,7 @@ def test_changes_are_checked_and_logged_with_the_clients_identity(cluster, node)
     change_acls(cluster, "allow", "User:app", "create", "topic:remote-*", "--host", "10.0.0.0/8")
     with connect(cluster, "app", node) as app:
         assert names(app.request("CreateTopics", **cases.create(f"remote-{node}"))) == {"TOPIC_AUTHORIZATION_FAILED"}
-        succeed(app, "Metadata", cases.metadata(dict(name=f"made-{node}"), create=True))
+        succeed(app, "Metadata", cases.metadata({"name": f"made-{node}"}, create=True))
         succeed(app, "DeleteTopics", cases.delete(f"made-{node}"))
     who = 'principal="User:app" host="127.0.0.1"'
     wait_audit(cluster, f'event=access_denied {who} api=CreateTopics operation=Create resource=Topic name="remote-{node}"')
@@ -146,7 +146,7 @@ def test_names_stay_text_in_logs_and_on_terminals(cluster):
 def test_the_largest_request_is_logged_completely(new_cluster):
     single = new_cluster(protocol="SASL_PLAINTEXT", settings=settings([]))
     with connect(single, "admin") as admin:
-        succeed(admin, "CreateAcls", dict(creations=[cases.acl("app", "Read on Topic", f"t{i}") for i in range(10000)]))
+        succeed(admin, "CreateAcls", {"creations": [cases.acl("app", "Read on Topic", f"t{i}") for i in range(10000)]})
     wait_for(lambda: single.log().count("event=create_acl") == 10000, "all audit lines")
 
 

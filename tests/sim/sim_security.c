@@ -62,18 +62,18 @@ static void on_response(void *arg, const void *response)
 
 static void change_acl(struct sim_security *s, struct kw_str name)
 {
-    struct kw_create_acls_request_creation acl = {.resource_type = META_ACL_GROUP,
+    struct kw_create_acls_request_creation acl = {.resource_type = KW_ACL_GROUP,
                                                   .resource_name = name,
-                                                  .resource_pattern_type = META_ACL_LITERAL,
+                                                  .resource_pattern_type = KW_ACL_LITERAL,
                                                   .principal = KW_STR("User:app"),
                                                   .host = KW_STR("*"),
-                                                  .operation = META_ACL_READ,
-                                                  .permission_type = META_ACL_ALLOW};
-    struct kw_delete_acls_request_filter filter = {.resource_type_filter = META_ACL_ANY,
+                                                  .operation = KW_ACL_READ,
+                                                  .permission_type = KW_ACL_ALLOW};
+    struct kw_delete_acls_request_filter filter = {.resource_type_filter = KW_ACL_ANY,
                                                    .resource_name_filter = name,
-                                                   .pattern_type_filter = META_ACL_ANY,
-                                                   .operation = META_ACL_ANY,
-                                                   .permission_type = META_ACL_ANY};
+                                                   .pattern_type_filter = KW_ACL_ANY,
+                                                   .operation = KW_ACL_ANY,
+                                                   .permission_type = KW_ACL_ANY};
     const struct kw_create_acls_request creation = {.creations = &acl, .creations_count = 1};
     const struct kw_delete_acls_request deletion = {.filters = &filter, .filters_count = 1};
     if (s->deleting)
@@ -141,7 +141,7 @@ static bool is_present(const struct meta_image *image, const struct entry *e)
     const struct meta_acl_client app = {.principal = "User:app", .host = "client"};
     if (e->is_user)
         return meta_scram_find(image, e->name, KS_SCRAM_SHA_256) != NULL;
-    return meta_acl_decide(image, &app, META_ACL_READ, META_ACL_GROUP, kw_str_of(e->name)).allowed;
+    return meta_acl_decide(image, &app, KW_ACL_READ, KW_ACL_GROUP, kw_str_of(e->name)).allowed;
 }
 
 void sim_security_check(const struct sim_security *s, struct sim_world *world,

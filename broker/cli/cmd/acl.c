@@ -9,12 +9,12 @@ enum { REMOVALS_MAX = 1000 }; /* per request */
 
 /* Texts are borrowed from the operands or the arena. */
 struct acl_list {
-    struct meta_acl *items;
+    struct kw_acl *items;
     size_t count;
     size_t capacity;
 };
 
-static void add(struct acl_list *list, struct meta_acl acl)
+static void add(struct acl_list *list, struct kw_acl acl)
 {
     kb_array_reserve(list->items, list->count, list->capacity);
     list->items[list->count++] = acl;
@@ -28,9 +28,9 @@ static void print_table(const struct cli_args *args, struct kb_arena *arena,
     struct libscols_table *t = cli_table_new(args, columns);
     (void)scols_table_enable_noencoding(t, true); /* the cells are escaped already */
     for (size_t i = 0; i < list->count; i++) {
-        const struct meta_acl *a = &list->items[i];
-        cli_table_row(t, "%s\t%s\t%s\t%s\t%s", meta_acl_permission_name(a->permission),
-                      cli_acl_escape(arena, a->principal), meta_acl_operation_name(a->operation),
+        const struct kw_acl *a = &list->items[i];
+        cli_table_row(t, "%s\t%s\t%s\t%s\t%s", kw_acl_permission_name(a->permission),
+                      cli_acl_escape(arena, a->principal), kw_acl_operation_name(a->operation),
                       cli_acl_resource_text(arena, a), cli_acl_escape(arena, a->host));
     }
     cli_table_print(t);
@@ -57,13 +57,13 @@ static void take_described(const struct kw_describe_acls_response_resource *r, u
         const struct kw_describe_acls_response_acl *a = &r->acls[i];
         if (operations == 0 ||
             ((uint8_t)a->operation < 32 && (operations >> a->operation & 1) != 0))
-            add(list, (struct meta_acl){.resource = r->resource_type,
-                                        .pattern = r->pattern_type,
-                                        .operation = a->operation,
-                                        .permission = a->permission_type,
-                                        .name = r->resource_name,
-                                        .principal = a->principal,
-                                        .host = a->host});
+            add(list, (struct kw_acl){.resource = r->resource_type,
+                                      .pattern = r->pattern_type,
+                                      .operation = a->operation,
+                                      .permission = a->permission_type,
+                                      .name = r->resource_name,
+                                      .principal = a->principal,
+                                      .host = a->host});
     }
 }
 
@@ -72,7 +72,7 @@ static int find(struct cli_client *c, struct kb_arena *arena, bool covering, str
 {
     static const char failure[] = "cannot list ACLs";
     struct cli_acl_words w;
-    struct meta_acl resource = {.resource = META_ACL_ANY, .pattern = META_ACL_ANY};
+    struct kw_acl resource = {.resource = KW_ACL_ANY, .pattern = KW_ACL_ANY};
     if (cli_acl_words_parse(c->args, false, &w) != CLI_OK)
         return CLI_USAGE;
     if (w.resources_count > 1) {
@@ -81,14 +81,14 @@ static int find(struct cli_client *c, struct kb_arena *arena, bool covering, str
     }
     if (w.resources_count == 1)
         resource = w.resources[0];
-    if (covering && resource.pattern == META_ACL_LITERAL)
-        resource.pattern = META_ACL_MATCH;
+    if (covering && resource.pattern == KW_ACL_LITERAL)
+        resource.pattern = KW_ACL_MATCH;
     struct kw_describe_acls_request req = {.resource_type_filter = resource.resource,
                                            .resource_name_filter = resource.name,
                                            .pattern_type_filter = resource.pattern,
                                            .principal_filter = w.principal,
                                            .host_filter = w.host,
-                                           .operation = META_ACL_ANY,
+                                           .operation = KW_ACL_ANY,
                                            .permission_type = w.permission};
     struct cli_request call = {.api_key = KW_API_DESCRIBE_ACLS, .request = &req};
     if (cli_client_ask(c, arena, &call) < 0)
@@ -118,7 +118,7 @@ static int create(struct cli_client *c, struct kb_arena *arena, const struct acl
         .creations = kb_new_array(struct kw_create_acls_request_creation, list->count)};
     struct cli_request call = {.api_key = KW_API_CREATE_ACLS, .request = &req};
     for (size_t i = 0; i < list->count; i++) {
-        const struct meta_acl *a = &list->items[i];
+        const struct kw_acl *a = &list->items[i];
         req.creations[req.creations_count++] =
             (struct kw_create_acls_request_creation){.resource_type = a->resource,
                                                      .resource_name = a->name,
@@ -146,11 +146,11 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
     if (cli_acl_words_parse(c->args, true, &w) != CLI_OK)
         return CLI_USAGE;
     for (size_t i = 0; i < w.resources_count; i++) {
-        struct meta_acl acl = w.resources[i];
+        struct kw_acl acl = w.resources[i];
         acl.permission = permission;
         acl.principal = w.principal;
         acl.host = w.host.data != NULL ? w.host : KW_STR("*");
-        for (acl.operation = META_ACL_ALL; w.operations >> acl.operation != 0; acl.operation++) {
+        for (acl.operation = KW_ACL_ALL; w.operations >> acl.operation != 0; acl.operation++) {
             if ((w.operations >> acl.operation & 1) != 0)
                 add(&list, acl);
         }
@@ -164,12 +164,12 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
 
 static int run_allow(struct cli_client *c, struct kb_arena *arena)
 {
-    return run_add(c, arena, META_ACL_ALLOW);
+    return run_add(c, arena, KW_ACL_ALLOW);
 }
 
 static int run_deny(struct cli_client *c, struct kb_arena *arena)
 {
-    return run_add(c, arena, META_ACL_DENY);
+    return run_add(c, arena, KW_ACL_DENY);
 }
 
 /* One exact filter per entry, so that nothing is removed that the user has not seen. */
@@ -181,7 +181,7 @@ static int remove_some(struct cli_client *c, struct kb_arena *arena, const struc
         .filters = kb_new_array(struct kw_delete_acls_request_filter, REMOVALS_MAX)};
     struct cli_request call = {.api_key = KW_API_DELETE_ACLS, .request = &req};
     for (size_t i = first; i < list->count && i < first + REMOVALS_MAX; i++) {
-        const struct meta_acl *a = &list->items[i];
+        const struct kw_acl *a = &list->items[i];
         req.filters[req.filters_count++] =
             (struct kw_delete_acls_request_filter){.resource_type_filter = a->resource,
                                                    .resource_name_filter = a->name,

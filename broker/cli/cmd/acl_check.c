@@ -22,13 +22,13 @@ static const char *explanation(const Kvorum__AclCheckResponse *resp)
 static void print_decision(const struct cli_args *args, struct kb_arena *arena, int8_t resource,
                            const Kvorum__AclCheckResponse *resp)
 {
-    const struct meta_acl rule = {.resource = resource,
-                                  .pattern = (int8_t)resp->rule_pattern,
-                                  .operation = (int8_t)resp->rule_operation,
-                                  .permission = resp->allowed ? META_ACL_ALLOW : META_ACL_DENY,
-                                  .name = kw_str_of(resp->rule_name),
-                                  .principal = kw_str_of(resp->rule_principal),
-                                  .host = kw_str_of(resp->rule_host)};
+    const struct kw_acl rule = {.resource = resource,
+                                .pattern = (int8_t)resp->rule_pattern,
+                                .operation = (int8_t)resp->rule_operation,
+                                .permission = resp->allowed ? KW_ACL_ALLOW : KW_ACL_DENY,
+                                .name = kw_str_of(resp->rule_name),
+                                .principal = kw_str_of(resp->rule_principal),
+                                .host = kw_str_of(resp->rule_host)};
     if (args->json) {
         cli_json_print(args, json_pack("{s:b, s:o, s:o, s:o}", "allowed", resp->allowed, "reason",
                                        cli_str_json(kw_str_of(resp->reason)), "host",
@@ -43,10 +43,9 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
         (void)fprintf(args->out, ": %s\n", explanation(resp));
     else
         (void)fprintf(args->out, " by the ACL: %s %s %s %s from %s\n",
-                      meta_acl_permission_name(rule.permission),
-                      cli_acl_escape(arena, rule.principal),
-                      meta_acl_operation_name(rule.operation), cli_acl_resource_text(arena, &rule),
-                      cli_acl_escape(arena, rule.host));
+                      kw_acl_permission_name(rule.permission),
+                      cli_acl_escape(arena, rule.principal), kw_acl_operation_name(rule.operation),
+                      cli_acl_resource_text(arena, &rule), cli_acl_escape(arena, rule.host));
 }
 
 /* The response of the first broker that gives one, or NULL. */
@@ -74,8 +73,8 @@ static int run(struct cli_client *c, struct kb_arena *arena)
     struct cli_acl_words w;
     if (cli_acl_words_parse(c->args, true, &w) != CLI_OK)
         return CLI_USAGE;
-    if (__builtin_popcount(w.operations) != 1 || w.operations == 1U << META_ACL_ALL ||
-        w.resources[0].pattern != META_ACL_LITERAL ||
+    if (__builtin_popcount(w.operations) != 1 || w.operations == 1U << KW_ACL_ALL ||
+        w.resources[0].pattern != KW_ACL_LITERAL ||
         (w.host.data != NULL && strpbrk(w.host.data, "*/") != NULL)) {
         cli_error("check takes a single operation, resource name and address, without patterns");
         return CLI_USAGE;

@@ -4,10 +4,10 @@
 #include <ctype.h>
 
 static const char *const resource_words[] = {
-    [META_ACL_TOPIC] = "topic",
-    [META_ACL_GROUP] = "group",
-    [META_ACL_CLUSTER] = "cluster",
-    [META_ACL_TRANSACTIONAL_ID] = "transactional-id",
+    [KW_ACL_TOPIC] = "topic",
+    [KW_ACL_GROUP] = "group",
+    [KW_ACL_CLUSTER] = "cluster",
+    [KW_ACL_TRANSACTIONAL_ID] = "transactional-id",
 };
 
 /* Ignores case, dashes and underscores: describe-configs is DescribeConfigs. */
@@ -23,19 +23,19 @@ static bool spells(const char *word, size_t size, const char *name)
 
 static bool take_resource(const char *word, struct cli_acl_words *w)
 {
-    struct meta_acl r = {
-        .resource = META_ACL_TOPIC, .pattern = META_ACL_LITERAL, .name = META_ACL_CLUSTER_NAME};
+    struct kw_acl r = {
+        .resource = KW_ACL_TOPIC, .pattern = KW_ACL_LITERAL, .name = KW_ACL_CLUSTER_NAME};
     size_t size = strcspn(word, ":");
-    while (!spells(word, size, meta_acl_resource_name(r.resource))) {
-        if (++r.resource > META_ACL_TRANSACTIONAL_ID)
+    while (!spells(word, size, kw_acl_resource_name(r.resource))) {
+        if (++r.resource > KW_ACL_TRANSACTIONAL_ID)
             return false;
     }
-    if (r.resource == META_ACL_CLUSTER ? word[size] != '\0' : strlen(word) < size + 2)
+    if (r.resource == KW_ACL_CLUSTER ? word[size] != '\0' : strlen(word) < size + 2)
         return false;
-    if (r.resource != META_ACL_CLUSTER)
+    if (r.resource != KW_ACL_CLUSTER)
         r.name = kw_str_of(word + size + 1);
     if (r.name.size > 1 && r.name.data[r.name.size - 1] == '*') {
-        r.pattern = META_ACL_PREFIXED;
+        r.pattern = KW_ACL_PREFIXED;
         r.name.size--;
     }
     w->resources[w->resources_count++] = r;
@@ -46,9 +46,9 @@ static bool take_operations(const char *word, struct cli_acl_words *w)
 {
     do {
         size_t size = strcspn(word, ",");
-        int operation = META_ACL_ALL;
-        while (!spells(word, size, meta_acl_operation_name(operation))) {
-            if (++operation > META_ACL_TWO_PHASE_COMMIT)
+        int operation = KW_ACL_ALL;
+        while (!spells(word, size, kw_acl_operation_name(operation))) {
+            if (++operation > KW_ACL_TWO_PHASE_COMMIT)
                 return false;
         }
         w->operations |= 1U << operation;
@@ -60,8 +60,8 @@ static bool take_operations(const char *word, struct cli_acl_words *w)
 static bool take_word(const char *word, bool complete, struct cli_acl_words *w)
 {
     bool is_permission = strcmp(word, "allow") == 0 || strcmp(word, "deny") == 0;
-    if (is_permission && !complete && w->permission == META_ACL_ANY)
-        w->permission = word[0] == 'a' ? META_ACL_ALLOW : META_ACL_DENY;
+    if (is_permission && !complete && w->permission == KW_ACL_ANY)
+        w->permission = word[0] == 'a' ? KW_ACL_ALLOW : KW_ACL_DENY;
     else if (strncmp(word, "User:", 5) == 0 && word[5] != '\0' && w->principal.data == NULL)
         w->principal = kw_str_of(word);
     else
@@ -93,12 +93,12 @@ static int check_complete(const struct cli_acl_words *w)
         return CLI_USAGE;
     }
     for (size_t i = 0; i < w->resources_count; i++) {
-        enum meta_acl_resource resource = (enum meta_acl_resource)w->resources[i].resource;
+        enum kw_acl_resource resource = (enum kw_acl_resource)w->resources[i].resource;
         uint32_t unfit = w->operations &
-                         ~((uint32_t)meta_acl_operations_of(resource) | 1U << META_ACL_ALL);
+                         ~((uint32_t)kw_acl_operations_of(resource) | 1U << KW_ACL_ALL);
         if (unfit != 0) {
             cli_error("%s is not an operation on a %s. Use one command for each type of resource",
-                      meta_acl_operation_name(__builtin_ctz(unfit)), resource_words[resource]);
+                      kw_acl_operation_name(__builtin_ctz(unfit)), resource_words[resource]);
             return CLI_USAGE;
         }
     }
@@ -107,7 +107,7 @@ static int check_complete(const struct cli_acl_words *w)
 
 int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_acl_words *ret)
 {
-    *ret = (struct cli_acl_words){.permission = META_ACL_ANY, .host = kw_str_of(args->client_host)};
+    *ret = (struct cli_acl_words){.permission = KW_ACL_ANY, .host = kw_str_of(args->client_host)};
     for (size_t i = 0; i < args->operands_count; i++) {
         if (take_word(args->operands[i], complete, ret))
             continue;
@@ -134,28 +134,28 @@ const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text)
     return copy != NULL ? copy : "?";
 }
 
-const char *cli_acl_resource_text(struct kb_arena *arena, const struct meta_acl *acl)
+const char *cli_acl_resource_text(struct kb_arena *arena, const struct kw_acl *acl)
 {
-    bool has_word = acl->resource >= META_ACL_TOPIC && acl->resource <= META_ACL_TRANSACTIONAL_ID;
-    const char *suffix = acl->pattern == META_ACL_PREFIXED ? "*" : "";
-    if (acl->resource == META_ACL_CLUSTER)
-        return resource_words[META_ACL_CLUSTER];
+    bool has_word = acl->resource >= KW_ACL_TOPIC && acl->resource <= KW_ACL_TRANSACTIONAL_ID;
+    const char *suffix = acl->pattern == KW_ACL_PREFIXED ? "*" : "";
+    if (acl->resource == KW_ACL_CLUSTER)
+        return resource_words[KW_ACL_CLUSTER];
     /* Other tools can create such an ACL, which is easily taken for a prefix. */
     if (*suffix == '\0' && acl->name.size > 1 && acl->name.data[acl->name.size - 1] == '*')
         suffix = " (literal)";
     const char *text = kb_arena_printf(arena, "%s:%s%s",
                                        has_word ? resource_words[acl->resource]
-                                                : meta_acl_resource_name(acl->resource),
+                                                : kw_acl_resource_name(acl->resource),
                                        cli_acl_escape(arena, acl->name), suffix);
     return text != NULL ? text : "?";
 }
 
-json_t *cli_acl_json(const struct meta_acl *acl)
+json_t *cli_acl_json(const struct kw_acl *acl)
 {
     return json_pack(
         "{s:s, s:o, s:s, s:s, s:s, s:o, s:o}", "permission",
-        meta_acl_permission_name(acl->permission), "principal", cli_str_json(acl->principal),
-        "operation", meta_acl_operation_name(acl->operation), "resource_type",
-        meta_acl_resource_name(acl->resource), "pattern_type", meta_acl_pattern_name(acl->pattern),
+        kw_acl_permission_name(acl->permission), "principal", cli_str_json(acl->principal),
+        "operation", kw_acl_operation_name(acl->operation), "resource_type",
+        kw_acl_resource_name(acl->resource), "pattern_type", kw_acl_pattern_name(acl->pattern),
         "resource_name", cli_str_json(acl->name), "host", cli_str_json(acl->host));
 }

@@ -4,15 +4,15 @@
 /* How `kvorum acl` reads and shows ACLs: allow User:app read,write topic:orders group:app-* */
 
 #include "broker/cli/util/util.h"
-#include "coordinator/metadata/acl.h"
+#include "proto/kafka/acl.h"
 
 /* The operands, which may come in any order. Texts are borrowed from them. */
 struct cli_acl_words {
-    int8_t permission;                           /* META_ACL_ANY if not given */
-    struct kw_str principal;                     /* null if not given */
-    struct kw_str host;                          /* likewise */
-    uint32_t operations;                         /* bit n is operation n */
-    struct meta_acl resources[CLI_OPERANDS_MAX]; /* resource, pattern and name */
+    int8_t permission;                         /* KW_ACL_ANY if not given */
+    struct kw_str principal;                   /* null if not given */
+    struct kw_str host;                        /* likewise */
+    uint32_t operations;                       /* bit n is operation n */
+    struct kw_acl resources[CLI_OPERANDS_MAX]; /* resource, pattern and name */
     size_t resources_count;
 };
 /* With complete, a principal, operations and a resource are required, and the operations must fit
@@ -22,7 +22,7 @@ int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_a
 /* The text with its control characters and invalid UTF-8 escaped, in the arena. */
 const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text);
 /* The resource pattern as an operand, escaped, in the arena. */
-const char *cli_acl_resource_text(struct kb_arena *arena, const struct meta_acl *acl);
-json_t *cli_acl_json(const struct meta_acl *acl);
+const char *cli_acl_resource_text(struct kb_arena *arena, const struct kw_acl *acl);
+json_t *cli_acl_json(const struct kw_acl *acl);
 
 #endif

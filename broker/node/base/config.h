@@ -96,8 +96,8 @@ struct node_access {
         NODE_CHECK_CLUSTER,    /* the node checks the operation and calls fail if it is denied */
         NODE_CHECK_IN_HANDLER, /* the handler checks the resources that the request names */
     } check;
-    enum meta_acl_operation operation;
-    enum meta_acl_resource resource;
+    enum kw_acl_operation operation;
+    enum kw_acl_resource resource;
     const char *more; /* further or alternative permissions, in words; may be NULL */
 };
 

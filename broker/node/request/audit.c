@@ -19,8 +19,8 @@ void node_audit(const struct node_request *rq, const char *event, const char *fo
                 KB_QUOTE(rq->client_host), details);
 }
 
-void node_audit_denial(const struct node_request *rq, enum meta_acl_operation operation,
-                       enum meta_acl_resource resource, struct kw_str name, const char *reason)
+void node_audit_denial(const struct node_request *rq, enum kw_acl_operation operation,
+                       enum kw_acl_resource resource, struct kw_str name, const char *reason)
 {
     struct node_denials *d = &rq->node->clients->denials;
     const struct kw_api *api = kw_api_find(rq->header.api_key);
@@ -41,8 +41,8 @@ void node_audit_denial(const struct node_request *rq, enum meta_acl_operation op
                 "event=access_denied principal=%s host=%s api=%s operation=%s resource=%s name=%s "
                 "reason=%s suppressed=%llu",
                 KB_QUOTE(rq->principal), KB_QUOTE(rq->client_host),
-                api != NULL ? api->name : "Kvorum", meta_acl_operation_name((int)operation),
-                meta_acl_resource_name((int)resource), KB_QUOTE_BYTES(name.data, name.size), reason,
+                api != NULL ? api->name : "Kvorum", kw_acl_operation_name((int)operation),
+                kw_acl_resource_name((int)resource), KB_QUOTE_BYTES(name.data, name.size), reason,
                 (unsigned long long)d->suppressed);
     *d = (struct node_denials){.second = second, .lines = d->lines + 1, .last_hash = hash};
 }

@@ -10,7 +10,7 @@
 void node_audit(const struct node_request *rq, const char *event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Rate-limited. The next line that is written counts those that were left out. */
-void node_audit_denial(const struct node_request *rq, enum meta_acl_operation operation,
-                       enum meta_acl_resource resource, struct kw_str name, const char *reason);
+void node_audit_denial(const struct node_request *rq, enum kw_acl_operation operation,
+                       enum kw_acl_resource resource, struct kw_str name, const char *reason);
 
 #endif

@@ -36,14 +36,14 @@ bool node_acls_are_current(const struct node *n)
     return n->broker_epoch != 0 || node_quorum_is_leader(n);
 }
 
-enum kw_error node_denial_error(enum meta_acl_resource resource)
+enum kw_error node_denial_error(enum kw_acl_resource resource)
 {
     switch (resource) {
-    case META_ACL_TOPIC:
+    case KW_ACL_TOPIC:
         return KW_TOPIC_AUTHORIZATION_FAILED;
-    case META_ACL_GROUP:
+    case KW_ACL_GROUP:
         return KW_GROUP_AUTHORIZATION_FAILED;
-    case META_ACL_TRANSACTIONAL_ID:
+    case KW_ACL_TRANSACTIONAL_ID:
         return KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     default:
         return KW_CLUSTER_AUTHORIZATION_FAILED;
@@ -59,8 +59,8 @@ static struct meta_acl_client client_of(const struct node_request *rq)
                                     .allow_if_no_acl = rq->acl_mode == NODE_ACL_ALLOW_BY_DEFAULT};
 }
 
-bool node_acls_allow_(const struct node_request *rq, enum meta_acl_operation operation,
-                      enum meta_acl_resource resource, struct kw_str name, bool log_denial)
+bool node_acls_allow_(const struct node_request *rq, enum kw_acl_operation operation,
+                      enum kw_acl_resource resource, struct kw_str name, bool log_denial)
 {
     if (!node_acls_are_current(rq->node))
         return false;
@@ -73,8 +73,8 @@ bool node_acls_allow_(const struct node_request *rq, enum meta_acl_operation ope
     return d.allowed;
 }
 
-bool node_allows_some(const struct node_request *rq, enum meta_acl_operation operation,
-                      enum meta_acl_resource resource)
+bool node_allows_some(const struct node_request *rq, enum kw_acl_operation operation,
+                      enum kw_acl_resource resource)
 {
     struct meta_acl_client client = client_of(rq);
     return !node_request_is_restricted(rq) ||
@@ -82,15 +82,15 @@ bool node_allows_some(const struct node_request *rq, enum meta_acl_operation ope
             meta_acl_allows_some(rq->node->image, &client, operation, resource));
 }
 
-int32_t node_allowed_operations(const struct node_request *rq, enum meta_acl_resource resource,
+int32_t node_allowed_operations(const struct node_request *rq, enum kw_acl_resource resource,
                                 struct kw_str name)
 {
-    int32_t operations = meta_acl_operations_of(resource);
-    if (resource == META_ACL_CLUSTER && !node_allows_cluster(rq, META_ACL_DESCRIBE))
+    int32_t operations = kw_acl_operations_of(resource);
+    if (resource == KW_ACL_CLUSTER && !node_allows_cluster(rq, KW_ACL_DESCRIBE))
         return 0;
-    for (int bit = META_ACL_READ; node_request_is_restricted(rq) && operations >> bit != 0; bit++) {
+    for (int bit = KW_ACL_READ; node_request_is_restricted(rq) && operations >> bit != 0; bit++) {
         if ((operations >> bit & 1) != 0 &&
-            !node_allows(rq, (enum meta_acl_operation)bit, resource, name))
+            !node_allows(rq, (enum kw_acl_operation)bit, resource, name))
             operations &= ~(1 << bit);
     }
     return operations;
@@ -172,6 +172,6 @@ bool node_request_admit(struct node_request *rq, const struct node_api *api)
         return true;
     char why[80];
     (void)snprintf(why, sizeof(why), "The request needs the %s permission on the cluster.",
-                   meta_acl_operation_name((int)access->operation));
+                   kw_acl_operation_name((int)access->operation));
     return deny(rq, api, why);
 }

@@ -19,48 +19,48 @@ bool node_acls_are_current(const struct node *n);
 /* Take the request and dispatch it again when the image has changed; reject it after 5 s. */
 void node_request_wait_for_acls(struct node_request *rq);
 /* TOPIC_AUTHORIZATION_FAILED for a topic, and so on. */
-enum kw_error node_denial_error(enum meta_acl_resource resource);
+enum kw_error node_denial_error(enum kw_acl_resource resource);
 
 static inline bool node_request_is_restricted(const struct node_request *rq)
 {
     return rq->acl_mode != NODE_ACL_UNRESTRICTED;
 }
 
-bool node_acls_allow_(const struct node_request *rq, enum meta_acl_operation operation,
-                      enum meta_acl_resource resource, struct kw_str name, bool log_denial);
+bool node_acls_allow_(const struct node_request *rq, enum kw_acl_operation operation,
+                      enum kw_acl_resource resource, struct kw_str name, bool log_denial);
 
 /* For what the client has asked for: a denial is logged. */
-static inline bool node_authorize(const struct node_request *rq, enum meta_acl_operation operation,
-                                  enum meta_acl_resource resource, struct kw_str name)
+static inline bool node_authorize(const struct node_request *rq, enum kw_acl_operation operation,
+                                  enum kw_acl_resource resource, struct kw_str name)
 {
     return !node_request_is_restricted(rq) || node_acls_allow_(rq, operation, resource, name, true);
 }
 
 /* For filtering lists, and for the first of two alternatives: nothing is logged. */
-static inline bool node_allows(const struct node_request *rq, enum meta_acl_operation operation,
-                               enum meta_acl_resource resource, struct kw_str name)
+static inline bool node_allows(const struct node_request *rq, enum kw_acl_operation operation,
+                               enum kw_acl_resource resource, struct kw_str name)
 {
     return !node_request_is_restricted(rq) ||
            node_acls_allow_(rq, operation, resource, name, false);
 }
 
 static inline bool node_authorize_cluster(const struct node_request *rq,
-                                          enum meta_acl_operation operation)
+                                          enum kw_acl_operation operation)
 {
-    return node_authorize(rq, operation, META_ACL_CLUSTER, META_ACL_CLUSTER_NAME);
+    return node_authorize(rq, operation, KW_ACL_CLUSTER, KW_ACL_CLUSTER_NAME);
 }
 
 static inline bool node_allows_cluster(const struct node_request *rq,
-                                       enum meta_acl_operation operation)
+                                       enum kw_acl_operation operation)
 {
-    return node_allows(rq, operation, META_ACL_CLUSTER, META_ACL_CLUSTER_NAME);
+    return node_allows(rq, operation, KW_ACL_CLUSTER, KW_ACL_CLUSTER_NAME);
 }
 
 /* Whether the operation is allowed on at least one name. */
-bool node_allows_some(const struct node_request *rq, enum meta_acl_operation operation,
-                      enum meta_acl_resource resource);
+bool node_allows_some(const struct node_request *rq, enum kw_acl_operation operation,
+                      enum kw_acl_resource resource);
 /* The authorized operations of responses (KIP-430): bit n is operation n. */
-int32_t node_allowed_operations(const struct node_request *rq, enum meta_acl_resource resource,
+int32_t node_allowed_operations(const struct node_request *rq, enum kw_acl_resource resource,
                                 struct kw_str name);
 
 #endif

@@ -180,8 +180,8 @@ static void put_access(struct kb_buf *page, const struct node_api *api)
     if (a->check == NODE_CHECK_NONE)
         kb_buf_append_str(page, "none");
     else
-        kb_buf_printf(page, "%s on %s", meta_acl_operation_name((int)a->operation),
-                      meta_acl_resource_name((int)a->resource));
+        kb_buf_printf(page, "%s on %s", kw_acl_operation_name((int)a->operation),
+                      kw_acl_resource_name((int)a->resource));
     if (a->more != NULL)
         kb_buf_printf(page, " (%s)", a->more);
     kb_buf_append_str(page, " |\n");

@@ -130,12 +130,12 @@ static void on_acl(void *arg, const void *response)
 
 static int create_acl(int8_t permission, const char *topic)
 {
-    struct kw_create_acls_request_creation acl = {.resource_type = META_ACL_TOPIC,
+    struct kw_create_acls_request_creation acl = {.resource_type = KW_ACL_TOPIC,
                                                   .resource_name = kw_str_of(topic),
-                                                  .resource_pattern_type = META_ACL_LITERAL,
+                                                  .resource_pattern_type = KW_ACL_LITERAL,
                                                   .principal = KW_STR("User:*"),
                                                   .host = KW_STR("*"),
-                                                  .operation = META_ACL_ALL,
+                                                  .operation = KW_ACL_ALL,
                                                   .permission_type = permission};
     send_to(CONTROLLER, KW_API_CREATE_ACLS,
             &(struct kw_create_acls_request){.creations = &acl, .creations_count = 1}, on_acl);
@@ -163,7 +163,7 @@ START_TEST(restart__requests_wait_for_the_acls_that_the_broker_missed)
     begin(lenient, lenient);
     ck_assert_int_eq(create_topic(BROKER, "secret"), KW_NONE);
     sim_solo_kill(&members[BROKER].solo);
-    ck_assert_int_eq(create_acl(META_ACL_DENY, "secret"), KW_NONE);
+    ck_assert_int_eq(create_acl(KW_ACL_DENY, "secret"), KW_NONE);
     sim_solo_kill(&members[CONTROLLER].solo);
     sim_solo_start(&members[BROKER].solo);
     run_for(1000);
@@ -190,7 +190,7 @@ START_TEST(forward__the_stricter_of_broker_and_controller_counts)
     for (int i = 0; i < 2; i++) {
         begin(i == 0 ? strict : open, i == 0 ? open : strict);
         ck_assert_int_eq(create_topic(BROKER, "t"), KW_TOPIC_AUTHORIZATION_FAILED);
-        ck_assert_int_eq(create_acl(META_ACL_ALLOW, "t"),
+        ck_assert_int_eq(create_acl(KW_ACL_ALLOW, "t"),
                          i == 0 ? KW_CLUSTER_AUTHORIZATION_FAILED : KW_SECURITY_DISABLED);
         ck_assert_uint_eq(meta_image_topics_count(members[CONTROLLER].solo.node->image), 0);
         end();
@@ -230,7 +230,7 @@ START_TEST(audit__quotes_names_and_limits_denials)
     char name[1000] = "";
     begin((struct member){.mode = NODE_ACL_DENY_BY_DEFAULT, .super_users = "User:ANONYMOUS"},
           (struct member){.mode = NODE_ACL_DENY_BY_DEFAULT});
-    ck_assert_int_eq(create_acl(META_ACL_ALLOW, "a\"\n\x1b\\\xc2\x9b"), KW_NONE);
+    ck_assert_int_eq(create_acl(KW_ACL_ALLOW, "a\"\n\x1b\\\xc2\x9b"), KW_NONE);
     ck_assert_int_eq(count_logged("event=create_acl principal=\"User:ANONYMOUS\" host=\""), 1);
     ck_assert_int_eq(count_logged(" name=\"a\\x22\\x0a\\x1b\\x5c\\xc2\\x9b\"\n"), 1);
     for (int i = 0; i < 500; i++) {

@@ -10,10 +10,10 @@
 #define FILTER struct kw_delete_acls_request_filter
 #define PICK(prng, list) (list)[kb_prng_below((prng), sizeof(list) / sizeof((list)[0]))]
 
-static const FILTER everything = {.resource_type_filter = META_ACL_ANY,
-                                  .pattern_type_filter = META_ACL_ANY,
-                                  .operation = META_ACL_ANY,
-                                  .permission_type = META_ACL_ANY};
+static const FILTER everything = {.resource_type_filter = KW_ACL_ANY,
+                                  .pattern_type_filter = KW_ACL_ANY,
+                                  .operation = KW_ACL_ANY,
+                                  .permission_type = KW_ACL_ANY};
 
 static struct toy *start(void)
 {
@@ -24,7 +24,7 @@ static struct toy *start(void)
 
 static CREATION rule(int permission, int operation, int pattern, const char *topic)
 {
-    return (CREATION){.resource_type = META_ACL_TOPIC,
+    return (CREATION){.resource_type = KW_ACL_TOPIC,
                       .resource_name = kw_str_of(topic),
                       .resource_pattern_type = (int8_t)pattern,
                       .principal = KW_STR("User:a"),
@@ -62,11 +62,11 @@ static int delete_all(struct toy *t, FILTER *list, int32_t count)
 
 static int describe(struct toy *t, int pattern, const char *name)
 {
-    struct kw_describe_acls_request req = {.resource_type_filter = META_ACL_TOPIC,
+    struct kw_describe_acls_request req = {.resource_type_filter = KW_ACL_TOPIC,
                                            .resource_name_filter = kw_str_of(name),
                                            .pattern_type_filter = (int8_t)pattern,
-                                           .operation = META_ACL_ANY,
-                                           .permission_type = META_ACL_ANY};
+                                           .operation = KW_ACL_ANY,
+                                           .permission_type = KW_ACL_ANY};
     struct kw_describe_acls_response resp;
     int count = 0;
     ck_assert_int_eq(meta_describe_acls(t->committed, &req, &t->arena, &resp), 0);
@@ -76,10 +76,10 @@ static int describe(struct toy *t, int pattern, const char *name)
 }
 
 static bool allowed(const struct meta_image *image, const char *host,
-                    enum meta_acl_operation operation, const char *topic)
+                    enum kw_acl_operation operation, const char *topic)
 {
     struct meta_acl_client client = {.principal = "User:a", .host = host};
-    return meta_acl_decide(image, &client, operation, META_ACL_TOPIC, kw_str_of(topic)).allowed;
+    return meta_acl_decide(image, &client, operation, KW_ACL_TOPIC, kw_str_of(topic)).allowed;
 }
 
 /* The rules of the manual, by a scan of all entries. */
@@ -90,8 +90,8 @@ static bool reference(const CREATION *list, int count, const struct meta_acl_cli
     bool allow = false;
     for (const CREATION *a = list; a < list + count; a++) {
         struct kw_str name = a->resource_name;
-        if (a->resource_type != META_ACL_TOPIC ||
-            (a->resource_pattern_type == META_ACL_PREFIXED
+        if (a->resource_type != KW_ACL_TOPIC ||
+            (a->resource_pattern_type == KW_ACL_PREFIXED
                  ? strncmp(topic, name.data, (size_t)name.size) != 0
                  : !kw_str_is(name, topic) && !kw_str_is(name, "*")))
             continue;
@@ -99,11 +99,11 @@ static bool reference(const CREATION *list, int count, const struct meta_acl_cli
         if ((!kw_str_is(a->principal, c->principal) && !kw_str_is(a->principal, "User:*")) ||
             (!kw_str_is(a->host, c->host) && !kw_str_is(a->host, "*")))
             continue;
-        bool same = a->operation == operation || a->operation == META_ACL_ALL;
-        if (a->permission_type == META_ACL_DENY && same)
+        bool same = a->operation == operation || a->operation == KW_ACL_ALL;
+        if (a->permission_type == KW_ACL_DENY && same)
             return false;
-        allow |= a->permission_type == META_ACL_ALLOW &&
-                 (same || (operation == META_ACL_DESCRIBE && a->operation == META_ACL_READ));
+        allow |= a->permission_type == KW_ACL_ALLOW &&
+                 (same || (operation == KW_ACL_DESCRIBE && a->operation == KW_ACL_READ));
     }
     return allow || (!covered && c->allow_if_no_acl);
 }
@@ -114,8 +114,8 @@ START_TEST(decide__agrees_with_a_scan_of_all_entries)
                                         "abb", "abba", "b",  "ba",  "\xc3\xa4"};
     static const char *const principals[] = {"User:a", "User:ab", "User:*"};
     static const char *const hosts[] = {"*", "*", "10.0.0.1", "10.0.0.2"};
-    static const enum meta_acl_operation operations[] = {META_ACL_ALL, META_ACL_READ,
-                                                         META_ACL_CREATE, META_ACL_DESCRIBE};
+    static const enum kw_acl_operation operations[] = {KW_ACL_ALL, KW_ACL_READ, KW_ACL_CREATE,
+                                                       KW_ACL_DESCRIBE};
     struct toy *t = start();
     struct kb_prng prng;
     FILTER all = everything;
@@ -125,19 +125,19 @@ START_TEST(decide__agrees_with_a_scan_of_all_entries)
         CREATION list[20];
         int count = 1 + round % 20;
         for (int i = 0; i < count; i++) {
-            list[i] = rule(
-                i % 4 == 3 ? META_ACL_DENY : META_ACL_ALLOW, (int)PICK(&prng, operations),
-                (int)kb_prng_range(&prng, META_ACL_LITERAL, META_ACL_PREFIXED), PICK(&prng, names));
+            list[i] = rule(i % 4 == 3 ? KW_ACL_DENY : KW_ACL_ALLOW, (int)PICK(&prng, operations),
+                           (int)kb_prng_range(&prng, KW_ACL_LITERAL, KW_ACL_PREFIXED),
+                           PICK(&prng, names));
             list[i].principal = kw_str_of(PICK(&prng, principals));
             list[i].host = kw_str_of(PICK(&prng, hosts));
-            list[i].resource_type = i % 5 == 4 ? META_ACL_GROUP : META_ACL_TOPIC;
+            list[i].resource_type = i % 5 == 4 ? KW_ACL_GROUP : KW_ACL_TOPIC;
         }
         ck_assert_int_eq(create_all(t, list, count), KW_NONE);
         for (int i = 0; i < 100; i++) {
             struct meta_acl_client c = {principals[i % 2], "10.0.0.1", i % 4 < 2};
-            enum meta_acl_operation operation = operations[1 + i % 3];
+            enum kw_acl_operation operation = operations[1 + i % 3];
             const char *topic = PICK(&prng, names);
-            wrong += meta_acl_decide(t->committed, &c, operation, META_ACL_TOPIC, kw_str_of(topic))
+            wrong += meta_acl_decide(t->committed, &c, operation, KW_ACL_TOPIC, kw_str_of(topic))
                          .allowed != reference(list, count, &c, (int)operation, topic);
         }
         ck_assert_int_gt(delete_all(t, &all, 1), 0);
@@ -167,19 +167,17 @@ START_TEST(allows_some__unless_every_permission_is_overridden)
         int permission, pattern;
         const char *name;
         bool expected;
-    } steps[] = {{META_ACL_DENY, META_ACL_LITERAL, "ab", false},
-                 {META_ACL_ALLOW, META_ACL_LITERAL, "ab", false},
-                 {META_ACL_ALLOW, META_ACL_PREFIXED, "ab", true},
-                 {META_ACL_DENY, META_ACL_PREFIXED, "a", false},
-                 {META_ACL_ALLOW, META_ACL_LITERAL, "*", true},
-                 {META_ACL_DENY, META_ACL_LITERAL, "*", false}};
+    } steps[] = {
+        {KW_ACL_DENY, KW_ACL_LITERAL, "ab", false},  {KW_ACL_ALLOW, KW_ACL_LITERAL, "ab", false},
+        {KW_ACL_ALLOW, KW_ACL_PREFIXED, "ab", true}, {KW_ACL_DENY, KW_ACL_PREFIXED, "a", false},
+        {KW_ACL_ALLOW, KW_ACL_LITERAL, "*", true},   {KW_ACL_DENY, KW_ACL_LITERAL, "*", false}};
     struct meta_acl_client client = {.principal = "User:a", .host = "::1"};
     struct toy *t = start();
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         ck_assert_int_eq(
-            create(t, rule(steps[i].permission, META_ACL_WRITE, steps[i].pattern, steps[i].name)),
+            create(t, rule(steps[i].permission, KW_ACL_WRITE, steps[i].pattern, steps[i].name)),
             KW_NONE);
-        ck_assert(meta_acl_allows_some(t->committed, &client, META_ACL_WRITE, META_ACL_TOPIC) ==
+        ck_assert(meta_acl_allows_some(t->committed, &client, KW_ACL_WRITE, KW_ACL_TOPIC) ==
                   steps[i].expected);
     }
     (void)toy_free(t);
@@ -188,7 +186,7 @@ END_TEST
 
 START_TEST(create__needs_the_level_and_a_valid_entry)
 {
-    const CREATION good = rule(META_ACL_ALLOW, META_ACL_READ, META_ACL_LITERAL, "t");
+    const CREATION good = rule(KW_ACL_ALLOW, KW_ACL_READ, KW_ACL_LITERAL, "t");
     CREATION bad[] = {good, good, good, good, good, good, good, good, good, good};
     struct toy *t = toy_up(1);
     ck_assert_int_eq(create(t, good), KW_UNSUPPORTED_VERSION);
@@ -198,14 +196,14 @@ START_TEST(create__needs_the_level_and_a_valid_entry)
     bad[2].principal = KW_STR("a");
     bad[3].host = KW_STR("10.0.0.0/33");
     bad[4].host = KW_STR("10.0.0.0/");
-    bad[5].resource_pattern_type = META_ACL_MATCH;
-    bad[6].resource_type = META_ACL_CLUSTER;
+    bad[5].resource_pattern_type = KW_ACL_MATCH;
+    bad[6].resource_type = KW_ACL_CLUSTER;
     bad[7].resource_type = 8;
     bad[8].operation = -1;
     bad[9].permission_type = 0;
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
         ck_assert_int_eq(create(t, bad[i]), KW_INVALID_REQUEST);
-    ck_assert_int_eq(describe(t, META_ACL_ANY, NULL), 0);
+    ck_assert_int_eq(describe(t, KW_ACL_ANY, NULL), 0);
     ck_assert_int_eq(create(t, good), KW_NONE);
     uint64_t index = meta_image_last_index(t->committed);
     ck_assert_int_eq(create(t, good), KW_NONE);
@@ -216,30 +214,30 @@ END_TEST
 
 START_TEST(entries__are_filtered_and_survive_a_snapshot)
 {
-    CREATION list[] = {rule(META_ACL_ALLOW, META_ACL_READ, META_ACL_LITERAL, "*"),
-                       rule(META_ACL_ALLOW, META_ACL_ALTER_CONFIGS, META_ACL_LITERAL, "ab"),
-                       rule(META_ACL_DENY, META_ACL_READ, META_ACL_PREFIXED, "ab"),
-                       rule(META_ACL_ALLOW, META_ACL_WRITE, META_ACL_PREFIXED, "abc")};
+    CREATION list[] = {rule(KW_ACL_ALLOW, KW_ACL_READ, KW_ACL_LITERAL, "*"),
+                       rule(KW_ACL_ALLOW, KW_ACL_ALTER_CONFIGS, KW_ACL_LITERAL, "ab"),
+                       rule(KW_ACL_DENY, KW_ACL_READ, KW_ACL_PREFIXED, "ab"),
+                       rule(KW_ACL_ALLOW, KW_ACL_WRITE, KW_ACL_PREFIXED, "abc")};
     struct toy *t = start();
     struct kb_buf bytes = {0};
     struct meta_image *loaded = NULL;
     FILTER denials = everything;
     ck_assert_int_eq(create_all(t, list, 4), KW_NONE);
-    ck_assert_int_eq(describe(t, META_ACL_LITERAL, "ab"), 1);
-    ck_assert_int_eq(describe(t, META_ACL_ANY, "ab"), 2);
-    ck_assert_int_eq(describe(t, META_ACL_MATCH, "ab"), 3);
-    ck_assert_int_eq(describe(t, META_ACL_MATCH, "abd"), 2);
-    ck_assert_int_eq(describe(t, META_ACL_PREFIXED, NULL), 2);
+    ck_assert_int_eq(describe(t, KW_ACL_LITERAL, "ab"), 1);
+    ck_assert_int_eq(describe(t, KW_ACL_ANY, "ab"), 2);
+    ck_assert_int_eq(describe(t, KW_ACL_MATCH, "ab"), 3);
+    ck_assert_int_eq(describe(t, KW_ACL_MATCH, "abd"), 2);
+    ck_assert_int_eq(describe(t, KW_ACL_PREFIXED, NULL), 2);
     ck_assert_int_eq(describe(t, 0, NULL), -KW_INVALID_REQUEST);
     meta_snapshot_write(t->committed, &bytes);
     ck_assert_int_eq(meta_snapshot_read(kb_view_of(bytes.data, bytes.size), &loaded), 0);
     struct meta_image *copy = meta_image_clone(loaded);
     (void)meta_image_free(loaded);
-    ck_assert(allowed(copy, "::1", META_ACL_DESCRIBE_CONFIGS, "ab"));
-    ck_assert(!allowed(copy, "::1", META_ACL_READ, "ab"));
-    denials.permission_type = META_ACL_DENY;
+    ck_assert(allowed(copy, "::1", KW_ACL_DESCRIBE_CONFIGS, "ab"));
+    ck_assert(!allowed(copy, "::1", KW_ACL_READ, "ab"));
+    denials.permission_type = KW_ACL_DENY;
     ck_assert_int_eq(delete_all(t, &denials, 1), 1);
-    ck_assert(allowed(t->committed, "::1", META_ACL_READ, "ab"));
+    ck_assert(allowed(t->committed, "::1", KW_ACL_READ, "ab"));
     (void)meta_image_free(copy);
     kb_buf_release(&bytes);
     (void)toy_free(t);
@@ -255,19 +253,19 @@ START_TEST(limits__refuse_the_excess_and_keep_the_rest)
     for (int total = 0; total < META_ACLS_MAX; total += META_ACL_CHANGES_MAX) {
         for (int i = 0; i <= META_ACL_CHANGES_MAX; i++) {
             (void)snprintf(names[i], sizeof(names[i]), "%06d", total + i);
-            list[i] = rule(META_ACL_ALLOW, META_ACL_READ, META_ACL_PREFIXED, names[i]);
+            list[i] = rule(KW_ACL_ALLOW, KW_ACL_READ, KW_ACL_PREFIXED, names[i]);
         }
         ck_assert_int_eq(create_all(t, list, META_ACL_CHANGES_MAX + 1), KW_POLICY_VIOLATION);
     }
     ck_assert_int_eq(create(t, list[META_ACL_CHANGES_MAX]), KW_POLICY_VIOLATION);
     for (int i = 0; i < 51; i++) {
         filters[i] = everything;
-        filters[i].operation = i == 0 ? META_ACL_ANY : META_ACL_WRITE;
+        filters[i].operation = i == 0 ? KW_ACL_ANY : KW_ACL_WRITE;
     }
     ck_assert_int_eq(delete_all(t, filters, 1), -KW_POLICY_VIOLATION);
     ck_assert_int_eq(delete_all(t, filters, 51), -KW_POLICY_VIOLATION);
-    ck_assert_int_eq(describe(t, META_ACL_ANY, NULL), META_ACLS_MAX);
-    ck_assert(allowed(t->committed, "::1", META_ACL_READ, "054321-orders"));
+    ck_assert_int_eq(describe(t, KW_ACL_ANY, NULL), META_ACLS_MAX);
+    ck_assert(allowed(t->committed, "::1", KW_ACL_READ, "054321-orders"));
     (void)toy_free(t);
 }
 END_TEST
