@@ -61,6 +61,17 @@ services:
     profiles: ["cli"]
     healthcheck: {disable: true}
     environment: {KVORUM_BOOTSTRAP: "kvorum-1:9092,kvorum-2:9092,kvorum-3:9092"}
+  traffic:                           # load for the console to show: docker compose --profile traffic up -d
+    <<: *image
+    pull_policy: never
+    profiles: ["traffic"]
+    restart: on-failure              # the topic cannot be created until all three brokers have registered
+    depends_on: [kvorum-1, kvorum-2, kvorum-3]
+    healthcheck: {disable: true}
+    environment: {KVORUM_BOOTSTRAP: "kvorum-1:9092,kvorum-2:9092,kvorum-3:9092"}
+    command: >-
+      perf kvorum-traffic --rate ${KVORUM_TRAFFIC_RATE:-500} --size 200 --consume --interval 10s --timeout 30s
+      --partitions 6 --replication-factor 3 --config retention.ms=600000 --config segment.ms=60000
   prometheus:                        # with Grafana: docker compose --profile monitoring up -d
     image: prom/prometheus:v3.5.0
     profiles: ["monitoring"]

@@ -16,6 +16,10 @@ static const struct cli_command commands[] = {
      "show the state of every node and the cluster's health"},
     {"health", NULL, NULL, cli_health, CLI_ONLINE | B(LOCAL) | B(QUIET) | B(WATCH) | B(WAIT), "", 0,
      0, "exit with 0 if healthy, 10 if not, 4 if no node responds"},
+    {"top", NULL, NULL, cli_top, CLI_ONLINE | B(SAMPLES) | B(INTERVAL), "", 0, 0,
+     "show live throughput and latency per node, and the busiest topics"},
+    {"events", NULL, NULL, cli_events, CLI_ONLINE | B(FOLLOW), "", 0, 0,
+     "list recent elections, lost nodes, leader moves and ISR changes"},
     {"topic", "ls", "list", cli_topic_ls, CLI_ONLINE | B(INTERNAL), "", 0, 0, "list topics"},
     {"topic", "create", NULL, cli_topic_create,
      CLI_ONLINE | B(PARTITIONS) | B(REPLICATION) | B(CONFIG) | B(IF_NOT_EXISTS), "TOPIC…", 1,
@@ -91,6 +95,10 @@ static const struct cli_command commands[] = {
      CLI_ONLINE | B(OFFSET) | B(FROM_TIMESTAMP) | B(COUNT) | B(EXIT) | B(PARTITION) | B(GROUP) |
          B(ISOLATION) | B(FORMAT) | B(QUIET),
      "TOPIC…", 1, CLI_OPERANDS_MAX, "print records, alone or as a member of a group"},
+    {"perf", NULL, NULL, cli_perf,
+     CLI_ONLINE | B(RATE) | B(SIZE) | B(DURATION) | B(COUNT) | B(CONSUME) | B(INTERVAL) | B(ACKS) |
+         B(CODEC) | B(PARTITIONS) | B(REPLICATION) | B(CONFIG) | B(QUIET),
+     "TOPIC", 1, 1, "write generated records and measure throughput and latency"},
     {"demo", NULL, NULL, cli_demo, B(SCRIPT) | B(ROUNDS) | B(MAX_FAILOVER) | B(KEEP) | B(QUIET), "",
      0, 0, "run three local brokers under load, with keys to kill them"},
 };

@@ -68,6 +68,14 @@ def test_flags(cluster, alice, files, mechanism):
     assert json.loads(run(cluster, "status -o json", *login))["cluster_id"]
 
 
+def test_perf_top_and_events(cluster, alice):
+    assert json.loads(run(cluster, "perf load -p 2 -n 20 --consume -o json", *alice))["consumed"]["records"] == 20
+    assert json.loads(run(cluster, "top -n 1 --interval 50ms -o json", *alice))["nodes"]
+    assert json.loads(run(cluster, "events -o json", *alice))["events"]
+    for line in ("perf load", "top", "events --follow"):
+        run(cluster, line, *alice[:3], "eve", *alice[4:], code=UNAUTHORIZED)
+
+
 def test_environment_yields_to_a_named_file(cluster, pki, tmp_path):
     env = os.environ | {"KVORUM_TLS_CA": str(pki.cert), "KVORUM_USER": "alice", "KVORUM_PASSWORD": PASSWORD}
     assert "alice" in run(cluster, "user ls", env=env)

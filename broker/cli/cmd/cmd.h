@@ -7,6 +7,9 @@
 
 int cli_status(const struct cli_args *args);
 int cli_health(const struct cli_args *args);
+int cli_top(const struct cli_args *args);
+int cli_events(const struct cli_args *args);
+int cli_perf(const struct cli_args *args);
 int cli_topic_ls(const struct cli_args *args);
 int cli_topic_create(const struct cli_args *args);
 int cli_topic_describe(const struct cli_args *args);

@@ -135,6 +135,20 @@ static const struct {
                               "fail the script if a failover takes longer (default 500)"},
     [CLI_OPT_KEEP] = {0, "keep", "DIR", TEXT, AT(keep), 0, 0,
                       "keep the brokers' data and logs in this directory"},
+    [CLI_OPT_SAMPLES] = {'n', "count", "N", NUMBER, AT(count), 1, INT64_MAX,
+                         "exit after this many reports"},
+    [CLI_OPT_FOLLOW] = {'f', "follow", NULL, SWITCH, AT(follow), 0, 0,
+                        "keep running and print new events"},
+    [CLI_OPT_RATE] = {0, "rate", "0..100000000", NUMBER, AT(rate), 0, 100000000,
+                      "records per second; 0 is as fast as possible (default 1000)"},
+    [CLI_OPT_SIZE] = {0, "size", "0..16777216", NUMBER, AT(size_bytes), 0, 16777216,
+                      "bytes in each record's value (default 1024)"},
+    [CLI_OPT_DURATION] = {0, "duration", "TIME", MILLIS, AT(duration_ms), 0, 0,
+                          "stop producing after this time, such as 30s or 5m"},
+    [CLI_OPT_CONSUME] = {0, "consume", NULL, SWITCH, AT(consume), 0, 0,
+                         "read the records back and measure end-to-end latency"},
+    [CLI_OPT_INTERVAL] = {0, "interval", "TIME", MILLIS, AT(interval_ms), 0, 0,
+                          "time between reports (default 1s)"},
 };
 
 /* ---- similar words ----------------------------------------------------------------------------
@@ -400,6 +414,9 @@ void cli_args_init(struct cli_args *args)
                               .count = -1,
                               .acks = -1,
                               .rounds = 3,
+                              .rate = 1000,
+                              .size_bytes = 1024,
+                              .interval_ms = 1000,
                               .max_failover_ms = 500,
                               .timeout_ms = TIMEOUT_MS,
                               .bootstrap = getenv("KVORUM_BOOTSTRAP")};

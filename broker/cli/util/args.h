@@ -72,6 +72,14 @@ enum cli_option {
     CLI_OPT_ROUNDS,
     CLI_OPT_MAX_FAILOVER,
     CLI_OPT_KEEP,
+    /* top, events, perf */
+    CLI_OPT_SAMPLES,
+    CLI_OPT_FOLLOW,
+    CLI_OPT_RATE,
+    CLI_OPT_SIZE,
+    CLI_OPT_DURATION,
+    CLI_OPT_CONSUME,
+    CLI_OPT_INTERVAL,
     CLI_OPT_COUNT_,
 };
 _Static_assert(CLI_OPT_COUNT_ <= 64, "options are bits of a word");
@@ -136,6 +144,12 @@ struct cli_args {
     int64_t rounds;
     int64_t max_failover_ms;
     const char *keep;
+    bool follow;
+    bool consume;
+    int64_t rate; /* records per second; 0 = no limit */
+    int64_t size_bytes;
+    int64_t duration_ms; /* 0 = no limit */
+    int64_t interval_ms;
     const char *configs[CLI_CONFIGS_MAX]; /* NAME=VALUE */
     size_t configs_count;
     const char *topics[CLI_OPERANDS_MAX]; /* --topic, may be repeated */

@@ -20,6 +20,9 @@ enum { CLI_SCHEMA_VERSION = 1 };
 
 /* Monotonic. */
 uint64_t cli_now_ms(void);
+uint64_t cli_now_us(void);
+/* Since 1970. */
+int64_t cli_wall_ms(void);
 
 /* ---- parse.c: values on the command line ---- */
 
@@ -83,5 +86,15 @@ typedef int cli_render_fn(const struct cli_args *args, FILE *key);
 /* Once, or with --watch until a signal. */
 int cli_show(const struct cli_args *args, cli_render_fn *render);
 int cli_watch(const struct cli_args *args, cli_render_fn *render);
+/* cli_watch for a view that has state or a pace of its own. */
+struct cli_view {
+    int (*render)(void *arg, const struct cli_args *args, FILE *key);
+    void *arg;
+    int64_t pause_ms;
+    int64_t count; /* of renders, after which the last exit code is returned; -1 = no limit */
+};
+int cli_watch_view(const struct cli_args *args, const struct cli_view *view);
+/* Sleep. False: SIGINT or SIGTERM has arrived. Both stay blocked from the first call on. */
+bool cli_pause(int64_t ms);
 
 #endif

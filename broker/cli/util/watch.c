@@ -27,7 +27,7 @@ static void release(struct picture *p)
 }
 
 /* What is written to stderr while the picture is made is part of it. */
-static int capture(const struct cli_args *args, cli_render_fn *render, struct picture *p)
+static int capture(const struct cli_args *args, const struct cli_view *view, struct picture *p)
 {
     struct cli_args inner = *args;
     FILE *key = open_memstream(&p->key, &p->key_size);
@@ -37,7 +37,7 @@ static int capture(const struct cli_args *args, cli_render_fn *render, struct pi
     if (key == NULL || inner.out == NULL || saved < 0 || errors < 0)
         abort();
     (void)dup2(errors, STDERR_FILENO);
-    int r = render(&inner, key);
+    int r = view->render(view->arg, &inner, key);
     (void)dup2(saved, STDERR_FILENO);
     (void)close(saved);
     (void)fclose(inner.out);
@@ -80,9 +80,7 @@ static bool same(const struct picture *a, const struct picture *b)
 static void print(const struct cli_args *args, const struct picture *p)
 {
     char at[40];
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    cli_time_text((int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000, at);
+    cli_time_text(cli_wall_ms(), at);
     if (p->text_size > 0 && !args->json)
         (void)printf("-- %s\n", at);
     (void)fwrite(p->text, 1, p->text_size, stdout);
@@ -90,50 +88,61 @@ static void print(const struct cli_args *args, const struct picture *p)
     (void)fflush(stdout);
 }
 
-/* Ctrl-C and SIGTERM, taken between two pictures. */
-static bool stopped(const sigset_t *signals)
+bool cli_pause(int64_t ms)
 {
-    const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
-    return sigtimedwait(signals, NULL, &pause) > 0;
-}
-
-int cli_watch(const struct cli_args *args, cli_render_fn *render)
-{
-    struct cli_args inner = *args;
-    struct picture *now = kb_new(struct picture);
-    struct picture *before = kb_new(struct picture);
-    bool terminal = isatty(STDOUT_FILENO) && !args->json;
-    bool first = true;
+    const struct timespec pause = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
     sigset_t signals;
-    inner.json_lines = true;
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, SIGINT);
     (void)sigaddset(&signals, SIGTERM);
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
-    do {
-        int r = capture(&inner, render, now);
+    return sigtimedwait(&signals, NULL, &pause) < 0;
+}
+
+int cli_watch_view(const struct cli_args *args, const struct cli_view *view)
+{
+    struct cli_args inner = *args;
+    struct picture *now = kb_new(struct picture);
+    struct picture *before = kb_new(struct picture);
+    bool terminal = isatty(STDOUT_FILENO) && !args->json && view->count != 1;
+    int r = CLI_OK;
+    inner.json_lines |= view->count != 1;
+    for (int64_t i = 0; i != view->count; i++) {
+        if (ferror(stdout) || !cli_pause(i > 0 ? view->pause_ms : 0)) {
+            r = CLI_INTERRUPTED;
+            break;
+        }
+        r = capture(&inner, view, now);
         if (r == CLI_USAGE) {
             (void)fwrite(now->errors, 1, now->errors_size, stderr);
-            release(now);
-            release(before);
-            (void)kb_free(now);
-            (void)kb_free(before);
-            return r;
+            break;
         }
         if (terminal)
-            redraw(now, first);
-        else if (first || !same(now, before))
+            redraw(now, i == 0);
+        else if (i == 0 || !same(now, before))
             print(args, now);
         struct picture *spare = before;
         before = now;
         now = spare;
         release(now);
-        first = false;
-    } while (!ferror(stdout) && !stopped(&signals));
+    }
+    release(now);
     release(before);
     (void)kb_free(now);
     (void)kb_free(before);
-    return CLI_INTERRUPTED;
+    return r;
+}
+
+static int render_stateless(void *arg, const struct cli_args *args, FILE *key)
+{
+    cli_render_fn **render = arg;
+    return (*render)(args, key);
+}
+
+int cli_watch(const struct cli_args *args, cli_render_fn *render)
+{
+    const struct cli_view view = {render_stateless, &render, PAUSE_MS, -1};
+    return cli_watch_view(args, &view);
 }
 
 int cli_show(const struct cli_args *args, cli_render_fn *render)
