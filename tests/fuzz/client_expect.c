@@ -13,6 +13,7 @@
 enum {
     REQUEST_BYTES_MAX = 100 << 20, /* socket.request.max.bytes, by default */
     ARENA_BYTES = 64 << 20,
+    TXN_WAIT_MS = 4100,   /* for markers at the coordinator, and a verification that is retried */
     GROUP_WAIT_MS = 3100, /* initial delay and what a new generation takes beside its timeouts */
 };
 
@@ -331,6 +332,9 @@ bool expect_wait(const struct cstage_slot *slot, uint64_t *ret_ms)
     for (size_t i = 0; i < slot->waiting_count && !slot->mute; i++) {
         const struct cstage_waiting *w = &slot->waiting[i];
         bool group = w->api_key == KW_API_JOIN_GROUP || w->api_key == KW_API_SYNC_GROUP;
+        bool verified = w->api_key == KW_API_PRODUCE || w->api_key == KW_API_TXN_OFFSET_COMMIT;
+        if (slot->stage->transactions && (verified || is_commit(w->api_key)))
+            *ret_ms += TXN_WAIT_MS;
         waits = waits || !w->silent;
         *ret_ms += group ? 3 * ((uint64_t)slot->stage->group_wait_ms + GROUP_WAIT_MS) : w->wait_ms;
     }

@@ -234,7 +234,7 @@ static void on_response(void *arg, const void *response)
     struct sim_txn_producer *p = arg;
     int16_t error = sim_txn_error(p->client, step_apis[p->step], response);
     p->needs_epoch = p->needs_epoch || response == NULL;
-    if (error != KW_NONE)
+    if (response == NULL || error != KW_NONE)
         on_error(p, error);
     else if (on_success(p, response))
         advance(p);
