@@ -60,7 +60,8 @@ def failover(sh):
     events = sh.start("kvorum events --follow -o json")
     perf = sh.start(f"{PERF} t --rate 200 --size 10 --consume")
     victim = read_until(events, lambda e: e["kind"] == "controller")[-1]["seen_by"]
-    report = read_until(top, lambda r: r["topics"] and any(n["produce_p99_ms"] for n in r["nodes"]))[-1]
+    report = read_until(top, lambda r: any(t["fetch_bytes_per_s"] for t in r["topics"])
+                        and any(n["produce_p99_ms"] for n in r["nodes"]))[-1]
     sh.equal("top names the busy topic", [t["name"] for t in report["topics"]], ["t"])
 
     sh.cluster.broker(victim).kill()
@@ -81,6 +82,11 @@ def failover(sh):
         sh.check(line, text in out, out)
 
 
+def unacknowledged(sh):
+    got = json.loads(sh.out(f"{PERF} t --acks 0 --rate 0 -n 60 --size 200000"))
+    sh.equal("acks=0 sends a backlog of batches", got["produced"]["records"], 60)
+
+
 def main(build):
     with Shell(build, nodes=3) as sh:
         sh.cluster.start()
@@ -88,6 +94,7 @@ def main(build):
         sh.out("kvorum health --wait --timeout 50s")
         steady(sh)
         failover(sh)
+        unacknowledged(sh)
     return 1 if sh.failed else 0
 
 

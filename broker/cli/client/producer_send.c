@@ -190,6 +190,7 @@ static void send_to(struct cli_producer *p, int32_t broker, struct producer_part
     for (size_t i = 0; i < count; i++)
         producer_part_answered(p, list[i], 0, KW_NONE, -1, NULL);
     (void)kb_free(s);
+    cli_wire_poke(p->options.wire); /* no response will trigger the next batch */
 }
 
 /* Its leader, when it can be sent to now; -1: not yet, and something was done about it. */
@@ -205,7 +206,10 @@ static int32_t leader_of(struct cli_producer *p, const struct producer_part *par
         cli_wire_refresh(w); /* it may be dead */
         return -1;
     }
-    return cli_wire_unsent(w, v.leader) < PRODUCER_UNSENT_BYTES ? v.leader : -1;
+    if (cli_wire_unsent(w, v.leader) < PRODUCER_UNSENT_BYTES)
+        return v.leader;
+    cli_wire_poke_in(w, 1); /* the wire does not report that its buffer has drained */
+    return -1;
 }
 
 void producer_send_all(struct cli_producer *p)

@@ -202,8 +202,8 @@ static void add_traffic_cells(struct kb_buf *row, const json_t *o)
 static void print_nodes(const struct cli_args *args, const json_t *nodes)
 {
     static const char *const columns[] = {"NODE",       "STATE", ">LEADERS", ">REQ/S",
-                                          ">RECORDS/S", ">IN/S", ">OUT/S",   ">PRODUCE-P99",
-                                          ">SYNC-P99",  NULL};
+                                          ">RECORDS/S", ">IN/S", ">OUT/S",   ">PRODUCE-p99",
+                                          ">SYNC-p99",  NULL};
     struct libscols_table *t = cli_table_new(args, columns);
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *o = json_array_get(nodes, i);
