@@ -488,7 +488,10 @@ struct log_producer_last *log_producers_last(const struct log_producers *p, size
         const struct producer_state *s = &e->state;
         int64_t offset = s->batch_count == 0 ? -1 : s->batches[s->batch_count - 1].last_offset;
         all[count++] = (struct log_producer_last){
-            .producer_id = e->id, .last_data_offset = offset, .epoch = s->epoch};
+            .producer_id = e->id,
+            .last_data_offset = offset,
+            .remembered_span = s->batch_count == 0 ? 0 : offset - s->batches[0].last_offset,
+            .epoch = s->epoch};
     }
     qsort(all, count, sizeof(*all), compare_last);
     *ret_count = count;

@@ -127,7 +127,8 @@ void log_producers_forget_open(struct log_producers *p);
 struct log_producer_last {
     int64_t producer_id;
     int64_t last_data_offset; /* last offset of its newest data batch; -1: none in this epoch */
-    int16_t epoch;            /* then the marker that carries this epoch is kept */
+    int64_t remembered_span;  /* how far below that its oldest remembered batch ends */
+    int16_t epoch;            /* without data, the marker that carries this epoch is kept */
 };
 struct log_producer_last *log_producers_last(const struct log_producers *p, size_t *ret_count);
 

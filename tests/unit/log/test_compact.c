@@ -482,6 +482,49 @@ END_TEST
 
 /* KAFKA-8351, KAFKA-13727: an abort whose data lies before it in other segments, and the marker
  * that must outlive it. */
+START_TEST(run__keeps_remembered_batches_for_an_absent_replica)
+{
+    struct bench b;
+    struct kit_log before, after;
+    struct log_compact_input in;
+    struct log_compact_result result;
+    size_t kept = 0;
+    bench_init(&b, 33);
+    b.no_producers = true;
+    b.writer.key_count = 1;
+    b.writer.transactions = false;
+    for (int i = 0; i < 100; i++)
+        kit_write_batch(&b.writer);
+    kit_write_record(&b.writer, "k0", "last");
+    kit_roll(&b.writer);
+    kit_read(b.disk, &before);
+    input_of(&b, &before, &in);
+    /* What stays is bounded by the replicated offset for producer 0, and by its span for 1. */
+    int64_t end = before.end_offset;
+    int64_t from[KIT_PRODUCERS] = {end / 3, end / 3 * 2, end, end};
+    const struct log_producer_last producers[] = {
+        {.producer_id = 0, .last_data_offset = end, .remembered_span = end},
+        {.producer_id = 1, .last_data_offset = end, .remembered_span = end - from[1]}};
+    in.producers = producers;
+    in.producer_count = 2;
+    in.replicated_offset = from[0];
+    ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
+    swap_all(&b, &before, &result);
+    kit_read(b.disk, &after);
+    for (size_t i = 0; i + 1 < before.count; i++) {
+        const struct kw_batch *h = &before.batches[i].head;
+        bool stays = h->producer_id >= 0 && kw_batch_last_offset(h) >= from[h->producer_id];
+        ck_assert_int_eq(find_batch(&after, h->base_offset) != NULL, stays);
+        kept += stays;
+    }
+    ck_assert_uint_gt(kept, 2);
+    log_compact_result_release(&result);
+    kit_release(&before);
+    kit_release(&after);
+    bench_release(&b);
+}
+END_TEST
+
 START_TEST(run__aborted_data_goes_before_its_marker)
 {
     struct bench b;
@@ -861,8 +904,10 @@ END_TEST
 
 UNIT_MAIN("compact", run__equals_naive_pass, run__small_map_goes_on_where_it_stopped,
           run__an_empty_batch_loses_its_codec, run__nothing_to_do_leaves_nothing,
-          run__tombstone_lives_until_its_horizon, run__aborted_data_goes_before_its_marker,
-          run__damage_is_refused_and_nothing_changes, run__full_disk_leaves_the_log_as_it_was,
+          run__tombstone_lives_until_its_horizon,
+          run__keeps_remembered_batches_for_an_absent_replica,
+          run__aborted_data_goes_before_its_marker, run__damage_is_refused_and_nothing_changes,
+          run__full_disk_leaves_the_log_as_it_was,
           run__a_failed_write_or_sync_is_told_apart_from_a_failed_read,
           swap__survives_a_crash_at_each_file_call,
           recover__damaged_swap_is_dropped_while_the_old_are_whole)
