@@ -112,7 +112,7 @@ def test_signing_in_and_failing_over(page, secured):
 
     page.goto(secured.url(3))
     sign_in("admin", "wrong")
-    expect(page.locator(".login .notice.bad")).to_contain_text("credentials")
+    expect(page.locator(".login .notice.bad")).to_contain_text("Authentication failed")
     sign_in("nobody")
     expect(page.get_by_role("alert")).to_contain_text("Not authorized")
     page.goto(f"{secured.url(3)}/#/topics?name=payroll")

@@ -1,4 +1,5 @@
 """The console in Chromium."""
+import re
 import signal
 import time
 
@@ -21,7 +22,7 @@ def open_with_peers(page, cluster, node):
 
 @pytest.fixture
 def mortal():
-    with ServedCluster().running() as cluster:
+    with ServedCluster(settings={"broker.session.timeout.ms": 30000}).running() as cluster:
         yield cluster
 
 
@@ -35,7 +36,7 @@ def test_the_page_outlives_its_node(page, mortal, request, capsys):
     began = time.monotonic()
     victim.kill()
     timeline = page.get_by_role("region", name="Failover timeline")
-    wait_for(lambda: f"Node {victim.id} was lost" in (text := timeline.inner_text()) and "a new leader" in text, "the timeline")
+    wait_for(lambda: re.match(f"Node {victim.id} .* had a new leader after", timeline.locator(".summary").inner_text()), "the timeline")
     delay = time.monotonic() - began
     with capsys.disabled():
         print(f"\nthe timeline showed the failover {delay:.2f} s after the kill; three idle nodes took {idle_mb:.1f} MB")

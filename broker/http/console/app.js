@@ -84,7 +84,7 @@ function navigate() {
     h("main", { "data-key": route, tabindex: -1 },
       h("header", {},
         h("h1", {}, name === null ? capital(id) : [h("a", { href: `#/${id}` }, capital(id)), h("bdi", {}, name)]),
-        connection()),
+        h("div", {}, connection())),
       session.offline && notice("bad", "No node responds. The page continues as soon as one is back."),
       view()),
   ]);

@@ -1,7 +1,7 @@
 // Requests to the cluster. The page talks to one node, and moves to another when that one fails.
 import { redraw } from "./dom.js";
 
-const PATIENCE_MS = 400; // before the other nodes are asked too
+const PATIENCE_MS = 1000; // before the other nodes are asked too
 const PROBE_TIMEOUT_MS = 3000;
 const QUERY_TIMEOUT_MS = 20000;
 

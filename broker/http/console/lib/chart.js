@@ -49,8 +49,13 @@ export function chart(title, series, format) {
     const x = (at) => Math.max(0, Math.min(100, 100 - (end - at) / span * 100));
     const shown = samples.find((s) => x(s.at) >= (pointer ?? 1) * 100);
     const lines = keys.map((key, i) => unbrokenRuns(samples, key).map((run) => {
-      const d = `M${run.map((s) => `${x(s.at).toFixed(2)},${(100 - s.values[key] / top * 100).toFixed(1)}`).join("L")}`;
-      return [i === 0 && h("path.area.series0", { d: `${d}V100H${x(run[0].at)}z` }), h(`path.line.series${i}`, { d })];
+      const points = run.map((s) => `${x(s.at).toFixed(2)},${(100 - s.values[key] / top * 100).toFixed(1)}`);
+      const d = `M${points.join("L")}`;
+      return [
+        i === 0 && h("path.area.series0", { d: `${d}V100H${x(run[0].at)}z` }),
+        h(`path.line.series${i}`, { d }),
+        h(`path.dot.series${i}`, { d: `M${points.at(-1)}h.01` }),
+      ];
     }));
     return card(title, pointer !== undefined && shown && h("span.muted", {}, time(shown.at).slice(0, 8)),
       h("div.legend", {}, keys.map((key, i) => h(`span.series${i}`, {}, series[key],
