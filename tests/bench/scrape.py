@@ -23,26 +23,29 @@ def add_listeners(cluster):
 
 
 def scrape(broker):
+    """Returns whether the lag was read in time."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", broker.http_port, PATIENCE)) as connection:
         connection.request("GET", "/metrics")
         body = connection.getresponse().read()
-    if b"kvorum_consumergroup_scrape_complete 1" not in body:
-        raise Failure(f"the scrape of node {broker.id} is incomplete: {body[:200]}")
+    if b"kvorum_node_info" not in body:
+        raise Failure(f"the scrape of node {broker.id} failed: {body[:200]}")
+    return b"\nkvorum_consumergroup_scrape_complete 1" in body
 
 
 def interval(topic, sizes, scraped):
     """Produces for one interval. As Prometheus does, it spreads the nodes' scrapes over that time."""
-    slot, slowest = (INTERVAL if sizes.seconds >= 1 else sizes.seconds) / len(topic.cluster.brokers), 0
+    slot = (INTERVAL if sizes.seconds >= 1 else sizes.seconds) / len(topic.cluster.brokers)
+    slowest = incomplete = 0
     machine.settle(6 * sizes.bytes)
     with light.Client(topic, records=20_000_000, **light.BATCHES) as client:
         for broker in topic.cluster.brokers:
             began = time.monotonic()
             if scraped:
-                scrape(broker)
+                incomplete += not scrape(broker)
             took = time.monotonic() - began
             slowest = max(slowest, took)
             time.sleep(max(0, slot - took))
-        return client.finish() | {"scrape_ms": slowest * 1000}
+        return client.finish() | {"scrape_ms": slowest * 1000, "incomplete": incomplete}
 
 
 def run(who, sizes):
