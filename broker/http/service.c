@@ -58,7 +58,7 @@ static void service_start(void *service, srv_started_fn *started, void *arg)
         (void)kb_free(why);
         return;
     }
-    if (s->listener != NULL) {
+    if (s->config->http.client != NULL) {
         char *url = srv_url_format(&s->config->http.urls[0]);
         kb_log_info("http", "event=http_listening url=%s client_listener=%s", url,
                     s->config->http.client->name);
