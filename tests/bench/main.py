@@ -33,7 +33,7 @@ def parse():
         epilog="scenarios and their groups:\n" + "\n".join(f"  {s.name:18}{s.group:11}{s.title}" for s in SCENARIOS))
     add = parser.add_argument
     add("names", nargs="*", metavar="SCENARIO", help="scenarios or groups (default: all)")
-    add("--quick", action="store_true", help="the groups table and isolation, without create-delete")
+    add("--quick", action="store_true", help="the group table")
     add("--tiny", action="store_true", help="one round at a tiny size, to test the benchmark itself")
     add("--contestants", metavar="A,B", help=f"of {','.join(contestants.NAMES)} (default: all but nosync)")
     add("--against", action="append", default=[], metavar="NAME=BINARY",
@@ -47,15 +47,13 @@ def parse():
     add("--report", nargs="+", type=Path, metavar="JSON", help="run nothing; merge these results, later ones winning")
     add("--docs", type=Path, metavar="PAGE", help="also write the tables into this page, and the plots beside it")
     args = parser.parse_args()
-    names = set(args.names + ["table", "isolation"] * args.quick or GROUPS)
+    names = set(args.names + ["table"] * args.quick or GROUPS)
     args.contestants = (args.contestants.split(",") if args.contestants
                         else contestants.NAMES[:1 if args.against else -1])
     unknown = names - set(GROUPS) - {s.name for s in SCENARIOS} | set(args.contestants) - set(contestants.NAMES)
     if unknown:
         parser.error(f"unknown scenario or contestant: {', '.join(sorted(unknown))}; --help lists them")
     args.scenarios = [s for s in SCENARIOS if names & {s.name, s.group}]
-    if args.quick and "create-delete" not in names:  # it takes as long as half of the others together
-        args.scenarios = [s for s in args.scenarios if s.name != "create-delete"]
     args.against = [text.partition("=")[::2] for text in args.against]
     for name, path in args.against:
         if name in contestants.NAMES or not (shutil.which(path) if path else name == "e1ff2496"):

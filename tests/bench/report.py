@@ -66,7 +66,10 @@ def conditions(context):
 
 
 def tables(results):
-    parts = list(dict.fromkeys(conditions(result["context"]) for result in results.values()))
+    runs = {}
+    for name, result in results.items():
+        runs.setdefault(conditions(result["context"]), []).append(f"`{name}`")
+    parts = [f"- {', '.join(names)}: {text}" if len(runs) > 1 else text for text, names in runs.items()]
     parts.append("Cells show the median, the range and, in bold, Kvorum's median divided by that contestant's.\n")
     memory = []
     for group, heading in GROUPS.items():
