@@ -7,6 +7,7 @@
 #include "broker/node/quorum/private.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/partition.h"
 
 #define RAFT_DIR "/data/__cluster_metadata-0"
 
@@ -237,6 +238,13 @@ static bool cut_forgotten(struct scenario *s)
     return voting_again(s) && !cut_noted(s);
 }
 
+static bool late_topic_synced(struct scenario *s)
+{
+    struct node *n = sim_cluster_node(s->cluster, victim);
+    return node_partition_find_named(n, KW_STR("late"), 0) != NULL &&
+           log_durable_offset(n->quorum->log) == log_end_offset(n->quorum->log);
+}
+
 /* A start that cuts the log and dies leaves a sound end: the next one must wait as long for those
  * whose logs are whole. */
 START_TEST(log__a_cut_is_known_until_it_is_made_good)
@@ -245,8 +253,10 @@ START_TEST(log__a_cut_is_known_until_it_is_made_good)
     struct find f;
     struct kb_view v;
     begin(&s, 14);
-    /* Nothing of what comes is below a persisted mark. */
+    /* Nothing of what comes is below a persisted mark: marks are saved at each full second. */
+    scenario_run_for(&s, 1300 - sim_world_now_us(s.world) / 1000 % 1000);
     ck_assert_int_eq(scenario_create(&s, "late"), KW_NONE);
+    scenario_until(&s, late_topic_synced, 1000, "the victim has synced the new records");
     for (uint32_t i = 0; i < 3; i++)
         end_life(&s, i, true);
     const char *path = file_of(&s, &f, ".log");
