@@ -1,4 +1,4 @@
-// The franz-go client of client_matrix.py. It builds in the module of tests/clients/franzgo.
+// The franz-go client of tests/security/client_matrix.py.
 package main
 
 import (
