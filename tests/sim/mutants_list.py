@@ -23,9 +23,11 @@ mutant("raft-answer-before-vote-durable", "R2", "answers leave before the vote a
 mutant("raft-forget-vote", "R2", "the vote of the present term is forgotten at a start")
 mutant("raft-vote-not-written", "R2", "vote and term are called durable without being written")
 mutant("raft-vote-kept-over-terms", "R14", "the vote of one term binds in the next")
-mutant("raft-follow-old-leader", "R5", "a follower takes entries from the leader of an older term")
+mutant("raft-follow-old-leader", "R5", "a follower takes entries from the leader of an older term",
+       "raft_cluster", "whole brokers rarely get there; the seeded runs of Raft alone do")
 mutant("raft-leader-cuts-its-log", "R3", "a new leader drops what it has not committed")
-mutant("raft-append-without-meeting", "R4", "entries are taken without comparing what lies before them")
+mutant("raft-append-without-meeting", "R4", "entries are taken without comparing what lies before them",
+       "raft_cluster", "whole brokers rarely get there; the seeded runs of Raft alone do")
 mutant("raft-conflict-not-cut", "R4", "a follower appends without cutting what contradicts it")
 mutant("raft-vote-for-short-log", "R5", "voters do not compare logs with the candidate")
 mutant("meta-replay-by-role", "R6", "the controller's own image skips some records")
