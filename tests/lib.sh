@@ -55,7 +55,7 @@ build_with_clang() {
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0
     # Limits are there for what hangs: a slow machine gets four times as long.
-    out=$(meson test -C "$dir" --suite "$suite" --no-rebuild --print-errorlogs -t 4 2>&1) || status=$?
+    out=$(CK_TIMEOUT_MULTIPLIER=4 meson test -C "$dir" --suite "$suite" --no-rebuild --print-errorlogs -t 4 2>&1) || status=$?
     passed=$(sed -n 's/^Ok: *\([0-9]*\).*/\1/p' <<<"$out")
     failed=$(awk '/^(Fail|Timeout|Unexpected Pass): /{n += $NF} END {print n + 0}' <<<"$out")
     skipped=$(sed -n 's/^Skipped: *\([0-9]*\).*/\1/p' <<<"$out")
