@@ -7,8 +7,10 @@
 #include "proto/cluster/unpack.h"
 
 const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT] = {
-    [META_FEATURE_KVORUM] = {"kvorum.version", META_KVORUM_V1, META_KVORUM_LATEST},
-    [META_FEATURE_TRANSACTION] = {"transaction.version", 0, 2},
+    [META_FEATURE_KVORUM] = {"kvorum.version", META_KVORUM_V1, META_KVORUM_LATEST, META_KVORUM_V1},
+    [META_FEATURE_TRANSACTION] = {"transaction.version", 0, 2, META_KVORUM_V2},
+    [META_FEATURE_GROUP] = {"group.version", 0, 1, META_KVORUM_V3},
+    [META_FEATURE_SHARE] = {"share.version", 0, 2, META_KVORUM_V3},
 };
 
 int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature_id id)

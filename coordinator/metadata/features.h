@@ -17,20 +17,24 @@ enum meta_feature_id {
     /* transaction.version. At 2, clients may use protocol 2 (KIP-890); brokers always serve both.
      */
     META_FEATURE_TRANSACTION,
+    META_FEATURE_GROUP, /* group.version. 1 enables the consumer group protocol (KIP-848). */
+    META_FEATURE_SHARE, /* share.version. 1 enables share groups (KIP-932), 2 dead-letter topics. */
     META_FEATURE_COUNT,
 };
 
 enum meta_kvorum_version {
     META_KVORUM_V1 = 1, /* the first release, which neither announces nor records a level */
     META_KVORUM_V2 = 2,
-    META_KVORUM_LATEST = META_KVORUM_V2,
+    META_KVORUM_V3 = 3,
+    META_KVORUM_LATEST = META_KVORUM_V3,
 };
 
 struct meta_feature_info {
     const char *name;
     /* The lowest level. It also stands for a node or cluster that does not mention the feature. */
     int16_t level_min;
-    int16_t level_max; /* the highest level of this build */
+    int16_t level_max;  /* the highest level of this build */
+    int16_t kvorum_min; /* the kvorum.version that any level above level_min needs */
 };
 extern const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT];
 

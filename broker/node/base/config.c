@@ -145,8 +145,10 @@ struct meta_supported node_config_supported(const struct node_config *c)
         s.range[i].max = meta_feature_table[i].level_max;
     if (c->kvorum_version_max != 0)
         s.range[META_FEATURE_KVORUM].max = c->kvorum_version_max;
-    if (c->kvorum_version_max == META_KVORUM_V1)
-        s = meta_supported_of(NULL, 0);
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
+        if (s.range[META_FEATURE_KVORUM].max < meta_feature_table[i].kvorum_min)
+            s.range[i].max = s.range[i].min;
+    }
     return s;
 }
 
