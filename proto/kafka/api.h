@@ -99,13 +99,14 @@ enum kw_api_key {
     KW_API_DESCRIBE_SHARE_GROUP_OFFSETS = 90,
     KW_API_ALTER_SHARE_GROUP_OFFSETS = 91,
     KW_API_DELETE_SHARE_GROUP_OFFSETS = 92,
+    KW_API_UNREGISTER_CONTROLLER = 94,
     /* Our own, not listed in ApiVersions: what one node believes (version 0, protobuf body). */
     KW_API_KVORUM_STATUS = 32000,
     KW_API_KVORUM_STRAY_LOGS = 32001, /* likewise: list and remove its stray logs */
     KW_API_KVORUM_ACL_CHECK = 32002,  /* likewise: explain an authorization decision */
 };
 
-/* One API with a schema, as Apache Kafka 4.3 supports it. Generated from schema/. */
+/* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */
 struct kw_api {
     int16_t key;
     const char *name;    /* "Produce" */

@@ -1,17 +1,22 @@
 # The messages are generated from schema/*.kw (notation: SCHEMA.md).
 kw_schemas = [
-  'add_offsets_to_txn', 'add_partitions_to_txn', 'alter_configs', 'alter_user_scram_credentials',
-  'api_versions', 'consumer_protocol', 'create_acls', 'create_partitions', 'create_topics',
-  'delete_acls', 'delete_groups', 'delete_records', 'delete_topics', 'describe_acls',
-  'describe_client_quotas',
+  'add_offsets_to_txn', 'add_partitions_to_txn', 'add_raft_voter', 'alter_client_quotas',
+  'alter_configs', 'alter_partition_reassignments', 'alter_replica_log_dirs',
+  'alter_share_group_offsets', 'alter_user_scram_credentials', 'api_versions',
+  'consumer_group_describe', 'consumer_group_heartbeat', 'consumer_protocol', 'create_acls',
+  'create_partitions', 'create_topics', 'delete_acls', 'delete_groups', 'delete_records',
+  'delete_share_group_offsets', 'delete_topics', 'describe_acls', 'describe_client_quotas',
   'describe_cluster', 'describe_configs', 'describe_groups', 'describe_log_dirs',
-  'describe_producers', 'describe_quorum', 'describe_topic_partitions', 'describe_transactions',
-  'describe_user_scram_credentials', 'elect_leaders', 'end_txn', 'fetch', 'find_coordinator',
-  'group_records', 'heartbeat', 'incremental_alter_configs', 'init_producer_id', 'join_group',
-  'leave_group', 'list_groups', 'list_offsets', 'list_transactions', 'metadata', 'offset_commit',
-  'offset_delete', 'offset_fetch', 'offset_for_leader_epoch', 'produce', 'sasl_authenticate',
-  'sasl_handshake', 'sync_group', 'transaction_records', 'txn_offset_commit', 'update_features',
-  'write_txn_markers',
+  'describe_producers', 'describe_quorum', 'describe_share_group_offsets',
+  'describe_topic_partitions', 'describe_transactions', 'describe_user_scram_credentials',
+  'elect_leaders', 'end_txn', 'fetch', 'find_coordinator', 'group_records', 'heartbeat',
+  'incremental_alter_configs', 'init_producer_id', 'join_group', 'leave_group',
+  'list_config_resources', 'list_groups', 'list_offsets', 'list_partition_reassignments',
+  'list_transactions', 'metadata', 'offset_commit', 'offset_delete', 'offset_fetch',
+  'offset_for_leader_epoch', 'produce', 'remove_raft_voter', 'sasl_authenticate', 'sasl_handshake',
+  'share_acknowledge', 'share_fetch', 'share_group_describe', 'share_group_heartbeat', 'sync_group',
+  'transaction_records', 'txn_offset_commit', 'unregister_broker', 'unregister_controller',
+  'update_features', 'write_txn_markers',
 ]
 kw_outputs = ['messages.h', 'api_table.c', 'messages_table.c']
 kw_schema_files = []
