@@ -1,5 +1,5 @@
 /* DescribeGroups, ListGroups, DeleteGroups, and the dump for tests and people. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -25,14 +25,14 @@ static int keep_bytes(struct kb_arena *arena, struct kw_bytes *b)
 /* ---- DescribeGroups
  * -------------------------------------------------------------------------- */
 
-static int describe_unknown(int16_t version, struct kb_arena *arena,
+static int describe_unknown(int16_t version, bool exists, struct kb_arena *arena,
                             struct kw_describe_groups_response_group *ret)
 {
     ret->group_state = KW_STR("Dead");
     if (version < 6)
         return 0;
-    char *text = kb_arena_printf(arena, "Group %.*s not found.", ret->group_id.size,
-                                 ret->group_id.data);
+    char *text = kb_arena_printf(arena, "Group %.*s %s.", ret->group_id.size, ret->group_id.data,
+                                 exists ? "is not a classic group" : "not found");
     if (text == NULL)
         return -KB_ENOMEM;
     ret->error_code = KW_GROUP_ID_NOT_FOUND;
@@ -63,8 +63,8 @@ int group_shard_describe(struct group_shard *s, int16_t version, struct kw_str g
     group_handler_begin(s);
     kw_describe_groups_response_group_init(ret);
     ret->group_id = group_id;
-    if (g == NULL)
-        return describe_unknown(version, arena, ret);
+    if (g == NULL || g->type != NULL)
+        return describe_unknown(version, g != NULL, arena, ret);
     bool stable = g->state == GROUP_STABLE;
     ret->group_state = kw_str_of(group_state_name(g->state));
     ret->protocol_type = g->protocol_type.data != NULL ? g->protocol_type : KW_STR("");
@@ -119,19 +119,21 @@ int group_shard_list(struct group_shard *s, const struct kw_list_groups_request 
             memcpy(all, *groups, (size_t)*count * sizeof(all[0]));
         *groups = all;
     }
-    if (!passes(req->types_filter, req->types_filter_count, "classic"))
-        return 0;
     TAILQ_FOREACH(g, &s->list, entries)
     {
-        const char *state = group_state_name(g->state);
+        const char *type = g->type != NULL ? g->type->name : "classic";
+        const char *state = g->type != NULL ? g->type->state_name(g) : group_state_name(g->state);
         struct kw_list_groups_response_group *to = &all[*count];
-        if (!passes(req->states_filter, req->states_filter_count, state))
+        if (!passes(req->states_filter, req->states_filter_count, state) ||
+            !passes(req->types_filter, req->types_filter_count, type))
             continue;
         kw_list_groups_response_group_init(to);
         to->group_id = g->id;
         to->protocol_type = g->protocol_type.data != NULL ? g->protocol_type : KW_STR("");
         to->group_state = kw_str_of(state);
-        to->group_type = KW_STR("classic");
+        to->group_type = kw_str_of(type);
+        if (g->type != NULL)
+            to->protocol_type = to->group_type;
         if (keep(arena, &to->group_id) < 0 || keep(arena, &to->protocol_type) < 0)
             return -KB_ENOMEM;
         ++*count;
@@ -151,6 +153,9 @@ enum kw_error group_shard_delete(struct group_shard *s, struct kw_str group_id,
         return KW_GROUP_ID_NOT_FOUND;
     if (g->state != GROUP_EMPTY)
         return KW_NON_EMPTY_GROUP;
+    enum kw_error error = g->type != NULL ? g->type->remove(g, fx) : KW_NONE;
+    if (error != KW_NONE)
+        return error;
     while (g->pending != NULL)
         group_pending_remove(g, g->pending);
     group_record_offsets_tombstones(g, fx);
@@ -249,13 +254,15 @@ void group_shard_dump(const struct group_shard *s, struct kb_buf *ret)
     const struct group **groups = kb_new_array(const struct group *, HASH_COUNT(s->groups));
     TAILQ_FOREACH(g, &s->list, entries)
     {
-        if (g->image != NULL || g->offsets_count > 0)
+        if (g->image != NULL || g->type != NULL || g->offsets_count > 0)
             groups[n++] = g;
     }
     qsort(groups, n, sizeof(groups[0]), compare_groups);
     for (size_t i = 0; i < n; i++) {
         kb_buf_printf(ret, "group \"%.*s\"", groups[i]->id.size, groups[i]->id.data);
-        if (groups[i]->image != NULL)
+        if (groups[i]->type != NULL)
+            groups[i]->type->dump(groups[i], ret);
+        else if (groups[i]->image != NULL)
             dump_image(groups[i]->image, ret);
         else
             kb_buf_append_str(ret, "\n");

@@ -1,5 +1,5 @@
 /* Replies to parked requests, and refusals at a limit. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 
 enum kw_error group_limit_hit(struct coord_effects *fx, enum group_limit limit, uint64_t value)
 {

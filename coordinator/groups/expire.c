@@ -1,6 +1,6 @@
 /* Offsets whose time is over, and those of deleted topics. Work is sliced: a pass over all groups
  * takes as many ticks as it needs. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 enum { SLICE_OFFSETS_MAX = 2000, SLICE_GROUPS_MAX = 200 };

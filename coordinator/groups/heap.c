@@ -1,6 +1,6 @@
 /* Groups by deadline: a binary heap whose keys are lower bounds, so that a heartbeat, which only
  * moves a deadline back, need not touch it. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 
 static void place(struct group_timer_heap *h, size_t i, struct group *g)
 {

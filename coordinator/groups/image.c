@@ -1,5 +1,5 @@
 /* The replicated half of a group. Only replay comes here. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 static struct kw_bytes bytes_dup(struct kw_bytes b)

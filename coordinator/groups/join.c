@@ -1,5 +1,5 @@
 /* JoinGroup. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 /* One call: who asks, for what. */
@@ -255,7 +255,10 @@ static enum kw_error check_request(const struct join *j)
         return group_limit_hit(j->fx, GROUP_LIMIT_SESSION_MAX, o->session_max_ms);
     if (j->req->protocols_count > (int32_t)o->protocols_max)
         return group_limit_hit(j->fx, GROUP_LIMIT_PROTOCOLS, o->protocols_max);
-    if (group_find(j->shard, j->req->group_id) == NULL && j->req->member_id.size > 0)
+    const struct group *g = group_find(j->shard, j->req->group_id);
+    if (g != NULL && g->type != NULL)
+        return KW_INCONSISTENT_GROUP_PROTOCOL;
+    if (g == NULL && j->req->member_id.size > 0)
         return KW_UNKNOWN_MEMBER_ID;
     return KW_NONE;
 }

@@ -1,5 +1,5 @@
 /* The live members of a group. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 struct group_member *group_member_find(const struct group *g, struct kw_str id)

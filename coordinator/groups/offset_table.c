@@ -2,7 +2,7 @@
  *
  * Offsets take most of a coordinator's memory, so each is a 24-byte entry in a sorted array. The
  * fields that most offsets do not need live in a parallel array that is allocated on first use. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 
 struct group_offset_entry {
     int32_t partition;

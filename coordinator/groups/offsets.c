@@ -1,5 +1,5 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 enum { COMMIT_RECORD_BYTES = 64 }; /* of one record, without its texts, at most */
@@ -11,6 +11,11 @@ static bool find_topic(const struct group_shard *s, struct kw_str *name, struct 
     if (s->options.topic == NULL)
         return name->data != NULL;
     return s->options.topic(s->options.topic_arg, name, id, ret_partitions);
+}
+
+static bool has_offsets(const struct group *g)
+{
+    return g->type == NULL || g->type->has_offsets;
 }
 
 /* ---- OffsetCommit
@@ -26,6 +31,8 @@ static enum kw_error check_committer(const struct group *g, int16_t version, boo
             return KW_NONE;
         return version >= 9 ? KW_GROUP_ID_NOT_FOUND : KW_ILLEGAL_GENERATION;
     }
+    if (!has_offsets(g))
+        return KW_GROUP_ID_NOT_FOUND;
     if (generation < 0 && g->state == GROUP_EMPTY)
         return KW_NONE;
     /* A producer need not know the consumer's membership (before KIP-447): its epoch fences it. */
@@ -442,7 +449,7 @@ void group_shard_hide_unstable(struct group_shard *s, bool by_id,
 
 static enum kw_error check_delete(const struct group *g)
 {
-    if (g == NULL)
+    if (g == NULL || !has_offsets(g))
         return KW_GROUP_ID_NOT_FOUND;
     if (g->state != GROUP_EMPTY && !group_is_consumer(g))
         return KW_NON_EMPTY_GROUP;

@@ -1,5 +1,5 @@
 /* The states of a group and its timers. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 enum { RETRY_MS_MIN = 1000 };
@@ -57,6 +57,7 @@ void group_rebalance(struct group *g, struct coord_now now, const char *reason,
         return;
     kb_log_debug("groups", "event=rebalance group=%.*s generation=%d members=%zu reason=\"%s\"",
                  g->id.size, g->id.data, group_generation(g), group_members_count(g), reason);
+    group_note_rebalance(g, now, reason);
     cancel_syncs(g, now, fx);
     g->initial = g->state == GROUP_EMPTY;
     group_set_state(g, GROUP_PREPARING);

@@ -1,5 +1,5 @@
 /* Records of __consumer_offsets in Kafka's formats: an int16 version, then the message. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -11,13 +11,13 @@ enum {
     VALUE_METADATA = 3,
 };
 
-static void finish(struct kw_writer *w, struct kb_chain *chain, size_t key_size, bool tombstone,
-                   struct group *g, struct coord_effects *fx)
+void group_record_add(struct group_shard *s, struct kw_writer *w, struct kb_chain *chain,
+                      size_t key_size, bool tombstone, struct coord_effects *fx)
 {
     int r = kw_writer_finish(w);
     KB_ASSERT(r == 0); /* all strings came through the protocol */
     coord_effects_add(fx, chain, key_size, tombstone);
-    g->shard->owed_records++;
+    s->owed_records++;
 }
 
 static size_t put_metadata_key(struct kw_writer *w, const struct group *g)
@@ -78,7 +78,7 @@ void group_record_metadata(struct group *g, const struct group_record_source *so
     size_t key_size = put_metadata_key(&w, g);
     kw_put_int16(&w, VALUE_METADATA);
     kw_group_metadata_value_write(&w, VALUE_METADATA, &value);
-    finish(&w, &chain, key_size, false, g, fx);
+    group_record_add(g->shard, &w, &chain, key_size, false, fx);
     (void)kb_free(members);
 }
 
@@ -88,7 +88,7 @@ void group_record_metadata_tombstone(struct group *g, struct coord_effects *fx)
     struct kw_writer w;
     kw_writer_init(&w, &chain);
     size_t key_size = put_metadata_key(&w, g);
-    finish(&w, &chain, key_size, true, g, fx);
+    group_record_add(g->shard, &w, &chain, key_size, true, fx);
 }
 
 void group_shard_prove(struct group_shard *s, struct coord_effects *fx)
@@ -132,7 +132,7 @@ void group_record_offset(struct group *g, struct kw_str topic, const struct grou
     size_t key_size = put_offset_key(&w, g, topic, o->partition);
     kw_put_int16(&w, version);
     kw_offset_commit_value_write(&w, version, &value);
-    finish(&w, &chain, key_size, false, g, fx);
+    group_record_add(g->shard, &w, &chain, key_size, false, fx);
 }
 
 void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t partition,
@@ -142,7 +142,7 @@ void group_record_offset_tombstone(struct group *g, struct kw_str topic, int32_t
     struct kw_writer w;
     kw_writer_init(&w, &chain);
     size_t key_size = put_offset_key(&w, g, topic, partition);
-    finish(&w, &chain, key_size, true, g, fx);
+    group_record_add(g->shard, &w, &chain, key_size, true, fx);
 }
 
 void group_record_offsets_tombstones(struct group *g, struct coord_effects *fx)

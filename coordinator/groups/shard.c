@@ -1,5 +1,5 @@
 /* A shard: its groups, their timers, what is parked. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 
 enum { TICK_GROUPS_MAX = 64 }; /* groups whose timers run in one call */
 
@@ -29,6 +29,7 @@ struct group_shard *group_shard_new(const struct group_options *options)
     s->options = *options;
     kb_prng_init(&s->prng, options->seed);
     TAILQ_INIT(&s->list);
+    s->topics_version = 1;
     s->expiry_deadline_ms = UINT64_MAX;
     return s;
 }
@@ -94,9 +95,46 @@ struct group *group_find_or_add(struct group_shard *s, struct kw_str id)
     return g != NULL ? g : group_add(s, id);
 }
 
+void group_set_type(struct group *g, const struct group_type *type, void *typed)
+{
+    if (g->type != NULL)
+        g->type->release(g);
+    g->type = type;
+    g->typed = typed;
+}
+
+void group_note_rebalance(struct group *g, struct coord_now now, const char *reason)
+{
+    g->last_rebalance.reason = reason;
+    g->last_rebalance.wall_ms = now.wall_ms;
+    g->last_rebalance.count++;
+}
+
+struct group_rebalance_info group_shard_last_rebalance(struct group_shard *s,
+                                                       struct kw_str group_id)
+{
+    const struct group *g = group_find(s, group_id);
+    return g != NULL ? g->last_rebalance : (struct group_rebalance_info){0};
+}
+
+uint32_t group_config_u32(const struct group_shard *s, struct kw_str group_id, const char *name,
+                          uint32_t fallback)
+{
+    const struct group_options *o = &s->options;
+    const char *text = o->config != NULL ? o->config(o->topic_arg, group_id, name) : NULL;
+    long value = text != NULL ? strtol(text, NULL, 10) : -1;
+    return value >= 0 && value <= INT32_MAX ? (uint32_t)value : fallback;
+}
+
+void group_shard_metadata_changed(struct group_shard *s)
+{
+    s->topics_version++;
+}
+
 static void group_free(struct group *g, enum kw_error error, struct coord_effects *fx)
 {
     struct group_shard *s = g->shard;
+    group_set_type(g, NULL, NULL);
     group_live_release(g, error, fx);
     group_image_release(g);
     group_heap_set(g, UINT64_MAX);
@@ -113,7 +151,7 @@ static void group_free(struct group *g, enum kw_error error, struct coord_effect
 void group_drop_if_nothing(struct group *g)
 {
     if (g->image == NULL && g->offsets_count == 0 && g->members == NULL && g->pending == NULL &&
-        g->unstable == NULL && g->state == GROUP_EMPTY)
+        g->unstable == NULL && g->state == GROUP_EMPTY && g->type == NULL)
         group_free(g, KW_NONE, NULL);
 }
 
@@ -161,7 +199,7 @@ static bool fits(size_t used, size_t bytes, size_t limit, bool known)
 
 static bool is_known(const struct group *g)
 {
-    return g != NULL && (g->image != NULL || g->offsets_count > 0);
+    return g != NULL && (g->image != NULL || g->type != NULL || g->offsets_count > 0);
 }
 
 bool group_has_room(struct group_shard *s, const struct group *g, size_t bytes)
@@ -197,7 +235,10 @@ void group_shard_loaded(struct group_shard *s, struct coord_now now, struct coor
         s->expiry_deadline_ms += s->options.expiry_interval_ms;
     TAILQ_FOREACH(g, &s->list, entries)
     {
-        group_start(g, now, fx);
+        if (g->type != NULL)
+            g->type->start(g, now, fx);
+        else
+            group_start(g, now, fx);
     }
     group_charge(s);
     if (s->options.memory != NULL)
@@ -214,7 +255,10 @@ void group_shard_tick(struct group_shard *s, struct coord_now now, struct coord_
         g = group_heap_first(s);
         if (g == NULL || g->deadline_ms > now.mono_ms)
             break;
-        group_timers_run(g, now, fx);
+        if (g->type != NULL)
+            g->type->timers(g, now, fx);
+        else
+            group_timers_run(g, now, fx);
         group_drop_if_nothing(g);
     }
 }

@@ -39,6 +39,11 @@ struct group_shard;
 typedef bool group_topic_fn(void *arg, struct kw_str *name, struct kb_uuid *id,
                             int32_t *ret_partitions);
 
+/* The name of the index-th topic, in name order; null past the last. Valid as above. */
+typedef struct kw_str group_topic_at_fn(void *arg, size_t index);
+/* The value that a group sets for a config, or NULL. Valid as above. */
+typedef const char *group_config_fn(void *arg, struct kw_str group_id, const char *name);
+
 /* What all shards of a broker hold together, and the limit; the caller's, outlives the shards. */
 struct group_memory {
     size_t used_bytes;
@@ -57,8 +62,10 @@ struct group_options {
     uint32_t offset_metadata_max; /* offset.metadata.max.bytes */
     uint64_t seed;                /* for member ids: random for each shard */
     group_topic_fn *topic;        /* NULL: every topic exists */
-    void *topic_arg;
-    uint64_t first_connection; /* those of lower numbers are older than the shard */
+    group_topic_at_fn *topic_at;  /* NULL: patterns match nothing */
+    group_config_fn *config;      /* NULL: no group has configs */
+    void *topic_arg;              /* for these three */
+    uint64_t first_connection;    /* those of lower numbers are older than the shard */
     /* Limits on what clients can make us keep. */
     size_t group_bytes_max;      /* protocols or assignments of one group: GROUP_MAX_SIZE_REACHED */
     size_t shard_bytes_max;      /* of all groups and offsets: COORDINATOR_NOT_AVAILABLE */
@@ -177,6 +184,9 @@ void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const 
 /* The same later, when records cannot be appended now: a pass over all offsets begins at the next
  * tick, which is due now. */
 void group_shard_topics_changed(struct group_shard *s, struct coord_now now);
+/* Topics or partitions were created or deleted. Groups that the broker assigns notice it at their
+ * next heartbeat. */
+void group_shard_metadata_changed(struct group_shard *s);
 
 /* ---- administration -------------------------------------------------------------------------- */
 
@@ -191,6 +201,16 @@ enum kw_error group_shard_delete(struct group_shard *s, struct kw_str group_id,
                                  struct coord_effects *fx);
 
 /* ---- inspection ------------------------------------------------------------------------------ */
+
+/* Not replicated: it covers the time since the shard was loaded. */
+struct group_rebalance_info {
+    const char *reason; /* static text; NULL if there was no rebalance */
+    int64_t wall_ms;
+    uint64_t count;
+};
+/* For any type of group. All zero for an unknown one. */
+struct group_rebalance_info group_shard_last_rebalance(struct group_shard *s,
+                                                       struct kw_str group_id);
 
 struct group_shard_stats {
     size_t groups;

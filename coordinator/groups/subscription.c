@@ -1,5 +1,5 @@
 /* What consumers subscribe to, read from the metadata of the consumer protocol. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 
 enum { SUBSCRIPTION_ARENA_MAX = 16 << 20 };
 

@@ -1,5 +1,5 @@
 /* SyncGroup, Heartbeat, LeaveGroup, and clients that went away. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 /* ---- SyncGroup

@@ -2,7 +2,7 @@
  *
  * When an offset takes effect, the earlier pending ones of its partition are dropped. So the later
  * record wins without a log position in every committed offset. */
-#include "coordinator/groups/internal.h"
+#include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
 struct pending {

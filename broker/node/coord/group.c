@@ -41,6 +41,24 @@ static bool find_topic(void *arg, struct kw_str *name, struct kb_uuid *id, int32
     return true;
 }
 
+static struct kw_str topic_at(void *arg, size_t index)
+{
+    const struct node *n = arg;
+    if (index >= meta_image_topics_count(n->image))
+        return kw_str_null();
+    return kw_str_of(meta_image_topic_at(n->image, index)->name);
+}
+
+static const char *find_config(void *arg, struct kw_str group_id, const char *name)
+{
+    const struct node *n = arg;
+    char *id = kb_strndup(group_id.data, (size_t)group_id.size);
+    const struct meta_configs *configs = meta_image_resource_configs(n->image, META_RESOURCE_GROUP,
+                                                                     id);
+    (void)kb_free(id);
+    return configs != NULL ? meta_configs_get(configs, name) : NULL;
+}
+
 static size_t memory_bytes(const void *shared)
 {
     return ((const struct group_memory *)shared)->used_bytes;
@@ -62,6 +80,8 @@ static void *create(struct node *n, void *shared)
     o.offset_metadata_max = n->config.offset_metadata_bytes_max;
     o.seed = kb_env_random_u64(n->env);
     o.topic = find_topic;
+    o.topic_at = topic_at;
+    o.config = find_config;
     o.topic_arg = n;
     o.first_connection = node_clients_accepted(n) + 1;
     return group_shard_new(&o);
@@ -133,8 +153,13 @@ static void metadata_changed(struct node *n, const struct meta_delta *delta)
     size_t removed = 0;
     for (size_t i = 0; i < delta->topics_count; i++)
         removed += (delta->topics[i].changes & META_TOPIC_REMOVED) != 0;
-    while (removed > 0 && (s = coord_next(n, &coord_groups, s)) != NULL)
+    bool changed = delta->all || removed > 0;
+    for (size_t i = 0; i < delta->partitions_count && !changed; i++)
+        changed = delta->partitions[i].created;
+    while (changed && (s = coord_next(n, &coord_groups, s)) != NULL) {
+        group_shard_metadata_changed(coord_machine(s));
         delete_offsets(s, delta, removed);
+    }
 }
 
 /* ---- JoinGroup and SyncGroup ---- */

@@ -1,13 +1,15 @@
-#ifndef GROUP_INTERNAL_H
-#define GROUP_INTERNAL_H
+#ifndef GROUP_GROUP_H
+#define GROUP_GROUP_H
 
-/* What the files of this room share. A group has two halves: the image, changed by replay alone
+/* What the files of this folder and its sub-folders share.
+ * A classic group has two halves: the image, changed by replay alone
  * (image.c), and the live half, changed by handlers and timers (member.c, rebalance.c, join.c,
  * sync.c). In Stable and CompletingRebalance both hold the same members. */
 
 #include <uthash.h>
 
 #include "coordinator/groups/shard.h"
+#include "coordinator/groups/type.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
@@ -126,6 +128,10 @@ struct group {
     struct group_shard *shard;
     struct kw_str id;
 
+    const struct group_type *type; /* NULL: classic */
+    void *typed;                   /* the state of that type */
+    struct group_rebalance_info last_rebalance;
+
     struct group_image *image; /* NULL: no metadata record */
     struct group_topic *topics;
     size_t offsets_count;
@@ -175,6 +181,7 @@ struct group_shard {
     size_t bytes;
     size_t charged_bytes; /* of options.memory */
     bool loaded;
+    uint64_t topics_version;   /* starts at 1; rises when topics or partitions come or go */
     struct group *expiry_next; /* where the pass over the offsets goes on; NULL: none under way */
     uint64_t expiry_deadline_ms;
     size_t owed_records; /* records given out and not replayed yet */
