@@ -39,6 +39,24 @@ static bool good_name(struct kw_str s)
     return true;
 }
 
+static enum kw_error check_request(const struct node_request *rq,
+                                   const struct kw_api_versions_request *req)
+{
+    const struct node *n = rq->node;
+    if (rq->header.api_version >= 3 &&
+        (!good_name(req->client_software_name) || !good_name(req->client_software_version)))
+        return KW_INVALID_REQUEST;
+    /* KIP-1242: the client may name the node that it expects at this address. */
+    bool names_node = req->node_id != -1;
+    if (names_node != (req->cluster_id.data != NULL))
+        return KW_INVALID_REQUEST;
+    if (!names_node)
+        return KW_NONE;
+    /* A node with an empty data directory learns the cluster id only when it joins. */
+    bool other_cluster = n->cluster_id != NULL && !kw_str_is(req->cluster_id, n->cluster_id);
+    return other_cluster || req->node_id != n->config.node_id ? KW_REBOOTSTRAP_REQUIRED : KW_NONE;
+}
+
 static void fill_features(struct node_request *rq, struct kw_api_versions_response *resp)
 {
     struct node *n = rq->node;
@@ -80,9 +98,7 @@ void api_api_versions(struct node_request *rq)
     }
     API_DECODE(rq, kw_api_versions_request_read, &req);
     kw_api_versions_response_init(&resp);
-    if (rq->header.api_version >= 3 &&
-        (!good_name(req.client_software_name) || !good_name(req.client_software_version)))
-        resp.error_code = KW_INVALID_REQUEST;
+    resp.error_code = (int16_t)check_request(rq, &req);
     resp.api_keys = api_new_array(rq, struct kw_api_versions_response_api_key,
                                   n->config.apis_count);
     for (size_t i = 0; resp.api_keys != NULL && i < n->config.apis_count; i++) {

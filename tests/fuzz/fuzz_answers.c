@@ -23,7 +23,7 @@
 #include "tests/fuzz/answers_world.h"
 #include "tests/fuzz/input.h"
 
-enum { ANSWERS_MAX = 300, EDITS_MAX = 8, WORDS_MAX = 12, ARENA_BYTES = 1 << 20, APIS_MAX = 64 };
+enum { ANSWERS_MAX = 300, EDITS_MAX = 8, WORDS_MAX = 12, ARENA_BYTES = 1 << 20, APIS_MAX = 128 };
 
 static const char *const commands[] = {
     "status",
