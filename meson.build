@@ -1,14 +1,16 @@
-project('kvorum', 'c',
+project('kvorum', 'c', 'cpp',
   version: '0.1.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu11', 'warning_level=3', 'werror=true', 'buildtype=debugoptimized',
-                    'b_ndebug=false'])
+                    'b_ndebug=false', 'cpp_std=gnu++17', 'cpp_eh=none'])
 
 if host_machine.endian() != 'little' or host_machine.system() != 'linux'
   error('kvorum runs on little-endian Linux')
 endif
 
+# Only proto/base/regex.cc is C++, but that makes the C++ compiler link the programs.
+languages = ['c', 'cpp']
 cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments([
   '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
@@ -24,13 +26,14 @@ if get_option('b_sanitize') != 'none'
 endif
 if get_option('b_sanitize').contains('undefined')
   # Left alone it prints a line and goes on, and the test passes.
-  add_project_arguments('-fno-sanitize-recover=undefined', language: 'c')
+  add_project_arguments('-fno-sanitize-recover=undefined', language: languages)
 endif
 if get_option('fuzz')
+  assert(meson.get_compiler('cpp').get_id() == 'clang', 'fuzzing needs CC=clang CXX=clang++')
   add_project_arguments('-fsanitize=fuzzer-no-link',
     '-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'tests/fuzz/not-covered.txt',
-    language: 'c')
-  add_project_link_arguments('-fsanitize=fuzzer-no-link', language: 'c')
+    language: languages)
+  add_project_link_arguments('-fsanitize=fuzzer-no-link', language: languages)
 endif
 if get_option('mutants')
   add_project_arguments('-DKB_MUTANTS', language: 'c')
@@ -41,8 +44,8 @@ hardened = not get_option('tests') and get_option('optimization') not in ['0', '
 if hardened
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-Wno-error=unused-result',
     cc.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection',
-      '-fcf-protection', '-mbranch-protection=standard'), language: 'c')
-  add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
+      '-fcf-protection', '-mbranch-protection=standard'), language: languages)
+  add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: languages)
 endif
 
 python = find_program('python3')

@@ -3,9 +3,9 @@
 #   docker build -f deploy/Dockerfile -t kvorum:compat --target compat .   plus a shell and Kafka's tools
 FROM debian:bookworm-slim AS build
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        ca-certificates gcc libc6-dev meson ninja-build pkg-config python3 libevent-dev \
+        ca-certificates gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev \
         protobuf-compiler protobuf-c-compiler libprotobuf-c-dev libssl-dev libzstd-dev liblz4-dev \
-        zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev libpcre2-dev uthash-dev \
+        zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev libpcre2-dev libre2-dev uthash-dev \
         busybox netcat-openbsd && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /src

@@ -19,9 +19,9 @@ need_packages() {
 }
 
 need_build_packages() {
-    need_packages ca-certificates gcc libc6-dev meson ninja-build pkg-config python3 libevent-dev protobuf-compiler \
+    need_packages ca-certificates gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev protobuf-compiler \
         protobuf-c-compiler libprotobuf-c-dev libssl-dev check libzstd-dev liblz4-dev zlib1g-dev libsnappy-dev \
-        libjansson-dev libsmartcols-dev libpcre2-dev uthash-dev librdkafka-dev
+        libjansson-dev libsmartcols-dev libpcre2-dev libre2-dev uthash-dev librdkafka-dev
 }
 
 # A number that is another one for each commit: which share of the seeds and mutants is run on it. 0 without git.
@@ -39,14 +39,14 @@ build() {
     local dir=$1
     shift
     need_packages mold # links some 200 test programs in a fraction of the time
-    [ -f "$dir/build.ninja" ] || CC_LD=mold meson setup "$dir" "$root" "$@" >"$dir.log" 2>&1 || { cat "$dir.log" >&2; return 1; }
+    [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" "$@" >"$dir.log" 2>&1 || { cat "$dir.log" >&2; return 1; }
     ninja -C "$dir" >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
 }
 
 # build_with_clang TARGET…: in $BUILD-fuzz, with sanitizers and the coverage that fuzzers go by.
 build_with_clang() {
     need_packages clang libclang-rt-14-dev
-    [ -f "$BUILD-fuzz/build.ninja" ] || CC=clang meson setup "$BUILD-fuzz" "$root" -Dfuzz=true -Db_lundef=false \
+    [ -f "$BUILD-fuzz/build.ninja" ] || CC=clang CXX=clang++ meson setup "$BUILD-fuzz" "$root" -Dfuzz=true -Db_lundef=false \
         -Db_sanitize=address,undefined "${QUICK_BUILD[@]}" >/dev/null
     ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
 }

@@ -117,14 +117,15 @@ void api_describe_transactions(struct node_request *rq)
 
 /* ---- ListTransactions ---- */
 
-enum { MATCH_STEPS_MAX = 50000000 }; /* of one request, so that it cannot stall the loop */
+enum { MATCH_STEPS_MAX = 200000000 }; /* of one request, so that it cannot stall the loop */
 
 struct list_op {
     struct kw_list_transactions_response resp; /* first */
     int32_t capacity;                          /* of its transaction_states */
     struct kw_list_transactions_request req;   /* with sorted producer ids */
     bool states[TXN_STATE_COUNT_];
-    struct kb_regex *pattern; /* NULL: all ids */
+    struct kb_regex *pattern; /* freed after each shard, because the request may then wait */
+    uint64_t match_steps_left;
     int64_t now_ms;
 };
 
@@ -144,6 +145,19 @@ static int compare_ids(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static bool matches_pattern(struct list_op *op, struct kw_str id)
+{
+    struct kw_str source = op->req.transactional_id_pattern;
+    int r = 0;
+    if (op->pattern == NULL)
+        r = kb_regex_compile(source.data, (size_t)source.size, &op->pattern, NULL);
+    if (r == 0)
+        r = kb_regex_match(op->pattern, id.data, (size_t)id.size, &op->match_steps_left);
+    if (r < 0)
+        op->resp.error_code = KW_INVALID_REGULAR_EXPRESSION;
+    return r > 0;
+}
+
 static bool is_selected(struct list_op *op, const struct txn_record *r)
 {
     const struct kw_list_transactions_request *req = &op->req;
@@ -155,10 +169,7 @@ static bool is_selected(struct list_op *op, const struct txn_record *r)
         bsearch(&r->producer.id, req->producer_id_filters, (size_t)req->producer_id_filters_count,
                 sizeof(int64_t), compare_ids) == NULL)
         return false;
-    int matched = op->pattern != NULL ? kb_regex_match(op->pattern, kw_str_view(r->id)) : 1;
-    if (matched < 0)
-        op->resp.error_code = KW_INVALID_REGULAR_EXPRESSION;
-    return matched > 0;
+    return req->transactional_id_pattern.size <= 0 || matches_pattern(op, r->id);
 }
 
 static void add_listing(struct node_request *rq, struct list_op *op, const struct txn_record *r)
@@ -203,6 +214,7 @@ static int list_part(struct node_request *rq, const struct coord_gather *g, int3
             is_selected(op, &record))
             add_listing(rq, op, &record);
     }
+    op->pattern = kb_regex_free(op->pattern);
     return rq->arena.failed ? -KB_ENOMEM : 0;
 }
 
@@ -235,12 +247,14 @@ void api_list_transactions(struct node_request *rq)
         return;
     }
     API_DECODE(rq, kw_list_transactions_request_read, &op->req);
-    struct kb_view pattern = kw_str_view(op->req.transactional_id_pattern);
+    struct kw_str pattern = op->req.transactional_id_pattern;
     if (pattern.size > 0 &&
-        kb_regex_compile(&rq->arena, pattern, MATCH_STEPS_MAX, &op->pattern) < 0) {
+        kb_regex_compile(pattern.data, (size_t)pattern.size, &op->pattern, NULL) < 0) {
         fail_list(rq, KW_INVALID_REGULAR_EXPRESSION);
         return;
     }
+    op->pattern = kb_regex_free(op->pattern);
+    op->match_steps_left = MATCH_STEPS_MAX;
     op->now_ms = node_latest_ms(rq->node);
     prepare_filters(op);
     coord_gather(rq, &(struct coord_gather){.type = &coord_transactions,

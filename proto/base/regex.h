@@ -1,24 +1,36 @@
 #ifndef KB_REGEX_H
 #define KB_REGEX_H
 
-/* Regular expressions from clients, matched without backtracking. The syntax is this part of RE2's:
- *
- *   x  \.  .  [a-z]  [^a-z]  \d \w \s \D \W \S  ^  $  (x)  (?:x)  x|y  x* x+ x? x{n} x{n,} x{n,m}
- *
- * Text is UTF-8, but a class may list only ASCII characters. Anything else is refused. */
+/* Regular expressions from clients, in RE2's syntax as in Kafka. Patterns and texts are UTF-8.
+ * Results do not depend on time, and any thread may call these functions. */
 
-#include "proto/base/arena.h"
+#include <stddef.h>
+#include <stdint.h>
 
-/* A pattern takes about one instruction per character, with counted repetitions written out. */
-enum { KB_REGEX_INSTRUCTIONS_MAX = 2000 };
+enum {
+    KB_REGEX_PATTERN_BYTES_MAX = 8192,
+    /* Of a compiled pattern with its cache of states. It allows about 10,000 instructions, which
+     * also bounds compile time: that is quadratic for patterns such as a{0,1000}a{0,1000}. */
+    KB_REGEX_MEMORY_BYTES_MAX = 128 << 10,
+};
 
 struct kb_regex;
 
-/* *ret lives in the arena. steps_max bounds the work of all its matches together. Returns 0,
- * -KB_EINVAL for bad syntax or a pattern that is too large, or -KB_ENOMEM. */
-int kb_regex_compile(struct kb_arena *arena, struct kb_view pattern, uint64_t steps_max,
-                     struct kb_regex **ret);
-/* 1 if the whole text matches, 0 if not, or -KB_ELIMIT when the steps are used up. */
-int kb_regex_match(struct kb_regex *re, struct kb_view text);
+struct kb_regex_error {
+    char text[96]; /* "missing )"; never quotes the pattern */
+};
+
+/* 0, or -KB_EINVAL for bad syntax or a pattern that is too large; ret_error, which may be NULL,
+ * then says why. The caller frees *ret. It is charged to no budget, so do not keep one per client:
+ * compiling a usual pattern takes microseconds. */
+int kb_regex_compile(const char *pattern, size_t size, struct kb_regex **ret,
+                     struct kb_regex_error *ret_error);
+/* Accepts NULL and returns NULL. */
+struct kb_regex *kb_regex_free(struct kb_regex *re);
+/* 1 if the whole text matches, otherwise 0. Unless steps_left is NULL, the worst-case work is
+ * subtracted from it first, and the result is -KB_ELIMIT if too little is left. That work is one
+ * step per byte of text and instruction; a pattern has about one instruction per character, with
+ * counted repetitions written out. */
+int kb_regex_match(const struct kb_regex *re, const char *text, size_t size, uint64_t *steps_left);
 
 #endif

@@ -29,14 +29,14 @@ class Quickstart(unittest.TestCase):
 
     def test_without_apt_names_exactly_what_is_missing(self):
         # One folder serves as PATH and as pkg-config's search path.
-        for program in ("bash", "cat", "cc", "dirname", "meson", "pkg-config", "protoc-c", "python3"):
+        for program in ("bash", "c++", "cat", "cc", "dirname", "meson", "pkg-config", "protoc-c", "python3"):
             (self.dir / program).symlink_to(shutil.which(program))
         search_path = subprocess.check_output(["pkg-config", "--variable=pc_path", "pkg-config"], text=True)
         for folder in search_path.strip().split(":"):
             for file in Path(folder).glob("*.pc"):
                 if file.exists() and file.stem not in ("jansson", "rdkafka"):
                     shutil.copy(file, self.dir)
-        result = quickstart(PATH=str(self.dir), PKG_CONFIG_LIBDIR=str(self.dir), PKG_CONFIG_PATH="", CC="cc")
+        result = quickstart(PATH=str(self.dir), PKG_CONFIG_LIBDIR=str(self.dir), PKG_CONFIG_PATH="", CC="cc", CXX="c++")
         self.assertEqual(result.returncode, 2, result.stderr)
         named = [line.strip() for line in result.stderr.splitlines() if line.startswith("  ")]
         self.assertEqual(named, ["ninja", "jansson", "librdkafka"])

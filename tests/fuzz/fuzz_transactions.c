@@ -10,15 +10,17 @@
 
 static void match(struct kb_view pattern, struct kb_view text)
 {
-    struct kb_arena arena;
     struct kb_regex *re = NULL;
-    kb_arena_init(&arena, 1 << 20);
-    if (kb_regex_compile(&arena, pattern, 100000, &re) == 0) {
-        int first = kb_regex_match(re, text);
-        int second = kb_regex_match(re, text);
-        KB_ASSERT(second == first || second == -KB_ELIMIT);
+    struct kb_regex_error error = {0};
+    uint64_t steps = 100000;
+    if (kb_regex_compile((const char *)pattern.data, pattern.size, &re, &error) < 0) {
+        KB_ASSERT(error.text[0] != 0);
+        return;
     }
-    kb_arena_release(&arena);
+    int first = kb_regex_match(re, (const char *)text.data, text.size, &steps);
+    int second = kb_regex_match(re, (const char *)text.data, text.size, &steps);
+    KB_ASSERT(second == first || second == -KB_ELIMIT);
+    (void)kb_regex_free(re);
 }
 
 static void commit(struct txn_shard *s, struct coord_effects *fx)

@@ -38,6 +38,7 @@ TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limi
                           r"(protobuf-c|jansson|openssl|uthash|zstd|lz4|zlib|snappy)")
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
+               "proto/base/regex.cc": {"re2/re2.h"},
                "coordinator/metadata/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, and tables filled once.
@@ -67,7 +68,7 @@ def room_of(path):
 
 def layers():
     """A room includes only rooms above it; replication and coordinator never each other."""
-    for path in files(".c", ".h"):
+    for path in files(".c", ".cc", ".h"):
         room = room_of(path)
         if room is None:
             continue
@@ -91,7 +92,7 @@ def layers():
 
 def banned():
     """Calls that are never right, and calls to the world outside the rooms that may."""
-    for path in files(".c", ".h"):
+    for path in files(".c", ".cc", ".h"):
         code = code_of(path)
         for number, line in enumerate(code.split("\n"), 1):
             m = re.search(BANNED, line)
@@ -104,7 +105,7 @@ def banned():
 
 def world_headers():
     """Rooms behind env.h include nothing of the system but plain C."""
-    for path in files(".c", ".h"):
+    for path in files(".c", ".cc", ".h"):
         if room_of(path) is None or path.startswith(WORLDLY):
             continue
         with open(path, encoding="utf-8") as f:
@@ -116,7 +117,7 @@ def world_headers():
 
 def types():
     """No typedefs of structs, unions and enums."""
-    for path in files(".c", ".h"):
+    for path in files(".c", ".cc", ".h"):
         for number, line in enumerate(code_of(path).split("\n"), 1):
             if room_of(path) and re.search(r"\btypedef\s+(struct|union|enum)\b", line):
                 yield "%s:%d: %s" % (path, number, line.strip()[:80])
@@ -156,7 +157,7 @@ def headers(build):
 
 def sizes():
     """Functions and files stay readable."""
-    for path in files(".c", ".h"):
+    for path in files(".c", ".cc", ".h"):
         lines = code_of(path).split("\n")
         if len(lines) > FILE_LINES_MAX:
             yield "%s: %d lines" % (path, len(lines))
@@ -177,7 +178,7 @@ def formatted():
         return None if r.returncode == 0 else "%s: not as clang-format would have it" % path
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        yield from filter(None, pool.map(check, files(".c", ".h")))
+        yield from filter(None, pool.map(check, files(".c", ".cc", ".h")))
 
 
 def tidy_base():
@@ -200,7 +201,7 @@ def tidy(build):
         return
     changed = set(subprocess.run(["git", "diff", "--name-only", base], capture_output=True, text=True,
                                  check=True).stdout.split("\n"))
-    new = [f for f in new_code.new_files() if f.endswith(".c")]
+    new = [f for f in new_code.new_files() if f.endswith((".c", ".cc"))]
     changed -= set(new)
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
         known = {os.path.relpath(os.path.join(c["directory"], c["file"])) for c in json.load(f)}
@@ -225,7 +226,7 @@ def tidy(build):
 
 def unfinished():
     """Nothing is left for later without saying so."""
-    for path in files(".c", ".h", ".py", ".sh"):
+    for path in files(".c", ".cc", ".h", ".py", ".sh"):
         if path == "tests/lint/lint.py":
             continue
         with open(path, encoding="utf-8") as f:
@@ -238,7 +239,7 @@ def main():
     build = sys.argv[1] if len(sys.argv) > 1 else "build"
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
-             ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".h"))),
+             ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
              ("citations", references.check_citations(files("")))]
