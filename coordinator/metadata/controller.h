@@ -49,6 +49,9 @@ struct meta_controller_config {
     bool auto_leader_rebalance;
     uint32_t leader_rebalance_delay_ms; /* after a preferred leader came back to the ISR: 2,000 */
     struct meta_static_configs statics; /* this node's topic defaults; borrowed */
+    /* Returns this node's static value of a broker key, or NULL. May itself be NULL. */
+    const char *(*setting)(const void *arg, const char *name);
+    const void *setting_arg;
 };
 /* The defaults above. */
 void meta_controller_config_default(struct meta_controller_config *config);
@@ -88,10 +91,17 @@ enum meta_limit {
     META_LIMIT_BROKER_REPLICAS,
     META_LIMIT_ACLS
 };
+/* The controller mutation quota of one request (KIP-599), in partitions. */
+struct meta_mutations {
+    bool enforced;    /* in: refuse further topics once more than `available` are used */
+    double available; /* in: negative if the quota is exceeded already */
+    size_t used;      /* out: created or deleted */
+};
 struct meta_result {
     struct meta_records records; /* none: nothing to append */
     struct kb_buf notes;         /* logfmt lines ("event=… …\n") to log loudly once committed */
     enum meta_limit limit;       /* part of the request was refused at this limit */
+    struct meta_mutations mutations;
 };
 void meta_result_clear(struct meta_result *r);
 void meta_result_release(struct meta_result *r);

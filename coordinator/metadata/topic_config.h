@@ -12,7 +12,7 @@
  * min.insync.replicas by replica count), and the value that counts for a topic.
  *
  * Precedence, as in Kafka:
- *   topic > dynamic default of all brokers > static (this node's settings) > built-in default.
+ *   topic > dynamic for this broker > dynamic for all brokers > static > built-in default.
  * min.insync.replicas and flush.messages must be equal on all nodes, so their static value is the
  * one recorded at bootstrap (rule 3.2). The first release recorded every key at bootstrap; see
  * meta_bootstrap_value. */
@@ -74,6 +74,8 @@ enum meta_config_source {
     META_SOURCE_DEFAULT_BROKER = 3,
     META_SOURCE_STATIC = 4,
     META_SOURCE_DEFAULT = 5,
+    META_SOURCE_LOGGER = 6,
+    META_SOURCE_GROUP = 8,
 };
 struct meta_topic_key_info {
     const char *name;
@@ -104,6 +106,8 @@ int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb
 struct meta_static_configs {
     const struct meta_config_entry *entries;
     size_t count;
+    /* The broker's dynamic configs, from the image that is passed with this; may be NULL. */
+    const struct meta_configs *dynamic;
 };
 
 /* The value that counts; never NULL. topic NULL = a topic without own configs. The default of

@@ -129,6 +129,7 @@ struct kw_writer {
     uint64_t size;      /* bytes written by this writer */
     uint8_t *frame;     /* size field of the open frame, or NULL */
     uint64_t frame_start;
+    int32_t throttle_time_ms; /* if not 0, written instead of the response's field of this name */
     int error;
 };
 void kw_writer_init(struct kw_writer *w, struct kb_chain *chain);

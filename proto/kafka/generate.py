@@ -295,6 +295,8 @@ def write_field(c, f):
         c.depth -= 1
     elif f.is_struct:
         c.add(f'write_{f.struct.stem}(w, version, &{x});')
+    elif f.name == 'throttle_time_ms':
+        c.add(put_value(f, f'w->{f.name} != 0 ? w->{f.name} : {x}', nullable))
     else:
         c.add(put_value(f, x, nullable))
 

@@ -117,6 +117,8 @@ struct node_api {
     void (*fail)(struct node_request *rq, int error, const char *text);
     /* Of a forwarded request: the timeout in its body, or 0 if it has none. May be NULL. */
     int32_t (*timeout_ms)(struct node_request *rq);
+    /* Sees a request before it is forwarded. True: it has taken the request. May be NULL. */
+    bool (*handle_locally)(struct node_request *rq);
 };
 
 struct node_config {

@@ -152,7 +152,8 @@ void node_controller_elected(struct node *n)
     config.transaction_topic_min_isr = n->config.transaction_topic_min_isr;
     config.delete_topic_enable = n->config.delete_topic_enable;
     config.auto_leader_rebalance = n->config.auto_leader_rebalance;
-    config.statics = (struct meta_static_configs){n->static_configs, n->static_configs_count};
+    config.statics = (struct meta_static_configs){.entries = n->static_configs,
+                                                  .count = n->static_configs_count};
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (p->id == n->config.node_id)
             continue;

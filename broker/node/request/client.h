@@ -49,7 +49,8 @@ struct node_request {
     struct kb_view body;    /* behind the header */
     struct kb_arena arena;  /* decoded request, continuation */
     uint64_t received_us;
-    void *op; /* the API's continuation */
+    int32_t throttle_ms; /* set by quota.c; becomes the response's throttle_time_ms */
+    void *op;            /* the API's continuation */
     void (*cancel)(struct node_request
                        *rq); /* the connection closed: drop what waits, then node_request_free */
     void *forward_;          /* where a forwarded request is answered */

@@ -103,7 +103,7 @@ START_TEST(upgrade__a_setting_overrides_the_recorded_value)
 {
     struct meta_image *image = first_release_image(META_RETENTION_MS, "-1");
     struct meta_config_entry entry = {kc_str("retention.ms"), kc_str("5")};
-    struct meta_static_configs statics = {&entry, 1};
+    struct meta_static_configs statics = {.entries = &entry, .count = 1};
     ck_assert_str_eq(meta_topic_value(image, NULL, &statics, META_RETENTION_MS, NULL), "5");
     (void)meta_image_free(image);
 }
@@ -130,7 +130,7 @@ START_TEST(upgrade__an_ignored_setting_only_lengthens_a_retention)
         char *name = kc_str(meta_topic_key_info(cases[i].key)->name);
         struct meta_config_entry entries[] = {{name, kc_str(cases[i].setting)},
                                               {kc_str(META_STATIC_V1_IGNORED), name}};
-        struct meta_static_configs statics = {entries, 2};
+        struct meta_static_configs statics = {.entries = entries, .count = 2};
         ck_assert_str_eq(meta_topic_value(image, NULL, &statics, cases[i].key, NULL),
                          cases[i].expected);
         (void)meta_image_free(image);
@@ -205,7 +205,7 @@ START_TEST(unclean__a_static_default_elects_once_finalized)
 {
     struct toy *t = toy_up(3);
     struct meta_config_entry entry = {kc_str(UNCLEAN), kc_str("true")};
-    t->config.statics = (struct meta_static_configs){&entry, 1};
+    t->config.statics = (struct meta_static_configs){.entries = &entry, .count = 1};
     toy_take_over(t, (int32_t[]){2, 3}, 2);
     toy_tick(t);
     lose_eligible_replicas(t);
