@@ -66,6 +66,7 @@ struct meta_controller {
     bool recheck_all;    /* walk all partitions for members that are not live */
     bool recheck_stall;  /* a disk began or ceased to stall */
     bool recheck_links;  /* a broker does not reach another one (4.8) */
+    bool recheck_moves;  /* a reassignment may be ready to complete */
     bool unbalanced;     /* some partition is not led by its preferred leader */
     uint64_t balance_ms; /* when to move leaders back; META_NEVER = not planned */
     struct meta_wait *waits;
@@ -178,6 +179,11 @@ void meta_note(struct meta_result *result, const char *format, ...)
 bool meta_elect_for_links(struct meta_change *ch, struct meta_plan *plan);
 /* No ISR member reports its link to that broker down. */
 bool meta_isr_reaches(const struct meta_controller *c, const struct meta_partition *p, int32_t id);
+
+/* ---- reassign.c ---- */
+
+/* A visit: complete the partition's reassignment if that is safe now. */
+void meta_visit_moving(struct meta_plan *plan, const struct meta_partition *p, void *arg);
 
 /* ---- elect.c ------------------------------------------------------------------------------------
  */

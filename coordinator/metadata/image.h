@@ -73,7 +73,8 @@ struct meta_partition {
     int32_t partition_epoch;
     int32_t last_unclean_epoch; /* leader epoch of the last unclean election, -1 = never */
     bool unsynced; /* turned strong; counts as weak in 4.4 until its members have synced */
-    uint64_t assigned_index;     /* of the record that set the replicas */
+    uint64_t assigned_index;     /* of the record that created the partition */
+    uint64_t *replica_indexes;   /* per replica: of the record that added it */
     int32_t *replicas;           /* preferred order */
     struct kb_uuid *directories; /* per replica */
     size_t replicas_count;
@@ -84,6 +85,12 @@ struct meta_partition {
     int32_t *last_known_elr; /* eligible members that lost it (4.4) while nobody was left (4.6) */
     size_t last_known_elr_count;
     bool last_known_lost; /* one of them came without its log: what it makes anew is not that one */
+    /* During a reassignment, replicas holds its target followed by the replicas to remove.
+     * Otherwise both counts are 0. */
+    size_t target_count;
+    int32_t *original; /* the replicas before it, which a cancellation restores */
+    size_t original_count;
+    int32_t last_removal_epoch; /* leader epoch that began when a replica was last removed, or 0 */
 };
 struct meta_config_entry {
     char *name;
@@ -246,6 +253,30 @@ static inline bool meta_partition_in_isr(const struct meta_partition *p, int32_t
 static inline bool meta_partition_in_elr(const struct meta_partition *p, int32_t broker_id)
 {
     return meta_ids_contain(p->elr, p->elr_count, broker_id);
+}
+static inline bool meta_partition_moving(const struct meta_partition *p)
+{
+    return p->target_count > 0;
+}
+/* For these two, i is a position in p->replicas. */
+static inline bool meta_replica_adding(const struct meta_partition *p, size_t i)
+{
+    return i < p->target_count && !meta_ids_contain(p->original, p->original_count, p->replicas[i]);
+}
+static inline bool meta_replica_removing(const struct meta_partition *p, size_t i)
+{
+    return meta_partition_moving(p) && i >= p->target_count;
+}
+/* A reassignment changes it only when it completes. */
+static inline size_t meta_replication_factor(const struct meta_partition *p)
+{
+    return meta_partition_moving(p) ? p->original_count : p->replicas_count;
+}
+/* Index of the record that made the broker a replica; 0 if it is none or p is NULL. */
+static inline uint64_t meta_replica_since(const struct meta_partition *p, int32_t broker_id)
+{
+    int i = p != NULL ? meta_partition_replica(p, broker_id) : -1;
+    return i >= 0 ? p->replica_indexes[i] : 0;
 }
 /* Neither fenced nor stopping: it may be given a new replica or a leadership. */
 static inline bool meta_broker_active(const struct meta_broker *b)

@@ -64,8 +64,9 @@ struct rep_image_replica {
     bool in_isr;
     bool in_elr;
     bool fenced;
-    bool stopping; /* controlled shutdown */
-    bool stalled;  /* disk stall reported (9.4) */
+    bool stopping;  /* controlled shutdown */
+    bool stalled;   /* disk stall reported (9.4) */
+    bool throttled; /* outside the ISR, and its copying may be rate-limited (3.1) */
 };
 struct rep_image {
     int32_t leader; /* -1 = none */

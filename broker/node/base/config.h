@@ -124,6 +124,7 @@ struct node_api {
 struct node_config {
     int32_t node_id;
     char *rack;                       /* may be NULL */
+    bool rack_aware_fetch;            /* send consumers to a replica in their rack (KIP-392) */
     char console_url[NODE_URL_BYTES]; /* passed on to peers; empty = no HTTP listener */
     char *log_dir;
     char *cluster_id; /* configured; NULL = made at founding */

@@ -59,7 +59,7 @@ struct node_partition {
     int32_t reported_epoch;
     int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
     struct log_dir_log *dir_log;
-    bool leaving;         /* its topic is gone */
+    bool leaving;         /* its topic is gone, or the replica has moved away */
     bool set_aside;       /* leaving: rename, do not delete */
     bool resetting;       /* the log is being made anew after damage */
     bool in_line;         /* its log is to be made, or to go, when its turn comes */
@@ -121,8 +121,9 @@ struct node_partition {
     bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
     uint32_t retention_round;       /* likewise */
     struct meta_log_config config;  /* the topic's, as of configs_changed == config_seen */
-    uint64_t config_seen;           /* 0: look it up again */
-    UT_hash_handle hh;              /* by (topic id, index) */
+    bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */
+    uint64_t config_seen;                      /* 0: look it up again */
+    UT_hash_handle hh;                         /* by (topic id, index) */
 };
 
 /* How the partition layer reports upward. A callback may append and read; the replica's effects
@@ -153,7 +154,7 @@ void node_partitions_tick(struct node *n, uint64_t now_ms);
 void node_partitions_close(struct node *n,
                            void (*done)(struct node *)); /* clean: sync and write indexes */
 void node_partitions_free(struct node *n);
-/* NULL when this broker holds no such replica. */
+/* NULL when this broker holds no such replica, or is removing it. */
 struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
                                            int32_t index);
 /* The same by name, for the time before the image tells ids: looks at all of them. */
@@ -226,6 +227,7 @@ struct node_read_op {
     uint32_t max_bytes;
     bool min_one; /* a first batch above max_bytes is returned whole */
     bool read_committed;
+    bool from_follower;           /* an in-sync follower may serve it (KIP-392) */
     int32_t current_leader_epoch; /* -1 = unchecked */
     int32_t last_fetched_epoch;   /* -1 = unchecked */
     void (*done)(struct node_read_op *op);
@@ -248,6 +250,8 @@ struct node_read_op {
 void node_read(struct node_read_op *op);
 /* Free the results. Accepts a zeroed operation. */
 void node_read_release(struct node_read_op *op);
+/* The in-sync follower in this rack to which the leader sends a consumer at this offset, or -1. */
+int32_t node_partition_nearest(struct node_partition *p, struct kw_str rack, int64_t offset);
 /* The last stable offset of an open partition. */
 int64_t node_partition_last_stable(const struct node_partition *p);
 /* The caller goes away: done will not run any more. Records not taken over are the caller's still.
