@@ -155,6 +155,7 @@ struct meta_log_report {
 };
 struct meta_register_request {
     int32_t broker_id;
+    bool controller_only;
     const char *cluster_id; /* NULL = not known yet */
     uint64_t incarnation;
     struct kb_uuid directory;

@@ -60,7 +60,8 @@ struct meta_broker {
     size_t features_count;
     bool fenced;
     bool stopping;
-    bool stalled; /* its disk does not sync (9.4) */
+    bool stalled;         /* its disk does not sync (9.4) */
+    bool controller_only; /* gets no replicas and is hidden from clients */
 };
 
 struct meta_topic;
@@ -278,11 +279,13 @@ static inline uint64_t meta_replica_since(const struct meta_partition *p, int32_
     int i = p != NULL ? meta_partition_replica(p, broker_id) : -1;
     return i >= 0 ? p->replica_indexes[i] : 0;
 }
-/* Neither fenced nor stopping: it may be given a new replica or a leadership. */
+/* A broker that is neither fenced nor stopping: it may be given a new replica or a leadership. */
 static inline bool meta_broker_active(const struct meta_broker *b)
 {
-    return !b->fenced && !b->stopping;
+    return !b->fenced && !b->stopping && !b->controller_only;
 }
+/* The number of registered nodes with the broker role, fenced or not. */
+size_t meta_image_broker_roles(const struct meta_image *image);
 /* The broker is registered and not fenced. */
 bool meta_image_broker_live(const struct meta_image *image, int32_t id);
 /* The client endpoint with this listener name, NULL = none. */

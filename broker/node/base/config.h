@@ -127,10 +127,13 @@ struct node_config {
     bool rack_aware_fetch;            /* send consumers to a replica in their rack (KIP-392) */
     char console_url[NODE_URL_BYTES]; /* passed on to peers; empty = no HTTP listener */
     char *log_dir;
-    char *cluster_id; /* configured; NULL = made at founding */
-    char *version;    /* for people */
-    char *boot_id;    /* changes when the machine restarts; NULL = unknown */
-    bool observer;    /* process.roles=broker */
+    char *cluster_id;     /* configured; NULL = made at founding */
+    char *version;        /* for people */
+    char *boot_id;        /* changes when the machine restarts; NULL = unknown */
+    bool observer;        /* process.roles=broker */
+    bool controller_only; /* process.roles=controller */
+    /* An empty node that lists only itself waits this long for a cluster to contact it. */
+    uint32_t solo_bootstrap_delay_ms;
     bool found_without_absent_voters;
     int16_t kvorum_version_max; /* 0 = this build's; the simulator sets it to mix releases */
     struct node_listener_config *listeners;

@@ -111,6 +111,10 @@ struct node_peer *node_peer_find(struct node *n, int32_t id);
 /* Keep a control link to this node. The address counts only if none is known yet. Ignores this
  * node's own id, a negative id and a NULL host. */
 void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t port);
+/* Stop keeping a control link to this node. It may still open one to us. */
+void node_peer_drop_voter(struct node_peer *p);
+/* Stop dialling this node until its address is given again. */
+void node_peer_drop_address(struct node_peer *p);
 /* The link to use for a message to this peer: the dialled one if open, else the accepted one; NULL
  * if none. */
 struct node_link *node_peer_link(struct node_peer *p, enum node_purpose purpose);

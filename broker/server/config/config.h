@@ -109,6 +109,7 @@ struct srv_config {
     /* Filled by srv_config_finish. */
     int32_t node_id;
     bool observer;
+    bool controller_only;
     struct srv_listener_setting *listeners;
     size_t listeners_count;
     struct node_sasl *sasl;           /* a reference */
