@@ -9,6 +9,9 @@ struct api_topic_spec {
     int16_t replicas;                   /* -1 = the cluster's default */
     const char *cleanup_policy;         /* NULL = the cluster's default */
     const struct node_request *creator; /* whose rights apply; NULL = this broker's */
+    /* Further topic configs; only for api_create_topic. */
+    const struct meta_config_entry *configs;
+    size_t configs_count;
 };
 
 /* Creates configured topics once the node runs and enough brokers are active. A topic that exists

@@ -147,7 +147,6 @@ static void on_created_there(void *arg, const Kvorum__PeerMessage *answer, struc
 
 static struct kb_block *creation_frame(const struct api_topic_spec *spec)
 {
-    struct kw_create_topics_request_config policy = {.name = KW_STR("cleanup.policy")};
     struct kw_create_topics_request req;
     struct kw_create_topics_request_topic item;
     struct kw_request_header header = {
@@ -159,11 +158,13 @@ static struct kb_block *creation_frame(const struct api_topic_spec *spec)
     item.name = kw_str_of(spec->name);
     item.num_partitions = spec->partitions;
     item.replication_factor = spec->replicas;
-    if (spec->cleanup_policy != NULL) {
-        policy.value = kw_str_of(spec->cleanup_policy);
-        item.configs = &policy;
-        item.configs_count = 1;
-    }
+    item.configs = kb_new_array(struct kw_create_topics_request_config, spec->configs_count + 1);
+    for (size_t i = 0; i < spec->configs_count; i++)
+        item.configs[item.configs_count++] = (struct kw_create_topics_request_config){
+            .name = kw_str_of(spec->configs[i].name), .value = kw_str_of(spec->configs[i].value)};
+    if (spec->cleanup_policy != NULL)
+        item.configs[item.configs_count++] = (struct kw_create_topics_request_config){
+            .name = KW_STR("cleanup.policy"), .value = kw_str_of(spec->cleanup_policy)};
     req.topics = &item;
     req.topics_count = 1;
     req.timeout_ms = 30000;
@@ -171,9 +172,14 @@ static struct kb_block *creation_frame(const struct api_topic_spec *spec)
     kw_request_header_write(&w, &header);
     kw_create_topics_request_write(&w, header.api_version, &req);
     int r = kw_writer_finish(&w);
-    KB_ASSERT(r == 0 && chain.count == 1);
-    struct kb_block *b = kb_block_copy(chain.slices[0].block->data + chain.slices[0].position,
-                                       (size_t)chain.slices[0].size);
+    KB_ASSERT(r == 0);
+    (void)kb_free(item.configs);
+    struct kb_block *b = kb_block_new((size_t)chain.size);
+    for (size_t i = 0; i < chain.count; i++) {
+        const struct kb_slice *s = &chain.slices[i];
+        memcpy(b->data + b->size, s->block->data + s->position, (size_t)s->size);
+        b->size += (uint32_t)s->size;
+    }
     kb_chain_release(&chain);
     return b;
 }
@@ -219,6 +225,8 @@ static const char *key_behind(const char *topic, int16_t error)
         return "none";
     if (strcmp(topic, "__transaction_state") == 0)
         return "transaction.state.log.replication.factor";
+    if (strcmp(topic, "__share_group_state") == 0)
+        return "share.coordinator.state.topic.replication.factor";
     return offsets ? "offsets.topic.replication.factor" : "default.replication.factor";
 }
 

@@ -262,12 +262,13 @@ static void internal_configs(struct creation *cr)
     meta_configs_set(&cr->configs, "segment.bytes", "104857600");
     meta_configs_set(&cr->configs, "compression.type",
                      is_transaction_log(cr) ? "uncompressed" : "producer");
-    if (!is_transaction_log(cr))
+    if (strcmp(cr->name, "__consumer_offsets") == 0)
         return;
-    /* Whatever the defaults say: a lost decision would commit only a part of a transaction. */
+    /* Whatever the defaults say: a lost decision would commit only a part of a transaction, and a
+     * lost acknowledgement would deliver a record again. */
     meta_configs_set(&cr->configs, "flush.messages", "1");
     meta_configs_set(&cr->configs, "unclean.leader.election.enable", "false");
-    if (cr->c->config.transaction_topic_min_isr > 0) {
+    if (is_transaction_log(cr) && cr->c->config.transaction_topic_min_isr > 0) {
         char *count = kb_asprintf("%d", cr->c->config.transaction_topic_min_isr);
         meta_configs_set(&cr->configs, "min.insync.replicas", count);
         (void)kb_free(count);

@@ -258,6 +258,7 @@ struct log_read {
     struct kb_budget *budget; /* charged for bytes brought into memory, until the chain's last
                                  reference goes; NULL = the log's */
     bool as_files; /* memory is short: the answer is file ranges only, which keep none of it */
+    bool parsed;   /* the reader needs the bytes: no file ranges. Excludes as_files. */
     bool doubted;  /* the reader has refused these bytes: nothing is given without a look at them */
     void (*done)(struct log_read *r, int result);
     void *user;

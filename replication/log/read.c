@@ -190,7 +190,7 @@ static int read_resident(struct log *log, struct log_read *r, size_t segment, co
         return log_proof_blocked(log, s, w->offset, &g) ? LOG_READ_OK : -KB_EAGAIN;
     if (!range_is_sound(s, &g))
         return -KB_EAGAIN;
-    if (g.size >= READ_SENDFILE_MIN || r->as_files) {
+    if ((g.size >= READ_SENDFILE_MIN && !r->parsed) || r->as_files) {
         if (!range_is_resident(log, s->file, &g))
             return -KB_EAGAIN;
         kb_chain_add_file(&r->records, s->file, g.position, g.size);

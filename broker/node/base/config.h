@@ -181,6 +181,17 @@ struct node_config {
     uint32_t transaction_timeout_max_ms;
     uint32_t transactional_id_expiration_ms;
     uint32_t transactional_id_check_ms;
+    int32_t share_state_partitions;
+    int32_t share_state_replication; /* 0 = as for the offsets topic */
+    int32_t share_state_min_isr;     /* 0 = as for other topics */
+    uint32_t share_state_segment_bytes;
+    uint32_t share_write_timeout_ms;
+    uint32_t share_delivery_limit;
+    uint32_t share_lock_ms;
+    uint32_t share_locks_max;
+    uint32_t share_sessions_max;
+    bool dead_letter_auto_create;
+    char dead_letter_prefix[256];
     uint32_t retention_check_ms; /* log.retention.check.interval.ms */
     uint64_t cleaner_dedupe_bytes;
     uint32_t cleaner_backoff_ms; /* log.cleaner.backoff.ms */

@@ -80,6 +80,13 @@ static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
     [NODE_LIMIT_TRANSACTION_TIMEOUT] =
         {"transaction_timeout", "transaction.max.timeout.ms",
          "producers with a longer transaction.timeout.ms are refused", false},
+    [NODE_LIMIT_SHARE_MEMORY] = {"share_memory", MEMORY_KEY,
+                                 "new share sessions and share partitions are refused", true},
+    [NODE_LIMIT_SHARE_SESSIONS] = {"share_sessions", "group.share.max.share.sessions",
+                                   "further share consumers get no records", false},
+    [NODE_LIMIT_SHARE_SESSION_PARTITIONS] = {"share_session_partitions", NULL,
+                                             "share sessions with more partitions are refused",
+                                             false},
     [NODE_LIMIT_PARTITIONS] = {"partitions", NULL,
                                "a topic or request with more partitions is refused", false},
     [NODE_LIMIT_BROKER_REPLICAS] = {"broker_replicas", NULL, "new partitions are refused", false},

@@ -1,6 +1,9 @@
 #include "broker/node/base/shares.h"
 
-enum { COORDINATORS_MIN = 7, COORDINATORS_MAX = NODE_GROUPS_PERCENT + NODE_TRANSACTIONS_PERCENT };
+enum {
+    COORDINATORS_MIN = 7,
+    COORDINATORS_MAX = NODE_GROUPS_PERCENT + NODE_TRANSACTIONS_PERCENT + NODE_SHARE_STATE_PERCENT,
+};
 
 /* Percent with small coordinators, and with full ones. Cached batches stay charged to replication,
  * so the two shrink together. */
@@ -9,9 +12,9 @@ static const struct {
 } shares[NODE_SHARE_COUNT_] = {
     [NODE_SHARE_REQUESTS] = {45, 45},
     [NODE_SHARE_RESPONSES] = {14, 14},
-    [NODE_SHARE_REPLICATION] = {12, 6},
-    [NODE_SHARE_READS] = {8, 3},
-    [NODE_SHARE_CACHE] = {7, 2},
+    [NODE_SHARE_REPLICATION] = {12, 4},
+    [NODE_SHARE_READS] = {8, 2},
+    [NODE_SHARE_CACHE] = {7, 1},
     [NODE_SHARE_FETCH_SESSIONS] = {4, 4},
     [NODE_SHARE_COMPACTION] = {3, 3},
     [NODE_SHARE_COORDINATORS] = {COORDINATORS_MIN, COORDINATORS_MAX},

@@ -21,7 +21,7 @@ enum node_share {
 /* The most that each coordinator may use. The first release allowed groups 7 % but charged small
  * groups as little as 40 % of what they are charged now, and all that it accepted must still fit.
  */
-enum { NODE_GROUPS_PERCENT = 18, NODE_TRANSACTIONS_PERCENT = 5 };
+enum { NODE_GROUPS_PERCENT = 18, NODE_TRANSACTIONS_PERCENT = 5, NODE_SHARE_STATE_PERCENT = 4 };
 
 /* The size of a share while the coordinators use so much. All shares add up to the limit. */
 size_t node_share_bytes(const struct node_config *c, enum node_share share,

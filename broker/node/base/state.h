@@ -130,6 +130,7 @@ struct node {
     struct node_yields *yields;
     struct coord_runtime *coord;
     struct node_transactions *transactions;
+    struct node_share_groups *share_groups;
     struct node_watch *watch;
     struct node_process *process;
     struct api_state *api;

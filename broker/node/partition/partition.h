@@ -226,6 +226,7 @@ struct node_read_op {
     int64_t offset;
     uint32_t max_bytes;
     bool min_one; /* a first batch above max_bytes is returned whole */
+    bool parsed;  /* each slice of the result is in memory and holds whole batches */
     bool read_committed;
     bool from_follower;           /* an in-sync follower may serve it (KIP-392) */
     int32_t current_leader_epoch; /* -1 = unchecked */

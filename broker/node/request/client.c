@@ -92,9 +92,28 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
         node_pipeline_add(c, rq);
 }
 
+void node_close_watch_add(struct node_client *c, struct node_close_watch *w)
+{
+    KB_ASSERT(!w->registered);
+    w->registered = true;
+    LIST_INSERT_HEAD(&c->watches, w, entries);
+}
+
+void node_close_watch_remove(struct node_close_watch *w)
+{
+    if (w->registered)
+        LIST_REMOVE(w, entries);
+    w->registered = false;
+}
+
 static void client_free(struct node_client *c)
 {
     node_pipeline_cancel(c);
+    while (!LIST_EMPTY(&c->watches)) {
+        struct node_close_watch *w = LIST_FIRST(&c->watches);
+        node_close_watch_remove(w);
+        w->fn(w);
+    }
     node_session_close(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     c->node->clients->clients_count--;

@@ -102,6 +102,16 @@ uint64_t node_request_connection(const struct node_request *rq);
  * the lead went to another broker and came back. */
 bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
 
+/* Ties state to a connection: fn runs once, when it has closed and its requests are cancelled. */
+struct node_close_watch {
+    void (*fn)(struct node_close_watch *w);
+    bool registered;
+    LIST_ENTRY(node_close_watch) entries;
+};
+void node_close_watch_add(struct node_client *c, struct node_close_watch *w);
+/* Accepts a watch that is not registered. */
+void node_close_watch_remove(struct node_close_watch *w);
+
 /* Later requests of this connection act as "User:" followed by name, which is copied. */
 void node_client_set_user(struct node_client *c, const char *name);
 

@@ -22,6 +22,7 @@ struct node_client {
     uint64_t leaderless_ms;    /* has only asked for leaders since, in vain; 0 = no ... */
     uint64_t leaderless_index; /* ... and of this image */
     bool send_away;            /* after the answer that is being made */
+    LIST_HEAD(, node_close_watch) watches;
     TAILQ_ENTRY(node_client) entries;
 };
 
