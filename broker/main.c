@@ -6,6 +6,7 @@
 #include "broker/api/api.h"
 #include "broker/cli/cli.h"
 #include "broker/cli/compat/compat.h"
+#include "broker/cli/manual.h"
 #include "broker/cli/util/local.h"
 #include "broker/http/query/query.h"
 #include "broker/http/service.h"
@@ -46,6 +47,8 @@ static const struct {
 } commands[] = {
     {"server", run_server, "run a broker"},
     {"version", run_version, "print the version"},
+    {"completion", cli_completion, "print the completion script for bash, zsh or fish"},
+    {"man", cli_man, "print the man page"},
     {"help", run_help, "print this page"},
 };
 #define COMMANDS (sizeof(commands) / sizeof(commands[0]))

@@ -8,3 +8,14 @@ subdir('http')
 kvorum_exe = executable('kvorum', 'main.c', install: true, pie: hardened or get_option('b_pie'),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
   include_directories: root_inc, dependencies: [srv_dep, cli_dep, http_dep])
+
+if meson.can_run_host_binaries()
+  data = get_option('datadir')
+  foreach file : [['kvorum.1', ['man'], get_option('mandir') / 'man1'],
+                  ['kvorum.bash', ['completion', 'bash'], data / 'bash-completion/completions'],
+                  ['_kvorum', ['completion', 'zsh'], data / 'zsh/site-functions'],
+                  ['kvorum.fish', ['completion', 'fish'], data / 'fish/vendor_completions.d']]
+    custom_target(output: file[0], command: [kvorum_exe, file[1]], capture: true,
+      install: true, install_dir: file[2])
+  endforeach
+endif

@@ -103,8 +103,12 @@ static const struct cli_command commands[] = {
      0, 0, "run three local brokers under load, with keys to kill them"},
 };
 #define COMMANDS (sizeof(commands) / sizeof(commands[0]))
-/* Of broker/main.c. */
-static const char *const others[] = {"server", "version", "help"};
+const char *const cli_main_commands[] = {"server", "version", "completion", "man", "help", NULL};
+
+const struct cli_command *cli_command_at(size_t index)
+{
+    return index < COMMANDS ? &commands[index] : NULL;
+}
 
 static bool word_is(const char *word, const char *name)
 {
@@ -186,8 +190,8 @@ static int refuse_noun(const char *noun)
     struct cli_nearest near = {.word = noun};
     for (size_t i = 0; i < COMMANDS; i++)
         cli_nearest_offer(&near, commands[i].noun);
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-        cli_nearest_offer(&near, others[i]);
+    for (size_t i = 0; cli_main_commands[i] != NULL; i++)
+        cli_nearest_offer(&near, cli_main_commands[i]);
     cli_error("unknown command \"%s\".%s See: kvorum help", noun, cli_nearest_text(&near));
     return CLI_USAGE;
 }

@@ -492,3 +492,25 @@ void cli_args_help(const struct cli_command *command, FILE *out)
                   command->operands, command->doc);
     cli_args_print_options(taken_by(command), false, out);
 }
+
+bool cli_args_next_option(const struct cli_command *command, size_t *cursor,
+                          struct cli_option_info *ret)
+{
+    while (*cursor < CLI_OPT_COUNT_ && (taken_by(command) >> *cursor & 1) == 0)
+        ++*cursor;
+    size_t i = (*cursor)++;
+    if (i < CLI_OPT_COUNT_) {
+        *ret = (struct cli_option_info){options[i].letter, options[i].name, options[i].value,
+                                        options[i].doc, CLI_SCOPE_OWN};
+        if ((CLI_ALWAYS >> i & 1) != 0)
+            ret->scope = CLI_SCOPE_ALWAYS;
+        if ((CLI_ONLINE >> i & 1) != 0)
+            ret->scope = CLI_SCOPE_ONLINE;
+        return true;
+    }
+    if (i - CLI_OPT_COUNT_ >= login_options_of(command))
+        return false;
+    const struct cli_login_option_info *o = &cli_login_options[i - CLI_OPT_COUNT_];
+    *ret = (struct cli_option_info){0, o->name, o->value, o->doc, CLI_SCOPE_ONLINE};
+    return true;
+}

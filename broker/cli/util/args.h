@@ -180,6 +180,20 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
 void cli_args_help(const struct cli_command *command, FILE *out);
 /* The options whose CLI_BIT is in the mask, as help rows or as a Markdown table. */
 void cli_args_print_options(uint64_t mask, bool markdown, FILE *out);
+
+enum cli_option_scope { CLI_SCOPE_ALWAYS, CLI_SCOPE_ONLINE, CLI_SCOPE_OWN };
+/* The strings are static. */
+struct cli_option_info {
+    char letter; /* 0: none */
+    const char *name;
+    const char *value; /* placeholder; NULL: a switch */
+    const char *doc;
+    enum cli_option_scope scope;
+};
+/* Iterates over a command's options. Start with *cursor = 0; false after the last. */
+bool cli_args_next_option(const struct cli_command *command, size_t *cursor,
+                          struct cli_option_info *ret);
+
 /* "5s", "500ms", "2m", "5" (seconds). */
 bool cli_parse_millis(const char *text, int64_t *ret);
 /* A whole decimal number within these bounds. */
