@@ -4,7 +4,11 @@
 #include "proto/base/mutant.h"
 #include "replication/log/recover.h"
 
-enum { PACED_LOGS_MIN = 64 }; /* fewer logs are created before other writers notice */
+enum {
+    LARGE_BATCH_MIN = 64, /* fewer logs are created before other writers notice */
+    /* One corrupt block then affects no more logs than a block of the inode table does. */
+    LINKS_MAX = 16,
+};
 
 /* What the next sync covers. It owns the strings. */
 struct paths {
@@ -35,29 +39,55 @@ static int write_file(struct kb_fs *fs, char *path, struct kb_buf *text, struct 
     return r;
 }
 
-static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
+enum text_file { METADATA, EPOCHS, TEXT_FILES };
+static const char *const text_names[TEXT_FILES] = {LOG_FILE_METADATA, LOG_FILE_EPOCHS};
+
+static struct kb_buf format_text(const struct log_creation *c, enum text_file file)
 {
     struct kb_buf text = {0};
-    int r = kb_fs_mkdir(fs, c->dir);
-    c->existed = r == -KB_EEXIST;
-    if (r < 0)
-        return r;
-    log_metadata_format(&c->topic_id, 0, &text);
-    r = write_file(fs, kb_asprintf("%s/" LOG_FILE_METADATA ".tmp", c->dir), &text, dirty);
-    if (r < 0)
-        return r;
     struct log_epochs epochs = {0};
-    (void)log_epochs_assign(&epochs, c->first_epoch, c->first_offset);
-    log_epochs_format(&epochs, &text);
-    log_epochs_release(&epochs);
-    return write_file(fs, kb_asprintf("%s/" LOG_FILE_EPOCHS ".tmp", c->dir), &text, dirty);
+    if (file == METADATA) {
+        log_metadata_format(&c->topic_id, 0, &text);
+    } else {
+        (void)log_epochs_assign(&epochs, c->first_epoch, c->first_offset);
+        log_epochs_format(&epochs, &text);
+        log_epochs_release(&epochs);
+    }
+    return text;
 }
 
-static int install(struct kb_fs *fs, const char *dir, const char *name)
+static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
 {
-    char *path = kb_asprintf("%s/%s", dir, name);
+    int r = kb_fs_mkdir(fs, c->dir);
+    c->existed = r == -KB_EEXIST;
+    for (enum text_file file = 0; file < TEXT_FILES && r == 0 && c->same_as == NULL; file++) {
+        struct kb_buf text = format_text(c, file);
+        r = write_file(fs, kb_asprintf("%s/%s.tmp", c->dir, text_names[file]), &text, dirty);
+    }
+    return r;
+}
+
+/* A hard link needs no inode, block or sync. Both text files only ever change by a rename, so the
+ * logs stay independent. */
+static int link_text(struct kb_fs *fs, const struct log_creation *c, enum text_file file,
+                     const char *path)
+{
+    char *original = kb_asprintf("%s/%s", c->same_as->dir, text_names[file]);
+    int r = c->same_as->result == 0 ? kb_fs_link(fs, original, path) : -KB_EUNSUPPORTED;
+    (void)kb_free(original);
+    if (r == -KB_EUNSUPPORTED) {
+        struct kb_buf text = format_text(c, file);
+        r = kb_fs_replace(fs, path, text.data, text.size);
+        kb_buf_release(&text);
+    }
+    return r;
+}
+
+static int install(struct kb_fs *fs, const struct log_creation *c, enum text_file file)
+{
+    char *path = kb_asprintf("%s/%s", c->dir, text_names[file]);
     char *tmp = kb_asprintf("%s.tmp", path);
-    int r = kb_fs_rename(fs, tmp, path);
+    int r = c->same_as != NULL ? link_text(fs, c, file, path) : kb_fs_rename(fs, tmp, path);
     (void)kb_free(tmp);
     (void)kb_free(path);
     return r;
@@ -67,9 +97,9 @@ static int make_segment(struct kb_fs *fs, struct log_creation *c, struct paths *
 {
     struct kb_fd *fd = NULL;
     char *segment = log_segment_path(c->dir, c->first_offset, ".log");
-    int r = install(fs, c->dir, LOG_FILE_METADATA);
+    int r = install(fs, c, METADATA);
     if (r == 0)
-        r = install(fs, c->dir, LOG_FILE_EPOCHS);
+        r = install(fs, c, EPOCHS);
     if (r == 0)
         r = kb_fs_open(fs, segment, KB_FS_WRITE | KB_FS_CREATE, &fd);
     if (r == 0) {
@@ -135,6 +165,25 @@ static int batch_run(struct kb_job *job, struct kb_fs *fs)
     return r;
 }
 
+static void find_equal_texts(struct log_creation_list *batch)
+{
+    const struct log_creation *original = NULL;
+    size_t links = 0;
+    struct log_creation *c = NULL;
+    STAILQ_FOREACH(c, batch, link)
+    {
+        if (original != NULL && links < LINKS_MAX &&
+            kb_uuid_equal(&c->topic_id, &original->topic_id) &&
+            c->first_epoch == original->first_epoch && c->first_offset == original->first_offset) {
+            c->same_as = original;
+            links++;
+        } else {
+            original = c;
+            links = 1;
+        }
+    }
+}
+
 static void batch_start(struct log_creator *c)
 {
     c->busy = !STAILQ_EMPTY(&c->waiting);
@@ -142,7 +191,9 @@ static void batch_start(struct log_creator *c)
     size_t count = 0;
     for (struct log_creation *l = STAILQ_FIRST(&c->batch); l != NULL; l = STAILQ_NEXT(l, link))
         count++;
-    c->job.housekeeping = count >= PACED_LOGS_MIN;
+    c->job.housekeeping = count >= LARGE_BATCH_MIN;
+    if (count >= LARGE_BATCH_MIN)
+        find_equal_texts(&c->batch);
     if (c->busy)
         kb_env_job(c->env, &c->job);
 }

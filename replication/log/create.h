@@ -20,6 +20,7 @@ struct log_creation {
     bool existed; /* out: the job's run took over */
     /* Private. */
     STAILQ_ENTRY(log_creation) link;
+    const struct log_creation *same_as; /* an earlier one with the same text files, or NULL */
     int result;
 };
 STAILQ_HEAD(log_creation_list, log_creation);

@@ -655,6 +655,7 @@ static void delete_settle(struct dir_op *op, int result)
         op_submit_background(sweep);
         return;
     }
+    sweep->job.housekeeping = true;
     sweep->settle = sweep_settle;
     TAILQ_INSERT_TAIL(&dir->sweeps, sweep, link);
     if (!dir->sweeping)

@@ -4,7 +4,7 @@ foreach name : ['dir', 'producers', 'compact_plan']
     dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach
 log_world = static_library('log_world', 'log_world.c', dependencies: [log_dep, sim_dep, check_dep])
-foreach name : ['cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'recover', 'replace', 'replace_live', 'scrub', 'settings', 'transactions']
+foreach name : ['create', 'cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'recover', 'replace', 'replace_live', 'scrub', 'settings', 'transactions']
   test('log_' + name, executable('test_log_' + name, 'test_' + name + '.c',
     link_with: log_world, dependencies: [log_dep, sim_dep, check_dep]),
     suite: 'unit', protocol: 'exitcode')
