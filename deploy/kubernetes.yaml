@@ -63,6 +63,12 @@ spec:
               value: PLAINTEXT://$(POD).$(DOMAIN):9092
             - name: KAFKA_CONTROLLER_QUORUM_VOTERS
               value: 0@kvorum-0.$(DOMAIN):9093,1@kvorum-1.$(DOMAIN):9093,2@kvorum-2.$(DOMAIN):9093
+            - name: KAFKA_KVORUM_HTTP_LISTENER
+              value: 0.0.0.0:8080
+          livenessProbe: # passes during log recovery and without a quorum
+            httpGet: {path: /livez, port: 8080}
+            timeoutSeconds: 5
+            failureThreshold: 6
           readinessProbe:
             exec:
               command: [kvorum, health, --local, --quiet]

@@ -24,7 +24,10 @@ def to_compose(manifest, image):
     [container] = pod["containers"]
     [mount] = container["volumeMounts"]
     ordinals = {f"{statefulset['metadata']['name']}-{i}": i for i in range(spec["replicas"])}
-    probe = container["readinessProbe"]["exec"]["command"]
+    ready = " ".join(container["readinessProbe"]["exec"]["command"])
+    # The kubelet addresses a pod by its IP address.
+    live = "wget -qO- http://$$(hostname -i):{port}{path}".format(**container["livenessProbe"]["httpGet"])
+    probe = ["sh", "-c", f"{ready} && {live}"]
     services = {
         name: {
             "image": image,
