@@ -19,7 +19,7 @@ class Client:
 
     def __init__(self, topic, **flags):
         self.topic = topic
-        self.writes = flags.get("mode") != "consume"
+        self.writes = flags.get("mode") not in ("consume", "settle", "queue")
         flags |= {"bootstrap": topic.cluster.bootstrap(), "topic": topic.name, "partitions": topic.partitions}
         if topic.cluster.ca:
             flags["ca"] = topic.cluster.ca
@@ -67,6 +67,8 @@ def measure(system, topic, **flags):
         report = client.report()
         report["cpu_us"] = (system.cpu_seconds() - brokers) * 1e6 / report["records"]
         report["client_cpu_us"] = (machine.cpu_seconds(client.process.pid) - own) * 1e6 / report["records"]
+        if "group" in flags:  # its members are leaving
+            client.process.wait(PATIENCE)
     topic.check()
     return report
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import disturbances
+import groups
 import scrape
 import throughput
 import tls
@@ -91,6 +92,9 @@ SCENARIOS = [
     rest("partitions-100", "16 KB batches, 100 partitions", produce(100, BATCHES)),
     rest("java", "Kafka's performance tools", throughput.java, Row("rate", "produced records/s"), cpu(),
          Row("read_rate", "consumed records/s"), Row("read_cpu_us", "CPU µs/record", True)),
+    rest("settle", "200 members join on 1,000 partitions", groups.settle,
+         Row("seconds", "s until balanced", True, must={"kafka": 1}), Row("cpu_s", "CPU s", True)),
+    rest("queue", "10 share consumers, 1 partition", groups.queue, rate(must={"kafka": 1}), cpu()),
     rest("partitions-10000", "16 KB batches, 10,000 partitions", produce(10000, BATCHES)),
     # These two leave one of Kafka's JVMs cold, so they are the last on this cluster.
     rest("failover", "Leader killed", disturbances.failover, STALL),

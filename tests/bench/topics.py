@@ -9,7 +9,7 @@ import wire
 from load import Failure, wait_until
 
 PATIENCE = 300  # seconds
-INCREMENTAL_ALTER_CONFIGS, TOPIC_RESOURCE = 44, 2
+INCREMENTAL_ALTER_CONFIGS, TOPIC_RESOURCE, GROUP_RESOURCE = 44, 2, 32
 numbers = itertools.count()
 
 
@@ -80,9 +80,9 @@ class Topic:
         if stored != self.acknowledged:
             raise Failure(f"{self.acknowledged} records were acknowledged, but the end offsets add up to {stored}")
 
-    def alter(self, key, value, name=None):
+    def alter(self, key, value, name=None, kind=TOPIC_RESOURCE):
         change = wire.string(key) + b"\0" + wire.string(value)
-        resource = bytes([TOPIC_RESOURCE]) + wire.string(name or self.name) + wire.array([change])
+        resource = bytes([kind]) + wire.string(name or self.name) + wire.array([change])
         with self.connect() as connection:
             response = connection.call(INCREMENTAL_ALTER_CONFIGS, 0, wire.array([resource]) + b"\0")
         if error := response.take(">8xh"):

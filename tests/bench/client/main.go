@@ -33,7 +33,8 @@ var (
 	keys       = flag.Int("keys", 0, "distinct keys; 0 sends none")
 	codec      = flag.String("codec", "none", "none, lz4 or zstd")
 	ca         = flag.String("ca", "", "use TLS and trust this PEM file")
-	mode       = flag.String("mode", "produce", "produce, consume, transact or end-to-end")
+	mode       = flag.String("mode", "produce", "produce, consume, transact, end-to-end, settle or queue")
+	groupID    = flag.String("group", "", "a new group, for settle and queue")
 )
 
 func connect(options ...kgo.Opt) *kgo.Client {
@@ -73,6 +74,10 @@ func main() {
 		consume()
 	case "transact":
 		transact()
+	case "settle":
+		settle()
+	case "queue":
+		queue()
 	default:
 		log.Fatalf("unknown -mode %q", *mode)
 	}
