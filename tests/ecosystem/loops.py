@@ -2,22 +2,26 @@
 import os
 import signal
 
-from contract import Client
+from contract import GROUP_PROTOCOL, Client
 from faults_crash import cut_power
 from pipeline import Pipeline, Reader, feed_topic
+from protocols import wait_type
 from testbed import GROUP, TRANSACTION
 
 CLIENTS = ("confluent-kafka", "java", "franzgo", "sarama", "kafkajs")
 # Exit statuses after which a loop is started again. README.md has the reasons.
 MAY_EXIT = {"sarama": 1, "kafkajs": 1, "confluent-kafka": -signal.SIGALRM}
 ID = "transform"
+# With the consumer protocol, the brokers decide how long a killed member keeps its partitions.
+SHORT_SESSIONS = {f"group.consumer.{bound}{key}.ms": ms for bound in ("", "min.")
+                  for key, ms in (("session.timeout", 6000), ("heartbeat.interval", 1000))}
 ROUNDS = int(os.environ.get("FAULT_ROUNDS", "1"))
 
 
 def start(bed, name, volumes=False):
     client = Client(name, bed.logs)
     client.setup()
-    cluster = bed.cluster(volumes=volumes)
+    cluster = bed.cluster(volumes=volumes, settings=SHORT_SESSIONS if GROUP_PROTOCOL == "consumer" else {})
     bed.create(cluster, "output")
     feeder = feed_topic(bed, cluster, "input")
     application = bed.application(lambda: [f"{client.dir}/client", "transform", cluster.bootstrap(), "input", "output", ID],
@@ -26,6 +30,7 @@ def start(bed, name, volumes=False):
     everything = Reader(bed, cluster, "output", "read_uncommitted")
     bed.wait("an aborted transaction", lambda: len(values := everything.values()) > len(set(values)))
     everything.consumer.unassign()
+    wait_type(cluster, ID, GROUP_PROTOCOL)
     return cluster, pipeline
 
 

@@ -11,8 +11,10 @@ from functools import partial
 from pathlib import Path
 
 import engines
+import group_tools
 import librdkafka_suite
 import loops
+import share
 import transactions_tool
 from contract import tail
 from testbed import ROOT, Testbed, output
@@ -20,7 +22,7 @@ from testbed import ROOT, Testbed, output
 CASES = {name: partial(loops.kills, name=name) for name in loops.CLIENTS} | {
     "power-loss": loops.power_loss, "kafka-transactions": transactions_tool.run, "streams": engines.streams,
     "connect": engines.connect, "mirrormaker": engines.mirrormaker, "flink": engines.flink, "spark": engines.spark,
-    "librdkafka-suite": librdkafka_suite.run}
+    "librdkafka-suite": librdkafka_suite.run, "share": share.run, "kafka-groups": group_tools.run}
 DEFAULT = ["franzgo", "streams"]
 
 

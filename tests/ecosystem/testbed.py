@@ -19,6 +19,7 @@ ROOT = HERE.parents[1]
 PATIENCE = int(os.environ.get("WAIT_SECONDS", "240"))
 PARTITIONS = 3
 GROUP, TRANSACTION = 0, 1  # key types of FindCoordinator
+INCREMENTAL_ALTER_CONFIGS, GROUP_RESOURCE = 44, b"\x20"
 log = logging.getLogger("ecosystem")
 
 
@@ -136,12 +137,19 @@ class Testbed(contextlib.ExitStack):
         for broker in cluster.brokers:
             subprocess.run(["cp", "-r", "--sparse=always", broker.dir, self.logs / f"data-{broker.id}"], check=False)
 
-    def create(self, cluster, topic, configs=None):
+    def create(self, cluster, topic, configs=None, partitions=PARTITIONS):
         def created(connection):
-            error, _ = connection.create_topic(topic, PARTITIONS, len(cluster.brokers), configs)
+            error, _ = connection.create_topic(topic, partitions, len(cluster.brokers), configs)
             return error in (wire.NONE, wire.TOPIC_ALREADY_EXISTS)
         self.wait(f"the creation of {topic}", lambda: ask(cluster.broker(1), created))
         self.wait_topic(cluster, topic)
+
+    def configure_group(self, cluster, group, configs):
+        changes = [wire.string(key) + b"\0" + wire.string(value) for key, value in configs.items()]
+        request = wire.array([GROUP_RESOURCE + wire.string(group) + wire.array(changes)]) + b"\0"
+        response = self.wait(f"the configs of {group}",
+                             lambda: ask(cluster.broker(1), lambda c: c.call(INCREMENTAL_ALTER_CONFIGS, 0, request)))
+        require(response.take(">8xh") == wire.NONE, f"configs of {group}: {response.string()}")
 
     def wait_topic(self, cluster, topic):
         self.wait(f"all brokers to list {topic}",

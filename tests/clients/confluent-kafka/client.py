@@ -5,7 +5,7 @@ import sys
 import time
 
 from confluent_kafka import Consumer, Producer
-from transform import transform
+from transform import PROTOCOL, transform
 
 NAME = "confluent-kafka"
 asked_to_end = []
@@ -50,8 +50,16 @@ def produce(bootstrap, topic, count, interval_ms, codec):
 
 
 def consume(bootstrap, topic, group):
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"})
-    consumer.subscribe([topic], on_assign=lambda _, given: say("assigned", ",".join(str(p.partition) for p in given)))
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
+                         "group.protocol": PROTOCOL})
+    owned = set()
+
+    def track(change):
+        def callback(_, partitions):
+            change(p.partition for p in partitions)
+            say("assigned", ",".join(map(str, owned)))
+        return callback
+    consumer.subscribe([topic], on_assign=track(owned.update), on_revoke=track(owned.difference_update))
     while not asked_to_end:
         message = consumer.poll(0.1)
         if message is None:

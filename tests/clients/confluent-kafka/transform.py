@@ -1,4 +1,5 @@
 """The consume-transform-produce loop of tests/clients/README.md."""
+import os
 import random
 import signal
 import sys
@@ -6,6 +7,7 @@ import sys
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 SEND_OFFSETS_S = 15
+PROTOCOL = os.environ.get("GROUP_PROTOCOL", "classic")
 
 
 def retry(call, *arguments):
@@ -50,12 +52,17 @@ def transact(producer, topic, values, commit, offsets=None):
 def transform(bootstrap, source, target, name):
     common = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 500}
     producer = Producer(common | {"transactional.id": name})
+    timeouts = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000} if PROTOCOL == "classic" else {}
     consumer = Consumer(common | {"group.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest",
-                                  "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000})
+                                  "group.protocol": PROTOCOL} | timeouts)
     retry(producer.init_transactions)
     batch = []
-    # After a rebalance the consumer reads again from the committed offsets.
-    consumer.subscribe([source], on_revoke=lambda *_: batch.clear())
+
+    def on_revoke(_, partitions):
+        """Their next owner reads again from the committed offsets."""
+        revoked = {p.partition for p in partitions}
+        batch[:] = [m for m in batch if m.partition() not in revoked]
+    consumer.subscribe([source], on_revoke=on_revoke)
     while True:
         message = consumer.poll(0 if batch else 1)
         if message is not None and message.error():

@@ -111,10 +111,18 @@ func (a assignment) change(partitions []int32, owned bool) {
 	say("%s", strings.TrimRight("assigned "+line, " "))
 }
 
+// groupProtocol selects the protocol that GROUP_PROTOCOL names.
+func groupProtocol() kgo.Opt {
+	if os.Getenv("GROUP_PROTOCOL") == "consumer" {
+		return kgo.ServerSideBalancer()
+	}
+	return kgo.Balancers(kgo.CooperativeStickyBalancer()) // the default
+}
+
 func consume(ctx context.Context, bootstrap, topic, group string) int {
 	mine := assignment{}
 	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.ConsumeTopics(topic),
-		kgo.ConsumerGroup(group), kgo.AutoCommitMarks(),
+		kgo.ConsumerGroup(group), groupProtocol(), kgo.AutoCommitMarks(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, added map[string][]int32) {
 			mine.change(added[topic], true)
 		}),

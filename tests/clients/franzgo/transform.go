@@ -14,7 +14,7 @@ import (
 func transform(ctx context.Context, bootstrap, input, output, id string) error {
 	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(strings.Split(bootstrap, ",")...),
 		kgo.TransactionalID(id), kgo.DefaultProduceTopic(output), kgo.ConsumerGroup(id), kgo.ConsumeTopics(input),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.SessionTimeout(6*time.Second),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), groupProtocol(), kgo.SessionTimeout(6*time.Second),
 		kgo.HeartbeatInterval(time.Second), kgo.WithLogger(kgo.BasicLogger(log.Writer(), kgo.LogLevelWarn, nil)))
 	if err != nil {
 		return err

@@ -1,4 +1,5 @@
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -15,10 +16,14 @@ public final class Transform {
         String bootstrap = args[0], input = args[1], output = args[2], id = args[3];
         var producer = new KafkaProducer<>(Map.of("bootstrap.servers", bootstrap, "transactional.id", id),
                 new StringSerializer(), new StringSerializer());
-        var consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", bootstrap, "group.id", id,
+        String protocol = System.getenv().getOrDefault("GROUP_PROTOCOL", "classic");
+        var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", bootstrap, "group.id", id,
                 "isolation.level", "read_committed", "enable.auto.commit", false, "auto.offset.reset", "earliest",
-                "session.timeout.ms", 6000, "heartbeat.interval.ms", 1000),
-                new StringDeserializer(), new StringDeserializer());
+                "group.protocol", protocol));
+        if (protocol.equals("classic")) {
+            settings.putAll(Map.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 1000));
+        }
+        var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         producer.initTransactions();
         consumer.subscribe(List.of(input));
         while (true) {

@@ -10,6 +10,7 @@ HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SETUP_S = 900
 END_S = 30
 RESUME_S = 10
+GROUP_PROTOCOL = os.environ.get("GROUP_PROTOCOL", "classic")
 
 Ack = collections.namedtuple("Ack", "i partition offset ms")
 Record = collections.namedtuple("Record", "partition offset value ms")
@@ -72,8 +73,9 @@ class Client:
         return Producer(self, "produce-" + topic + "-" + codec,
                         [cluster.bootstrap(), topic, str(count), str(interval_ms), codec], {"PAD": str(pad)})
 
-    def consume(self, cluster, topic, group):
-        return Consumer(self, "consume-" + topic, [cluster.bootstrap(), topic, group], {})
+    def consume(self, cluster, topic, group, protocol=None):
+        return Consumer(self, "consume-" + topic, [cluster.bootstrap(), topic, group],
+                        {"GROUP_PROTOCOL": protocol} if protocol else {})
 
     def extra(self):
         path = os.path.join(self.dir, "extra")
