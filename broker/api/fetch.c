@@ -22,6 +22,7 @@ struct fetch_item {
     bool moved;  /* the answer names the newest leader */
     int32_t leader_id;
     int32_t leader_epoch;
+    int32_t nearest; /* the follower that the consumer should read from, or -1 */
 };
 
 struct fetch_op {
@@ -106,6 +107,7 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
         w->current_leader.leader_id = it->leader_id;
         w->current_leader.leader_epoch = it->leader_epoch;
     }
+    w->preferred_read_replica = it->nearest;
     w->records_chain = &it->read.records;
     it->session->sent_hw = it->read.high_watermark;
     it->session->sent_log_start = it->read.log_start_offset;
@@ -116,7 +118,8 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
 static bool is_news(const struct fetch_op *op, const struct fetch_item *it)
 {
     return !op->session->incremental || it->read.error != KW_NONE || it->read.records.size > 0 ||
-           it->read.diverging_epoch >= 0 || it->read.high_watermark != it->session->sent_hw ||
+           it->nearest >= 0 || it->read.diverging_epoch >= 0 ||
+           it->read.high_watermark != it->session->sent_hw ||
            it->read.log_start_offset != it->session->sent_log_start;
 }
 
@@ -325,6 +328,25 @@ static enum kw_error find_partition(struct fetch_item *it)
     return KW_NONE;
 }
 
+/* KIP-392: respond at once and without records if a follower in the consumer's rack has them. */
+static bool redirect(struct fetch_item *it)
+{
+    struct fetch_op *op = it->op;
+    struct node_partition *p = it->read.partition;
+    if (!op->rq->node->config.rack_aware_fetch || op->req.rack_id.size <= 0 ||
+        node_partition_check_leader(p, it->read.current_leader_epoch) != KW_NONE)
+        return false;
+    int32_t nearest = node_partition_nearest(p, op->req.rack_id, it->read.offset);
+    if (nearest < 0 || api_broker_endpoint(op->rq, nearest) == NULL)
+        return false;
+    it->nearest = nearest;
+    it->read.high_watermark = rep_hw(p->rep);
+    it->read.last_stable_offset = node_partition_last_stable(p);
+    it->read.log_start_offset = rep_log_start(p->rep);
+    op->answer_now = true;
+    return true;
+}
+
 static void start_read(struct fetch_item *it)
 {
     struct fetch_op *op = it->op;
@@ -335,6 +357,7 @@ static void start_read(struct fetch_item *it)
         .offset = it->session->offset,
         .max_bytes = (uint32_t)(max < left ? max : left),
         .read_committed = op->req.isolation_level == 1,
+        .from_follower = op->leaders.from_follower,
         .min_one = !op->any_data,
         .current_leader_epoch = it->session->current_leader_epoch,
         .last_fetched_epoch = it->session->last_fetched_epoch,
@@ -346,8 +369,9 @@ static void start_read(struct fetch_item *it)
         .diverging_end_offset = -1,
     };
     it->moved = false;
+    it->nearest = -1;
     enum kw_error error = find_partition(it);
-    if (error != KW_NONE) {
+    if (error != KW_NONE || redirect(it)) {
         it->read.error = error;
         op->reading = false;
         item_done(it);
@@ -475,6 +499,9 @@ void api_fetch(struct node_request *rq)
     const struct kw_fetch_request *req = &op->req;
     op->rq = rq;
     api_leader_wait_init(&op->leaders, rq);
+    /* Any other consumer is here by outdated metadata, and is better off at the leader. */
+    op->leaders.from_follower = rq->header.api_version >= 11 &&
+                                (req->rack_id.size > 0 || rq->node->config.rack_aware_fetch);
     for (int32_t i = 0; i < req->topics_count; i++) {
         struct api_partition_ref ref = {
             .topic = rq->header.api_version >= 13 ? kw_str_null() : req->topics[i].topic,

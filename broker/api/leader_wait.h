@@ -25,6 +25,7 @@ struct api_awaited;
 /* Lives in the request's arena. */
 struct api_leader_wait {
     struct node_hold hold_; /* first */
+    bool from_follower;     /* a follower may serve the request */
     bool outlives_client;   /* set by the caller: serve even if the connection closes (acks=0) */
     size_t ready_count;     /* partitions added that need no wait */
     /* Private. */

@@ -22,6 +22,7 @@ api_lib = static_library('api', files(
     'producer_id.c',
     'quorum.c',
     'quotas.c',
+    'reassign.c',
     'records.c',
     'scram.c',
     'state.c',

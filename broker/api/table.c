@@ -3,6 +3,7 @@
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/quotas.h"
+#include "broker/api/reassign.h"
 #include "broker/api/scram.h"
 #include "broker/node/request/login.h"
 #include "broker/api/transactions.h"
@@ -78,6 +79,24 @@ static struct node_api table[] = {
      .timeout_ms = api_elect_leaders_timeout_ms,
      .forward = true,
      .fail = api_admin_fail},
+    {.key = KW_API_ALTER_PARTITION_REASSIGNMENTS,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_alter_reassignments,
+     .timeout_ms = api_alter_reassignments_timeout_ms,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_alter_reassignments_fail},
+    {.key = KW_API_LIST_PARTITION_REASSIGNMENTS,
+     .access = NEEDS_CLUSTER(DESCRIBE, NULL),
+     .handle = api_list_reassignments,
+     .timeout_ms = api_list_reassignments_timeout_ms,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_list_reassignments_fail},
+    {.key = KW_API_ALTER_REPLICA_LOG_DIRS,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_alter_log_dirs,
+     .fail = api_alter_log_dirs_fail},
     {.key = KW_API_INCREMENTAL_ALTER_CONFIGS,
      .access = NEEDS(ALTER_CONFIGS, TOPIC, "for a broker, on Cluster"),
      .handle = api_incremental_alter_configs,

@@ -369,6 +369,10 @@ static bool partition_consistent(const Kc__PartitionRecord *r)
     if (!ids_within(r->isr, r->n_isr, r) || !ids_within(r->elr, r->n_elr, r) ||
         !ids_within(r->last_known_elr, r->n_last_known_elr, r))
         return false;
+    if (!ids_within(r->original_replicas, r->n_original_replicas, r) ||
+        (r->target_count > 0) != (r->n_original_replicas > 0) || r->target_count > r->n_replicas ||
+        (r->n_replica_indexes != 0 && r->n_replica_indexes != r->n_replicas))
+        return false;
     for (size_t i = 0; i < r->n_elr; i++) {
         if (meta_ids_contain(r->isr, r->n_isr, r->elr[i]))
             return false;
@@ -427,6 +431,14 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
                                      : NULL;
     if ((old != NULL && !partition_follows(old, r)) || take_directories(r, old, directories) < 0)
         return -KB_ECORRUPT;
+    uint64_t replica_indexes[META_REPLICAS_MAX];
+    for (size_t i = 0; i < r->n_replicas; i++) {
+        uint64_t since = meta_replica_since(old, r->replicas[i]);
+        replica_indexes[i] = since != 0 ? since : index;
+        if (snapshot)
+            replica_indexes[i] = r->n_replica_indexes > 0 ? r->replica_indexes[i]
+                                                          : r->assigned_index;
+    }
     struct meta_partition spec = {
         .topic = t,
         .index = r->partition,
@@ -436,7 +448,8 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
         .partition_epoch = r->partition_epoch,
         .last_unclean_epoch = r->has_last_unclean_epoch ? r->last_unclean_epoch : -1,
         .unsynced = r->unsynced,
-        .assigned_index = old != NULL && same_replicas(old, r) ? old->assigned_index : index,
+        .assigned_index = old != NULL ? old->assigned_index : index,
+        .replica_indexes = replica_indexes,
         .replicas = r->replicas,
         .directories = directories,
         .replicas_count = r->n_replicas,
@@ -447,6 +460,10 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
         .last_known_elr = r->last_known_elr,
         .last_known_elr_count = r->n_last_known_elr,
         .last_known_lost = r->last_known_lost,
+        .target_count = r->target_count,
+        .original = r->original_replicas,
+        .original_count = r->n_original_replicas,
+        .last_removal_epoch = r->last_removal_epoch,
     };
     if (snapshot)
         spec.assigned_index = r->assigned_index;

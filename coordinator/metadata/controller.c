@@ -48,6 +48,7 @@ struct meta_controller *meta_controller_new(const struct meta_image *committed,
     c->scanning = true;
     c->scan_until_ms = now_ms + config->takeover_scan_ms;
     c->recheck_all = true;
+    c->recheck_moves = true;
     c->unbalanced = true;
     c->balance_ms = META_NEVER;
     take_evidence(c, now_ms, evidence, count);
@@ -95,6 +96,7 @@ static void partition_replayed(struct meta_controller *c, const struct meta_delt
     const struct meta_partition *p = meta_image_partition(c->image, &d->topic_id, d->index);
     if (p->leader >= 0 && p->leader != p->replicas[0] && meta_partition_in_isr(p, p->replicas[0]))
         c->unbalanced = true;
+    c->recheck_moves |= meta_partition_moving(p);
     /* A member has what was acknowledged, whatever its recovery once found. */
     for (size_t i = 0; i < p->isr_count; i++)
         (void)meta_session_mark(c, p, p->isr[i], META_LOG_WHOLE);
@@ -127,5 +129,6 @@ void meta_controller_replay(struct meta_controller *c, const struct meta_records
     c->recheck_all |= delta.default_configs;
     for (size_t i = 0; i < delta.topics_count; i++)
         c->recheck_all |= (delta.topics[i].changes & META_TOPIC_CONFIG) != 0;
+    c->recheck_moves |= c->recheck_all; /* a lower minimum ISR may let a reassignment complete */
     meta_delta_release(&delta);
 }

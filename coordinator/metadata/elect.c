@@ -153,14 +153,16 @@ static bool unclean_wanted(const struct meta_change *ch, const struct meta_plan 
     return true;
 }
 
-/* Any live replica, the longest log that is known. */
-static int32_t from_anywhere(const struct meta_change *ch, const struct meta_plan *plan)
+/* Any live replica, the longest log that is known. One that a reassignment is still filling may
+ * hold almost nothing, so it counts only with `adding` (rule 4.12). */
+static int32_t from_anywhere(const struct meta_change *ch, const struct meta_plan *plan,
+                             bool adding)
 {
     int32_t best = -1;
     const struct meta_log_report *best_report = NULL;
     for (size_t i = 0; i < ch->old->replicas_count; i++) {
         int32_t id = ch->old->replicas[i];
-        if (!meta_plan_live(plan, id))
+        if (!meta_plan_live(plan, id) || (meta_replica_adding(ch->old, i) && !adding))
             continue;
         const struct meta_log_report *r = meta_session_report(plan->c, ch->old, id);
         if (best < 0 || (r != NULL && (best_report == NULL || report_larger(r, best_report)))) {
@@ -177,7 +179,7 @@ void meta_elect(struct meta_change *ch, struct meta_plan *plan)
         return;
     if (ch->isr_count > 0) {
         int32_t id = KB_MUTANT("elect-out-of-replicas")
-                         ? from_anywhere(ch, plan)
+                         ? from_anywhere(ch, plan, false)
                          : first_of(ch, plan, ch->isr, ch->isr_count);
         ch->leader = id;
         return;
@@ -193,7 +195,7 @@ void meta_elect(struct meta_change *ch, struct meta_plan *plan)
             install_unclean(ch, plan, id, "all_members_stopped_uncleanly");
     }
     if (ch->leader < 0 && (unclean_wanted(ch, plan) || KB_MUTANT("elect-unclean"))) {
-        id = from_anywhere(ch, plan);
+        id = from_anywhere(ch, plan, false);
         if (id >= 0)
             install_unclean(ch, plan, id, "topic_config");
     }
@@ -204,7 +206,9 @@ bool meta_elect_unclean(struct meta_change *ch, struct meta_plan *plan)
     meta_elect(ch, plan);
     if (ch->leader >= 0)
         return true;
-    int32_t best = from_anywhere(ch, plan);
+    int32_t best = from_anywhere(ch, plan, false);
+    if (best < 0)
+        best = from_anywhere(ch, plan, true);
     if (best < 0)
         return false;
     install_unclean(ch, plan, best, "asked_for_by_name");

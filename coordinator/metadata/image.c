@@ -79,11 +79,14 @@ static int32_t *ids_place(uint8_t **at, const int32_t *ids, size_t count)
 struct meta_partition *meta_partition_pack(const struct meta_partition *spec)
 {
     size_t ids = spec->replicas_count + spec->isr_count + spec->elr_count +
-                 spec->last_known_elr_count;
-    size_t size = sizeof(*spec) + ids * sizeof(int32_t) + spec->replicas_count * 16;
+                 spec->last_known_elr_count + spec->original_count;
+    size_t indexes_size = spec->replicas_count * sizeof(uint64_t);
+    size_t size = sizeof(*spec) + indexes_size + ids * sizeof(int32_t) + spec->replicas_count * 16;
     struct meta_partition *p = kb_alloc(size);
     *p = *spec;
-    uint8_t *at = (uint8_t *)(p + 1);
+    p->replica_indexes = memcpy(p + 1, spec->replica_indexes, indexes_size);
+    uint8_t *at = (uint8_t *)(p + 1) + indexes_size;
+    p->original = ids_place(&at, spec->original, spec->original_count);
     p->replicas = ids_place(&at, spec->replicas, spec->replicas_count);
     p->isr = ids_place(&at, spec->isr, spec->isr_count);
     p->elr = ids_place(&at, spec->elr, spec->elr_count);

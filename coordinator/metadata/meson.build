@@ -4,6 +4,7 @@ meta_lib = static_library('meta',
     'dynamic_config.c',
     'elect_leaders.c', 'features.c', 'heartbeat.c',
     'image.c', 'lookup.c', 'placement.c', 'query.c', 'records.c', 'register.c', 'scram.c', 'scram_admin.c',
+    'reassign.c', 'reassign_admin.c',
     'session.c', 'snapshot.c', 'tick.c',
     'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'update_features.c'),
   # With this folder on the include path, features.h would hide the C library's <features.h>.

@@ -44,7 +44,9 @@ static struct meta_log_report judge(const struct registration *reg, const struct
         found = bsearch(&key, reg->given, req->logs_count, sizeof(key), meta_report_order);
     if (found != NULL && found->state != META_LOG_MISSING)
         return *found;
-    if (own && p->assigned_index > req->creations_synced_index)
+    /* Only a partition's first replicas enter the ISR before they have a log. */
+    if (own && p->replica_indexes[replica] == p->assigned_index &&
+        p->assigned_index > req->creations_synced_index)
         key.state = META_LOG_WHOLE; /* never created: nothing was lost (8.2) */
     return key;
 }
@@ -165,7 +167,7 @@ static void take_reports_again(struct registration *reg, const struct meta_image
         for (size_t k = 0; k < t->partitions_count; k++) {
             const struct meta_partition *p = t->partitions[k];
             int replica = meta_partition_replica(p, reg->req->broker_id);
-            if (replica >= 0 && p->assigned_index <= reg->old->epoch)
+            if (replica >= 0 && p->replica_indexes[replica] <= reg->old->epoch)
                 take_judgement(reg, judge(reg, p, (size_t)replica));
         }
     }

@@ -171,7 +171,7 @@ bool meta_controller_broker_heard(const struct meta_controller *c, int32_t broke
 uint64_t meta_controller_deadline(const struct meta_controller *c)
 {
     uint64_t deadline = c->scanning ? c->scan_until_ms : META_NEVER;
-    if (!c->scanning && (c->recheck_stall || c->recheck_all))
+    if (!c->scanning && (c->recheck_stall || c->recheck_all || c->recheck_moves))
         return 0;
     for (size_t i = 0; i < c->image->brokers_count; i++) {
         const struct meta_broker *b = c->image->brokers[i];
@@ -223,7 +223,10 @@ const struct meta_log_report *meta_session_report(const struct meta_controller *
     const struct meta_log_report *found = NULL;
     if (s->reports_count > 0)
         found = bsearch(&key, s->reports, s->reports_count, sizeof(key), meta_report_order);
-    return found == NULL && p->assigned_index > b->epoch ? &fresh : found;
+    /* If the replica was removed and added again, a report with an end describes its deleted log.
+     */
+    bool marked = found != NULL && found->end_offset < 0;
+    return !marked && meta_replica_since(p, broker_id) > b->epoch ? &fresh : found;
 }
 
 bool meta_session_mark(struct meta_controller *c, const struct meta_partition *p, int32_t broker_id,

@@ -66,6 +66,12 @@ void meta_partition_record_fill(struct meta_partition_record *r, const struct me
     m->last_unclean_epoch = p->last_unclean_epoch;
     m->has_unsynced = p->unsynced;
     m->unsynced = p->unsynced;
+    m->n_original_replicas = p->original_count;
+    m->original_replicas = p->original;
+    m->has_target_count = meta_partition_moving(p);
+    m->target_count = (uint32_t)p->target_count;
+    m->has_last_removal_epoch = p->last_removal_epoch > 0;
+    m->last_removal_epoch = p->last_removal_epoch;
 }
 
 static Kc__Endpoint **endpoint_fields(struct kb_arena *arena, const struct meta_endpoint *from,
@@ -237,10 +243,16 @@ static void emit_topic(const struct meta_topic *t, emit_fn *emit, void *arg)
     record.topic = &topic;
     emit(arg, &record);
     for (size_t i = 0; i < t->partitions_count; i++) {
+        const struct meta_partition *p = t->partitions[i];
         struct meta_partition_record r;
-        meta_partition_record_fill(&r, t->partitions[i], &t->id, true);
+        meta_partition_record_fill(&r, p, &t->id, true);
         r.partition.has_assigned_index = 1;
-        r.partition.assigned_index = t->partitions[i]->assigned_index;
+        r.partition.assigned_index = p->assigned_index;
+        r.partition.replica_indexes = p->replica_indexes;
+        for (size_t k = 0; k < p->replicas_count; k++) {
+            if (p->replica_indexes[k] != p->assigned_index)
+                r.partition.n_replica_indexes = p->replicas_count;
+        }
         emit(arg, &r.record);
     }
     emit_configs(&t->configs, META_RESOURCE_TOPIC, t->name, emit, arg);

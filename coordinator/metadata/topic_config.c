@@ -59,7 +59,6 @@ static const char *const TIMESTAMP[] = {"CreateTime", "LogAppendTime", NULL};
         .allowed = (words_)                                                                        \
     }
 #define NO_TIERS " No effect: Kvorum has no tiered storage."
-#define NO_THROTTLE " No effect: Kvorum does not throttle replication."
 #define FOREVER "9223372036854775807"
 
 static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
@@ -103,13 +102,13 @@ static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
                                "Time after which a partition is synced, in milliseconds."),
     [META_FOLLOWER_THROTTLED] =
         WORD_KEY("follower.replication.throttled.replicas", META_TYPE_LIST, "", NULL, NULL,
-                 "Replicas throttled at the follower: partition:broker pairs, or *." NO_THROTTLE),
+                 "Replicas throttled at the follower: partition:broker pairs, or *."),
     [META_INDEX_INTERVAL_BYTES] = INT_KEY("index.interval.bytes", "4096", 0, INT32_MAX,
                                           "log.index.interval.bytes",
                                           "Bytes of log per entry of the offset index."),
     [META_LEADER_THROTTLED] =
         WORD_KEY("leader.replication.throttled.replicas", META_TYPE_LIST, "", NULL, NULL,
-                 "Replicas throttled at the leader: partition:broker pairs, or *." NO_THROTTLE),
+                 "Replicas throttled at the leader: partition:broker pairs, or *."),
     [META_LOCAL_RETENTION_BYTES] =
         LONG_KEY("local.retention.bytes", "-2", -2, "log.local.retention.bytes",
                  "Local bytes kept per partition; -2 means retention.bytes." NO_TIERS),

@@ -24,11 +24,16 @@ static const char *statics_get(const struct meta_static_configs *statics, const 
     return NULL;
 }
 
+static int32_t default_min_isr(const struct meta_partition *p)
+{
+    return meta_replication_factor(p) >= 3 ? 2 : 1;
+}
+
 static const char *default_value(const struct meta_topic *topic, enum meta_topic_key key)
 {
     if (key != META_MIN_INSYNC_REPLICAS || topic == NULL || topic->partitions_count == 0)
         return meta_topic_key_info(key)->default_value;
-    return topic->partitions[0]->replicas_count >= 3 ? "2" : "1";
+    return default_min_isr(topic->partitions[0]) == 2 ? "2" : "1";
 }
 
 /* For limits where a negative value means none. */
@@ -272,10 +277,14 @@ void meta_log_config(const struct meta_image *image, const struct meta_topic *to
 
 int32_t meta_min_isr(const struct meta_image *image, const struct meta_partition *p)
 {
-    struct asker a = {.image = image, .topic = p->topic};
-    int32_t wanted = ask_int(&a, META_MIN_INSYNC_REPLICAS);
-    int32_t replicas = (int32_t)p->replicas_count;
-    return wanted < 1 ? 1 : wanted > replicas ? replicas : wanted;
+    enum meta_config_source source;
+    const char *value = meta_topic_value(image, p->topic, NULL, META_MIN_INSYNC_REPLICAS, &source);
+    int64_t wanted = 0;
+    /* The default is per partition, so that moving one never changes the minimum of another. */
+    if (source == META_SOURCE_DEFAULT || !meta_parse_long(value, &wanted))
+        wanted = default_min_isr(p);
+    int32_t replicas = (int32_t)meta_replication_factor(p);
+    return wanted < 1 ? 1 : wanted > replicas ? replicas : (int32_t)wanted;
 }
 
 bool meta_topic_strong(const struct meta_image *image, const struct meta_topic *topic)

@@ -178,7 +178,8 @@ static struct meta_verdict check_growth(struct growth *g)
                              meta_refuse(g->arena, KW_INVALID_PARTITIONS,
                                          "a topic has at most %d partitions", META_PARTITIONS_MAX));
     g->more = (size_t)g->req->count - t->partitions_count;
-    g->rf = t->partitions[0]->replicas_count;
+    const struct meta_partition *first = t->partitions[0];
+    g->rf = meta_partition_moving(first) ? first->target_count : first->replicas_count;
     if (g->req->assignments_count >= 0 && (size_t)g->req->assignments_count != g->more)
         return meta_refuse(g->arena, KW_INVALID_REPLICA_ASSIGNMENT,
                            "%zu partitions are new, but %d assignments are given", g->more,

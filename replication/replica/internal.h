@@ -137,6 +137,8 @@ void rep_leader_tick(struct rep *r, uint64_t now_ms, struct rep_effects *fx);
 bool rep_peer_eligible(const struct rep_peer *p);
 /* How long a peer is behind by 4.2; REP_NEVER if it never was caught up. */
 uint64_t rep_peer_lag_ms(const struct rep *r, const struct rep_peer *p, uint64_t now_ms);
+/* How far a peer may lag before it leaves the ISR or, outside it, no longer holds the HW back. */
+uint64_t rep_peer_lag_max_ms(const struct rep *r, const struct rep_peer *p);
 void rep_isr_enter(struct rep *r, uint64_t now_ms);
 /* Its counted end may have moved. */
 void rep_isr_peer_moved(const struct rep *r, struct rep_peer *p, uint64_t now_ms);

@@ -28,6 +28,14 @@ uint64_t rep_peer_lag_ms(const struct rep *r, const struct rep_peer *p, uint64_t
     return p->caught_up_ms == 0 ? REP_NEVER : rep_elapsed_ms(now_ms, p->caught_up_ms);
 }
 
+/* Producers would wait while a throttled replica copies its whole backlog. */
+uint64_t rep_peer_lag_max_ms(const struct rep *r, const struct rep_peer *p)
+{
+    enum { THROTTLED_LAG_MAX_MS = 1000 };
+    return p->meta.throttled && r->config.lag_max_ms > THROTTLED_LAG_MAX_MS ? THROTTLED_LAG_MAX_MS
+                                                                            : r->config.lag_max_ms;
+}
+
 void rep_isr_enter(struct rep *r, uint64_t now_ms)
 {
     for (size_t i = 0; i < r->n_peers; i++) {
@@ -236,7 +244,7 @@ uint64_t rep_isr_deadline(const struct rep *r, uint64_t now_ms)
         if (lag == 0 || p->caught_up_ms == 0) {
             at = REP_NEVER;
         } else {
-            at = p->caught_up_ms + r->config.lag_max_ms + 1;
+            at = p->caught_up_ms + rep_peer_lag_max_ms(r, p) + 1;
         }
         if (at <= now_ms) /* due already: waits for the proposal in flight */
             at = r->propose_after_ms > now_ms ? r->propose_after_ms : REP_NEVER;

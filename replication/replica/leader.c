@@ -36,7 +36,7 @@ static bool holds_hw(const struct rep *r, const struct rep_peer *p, uint64_t now
     if (in_maximal_isr(p) || rep_peer_is_self(r, p))
         return true;
     return p->checked >= 0 && rep_peer_eligible(p) && !KB_MUTANT("hw-without-joiners") &&
-           rep_peer_lag_ms(r, p, now_ms) <= r->config.lag_max_ms;
+           rep_peer_lag_ms(r, p, now_ms) <= rep_peer_lag_max_ms(r, p);
 }
 
 static void raise_hw(struct rep *r, int64_t to, struct rep_effects *fx)

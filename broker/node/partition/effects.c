@@ -382,7 +382,7 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
         now_ms >= p->retry_ms) {
         p->retry_ms = 0;
         kb_buf_release(&p->cut_producers); /* of a later start */
-        node_partition_create_again(p, 0);
+        node_partition_create(p, 0);
         return;
     }
     if ((p->state == NODE_PARTITION_FAILED || p->leaving) && p->retry_ms != 0 &&

@@ -6,6 +6,7 @@
  * once), so two are under way at most. */
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/throttle.h"
 
 enum {
     RETRY_MS = 30, /* after an error for a partition; a new image comes sooner */
@@ -27,6 +28,7 @@ struct node_fetcher_entry {
     uint64_t retry_ms; /* not before; 0 = now */
     uint32_t backoff_ms;
     int64_t asked_offset; /* in the latest request that named it */
+    struct node_throttle_ticket ticket;
     /* Records that wait for space in the log. */
     struct kb_block *block;
     size_t position;
@@ -90,6 +92,11 @@ static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct nod
     struct rep_fetch_target t;
     if (!rep_fetch_position(p->rep, &t) || t.leader != e->fetcher->peer->id)
         return NULL;
+    /* The leader sends no more records until it gets the next position. */
+    size_t allowed = node_throttle_acquire(
+        p->follower_throttled ? p->node->replicas->follower_throttle : NULL, &e->ticket);
+    if (allowed == 0)
+        return NULL;
     Kvorum__FetchPartition *q = kb_arena_new(arena, Kvorum__FetchPartition);
     KB_ASSERT(q != NULL);
     kvorum__fetch_partition__init(q);
@@ -116,6 +123,8 @@ static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct nod
     q->written = t.fetch.ends.written;
     q->has_durable = 1;
     q->durable = t.fetch.ends.durable;
+    q->has_max_bytes = allowed != SIZE_MAX;
+    q->max_bytes = (uint32_t)allowed;
     return q;
 }
 
@@ -301,6 +310,11 @@ static void entry_due(struct node_fetcher_entry *e, uint32_t delay_ms)
     send_in(e->fetcher, delay_ms);
 }
 
+static void on_granted(void *arg)
+{
+    entry_due(arg, 0);
+}
+
 static void entry_retry(struct node_fetcher_entry *e)
 {
     e->backoff_ms = e->backoff_ms == 0 ? RETRY_MS : e->backoff_ms * 2;
@@ -455,6 +469,7 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
         return;
     int64_t end = 0;
     size_t size = acceptable(p, &e->answer, records.data, records.size, &end);
+    node_throttle_charge(&e->ticket, records.size, end >= item->high_watermark);
     if (size == 0 && records.size >= BATCH_HEAD_BYTES &&
         rep_answer_straddles(p->rep, &e->answer, (int64_t)kb_get_be64(records.data), node_now(n),
                              &fx)) {
@@ -529,6 +544,7 @@ void node_fetcher_forget(struct node_partition *p)
     TAILQ_REMOVE(&e->fetcher->entries, e, entries);
     send_in(e->fetcher, 0); /* it must not think that it is still followed */
     entry_drop_records(e);
+    node_throttle_release(&e->ticket);
     p->fetch_entry = kb_free(e);
 }
 
@@ -548,6 +564,7 @@ void node_fetcher_assign(struct node_partition *p)
     if (e == NULL) {
         e = kb_new(struct node_fetcher_entry);
         e->partition = p;
+        e->ticket = (struct node_throttle_ticket){.granted = on_granted, .arg = e};
         e->fetcher = fetcher_of(n, peer);
         TAILQ_INSERT_TAIL(&e->fetcher->entries, e, entries);
         p->fetch_entry = e;

@@ -1,6 +1,7 @@
 /* Translates the committed image into what a partition's log and replica need. */
 #include "proto/base/crc32c.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/throttle.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/image.h"
@@ -102,6 +103,9 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
             .fenced = b == NULL || b->fenced,
             .stopping = b != NULL && b->stopping,
             .stalled = (b != NULL && b->stalled) || disk_stalled(n, p->replicas[i]),
+            .throttled = !meta_partition_in_isr(p, p->replicas[i]) &&
+                         (node_throttle_lists(p, META_LEADER_THROTTLED, p->leader) ||
+                          node_throttle_lists(p, META_FOLLOWER_THROTTLED, p->replicas[i])),
         };
     }
     *ret = (struct rep_image){
@@ -133,18 +137,6 @@ bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
     return !node_fetcher_is_answered(p, m->leader);
 }
 
-static void refresh_changed(struct node *n, const struct meta_delta *delta)
-{
-    for (size_t i = 0; i < delta->partitions_count; i++) {
-        const struct meta_delta_partition *d = &delta->partitions[i];
-        struct node_partition *p = node_partition_find(n, &d->topic_id, d->index);
-        if (p != NULL)
-            node_partition_refresh(p);
-        if (d->created)
-            node_partitions_adopt(n, &d->topic_id, d->index);
-    }
-}
-
 void node_partitions_invalidate(struct node *n, const struct meta_delta *delta)
 {
     if (delta->all || delta->default_configs ||
@@ -158,6 +150,8 @@ void node_partitions_applied(struct node *n, const struct meta_delta *delta)
         node_partitions_refresh_all(n);
     } else {
         node_partitions_refresh_topics(n, delta);
-        refresh_changed(n, delta);
+        for (size_t i = 0; i < delta->partitions_count; i++)
+            node_partitions_reconcile(n, &delta->partitions[i].topic_id,
+                                      delta->partitions[i].index);
     }
 }

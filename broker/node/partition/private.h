@@ -39,6 +39,7 @@ struct node_replicas {
     struct node_validator *validator;
     struct node_retention *retention;
     struct node_scrub *scrub;
+    struct node_throttle *leader_throttle, *follower_throttle;
 };
 
 extern const struct log_handler node_partition_log_handler;
@@ -50,15 +51,31 @@ void node_partition_insert(struct node_partition *p);
 /* Some topics were removed, or have other settings. */
 void node_partitions_refresh_topics(struct node *n, const struct meta_delta *delta);
 void node_partition_refresh(struct node_partition *p);
-/* New in the image. */
-void node_partitions_adopt(struct node *n, const struct kb_uuid *topic_id, int32_t index);
-void node_partition_create_again(struct node_partition *p, int64_t first_offset);
+/* The image has changed this partition: create, update or remove the local replica. */
+void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, int32_t index);
+void node_partition_create(struct node_partition *p, int64_t first_offset);
 /* Its log is damaged and closed: rename it, then make another one that begins at cut_to. */
 void node_partition_set_aside(struct node_partition *p);
 /* Its log found no space to be recovered or set aside. */
 void node_partition_try_again(struct node_partition *p);
 void node_partition_start_moved(struct node_partition *p);
 void node_partition_start_forget(struct node_partition *p); /* its log was reset */
+/* A partition without a log, entered in the table. */
+struct node_partition *node_partition_new(struct node *n, const char *topic,
+                                          const struct kb_uuid *topic_id, int32_t index);
+void node_partition_free(struct node_partition *p);
+struct log_options node_partition_log_options(struct node_partition *p,
+                                              const struct log_config *config);
+void node_partition_opened(struct node_partition *p);
+/* Apply the image to p. Either of these two may free it. */
+void node_partition_settle(struct node_partition *p);
+void node_partition_leave(struct node_partition *p, bool set_aside);
+/* The queue of logs to create or remove. */
+void node_partition_enqueue(struct node_partition *p);
+void node_partition_dequeue(struct node_partition *p);
+/* nearest.c: like rep_consumer_read, on a replica that does not lead. */
+enum rep_read_result node_follower_read(struct node_partition *p, struct rep_read read,
+                                        struct rep_read_answer *ret);
 void node_pending_fx_free(struct node_partition *p);
 void node_creations_record(struct node *n);
 /* Run replica effects (role changes, HW moves, proposals, truncations, wake-ups). */

@@ -120,6 +120,8 @@ void node_read(struct node_read_op *op)
         .last_stable = node_partition_last_stable(p),
     };
     enum rep_read_result r = rep_consumer_read(p->rep, &read, node_now(p->node), &answer);
+    if (r == REP_READ_NOT_LEADER && op->from_follower)
+        r = node_follower_read(p, read, &answer);
     if (r != REP_READ_NOT_LEADER) {
         op->high_watermark = answer.high_watermark;
         op->last_stable_offset = read.last_stable;

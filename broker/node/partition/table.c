@@ -1,11 +1,15 @@
 /* The table of local partitions. */
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/throttle.h"
+#include "coordinator/metadata/dynamic_config.h"
 
 void node_partitions_init(struct node *n, const struct node_partition_handler *handler)
 {
     n->replicas = kb_new(struct node_replicas);
     n->replicas->handler = handler;
     n->replicas->configs_changed = 1;
+    n->replicas->leader_throttle = node_throttle_new(n, META_LEADER_THROTTLED_RATE);
+    n->replicas->follower_throttle = node_throttle_new(n, META_FOLLOWER_THROTTLED_RATE);
     TAILQ_INIT(&n->replicas->creating_line);
     TAILQ_INIT(&n->replicas->leaving_line);
     TAILQ_INIT(&n->replicas->epoch_saves.waiting);
@@ -26,7 +30,7 @@ struct node_partition *node_partition_find(struct node *n, const struct kb_uuid 
     struct node_partition_key key = key_of(topic_id, index);
     struct node_partition *p = NULL;
     HASH_FIND(hh, n->replicas->partitions, &key, sizeof(key), p);
-    return p;
+    return p != NULL && !p->leaving ? p : NULL;
 }
 
 struct node_partition *node_partition_find_named(struct node *n, struct kw_str topic, int32_t index)

@@ -1,0 +1,152 @@
+/* Makes the local replicas match the committed image. */
+#include "broker/node/base/image.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/partition/throttle.h"
+#include "proto/base/mutant.h"
+
+/* For a log found at the start: did a reassignment remove it while this broker was down, and do
+ * the other replicas hold all its committed records? (rule 8.5) */
+static bool has_moved_away(const struct node_partition *p)
+{
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    return m != NULL && m->last_removal_epoch > 0 && p->reported_epoch < m->last_removal_epoch &&
+           p->reported_epoch >= m->last_unclean_epoch && m->isr_count + m->elr_count > 0;
+}
+
+static void remove_replica(struct node_partition *p)
+{
+    node_partition_refresh(p); /* ends its role, so that late events find an idle replica */
+    node_partition_leave(p, !p->assigned && !has_moved_away(p));
+}
+
+void node_partition_settle(struct node_partition *p)
+{
+    struct node *n = p->node;
+    if (n->broker_epoch != 0 && !node_image_assigns(n, &p->topic_id, p->index))
+        remove_replica(p);
+    else
+        node_partition_refresh(p);
+}
+
+/* Make or update one partition that the image assigns to this broker. */
+static void partition_assigned(struct node *n, const char *topic, const struct kb_uuid *topic_id,
+                               int32_t index)
+{
+    struct node_partition *p = node_partition_find(n, topic_id, index);
+    if (p == NULL) {
+        if (log_dir_log_find(n->dir, topic, index) != NULL ||
+            log_dir_is_leaving(n->dir, topic, index)) {
+            /* The log of a deleted topic or of an earlier assignment must leave first. */
+            uint64_t at = meta_replica_since(meta_image_partition(n->image, topic_id, index),
+                                             n->config.node_id);
+            n->replicas->path_taken = n->replicas->path_taken == 0 || at < n->replicas->path_taken
+                                          ? at
+                                          : n->replicas->path_taken;
+            return;
+        }
+        p = node_partition_new(n, topic, topic_id, index);
+        p->state = NODE_PARTITION_MISSING;
+    }
+    p->assigned = true;
+    if (p->state == NODE_PARTITION_MISSING)
+        node_partition_create(p, 0);
+    else
+        node_partition_refresh(p);
+}
+
+struct assign_walk {
+    struct node *n;
+};
+
+static void assign_one(void *arg, const char *topic, const struct kb_uuid *topic_id, int32_t index)
+{
+    struct assign_walk *w = arg;
+    partition_assigned(w->n, topic, topic_id, index);
+}
+
+void node_partitions_refresh_all(struct node *n)
+{
+    struct node_partition *p = NULL;
+    struct node_partition *next = NULL;
+    struct assign_walk walk = {.n = n};
+    if (n->broker_epoch == 0)
+        return;
+    n->replicas->path_taken = 0;
+    HASH_ITER(hh, n->replicas->partitions, p, next)
+    {
+        if (!node_image_assigns(n, &p->topic_id, p->index))
+            remove_replica(p);
+    }
+    node_image_each_assigned(n, assign_one, &walk);
+    node_creations_record(n);
+}
+
+/* Topics come and go one by one: with thousands of partitions each would hold up the loop, if all
+ * were looked at for it. */
+void node_partitions_refresh_topics(struct node *n, const struct meta_delta *delta)
+{
+    struct node_partition *p = NULL;
+    struct node_partition *next = NULL;
+    if (delta->topics_count == 0)
+        return;
+    if (n->broker_epoch == 0) {
+        n->replicas->configs_changed++;
+        return;
+    }
+    HASH_ITER(hh, n->replicas->partitions, p, next)
+    {
+        if (meta_delta_topic(delta, &p->topic_id) == NULL)
+            continue;
+        p->config_seen = 0;
+        node_partition_settle(p);
+    }
+}
+
+/* Transfers that wait for a throttle check again whether it still applies to them. */
+static void refresh_throttles(struct node_partition *p)
+{
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    int32_t self = p->node->config.node_id;
+    if (p->leader_throttled)
+        node_replicate_wake(p);
+    if (p->follower_throttled)
+        node_fetcher_kick(p);
+    p->leader_throttled = m->leader == self && m->isr_count < m->replicas_count &&
+                          node_throttle_lists(m, META_LEADER_THROTTLED, self);
+    p->follower_throttled = !meta_partition_in_isr(m, self) &&
+                            node_throttle_lists(m, META_FOLLOWER_THROTTLED, self);
+}
+
+/* Hand the replica what the image says now. */
+void node_partition_refresh(struct node_partition *p)
+{
+    struct node *n = p->node;
+    struct rep_effects fx;
+    struct rep_image image;
+    struct rep_image_replica replicas[REP_REPLICAS_MAX];
+    if (p->state != NODE_PARTITION_OPEN || p->leaving ||
+        (n->broker_epoch == 0 && !KB_MUTANT("lead-from-before-restart")))
+        return;
+    if (!node_image_partition(n, &p->topic_id, p->index, &image, replicas))
+        return;
+    struct log_config config;
+    node_partition_log_config(p, &config);
+    log_set_config(p->log, &config);
+    refresh_throttles(p);
+    int r = rep_apply_image(p->rep, &image, node_now(n), &fx);
+    if (r < 0) {
+        kb_log_error("partition", "event=bad_image tp=%s-%d error=%s", p->topic, p->index,
+                     kb_err_name(r));
+        return;
+    }
+    node_partition_run(p, &fx);
+}
+
+void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, int32_t index)
+{
+    struct node_partition *p = node_partition_find(n, topic_id, index);
+    if (p != NULL)
+        node_partition_settle(p);
+    else if (n->broker_epoch != 0 && node_image_assigns(n, topic_id, index))
+        partition_assigned(n, meta_image_topic_by_id(n->image, topic_id)->name, topic_id, index);
+}

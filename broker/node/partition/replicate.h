@@ -1,0 +1,76 @@
+#ifndef NODE_REPLICATE_H
+#define NODE_REPLICATE_H
+
+/* What a leader keeps per follower link. replicate.c updates it from requests, and
+ * replicate_response.c responds from it. */
+
+#include "broker/node/partition/catch_up.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/partition/throttle.h"
+
+/* One partition as one follower link follows it. */
+struct follow {
+    struct session *session;
+    struct node_partition *partition; /* NULL: unknown here; answered with an error */
+    struct kb_uuid topic_id;
+    int32_t index;
+    struct rep_fetch fetch;
+    int64_t sent_hw; /* the follower was told these */
+    int64_t sent_start;
+    int64_t position; /* up to here has been sent */
+    uint32_t put_off; /* answers that had no room for it, since it was last the first of one */
+    bool fresh;       /* a request that was not judged yet */
+    bool refused;     /* it asks again for what was sent */
+    bool ready;       /* in the ready list */
+    bool reading;
+    bool in_flight; /* records were sent, and the follower has not named its next position */
+    enum { HW_NONE, HW_DELAYED, HW_DUE } hw_state;
+    struct log_read read;
+    struct node_catch_up catch_up;
+    struct node_throttle_ticket ticket;
+    size_t max_bytes; /* per read, if the follower throttles itself; otherwise SIZE_MAX */
+    bool paused;      /* in the paused list */
+    TAILQ_ENTRY(follow) ready_entries, delayed_entries, paused_entries;
+    LIST_ENTRY(follow) of_partition;
+    UT_hash_handle hh;
+    uint8_t key[20];
+};
+
+struct session {
+    struct node_link *link;
+    struct follow *follows; /* uthash by key */
+    TAILQ_HEAD(ready_head, follow) ready;
+    TAILQ_HEAD(, follow) delayed; /* those in HW_DELAYED */
+    struct kb_timer *hw_timer;
+    struct node_catch_up_pace pace;
+    TAILQ_HEAD(, follow) paused; /* waiting for their turn to catch up */
+    struct kb_timer *pace_timer;
+    uint64_t request_id; /* the poll in work or parked; 0 = none */
+    uint64_t next_id;    /* a second one: the follower has news; the first is answered at once */
+    uint64_t deadline_ms;
+    uint32_t next_wait_ms;
+    size_t max_bytes;
+    struct kb_timer *timer; /* time is up, or answer soon */
+    size_t reads;           /* under way for the answer being built … */
+    size_t reads_bytes;     /* … and what they may bring at most */
+    /* The answer being built. */
+    Kvorum__FetchResponse__Item **items;
+    size_t items_count;
+    size_t items_capacity;
+    size_t epochs_told;
+    struct kb_arena arena;
+    struct kb_chain payload;
+    bool building;
+};
+
+/* Created on first use, and owned by the link. */
+struct session *node_replicate_session(struct node_link *l);
+void node_replicate_respond(struct session *s);
+/* The next response considers this partition. */
+void node_follow_ready(struct follow *f);
+/* The follower has reported new ends of its log. */
+void node_follow_stored(struct follow *f);
+void node_follow_cancel_read(struct follow *f);
+void node_follow_free(struct follow *f);
+
+#endif
