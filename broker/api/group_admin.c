@@ -40,6 +40,12 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
         return 0;
     int r = group_shard_describe(coord_machine(*ret), rq->header.api_version, req->groups[i],
                                  &rq->arena, w);
+    struct group_rebalance_info last = group_shard_last_rebalance(coord_machine(*ret),
+                                                                  req->groups[i]);
+    if (req->include_last_rebalance && last.reason != NULL) {
+        w->rebalance_reason = kw_str_of(last.reason);
+        w->rebalance_time_ms = last.wall_ms;
+    }
     if (req->include_authorized_operations)
         w->authorized_operations = node_allowed_operations(rq, KW_ACL_GROUP, req->groups[i]);
     return r;

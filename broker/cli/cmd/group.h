@@ -14,9 +14,19 @@ struct cli_group_row {
     int64_t log_end;   /* -1: not known */
     struct kw_str metadata;
     const struct kw_describe_groups_response_member *member; /* to whom it is assigned; or NULL */
+    int32_t members; /* how many it is assigned to; a share group's rows name none of them */
+    bool is_share;
+    bool failed;       /* the share state or its lag could not be read */
+    int64_t share_lag; /* from the coordinator; -1: not known */
 };
+enum cli_group_type { CLI_GROUP_CLASSIC, CLI_GROUP_CONSUMER, CLI_GROUP_SHARE };
 struct cli_group {
     const char *name;
+    enum cli_group_type type;
+    /* Of CLI_GROUP_CONSUMER, with the members in the same order as in about. */
+    const struct kw_consumer_group_describe_response_group *consumer;
+    struct kw_str rebalance_reason; /* empty: this coordinator has seen no rebalance */
+    int64_t rebalance_wall_ms;
     int32_t coordinator;
     const struct kw_describe_groups_response_group *about; /* NULL: there is no such group */
     struct cli_group_row *rows;                            /* by topic and partition */
@@ -34,7 +44,13 @@ int cli_group_load(struct cli_client *c, struct kb_arena *arena, const char *nam
 void cli_group_release(struct cli_group *g);
 /* The row of a partition, made if there is none. */
 struct cli_group_row *cli_group_row(struct cli_group *g, struct kw_str topic, int32_t partition);
-/* Records between the committed offset and the log end; -1 if either is unknown. */
+void cli_group_assign(struct cli_group *g, const struct kw_describe_groups_response_member *member,
+                      struct kw_str topic, const int32_t *partitions, int32_t count);
+const char *cli_group_type_name(const struct cli_group *g);
+/* A new reference to {reason, time_ms}, or JSON's null. */
+json_t *cli_group_rebalance_json(const struct cli_group *g);
+/* Records between the committed offset and the log end, without those that a share group has
+ * finished; -1 if unknown. */
 int64_t cli_group_lag(const struct cli_group_row *row);
 void cli_group_sort(struct cli_group *g);
 /* Fill log_start and log_end of all rows, as far as leaders answer. patient: wait for them. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/broadcast.h"
-#include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/group_types.h"
 #include "proto/base/crc32c.h"
 
 enum { DESCRIBE_CAP = 6, OFFSETS_CAP = 7, LIST_CAP = 5 };
@@ -32,6 +32,22 @@ struct cli_group_row *cli_group_row(struct cli_group *g, struct kw_str topic, in
     g->rows[g->count] = (struct cli_group_row){
         .topic = topic, .partition = partition, .committed = -1, .log_start = -1, .log_end = -1};
     return &g->rows[g->count++];
+}
+
+void cli_group_assign(struct cli_group *g, const struct kw_describe_groups_response_member *member,
+                      struct kw_str topic, const int32_t *partitions, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        struct cli_group_row *row = cli_group_row(g, topic, partitions[i]);
+        row->member = member;
+        row->members++;
+    }
+}
+
+const char *cli_group_type_name(const struct cli_group *g)
+{
+    static const char *const names[] = {"classic", "consumer", "share"};
+    return names[g->type];
 }
 
 static int by_partition(const void *a, const void *b)
@@ -93,11 +109,9 @@ static void take_assignment(struct cli_group *g, struct kb_arena *arena,
     kw_consumer_protocol_assignment_init(&a);
     if (kw_consumer_protocol_assignment_read(&rd, version, arena, &a) < 0)
         return;
-    for (int32_t i = 0; i < a.assigned_partitions_count; i++) {
-        for (int32_t k = 0; k < a.assigned_partitions[i].partitions_count; k++)
-            cli_group_row(g, a.assigned_partitions[i].topic, a.assigned_partitions[i].partitions[k])
-                ->member = m;
-    }
+    for (int32_t i = 0; i < a.assigned_partitions_count; i++)
+        cli_group_assign(g, m, a.assigned_partitions[i].topic, a.assigned_partitions[i].partitions,
+                         a.assigned_partitions[i].partitions_count);
 }
 
 /* 0, a negative errno or a Kafka error. */
@@ -109,6 +123,7 @@ static int describe(struct cli_client *c, struct kb_arena *arena, struct cli_gro
     kw_describe_groups_request_init(&request);
     request.groups = &name;
     request.groups_count = 1;
+    request.include_last_rebalance = true;
     *r = (struct cli_request){.api_key = KW_API_DESCRIBE_GROUPS,
                               .version_cap = DESCRIBE_CAP,
                               .node_id = g->coordinator,
@@ -120,9 +135,12 @@ static int describe(struct cli_client *c, struct kb_arena *arena, struct cli_gro
     if (got->groups_count != 1)
         return KW_UNKNOWN_SERVER_ERROR;
     g->about = &got->groups[0];
+    g->rebalance_reason = g->about->rebalance_reason;
+    g->rebalance_wall_ms = g->about->rebalance_time_ms;
     if (g->about->error_code == KW_GROUP_ID_NOT_FOUND || kw_str_is(g->about->group_state, "Dead")) {
         g->about = NULL;
-        return 0;
+        result = cli_consumer_group_describe(c, arena, g, r);
+        return result == 0 && g->about == NULL ? cli_share_group_describe(c, arena, g, r) : result;
     }
     if (g->about->error_code != KW_NONE)
         return g->about->error_code;
@@ -168,16 +186,17 @@ int cli_group_load(struct cli_client *c, struct kb_arena *arena, const char *nam
     struct cli_request r = {.node_id = CLI_ANY_NODE, .api_key = KW_API_FIND_COORDINATOR};
     char what[320];
     int result = 0;
-    *ret = (struct cli_group){.name = name, .coordinator = CLI_ANY_NODE};
+    *ret = (struct cli_group){0};
     do {
         cli_group_release(ret);
-        ret->about = NULL;
+        *ret = (struct cli_group){.name = name, .coordinator = CLI_ANY_NODE};
         r = (struct cli_request){.node_id = CLI_ANY_NODE, .api_key = KW_API_FIND_COORDINATOR};
         result = r.result = cli_client_coordinator(c, name, &ret->coordinator);
         if (result == 0)
             result = describe(c, arena, ret, &r);
         if (result == 0)
-            result = fetch_offsets(c, arena, ret, &r);
+            result = ret->type == CLI_GROUP_SHARE ? cli_share_group_offsets(c, arena, ret, &r)
+                                                  : fetch_offsets(c, arena, ret, &r);
     } while (result != 0 && cli_retriable(result) && r.node_id != CLI_ANY_NODE &&
              cli_client_pause(c));
     (void)snprintf(what, sizeof(what), "cannot describe group \"%s\"", name);

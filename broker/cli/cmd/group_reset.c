@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/group_types.h"
 
 enum { COMMIT_CAP = 9 };
 
@@ -294,9 +294,13 @@ static int carry_out(struct cli_client *c, struct kb_arena *arena, struct plan *
                                 : cli_client_coordinator(c, p->group.name, &r.node_id);
         if (result != 0)
             break;
-        result = cli_client_call(c, arena, &r, 1);
-        if (result == 0)
-            result = take_commit(p, r.response);
+        p->group.coordinator = r.node_id;
+        if (p->group.type == CLI_GROUP_SHARE) {
+            result = cli_share_group_reset(c, arena, &p->group, p->targets, p->errors, &r);
+        } else {
+            result = cli_client_call(c, arena, &r, 1);
+            result = result == 0 ? take_commit(p, r.response) : result;
+        }
     } while (result != 0 && cli_retriable(result) && cli_client_pause(c));
     if (result < 0)
         return cli_client_fail(c, what, &r);
@@ -347,6 +351,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
     if (r == CLI_OK)
         r = choose_all(&choice, args);
     if (r == CLI_OK) {
+        p.group.type = g.type;
         r = make_plan(c, arena, &reset, &p);
         if (r != CLI_OK || !args->yes)
             print_plan(args, &p, false);

@@ -9,7 +9,8 @@
 
 static int ls(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"GROUP", "STATE", "PROTOCOL", ">COORDINATOR", NULL};
+    static const char *const columns[] = {"GROUP",        "STATE", "PROTOCOL",
+                                          ">COORDINATOR", "TYPE",  NULL};
     struct cli_listed_group *list = NULL;
     size_t count = 0;
     int r = cli_groups_list(c, arena, &list, &count);
@@ -19,12 +20,15 @@ static int ls(struct cli_client *c, struct kb_arena *arena)
     json_t *groups = json_array();
     for (size_t i = 0; i < count; i++) {
         const struct kw_list_groups_response_group *g = list[i].group;
-        cli_table_row(t, "%.*s\t%.*s\t%.*s\t%d", CLI_STR(g->group_id), CLI_STR(g->group_state),
-                      CLI_STR(g->protocol_type), list[i].node_id);
+        struct kw_str type = g->group_type.size > 0 ? g->group_type : KW_STR("classic");
+        cli_table_row(t, "%.*s\t%.*s\t%.*s\t%d\t%.*s", CLI_STR(g->group_id),
+                      CLI_STR(g->group_state), CLI_STR(g->protocol_type), list[i].node_id,
+                      CLI_STR(type));
         (void)json_array_append_new(
-            groups, json_pack("{s:o, s:o, s:o, s:i}", "group", cli_str_json(g->group_id), "state",
-                              cli_str_json(g->group_state), "protocol_type",
-                              cli_str_json(g->protocol_type), "coordinator_id", list[i].node_id));
+            groups,
+            json_pack("{s:o, s:o, s:o, s:i, s:o}", "group", cli_str_json(g->group_id), "state",
+                      cli_str_json(g->group_state), "protocol_type", cli_str_json(g->protocol_type),
+                      "coordinator_id", list[i].node_id, "type", cli_str_json(type)));
     }
     if (c->args->json) {
         cli_json_print(c->args, json_pack("{s:O}", "groups", groups));
@@ -46,6 +50,8 @@ int cli_group_ls(const struct cli_args *args)
 
 int64_t cli_group_lag(const struct cli_group_row *row)
 {
+    if (row->is_share)
+        return row->share_lag;
     if (row->committed < 0 || row->log_end < 0)
         return -1;
     return row->log_end > row->committed ? row->log_end - row->committed : 0;
@@ -82,7 +88,8 @@ static void print_members(const struct cli_args *args, const struct cli_group *g
         if (assigned)
             continue; /* stands in the table of partitions */
         if (t == NULL) {
-            (void)fprintf(args->out, "members without partitions:\n");
+            (void)fputs(g->type == CLI_GROUP_SHARE ? "members:\n" : "members without partitions:\n",
+                        args->out);
             t = cli_table_new(args, columns);
         }
         cli_table_row(t, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
@@ -96,6 +103,8 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
 {
     static const char *const columns[] = {"TOPIC",  ">PARTITION", ">COMMITTED", ">LOG-END", ">LAG",
                                           "MEMBER", "CLIENT-ID",  "HOST",       NULL};
+    static const char *const share_columns[] = {"TOPIC", ">PARTITION", ">START", ">LOG-END",
+                                                ">LAG",  ">MEMBERS",   NULL};
     const struct cli_args *args = c->args;
     const struct kw_describe_groups_response_group *a = g->about;
     (void)fprintf(args->out, "group %s  ", g->name);
@@ -104,7 +113,15 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
     (void)fprintf(args->out, "protocol %.*s%s%.*s  members %d  total lag %" PRId64 "\n",
                   CLI_STR(a->protocol_type), a->protocol_data.size > 0 ? "/" : "",
                   CLI_STR(a->protocol_data), a->members_count, total_lag(g));
-    struct libscols_table *t = cli_table_new(args, columns);
+    (void)fprintf(args->out, "type %s", cli_group_type_name(g));
+    if (g->rebalance_reason.size > 0) {
+        char time[40];
+        cli_time_text(g->rebalance_wall_ms, time);
+        (void)fprintf(args->out, "  last rebalance %s: %.*s", time, CLI_STR(g->rebalance_reason));
+    }
+    (void)fputc('\n', args->out);
+    struct libscols_table *t = cli_table_new(args,
+                                             g->type == CLI_GROUP_SHARE ? share_columns : columns);
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
         const struct kw_describe_groups_response_member *m = row->member;
@@ -113,7 +130,9 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
         number_cell(&text, row->committed);
         number_cell(&text, row->log_end);
         number_cell(&text, cli_group_lag(row));
-        if (m != NULL)
+        if (g->type == CLI_GROUP_SHARE)
+            kb_buf_printf(&text, "%d", row->members);
+        else if (m != NULL)
             kb_buf_printf(&text, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
                           CLI_STR(m->client_host));
         else
@@ -143,6 +162,14 @@ static json_t *members_json(const struct cli_group *g)
     return list;
 }
 
+json_t *cli_group_rebalance_json(const struct cli_group *g)
+{
+    if (g->rebalance_reason.size <= 0)
+        return json_null();
+    return json_pack("{s:o, s:I}", "reason", cli_str_json(g->rebalance_reason), "time_ms",
+                     (json_int_t)g->rebalance_wall_ms);
+}
+
 static json_t *group_json(const struct cli_group *g)
 {
     json_t *rows = json_array();
@@ -150,18 +177,20 @@ static json_t *group_json(const struct cli_group *g)
         const struct cli_group_row *row = &g->rows[i];
         const struct kw_describe_groups_response_member *m = row->member;
         (void)json_array_append_new(
-            rows,
-            json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o}", "topic", cli_str_json(row->topic),
-                      "partition", row->partition, "committed", known(row->committed), "log_start",
-                      known(row->log_start), "log_end", known(row->log_end), "lag",
-                      known(cli_group_lag(row)), "metadata", cli_str_json(row->metadata),
-                      "member_id", m != NULL ? cli_str_json(m->member_id) : json_null()));
+            rows, json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "topic",
+                            cli_str_json(row->topic), "partition", row->partition, "committed",
+                            known(row->committed), "log_start", known(row->log_start), "log_end",
+                            known(row->log_end), "lag", known(cli_group_lag(row)), "metadata",
+                            cli_str_json(row->metadata), "member_id",
+                            m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
+                            row->members));
     }
-    return json_pack("{s:s, s:o, s:i, s:o, s:o, s:I, s:o, s:o}", "group", g->name, "state",
-                     cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
+    return json_pack("{s:s, s:o, s:i, s:o, s:o, s:I, s:o, s:o, s:s, s:o}", "group", g->name,
+                     "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
                      "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
                      cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
-                     "members", members_json(g), "partitions", rows);
+                     "members", members_json(g), "partitions", rows, "type", cli_group_type_name(g),
+                     "last_rebalance", cli_group_rebalance_json(g));
 }
 
 /* Lag is what a watcher waits for, so it belongs to the key. */

@@ -57,6 +57,26 @@ static int64_t assignment_of(const struct cli_group *g,
     return count;
 }
 
+/* g is NULL for a classic group, which has no epochs and no target assignment. */
+static void verbose_cells(json_t *cells, const struct kw_consumer_group_describe_response_group *g,
+                          int32_t member, const struct kb_buf *current)
+{
+    struct kb_buf target = {0};
+    for (int32_t i = 0;
+         g != NULL && i < g->members[member].target_assignment.topic_partitions_count; i++) {
+        const struct kw_consumer_group_describe_response_topic_partition *t =
+            &g->members[member].target_assignment.topic_partitions[i];
+        kb_buf_printf(&target, "%s%.*s", i > 0 ? ";" : "", CLI_STR(t->topic_name));
+        for (int32_t k = 0; k < t->partitions_count; k++)
+            kb_buf_printf(&target, "%c%d", k > 0 ? ',' : ':', t->partitions[k]);
+    }
+    compat_cell_number(cells, g != NULL ? g->members[member].member_epoch : -1);
+    compat_cell(cells, (struct kw_str){(const char *)current->data, (int32_t)current->size});
+    compat_cell_number(cells, g != NULL ? g->assignment_epoch : -1);
+    compat_cell(cells, (struct kw_str){(const char *)target.data, (int32_t)target.size});
+    kb_buf_release(&target);
+}
+
 static void print_members(const struct cli_group *g, bool verbose)
 {
     static const struct compat_column columns[VERBOSE_MEMBER_COLUMNS] = {{"GROUP", 15},
@@ -76,12 +96,8 @@ static void print_members(const struct cli_group *g, bool verbose)
         compat_cell(cells, kw_str_of(g->name));
         member_cells(cells, &g->about->members[i]);
         compat_cell_number(cells, assignment_of(g, &g->about->members[i], &text));
-        if (verbose) { /* the classic protocol has no epochs and no target assignment */
-            compat_cell_number(cells, -1);
-            compat_cell(cells, (struct kw_str){(const char *)text.data, (int32_t)text.size});
-            compat_cell_number(cells, -1);
-            compat_cell(cells, kw_str_null());
-        }
+        if (verbose)
+            verbose_cells(cells, g->consumer, i, &text);
         kb_buf_release(&text);
     }
     (void)putchar('\n');
@@ -138,7 +154,7 @@ int compat_group_describe(const struct compat_line *line, struct cli_client *c, 
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
     int r = cli_group_load(c, &arena, name, &g);
-    if (r == CLI_OK && g.about == NULL) {
+    if (r == CLI_OK && (g.about == NULL || g.type == CLI_GROUP_SHARE)) {
         (void)fputs("\nError: Consumer group '", stdout);
         compat_print_text(kw_str_of(name));
         (void)puts("' does not exist.");

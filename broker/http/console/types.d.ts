@@ -78,15 +78,16 @@ interface RecordPage {
 }
 
 interface GroupSummary {
-  group: string; state: string; coordinator_id: number; members: number;
+  group: string; type: string; state: string; coordinator_id: number; members: number;
   topics: { topic: string; lag: number | null }[];
 }
 interface Member { member_id: string; instance_id: string | null; client_id: string; host: string }
 interface GroupOffset {
   topic: string; partition: number; committed: number | null; log_end: number | null; lag: number | null;
-  member_id: string | null;
+  member_id: string | null; members: number;
 }
 interface Group {
+  type: string; last_rebalance: { reason: string; time_ms: number } | null;
   state: string; coordinator_id: number; protocol: string; total_lag: number;
   members: Member[]; partitions: GroupOffset[];
 }

@@ -27,7 +27,7 @@ static void load(struct cli_client *c, struct kb_arena *arena, struct kw_str id,
     }
     cli_group_ends(c, arena, &g, false);
     for (size_t i = 0; i < g.count; i++)
-        all->incomplete |= g.rows[i].log_end < 0;
+        all->incomplete |= g.rows[i].log_end < 0 || g.rows[i].failed;
     kb_array_reserve(all->list, all->count, all->capacity);
     all->list[all->count++] = g;
 }
@@ -48,7 +48,7 @@ static int64_t topic_lag(const struct cli_group *g, size_t *row)
     bool known = true;
     for (; *row < g->count && kw_str_equal(g->rows[*row].topic, topic); ++*row) {
         const struct cli_group_row *r = &g->rows[*row];
-        known = known && r->log_end >= 0;
+        known = known && r->log_end >= 0 && !r->failed;
         sum += r->committed >= 0 ? cli_group_lag(r) : 0;
     }
     return known ? sum : -1;
@@ -63,9 +63,11 @@ static json_t *group_json(const struct cli_group *g)
         (void)json_array_append_new(topics, json_pack("{s:o, s:o}", "topic", name, "lag",
                                                       lag >= 0 ? json_integer(lag) : json_null()));
     }
-    return json_pack("{s:o, s:o, s:i, s:i, s:o}", "group", cli_str_json(kw_str_of(g->name)),
-                     "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
-                     "members", g->about->members_count, "topics", topics);
+    return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o}", "group",
+                     cli_str_json(kw_str_of(g->name)), "state", cli_str_json(g->about->group_state),
+                     "coordinator_id", g->coordinator, "members", g->about->members_count, "topics",
+                     topics, "type", cli_group_type_name(g), "last_rebalance",
+                     cli_group_rebalance_json(g));
 }
 
 static int print_lag(struct cli_client *c, struct kb_arena *arena)
@@ -99,6 +101,22 @@ typedef void print_fn(FILE *out, const char *series, const struct cli_group *g);
 static void print_members(FILE *out, const char *series, const struct cli_group *g)
 {
     (void)fprintf(out, "%s} %d\n", series, g->about->members_count);
+}
+
+static void print_info(FILE *out, const char *series, const struct cli_group *g)
+{
+    char *state = http_metric_label("state", g->about->group_state);
+    (void)fprintf(out, "%s,type=\"%s\",%s} 1\n", series, cli_group_type_name(g), state);
+    (void)kb_free(state);
+}
+
+static void print_rebalance(FILE *out, const char *series, const struct cli_group *g)
+{
+    if (g->rebalance_reason.size <= 0)
+        return;
+    char *reason = http_metric_label("reason", g->rebalance_reason);
+    (void)fprintf(out, "%s,%s} %.3f\n", series, reason, (double)g->rebalance_wall_ms / 1000);
+    (void)kb_free(reason);
 }
 
 /* A group's leader can put any topic name into an assignment, so it is escaped. */
@@ -181,6 +199,9 @@ void http_group_metrics(const struct cli_args *args, bool partitions)
                        "0 if a group or a log end is missing from this scrape.", !all.incomplete);
     print_family(out, &all, "kafka_consumergroup_members", "Members of the group.", print_members);
     print_family(out, &all, "kafka_consumergroup_lag_sum", "Lag in the topic.", print_lag_sums);
+    print_family(out, &all, "kvorum_consumergroup_info", "The group's type and state.", print_info);
+    print_family(out, &all, "kvorum_consumergroup_last_rebalance_timestamp_seconds",
+                 "When and why the last rebalance began.", print_rebalance);
     if (partitions) {
         print_family(out, &all, "kafka_consumergroup_lag", "Lag in the partition.", print_lags);
         print_family(out, &all, "kafka_consumergroup_current_offset", "The committed offset.",

@@ -1,8 +1,8 @@
-// Consumer groups and their lag.
+// Classic, consumer and share groups, and their lag.
 import { get, poll } from "../lib/api.js";
 import { chart, WINDOW_MS } from "../lib/chart.js";
 import { h } from "../lib/dom.js";
-import { number, short, sum } from "../lib/format.js";
+import { dateTime, number, short, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
 import { nodeName } from "./quorum.js";
@@ -16,6 +16,7 @@ const lagOf = ({ topics }) => (topics.some((t) => t.lag === null) ? null : sum(t
 /** @type {Column<GroupSummary>[]} */
 const GROUP_COLUMNS = [
   { title: "Group", value: (g) => g.group, cell: (g) => link("groups", g.group) },
+  { title: "Type", value: (g) => g.type },
   { title: "State", value: (g) => g.state, cell: (g) => stateBadge(g.state) },
   { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") },
   { title: "Coordinator", value: (g) => nodeName(g.coordinator_id) },
@@ -23,12 +24,12 @@ const GROUP_COLUMNS = [
   { title: "Lag", numeric: true, value: lagOf },
 ];
 
-/** @type {Column<GroupOffset>[]} */
-const OFFSET_COLUMNS = [
+/** @type {(share: boolean) => Column<GroupOffset>[]} */
+const offsetColumns = (share) => [
   { title: "Topic", value: (o) => o.topic, cell: (o) => link("topics", o.topic) },
   { title: "Partition", value: (o) => o.partition },
-  { title: "Member", value: (o) => o.member_id },
-  { title: "Committed", numeric: true, value: (o) => o.committed },
+  share ? { title: "Members", numeric: true, value: (o) => o.members } : { title: "Member", value: (o) => o.member_id },
+  { title: share ? "Start" : "Committed", numeric: true, value: (o) => o.committed },
   { title: "Log end", numeric: true, value: (o) => o.log_end },
   { title: "Lag", numeric: true, value: (o) => o.lag },
 ];
@@ -53,7 +54,7 @@ export function groupsPage(signal) {
     h("div.card.tiles", {}, facts({
       Groups: number(groups.length),
       Members: number(sum(groups.map((g) => g.members))),
-      Rebalancing: number(groups.filter((g) => g.state.includes("Rebalance")).length),
+      Rebalancing: number(groups.filter((g) => /Rebalance|Assigning|Reconciling/.test(g.state)).length),
       "Total lag": number(sum(groups.map((g) => lagOf(g) ?? 0))),
     })),
     list(groups),
@@ -72,18 +73,21 @@ export function groupPage(signal, params) {
     return found;
   });
   const history = chart("Lag", { lag: "Records behind" }, short);
-  const offsets = table("Offsets", OFFSET_COLUMNS, { none: () => empty("No committed offsets") });
+  const offsets = table("Offsets", offsetColumns(false), { none: () => empty("No committed offsets") });
+  const shareOffsets = table("Offsets", offsetColumns(true), { none: () => empty("No start offsets") });
   const members = table("Members", MEMBER_COLUMNS, { none: () => empty("No consumer is connected") });
   return () => loaded(group, (g) => [
     h("div.card.tiles", {}, facts({
+      Type: g.type,
       State: stateBadge(g.state),
       "Total lag": number(g.total_lag),
       Members: number(g.members.length),
       Assignor: g.protocol || "–",
       Coordinator: nodeName(g.coordinator_id),
     })),
+    g.last_rebalance && h("p", {}, `Last rebalance at ${dateTime(g.last_rebalance.time_ms)}: ${g.last_rebalance.reason}`),
     history(samples),
-    offsets(g.partitions),
+    (g.type === "share" ? shareOffsets : offsets)(g.partitions),
     members(g.members),
   ]);
 }
