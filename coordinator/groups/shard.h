@@ -57,6 +57,9 @@ struct group_options {
     uint32_t initial_delay_ms;    /* group.initial.rebalance.delay.ms */
     uint32_t new_member_join_ms;  /* a parked JoinGroup of a new member is given up after this */
     uint32_t members_max;         /* group.max.size */
+    uint32_t share_session_ms;    /* group.share.session.timeout.ms */
+    uint32_t share_heartbeat_ms;  /* group.share.heartbeat.interval.ms */
+    uint32_t share_members_max;   /* group.share.max.size */
     uint64_t offset_retention_ms; /* offsets.retention.minutes */
     uint64_t expiry_interval_ms;  /* offsets.retention.check.interval.ms */
     uint32_t offset_metadata_max; /* offset.metadata.max.bytes */

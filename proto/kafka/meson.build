@@ -14,7 +14,8 @@ kw_schemas = [
   'list_config_resources', 'list_groups', 'list_offsets', 'list_partition_reassignments',
   'list_transactions', 'metadata', 'offset_commit', 'offset_delete', 'offset_fetch',
   'offset_for_leader_epoch', 'produce', 'remove_raft_voter', 'sasl_authenticate', 'sasl_handshake',
-  'share_acknowledge', 'share_fetch', 'share_group_describe', 'share_group_heartbeat', 'sync_group',
+  'share_acknowledge', 'share_fetch', 'share_group_describe', 'share_group_heartbeat',
+  'share_group_records', 'sync_group',
   'transaction_records', 'txn_offset_commit', 'unregister_broker', 'unregister_controller',
   'update_features', 'write_txn_markers',
 ]

@@ -181,6 +181,9 @@ struct node_config {
     uint32_t transaction_timeout_max_ms;
     uint32_t transactional_id_expiration_ms;
     uint32_t transactional_id_check_ms;
+    uint32_t share_session_ms;
+    uint32_t share_heartbeat_ms;
+    uint32_t share_members_max;
     int32_t share_state_partitions;
     int32_t share_state_replication; /* 0 = as for the offsets topic */
     int32_t share_state_min_isr;     /* 0 = as for other topics */

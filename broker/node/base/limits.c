@@ -80,6 +80,8 @@ static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
     [NODE_LIMIT_TRANSACTION_TIMEOUT] =
         {"transaction_timeout", "transaction.max.timeout.ms",
          "producers with a longer transaction.timeout.ms are refused", false},
+    [NODE_LIMIT_SHARE_MEMBERS] = {"share_members", "group.share.max.size",
+                                  "further members of the share group are refused", false},
     [NODE_LIMIT_SHARE_MEMORY] = {"share_memory", MEMORY_KEY,
                                  "new share sessions and share partitions are refused", true},
     [NODE_LIMIT_SHARE_SESSIONS] = {"share_sessions", "group.share.max.share.sessions",

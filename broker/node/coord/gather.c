@@ -85,7 +85,10 @@ static void gather_next(struct node_request *rq, enum kw_error error)
             return;
     }
     rq->op = NULL;
-    node_request_reply(rq, s->write, s->body);
+    if (s->then != NULL)
+        s->then(rq, s->write, s->body);
+    else
+        node_request_reply(rq, s->write, s->body);
 }
 
 void coord_gather(struct node_request *rq, const struct coord_gather *what)

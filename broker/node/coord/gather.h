@@ -23,6 +23,8 @@ struct coord_gather {
     void *body;
     node_body_write_fn *write;
     coord_result_fn *fail;
+    /* Optional. Takes over the request in place of node_request_reply. */
+    void (*then)(struct node_request *rq, node_body_write_fn *write, void *body);
     /* Private. */
     struct coord_gather_part *parts_; /* sorted by shard */
     int32_t next_;

@@ -13,6 +13,7 @@ static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {
     [GROUP_LIMIT_GROUPS] = NODE_LIMIT_GROUPS,
     [GROUP_LIMIT_JOINS] = NODE_LIMIT_GROUP_JOINS,
     [GROUP_LIMIT_MEMBERS] = NODE_LIMIT_GROUP_MEMBERS,
+    [GROUP_LIMIT_SHARE_MEMBERS] = NODE_LIMIT_SHARE_MEMBERS,
     [GROUP_LIMIT_METADATA] = NODE_LIMIT_GROUP_METADATA,
     [GROUP_LIMIT_PROTOCOLS] = NODE_LIMIT_GROUP_PROTOCOLS,
     [GROUP_LIMIT_SESSION_MIN] = NODE_LIMIT_GROUP_SESSION_MIN,
@@ -75,6 +76,9 @@ static void *create(struct node *n, void *shared)
     o.session_max_ms = n->config.group_session_max_ms;
     o.initial_delay_ms = n->config.group_initial_delay_ms;
     o.members_max = n->config.group_members_max;
+    o.share_session_ms = n->config.share_session_ms;
+    o.share_heartbeat_ms = n->config.share_heartbeat_ms;
+    o.share_members_max = n->config.share_members_max;
     o.offset_retention_ms = n->config.offsets_retention_ms;
     o.expiry_interval_ms = n->config.offsets_retention_check_ms;
     o.offset_metadata_max = n->config.offset_metadata_bytes_max;

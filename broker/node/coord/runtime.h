@@ -113,7 +113,7 @@ typedef void coord_result_fn(struct node_request *rq, enum kw_error error);
 void coord_submit(struct coord_shard *s, struct coord_effects *fx);
 /* The same, and respond to rq with body (in the request's arena) once all replayed records are
  * committed, possibly before this returns. fail runs instead if they do not commit within
- * offsets.commit.timeout.ms. */
+ * offsets.commit.timeout.ms. If write is NULL, fail also runs on success, with KW_NONE. */
 void coord_respond(struct coord_shard *s, struct coord_effects *fx, struct node_request *rq,
                    node_body_write_fn *write, const void *body, coord_result_fn *fail);
 /* Keep rq until the machine adds a reply with the returned token. Returns 0 when the request's

@@ -215,6 +215,9 @@ public final class Golden {
             "ConsumerProtocolAssignment");
         golden.data("group_records", "org.apache.kafka.coordinator.group.generated", "OffsetCommitKey",
             "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue");
+        golden.data("share_group_records", "org.apache.kafka.coordinator.group.generated", "ShareGroupMetadataKey",
+            "ShareGroupMetadataValue", "ShareGroupMemberMetadataKey", "ShareGroupMemberMetadataValue",
+            "ShareGroupCurrentMemberAssignmentValue");
         golden.data("transaction_records", "org.apache.kafka.coordinator.transaction.generated", "TransactionLogKey",
             "TransactionLogValue");
         golden.batches();
