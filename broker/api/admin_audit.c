@@ -37,12 +37,24 @@ static void audit_acl(const struct node_request *rq, const Kc__AclRecord *r)
         kw_acl_pattern_name((int)r->pattern_type), KB_QUOTE(r->resource_name));
 }
 
+static void audit_reassignment(const struct node_request *rq, const Kc__PartitionRecord *r)
+{
+char id[KB_UUID_TEXT_SIZE];
+struct kb_buf list = {0};
+for (size_t i = 0; i < (r->has_target_count ? r->target_count : r->n_replicas); i++)
+kb_buf_printf(&list, "%s%d", i > 0 ? "," : "", r->replicas[i]);
+node_audit(rq, "reassign_partition", "topic=%s partition=%d replicas=%.*s", topic_name(rq, &r->topic_id, id), r->partition, (int)list.size, (const char *)list.data);
+kb_buf_release(&list);
+}
+
 /* In other requests, partition records only follow from a change that has its own line. */
 static void audit_partition(const struct node_request *rq, const Kc__PartitionRecord *r)
 {
     char id[KB_UUID_TEXT_SIZE];
     bool created = rq->header.api_key == KW_API_CREATE_PARTITIONS;
-    if (created || rq->header.api_key == KW_API_ELECT_LEADERS)
+    if (rq->header.api_key == KW_API_ALTER_PARTITION_REASSIGNMENTS)
+audit_reassignment(rq, r);
+if (created || rq->header.api_key == KW_API_ELECT_LEADERS)
         node_audit(rq, created ? "create_partition" : "elect_leader",
                    "topic=%s partition=%d leader=%d", topic_name(rq, &r->topic_id, id),
                    r->partition, r->has_leader ? r->leader : -1);
