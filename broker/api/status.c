@@ -269,7 +269,7 @@ static void count_partition(struct status_build *b, const struct meta_partition 
     int32_t self = b->n->config.node_id;
     r->partitions_total++;
     r->partitions_leaderless += p->leader < 0;
-    r->partitions_under_replicated += p->isr_count < p->replicas_count;
+    r->partitions_under_replicated += p->isr_count < meta_replication_factor(p);
     r->partitions_under_min_isr += (int32_t)p->isr_count < meta_min_isr(b->n->image, p);
     r->partitions_led += p->leader == self;
     r->partitions_assigned += meta_partition_replica(p, self) >= 0;

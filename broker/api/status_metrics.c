@@ -51,7 +51,7 @@ static void fill_log(Kvorum__StatusLog *w, const struct meta_partition *p,
         return;
     w->has_high_watermark = w->has_replicas = w->has_isr = w->has_min_isr = true;
     w->high_watermark = rep_hw(local->rep);
-    w->replicas = (uint32_t)p->replicas_count;
+    w->replicas = (uint32_t)meta_replication_factor(p);
     w->isr = (uint32_t)p->isr_count;
     w->min_isr = (uint32_t)meta_min_isr(local->node->image, p);
 }

@@ -9,6 +9,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 
 enum {
@@ -434,7 +435,7 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
     uint64_t replica_indexes[META_REPLICAS_MAX];
     for (size_t i = 0; i < r->n_replicas; i++) {
         uint64_t since = meta_replica_since(old, r->replicas[i]);
-        replica_indexes[i] = since != 0 ? since : index;
+        replica_indexes[i] = since != 0 && !KB_MUTANT("move-resets-assigned-index") ? since : index;
         if (snapshot)
             replica_indexes[i] = r->n_replica_indexes > 0 ? r->replica_indexes[i]
                                                           : r->assigned_index;
@@ -448,7 +449,8 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
         .partition_epoch = r->partition_epoch,
         .last_unclean_epoch = r->has_last_unclean_epoch ? r->last_unclean_epoch : -1,
         .unsynced = r->unsynced,
-        .assigned_index = old != NULL ? old->assigned_index : index,
+        .assigned_index =
+            old != NULL && !KB_MUTANT("move-resets-assigned-index") ? old->assigned_index : index,
         .replica_indexes = replica_indexes,
         .replicas = r->replicas,
         .directories = directories,

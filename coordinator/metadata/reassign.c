@@ -170,7 +170,8 @@ struct meta_verdict meta_move_cancel(struct meta_plan *plan, const struct meta_p
     size_t min_isr = (size_t)meta_min_isr(plan->c->image, p);
     for (size_t i = 0; in_sync < min_isr && i < p->replicas_count; i++) {
         int32_t id = p->replicas[i];
-        if (meta_partition_replica(&d.next, id) < 0 && is_needed(p, id))
+        if (meta_partition_replica(&d.next, id) < 0 && is_needed(p, id) &&
+            !KB_MUTANT("cancel-drops-last-copy"))
             return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
                                "cancelling would delete the copy of " META_TP
                                " on broker %d and leave "

@@ -45,7 +45,9 @@ static struct meta_log_report judge(const struct registration *reg, const struct
     if (found != NULL && found->state != META_LOG_MISSING)
         return *found;
     /* Only a partition's first replicas enter the ISR before they have a log. */
-    if (own && p->replica_indexes[replica] == p->assigned_index &&
+    if (own &&
+        (p->replica_indexes[replica] == p->assigned_index ||
+         KB_MUTANT("added-replica-counts-as-new")) &&
         p->assigned_index > req->creations_synced_index)
         key.state = META_LOG_WHOLE; /* never created: nothing was lost (8.2) */
     return key;

@@ -203,6 +203,11 @@ CASES = [
     Case("IncrementalAlterConfigs", "AlterConfigs on Topic", lambda s: configure(s.hidden, s.topic)),
     Case("IncrementalAlterConfigs/brokers", "AlterConfigs on Cluster", configure_brokers),
     Case("ElectLeaders", "Alter on Cluster", lambda s: {"topic_partitions": [{"topic": s.topic["name"], "partitions": [0]}]}),
+    Case("AlterPartitionReassignments", "Alter on Cluster", lambda s: {"topics": [
+        {"name": s.topic["name"], "partitions": [{"partition_index": 0, "replicas": [1]}]}]}),
+    Case("ListPartitionReassignments", "Describe on Cluster", lambda s: {}),
+    Case("AlterReplicaLogDirs", "Alter on Cluster", lambda s: {"dirs": [
+        {"path": "/absent", "topics": [{"name": s.topic["name"], "partitions": [0]}]}]}),
     Case("UpdateFeatures", "Alter on Cluster", lambda s: {"feature_updates": [{"feature": "unknown", "max_version_level": 1}]}),
     Case("DescribeAcls", "Describe on Cluster", lambda s: acl_filter(pattern_type_filter=MATCH, resource_name_filter="hidden")),
     Case("CreateAcls", "Alter on Cluster", lambda s: {"creations": [acl("new", "Read on Topic", host="10.0.0.0/8")]}),

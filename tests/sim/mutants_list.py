@@ -64,6 +64,17 @@ mutant("stale-heartbeat-counts", "R17", "heartbeats of a broker's former life ke
 mutant("second-process-displaces-first", "R17", "a second process with a living broker's id takes its place")
 mutant("empty-disk-stays-in-isr", "R16 P1", "a replica that lost its log stays eligible")
 mutant("producer-ids-twice", "R18 P12", "the same block of producer ids is given again and again")
+mutant("move-completes-before-copy", "R16", "a reassignment completes before all new replicas are in sync")
+mutant("move-drops-in-sync-copies", "R16", "a reassignment completes with too few replicas in sync")
+mutant("move-keeps-leader-epoch", "R16", "a replica is removed within a leader epoch")
+mutant("move-never-completes", "P21", "the controller does not complete reassignments")
+mutant("moved-log-stays", "P21", "a broker keeps the log of a replica that has moved away")
+mutant("cancel-drops-last-copy", "R16", "a cancellation removes the only in-sync replicas",
+       "metadata_reassign", "seeds rarely cancel while only a part of the new replicas is in sync")
+mutant("move-resets-assigned-index", "R16", "after a change of the partition, a lost log counts as not yet created",
+       "metadata_reassign", "no simulated fault removes a single log")
+mutant("added-replica-counts-as-new", "R16", "the lost log of an added replica counts as not yet created",
+       "metadata_reassign", "no simulated fault removes a single log")
 mutant("finalize-despite-old-broker", "R19", "a feature level is finalized although a broker does not support it")
 
 # ---- replicas

@@ -102,7 +102,7 @@ static void warn_of_unreplicated_offsets(const struct node *n)
         kb_log_warn("node",
                     "event=offsets_not_replicated key=offsets.topic.replication.factor why=\"with "
                     "one replica, losing any broker stops the consumer groups it coordinates; "
-                    "raise the factor before " NODE_OFFSETS_TOPIC " is created\"");
+                    "raise the factor, and reassign " NODE_OFFSETS_TOPIC " if it exists\"");
 }
 
 void node_tell_differences(const struct node *n)

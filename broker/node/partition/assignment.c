@@ -16,6 +16,9 @@ static bool has_moved_away(const struct node_partition *p)
 static void remove_replica(struct node_partition *p)
 {
     node_partition_refresh(p); /* ends its role, so that late events find an idle replica */
+    if (KB_MUTANT("moved-log-stays") &&
+        meta_image_topic_by_id(p->node->image, &p->topic_id) != NULL)
+        return;
     node_partition_leave(p, !p->assigned && !has_moved_away(p));
 }
 

@@ -14,8 +14,10 @@ static const struct srv_key keys[] = {
      "The id of this node, unique in the cluster. A single broker defaults to 1."},
     {"broker.id", SRV_KEY_INT, NULL, "-1", -1, INT32_MAX, NULL, "Older name of node.id."},
     {"broker.rack", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
-     "The rack of this broker. Replicas of new partitions are spread over racks. Consumers always "
-     "fetch from the leader."},
+     "The rack of this broker. Replicas of new partitions are spread over racks."},
+    {"replica.selector.class", SRV_KEY_STRING, NULL, NULL, 0, 0, NULL,
+     "org.apache.kafka.common.replica.RackAwareReplicaSelector sends consumers to an in-sync "
+     "replica in their client.rack. With any other value they fetch from the leader."},
     {"controller.quorum.voters", SRV_KEY_LIST, NULL, "", 0, 0, NULL,
      "The voters as id@host:port, an odd number up to 15. Without voters or bootstrap servers, the "
      "node is a cluster of its own."},

@@ -23,7 +23,6 @@ static const char threads[] =
 static const char memory[] = "Queues, buffers and caches are bounded by kvorum.memory.max.bytes.";
 static const char quotas[] = "Quotas and throttling are not supported.";
 static const char sockets[] = "Sockets use the buffer sizes of the system and built-in timeouts.";
-static const char leader_only[] = "Consumers always fetch from the leader.";
 static const char replication[] = "Replication uses built-in sizes and timings.";
 static const char built_in[] = "Kvorum uses a built-in value.";
 static const char groups[] = "Only the classic consumer group protocol is supported.";
@@ -104,7 +103,6 @@ static const struct srv_ignored_key keys[] = {
     {"socket.connection.setup.timeout.ms", sockets},
     {"socket.connection.setup.timeout.max.ms", sockets},
     {"request.timeout.ms", sockets},
-    {"replica.selector.class", leader_only},
     {"replica.fetch.max.bytes", replication},
     {"replica.fetch.min.bytes", replication},
     {"replica.fetch.wait.max.ms", replication},
