@@ -273,6 +273,50 @@ void words_elect(struct words *w, void *message)
     }
 }
 
+void words_reassign(struct words *w, void *message)
+{
+    struct kw_alter_partition_reassignments_request *m = message;
+    m->timeout_ms = 1000;
+    m->allow_replication_factor_change = w->version < 1 || words_flag(w);
+    EACH(w, i, m->topics, false)
+    {
+        m->topics[i].name = words_topic(w);
+        EACH(w, k, m->topics[i].partitions, false)
+        {
+            m->topics[i].partitions[k].partition_index = words_partition(w);
+            EACH(w, r, m->topics[i].partitions[k].replicas, true)
+            m->topics[i].partitions[k].replicas[r] = words_flag(w) ? 1 : words_number32(w);
+        }
+    }
+}
+
+void words_list_reassignments(struct words *w, void *message)
+{
+    struct kw_list_partition_reassignments_request *m = message;
+    m->timeout_ms = 1000;
+    EACH(w, i, m->topics, true)
+    {
+        m->topics[i].name = words_topic(w);
+        EACH(w, k, m->topics[i].partition_indexes, false)
+        m->topics[i].partition_indexes[k] = words_partition(w);
+    }
+}
+
+void words_alter_log_dirs(struct words *w, void *message)
+{
+    struct kw_alter_replica_log_dirs_request *m = message;
+    EACH(w, d, m->dirs, false)
+    {
+        m->dirs[d].path = TEXT(w, "/data", "/other", "");
+        EACH(w, i, m->dirs[d].topics, false)
+        {
+            m->dirs[d].topics[i].name = words_topic(w);
+            EACH(w, k, m->dirs[d].topics[i].partitions, false)
+            m->dirs[d].topics[i].partitions[k] = words_partition(w);
+        }
+    }
+}
+
 static int8_t resource_type(struct words *w)
 {
     static const int8_t usual[] = {2, 2, 4, 2, 8, 32, 0, -1};

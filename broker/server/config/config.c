@@ -349,6 +349,20 @@ static void warn_of_unused_keys(struct srv_config *c)
     kb_buf_release(&list);
 }
 
+bool srv_config_rack_aware_fetch(const struct srv_config *c)
+{
+    const char *name = srv_config_text(c, "replica.selector.class");
+    return name != NULL &&
+           strcmp(name, "org.apache.kafka.common.replica.RackAwareReplicaSelector") == 0;
+}
+
+static void check_replica_selector(struct srv_config *c)
+{
+    if (srv_config_has(c, "replica.selector.class") && !srv_config_rack_aware_fetch(c))
+        srv_config_warn(c, "replica.selector.class is not Kafka's RackAwareReplicaSelector, so "
+                           "consumers fetch from the leader");
+}
+
 /* Each group of steps needs valid results from the groups before it. */
 void srv_config_finish(struct srv_config *c)
 {
@@ -362,6 +376,7 @@ void srv_config_finish(struct srv_config *c)
     srv_config_finish_topics(c);
     srv_config_check_refused(c);
     srv_config_check_authorizer(c);
+    check_replica_selector(c);
     size_t errors = c->errors_count;
     srv_config_finish_node(c);
     if (c->errors_count == errors)

@@ -157,6 +157,8 @@ bool srv_config_is_set(const struct srv_config *c, const char *key);
 /* Only after srv_config_finish without errors. A key without value gives 0 or false. */
 int64_t srv_config_int(const struct srv_config *c, const char *key);
 bool srv_config_bool(const struct srv_config *c, const char *key);
+/* Whether replica.selector.class names Kafka's rack-aware selector. */
+bool srv_config_rack_aware_fetch(const struct srv_config *c);
 /* The place a value came from, for people: "default", "file server.properties:12", … */
 void srv_config_explain_source(const struct srv_config *c, const char *key, struct kb_buf *to);
 

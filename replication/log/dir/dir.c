@@ -608,7 +608,7 @@ static int remove_run(struct dir_op *op, struct kb_fs *fs)
 /* The rename found no space. */
 static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
 {
-    int r = dir_log_remove(fs, op->path);
+    int r = dir_log_remove_in_place(fs, op->path);
     return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
 }
 

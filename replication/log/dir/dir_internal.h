@@ -84,6 +84,9 @@ int dir_inspect_contents(struct dir_start *s, struct kb_fs *fs);
 /* Remove the broker's files from a log's directory, then the directory if it is empty, or the
  * symbolic link that stands for it. Nothing is synced. -KB_ENOENT: it does not exist. */
 int dir_log_remove(struct kb_fs *fs, const char *path);
+/* The same for a log that still has its name. Its topic id goes first, durably, so that what a
+ * crash leaves cannot pass for a whole log if the replica is assigned again. */
+int dir_log_remove_in_place(struct kb_fs *fs, const char *path);
 
 /* Of the files in a log's directory; for people, so what cannot be looked at counts as nothing. */
 uint64_t dir_log_bytes(struct kb_fs *fs, const char *path);
