@@ -1,15 +1,19 @@
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "broker/api/initial_topics.h"
 #include "broker/node/node.h"
+#include "broker/server/config/config_text.h"
 #include "broker/server/env.h"
 #include "broker/server/probe.h"
 #include "broker/server/server.h"
 #include "broker/server/signing_keys.h"
 #include "coordinator/metadata/topic_config.h"
 #include "coordinator/metadata/v1_ignored.h"
+#include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/quote.h"
 
 /* The broker as the service of a process: configuration to node_config, and the node's life. */
 
@@ -145,6 +149,42 @@ static void copy_times(const struct srv_config *c, struct node_times *t)
     t->replica_lag_max = u32(c, "replica.lag.time.max.ms");
 }
 
+static struct consumer_options consumer_options(const struct srv_config *c)
+{
+    const char *policy = srv_config_text(c, "group.consumer.migration.policy");
+    const char *list = srv_config_text(c, "group.consumer.assignors");
+    bool both = strcasecmp(policy, "bidirectional") == 0;
+    struct consumer_options o = {
+        .session_ms = u32(c, "group.consumer.session.timeout.ms"),
+        .heartbeat_ms = u32(c, "group.consumer.heartbeat.interval.ms"),
+        .assignment_interval_ms = u32(c, "group.consumer.assignment.interval.ms"),
+        .members_max = u32(c, "group.consumer.max.size"),
+        .upgrade = both || strcasecmp(policy, "upgrade") == 0,
+        .downgrade = both || strcasecmp(policy, "downgrade") == 0,
+    };
+    const char *item = NULL;
+    size_t size = 0;
+    unsigned listed = 0;
+    while (srv_next_item(&list, &item, &size)) {
+        enum consumer_assignor assignor = CONSUMER_UNIFORM;
+        if (srv_is_choice("range|org.apache.kafka.coordinator.group.assignor.RangeAssignor", item,
+                          size)) {
+            assignor = CONSUMER_RANGE;
+        } else if (!srv_is_choice(
+                       "uniform|org.apache.kafka.coordinator.group.assignor.UniformAssignor", item,
+                       size)) {
+            kb_log_warn("groups", "event=assignor_skipped name=%s remedy=\"use uniform or range\"",
+                        KB_QUOTE_BYTES(item, size));
+            continue;
+        }
+        if (listed == 0)
+            o.default_assignor = assignor;
+        listed |= 1U << assignor;
+    }
+    o.default_assignor_only = listed == 1U << o.default_assignor;
+    return o;
+}
+
 static void copy_numbers(const struct srv_config *c, struct node_config *n)
 {
     n->memory_max_bytes = (uint64_t)srv_config_int(c, "kvorum.memory.max.bytes");
@@ -173,6 +213,7 @@ static void copy_numbers(const struct srv_config *c, struct node_config *n)
     n->group_session_min_ms = u32(c, "group.min.session.timeout.ms");
     n->group_session_max_ms = u32(c, "group.max.session.timeout.ms");
     n->group_members_max = u32(c, "group.max.size");
+    n->consumer_groups = consumer_options(c);
     n->transaction_topic_partitions =
         (int32_t)srv_config_int(c, "transaction.state.log.num.partitions");
     n->transaction_topic_replication_factor =

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "coordinator/groups/consumer/options.h"
 #include "coordinator/groups/effects.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
@@ -13,7 +14,7 @@
 #include "proto/kafka/messages.h"
 #include "coordinator/common/clock.h"
 
-/* The classic consumer groups and offsets of one led partition of __consumer_offsets. Pure: no
+/* The groups and offsets of one led partition of __consumer_offsets. Pure: no
  * clock, I/O, threads or rand. One owner; not thread-safe.
  *
  * Command -> records -> replay. A handler never changes what is replicated; it gives records. The
@@ -69,6 +70,7 @@ struct group_options {
     group_config_fn *config;      /* NULL: no group has configs */
     void *topic_arg;              /* for these three */
     uint64_t first_connection;    /* those of lower numbers are older than the shard */
+    struct consumer_options consumer;
     /* Limits on what clients can make us keep. */
     size_t group_bytes_max;      /* protocols or assignments of one group: GROUP_MAX_SIZE_REACHED */
     size_t shard_bytes_max;      /* of all groups and offsets: COORDINATOR_NOT_AVAILABLE */

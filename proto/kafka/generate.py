@@ -196,7 +196,8 @@ def read_field(c, f, rd):
             c.add(f'ret->{f.name}[i] = {get_value(f, rd, "false")};')
         c.depth -= 1
     elif f.pointer:
-        c.open(f'if (kw_get_int8({rd}) >= 0) {{')
+        # Null is -1, but 0 in a tagged field.
+        c.open(f'if (kw_get_int8({rd}) >= {0 if f.tag is None else 1}) {{')
         c.add(f'ret->{f.name} = kw_reader_alloc({rd}, arena, 1, sizeof(*ret->{f.name}));')
         c.open(f'if (ret->{f.name} != NULL)')
         c.add(f'read_{f.struct.stem}({rd}, version, arena, ret->{f.name});')

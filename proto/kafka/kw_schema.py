@@ -74,8 +74,8 @@ class Field:
         self.pointer = self.is_struct and not self.array and self.null is not None
         if self.tag is not None and (flexible is None or self.versions.low < flexible):
             raise SchemaError(f'{self.name}: tagged in a version that has no tags')
-        if self.tag is not None and self.pointer:
-            raise SchemaError(f'{self.name}: tagged nullable structs are not supported')
+        if self.tag is not None and self.pointer and self.default != 'null':
+            raise SchemaError(f'{self.name}: a tagged nullable struct must default to null')
 
     def parse_options(self, words, outer):
         words = list(words)

@@ -157,6 +157,7 @@ START_TEST(golden__every_message_and_version)
         (void)kb_free(stem);
     }
     check_file("consumer_protocol", seen);
+    check_file("consumer_group_records", seen);
     check_file("group_records", seen);
     check_file("share_group_records", seen);
     check_file("transaction_records", seen);

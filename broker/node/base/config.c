@@ -54,6 +54,7 @@ void node_config_init(struct node_config *c)
         .group_session_min_ms = 6000,
         .group_session_max_ms = 1800000,
         .group_members_max = INT32_MAX,
+        .consumer_groups = consumer_options_default(),
         .producer_id_expiration_ms = 86400000,
         .transaction_topic_partitions = 50,
         .transaction_timeout_max_ms = 900000,

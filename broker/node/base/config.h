@@ -3,6 +3,7 @@
 
 /* The settings of one node, and the states it goes through. */
 
+#include "coordinator/groups/consumer/options.h"
 #include "coordinator/metadata/acl.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
@@ -174,6 +175,7 @@ struct node_config {
     uint32_t group_session_min_ms;
     uint32_t group_session_max_ms;
     uint32_t group_members_max;
+    struct consumer_options consumer_groups;
     uint64_t producer_id_expiration_ms;
     int32_t transaction_topic_partitions;
     int32_t transaction_topic_replication_factor; /* 0 = as for the offsets topic */

@@ -14,6 +14,7 @@ static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {
     [GROUP_LIMIT_JOINS] = NODE_LIMIT_GROUP_JOINS,
     [GROUP_LIMIT_MEMBERS] = NODE_LIMIT_GROUP_MEMBERS,
     [GROUP_LIMIT_SHARE_MEMBERS] = NODE_LIMIT_SHARE_MEMBERS,
+    [GROUP_LIMIT_CONSUMERS] = NODE_LIMIT_GROUP_CONSUMERS,
     [GROUP_LIMIT_METADATA] = NODE_LIMIT_GROUP_METADATA,
     [GROUP_LIMIT_PROTOCOLS] = NODE_LIMIT_GROUP_PROTOCOLS,
     [GROUP_LIMIT_SESSION_MIN] = NODE_LIMIT_GROUP_SESSION_MIN,
@@ -82,6 +83,7 @@ static void *create(struct node *n, void *shared)
     o.offset_retention_ms = n->config.offsets_retention_ms;
     o.expiry_interval_ms = n->config.offsets_retention_check_ms;
     o.offset_metadata_max = n->config.offset_metadata_bytes_max;
+    o.consumer = n->config.consumer_groups;
     o.seed = kb_env_random_u64(n->env);
     o.topic = find_topic;
     o.topic_at = topic_at;

@@ -25,7 +25,7 @@ static const char quotas[] = "Quotas and throttling are not supported.";
 static const char sockets[] = "Sockets use the buffer sizes of the system and built-in timeouts.";
 static const char replication[] = "Replication uses built-in sizes and timings.";
 static const char built_in[] = "Kvorum uses a built-in value.";
-static const char groups[] = "Only the classic consumer group protocol is supported.";
+static const char groups[] = "Feature levels enable group protocols; there are no streams groups.";
 static const char transactions[] = "Transactions use built-in sizes and timings, always verify "
                                    "writes and have no two-phase commit with other systems.";
 static const char metrics[] = "Metrics are served at kvorum.http.listener.";
@@ -122,16 +122,6 @@ static const struct srv_ignored_key keys[] = {
     {"offsets.topic.compression.codec", built_in},
     {"producer.id.expiration.check.interval.ms", built_in},
     {"group.coordinator.rebalance.protocols", groups},
-    {"group.consumer.session.timeout.ms", groups},
-    {"group.consumer.min.session.timeout.ms", groups},
-    {"group.consumer.max.session.timeout.ms", groups},
-    {"group.consumer.heartbeat.interval.ms", groups},
-    {"group.consumer.min.heartbeat.interval.ms", groups},
-    {"group.consumer.max.heartbeat.interval.ms", groups},
-    {"group.consumer.max.size", groups},
-    {"group.consumer.assignors", groups},
-    {"group.consumer.migration.policy", groups},
-    {"group.consumer.assignment.interval.ms", groups},
     {"group.share.*", groups},
     {"group.streams.*", groups},
     {"share.*", groups},

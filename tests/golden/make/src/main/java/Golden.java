@@ -220,6 +220,11 @@ public final class Golden {
             "ShareGroupCurrentMemberAssignmentValue");
         golden.data("transaction_records", "org.apache.kafka.coordinator.transaction.generated", "TransactionLogKey",
             "TransactionLogValue");
+        golden.data("consumer_group_records", "org.apache.kafka.coordinator.group.generated",
+            "ConsumerGroupMetadataValue",
+            "ConsumerGroupMemberMetadataValue", "ConsumerGroupTargetAssignmentMetadataValue",
+            "ConsumerGroupTargetAssignmentMemberValue", "ConsumerGroupCurrentMemberAssignmentValue",
+            "ConsumerGroupRegularExpressionValue");
         golden.batches();
     }
 }
