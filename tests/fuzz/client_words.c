@@ -12,6 +12,7 @@ enum {
     ELEMENTS_MAX = 3,
     WORD_BYTES_MAX = 300,
     RECORDS_MAX = 6,
+    MORE_CHOICES_FROM = 0xc0,
     TXN_CHOICES_FROM = 0xe0,
     MEMBER_ID_BYTES = 38, /* "f-" and a UUID with dashes */
 };
@@ -398,11 +399,19 @@ static const struct words_api txn_table[] = {
     {KW_API_LIST_TRANSACTIONS, words_list_txns},
 };
 
+static const struct words_api more_table[] = {
+    {KW_API_ALTER_PARTITION_REASSIGNMENTS, words_reassign},
+    {KW_API_LIST_PARTITION_REASSIGNMENTS, words_list_reassignments},
+    {KW_API_ALTER_REPLICA_LOG_DIRS, words_alter_log_dirs},
+};
+
 /* A longer words_table would change the meaning of most inputs in the corpus. */
 static const struct words_api *api_of(uint8_t choice)
 {
     if (choice >= TXN_CHOICES_FROM)
         return &txn_table[choice % (sizeof(txn_table) / sizeof(txn_table[0]))];
+    if (choice >= MORE_CHOICES_FROM)
+        return &more_table[choice % (sizeof(more_table) / sizeof(more_table[0]))];
     return &words_table[choice % (sizeof(words_table) / sizeof(words_table[0]))];
 }
 
