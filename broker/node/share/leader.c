@@ -1,0 +1,187 @@
+/* The phases of a share partition, from loading it to the end of the leader epoch. */
+#include "broker/node/share/private.h"
+#include "coordinator/metadata/dynamic_config.h"
+#include "proto/base/quote.h"
+
+struct node_partition *node_share_led(struct node *n, const struct share_key *key)
+{
+    struct node_partition *p = node_partition_find(n, &key->topic_id, key->partition);
+    return p != NULL && node_partition_check_leader(p, -1) == KW_NONE ? p : NULL;
+}
+
+void node_share_wake(struct node_share_partition *sp)
+{
+    struct node_share_op *op = NULL;
+    TAILQ_FOREACH(op, &sp->ops, entries_)
+    {
+        op->fn(op, true);
+    }
+}
+
+static void charge_state(struct node_share_partition *sp)
+{
+    struct kb_budget *memory = &sp->group->node->share_groups->memory;
+    kb_budget_give(memory, sp->state_bytes);
+    sp->state_bytes = sp->state.ranges.capacity * sizeof(struct share_range);
+    kb_budget_charge(memory, sp->state_bytes);
+}
+
+void node_share_changed(struct node_share_partition *sp)
+{
+    if (sp->seen_version == sp->state.version)
+        return;
+    sp->seen_version = sp->state.version;
+    charge_state(sp);
+    node_share_sync_add(sp);
+    const struct node_partition *p = node_share_led(sp->group->node, &sp->key);
+    int64_t next = share_partition_next(&sp->state, &node_share_group_config(sp->group)->rules);
+    if (p != NULL && next >= 0 && next < rep_hw(p->rep))
+        node_share_wake(sp);
+}
+
+void node_share_committed(struct node_share_partition *sp, int64_t version)
+{
+    struct node_share_op *op = NULL;
+    if (version > sp->committed_version)
+        sp->committed_version = version;
+    TAILQ_FOREACH(op, &sp->ops, entries_)
+    {
+        bool was_pending = node_share_op_is_pending(op);
+        if (op->ack_version_ <= version)
+            op->ack_version_ = 0;
+        if (op->acquire_version_ <= version)
+            op->acquire_version_ = 0;
+        if (was_pending && !node_share_op_is_pending(op))
+            op->fn(op, false);
+    }
+    node_share_dead_letters_poll(sp);
+}
+
+void node_share_unload(struct node_share_partition *sp)
+{
+    struct node_share_op *op = NULL;
+    TAILQ_FOREACH(op, &sp->ops, entries_)
+    {
+        if (op->ack_version_ != 0)
+            op->ack_error = KW_NOT_LEADER_OR_FOLLOWER;
+        op->ack_version_ = op->acquire_version_ = 0;
+        op->acquired.count = 0;
+        kb_chain_release(&op->records);
+        op->fn(op, false);
+    }
+    if (sp->time_query != NULL)
+        log_time_cancel(sp->time_query);
+    sp->time_query = kb_free(sp->time_query);
+    node_share_sync_remove(sp);
+    share_partition_release(&sp->state);
+    charge_state(sp);
+    sp->phase = SHARE_UNLOADED;
+    sp->generation++;
+    sp->seen_version = sp->committed_version = 0;
+}
+
+/* ---- the start offset of new state ---- */
+
+static void start_at(struct node_share_partition *sp, int64_t offset)
+{
+    share_partition_init(&sp->state, offset);
+    sp->phase = SHARE_ACTIVE;
+    node_share_changed(sp);
+}
+
+/* After an error, the tick tries again. */
+static void on_time_found(struct log_time_query *q, int result)
+{
+    struct node_share_partition *sp = q->user;
+    int64_t offset = q->found.offset >= 0 ? q->found.offset : q->bound_offset;
+    sp->time_query = kb_free(q);
+    if (result >= 0)
+        start_at(sp, offset);
+}
+
+static void choose_start(struct node_share_partition *sp, struct node_partition *p)
+{
+    struct kw_str id = sp->group->id;
+    struct meta_offset_reset reset = {.kind = META_RESET_LATEST};
+    int64_t latest = 0;
+    (void)meta_offset_reset_parse(
+        meta_group_config(p->node->image, id.data, (size_t)id.size, "share.auto.offset.reset"),
+        &reset);
+    if (rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &latest) != REP_READ_OK)
+        return;
+    if (reset.kind != META_RESET_BY_DURATION) {
+        start_at(sp, reset.kind == META_RESET_EARLIEST ? rep_log_start(p->rep) : latest);
+        return;
+    }
+    int64_t now_ms = kb_env_wall_ms(p->node->env);
+    sp->time_query = kb_new(struct log_time_query);
+    *sp->time_query = (struct log_time_query){
+        .timestamp = now_ms > reset.duration_ms ? now_ms - reset.duration_ms : 0,
+        .bound_offset = latest,
+        .done = on_time_found,
+        .user = sp,
+    };
+    log_offset_for_time(p->log, sp->time_query);
+}
+
+/* ---- loading ---- */
+
+struct node_partition *node_share_refresh(struct node_share_partition *sp)
+{
+    struct node_partition *p = node_share_led(sp->group->node, &sp->key);
+    if (p == NULL || rep_leader_epoch(p->rep) != sp->leader_epoch) {
+        if (sp->phase != SHARE_UNLOADED)
+            node_share_unload(sp);
+        return p;
+    }
+    if (sp->phase == SHARE_STARTING && sp->time_query == NULL)
+        choose_start(sp, p);
+    if (sp->phase == SHARE_ACTIVE) {
+        share_partition_unlock(&sp->state, &node_share_group_config(sp->group)->rules, 0,
+                               node_now(p->node));
+        share_partition_skip_to(&sp->state, rep_log_start(p->rep));
+        node_share_changed(sp);
+    }
+    return p;
+}
+
+void node_share_load(struct node_share_partition *sp, const struct node_partition *p)
+{
+    KB_ASSERT(sp->phase == SHARE_UNLOADED);
+    sp->phase = SHARE_LOADING;
+    sp->leader_epoch = rep_leader_epoch(p->rep);
+    node_share_sync_add(sp);
+}
+
+/* An unclean election can remove delivered records. The new records at their offsets must not count
+ * as finished. */
+static void check_truncation(struct node_share_partition *sp, const struct node_partition *p,
+                             int32_t written_epoch)
+{
+    int64_t end = log_epoch_end_offset(p->log, written_epoch).end_offset;
+    if (written_epoch == sp->leader_epoch || end < 0 || end >= sp->state.end_offset)
+        return;
+    kb_log_warn("share", "event=share_state_truncated group=%s tp=%s-%d from=%lld to=%lld",
+                KB_QUOTE_BYTES(sp->group->id.data, sp->group->id.size), p->topic, p->index,
+                (long long)sp->state.end_offset, (long long)end);
+    share_partition_truncate(&sp->state, end);
+}
+
+void node_share_loaded(struct node_share_partition *sp, int64_t state_epoch,
+                       struct kb_view snapshot)
+{
+    const struct node_partition *p = node_share_refresh(sp);
+    int32_t written_epoch = -1;
+    if (p == NULL || sp->phase != SHARE_LOADING)
+        return;
+    sp->state_epoch = state_epoch;
+    if (snapshot.size == 0) {
+        sp->phase = SHARE_STARTING;
+    } else if (share_snapshot_read(snapshot, &sp->state, &written_epoch) == 0) {
+        sp->phase = SHARE_ACTIVE;
+        check_truncation(sp, p, written_epoch);
+    } else {
+        node_share_unload(sp);
+    }
+    (void)node_share_refresh(sp);
+}

@@ -1,0 +1,142 @@
+/* The transport of ShareRequest. A broker that has both roles calls itself. */
+#include "broker/node/share/private.h"
+
+struct owned_item {
+    Kvorum__ShareItem message; /* first */
+    struct kb_uuid topic_id;
+    uint8_t snapshot[];
+};
+
+Kvorum__ShareItem *share_items_add(struct share_items *list, const struct share_key *key,
+                                   struct kb_view snapshot)
+{
+    struct owned_item *owned = kb_alloc(sizeof(*owned) + snapshot.size);
+    Kvorum__ShareItem *item = &owned->message;
+    kvorum__share_item__init(item);
+    item->has_topic_id = item->has_partition = item->has_leader_epoch = true;
+    item->has_state_epoch = item->has_version = item->has_error = true;
+    item->has_offset = item->has_finished = true;
+    owned->topic_id = key->topic_id;
+    item->topic_id = kc_uuid_field(&owned->topic_id);
+    item->partition = key->partition;
+    if (snapshot.size > 0) {
+        memcpy(owned->snapshot, snapshot.data, snapshot.size);
+        item->has_state = true;
+        item->state = (ProtobufCBinaryData){snapshot.size, owned->snapshot};
+    }
+    kb_array_reserve(list->items, list->count, list->capacity);
+    list->items[list->count++] = item;
+    list->snapshot_bytes += snapshot.size;
+    return item;
+}
+
+void share_items_release(struct share_items *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        (void)kb_free(list->items[i]);
+    (void)kb_free(list->items);
+    *list = (struct share_items){0};
+}
+
+struct share_key share_item_key(const Kvorum__ShareItem *item)
+{
+    struct share_key key = {.partition = item->partition};
+    (void)kc_uuid_get(item->has_topic_id, &item->topic_id, &key.topic_id);
+    return key;
+}
+
+/* Only data links connect all brokers. And only the link that we dialled voids its predecessor at
+ * the receiver (rule 1.4), so that a request cannot arrive after its own retry. */
+static bool call_peer(struct node *n, int32_t broker_id, Kvorum__ShareRequest *q,
+                      struct kb_block *block, const struct node_reply *reply)
+{
+    struct node_peer *peer = node_peer_find(n, broker_id);
+    struct node_link *l = peer != NULL ? peer->dialled[NODE_DATA] : NULL;
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    struct kb_chain payload = {0};
+    if (l == NULL || l->calls.count >= NODE_PEER_RPCS_MAX / 4) /* others need room too */
+        return false;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST;
+    m.share_request = q;
+    if (block != NULL)
+        kb_chain_add_block(&payload, block, 0, block->size);
+    return node_link_call(l, &m, &payload, reply->fn, reply->arg) == 0;
+}
+
+void node_share_call(struct node *n, const struct share_call *call, node_answer_fn *fn, void *arg)
+{
+    Kvorum__ShareRequest q = KVORUM__SHARE_REQUEST__INIT;
+    const struct node_reply reply = {.fn = fn, .arg = arg};
+    struct kb_block *block = call->payload;
+    int32_t broker_id = call->broker_id;
+    q.has_kind = true;
+    q.kind = call->kind;
+    q.items = call->items->items;
+    q.n_items = call->items->count;
+    if (call->group.data != NULL) {
+        const struct meta_partition *home = coord_partition_of(n, &coord_share_state, call->group);
+        broker_id = home != NULL ? home->leader : -1;
+        q.has_group = q.has_coordinator_epoch = true;
+        q.group.data = (uint8_t *)kc_str(call->group.data);
+        q.group.len = (size_t)call->group.size;
+        q.coordinator_epoch = home != NULL ? home->leader_epoch : -1;
+    }
+    bool enabled = !n->freeing && node_share_enabled(n);
+    if (enabled && broker_id == n->config.node_id)
+        node_share_serve(n, &q,
+                         block != NULL ? kb_view_of(block->data, block->size) : (struct kb_view){0},
+                         &reply);
+    else if (!enabled || !call_peer(n, broker_id, &q, block, &reply))
+        fn(arg, NULL, NULL, (struct kb_view){0});
+}
+
+enum kw_error node_share_call_error(const Kvorum__PeerMessage *m)
+{
+    if (m == NULL || m->body_case != KVORUM__PEER_MESSAGE__BODY_SHARE_RESPONSE)
+        return KW_NETWORK_EXCEPTION;
+    return (enum kw_error)m->share_response->error;
+}
+
+void node_share_respond(struct node *n, const struct node_reply *to, enum kw_error error,
+                        const struct share_items *items)
+{
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__ShareResponse response = KVORUM__SHARE_RESPONSE__INIT;
+    response.has_error = true;
+    response.error = error;
+    if (items != NULL && error == KW_NONE) {
+        response.items = items->items;
+        response.n_items = items->count;
+    }
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_SHARE_RESPONSE;
+    m.share_response = &response;
+    node_reply_send(n, to, &m, NULL);
+}
+
+static void serve_high_watermarks(struct node *n, const Kvorum__ShareRequest *q,
+                                  const struct node_reply *reply)
+{
+    struct share_items results = {0};
+    for (size_t i = 0; i < q->n_items; i++) {
+        struct share_key key = share_item_key(q->items[i]);
+        const struct node_partition *p = node_share_led(n, &key);
+        int64_t offset = -1;
+        if (p != NULL && rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &offset) == REP_READ_OK)
+            share_items_add(&results, &key, (struct kb_view){0})->offset = offset;
+    }
+    node_share_respond(n, reply, KW_NONE, &results);
+    share_items_release(&results);
+}
+
+void node_share_serve(struct node *n, const Kvorum__ShareRequest *q, struct kb_view payload,
+                      const struct node_reply *reply)
+{
+    if (q->n_items > SHARE_ITEMS_MAX)
+        node_share_respond(n, reply, KW_INVALID_REQUEST, NULL);
+    else if (q->kind == SHARE_CALL_HIGH_WATERMARKS)
+        serve_high_watermarks(n, q, reply);
+    else if (q->kind == SHARE_CALL_DEAD_LETTERS)
+        node_share_serve_dead_letters(n, q, payload, reply);
+    else
+        node_share_serve_state(n, q, reply);
+}

@@ -1,0 +1,60 @@
+#ifndef SHARE_SHARD_H
+#define SHARE_SHARD_H
+
+/* The snapshots in one partition of __share_group_state. No I/O; not thread-safe. Commands add
+ * records to fx, and only their replay changes the stored state. A result may be sent once all
+ * records so far are committed. Group ids have 1 to INT16_MAX bytes. */
+
+#include "coordinator/common/effects.h"
+#include "proto/kafka/codec.h"
+#include "proto/kafka/error.h"
+
+struct share_key {
+    struct kb_uuid topic_id;
+    int32_t partition;
+};
+_Static_assert(sizeof(struct share_key) == 20, "hashed as bytes, so it has no padding");
+
+struct share_stored {
+    struct share_key key;
+    int32_t leader_epoch;    /* of the last leader that loaded it */
+    int64_t state_epoch;     /* new with each load and reset; never used twice */
+    int64_t version;         /* of the snapshot, within the state epoch */
+    struct kb_view snapshot; /* empty until the start offset is chosen */
+};
+
+struct share_shard;
+/* memory outlives the shard. Replay charges it even beyond its limit. */
+struct share_shard *share_shard_new(struct kb_budget *memory);
+struct share_shard *share_shard_free(struct share_shard *s);
+/* 0, 1 for a record of an unknown version, or -KB_ECORRUPT. */
+int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value);
+/* Call after the log is replayed, before the first command. */
+void share_shard_loaded(struct share_shard *s, int64_t log_end_offset);
+void share_add_no_op(struct coord_effects *fx);
+
+/* A partition leader takes over the state, which is created if necessary, and fences all earlier
+ * writers. Reads key and leader_epoch of *state and fills in the rest; the snapshot is borrowed
+ * until the next replay. KW_NONE, FENCED_LEADER_EPOCH, or COORDINATOR_NOT_AVAILABLE if the memory
+ * is used up. */
+enum kw_error share_shard_load(struct share_shard *s, struct kw_str group,
+                               struct share_stored *state, struct coord_effects *fx);
+/* Store a snapshot, unless this or a later version is stored. KW_NONE, FENCED_STATE_EPOCH or
+ * INVALID_REQUEST. */
+enum kw_error share_shard_write(struct share_shard *s, struct kw_str group,
+                                const struct share_stored *state, struct coord_effects *fx);
+/* A negative start offset leaves the choice to the next leader. KW_NONE, or
+ * COORDINATOR_NOT_AVAILABLE if the memory is used up. */
+enum kw_error share_shard_reset(struct share_shard *s, struct kw_str group,
+                                const struct share_key *key, int64_t start_offset,
+                                struct coord_effects *fx);
+/* Delete the state of the topics that match (NULL: all), in one group (null: in all). */
+void share_shard_delete(struct share_shard *s, struct kw_str group,
+                        bool (*matches)(const void *arg, const struct kb_uuid *topic_id),
+                        const void *arg, struct coord_effects *fx);
+
+/* Iterate over a group's partitions until NULL. Valid until the next replay. */
+const struct share_stored *share_shard_first(const struct share_shard *s, struct kw_str group);
+const struct share_stored *share_shard_next(const struct share_stored *previous);
+
+#endif
