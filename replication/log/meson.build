@@ -11,6 +11,8 @@ log_lib = static_library('log', files(
     'cut.c',
     'dir/dir.c',
     'dir/dir_inspect.c',
+    'dir/dir_leave.c',
+    'dir/dir_marks.c',
     'dir/dir_remove.c',
     'dir/dir_start.c',
     'dir/dir_text.c',

@@ -8,48 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "replication/log/dir/dir_internal.h"
-
-/* A change of the disk on its way through the Raft lane. */
-struct dir_op {
-    struct kb_job job;
-    TAILQ_ENTRY(dir_op) link;
-    struct log_dir *dir;
-    const char *what; /* for on_failed */
-    int (*work)(struct dir_op *op, struct kb_fs *fs);
-    void (*settle)(struct dir_op *op, int result); /* before fn; may be NULL */
-    char *path, *to;
-    char *parent; /* directory to sync after a rename */
-    struct kb_buf data;
-    uint64_t size_bytes;
-    int result; /* what refuse_run answers; farewell_run: the error that forbids the marker */
-    bool sole;  /* the end of log_dir_close: runs though the directory has failed */
-    bool moves; /* renames the directory of a log */
-    struct log_dir_log *log; /* being set aside */
-    enum log_dir_mark mark;
-    uint64_t version; /* of the mark */
-    log_dir_done_fn *fn;
-    void *arg;
-};
-TAILQ_HEAD(dir_op_list, dir_op);
-
-/* Somebody waits until this version of a mark is durable. */
-struct dir_waiter {
-    TAILQ_ENTRY(dir_waiter) link;
-    uint64_t version;
-    log_dir_done_fn *fn;
-    void *arg;
-};
-TAILQ_HEAD(dir_waiter_list, dir_waiter);
-
-struct dir_checkpoint {
-    uint64_t changed; /* counts changes */
-    uint64_t saved;   /* as of this change */
-    uint64_t gone;    /* the last change that took a mark out */
-    bool writing;
-    struct dir_waiter_list waiters;
-    struct dir_waiter_list ready; /* being told */
-};
+#include "replication/log/dir/dir_private.h"
 
 struct dir_open {
     struct kb_job job;
@@ -57,43 +16,13 @@ struct dir_open {
     struct dir_start start;
 };
 
-struct log_dir {
-    struct kb_env *env;
-    char *path;
-    char *boot_id;
-    uint64_t reserve_bytes;
-    uint64_t interval_ms;
-    void (*on_failed)(void *arg, int result, const char *what);
-    void *on_failed_arg;
-    log_dir_open_fn *open_fn;
-    void *open_arg;
-    struct dir_open *opening;
-    struct dir_meta meta;
-    struct dir_state state;
-    struct log_journal *journal;
-    uint64_t journal_retry_ms; /* no attempt to enable it before then */
-    bool reserve_present;
-    int failed;               /* first final error */
-    struct log_dir_log *logs; /* uthash by name */
-    struct dir_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
-    uint64_t last_checkpoint_ms;
-    struct dir_op_list ops;    /* in flight, in order */
-    struct dir_op_list sweeps; /* removals that wait for their turn */
-    bool sweeping;
-    bool closing;
-    uint64_t close_tried[LOG_DIR_MARK_COUNT_]; /* version the close has tried to save */
-    int64_t close_epoch;
-    log_dir_done_fn *close_fn;
-    void *close_arg;
-};
-
 static void close_step(struct log_dir *dir);
 
 /* ---- operations ---- */
 
-static struct dir_op *op_new(struct log_dir *dir, const char *what,
-                             int (*work)(struct dir_op *, struct kb_fs *), log_dir_done_fn *fn,
-                             void *arg)
+struct dir_op *dir_op_new(struct log_dir *dir, const char *what,
+                          int (*work)(struct dir_op *, struct kb_fs *), log_dir_done_fn *fn,
+                          void *arg)
 {
     struct dir_op *op = kb_new(struct dir_op);
     op->dir = dir;
@@ -155,7 +84,7 @@ static int refuse_run(struct dir_op *op, struct kb_fs *fs)
 }
 
 /* After a failure nothing more is written: what the disk holds is not known (9.3). */
-static void op_submit(struct dir_op *op)
+void dir_op_submit(struct dir_op *op)
 {
     struct log_dir *dir = op->dir;
     KB_ASSERT(dir->opening == NULL);
@@ -169,7 +98,15 @@ static void op_submit(struct dir_op *op)
     kb_lane_job(dir->env, KB_LANE_RAFT, &op->job);
 }
 
-static int replace_run(struct dir_op *op, struct kb_fs *fs)
+void dir_op_submit_background(struct dir_op *op)
+{
+    op->job.run = op_run;
+    op->job.done = op_done;
+    TAILQ_INSERT_TAIL(&op->dir->ops, op, link);
+    kb_env_job(op->dir->env, &op->job);
+}
+
+int dir_op_replace(struct dir_op *op, struct kb_fs *fs)
 {
     return kb_fs_replace(fs, op->path, op->data.data, op->data.size);
 }
@@ -177,234 +114,30 @@ static int replace_run(struct dir_op *op, struct kb_fs *fs)
 void log_dir_write_file(struct log_dir *dir, const char *name, const void *data, size_t size,
                         log_dir_done_fn *fn, void *arg)
 {
-    struct dir_op *op = op_new(dir, name, replace_run, fn, arg);
+    struct dir_op *op = dir_op_new(dir, name, dir_op_replace, fn, arg);
     op->what = "a file of the data directory";
     op->path = dir_join(dir->path, name);
     kb_buf_append(&op->data, data, size);
-    op_submit(op);
-}
-
-/* ---- checkpoints ---- */
-
-static void checkpoint_start(struct log_dir *dir, enum log_dir_mark mark);
-
-static void checkpoint_settle(struct dir_op *op, int result)
-{
-    struct log_dir *dir = op->dir;
-    struct dir_checkpoint *c = &dir->checkpoints[op->mark];
-    struct dir_waiter *w = NULL;
-    c->writing = false;
-    if (result == 0)
-        c->saved = op->version;
-    while ((w = TAILQ_FIRST(&c->waiters)) != NULL && w->version <= op->version) {
-        TAILQ_REMOVE(&c->waiters, w, link);
-        TAILQ_INSERT_TAIL(&c->ready, w, link);
-    }
-    if (!TAILQ_EMPTY(&c->waiters))
-        checkpoint_start(dir, op->mark);
-    while ((w = TAILQ_FIRST(&c->ready)) != NULL) {
-        TAILQ_REMOVE(&c->ready, w, link);
-        w->fn(w->arg, result); /* may forget others of them */
-        (void)kb_free(w);
-    }
-}
-
-static void checkpoint_start(struct log_dir *dir, enum log_dir_mark mark)
-{
-    struct dir_checkpoint *c = &dir->checkpoints[mark];
-    struct dir_op *op = op_new(dir, dir_mark_file(mark), replace_run, NULL, NULL);
-    size_t count = 0;
-    const struct log_dir_log *log = NULL;
-    for (log = dir->logs; log != NULL; log = log->hh.next)
-        count += log->marks[mark] >= 0;
-    dir_checkpoint_begin(&op->data, count);
-    for (log = dir->logs; log != NULL; log = log->hh.next)
-        if (log->marks[mark] >= 0)
-            dir_checkpoint_line(&op->data, log->topic, log->partition, log->marks[mark]);
-    op->path = dir_join(dir->path, dir_mark_file(mark));
-    op->settle = checkpoint_settle;
-    op->mark = mark;
-    op->version = c->changed;
-    c->writing = true;
-    op_submit(op);
-}
-
-static int nothing_run(struct dir_op *op, struct kb_fs *fs)
-{
-    (void)op;
-    (void)fs;
-    return 0;
-}
-
-void log_dir_mark_flush(struct log_dir *dir, enum log_dir_mark mark, log_dir_done_fn *fn, void *arg)
-{
-    struct dir_checkpoint *c = &dir->checkpoints[mark];
-    if (c->saved == c->changed) {
-        op_submit(op_new(dir, "flush", nothing_run, fn, arg));
-        return;
-    }
-    struct dir_waiter *w = kb_new(struct dir_waiter);
-    *w = (struct dir_waiter){.version = c->changed, .fn = fn, .arg = arg};
-    TAILQ_INSERT_TAIL(&c->waiters, w, link);
-    if (!c->writing)
-        checkpoint_start(dir, mark);
-}
-
-static void forget_waiters(struct dir_waiter_list *list, const void *arg)
-{
-    struct dir_waiter *w = NULL;
-    struct dir_waiter *next = NULL;
-    TAILQ_FOREACH_SAFE(w, list, link, next)
-    {
-        if (w->arg != arg)
-            continue;
-        TAILQ_REMOVE(list, w, link);
-        (void)kb_free(w);
-    }
-}
-
-void log_dir_forget(struct log_dir *dir, const void *arg)
-{
-    struct dir_op *op = NULL;
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
-        forget_waiters(&dir->checkpoints[m].waiters, arg);
-        forget_waiters(&dir->checkpoints[m].ready, arg);
-    }
-    TAILQ_FOREACH(op, &dir->ops, link)
-    {
-        if (op->arg == arg)
-            op->fn = NULL;
-    }
-}
-
-uint64_t log_dir_due(struct log_dir *dir, uint64_t now_ms)
-{
-    bool dirty = false;
-    if (dir->opening != NULL || dir->failed != 0 || dir->closing)
-        return UINT64_MAX;
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
-        dirty = dirty || dir->checkpoints[m].saved != dir->checkpoints[m].changed;
-    if (!dirty)
-        return UINT64_MAX;
-    uint64_t due = dir->last_checkpoint_ms + dir->interval_ms;
-    if (now_ms < due)
-        return due;
-    dir->last_checkpoint_ms = now_ms;
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
-        const struct dir_checkpoint *c = &dir->checkpoints[m];
-        if (c->saved != c->changed && !c->writing)
-            checkpoint_start(dir, (enum log_dir_mark)m);
-    }
-    return now_ms + dir->interval_ms;
-}
-
-/* ---- logs ---- */
-
-static struct log_dir_log *find_by_name(struct log_dir *dir, const char *topic, int32_t partition)
-{
-    char name[300];
-    struct log_dir_log *log = NULL;
-    (void)snprintf(name, sizeof(name), "%s-%" PRId32, topic, partition);
-    HASH_FIND_STR(dir->logs, name, log);
-    return log;
-}
-
-struct log_dir_log *log_dir_log_find(struct log_dir *dir, const char *topic, int32_t partition)
-{
-    return find_by_name(dir, topic, partition);
-}
-
-struct log_dir_log *log_dir_log_add(struct log_dir *dir, const char *topic, int32_t partition)
-{
-    struct log_dir_log *log = find_by_name(dir, topic, partition);
-    if (log != NULL)
-        return log;
-    log = kb_new(struct log_dir_log);
-    log->name = kb_asprintf("%s-%" PRId32, topic, partition);
-    log->topic = kb_strdup(topic);
-    log->path = dir_join(dir->path, log->name);
-    log->partition = partition;
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
-        log->marks[m] = -1;
-    HASH_ADD_KEYPTR(hh, dir->logs, log->name, strlen(log->name), log);
-    return log;
-}
-
-static void mark_gone(struct log_dir *dir, int mark)
-{
-    dir->checkpoints[mark].gone = ++dir->checkpoints[mark].changed;
-}
-
-void log_dir_log_renew(struct log_dir *dir, struct log_dir_log *log)
-{
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
-        if (log->marks[m] >= 0)
-            mark_gone(dir, m);
-        log->marks[m] = -1;
-        log->gone[m] = dir->checkpoints[m].gone;
-    }
-}
-
-bool log_dir_marks_gone(struct log_dir *dir, const struct log_dir_log *log, log_dir_done_fn *fn,
-                        void *arg)
-{
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
-        if (dir->checkpoints[m].saved < log->gone[m]) {
-            log_dir_mark_flush(dir, (enum log_dir_mark)m, fn, arg);
-            return false;
-        }
-    }
-    return true;
-}
-
-struct log_dir_log *log_dir_log_remove(struct log_dir *dir, struct log_dir_log *log)
-{
-    if (log == NULL)
-        return NULL;
-    log_dir_log_renew(dir, log);
-    HASH_DEL(dir->logs, log);
-    (void)kb_free(log->name);
-    (void)kb_free(log->topic);
-    (void)kb_free(log->path);
-    return kb_free(log);
-}
-
-const char *log_dir_log_path(const struct log_dir_log *log)
-{
-    return log->path;
-}
-
-int64_t log_dir_mark_get(const struct log_dir_log *log, enum log_dir_mark mark)
-{
-    return log->marks[mark];
-}
-
-void log_dir_mark_set(struct log_dir *dir, struct log_dir_log *log, enum log_dir_mark mark,
-                      int64_t offset)
-{
-    if (log->marks[mark] == offset)
-        return;
-    log->marks[mark] = offset;
-    dir->checkpoints[mark].changed++;
+    dir_op_submit(op);
 }
 
 /* ---- identity ---- */
 
 static void write_state(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
 {
-    struct dir_op *op = op_new(dir, DIR_FILE_STATE, replace_run, fn, arg);
+    struct dir_op *op = dir_op_new(dir, DIR_FILE_STATE, dir_op_replace, fn, arg);
     op->path = dir_join(dir->path, DIR_FILE_STATE);
     dir->state.meta = dir->meta;
     dir_state_format(&dir->state, &op->data);
-    op_submit(op);
+    dir_op_submit(op);
 }
 
 static void write_meta(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
 {
-    struct dir_op *op = op_new(dir, DIR_FILE_META, replace_run, fn, arg);
+    struct dir_op *op = dir_op_new(dir, DIR_FILE_META, dir_op_replace, fn, arg);
     op->path = dir_join(dir->path, DIR_FILE_META);
     dir_meta_format(&dir->meta, &op->data);
-    op_submit(op);
+    dir_op_submit(op);
 }
 
 void log_dir_set_cluster_id(struct log_dir *dir, const char *cluster_id, log_dir_done_fn *fn,
@@ -494,10 +227,10 @@ static void release_settle(struct dir_op *op, int result)
 
 void log_dir_reserve_release(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
 {
-    struct dir_op *op = op_new(dir, DIR_FILE_RESERVE, release_run, fn, arg);
+    struct dir_op *op = dir_op_new(dir, DIR_FILE_RESERVE, release_run, fn, arg);
     op->path = dir_join(dir->path, DIR_FILE_RESERVE);
     op->settle = release_settle;
-    op_submit(op);
+    dir_op_submit(op);
 }
 
 static int restore_run(struct dir_op *op, struct kb_fs *fs)
@@ -522,152 +255,17 @@ static void restore_settle(struct dir_op *op, int result)
 
 void log_dir_reserve_restore(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
 {
-    struct dir_op *op = op_new(dir, DIR_FILE_RESERVE, restore_run, fn, arg);
+    struct dir_op *op = dir_op_new(dir, DIR_FILE_RESERVE, restore_run, fn, arg);
     op->path = dir_join(dir->path, DIR_FILE_RESERVE);
     op->parent = kb_strdup(dir->path);
     op->size_bytes = dir->reserve_bytes;
     op->settle = restore_settle;
-    op_submit(op);
+    dir_op_submit(op);
 }
 
 bool log_dir_reserve_present(const struct log_dir *dir)
 {
     return dir->reserve_present;
-}
-
-/* ---- logs leave ---- */
-
-static int move_run(struct dir_op *op, struct kb_fs *fs)
-{
-    int r = kb_fs_rename(fs, op->path, op->to);
-    if (r == -KB_ENOENT)
-        return 0; /* it never was on this disk */
-    return r < 0 ? r : kb_fs_sync_dir(fs, op->parent);
-}
-
-static struct dir_op *move_new(struct log_dir *dir, struct log_dir_log *log, const char *suffix,
-                               log_dir_done_fn *fn, void *arg)
-{
-    struct dir_op *op = op_new(dir, "renaming of a log", move_run, fn, arg);
-    op->moves = true;
-    char *name = dir_log_name_aside(log->name, kb_env_random_u64(dir->env), suffix);
-    op->path = kb_strdup(log->path);
-    op->parent = kb_strdup(dir->path);
-    op->to = dir_join(dir->path, name);
-    (void)kb_free(name);
-    return op;
-}
-
-static int aside_run(struct dir_op *op, struct kb_fs *fs)
-{
-    int r = move_run(op, fs);
-    uint64_t size_bytes = r == 0 ? dir_log_bytes(fs, op->to) : 0;
-    if (size_bytes != 0)
-        kb_log_warn("dir", "event=set_aside dir=%s bytes=%" PRIu64 " hint=\"%s\"", op->to,
-                    size_bytes, DIR_STRAY_HINT);
-    return r;
-}
-
-/* Its marks stay while it has its name: without them a start would take damage for a torn tail. */
-static void aside_settle(struct dir_op *op, int result)
-{
-    if (result != -KB_ENOSPC)
-        (void)log_dir_log_remove(op->dir, op->log);
-}
-
-void log_dir_set_aside(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
-{
-    struct dir_op *op = move_new(dir, log, DIR_SUFFIX_STRAY, fn, arg);
-    op->work = aside_run;
-    op->log = log;
-    op->settle = aside_settle;
-    op_submit(op);
-}
-
-bool log_dir_is_leaving(const struct log_dir *dir, const char *topic, int32_t partition)
-{
-    const struct dir_op *op = NULL;
-    char *name = kb_asprintf("%s-%" PRId32, topic, partition);
-    char *path = dir_join(dir->path, name);
-    bool leaving = false;
-    TAILQ_FOREACH(op, &dir->ops, link)
-    {
-        leaving = leaving || (op->moves && strcmp(op->path, path) == 0);
-    }
-    (void)kb_free(name);
-    (void)kb_free(path);
-    return leaving;
-}
-
-static int remove_run(struct dir_op *op, struct kb_fs *fs)
-{
-    int r = dir_log_remove(fs, op->path);
-    return r == -KB_ENOENT ? 0 : r;
-}
-
-/* The rename found no space. */
-static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
-{
-    int r = dir_log_remove_in_place(fs, op->path);
-    return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
-}
-
-static void op_submit_background(struct dir_op *op)
-{
-    op->job.run = op_run;
-    op->job.done = op_done;
-    TAILQ_INSERT_TAIL(&op->dir->ops, op, link);
-    kb_env_job(op->dir->env, &op->job);
-}
-
-/* One at a time: thousands would occupy every worker, and requests need those too. */
-static void sweep_next(struct log_dir *dir)
-{
-    struct dir_op *op = TAILQ_FIRST(&dir->sweeps);
-    dir->sweeping = op != NULL;
-    if (op == NULL)
-        return;
-    TAILQ_REMOVE(&dir->sweeps, op, link);
-    op_submit_background(op);
-}
-
-static void sweep_settle(struct dir_op *op, int result)
-{
-    sweep_next(op->dir);
-}
-
-/* The rename is durable: the bytes may go in their own time, off the Raft lane. Without space for
- * it they go where they are, and the log is leaving until then. */
-static void delete_settle(struct dir_op *op, int result)
-{
-    struct log_dir *dir = op->dir;
-    if (result < 0 && result != -KB_ENOSPC)
-        return;
-    struct dir_op *sweep = op_new(dir, "removal of a log", remove_run, NULL, NULL);
-    sweep->path = kb_strdup(result == 0 ? op->to : op->path);
-    if (result < 0) {
-        sweep->work = remove_in_place_run;
-        sweep->moves = true;
-        sweep->parent = kb_strdup(op->parent);
-        sweep->fn = op->fn;
-        sweep->arg = op->arg;
-        op->fn = NULL;
-        op_submit_background(sweep);
-        return;
-    }
-    sweep->job.housekeeping = true;
-    sweep->settle = sweep_settle;
-    TAILQ_INSERT_TAIL(&dir->sweeps, sweep, link);
-    if (!dir->sweeping)
-        sweep_next(dir);
-}
-
-void log_dir_delete(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
-{
-    struct dir_op *op = move_new(dir, log, DIR_SUFFIX_DELETE, fn, arg);
-    op->settle = delete_settle;
-    op_submit(op);
-    (void)log_dir_log_remove(dir, log);
 }
 
 /* ---- stop ---- */
@@ -691,18 +289,19 @@ static void close_step(struct log_dir *dir)
         if (dir->checkpoints[m].saved != dir->checkpoints[m].changed &&
             dir->checkpoints[m].changed != dir->close_tried[m]) {
             dir->close_tried[m] = dir->checkpoints[m].changed;
-            checkpoint_start(dir, (enum log_dir_mark)m);
+            dir_checkpoint_start(dir, (enum log_dir_mark)m);
         }
     if (!TAILQ_EMPTY(&dir->ops) || (dir->journal != NULL && !log_journal_close(dir->journal)))
         return;
-    struct dir_op *op = op_new(dir, DIR_FILE_MARKER, farewell_run, dir->close_fn, dir->close_arg);
+    struct dir_op *op = dir_op_new(dir, DIR_FILE_MARKER, farewell_run, dir->close_fn,
+                                   dir->close_arg);
     op->path = dir_join(dir->path, DIR_FILE_MARKER);
     op->to = dir_join(dir->path, DIR_FILE_LOCK);
     if (dir->close_epoch >= 0)
         dir_marker_format(dir->close_epoch, &op->data);
     op->result = dir->failed;
     op->sole = true;
-    op_submit(op);
+    dir_op_submit(op);
 }
 
 void log_dir_close(struct log_dir *dir, int64_t broker_epoch, log_dir_done_fn *fn, void *arg)
@@ -743,11 +342,11 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
         };
     for (size_t i = 0; i < s->mark_count; i++) {
         const struct dir_start_mark *m = &s->marks[i];
-        struct log_dir_log *log = find_by_name(dir, m->topic, m->partition);
+        struct log_dir_log *log = log_dir_log_find(dir, m->topic, m->partition);
         if (log != NULL)
             log->marks[m->mark] = m->offset;
         else
-            mark_gone(dir, m->mark);
+            dir_mark_gone(dir, m->mark);
     }
     *found = (struct log_dir_found){
         .directory_id = s->meta.directory_id,

@@ -28,6 +28,8 @@ static void on_done(struct kb_job *job, int result)
 static void create_all(struct lw *l)
 {
     struct log_creator creator = {0};
+    ck_assert_int_eq(kb_fs_mkdir(sim_env_fs(l->env), "/data"), 0);
+    ck_assert_int_eq(kb_fs_sync_dir(sim_env_fs(l->env), "/"), 0);
     for (int i = 0; i < LOGS; i++) {
         struct item *it = &items[i];
         (void)snprintf(it->dir, sizeof(it->dir), "/data/t-%d", i);

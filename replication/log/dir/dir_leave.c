@@ -1,0 +1,134 @@
+/* Deletes logs, or renames them as stray. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/base/log.h"
+#include "proto/base/mem.h"
+#include "replication/log/dir/dir_private.h"
+
+static int move_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = kb_fs_rename(fs, op->path, op->to);
+    if (r == -KB_ENOENT)
+        return 0; /* it never was on this disk */
+    return r < 0 ? r : kb_fs_sync_dir(fs, op->parent);
+}
+
+static struct dir_op *move_new(struct log_dir *dir, struct log_dir_log *log, const char *suffix,
+                               log_dir_done_fn *fn, void *arg)
+{
+    struct dir_op *op = dir_op_new(dir, "renaming of a log", move_run, fn, arg);
+    op->moves = true;
+    char *name = dir_log_name_aside(log->name, kb_env_random_u64(dir->env), suffix);
+    op->path = kb_strdup(log->path);
+    op->parent = kb_strdup(dir->path);
+    op->to = dir_join(dir->path, name);
+    (void)kb_free(name);
+    return op;
+}
+
+static int aside_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = move_run(op, fs);
+    uint64_t size_bytes = r == 0 ? dir_log_bytes(fs, op->to) : 0;
+    if (size_bytes != 0)
+        kb_log_warn("dir", "event=set_aside dir=%s bytes=%" PRIu64 " hint=\"%s\"", op->to,
+                    size_bytes, DIR_STRAY_HINT);
+    return r;
+}
+
+/* Its marks stay while it has its name: without them a start would take damage for a torn tail. */
+static void aside_settle(struct dir_op *op, int result)
+{
+    if (result != -KB_ENOSPC)
+        (void)log_dir_log_remove(op->dir, op->log);
+}
+
+void log_dir_set_aside(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
+{
+    struct dir_op *op = move_new(dir, log, DIR_SUFFIX_STRAY, fn, arg);
+    op->work = aside_run;
+    op->log = log;
+    op->settle = aside_settle;
+    dir_op_submit(op);
+}
+
+bool log_dir_is_leaving(const struct log_dir *dir, const char *topic, int32_t partition)
+{
+    const struct dir_op *op = NULL;
+    char *name = kb_asprintf("%s-%" PRId32, topic, partition);
+    char *path = dir_join(dir->path, name);
+    bool leaving = false;
+    TAILQ_FOREACH(op, &dir->ops, link)
+    {
+        leaving = leaving || (op->moves && strcmp(op->path, path) == 0);
+    }
+    (void)kb_free(name);
+    (void)kb_free(path);
+    return leaving;
+}
+
+static int remove_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = dir_log_remove(fs, op->path);
+    return r == -KB_ENOENT ? 0 : r;
+}
+
+/* The rename found no space. */
+static int remove_in_place_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = dir_log_remove_in_place(fs, op->path);
+    return r < 0 && r != -KB_ENOENT ? r : kb_fs_sync_dir(fs, op->parent);
+}
+
+/* One at a time: thousands would occupy every worker, and requests need those too. */
+static void sweep_next(struct log_dir *dir)
+{
+    struct dir_op *op = TAILQ_FIRST(&dir->sweeps);
+    dir->sweeping = op != NULL;
+    if (op == NULL)
+        return;
+    TAILQ_REMOVE(&dir->sweeps, op, link);
+    dir_op_submit_background(op);
+}
+
+static void sweep_settle(struct dir_op *op, int result)
+{
+    sweep_next(op->dir);
+}
+
+/* The rename is durable: the bytes may go in their own time, off the Raft lane. Without space for
+ * it they go where they are, and the log is leaving until then. */
+static void delete_settle(struct dir_op *op, int result)
+{
+    struct log_dir *dir = op->dir;
+    if (result < 0 && result != -KB_ENOSPC)
+        return;
+    struct dir_op *sweep = dir_op_new(dir, "removal of a log", remove_run, NULL, NULL);
+    sweep->path = kb_strdup(result == 0 ? op->to : op->path);
+    if (result < 0) {
+        sweep->work = remove_in_place_run;
+        sweep->moves = true;
+        sweep->parent = kb_strdup(op->parent);
+        sweep->fn = op->fn;
+        sweep->arg = op->arg;
+        op->fn = NULL;
+        dir_op_submit_background(sweep);
+        return;
+    }
+    sweep->job.housekeeping = true;
+    sweep->settle = sweep_settle;
+    TAILQ_INSERT_TAIL(&dir->sweeps, sweep, link);
+    if (!dir->sweeping)
+        sweep_next(dir);
+}
+
+void log_dir_delete(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
+{
+    struct dir_op *op = move_new(dir, log, DIR_SUFFIX_DELETE, fn, arg);
+    op->settle = delete_settle;
+    dir_op_submit(op);
+    (void)log_dir_log_remove(dir, log);
+}

@@ -1,0 +1,200 @@
+/* The directory's logs and their checkpointed offsets. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "replication/log/dir/dir_private.h"
+
+static void checkpoint_settle(struct dir_op *op, int result)
+{
+    struct log_dir *dir = op->dir;
+    struct dir_checkpoint *c = &dir->checkpoints[op->mark];
+    struct dir_waiter *w = NULL;
+    c->writing = false;
+    if (result == 0)
+        c->saved = op->version;
+    while ((w = TAILQ_FIRST(&c->waiters)) != NULL && w->version <= op->version) {
+        TAILQ_REMOVE(&c->waiters, w, link);
+        TAILQ_INSERT_TAIL(&c->ready, w, link);
+    }
+    if (!TAILQ_EMPTY(&c->waiters))
+        dir_checkpoint_start(dir, op->mark);
+    while ((w = TAILQ_FIRST(&c->ready)) != NULL) {
+        TAILQ_REMOVE(&c->ready, w, link);
+        w->fn(w->arg, result); /* may forget others of them */
+        (void)kb_free(w);
+    }
+}
+
+void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark)
+{
+    struct dir_checkpoint *c = &dir->checkpoints[mark];
+    struct dir_op *op = dir_op_new(dir, dir_mark_file(mark), dir_op_replace, NULL, NULL);
+    size_t count = 0;
+    const struct log_dir_log *log = NULL;
+    for (log = dir->logs; log != NULL; log = log->hh.next)
+        count += log->marks[mark] >= 0;
+    dir_checkpoint_begin(&op->data, count);
+    for (log = dir->logs; log != NULL; log = log->hh.next)
+        if (log->marks[mark] >= 0)
+            dir_checkpoint_line(&op->data, log->topic, log->partition, log->marks[mark]);
+    op->path = dir_join(dir->path, dir_mark_file(mark));
+    op->settle = checkpoint_settle;
+    op->mark = mark;
+    op->version = c->changed;
+    c->writing = true;
+    dir_op_submit(op);
+}
+
+static int nothing_run(struct dir_op *op, struct kb_fs *fs)
+{
+    (void)op;
+    (void)fs;
+    return 0;
+}
+
+void log_dir_mark_flush(struct log_dir *dir, enum log_dir_mark mark, log_dir_done_fn *fn, void *arg)
+{
+    struct dir_checkpoint *c = &dir->checkpoints[mark];
+    if (c->saved == c->changed) {
+        dir_op_submit(dir_op_new(dir, "flush", nothing_run, fn, arg));
+        return;
+    }
+    struct dir_waiter *w = kb_new(struct dir_waiter);
+    *w = (struct dir_waiter){.version = c->changed, .fn = fn, .arg = arg};
+    TAILQ_INSERT_TAIL(&c->waiters, w, link);
+    if (!c->writing)
+        dir_checkpoint_start(dir, mark);
+}
+
+static void forget_waiters(struct dir_waiter_list *list, const void *arg)
+{
+    struct dir_waiter *w = NULL;
+    struct dir_waiter *next = NULL;
+    TAILQ_FOREACH_SAFE(w, list, link, next)
+    {
+        if (w->arg != arg)
+            continue;
+        TAILQ_REMOVE(list, w, link);
+        (void)kb_free(w);
+    }
+}
+
+void log_dir_forget(struct log_dir *dir, const void *arg)
+{
+    struct dir_op *op = NULL;
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
+        forget_waiters(&dir->checkpoints[m].waiters, arg);
+        forget_waiters(&dir->checkpoints[m].ready, arg);
+    }
+    TAILQ_FOREACH(op, &dir->ops, link)
+    {
+        if (op->arg == arg)
+            op->fn = NULL;
+    }
+}
+
+uint64_t log_dir_due(struct log_dir *dir, uint64_t now_ms)
+{
+    bool dirty = false;
+    if (dir->opening != NULL || dir->failed != 0 || dir->closing)
+        return UINT64_MAX;
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
+        dirty = dirty || dir->checkpoints[m].saved != dir->checkpoints[m].changed;
+    if (!dirty)
+        return UINT64_MAX;
+    uint64_t due = dir->last_checkpoint_ms + dir->interval_ms;
+    if (now_ms < due)
+        return due;
+    dir->last_checkpoint_ms = now_ms;
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
+        const struct dir_checkpoint *c = &dir->checkpoints[m];
+        if (c->saved != c->changed && !c->writing)
+            dir_checkpoint_start(dir, (enum log_dir_mark)m);
+    }
+    return now_ms + dir->interval_ms;
+}
+
+struct log_dir_log *log_dir_log_find(struct log_dir *dir, const char *topic, int32_t partition)
+{
+    char name[300];
+    struct log_dir_log *log = NULL;
+    (void)snprintf(name, sizeof(name), "%s-%" PRId32, topic, partition);
+    HASH_FIND_STR(dir->logs, name, log);
+    return log;
+}
+
+struct log_dir_log *log_dir_log_add(struct log_dir *dir, const char *topic, int32_t partition)
+{
+    struct log_dir_log *log = log_dir_log_find(dir, topic, partition);
+    if (log != NULL)
+        return log;
+    log = kb_new(struct log_dir_log);
+    log->name = kb_asprintf("%s-%" PRId32, topic, partition);
+    log->topic = kb_strdup(topic);
+    log->path = dir_join(dir->path, log->name);
+    log->partition = partition;
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
+        log->marks[m] = -1;
+    HASH_ADD_KEYPTR(hh, dir->logs, log->name, strlen(log->name), log);
+    return log;
+}
+
+void dir_mark_gone(struct log_dir *dir, int mark)
+{
+    dir->checkpoints[mark].gone = ++dir->checkpoints[mark].changed;
+}
+
+void log_dir_log_renew(struct log_dir *dir, struct log_dir_log *log)
+{
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
+        if (log->marks[m] >= 0)
+            dir_mark_gone(dir, m);
+        log->marks[m] = -1;
+        log->gone[m] = dir->checkpoints[m].gone;
+    }
+}
+
+bool log_dir_marks_gone(struct log_dir *dir, const struct log_dir_log *log, log_dir_done_fn *fn,
+                        void *arg)
+{
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
+        if (dir->checkpoints[m].saved < log->gone[m]) {
+            log_dir_mark_flush(dir, (enum log_dir_mark)m, fn, arg);
+            return false;
+        }
+    }
+    return true;
+}
+
+struct log_dir_log *log_dir_log_remove(struct log_dir *dir, struct log_dir_log *log)
+{
+    if (log == NULL)
+        return NULL;
+    log_dir_log_renew(dir, log);
+    HASH_DEL(dir->logs, log);
+    (void)kb_free(log->name);
+    (void)kb_free(log->topic);
+    (void)kb_free(log->path);
+    return kb_free(log);
+}
+
+const char *log_dir_log_path(const struct log_dir_log *log)
+{
+    return log->path;
+}
+
+int64_t log_dir_mark_get(const struct log_dir_log *log, enum log_dir_mark mark)
+{
+    return log->marks[mark];
+}
+
+void log_dir_mark_set(struct log_dir *dir, struct log_dir_log *log, enum log_dir_mark mark,
+                      int64_t offset)
+{
+    if (log->marks[mark] == offset)
+        return;
+    log->marks[mark] = offset;
+    dir->checkpoints[mark].changed++;
+}

@@ -1,0 +1,95 @@
+#ifndef LOG_DIR_PRIVATE_H
+#define LOG_DIR_PRIVATE_H
+
+/* An open data directory, shared by dir.c, dir_marks.c and dir_leave.c. */
+
+#include "replication/log/dir/dir.h"
+#include "replication/log/dir/dir_internal.h"
+
+/* A change of the disk on its way through the Raft lane. */
+struct dir_op {
+    struct kb_job job;
+    TAILQ_ENTRY(dir_op) link;
+    struct log_dir *dir;
+    const char *what; /* for on_failed */
+    int (*work)(struct dir_op *op, struct kb_fs *fs);
+    void (*settle)(struct dir_op *op, int result); /* before fn; may be NULL */
+    char *path, *to;
+    char *parent; /* directory to sync after a rename */
+    struct kb_buf data;
+    uint64_t size_bytes;
+    int result; /* what refuse_run answers; farewell_run: the error that forbids the marker */
+    bool sole;  /* the end of log_dir_close: runs though the directory has failed */
+    bool moves; /* renames the directory of a log */
+    struct log_dir_log *log; /* being set aside */
+    enum log_dir_mark mark;
+    uint64_t version; /* of the mark */
+    log_dir_done_fn *fn;
+    void *arg;
+};
+TAILQ_HEAD(dir_op_list, dir_op);
+
+/* Somebody waits until this version of a mark is durable. */
+struct dir_waiter {
+    TAILQ_ENTRY(dir_waiter) link;
+    uint64_t version;
+    log_dir_done_fn *fn;
+    void *arg;
+};
+TAILQ_HEAD(dir_waiter_list, dir_waiter);
+
+struct dir_checkpoint {
+    uint64_t changed; /* counts changes */
+    uint64_t saved;   /* as of this change */
+    uint64_t gone;    /* the last change that took a mark out */
+    bool writing;
+    struct dir_waiter_list waiters;
+    struct dir_waiter_list ready; /* being told */
+};
+
+struct log_dir {
+    struct kb_env *env;
+    char *path;
+    char *boot_id;
+    uint64_t reserve_bytes;
+    uint64_t interval_ms;
+    void (*on_failed)(void *arg, int result, const char *what);
+    void *on_failed_arg;
+    log_dir_open_fn *open_fn;
+    void *open_arg;
+    struct dir_open *opening;
+    struct dir_meta meta;
+    struct dir_state state;
+    struct log_journal *journal;
+    uint64_t journal_retry_ms; /* no attempt to enable it before then */
+    bool reserve_present;
+    int failed;               /* first final error */
+    struct log_dir_log *logs; /* uthash by name */
+    struct dir_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
+    uint64_t last_checkpoint_ms;
+    struct dir_op_list ops;    /* in flight, in order */
+    struct dir_op_list sweeps; /* removals that wait for their turn */
+    bool sweeping;
+    bool closing;
+    uint64_t close_tried[LOG_DIR_MARK_COUNT_]; /* version the close has tried to save */
+    int64_t close_epoch;
+    log_dir_done_fn *close_fn;
+    void *close_arg;
+};
+
+/* Once submitted, an operation belongs to the directory, which frees it with its strings. */
+struct dir_op *dir_op_new(struct log_dir *dir, const char *what,
+                          int (*work)(struct dir_op *, struct kb_fs *), log_dir_done_fn *fn,
+                          void *arg);
+/* In order, on the Raft lane. */
+void dir_op_submit(struct dir_op *op);
+/* In no order, on a worker. */
+void dir_op_submit_background(struct dir_op *op);
+/* The work of an operation that replaces the file at its path by its data. */
+int dir_op_replace(struct dir_op *op, struct kb_fs *fs);
+
+void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark);
+/* Notes that the checkpoint file has a line that is no longer valid. */
+void dir_mark_gone(struct log_dir *dir, int mark);
+
+#endif
