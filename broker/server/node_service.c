@@ -249,10 +249,7 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
     ret->observer = c->observer;
     ret->found_without_absent_voters = srv_config_bool(c, "kvorum.found.without.absent.voters");
     replace(&ret->rack, copy_or_null(srv_config_text(c, "broker.rack")));
-    const char *selector = srv_config_text(c, "replica.selector.class");
-    ret->rack_aware_fetch = selector != NULL &&
-                            strcmp(selector,
-                                   "org.apache.kafka.common.replica.RackAwareReplicaSelector") == 0;
+    ret->rack_aware_fetch = srv_config_rack_aware_fetch(c);
     replace(&ret->log_dir, kb_strdup(c->log_dir));
     replace(&ret->cluster_id, copy_or_null(srv_config_text(c, "cluster.id")));
     replace(&ret->super_users, copy_or_null(srv_config_text(c, "super.users")));
