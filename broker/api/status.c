@@ -213,6 +213,8 @@ static void list_partition(struct status_build *b, const struct meta_partition *
     SET(w, min_isr, meta_min_isr(b->n->image, p));
     w->replicas = p->replicas;
     w->n_replicas = p->replicas_count;
+    w->original = p->original;
+    w->n_original = p->original_count;
     w->isr = p->isr;
     w->n_isr = p->isr_count;
     w->elr = p->elr;
@@ -240,6 +242,7 @@ static uint64_t placement_hash(const struct status_build *b, const struct meta_p
 {
     const int32_t head[] = {p->leader, meta_min_isr(b->n->image, p)};
     uint64_t hash = hash_ids(hash_ids(0, head, 2), p->replicas, p->replicas_count);
+    hash = hash_ids(hash, p->original, p->original_count);
     return hash_ids(hash_ids(hash, p->isr, p->isr_count), p->elr, p->elr_count);
 }
 
@@ -504,7 +507,7 @@ static void fill_settings(struct status_build *b)
     SET(r, default_replication_factor, (uint32_t)config->default_replication_factor);
     SET(r, offsets_replication_factor, (uint32_t)config->offsets_topic_replication_factor);
     if (offsets != NULL && offsets->partitions_count > 0)
-        SET(r, offsets_replicas, (uint32_t)offsets->partitions[0]->replicas_count);
+        SET(r, offsets_replicas, (uint32_t)meta_replication_factor(offsets->partitions[0]));
 }
 
 static void fill_cleanup_defaults(struct status_build *b)
