@@ -2,6 +2,7 @@
  * its records are committed. */
 #include "broker/api/access.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/request/quota.h"
 
 /* A command's answer waits for the commit. On the heap, because it may outlive the request. */
 struct admin_op {
@@ -85,6 +86,7 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
         node_limit_hit(rq->node, NODE_LIMIT_BROKER_REPLICAS, META_BROKER_REPLICAS_MAX, NULL);
     if (result->limit == META_LIMIT_ACLS)
         node_limit_hit(rq->node, NODE_LIMIT_ACLS, META_ACLS_MAX, NULL);
+    node_quota_charge_mutations(rq, &result->mutations);
     op->rq = rq;
     op->write = write;
     op->resp = resp;
@@ -105,7 +107,7 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
     struct kw_##name##_request *req = kb_arena_new(&rq->arena, struct kw_##name##_request);        \
     struct kw_##name##_response *resp = kb_arena_new(&rq->arena, struct kw_##name##_response);     \
     struct meta_controller *c = node_controller_get(rq->node);                                     \
-    struct meta_result result = {0};                                                               \
+    struct meta_result result = {.mutations = node_quota_mutations(rq)};                           \
     if (req == NULL || resp == NULL) {                                                             \
         node_request_reject(rq, "out of memory");                                                  \
         return;                                                                                    \

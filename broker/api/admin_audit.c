@@ -18,13 +18,32 @@ static const char *topic_name(const struct node_request *rq, const ProtobufCBina
 
 static void audit_config(const struct node_request *rq, const Kc__ConfigRecord *r)
 {
-    const char *resource = r->resource_type == META_RESOURCE_TOPIC ? "Topic" : "Broker";
+    const char *resource = r->resource_type == META_RESOURCE_TOPIC   ? "Topic"
+                           : r->resource_type == META_RESOURCE_GROUP ? "Group"
+                                                                     : "Broker";
     if (r->value != NULL)
         node_audit(rq, "set_config", "resource=%s name=%s key=%s value=%s", resource,
                    KB_QUOTE(r->resource_name), KB_QUOTE(r->name), KB_QUOTE(r->value));
     else
         node_audit(rq, "unset_config", "resource=%s name=%s key=%s", resource,
                    KB_QUOTE(r->resource_name), KB_QUOTE(r->name));
+}
+
+static const char *quota_name(struct kb_quoted *to, const char *name)
+{
+    if (name == NULL)
+        return "any";
+    return name[0] != '\0' ? kb_quote_text_into(to, name) : "default";
+}
+
+static void audit_quota(const struct node_request *rq, const Kc__QuotaRecord *r)
+{
+    struct kb_quoted user;
+    struct kb_quoted client_id;
+    node_audit(
+        rq, "set_quotas", "user=%s client_id=%s produce=%.0f fetch=%.0f request=%g mutations=%g",
+        quota_name(&user, r->user), quota_name(&client_id, r->client_id), r->producer_byte_rate,
+        r->consumer_byte_rate, r->request_percentage, r->controller_mutation_rate);
 }
 
 static void audit_acl(const struct node_request *rq, const Kc__AclRecord *r)
@@ -39,12 +58,14 @@ static void audit_acl(const struct node_request *rq, const Kc__AclRecord *r)
 
 static void audit_reassignment(const struct node_request *rq, const Kc__PartitionRecord *r)
 {
-char id[KB_UUID_TEXT_SIZE];
-struct kb_buf list = {0};
-for (size_t i = 0; i < (r->has_target_count ? r->target_count : r->n_replicas); i++)
-kb_buf_printf(&list, "%s%d", i > 0 ? "," : "", r->replicas[i]);
-node_audit(rq, "reassign_partition", "topic=%s partition=%d replicas=%.*s", topic_name(rq, &r->topic_id, id), r->partition, (int)list.size, (const char *)list.data);
-kb_buf_release(&list);
+    char id[KB_UUID_TEXT_SIZE];
+    struct kb_buf list = {0};
+    for (size_t i = 0; i < (r->has_target_count ? r->target_count : r->n_replicas); i++)
+        kb_buf_printf(&list, "%s%d", i > 0 ? "," : "", r->replicas[i]);
+    node_audit(rq, "reassign_partition", "topic=%s partition=%d replicas=%.*s",
+               topic_name(rq, &r->topic_id, id), r->partition, (int)list.size,
+               (const char *)list.data);
+    kb_buf_release(&list);
 }
 
 /* In other requests, partition records only follow from a change that has its own line. */
@@ -53,8 +74,8 @@ static void audit_partition(const struct node_request *rq, const Kc__PartitionRe
     char id[KB_UUID_TEXT_SIZE];
     bool created = rq->header.api_key == KW_API_CREATE_PARTITIONS;
     if (rq->header.api_key == KW_API_ALTER_PARTITION_REASSIGNMENTS)
-audit_reassignment(rq, r);
-if (created || rq->header.api_key == KW_API_ELECT_LEADERS)
+        audit_reassignment(rq, r);
+    if (created || rq->header.api_key == KW_API_ELECT_LEADERS)
         node_audit(rq, created ? "create_partition" : "elect_leader",
                    "topic=%s partition=%d leader=%d", topic_name(rq, &r->topic_id, id),
                    r->partition, r->has_leader ? r->leader : -1);
@@ -79,6 +100,9 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
     case KC__RECORD__KIND_FEATURE:
         node_audit(rq, "update_feature", "feature=%s level=%d", r->feature->name,
                    r->feature->level);
+        break;
+    case KC__RECORD__KIND_QUOTA:
+        audit_quota(rq, r->quota);
         break;
     case KC__RECORD__KIND_ACL:
         audit_acl(rq, r->acl);

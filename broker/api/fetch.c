@@ -5,6 +5,7 @@
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/request/quota.h"
 
 enum {
     NO_MEMORY_RETRY_MS = 50,
@@ -36,6 +37,7 @@ struct fetch_op {
     size_t bytes;
     size_t bytes_max;
     bool any_data;
+    bool over_quota; /* it gets no records */
     bool no_memory;  /* for something that could be read */
     bool answer_now; /* an error, a divergence, or more than it can carry */
     bool reading;    /* a read is under way */
@@ -358,7 +360,7 @@ static void start_read(struct fetch_item *it)
         .max_bytes = (uint32_t)(max < left ? max : left),
         .read_committed = op->req.isolation_level == 1,
         .from_follower = op->leaders.from_follower,
-        .min_one = !op->any_data,
+        .min_one = !op->any_data && !op->over_quota,
         .current_leader_epoch = it->session->current_leader_epoch,
         .last_fetched_epoch = it->session->last_fetched_epoch,
         .done = on_read,
@@ -445,6 +447,16 @@ static void top_error(struct node_request *rq, enum kw_error error)
     node_request_reply(rq, write_response, &resp);
 }
 
+static void apply_quota(struct fetch_op *op)
+{
+    size_t allowed = node_quota_fetch_bytes(op->rq);
+    op->over_quota = allowed == 0;
+    if (op->bytes_max > allowed)
+        op->bytes_max = allowed;
+    if (op->req.min_bytes > 0 && (size_t)op->req.min_bytes > allowed)
+        op->req.min_bytes = (int32_t)allowed;
+}
+
 static void serve(void *arg)
 {
     struct fetch_op *op = arg;
@@ -478,6 +490,7 @@ static void serve(void *arg)
     op->bytes_max = op->req.max_bytes > 0 ? (size_t)op->req.max_bytes : 0;
     if (op->bytes_max > n->config.fetch_bytes_max)
         op->bytes_max = n->config.fetch_bytes_max;
+    apply_quota(op);
     op->timer = kb_timer_new(n->env, on_timer, op);
     rq->op = op;
     rq->cancel = cancel;

@@ -5,6 +5,7 @@
 #include "broker/api/access.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/partition/partition.h"
+#include "coordinator/metadata/dynamic_config.h"
 
 enum {
     VOLUME_WAIT_MS = 1000, /* the sizes of partitions are known without the disk */
@@ -145,6 +146,7 @@ static void respond_log_dirs(struct node_request *rq, const void *req, bool fres
                                                           : INT64_MAX;
         dir.usable_bytes = volume->free_bytes < INT64_MAX ? (int64_t)volume->free_bytes : INT64_MAX;
     }
+    dir.is_cordoned = meta_broker_cordoned(rq->node->image, rq->node->config.node_id);
     describe_topics(rq, req, &dir);
     if (rq->arena.failed)
         node_request_reject(rq, "its response needs too much memory");

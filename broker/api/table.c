@@ -1,6 +1,7 @@
 #include "broker/api/api.h"
 
 #include "broker/api/access.h"
+#include "broker/api/configs.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/quotas.h"
 #include "broker/api/reassign.h"
@@ -60,10 +61,10 @@ static struct node_api table[] = {
      .access = NEEDS(DESCRIBE, TOPIC, "or ClusterAction on Cluster"),
      .handle = api_offset_for_leader_epoch},
     {.key = KW_API_DESCRIBE_CONFIGS,
-     .access = NEEDS(DESCRIBE_CONFIGS, TOPIC, "for a broker, on Cluster"),
+     .access = NEEDS(DESCRIBE_CONFIGS, TOPIC, "for a group, on Group; otherwise on Cluster"),
      .handle = api_describe_configs},
     {.key = KW_API_ALTER_CONFIGS,
-     .access = NEEDS(ALTER_CONFIGS, TOPIC, "for a broker, on Cluster"),
+     .access = NEEDS(ALTER_CONFIGS, TOPIC, "for a group, on Group; otherwise on Cluster"),
      .handle = api_alter_configs,
      .forward = true,
      .fail = api_admin_fail},
@@ -98,8 +99,9 @@ static struct node_api table[] = {
      .handle = api_alter_log_dirs,
      .fail = api_alter_log_dirs_fail},
     {.key = KW_API_INCREMENTAL_ALTER_CONFIGS,
-     .access = NEEDS(ALTER_CONFIGS, TOPIC, "for a broker, on Cluster"),
+     .access = NEEDS(ALTER_CONFIGS, TOPIC, "for a group, on Group; otherwise on Cluster"),
      .handle = api_incremental_alter_configs,
+     .handle_locally = api_alter_configs_locally,
      .forward = true,
      .fail = api_admin_fail},
     {.key = KW_API_UPDATE_FEATURES,
@@ -187,6 +189,16 @@ static struct node_api table[] = {
      .access = NEEDS_CLUSTER(DESCRIBE_CONFIGS, NULL),
      .handle = api_describe_quotas,
      .fail = api_describe_quotas_fail},
+    {.key = KW_API_ALTER_CLIENT_QUOTAS,
+     .access = NEEDS_CLUSTER(ALTER_CONFIGS, NULL),
+     .handle = api_alter_quotas,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_alter_quotas_fail},
+    {.key = KW_API_LIST_CONFIG_RESOURCES,
+     .access = NEEDS_CLUSTER(DESCRIBE_CONFIGS, NULL),
+     .handle = api_list_config_resources,
+     .fail = api_list_config_resources_fail},
     {.key = KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
      .access = NEEDS_CLUSTER(DESCRIBE, NULL),
      .handle = api_describe_scram,

@@ -150,7 +150,7 @@ static struct kb_block *creation_frame(const struct api_topic_spec *spec)
     struct kw_create_topics_request req;
     struct kw_create_topics_request_topic item;
     struct kw_request_header header = {
-        .api_key = KW_API_CREATE_TOPICS, .api_version = 5, .client_id = KW_STR("kvorum")};
+        .api_key = KW_API_CREATE_TOPICS, .api_version = 6, .client_id = KW_STR("kvorum")};
     struct kb_chain chain = {0};
     struct kw_writer w;
     kw_create_topics_request_init(&req);

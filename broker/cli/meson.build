@@ -40,6 +40,7 @@ cli_lib = static_library('cli', files(
     'cmd/perf.c',
     'cmd/produce.c',
     'cmd/quorum.c',
+    'cmd/quota.c',
     'cmd/status.c',
     'cmd/stray.c',
     'cmd/top.c',

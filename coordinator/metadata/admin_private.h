@@ -32,6 +32,9 @@ char *meta_text(struct kb_arena *arena, struct kw_str s);
 const struct meta_topic *meta_find_topic(const struct meta_image *image, struct kw_str name);
 struct meta_verdict meta_unknown_topic(struct kb_arena *arena, struct kw_str name);
 
+/* Refuses a topic's creation, deletion or growth if the request has used up its mutation quota. */
+struct meta_verdict meta_check_mutations(const struct meta_result *result);
+
 /* Names already seen in one request. Zero-initialise to start. */
 struct meta_names {
     struct meta_name *table; /* borrows the names */
@@ -59,6 +62,9 @@ struct meta_placer *meta_placer_free(struct meta_placer *p);
 /* Choose replicas for new partitions, rf ids each, the preferred leader (a live broker) first.
  * 0, or -KB_ELIMIT: fewer than rf brokers, or none is live. */
 int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret);
+/* Call before meta_place. Refuses if cordons leave too few brokers. */
+struct meta_verdict meta_place_check_cordons(const struct meta_placer *p, struct kb_arena *arena,
+                                             size_t rf);
 /* Count new partitions, chosen or given, against META_BROKER_REPLICAS_MAX: all or, refused, none.
  * Each has rf ids of registered brokers, and begins stride ids behind the one before it. */
 struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *arena,

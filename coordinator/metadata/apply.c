@@ -514,9 +514,8 @@ static int apply_config(struct meta_image *image, const Kc__ConfigRecord *r,
         meta_array_remove(image->resources, at, image->resources_count);
     }
     if (delta != NULL) {
-        bool all = r->resource_type == META_RESOURCE_BROKER && r->resource_name[0] == '\0';
-        delta->default_configs |= all;
-        delta->broker_configs |= !all;
+        delta->default_configs |= r->resource_type == META_RESOURCE_BROKER;
+        delta->broker_configs = true;
     }
     return 0;
 }
@@ -586,6 +585,8 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return apply_feature(image, record->feature, delta);
     case KC__RECORD__KIND_SCRAM:
         return meta_scram_apply(&image->scram, record->scram);
+    case KC__RECORD__KIND_QUOTA:
+        return meta_quotas_apply(&image->quotas, record->quota);
     case KC__RECORD__KIND_ACL:
         return meta_acls_apply(&image->acls, record->acl);
     default:

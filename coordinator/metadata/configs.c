@@ -1,8 +1,8 @@
-/* AlterConfigs and IncrementalAlterConfigs, for topics and for the defaults of all brokers. */
+/* AlterConfigs and IncrementalAlterConfigs, for topics, brokers and groups. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/config_rules_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -25,106 +25,16 @@ void meta_emit_config(struct meta_result *result, int32_t type, const char *reso
     meta_records_add(&result->records, &record);
 }
 
-/* Makes the value tidy and checks it. */
-static struct meta_verdict check_tidy(struct kb_arena *arena, enum meta_topic_key key,
-                                      const char **value)
-{
-    const char *why = NULL;
-    *value = meta_topic_value_tidy(key, *value, arena);
-    if (*value == NULL)
-        return meta_refuse(arena, KW_POLICY_VIOLATION, "the request is too large");
-    if (meta_topic_value_check(key, *value, arena, &why) < 0)
-        return meta_refuse(arena, KW_INVALID_CONFIG, "%s", why);
-    return meta_fine();
-}
-
-struct meta_verdict meta_check_config(struct kb_arena *arena, const char *name, const char **value)
-{
-    int key = name != NULL ? meta_topic_key_find(name) : -1;
-    if (key < 0)
-        return meta_refuse(arena, KW_INVALID_CONFIG, "unknown topic config \"%.128s\"",
-                           name != NULL ? name : "");
-    if (*value == NULL)
-        return meta_refuse(arena, KW_INVALID_CONFIG, "%s has no value", name);
-    return check_tidy(arena, (enum meta_topic_key)key, value);
-}
-
 /* ---- one resource -------------------------------------------------------------------------------
  */
 
 /* Configs of a resource as they will be. */
 struct alteration {
-    struct meta_controller *c;
-    struct kb_arena *arena;
-    int8_t type;
+    struct meta_config_target target;
     struct kw_str resource;
-    const char *name;               /* of the resource, NUL-terminated */
-    const struct meta_configs *old; /* NULL = none */
     struct meta_configs next;
     bool *consequential; /* set when partitions are concerned: see emit_consequences */
 };
-
-/* The table's key for a config of this resource; broker defaults go by the server's names. */
-static int key_of(const struct alteration *a, const char *name)
-{
-    if (name == NULL)
-        return -1;
-    return a->type == META_RESOURCE_TOPIC ? meta_topic_key_find(name)
-                                          : meta_topic_key_find_broker(name);
-}
-
-static struct meta_verdict begin(struct alteration *a)
-{
-    if (a->type == META_RESOURCE_TOPIC) {
-        const struct meta_topic *t = meta_find_topic(a->c->image, a->resource);
-        if (a->resource.size == 0)
-            return meta_refuse(a->arena, KW_INVALID_REQUEST, "the name of the topic is empty");
-        if (meta_topic_name_check(a->resource.data, (size_t)a->resource.size, NULL) < 0)
-            return meta_refuse(a->arena, KW_INVALID_TOPIC_EXCEPTION, "no topic can have this name");
-        if (t == NULL)
-            return meta_unknown_topic(a->arena, a->resource);
-        a->name = t->name;
-        a->old = &t->configs;
-    } else if (a->type == META_RESOURCE_BROKER && a->resource.size == 0) {
-        a->name = "";
-        a->old = meta_image_resource_configs(a->c->image, META_RESOURCE_BROKER, "");
-    } else if (a->type == META_RESOURCE_BROKER) {
-        return meta_refuse(a->arena, KW_INVALID_REQUEST,
-                           "configs of a single broker are changed in its server.properties; "
-                           "defaults of all brokers can be changed at run time");
-    } else {
-        return meta_refuse(a->arena, KW_INVALID_REQUEST,
-                           "configs of resource type %d cannot be changed here", a->type);
-    }
-    if (a->old != NULL)
-        meta_configs_copy(&a->next, a->old);
-    return meta_fine();
-}
-
-static struct meta_verdict check_value(const struct alteration *a, int key, const char *name,
-                                       const char **value)
-{
-    if (key < 0)
-        return meta_refuse(
-            a->arena, KW_INVALID_CONFIG, "%s config \"%.128s\" %s",
-            a->type == META_RESOURCE_TOPIC ? "topic" : "broker", name != NULL ? name : "",
-            a->type == META_RESOURCE_TOPIC ? "is not known" : "cannot be changed at run time");
-    if (*value == NULL)
-        return meta_refuse(a->arena, KW_INVALID_REQUEST, "%s has no value", name);
-    int64_t ms = 0;
-    struct meta_verdict v = check_tidy(a->arena, (enum meta_topic_key)key, value);
-    /* The only default whose range in Kafka differs from that of the topic config. */
-    if (a->type != META_RESOURCE_BROKER || key != META_RETENTION_MS || *value == NULL ||
-        !meta_parse_long(*value, &ms))
-        return v;
-    if (ms == 0)
-        return meta_refuse(a->arena, KW_INVALID_CONFIG,
-                           "%s=0 would delete all records; use -1 for no limit, or at least 1",
-                           name);
-    if (ms < 0)
-        *value = "-1";
-    return meta_fine();
-}
 
 /* ---- lists --------------------------------------------------------------------------------------
  */
@@ -160,35 +70,40 @@ static char *list_combine(struct kb_arena *arena, const char *list, const char *
 }
 
 /* What APPEND and SUBTRACT start from: the value that counts. */
-static const char *current_value(const struct alteration *a, int key, const char *name)
+static const char *current_value(const struct alteration *a, const struct meta_key *k,
+                                 const char *name)
 {
+    const struct meta_controller *c = a->target.c;
     const char *value = meta_configs_get(&a->next, name);
+    int key = meta_topic_key_find(k->info.name);
     if (value != NULL)
         return value;
-    return meta_topic_value(a->c->image, NULL, &a->c->config.statics, (enum meta_topic_key)key,
-                            NULL);
+    if (key < 0)
+        return k->info.default_value;
+    return meta_topic_value(c->image, NULL, &c->config.statics, (enum meta_topic_key)key, NULL);
 }
 
 static struct meta_verdict apply_op(struct alteration *a, int8_t op, const char *name,
                                     const char *value)
 {
-    int key = key_of(a, name);
+    struct kb_arena *arena = a->target.arena;
+    const struct meta_key *k = name != NULL ? meta_key_find(a->target.type, name) : NULL;
     if (op == OP_DELETE) {
         if (name != NULL) /* what is not set is gone already, whatever its name */
             meta_configs_set(&a->next, name, NULL);
         return meta_fine();
     }
-    struct meta_verdict v = check_value(a, key, name, &value);
-    if (key >= 0 && value != NULL && (op == OP_APPEND || op == OP_SUBTRACT)) {
-        if (meta_topic_key_info((enum meta_topic_key)key)->type != META_TYPE_LIST)
-            return meta_refuse(a->arena, KW_INVALID_CONFIG,
+    struct meta_verdict v = meta_config_check_one(&a->target, name, &value);
+    if (k != NULL && value != NULL && (op == OP_APPEND || op == OP_SUBTRACT)) {
+        if (k->info.type != META_TYPE_LIST)
+            return meta_refuse(arena, KW_INVALID_CONFIG,
                                "%s is no list: nothing can be appended or subtracted", name);
-        const char *current = current_value(a, key, name);
-        value = op == OP_APPEND ? list_combine(a->arena, current, "", value)
-                                : list_combine(a->arena, current, value, "");
-        v = check_value(a, key, name, &value);
-    } else if (op != OP_SET && key >= 0) {
-        return meta_refuse(a->arena, KW_INVALID_REQUEST, "operation %d is not known", op);
+        const char *current = current_value(a, k, name);
+        value = op == OP_APPEND ? list_combine(arena, current, "", value)
+                                : list_combine(arena, current, value, "");
+        v = meta_config_check_one(&a->target, name, &value);
+    } else if (op != OP_SET && k != NULL) {
+        return meta_refuse(arena, KW_INVALID_REQUEST, "operation %d is not known", op);
     }
     if (v.error == KW_NONE)
         meta_configs_set(&a->next, name, value);
@@ -201,18 +116,22 @@ static struct meta_verdict apply_op(struct alteration *a, int8_t op, const char 
 static void emit_difference(const struct alteration *a, struct meta_result *result,
                             const char *name, const char *value)
 {
-    int key = key_of(a, name);
+    const struct meta_config_target *t = &a->target;
+    const struct meta_key *k = meta_key_find(t->type, name);
+    int key = k != NULL ? meta_topic_key_find(k->info.name) : -1;
     *a->consequential |= key == META_MIN_INSYNC_REPLICAS || key == META_FLUSH_MESSAGES;
-    meta_emit_config(result, a->type, a->name, name, value);
+    meta_emit_config(result, (int32_t)t->type, t->name, name, value);
+    if (k != NULL && value != NULL && !meta_key_has_effect(k))
+        meta_note(result, "event=config_without_effect key=%s", name);
     if (key == META_UNCLEAN_LEADER_ELECTION && value != NULL && strcmp(value, "true") == 0)
         meta_note(result, "event=unclean_election_enabled topic=%s possible_loss=true",
-                  a->type == META_RESOURCE_TOPIC ? a->name : "*");
+                  t->type == META_RESOURCE_TOPIC ? t->name : "*");
 }
 
 static void emit_differences(const struct alteration *a, struct meta_result *result)
 {
     static const struct meta_configs none;
-    const struct meta_configs *old = a->old != NULL ? a->old : &none;
+    const struct meta_configs *old = a->target.old != NULL ? a->target.old : &none;
     for (size_t i = 0; i < old->count; i++) {
         if (meta_configs_get(&a->next, old->entries[i].name) == NULL)
             emit_difference(a, result, old->entries[i].name, NULL);
@@ -225,37 +144,15 @@ static void emit_differences(const struct alteration *a, struct meta_result *res
     }
 }
 
-/* Checks the defaults of all brokers as the configs of a topic that inherits them. */
-static int check_defaults(const struct alteration *a, const char **ret_why)
-{
-    const struct meta_static_configs *statics = &a->c->config.statics;
-    struct meta_configs inherited = {0};
-    if (meta_topic_configs_check(a->c->image, statics, &inherited, ret_why) < 0)
-        return 0; /* a conflict that is stored already must not block other changes */
-    for (size_t i = 0; i < a->next.count; i++) {
-        int key = key_of(a, a->next.entries[i].name);
-        if (key >= 0)
-            meta_configs_set(&inherited, meta_topic_key_info((enum meta_topic_key)key)->name,
-                             a->next.entries[i].value);
-    }
-    struct meta_image *no_defaults = meta_image_new();
-    int r = meta_topic_configs_check(no_defaults, statics, &inherited, ret_why);
-    (void)meta_image_free(no_defaults);
-    meta_configs_release(&inherited);
-    return r;
-}
-
 static struct meta_verdict finish(struct alteration *a, bool validate_only,
                                   struct meta_result *result)
 {
-    const char *why = NULL;
-    int r = a->type == META_RESOURCE_TOPIC
-                ? meta_topic_configs_check(a->c->image, &a->c->config.statics, &a->next, &why)
-                : check_defaults(a, &why);
-    if (r < 0)
-        return meta_refuse(a->arena, KW_INVALID_CONFIG, "%s", why);
+    struct meta_verdict v = meta_config_check_all(&a->target, &a->next);
+    if (v.error != KW_NONE)
+        return v;
     if (meta_records_bytes(&result->records) > META_PLAN_BYTES_MAX)
-        return meta_refuse(a->arena, KW_POLICY_VIOLATION, "the request is too large; send several");
+        return meta_refuse(a->target.arena, KW_POLICY_VIOLATION,
+                           "the request is too large; send several");
     if (!validate_only)
         emit_differences(a, result);
     return meta_fine();
@@ -323,14 +220,14 @@ static struct meta_verdict alter(struct alteration *a, bool replace, const struc
                                  size_t count, bool validate_only, struct meta_result *result)
 {
     struct meta_names seen = {0};
-    struct meta_verdict v = begin(a);
-    if (v.error == KW_NONE && replace)
-        meta_configs_release(&a->next);
+    struct meta_verdict v = meta_config_target_find(&a->target, a->resource);
+    if (!replace && a->target.old != NULL)
+        meta_configs_copy(&a->next, a->target.old);
     for (size_t i = 0; i < count && v.error == KW_NONE; i++) {
-        const char *name = meta_text(a->arena, items[i].name);
-        const char *value = meta_text(a->arena, items[i].value);
+        const char *name = meta_text(a->target.arena, items[i].name);
+        const char *value = meta_text(a->target.arena, items[i].value);
         if (!meta_names_add(&seen, items[i].name))
-            v = meta_refuse(a->arena, KW_INVALID_REQUEST, "\"%.128s\" is given twice",
+            v = meta_refuse(a->target.arena, KW_INVALID_REQUEST, "\"%.128s\" is given twice",
                             name != NULL ? name : "");
         else
             v = apply_op(a, items[i].op, name, value);
@@ -382,9 +279,7 @@ static void run(struct request *q, struct meta_result *result)
     bool consequential = false;
     for (size_t i = 0; i < q->count && !q->arena->failed; i++) {
         struct resource *r = &q->resources[i];
-        struct alteration a = {.c = q->c,
-                               .arena = q->arena,
-                               .type = r->type,
+        struct alteration a = {.target = {q->c, q->arena, (enum meta_resource)r->type},
                                .resource = r->name,
                                .consequential = &consequential};
         r->verdict = mentions[i] == META_MENTION_ONCE

@@ -82,6 +82,7 @@ void meta_result_clear(struct meta_result *r)
     meta_records_clear(&r->records);
     r->notes.size = 0;
     r->limit = META_LIMIT_NONE;
+    r->mutations.used = 0;
 }
 
 void meta_result_release(struct meta_result *r)

@@ -42,6 +42,17 @@ bool meta_broker_cordoned(const struct meta_image *image, int32_t broker_id)
     return dirs != NULL && dirs[0] != '\0'; /* a broker has one directory */
 }
 
+size_t meta_configured_groups_count(const struct meta_image *image)
+{
+    return meta_resources_lower_bound(image, META_RESOURCE_GROUP + 1, "") -
+           meta_resources_lower_bound(image, META_RESOURCE_GROUP, "");
+}
+
+const char *meta_configured_group_at(const struct meta_image *image, size_t i)
+{
+    return image->resources[meta_resources_lower_bound(image, META_RESOURCE_GROUP, "") + i].name;
+}
+
 const char *meta_group_config(const struct meta_image *image, const char *group_id,
                               size_t group_id_size, const char *key)
 {

@@ -11,6 +11,10 @@
 #define META_FOLLOWER_THROTTLED_RATE "follower.replication.throttled.rate"
 #define META_CORDONED_LOG_DIRS "cordoned.log.dirs"
 
+/* Kafka's resource types whose configs the image does not hold. */
+enum { META_RESOURCE_LOGGER = 8, META_RESOURCE_CLIENT_METRICS = 16 };
+enum { META_CONFIGURED_GROUPS_MAX = 100000 }; /* checked at the start of each request */
+
 /* The configs set for this broker alone, or NULL. */
 const struct meta_configs *meta_broker_configs(const struct meta_image *image, int32_t broker_id);
 /* The broker's own value, otherwise the cluster-wide one, otherwise NULL or fallback. */
@@ -20,6 +24,9 @@ int64_t meta_broker_config_long(const struct meta_image *image, int32_t broker_i
 /* True if the broker's log directory is cordoned (KIP-1066): it gets no new replicas. */
 bool meta_broker_cordoned(const struct meta_image *image, int32_t broker_id);
 
+/* The groups that have configs, in name order. */
+size_t meta_configured_groups_count(const struct meta_image *image);
+const char *meta_configured_group_at(const struct meta_image *image, size_t i);
 /* The value set for the group, otherwise NULL or fallback. The caller passes the broker's setting
  * as fallback. group_id has group_id_size bytes and needs no NUL. */
 const char *meta_group_config(const struct meta_image *image, const char *group_id,

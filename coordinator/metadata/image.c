@@ -196,6 +196,7 @@ struct meta_image *meta_image_free(struct meta_image *image)
         free(image->features[i].name);
     free(image->features);
     meta_scram_release(&image->scram);
+    meta_quotas_release(&image->quotas);
     meta_acls_release(&image->acls);
     return kb_free(image);
 }
@@ -232,6 +233,7 @@ struct meta_image *meta_image_clone(const struct meta_image *image)
         to->brokers[i] = meta_broker_copy(image->brokers[i]);
     clone_topics(to, image);
     meta_scram_copy(&to->scram, &image->scram);
+    meta_quotas_copy(&to->quotas, &image->quotas);
     meta_acls_copy(&to->acls, &image->acls);
     to->resources = kb_new_array(struct meta_resource_configs, image->resources_count);
     to->resources_capacity = image->resources_count;

@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/acl_private.h"
 #include "coordinator/metadata/image.h"
+#include "coordinator/metadata/quota_private.h"
 #include "coordinator/metadata/scram_private.h"
 #include "proto/base/arena.h"
 #include "proto/cluster/metadata.pb-c.h"
@@ -58,6 +59,7 @@ struct meta_image {
     struct meta_deleted_topics deleted;
     struct meta_acls acls;
     struct meta_scram scram;
+    struct meta_quotas quotas;
 };
 
 /* Position of the first element >= key. */

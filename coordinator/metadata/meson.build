@@ -1,7 +1,7 @@
 meta_lib = static_library('meta',
   files('acl.c', 'acl_admin.c', 'acl_decide.c', 'acl_store.c',
     'admin.c', 'alter.c', 'apply.c', 'change.c', 'configs.c', 'controller.c', 'deleted.c', 'delta.c', 'elect.c',
-    'dynamic_config.c',
+    'config_keys.c', 'config_rules.c', 'dynamic_config.c', 'quota.c', 'quota_admin.c',
     'elect_leaders.c', 'features.c', 'heartbeat.c',
     'image.c', 'lookup.c', 'placement.c', 'query.c', 'records.c', 'register.c', 'scram.c', 'scram_admin.c',
     'reassign.c', 'reassign_admin.c',

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/dynamic_config.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -27,12 +28,14 @@ struct candidate {
     size_t own_leaders; /* of the topic being placed */
     size_t own_replicas;
     bool live;
+    bool cordoned;
     bool chosen; /* for the partition being placed */
 };
 struct meta_placer {
     struct candidate *candidates; /* in tie-breaking order */
     size_t count;
     size_t live_count;
+    size_t cordoned_count;
     size_t *rack_used; /* by rack number: replicas of the partition being placed */
 };
 
@@ -96,7 +99,9 @@ struct meta_placer *meta_placer_new(struct meta_controller *c)
         struct candidate *k = &p->candidates[i];
         k->broker = image->brokers[i];
         k->successors = kb_new_array(struct succession, p->count);
-        k->live = meta_broker_active(k->broker);
+        k->cordoned = meta_broker_cordoned(image, k->broker->id);
+        p->cordoned_count += k->cordoned;
+        k->live = meta_broker_active(k->broker) && !k->cordoned;
         p->live_count += k->live;
         while (k->rack < i && !same_rack(image->brokers[k->rack], k->broker))
             k->rack++;
@@ -156,7 +161,7 @@ static struct candidate *pick(struct meta_placer *p, bool leader, struct success
     struct candidate *best = NULL;
     for (size_t i = 0; i < p->count; i++) {
         struct candidate *c = &p->candidates[i];
-        if (c->chosen)
+        if (c->cordoned || c->chosen)
             continue;
         if (best == NULL ||
             (leader ? leader_order(c, best) : follower_order(p, successors, c, best)) < 0)
@@ -203,9 +208,20 @@ static void choose_rest_again(struct meta_placer *p, int32_t *replicas, size_t r
         replicas[r] = pick(p, false, NULL)->broker->id;
 }
 
+struct meta_verdict meta_place_check_cordons(const struct meta_placer *p, struct kb_arena *arena,
+                                             size_t rf)
+{
+    if (p->cordoned_count == 0 || (rf <= p->count - p->cordoned_count && p->live_count > 0))
+        return meta_fine();
+    return meta_refuse(arena, KW_INVALID_REPLICATION_FACTOR,
+                       "replication factor %zu cannot be met: %zu of %zu brokers are cordoned. "
+                       "Lower it, or unset " META_CORDONED_LOG_DIRS,
+                       rf, p->cordoned_count, p->count);
+}
+
 int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret)
 {
-    if (rf > p->count || p->live_count == 0)
+    if (rf > p->count - p->cordoned_count || p->live_count == 0)
         return -KB_ELIMIT;
     for (size_t i = 0; i < p->count; i++) {
         struct candidate *c = &p->candidates[i];
@@ -230,6 +246,14 @@ struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *are
                                      size_t stride)
 {
     const struct candidate *full = NULL;
+    for (size_t i = 0; p->cordoned_count > 0 && i < partitions * rf; i++) {
+        const struct candidate *c = candidate_of(p, replicas[i / rf * stride + i % rf]);
+        if (c->cordoned)
+            return meta_refuse(
+                arena, KW_INVALID_REPLICA_ASSIGNMENT,
+                "broker %d is cordoned: choose another, or unset its " META_CORDONED_LOG_DIRS,
+                c->broker->id);
+    }
     for (size_t i = 0; i < partitions * rf; i++) {
         struct candidate *c = candidate_of(p, replicas[i / rf * stride + i % rf]);
         if (++c->admitted > META_BROKER_REPLICAS_MAX)
@@ -239,8 +263,10 @@ struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *are
         return meta_fine();
     for (size_t i = 0; i < partitions * rf; i++)
         candidate_of(p, replicas[i / rf * stride + i % rf])->admitted--;
-    return meta_refuse(arena, KW_POLICY_VIOLATION,
-                       "broker %d would have more than %d replicas; delete topics, or assign the "
-                       "partitions to other brokers",
-                       full->broker->id, META_BROKER_REPLICAS_MAX);
+    return meta_at_limit(
+        META_LIMIT_BROKER_REPLICAS,
+        meta_refuse(arena, KW_POLICY_VIOLATION,
+                    "broker %d would have more than %d replicas; delete topics, or assign the "
+                    "partitions to other brokers",
+                    full->broker->id, META_BROKER_REPLICAS_MAX));
 }

@@ -354,9 +354,9 @@ static bool key_wanted(const struct kw_describe_configs_request_resource *resour
     return false;
 }
 
-static int fill_config(const struct meta_query *q, const struct meta_config_line *line,
-                       bool synonyms, bool documentation,
-                       struct kw_describe_configs_response_config *out)
+int meta_query_fill_config(struct kb_arena *arena, const struct meta_config_line *line,
+                           bool synonyms, bool documentation,
+                           struct kw_describe_configs_response_config *out)
 {
     kw_describe_configs_response_config_init(out);
     out->name = kw_str_of(line->name);
@@ -366,7 +366,7 @@ static int fill_config(const struct meta_query *q, const struct meta_config_line
     out->documentation = documentation ? kw_str_of(line->doc) : kw_str_null();
     if (!synonyms)
         return 0;
-    out->synonyms = kb_arena_new_array(q->arena, struct kw_describe_configs_response_synonym,
+    out->synonyms = kb_arena_new_array(arena, struct kw_describe_configs_response_synonym,
                                        line->synonyms_count);
     if (out->synonyms == NULL)
         return -KB_ENOMEM;
@@ -377,14 +377,6 @@ static int fill_config(const struct meta_query *q, const struct meta_config_line
         out->synonyms[i].source = (int8_t)line->synonyms[i].source;
     }
     return 0;
-}
-
-/* Kafka lists a built-in default as a synonym only if the broker key has one. These four are null
- * there and fall back to other keys, such as log.retention.hours. */
-static bool default_is_synonym(enum meta_topic_key key)
-{
-    return meta_topic_key_info(key)->broker_name != NULL && key != META_RETENTION_MS &&
-           key != META_SEGMENT_MS && key != META_SEGMENT_JITTER_MS && key != META_FLUSH_MS;
 }
 
 int meta_query_describe_topic_configs(const struct meta_query *q,
@@ -414,10 +406,8 @@ int meta_query_describe_topic_configs(const struct meta_query *q,
         if (!key_wanted(resource, meta_topic_key_info((enum meta_topic_key)i)->name))
             continue;
         meta_config_describe(q->image, t, statics, (enum meta_topic_key)i, &line);
-        /* Unlike Kafka, keep an overridden default: `kvorum config explain` shows it. */
-        if (line.source == META_SOURCE_DEFAULT && !default_is_synonym((enum meta_topic_key)i))
-            line.synonyms_count = 0;
-        if (fill_config(q, &line, synonyms, documentation, &ret->configs[ret->configs_count++]) < 0)
+        if (meta_query_fill_config(q->arena, &line, synonyms, documentation,
+                                   &ret->configs[ret->configs_count++]) < 0)
             return -KB_ENOMEM;
     }
     return 0;

@@ -37,6 +37,10 @@ int meta_query_describe_cluster(const struct meta_query *q, bool include_fenced,
 int meta_query_describe_topic_partitions(const struct meta_query *q,
                                          const struct kw_describe_topic_partitions_request *req,
                                          struct kw_describe_topic_partitions_response *ret);
+/* One config of DescribeConfigs. Borrows the strings of line. */
+int meta_query_fill_config(struct kb_arena *arena, const struct meta_config_line *line,
+                           bool synonyms, bool documentation,
+                           struct kw_describe_configs_response_config *out);
 /* One topic resource of DescribeConfigs. */
 int meta_query_describe_topic_configs(const struct meta_query *q,
                                       const struct meta_static_configs *statics,

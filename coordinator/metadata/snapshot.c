@@ -279,6 +279,7 @@ static void emit_all(const struct meta_image *image, emit_fn *emit, void *arg)
         emit_configs(&image->resources[i].configs, image->resources[i].type,
                      image->resources[i].name, emit, arg);
     meta_scram_emit(&image->scram, emit, arg);
+    meta_quotas_emit(&image->quotas, emit, arg);
     for (size_t i = 0; i < image->acls.count; i++) {
         struct meta_acl_record r;
         emit(arg, meta_acl_record_fill(&r, image->acls.entries[i], false));

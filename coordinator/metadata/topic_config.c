@@ -6,15 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "coordinator/metadata/config_keys.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
-
-struct key_def {
-    struct meta_topic_key_info info;
-    int64_t min;
-    int64_t max;
-    const char *const *allowed; /* words of a string or list, ends with NULL */
-};
 
 static const char *const CLEANUP[] = {"compact", "delete", NULL};
 static const char *const COMPRESSION[] = {"uncompressed", "zstd",     "lz4", "snappy",
@@ -61,7 +55,7 @@ static const char *const TIMESTAMP[] = {"CreateTime", "LogAppendTime", NULL};
 #define NO_TIERS " No effect: Kvorum has no tiered storage."
 #define FOREVER "9223372036854775807"
 
-static const struct key_def KEYS[META_TOPIC_KEY_COUNT_] = {
+static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
     [META_CLEANUP_POLICY] = WORD_KEY(
         "cleanup.policy", META_TYPE_LIST, "delete", CLEANUP, "log.cleanup.policy",
         "What happens to old records: delete them by age and size, compact to the last value per "
@@ -196,6 +190,11 @@ const struct meta_topic_key_info *meta_topic_key_info(enum meta_topic_key key)
     return &KEYS[key].info;
 }
 
+const struct meta_key *meta_topic_key_def(enum meta_topic_key key)
+{
+    return &KEYS[key];
+}
+
 int meta_topic_key_find(const char *name)
 {
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
@@ -267,8 +266,7 @@ static void tidy_list(char *list)
     *out = '\0';
 }
 
-const char *meta_topic_value_tidy(enum meta_topic_key key, const char *value,
-                                  struct kb_arena *arena)
+const char *meta_key_tidy(const struct meta_key *k, const char *value, struct kb_arena *arena)
 {
     const char *at = value;
     size_t size = trim(&at, strlen(value));
@@ -276,7 +274,7 @@ const char *meta_topic_value_tidy(enum meta_topic_key key, const char *value,
     int64_t number;
     if (text == NULL)
         return NULL;
-    switch (KEYS[key].info.type) {
+    switch (k->info.type) {
     case META_TYPE_INT:
     case META_TYPE_LONG:
         return meta_parse_long(text, &number) ? kb_arena_printf(arena, "%" PRId64, number) : text;
@@ -313,7 +311,7 @@ static int refuse(struct kb_arena *arena, const char **ret_why, char *sentence)
     return -KB_EINVAL;
 }
 
-static int check_number(const struct key_def *k, const char *value, struct kb_arena *arena,
+static int check_number(const struct meta_key *k, const char *value, struct kb_arena *arena,
                         const char **ret_why)
 {
     int64_t v;
@@ -359,11 +357,16 @@ static bool throttle_list_ok(const char *value)
     return colon && digit;
 }
 
-static int check_words(const struct key_def *k, const char *value, struct kb_arena *arena,
+static int check_words(const struct meta_key *k, const char *value, struct kb_arena *arena,
                        const char **ret_why)
 {
     bool ok = true;
-    if (k->allowed == NULL) {
+    if (k->check != NULL) {
+        const char *expected = k->check(value);
+        if (expected != NULL)
+            return refuse(arena, ret_why,
+                          kb_arena_printf(arena, "%s must be %s", k->info.name, expected));
+    } else if (k->allowed == NULL) {
         ok = throttle_list_ok(value);
     } else if (k->info.type == META_TYPE_STRING) {
         ok = word_allowed(k->allowed, value, strlen(value));
@@ -388,10 +391,9 @@ static int check_words(const struct key_def *k, const char *value, struct kb_are
         kb_arena_printf(arena, "%s=%.64s is not one of the allowed values", k->info.name, value));
 }
 
-int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb_arena *arena,
-                           const char **ret_why)
+int meta_key_check(const struct meta_key *k, const char *value, struct kb_arena *arena,
+                   const char **ret_why)
 {
-    const struct key_def *k = &KEYS[key];
     double number;
     if (strlen(value) > META_TEXT_MAX)
         return refuse(
@@ -408,7 +410,7 @@ int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb
             arena, ret_why,
             kb_arena_printf(arena, "%s=%.64s is no number between 0 and 1", k->info.name, value));
     case META_TYPE_BOOLEAN:
-        if (key == META_REMOTE_STORAGE_ENABLE && strcasecmp(value, "true") == 0)
+        if (k == &KEYS[META_REMOTE_STORAGE_ENABLE] && strcasecmp(value, "true") == 0)
             return refuse(arena, ret_why,
                           kb_arena_printf(arena,
                                           "tiered storage is not available: %s must be "
@@ -425,4 +427,16 @@ int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb
         return check_words(k, value, arena, ret_why);
     }
     KB_UNREACHABLE();
+}
+
+const char *meta_topic_value_tidy(enum meta_topic_key key, const char *value,
+                                  struct kb_arena *arena)
+{
+    return meta_key_tidy(&KEYS[key], value, arena);
+}
+
+int meta_topic_value_check(enum meta_topic_key key, const char *value, struct kb_arena *arena,
+                           const char **ret_why)
+{
+    return meta_key_check(&KEYS[key], value, arena, ret_why);
 }

@@ -9,7 +9,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 
-enum { LEVELS = 5 };
+enum { OF_TOPIC, OF_BROKER, OF_CLUSTER, OF_FILE, OF_BOOTSTRAP, BUILT_IN, LEVELS };
 struct level {
     const char *value; /* NULL = not set */
     enum meta_config_source source;
@@ -118,22 +118,27 @@ static void levels_fill(const struct meta_image *image, const struct meta_topic 
     const struct meta_topic_key_info *info = meta_topic_key_info(key);
     const struct meta_configs *dynamic = meta_image_resource_configs(image, META_RESOURCE_BROKER,
                                                                      "");
-    levels[0] = (struct level){topic != NULL ? meta_configs_get(&topic->configs, info->name) : NULL,
-                               META_SOURCE_TOPIC};
-    levels[1] = (struct level){
+    levels[OF_TOPIC] = (struct level){
+        topic != NULL ? meta_configs_get(&topic->configs, info->name) : NULL, META_SOURCE_TOPIC};
+    levels[OF_BROKER] = (struct level){info->broker_name != NULL && statics != NULL
+                                           ? meta_configs_get(statics->dynamic, info->broker_name)
+                                           : NULL,
+                                       META_SOURCE_BROKER};
+    levels[OF_CLUSTER] = (struct level){
         info->broker_name != NULL ? meta_configs_get(dynamic, info->broker_name) : NULL,
         META_SOURCE_DEFAULT_BROKER};
-    levels[2] = (struct level){info->governed ? NULL : statics_get(statics, info->name),
-                               META_SOURCE_STATIC};
-    levels[3] = (struct level){meta_bootstrap_value(image, key), META_SOURCE_STATIC};
-    levels[4] = (struct level){default_value(topic, key), META_SOURCE_DEFAULT};
-    if (levels[2].value != NULL && levels[3].value != NULL && v1_ignored(statics, info->name) &&
-        deletes_sooner(key, levels[2].value, levels[3].value))
-        levels[2].value = NULL;
+    levels[OF_FILE] = (struct level){info->governed ? NULL : statics_get(statics, info->name),
+                                     META_SOURCE_STATIC};
+    levels[OF_BOOTSTRAP] = (struct level){meta_bootstrap_value(image, key), META_SOURCE_STATIC};
+    levels[BUILT_IN] = (struct level){default_value(topic, key), META_SOURCE_DEFAULT};
+    if (levels[OF_FILE].value != NULL && levels[OF_BOOTSTRAP].value != NULL &&
+        v1_ignored(statics, info->name) &&
+        deletes_sooner(key, levels[OF_FILE].value, levels[OF_BOOTSTRAP].value))
+        levels[OF_FILE].value = NULL;
     /* A controller of the first release ignores this key unless the topic itself sets it. */
     if (key == META_UNCLEAN_LEADER_ELECTION && topic != NULL &&
         !meta_kvorum_at_least(image, META_KVORUM_V2))
-        levels[1].value = levels[2].value = levels[3].value = NULL;
+        levels[OF_CLUSTER].value = levels[OF_FILE].value = levels[OF_BOOTSTRAP].value = NULL;
 }
 
 const char *meta_topic_value(const struct meta_image *image, const struct meta_topic *topic,
@@ -150,6 +155,25 @@ const char *meta_topic_value(const struct meta_image *image, const struct meta_t
     return levels[i].value;
 }
 
+/* Kafka lists a built-in default as a synonym only if the broker key has one. Four broker keys fall
+ * back to others instead, which Kafka lists only behind a value of the key itself. */
+static void list_default_as_kafka(enum meta_topic_key key, struct meta_config_line *line)
+{
+    static const struct meta_config_synonym fallbacks[META_TOPIC_KEY_COUNT_] = {
+        [META_RETENTION_MS] = {"log.retention.hours", "168", META_SOURCE_DEFAULT},
+        [META_SEGMENT_MS] = {"log.roll.hours", "168", META_SOURCE_DEFAULT},
+        [META_SEGMENT_JITTER_MS] = {"log.roll.jitter.hours", "0", META_SOURCE_DEFAULT},
+        [META_FLUSH_MS] = {"log.flush.scheduler.interval.ms", "9223372036854775807",
+                           META_SOURCE_DEFAULT},
+    };
+    if (meta_topic_key_info(key)->broker_name != NULL && fallbacks[key].name == NULL)
+        return;
+    size_t count = --line->synonyms_count;
+    if (fallbacks[key].name != NULL && count > 0 &&
+        line->synonyms[count - 1].source != META_SOURCE_TOPIC)
+        line->synonyms[line->synonyms_count++] = fallbacks[key];
+}
+
 void meta_config_describe(const struct meta_image *image, const struct meta_topic *topic,
                           const struct meta_static_configs *statics, enum meta_topic_key key,
                           struct meta_config_line *ret)
@@ -162,10 +186,10 @@ void meta_config_describe(const struct meta_image *image, const struct meta_topi
         /* The founding level speaks for the file that founded the cluster; only one of both is
          * shown. */
         if (levels[i].value == NULL ||
-            (i == 3 && ret->synonyms_count > 0 &&
+            (i == OF_BOOTSTRAP && ret->synonyms_count > 0 &&
              ret->synonyms[ret->synonyms_count - 1].source == META_SOURCE_STATIC))
             continue;
-        bool topic_level = i == 0 || info->broker_name == NULL;
+        bool topic_level = i == OF_TOPIC || info->broker_name == NULL;
         ret->synonyms[ret->synonyms_count++] =
             (struct meta_config_synonym){.name = topic_level ? info->name : info->broker_name,
                                          .value = levels[i].value,
@@ -173,6 +197,7 @@ void meta_config_describe(const struct meta_image *image, const struct meta_topi
     }
     ret->value = ret->synonyms[0].value;
     ret->source = ret->synonyms[0].source;
+    list_default_as_kafka(key, ret);
 }
 
 /* ---- typed -------------------------------------------------------------------------------------

@@ -234,6 +234,9 @@ static struct meta_verdict place_chosen(struct creation *cr)
     cr->counts = kb_arena_new_array(cr->arena, size_t, cr->partitions);
     if (cr->arena->failed)
         return meta_refuse(cr->arena, KW_POLICY_VIOLATION, "the request is too large");
+    struct meta_verdict v = meta_place_check_cordons(cr->placer, cr->arena, cr->rf);
+    if (v.error != KW_NONE)
+        return v;
     if (meta_place(cr->placer, cr->partitions, cr->rf, chosen) < 0) {
         size_t brokers = cr->c->image->brokers_count;
         if (cr->rf > brokers)
@@ -364,9 +367,8 @@ static struct meta_verdict prepare(struct creation *cr, size_t partitions_before
                                       "one request can create %d partitions; send several",
                                       META_REQUEST_PARTITIONS_MAX));
     if (v.error == KW_NONE)
-        v = meta_at_limit(META_LIMIT_BROKER_REPLICAS,
-                          meta_place_admit(cr->placer, cr->arena, cr->replicas, cr->partitions,
-                                           cr->rf, META_REPLICAS_MAX));
+        v = meta_place_admit(cr->placer, cr->arena, cr->replicas, cr->partitions, cr->rf,
+                             META_REPLICAS_MAX);
     return v;
 }
 
@@ -376,6 +378,8 @@ static size_t create_one(struct creation *cr, size_t partitions_before, bool val
     struct meta_verdict v = prepare(cr, partitions_before);
     if (v.limit != META_LIMIT_NONE)
         result->limit = v.limit;
+    if (v.error == KW_NONE && !validate_only)
+        v = meta_check_mutations(result);
     if (v.error == KW_NONE && !validate_only) {
         struct kb_uuid id = new_topic_id(cr->c);
         size_t before = result->records.count;
@@ -386,6 +390,7 @@ static size_t create_one(struct creation *cr, size_t partitions_before, bool val
                             "the request is too large; send several");
         } else {
             ret->topic_id = id;
+            result->mutations.used += cr->partitions;
         }
     }
     ret->error_code = v.error;

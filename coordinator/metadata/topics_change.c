@@ -78,6 +78,8 @@ static void delete_one(struct deletion *d, size_t i, struct kw_delete_topics_res
     const struct meta_topic *t = NULL;
     kw_delete_topics_response_topic_init(ret);
     struct meta_verdict v = find_doomed(d, i, &t);
+    if (v.error == KW_NONE)
+        v = meta_check_mutations(d->result);
     ret->name = d->asked[i].name;
     ret->topic_id = d->asked[i].topic_id;
     ret->error_code = v.error;
@@ -85,6 +87,7 @@ static void delete_one(struct deletion *d, size_t i, struct kw_delete_topics_res
     if (v.error != KW_NONE)
         return;
     KB_ASSERT(t != NULL);
+    d->result->mutations.used += t->partitions_count;
     /* The image may be replayed before the answer is written: copy. */
     ret->name = kw_str_of(kb_arena_printf(d->arena, "%s", t->name));
     ret->topic_id = t->id;
@@ -219,6 +222,9 @@ static struct meta_verdict grow_one(struct growth *g, size_t made_before)
         return meta_refuse(g->arena, KW_POLICY_VIOLATION, "the request is too large");
     if (g->req->assignments_count > 0)
         return take_assignments(g);
+    v = meta_place_check_cordons(g->placer, g->arena, g->rf);
+    if (v.error != KW_NONE)
+        return v;
     if (meta_place(g->placer, g->more, g->rf, g->replicas) < 0)
         return meta_refuse(g->arena, KW_INVALID_REPLICATION_FACTOR,
                            "\"%s\" has %zu replicas per partition, and not that many nodes are "
@@ -240,12 +246,12 @@ static size_t create_partitions_of(struct growth *g, enum meta_mention mention, 
     else
         v = grow_one(g, made_before);
     if (v.error == KW_NONE)
-        v = meta_at_limit(
-            META_LIMIT_BROKER_REPLICAS,
-            meta_place_admit(g->placer, g->arena, g->replicas, g->more, g->rf, g->rf));
+        v = meta_place_admit(g->placer, g->arena, g->replicas, g->more, g->rf, g->rf);
     ret->name = g->req->name;
     if (v.limit != META_LIMIT_NONE)
         result->limit = v.limit;
+    if (v.error == KW_NONE && !validate_only)
+        v = meta_check_mutations(result);
     if (v.error == KW_NONE && !validate_only) {
         size_t before = result->records.count;
         int32_t epoch = meta_first_leader_epoch(g->c->image, g->topic->name);
@@ -257,6 +263,8 @@ static size_t create_partitions_of(struct growth *g, enum meta_mention mention, 
             meta_records_truncate(&result->records, before);
             v = meta_refuse(g->arena, KW_POLICY_VIOLATION,
                             "the request is too large; send several");
+        } else {
+            result->mutations.used += g->more;
         }
     }
     ret->error_code = v.error;

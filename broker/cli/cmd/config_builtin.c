@@ -40,9 +40,9 @@ static void print_text(FILE *out, const json_t *key)
         if (member(key, rows[i].member) != NULL)
             (void)fprintf(out, "  %s %s\n", rows[i].label, member(key, rows[i].member));
     }
-    if (strcmp(member(key, "kind"), "topic") == 0)
-        (void)fprintf(out, "Current value: kvorum config explain %s topic NAME\n",
-                      member(key, "name"));
+    if (strcmp(member(key, "kind"), "topic") == 0 || strcmp(member(key, "kind"), "group") == 0)
+        (void)fprintf(out, "Current value: kvorum config explain %s %s NAME\n", member(key, "name"),
+                      member(key, "kind"));
     else if (strcmp(member(key, "kind"), "broker") == 0)
         (void)fprintf(out, "No broker reported a current value. Ask one with -b HOST:PORT\n");
 }
@@ -53,6 +53,14 @@ static void suggest(const json_t *keys, const char *name)
     for (size_t i = 0; i < json_array_size(keys); i++)
         cli_nearest_offer(&near, member(json_array_get(keys, i), "name"));
     cli_error("there is no config \"%s\".%s", name, cli_nearest_text(&near));
+}
+
+json_t *cli_config_builtin_default(const char *name)
+{
+    json_t *keys = cli_local_keys();
+    json_t *value = json_incref(json_object_get(find(keys, name), "default"));
+    json_decref(keys);
+    return value != NULL ? value : json_null();
 }
 
 int cli_config_explain_builtin(const struct cli_args *args, const char *name)

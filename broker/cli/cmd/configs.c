@@ -7,7 +7,8 @@
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/util/local.h"
 
-enum { TYPE_TOPIC = 2, TYPE_BROKER = 4, OPERATION_SET = 0, OPERATION_DELETE = 1 };
+enum { TYPE_TOPIC = 2, TYPE_BROKER = 4, TYPE_LOGGER = 8, TYPE_GROUP = 32 };
+enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
 enum { SOURCE_TOPIC = 1, SOURCE_DEFAULT = 5 };
 enum { EXPLAIN_WAIT_MS = 3000 };
 
@@ -34,7 +35,10 @@ static const char *source_text(int8_t source)
                                         "set for the broker",
                                         "set for all brokers",
                                         "the broker's server.properties, environment or flags",
-                                        "default"};
+                                        "default",
+                                        "the running broker",
+                                        "set for client metrics",
+                                        "set for the group"};
     size_t i = source > 0 ? (size_t)source : 0;
     return i < sizeof(texts) / sizeof(texts[0]) ? texts[i] : source_name(source);
 }
@@ -70,6 +74,22 @@ struct resource {
     int32_t node_id; /* who answers */
 };
 
+static const char KINDS[] = "say topic NAME, broker ID, broker all, logger ID or group NAME";
+
+static const char *kind_of(const struct resource *r)
+{
+    static const char *const kinds[] = {[TYPE_TOPIC] = "topic",
+                                        [TYPE_BROKER] = "broker",
+                                        [TYPE_LOGGER] = "logger",
+                                        [TYPE_GROUP] = "group"};
+    return kinds[r->type];
+}
+
+static bool is_all_brokers(const struct resource *r)
+{
+    return r->type == TYPE_BROKER && strcmp(r->name, "all") == 0;
+}
+
 /* All configs of a resource. CLI_OK and *ret in the arena, or the exit code, told on stderr. */
 static int describe(struct cli_client *c, struct kb_arena *arena, const struct resource *resource,
                     bool words, const struct kw_describe_configs_response_result **ret)
@@ -82,13 +102,13 @@ static int describe(struct cli_client *c, struct kb_arena *arena, const struct r
     kw_describe_configs_request_init(&request);
     kw_describe_configs_request_resource_init(&want);
     want.resource_type = resource->type;
-    want.resource_name = kw_str_of(resource->name);
+    want.resource_name = kw_str_of(is_all_brokers(resource) ? "" : resource->name);
     want.configuration_keys_count = -1;
     request.resources = &want;
     request.resources_count = 1;
     request.include_synonyms = words;
-    (void)snprintf(what, sizeof(what), "cannot read the configs of %s \"%s\"",
-                   resource->type == TYPE_TOPIC ? "topic" : "broker", resource->name);
+    (void)snprintf(what, sizeof(what), "cannot read the configs of %s \"%s\"", kind_of(resource),
+                   resource->name);
     cli_client_prepare(c, &r, 1);
     request.include_documentation = words && r.version >= 3;
     int result = resource->node_id == CLI_ANY_NODE ? cli_client_ask(c, arena, &r)
@@ -197,19 +217,21 @@ void cli_config_fail(struct cli_client *c, const char *what, int16_t error, stru
 /* ---- changing ---------------------------------------------------------------------------------
  */
 
-int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                     const char *const *entries, size_t count, int8_t operation)
+static int alter(struct cli_client *c, struct kb_arena *arena, const struct resource *target,
+                 const char *const *entries, size_t count, int8_t operation)
 {
     struct kw_incremental_alter_configs_request request;
     struct kw_incremental_alter_configs_request_resource resource;
-    struct cli_request r = {.api_key = KW_API_INCREMENTAL_ALTER_CONFIGS, .request = &request};
+    struct cli_request r = {.api_key = KW_API_INCREMENTAL_ALTER_CONFIGS,
+                            .request = &request,
+                            .node_id = target->node_id};
     char what[320];
     kw_incremental_alter_configs_request_init(&request);
     kw_incremental_alter_configs_request_resource_init(&resource);
     request.resources = &resource;
     request.resources_count = 1;
-    resource.resource_type = TYPE_TOPIC;
-    resource.resource_name = kw_str_of(topic);
+    resource.resource_type = target->type;
+    resource.resource_name = kw_str_of(is_all_brokers(target) ? "" : target->name);
     resource.configs = kb_arena_new_array(arena, struct kw_incremental_alter_configs_request_config,
                                           count);
     for (size_t i = 0; i < count; i++) {
@@ -222,8 +244,12 @@ int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *t
         if (operation == OPERATION_SET)
             cli_split_config(entries[i], &w->name, &w->value);
     }
-    (void)snprintf(what, sizeof(what), "cannot change the configs of \"%s\"", topic);
-    int result = cli_admin(c, arena, what, &r);
+    (void)snprintf(what, sizeof(what), "cannot change the configs of \"%s\"", target->name);
+    int result = CLI_OK;
+    if (target->node_id == CLI_ANY_NODE)
+        result = cli_admin(c, arena, what, &r);
+    else if (cli_client_call(c, arena, &r, 1) < 0)
+        result = cli_client_fail(c, what, &r);
     if (result != CLI_OK)
         return result;
     const struct kw_incremental_alter_configs_response *got = r.response;
@@ -231,17 +257,24 @@ int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *t
         return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
     if (got->responses[0].error_code == KW_NONE)
         return CLI_OK;
-    if (got->responses[0].error_code == KW_INVALID_CONFIG &&
-        tell_unknown(c, what, topic, entries, count))
+    if (got->responses[0].error_code == KW_INVALID_CONFIG && target->type == TYPE_TOPIC &&
+        tell_unknown(c, what, target->name, entries, count))
         return CLI_FAILED;
     return cli_kafka_fail(what, got->responses[0].error_code, got->responses[0].error_message);
+}
+
+int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
+                     const char *const *entries, size_t count, int8_t operation)
+{
+    const struct resource target = {.type = TYPE_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
+    return alter(c, arena, &target, entries, count, operation);
 }
 
 /* ---- the words of a command line --------------------------------------------------------------
  */
 
-/* operands[at], operands[at + 1]: "topic NAME" or "broker ID". CLI_OK, or the exit code. */
-static int read_resource(struct cli_client *c, size_t at, struct resource *ret)
+/* operands[at], operands[at + 1]: a kind and a name. CLI_OK, or the exit code. */
+static int read_resource(struct cli_client *c, size_t at, bool to_change, struct resource *ret)
 {
     const char *kind = c->args->operands[at];
     const char *name = c->args->operands[at + 1];
@@ -251,30 +284,33 @@ static int read_resource(struct cli_client *c, size_t at, struct resource *ret)
         int r = cli_refresh_for(c, "cannot find the topic", &name, 1);
         return r != CLI_OK ? r : cli_need_topic(c, name) != NULL ? CLI_OK : CLI_NOT_FOUND;
     }
-    if (strcmp(kind, "broker") != 0) {
-        cli_error("\"%s\" has no configs: say topic NAME or broker ID", kind);
+    *ret = (struct resource){.type = TYPE_BROKER, .name = name, .node_id = CLI_ANY_NODE};
+    if (strcmp(kind, "group") == 0) {
+        ret->type = TYPE_GROUP;
+    } else if (strcmp(kind, "logger") == 0) {
+        ret->type = TYPE_LOGGER;
+    } else if (strcmp(kind, "broker") != 0) {
+        cli_error("\"%s\" has no configs: %s", kind, KINDS);
         return CLI_USAGE;
     }
+    if (ret->type == TYPE_GROUP || is_all_brokers(ret))
+        return CLI_OK;
     if (!cli_parse_number(name, 0, INT32_MAX, &id)) {
         cli_error("\"%s\" is not the id of a broker", name);
         return CLI_USAGE;
     }
-    *ret = (struct resource){.type = TYPE_BROKER, .name = name, .node_id = (int32_t)id};
     int r = cli_refresh_for(c, "cannot find the broker", NULL, 0);
     if (r != CLI_OK)
         return r;
-    if (!cli_client_knows(c, (int32_t)id)) {
+    if (cli_client_knows(c, (int32_t)id)) {
+        ret->node_id = (int32_t)id;
+    } else if (!to_change || ret->type != TYPE_BROKER) { /* the controller stores its configs */
         cli_error("broker %s is not in the cluster or is down (BROKER_NOT_AVAILABLE). See: kvorum "
                   "status",
                   name);
         return CLI_NOT_FOUND;
     }
     return CLI_OK;
-}
-
-static const char *kind_of(const struct resource *r)
-{
-    return r->type == TYPE_TOPIC ? "topic" : "broker";
 }
 
 /* ---- get --------------------------------------------------------------------------------------
@@ -326,7 +362,7 @@ static int get(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_configs_response_result *all = NULL;
     struct resource resource;
-    int r = read_resource(c, 0, &resource);
+    int r = read_resource(c, 0, false, &resource);
     if (r == CLI_OK)
         r = describe(c, arena, &resource, false, &all);
     for (size_t i = 2; r == CLI_OK && i < c->args->operands_count; i++) {
@@ -356,12 +392,7 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
 {
     const struct cli_args *args = c->args;
     struct resource resource;
-    int r = read_resource(c, 0, &resource);
-    if (r == CLI_OK && resource.type != TYPE_TOPIC) {
-        cli_error("the configs of a broker come from its server.properties, environment and flags; "
-                  "only those of topics can be changed here");
-        r = CLI_USAGE;
-    }
+    int r = read_resource(c, 0, true, &resource);
     for (size_t i = 2; r == CLI_OK && i < args->operands_count; i++) {
         bool equal = strchr(args->operands[i], '=') > args->operands[i];
         if (equal != (operation == OPERATION_SET)) {
@@ -371,8 +402,7 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
         }
     }
     if (r == CLI_OK)
-        r = cli_config_alter(c, arena, resource.name, args->operands + 2, args->operands_count - 2,
-                             operation);
+        r = alter(c, arena, &resource, args->operands + 2, args->operands_count - 2, operation);
     if (r != CLI_OK)
         return r;
     json_t *list = json_array();
@@ -384,7 +414,7 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
                           operation == OPERATION_SET ? "set" : "unset", entry);
     }
     if (args->json)
-        cli_json_print(args, json_pack("{s:s, s:s, s:s, s:O}", "resource_type", "topic",
+        cli_json_print(args, json_pack("{s:s, s:s, s:s, s:O}", "resource_type", kind_of(&resource),
                                        "resource_name", resource.name, "status",
                                        operation == OPERATION_SET ? "set" : "unset", "keys", list));
     json_decref(list);
@@ -423,13 +453,16 @@ static json_t *explain_json(const struct resource *resource,
     (void)json_object_set_new(o, "documentation", cli_str_json(w->documentation));
     (void)json_object_set_new(o, "resource_type", json_string(kind_of(resource)));
     (void)json_object_set_new(o, "resource_name", json_string(resource->name));
-    (void)json_object_set_new(o, "default", json_null());
+    (void)json_object_set_new(
+        o, "default", cli_config_builtin_default(json_string_value(json_object_get(o, "name"))));
     for (int32_t i = 0; i < w->synonyms_count; i++) {
         const struct kw_describe_configs_response_synonym *s = &w->synonyms[i];
         (void)json_array_append_new(
             synonyms, json_pack("{s:o, s:o, s:s}", "name", cli_str_json(s->name), "value",
                                 cli_str_json(s->value), "source", source_name(s->source)));
-        if (s->source == SOURCE_DEFAULT)
+        bool other_unit = i > 0 && s->name.size > 6 &&
+                          memcmp(s->name.data + s->name.size - 6, ".hours", 6) == 0;
+        if (s->source == SOURCE_DEFAULT && !other_unit)
             (void)json_object_set_new(o, "default", cli_str_json(s->value));
     }
     if (w->synonyms_count == 0 && w->config_source == SOURCE_DEFAULT)
@@ -495,12 +528,12 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
     const struct cli_args *args = c->args;
     struct resource resource;
     if (args->operands_count == 2) {
-        cli_error("say topic NAME or broker ID");
+        cli_error("%s", KINDS);
         return CLI_USAGE;
     }
     if (args->operands_count == 1 && !CLI_GIVEN(args, BOOTSTRAP) && !cluster_responds(c))
         return cli_config_explain_builtin(args, key);
-    int r = args->operands_count == 3 ? read_resource(c, 1, &resource)
+    int r = args->operands_count == 3 ? read_resource(c, 1, false, &resource)
                                       : any_broker(c, arena, &resource);
     if (r == CLI_OK)
         r = describe(c, arena, &resource, true, &all);

@@ -184,6 +184,13 @@ static void print_histograms(FILE *out, const Kvorum__StatusMetrics *m)
     name = "kvorum_failover_duration_seconds";
     http_metric_family(out, name, "histogram", "Time from losing a broker to new leaders.");
     http_metric_histogram(out, name, "", m->failovers);
+    name = "kvorum_quota_throttle_seconds";
+    http_metric_family(out, name, "histogram", "Throttle times of requests that exceeded a quota.");
+    for (size_t i = 0; i < m->n_throttles; i++) {
+        char *label = http_metric_label("quota", kw_str_of(m->throttles[i]->name));
+        http_metric_histogram(out, name, label, m->throttles[i]);
+        (void)kb_free(label);
+    }
 }
 
 /* Topic names need no escaping: the controller accepts only letters, digits and ".-_". */

@@ -1,10 +1,31 @@
 /* Queries of the committed metadata image. */
 #include "broker/node/base/image.h"
 
+#include "coordinator/metadata/dynamic_config.h"
+
 struct meta_static_configs node_static_configs(const struct node *n)
 {
-    return (struct meta_static_configs){.entries = n->static_configs,
-                                        .count = n->static_configs_count};
+    return (struct meta_static_configs){
+        .entries = n->static_configs,
+        .count = n->static_configs_count,
+        .dynamic = n->image != NULL ? meta_broker_configs(n->image, n->config.node_id) : NULL};
+}
+
+const struct node_config_line *node_setting(const struct node *n, const char *name)
+{
+    for (size_t i = 0; i < n->config.lines_count; i++) {
+        if (strcmp(n->config.lines[i].name, name) == 0)
+            return &n->config.lines[i];
+    }
+    return NULL;
+}
+
+uint64_t node_dynamic_config(const struct node *n, const char *name, uint64_t static_value)
+{
+    int64_t value = n->image != NULL
+                        ? meta_broker_config_long(n->image, n->config.node_id, name, -1)
+                        : -1;
+    return value >= 0 ? (uint64_t)value : static_value;
 }
 
 void node_static_configs_init(struct node *n)

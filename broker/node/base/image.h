@@ -5,9 +5,13 @@
 
 #include "broker/node/base/state.h"
 
-/* This node's topic defaults. Borrowed from its configuration. */
+/* This node's topic defaults. Valid until the image changes. */
 struct meta_static_configs node_static_configs(const struct node *n);
 void node_static_configs_init(struct node *n);
+/* A key of server.properties, or NULL if there is no such key. */
+const struct node_config_line *node_setting(const struct node *n, const char *name);
+/* The dynamic value of a broker config that cannot be negative, or else static_value. */
+uint64_t node_dynamic_config(const struct node *n, const char *name, uint64_t static_value);
 void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
                            struct meta_log_config *ret);
 bool node_image_assigns(struct node *n, const struct kb_uuid *topic_id, int32_t index);

@@ -3,6 +3,7 @@
 #include "broker/node/base/sasl.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
+#include "broker/node/base/image.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/scram.h"
 
@@ -128,6 +129,12 @@ static enum meta_link link_of(const struct node_peer *p, uint64_t *ret_since_ms)
     return p->accepting ? META_LINK_ACCEPTING : META_LINK_CLOSED;
 }
 
+static const char *static_setting(const void *n, const char *name)
+{
+    const struct node_config_line *line = node_setting(n, name);
+    return line != NULL ? line->value : NULL;
+}
+
 void node_controller_elected(struct node *n)
 {
     struct node_control *ctl = kb_new(struct node_control);
@@ -152,6 +159,8 @@ void node_controller_elected(struct node *n)
     config.transaction_topic_min_isr = n->config.transaction_topic_min_isr;
     config.delete_topic_enable = n->config.delete_topic_enable;
     config.auto_leader_rebalance = n->config.auto_leader_rebalance;
+    config.setting = static_setting;
+    config.setting_arg = n;
     config.statics = (struct meta_static_configs){.entries = n->static_configs,
                                                   .count = n->static_configs_count};
     while ((p = node_peer_next(n, &cursor)) != NULL) {

@@ -63,13 +63,14 @@ static void tell_config(const struct node *n, enum meta_topic_key key)
                     "event=bootstrap_default_dropped node=%d key=%s was=%s now=%s "
                     "why=\"this node no longer sets it\" hint=\"set %s to the value you want\"",
                     n->config.node_id, info->name, recorded, here, info->broker_name);
-    if (source == META_SOURCE_DEFAULT_BROKER || strcasecmp(here, cluster) == 0)
+    if (source == META_SOURCE_BROKER || source == META_SOURCE_DEFAULT_BROKER ||
+        strcasecmp(here, cluster) == 0)
         return; /* somebody has said so at run time, or there is nothing to say */
     kb_log_warn("node",
                 "event=config_differs node=%d key=%s here=%s cluster=%s why=\"the value recorded "
                 "at bootstrap applies\" hint=\"set %s %s\"",
                 n->config.node_id, info->name, here, cluster, info->broker_name,
-                info->governed ? "with kafka-configs --entity-type brokers --entity-default, or "
+                info->governed ? "with kvorum config set broker all, or "
                                  "per topic with kvorum config set"
                                : "in the settings of every node (in a container, as a KAFKA_ "
                                  "variable without CFG_); after kvorum feature upgrade, "

@@ -25,7 +25,8 @@ static void to_log_config(const struct node *n, const struct meta_log_config *c,
     ret->flush_messages = c->flush_messages;
     ret->flush_ms = c->flush_ms;
     ret->file_delete_delay_ms = c->file_delete_delay_ms;
-    ret->producer_expiration_ms = (int64_t)n->config.producer_id_expiration_ms;
+    ret->producer_expiration_ms = (int64_t)node_dynamic_config(n, "producer.id.expiration.ms",
+                                                               n->config.producer_id_expiration_ms);
 }
 
 void node_default_log_config(struct node *n, struct log_config *ret)

@@ -7,6 +7,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/image.h"
+#include "broker/node/base/shares.h"
 
 enum {
     EXPIRE_CHECK_MS = 60000,
@@ -139,10 +140,21 @@ static int cleaner_run(struct kb_job *job, struct kb_fs *fs)
 
 static void cleaner_next_group(struct cleaner *c);
 
+static uint64_t wanted_map_bytes(const struct node *n)
+{
+    return node_dynamic_config(n, "log.cleaner.dedupe.buffer.size", n->config.cleaner_dedupe_bytes);
+}
+
+static uint64_t map_bytes(const struct node *n)
+{
+    uint64_t share = node_share_bytes(&n->config, NODE_SHARE_COMPACTION, 0);
+    return wanted_map_bytes(n) < share ? wanted_map_bytes(n) : share;
+}
+
 static void log_map_limit(const struct cleaner *c, const struct node_partition *p)
 {
     uint64_t bytes = c->input.config.map_bytes;
-    bool capped = bytes < c->node->config.cleaner_dedupe_bytes;
+    bool capped = bytes < wanted_map_bytes(c->node);
     node_limit_hit(c->node, capped ? NODE_LIMIT_COMPACTION_MEMORY : NODE_LIMIT_COMPACTION_BUFFER,
                    bytes, p->topic);
 }
@@ -275,7 +287,7 @@ static void compact_config(struct node *n, const struct meta_log_config *m,
         .min_cleanable_ratio = m->min_cleanable_dirty_ratio,
         .segment_bytes = merged_bytes_max(m),
         .index_interval_bytes = (uint32_t)m->index_interval_bytes,
-        .map_bytes = node_config_cleaner_bytes(&n->config),
+        .map_bytes = map_bytes(n),
         .batch_bytes_max = n->config.request_bytes_max < LOG_BATCH_BYTES_MAX
                                ? n->config.request_bytes_max
                                : LOG_BATCH_BYTES_MAX,
@@ -430,8 +442,12 @@ static void clean_if_due(struct node *n, uint64_t now_ms)
         retain_share(n, old_wall_ms(n));
     if (t->go_on_ms != 0 && now_ms >= t->go_on_ms)
         retain_more(n, old_wall_ms(n));
+    uint64_t next_ms = now_ms + node_dynamic_config(n, "log.cleaner.backoff.ms",
+                                                    n->config.cleaner_backoff_ms);
+    if (t->compact_ms > next_ms) /* the backoff was lowered */
+        t->compact_ms = next_ms;
     if (now_ms >= t->compact_ms) {
-        t->compact_ms = now_ms + n->config.cleaner_backoff_ms;
+        t->compact_ms = next_ms;
         compact_if_due(n, old_wall_ms(n));
     }
 }

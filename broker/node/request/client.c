@@ -1,9 +1,11 @@
 /* Kafka listeners and their connections. */
 #include <stdio.h>
 
+#include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/request/quota.h"
 #include "broker/node/request/session_private.h"
 
 enum {
@@ -115,6 +117,7 @@ static void client_free(struct node_client *c)
         w->fn(w);
     }
     node_session_close(c);
+    node_quota_close(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     c->node->clients->clients_count--;
     (void)kb_block_unref(c->principal);
@@ -180,13 +183,14 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
 {
     struct node_listener *l = arg;
     struct node_client_table *t = l->node->clients;
+    uint64_t limit = node_dynamic_config(l->node, "max.connections",
+                                         l->node->config.connections_max);
     (void)peer_port;
-    if (t->stopped || t->clients_count >= l->node->config.connections_max) {
+    if (t->stopped || t->clients_count >= limit) {
         kb_log_rate_warn(&t->rate, node_now(l->node), "client",
                          "event=connection_refused host=%s open=%zu", peer_host, t->clients_count);
         if (!t->stopped)
-            node_limit_hit(l->node, NODE_LIMIT_CONNECTIONS, l->node->config.connections_max,
-                           peer_host);
+            node_limit_hit(l->node, NODE_LIMIT_CONNECTIONS, limit, peer_host);
         kb_conn_close(conn);
         return;
     }
@@ -282,6 +286,7 @@ void node_clients_free(struct node *n)
     while ((c = TAILQ_FIRST(&t->clients)) != NULL)
         client_free(c);
     (void)node_forwards_free(t->forwards);
+    node_quotas_free(n);
     for (size_t i = 0; i < t->listeners_count; i++)
         (void)kb_listener_close(t->listeners[i].listener);
     (void)kb_free(t->listeners);

@@ -2,6 +2,7 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/private.h"
+#include "broker/node/request/quota.h"
 
 enum {
     FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
@@ -85,6 +86,7 @@ static void forward_deliver(void *arg, int result)
     struct node_request *rq = f->rq;
     struct kb_chain frame = {0};
     if (rq != NULL && result == 0 && f->answer != NULL) {
+        node_quota_relay(rq, f->payload);
         kb_chain_add_block(&frame, f->answer, (size_t)(f->payload.data - f->answer->data),
                            f->payload.size);
         f->rq = NULL;

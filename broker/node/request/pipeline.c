@@ -4,6 +4,7 @@
  * share syncs and replication round trips. Any other request runs alone. Responses leave in request
  * order. Hence only the newest request can be held, yielded or not yet appended. */
 #include "broker/node/request/private.h"
+#include "broker/node/request/quota.h"
 #include "proto/base/mutant.h"
 
 /* What no budget counts otherwise: a request with its first arena chunk, or a response buffer. */
@@ -29,7 +30,7 @@ static bool has_room(const struct node_client *c)
 
 void node_pipeline_resume(struct node_client *c)
 {
-    if (!c->closing && !c->node->freeing && has_room(c) && !kb_conn_congested(c->conn))
+    if (!c->closing && !c->muted && !c->node->freeing && has_room(c) && !kb_conn_congested(c->conn))
         kb_conn_resume(c->conn);
 }
 
@@ -48,6 +49,7 @@ void node_request_admit_next(struct node_request *rq, uint64_t work_bytes)
 static void start(struct node_request *rq)
 {
     rq->slot_.state = NODE_SLOT_RUNNING;
+    node_quota_begin(rq);
     node_request_dispatch(rq);
 }
 

@@ -12,6 +12,8 @@ struct node_client {
     TAILQ_HEAD(node_pipeline, node_request) requests; /* in progress, oldest first */
     size_t requests_count;
     bool closing;
+    bool muted;             /* by a quota: no further request is read */
+    struct node_mute *mute; /* NULL until it is throttled */
     char host[64];
     struct kb_block *principal; /* NUL-terminated; NULL: anonymous */
     uint64_t active_ms;         /* last frame, answer, or look at what is still to be sent */
@@ -43,6 +45,7 @@ struct node_client_table {
     uint64_t accepted;       /* ever */
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     struct node_forwards *forwards;
+    struct node_quotas *quotas; /* NULL until a quota applies */
     struct node_denials denials;
     struct node_denials failed_logins;
     struct node_address *addresses; /* of the connections that have not logged in yet */

@@ -3,6 +3,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
+#include "broker/node/request/quota.h"
 
 enum { REQUEST_ARENA_BYTES = 64 << 20 }; /* and an eighth of the memory limit */
 
@@ -57,7 +58,9 @@ void node_request_reply(struct node_request *rq, node_body_write_fn *encode, con
 {
     struct kb_chain frame = {0};
     struct kw_writer w;
+    node_quota_respond(rq, encode, body);
     kw_writer_init(&w, &frame);
+    w.throttle_time_ms = rq->throttle_ms;
     kw_frame_begin(&w);
     kw_response_header_write(&w, rq->header.api_key, rq->header.api_version,
                              rq->header.correlation_id);
@@ -139,6 +142,8 @@ void node_request_dispatch(struct node_request *rq)
     }
     if (!node_request_admit(rq, api))
         return;
+    if (api->handle_locally != NULL && rq->forward_ == NULL && api->handle_locally(rq))
+        return;
     if (api->controller_level != 0 && controller_is_too_old(n, api)) {
         api->fail(rq, KW_UNSUPPORTED_VERSION,
                   "The controller runs an older release: upgrade every node first.");
@@ -148,7 +153,7 @@ void node_request_dispatch(struct node_request *rq)
         node_request_retry_later(rq);
         return;
     }
-    api->handle(rq);
+    node_quota_run(rq, api->handle);
 }
 
 struct node_request *node_request_new(struct node *n, struct kb_block *frame, struct kb_view bytes,

@@ -1,7 +1,7 @@
 /* Requests that do their work in slices. One slice runs per round of the loop, in turn, so
  * heartbeats and other clients wait for one slice at most (rule 7.7). */
 #include "broker/node/base/state.h"
-#include "broker/node/request/client.h"
+#include "broker/node/request/quota.h"
 
 struct node_yields {
     TAILQ_HEAD(, node_request) waiting;
@@ -15,7 +15,7 @@ static void on_turn(void *arg)
     if (rq != NULL) {
         void (*resume)(struct node_request *) = rq->resume_;
         node_yields_forget(rq);
-        resume(rq);
+        node_quota_run(rq, resume);
     }
     if (!TAILQ_EMPTY(&t->waiting))
         kb_timer_arm(t->timer, 0);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/server/config/config_keys.h"
-#include "coordinator/metadata/topic_config.h"
+#include "coordinator/metadata/config_keys.h"
 
 static json_t *valid_values(const struct srv_key *key)
 {
@@ -32,13 +32,13 @@ static json_t *broker_entry(const struct srv_key *key)
                      differs ? key->kafka_default : NULL);
 }
 
-static json_t *topic_entry(const struct meta_topic_key_info *key)
+static json_t *dynamic_entry(const char *kind, const struct meta_topic_key_info *key)
 {
     static const char *const types[] = {
         [META_TYPE_BOOLEAN] = "boolean", [META_TYPE_STRING] = "string", [META_TYPE_INT] = "int",
         [META_TYPE_LONG] = "long",       [META_TYPE_DOUBLE] = "double", [META_TYPE_LIST] = "list",
     };
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?}", "kind", "topic", "name", key->name,
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?}", "kind", kind, "name", key->name,
                      "documentation", key->doc, "type", types[key->type], "default",
                      key->default_value, "broker_key", key->broker_name);
 }
@@ -68,7 +68,11 @@ json_t *srv_key_catalog(void)
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(list, broker_entry(&keys[i]));
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++)
-        (void)json_array_append_new(list, topic_entry(meta_topic_key_info((enum meta_topic_key)i)));
+        (void)json_array_append_new(
+            list, dynamic_entry("topic", meta_topic_key_info((enum meta_topic_key)i)));
+    const struct meta_key *group = meta_group_keys(&count);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, dynamic_entry("group", &group[i].info));
     const struct srv_refused_key *refused = srv_refused_keys(&count);
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(list,

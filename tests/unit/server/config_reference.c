@@ -64,6 +64,10 @@ static const struct {
      "Topic keys\n\nSet them with `kvorum config set topic NAME KEY=VALUE`.\n\n"
      "| Key | Type | Default | Meaning |\n|---|---|---|---|",
      setting_row},
+    {"group",
+     "Group keys\n\nSet them with `kvorum config set group NAME KEY=VALUE`.\n\n"
+     "| Key | Type | Default | Meaning |\n|---|---|---|---|",
+     setting_row},
     {"refused",
      "Refused keys\n\nThese keys and variables bear on safety, topology or data location and are "
      "not supported.\nWhere they do not stop the start, they have no effect.\n\n"

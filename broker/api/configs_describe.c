@@ -1,0 +1,258 @@
+/* DescribeConfigs. */
+#include "broker/api/access.h"
+#include "broker/api/configs.h"
+#include "broker/node/base/image.h"
+#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/dynamic_config.h"
+#include "proto/base/loggers.h"
+
+API_WRITER(write_response, kw_describe_configs_response_write, kw_describe_configs_response)
+
+/* In one request. Each is compared with every config of its resource. */
+enum { DESCRIBE_KEYS_MAX = 250000 };
+
+/* The description of one resource. A lack of memory shows in the request's arena. */
+struct description {
+    struct node_request *rq;
+    const struct kw_describe_configs_request *req;
+    const struct kw_describe_configs_request_resource *resource;
+    struct kw_describe_configs_response_result *result;
+};
+
+static void refuse(const struct description *d, enum kw_error error, const char *message)
+{
+    d->result->error_code = (int16_t)error;
+    d->result->error_message = kw_str_of(message);
+}
+
+static void reserve(const struct description *d, size_t count)
+{
+    d->result->configs = api_new_array(d->rq, struct kw_describe_configs_response_config, count);
+}
+
+static bool wanted(const struct description *d, const char *name)
+{
+    bool found = d->resource->configuration_keys_count <= 0;
+    for (int32_t i = 0; i < d->resource->configuration_keys_count && !found; i++)
+        found = kw_str_is(d->resource->configuration_keys[i], name);
+    return found && !d->rq->arena.failed;
+}
+
+static void add_line(const struct description *d, const struct meta_config_line *line,
+                     bool read_only)
+{
+    struct kw_describe_configs_response_config *w = &d->result->configs[d->result->configs_count++];
+    (void)meta_query_fill_config(&d->rq->arena, line, d->req->include_synonyms,
+                                 d->req->include_documentation, w);
+    w->read_only = read_only;
+    w->is_sensitive = line->type == META_TYPE_PASSWORD;
+}
+
+static struct meta_config_line new_line(const char *name, enum meta_config_type type,
+                                        const char *doc)
+{
+    return (struct meta_config_line){
+        .name = name, .type = type, .doc = doc, .source = META_SOURCE_DEFAULT};
+}
+
+/* Call from the highest precedence to the lowest. A NULL value is skipped. */
+static void add_synonym(struct meta_config_line *line, const char *name, const char *value,
+                        enum meta_config_source source)
+{
+    if (value == NULL)
+        return;
+    if (line->synonyms_count == 0) {
+        line->value = value;
+        line->source = source;
+    }
+    line->synonyms[line->synonyms_count++] = (struct meta_config_synonym){name, value, source};
+}
+
+static const struct meta_configs *cluster_defaults(const struct node *n)
+{
+    return meta_image_resource_configs(n->image, META_RESOURCE_BROKER, "");
+}
+
+/* setting is NULL for a key that server.properties does not have. */
+static void add_broker_synonyms(const struct node *n, struct meta_config_line *line,
+                                const char *name, const struct node_config_line *setting,
+                                const char *default_value)
+{
+    add_synonym(line, name,
+                meta_configs_get(meta_broker_configs(n->image, n->config.node_id), name),
+                META_SOURCE_BROKER);
+    add_synonym(line, name, meta_configs_get(cluster_defaults(n), name),
+                META_SOURCE_DEFAULT_BROKER);
+    add_synonym(line, name, setting != NULL ? setting->value : NULL, META_SOURCE_STATIC);
+    add_synonym(line, name, default_value, META_SOURCE_DEFAULT);
+}
+
+/* ---- brokers ---- */
+
+static void describe_cluster_defaults(const struct description *d)
+{
+    const struct meta_configs *configs = cluster_defaults(d->rq->node);
+    size_t count = configs != NULL ? configs->count : 0;
+    reserve(d, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_config_entry *e = &configs->entries[i];
+        const struct meta_key *k = meta_key_find(META_RESOURCE_BROKER, e->name);
+        if (k == NULL || !wanted(d, e->name))
+            continue;
+        struct meta_config_line line = new_line(e->name, k->info.type, k->info.doc);
+        add_synonym(&line, e->name, e->value, META_SOURCE_DEFAULT_BROKER);
+        add_line(d, &line, false);
+    }
+}
+
+static void add_topic_defaults(const struct description *d)
+{
+    struct meta_static_configs statics = node_static_configs(d->rq->node);
+    for (enum meta_topic_key key = 0; key < META_TOPIC_KEY_COUNT_; key++) {
+        const char *name = meta_topic_key_info(key)->broker_name;
+        struct meta_config_line line;
+        if (name == NULL || !wanted(d, name))
+            continue;
+        meta_config_describe(d->rq->node->image, NULL, &statics, key, &line);
+        line.name = name;
+        add_line(d, &line, false);
+    }
+}
+
+/* As many replicas as a topic really gets: there are clients that read this and ask for so many. */
+static const char *default_of(struct node_request *rq, const struct node_config_line *setting)
+{
+    if (strcmp(setting->name, "default.replication.factor") != 0)
+        return setting->default_value;
+    return kb_arena_printf(&rq->arena, "%zu", meta_query_default_replication(rq->node->image));
+}
+
+static void describe_broker(const struct description *d)
+{
+    const struct node *n = d->rq->node;
+    size_t count = 0;
+    const struct meta_key *dynamic = meta_broker_keys(&count);
+    reserve(d, META_TOPIC_KEY_COUNT_ + n->config.lines_count + count);
+    add_topic_defaults(d);
+    for (size_t i = 0; i < n->config.lines_count; i++) {
+        const struct node_config_line *s = &n->config.lines[i];
+        if (!wanted(d, s->name) || meta_topic_key_find_broker(s->name) >= 0)
+            continue;
+        struct meta_config_line line = new_line(s->name, (enum meta_config_type)s->type, s->doc);
+        add_broker_synonyms(n, &line, s->name, s, default_of(d->rq, s));
+        add_line(d, &line, meta_key_find(META_RESOURCE_BROKER, s->name) == NULL);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_topic_key_info *k = &dynamic[i].info;
+        if (!wanted(d, k->name) || node_setting(n, k->name) != NULL)
+            continue;
+        struct meta_config_line line = new_line(k->name, k->type, k->doc);
+        add_broker_synonyms(n, &line, k->name, NULL, k->default_value);
+        add_line(d, &line, false);
+    }
+}
+
+static void describe_loggers(const struct description *d)
+{
+    reserve(d, kb_loggers_count());
+    for (size_t i = 0; i < kb_loggers_count(); i++) {
+        const struct meta_config_line line = {
+            .name = kb_logger_name(i), .value = kb_logger_level(i), .source = META_SOURCE_LOGGER};
+        if (wanted(d, line.name))
+            add_line(d, &line, false);
+    }
+}
+
+/* ---- groups and topics ---- */
+
+static void describe_group(const struct description *d)
+{
+    const struct node *n = d->rq->node;
+    struct kw_str id = d->resource->resource_name;
+    size_t count = 0;
+    const struct meta_key *keys = meta_group_keys(&count);
+    if (id.size == 0) {
+        refuse(d, KW_INVALID_REQUEST, "the name of the group is empty");
+        return;
+    }
+    reserve(d, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_topic_key_info *k = &keys[i].info;
+        if (!wanted(d, k->name))
+            continue;
+        struct meta_config_line line = new_line(k->name, k->type, k->doc);
+        line.value = k->default_value;
+        add_synonym(&line, k->name, meta_group_config(n->image, id.data, (size_t)id.size, k->name),
+                    META_SOURCE_GROUP);
+        if (k->broker_name != NULL)
+            add_broker_synonyms(n, &line, k->broker_name, node_setting(n, k->broker_name),
+                                k->default_value);
+        add_line(d, &line, false);
+    }
+}
+
+static void describe_topic(const struct description *d)
+{
+    const struct meta_query q = {.image = d->rq->node->image, .arena = &d->rq->arena};
+    struct meta_static_configs statics = node_static_configs(d->rq->node);
+    (void)meta_query_describe_topic_configs(&q, &statics, d->resource, d->req->include_synonyms,
+                                            d->req->include_documentation, d->result);
+}
+
+/* ---- the request ---- */
+
+static void describe_by_type(const struct description *d)
+{
+    int8_t type = d->resource->resource_type;
+    if (type == META_RESOURCE_TOPIC)
+        describe_topic(d);
+    else if (type == META_RESOURCE_GROUP)
+        describe_group(d);
+    else if (type != META_RESOURCE_BROKER && type != META_RESOURCE_LOGGER)
+        refuse(d, KW_INVALID_REQUEST, "only topics, brokers, loggers and groups have configs here");
+    else if (type == META_RESOURCE_BROKER && d->resource->resource_name.size == 0)
+        describe_cluster_defaults(d);
+    else if (!api_is_own_id(d->rq->node, d->resource->resource_name))
+        refuse(d, KW_INVALID_REQUEST, "configs of a broker are answered by that broker");
+    else if (type == META_RESOURCE_BROKER)
+        describe_broker(d);
+    else
+        describe_loggers(d);
+}
+
+static void describe(const struct description *d, int32_t *keys_left)
+{
+    const struct kw_describe_configs_request_resource *r = d->resource;
+    kw_describe_configs_response_result_init(d->result);
+    d->result->resource_type = r->resource_type;
+    d->result->resource_name = r->resource_name;
+    enum kw_error error = api_check_config(d->rq, KW_ACL_DESCRIBE_CONFIGS, r->resource_type,
+                                           r->resource_name);
+    if (error != KW_NONE) {
+        refuse(d, error, kw_error_message(error));
+    } else if (r->configuration_keys_count > *keys_left) {
+        refuse(d, KW_INVALID_REQUEST, "the request names more than 250000 config keys: split it");
+    } else {
+        if (r->configuration_keys_count > 0)
+            *keys_left -= r->configuration_keys_count;
+        describe_by_type(d);
+    }
+}
+
+void api_describe_configs(struct node_request *rq)
+{
+    struct kw_describe_configs_request req;
+    struct kw_describe_configs_response resp;
+    int32_t keys_left = DESCRIBE_KEYS_MAX;
+    API_DECODE(rq, kw_describe_configs_request_read, &req);
+    kw_describe_configs_response_init(&resp);
+    resp.results = api_new_array(rq, struct kw_describe_configs_response_result,
+                                 req.resources_count);
+    resp.results_count = req.resources_count;
+    for (int32_t i = 0; i < req.resources_count && !rq->arena.failed; i++)
+        describe(&(struct description){rq, &req, &req.resources[i], &resp.results[i]}, &keys_left);
+    if (rq->arena.failed)
+        node_request_reject(rq, "its answer needs too much memory");
+    else
+        node_request_reply(rq, write_response, &resp);
+}

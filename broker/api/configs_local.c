@@ -1,0 +1,111 @@
+/* What only the addressed broker can do for IncrementalAlterConfigs: change its log levels, which
+ * are not stored and need no quorum, and recognize the path of its log directory. */
+#include <stdio.h>
+
+#include "broker/api/access.h"
+#include "broker/api/configs.h"
+#include "coordinator/metadata/dynamic_config.h"
+#include "proto/base/loggers.h"
+
+enum { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2 };
+
+struct outcome {
+    enum kw_error error;
+    const char *message;
+};
+
+bool api_is_own_id(const struct node *n, struct kw_str name)
+{
+    char own[16];
+    (void)snprintf(own, sizeof(own), "%d", n->config.node_id);
+    return kw_str_is(name, own);
+}
+
+static struct outcome change_level(struct node_request *rq,
+                                   const struct kw_incremental_alter_configs_request_config *c,
+                                   bool apply)
+{
+    bool set = c->config_operation == OP_SET;
+    const char *name = api_text(rq, c->name);
+    const char *level = set && c->value.data != NULL ? api_text(rq, c->value) : NULL;
+    int logger = name != NULL ? kb_logger_find(name) : -1;
+    if (level == NULL && c->config_operation != OP_DELETE)
+        return (struct outcome){KW_INVALID_REQUEST, "a log level can only be set or deleted"};
+    if (logger < 0)
+        return (struct outcome){
+            KW_INVALID_CONFIG,
+            "unknown logger: use root, or a name from kvorum config get logger ID"};
+    if (set && !kb_logger_level_valid(level))
+        return (struct outcome){KW_INVALID_CONFIG,
+                                "the level must be TRACE, DEBUG, INFO, WARN, ERROR or FATAL"};
+    if (!set && logger == KB_LOGGER_ROOT)
+        return (struct outcome){KW_INVALID_REQUEST,
+                                "the root logger needs a level: set it instead"};
+    if (apply) {
+        /* First, because the new level may hide this line. */
+        node_audit(rq, "set_log_level", "logger=%s value=%s", name, set ? level : "inherited");
+        kb_logger_set_level((size_t)logger, level);
+    }
+    return (struct outcome){KW_NONE, NULL};
+}
+
+static struct outcome change_levels(struct node_request *rq,
+                                    const struct kw_incremental_alter_configs_request_resource *r,
+                                    bool validate_only)
+{
+    struct outcome o = {KW_NONE, NULL};
+    if (!node_authorize_cluster(rq, KW_ACL_ALTER_CONFIGS))
+        return (struct outcome){KW_CLUSTER_AUTHORIZATION_FAILED,
+                                kw_error_message(KW_CLUSTER_AUTHORIZATION_FAILED)};
+    if (!api_is_own_id(rq->node, r->resource_name))
+        return (struct outcome){KW_INVALID_REQUEST,
+                                "send the log levels of a broker to that broker"};
+    if ((size_t)r->configs_count > kb_loggers_count())
+        return (struct outcome){KW_INVALID_REQUEST, "the request names more loggers than exist"};
+    for (int32_t i = 0; i < r->configs_count && o.error == KW_NONE; i++)
+        o = change_level(rq, &r->configs[i], false);
+    for (int32_t i = 0; i < r->configs_count && o.error == KW_NONE && !validate_only; i++)
+        o = change_level(rq, &r->configs[i], true);
+    return o;
+}
+
+/* The controller does not know the path, and takes any value for the broker's only directory. */
+static bool cordons_unknown_directory(const struct node *n,
+                                      const struct kw_incremental_alter_configs_request_resource *r)
+{
+    if (r->resource_type != META_RESOURCE_BROKER || !api_is_own_id(n, r->resource_name))
+        return false;
+    for (int32_t i = 0; i < r->configs_count; i++) {
+        const struct kw_incremental_alter_configs_request_config *c = &r->configs[i];
+        if (kw_str_is(c->name, META_CORDONED_LOG_DIRS) &&
+            (c->config_operation == OP_SET || c->config_operation == OP_APPEND))
+            return c->value.size > 0 && !kw_str_is(c->value, "*") &&
+                   !kw_str_is(c->value, n->config.log_dir);
+    }
+    return false;
+}
+
+bool api_alter_configs_locally(struct node_request *rq)
+{
+    struct kw_incremental_alter_configs_request req;
+    struct kw_reader rd;
+    struct outcome o = {KW_INVALID_REQUEST,
+                        META_CORDONED_LOG_DIRS " must be * or the broker's log.dirs"};
+    bool local = false;
+    kw_reader_init(&rd, rq->body.data, rq->body.size);
+    /* Clients send each broker's resource in a request of its own. */
+    if (kw_incremental_alter_configs_request_read(&rd, rq->header.api_version, &rq->arena, &req) ==
+            0 &&
+        req.resources_count == 1) {
+        local = req.resources->resource_type == META_RESOURCE_LOGGER;
+        if (local)
+            o = change_levels(rq, req.resources, req.validate_only);
+        else
+            local = cordons_unknown_directory(rq->node, req.resources) &&
+                    node_allows_cluster(rq, KW_ACL_ALTER_CONFIGS);
+    }
+    kb_arena_reset(&rq->arena);
+    if (local)
+        api_admin_fail(rq, (int)o.error, o.message);
+    return local;
+}

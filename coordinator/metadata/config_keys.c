@@ -1,0 +1,150 @@
+/* The tables of dynamic broker configs and of group configs. */
+#include "coordinator/metadata/config_keys.h"
+
+#include <string.h>
+
+#include "coordinator/metadata/dynamic_config.h"
+
+#define UNLIMITED "9223372036854775807"
+#define NUMBER(name, type, default_value, low, high, doc)                                          \
+    {                                                                                              \
+        .info = {(name), META_TYPE_##type, (default_value), NULL, (doc)}, .min = (low),            \
+        .max = (high)                                                                              \
+    }
+#define IGNORED(name, type, default_value, low, high)                                              \
+    {                                                                                              \
+        .info = {(name), META_TYPE_##type, (default_value), NULL, NO_EFFECT}, .min = (low),        \
+        .max = (high)                                                                              \
+    }
+/* The key "share.x" defaults to group.share.x and lies between group.share.min.x and .max.x. */
+#define BOUNDED(kind, name, default_value, low, high, doc)                                         \
+    {                                                                                              \
+        .info = {kind "." name, META_TYPE_INT, (default_value), "group." kind "." name, (doc)},    \
+        .min = (low), .max = (high), .min_name = "group." kind ".min." name,                       \
+        .max_name = "group." kind ".max." name                                                     \
+    }
+
+static const char NO_EFFECT[] = "Accepted for compatibility with Apache Kafka. No effect.";
+static const char SESSION[] = "A member that sends no heartbeat for this long is removed.";
+static const char HEARTBEAT[] = "Time between a member's heartbeats.";
+static const char *const ISOLATION[] = {"read_committed", "read_uncommitted", NULL};
+
+static const char *check_cordon(const char *value)
+{
+    return strchr(value, ',') == NULL ? NULL : "* or the broker's only log directory";
+}
+
+static const char *check_offset_reset(const char *value)
+{
+    struct meta_offset_reset reset;
+    return meta_offset_reset_parse(value, &reset)
+               ? NULL
+               : "earliest, latest or a duration such as by_duration:PT1H";
+}
+
+static const char *check_dead_letter_topic(const char *value)
+{
+    bool valid = meta_topic_name_check(value, strlen(value), NULL) == 0 &&
+                 strncmp(value, "__", 2) != 0;
+    return valid || value[0] == '\0' ? NULL : "a topic name that does not start with __";
+}
+
+static const struct meta_key broker_keys[] = {
+    {.info = {META_CORDONED_LOG_DIRS, META_TYPE_LIST, "", NULL,
+              "With * or its log directory, the broker gets no new replicas."},
+     .check = check_cordon},
+    NUMBER(META_FOLLOWER_THROTTLED_RATE, LONG, UNLIMITED, 0, INT64_MAX,
+           "Bytes per second that the broker fetches for throttled replicas."),
+    NUMBER(META_LEADER_THROTTLED_RATE, LONG, UNLIMITED, 0, INT64_MAX,
+           "Bytes per second that the broker sends for throttled replicas."),
+    NUMBER("log.cleaner.backoff.ms", LONG, "15000", 0, INT64_MAX,
+           "Time that compaction pauses when it finds no work."),
+    NUMBER("log.cleaner.dedupe.buffer.size", LONG, "134217728", 1048576, INT64_MAX,
+           "Bytes for the key map of compaction, capped at a share of kvorum.memory.max.bytes."),
+    NUMBER("max.connections", INT, "2147483647", 1, INT32_MAX,
+           "The most client connections that this broker accepts."),
+    NUMBER("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX,
+           "A partition forgets an idempotent producer that has not written for this long."),
+    IGNORED("background.threads", INT, "10", 1, INT32_MAX),
+    IGNORED("group.consumer.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
+    IGNORED("group.consumer.assignor.offload.enable", BOOLEAN, "true", 0, 0),
+    IGNORED("group.share.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
+    IGNORED("group.share.assignor.offload.enable", BOOLEAN, "true", 0, 0),
+    IGNORED("log.cleaner.io.buffer.load.factor", DOUBLE, "0.9", 0, 1),
+    IGNORED("log.cleaner.io.buffer.size", INT, "524288", 0, INT32_MAX),
+    IGNORED("log.cleaner.threads", INT, "1", 1, INT32_MAX),
+    IGNORED("num.io.threads", INT, "8", 1, INT32_MAX),
+    IGNORED("num.network.threads", INT, "3", 1, INT32_MAX),
+    IGNORED("num.recovery.threads.per.data.dir", INT, "2", 1, INT32_MAX),
+    IGNORED("num.replica.fetchers", INT, "1", 1, INT32_MAX),
+    IGNORED("replica.alter.log.dirs.io.max.bytes.per.second", LONG, UNLIMITED, 0, INT64_MAX),
+};
+
+static const struct meta_key group_keys[] = {
+    BOUNDED("consumer", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
+    {.info = {"consumer.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
+              "group.consumer.assignor.offload.enable", NO_EFFECT}},
+    BOUNDED("consumer", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
+    BOUNDED("consumer", "session.timeout.ms", "45000", 45000, 60000, SESSION),
+    {.info = {"errors.deadletterqueue.copy.record.enable", META_TYPE_BOOLEAN, "false", NULL,
+              "Dead letters carry the key and value of the record, not only its position."}},
+    {.info = {"errors.deadletterqueue.topic.name", META_TYPE_STRING, "", NULL,
+              "The topic for records that a share group gives up on. Empty means none."},
+     .check = check_dead_letter_topic},
+    BOUNDED("share", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
+    {.info = {"share.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
+              "group.share.assignor.offload.enable", NO_EFFECT}},
+    {.info = {"share.auto.offset.reset", META_TYPE_STRING, "latest", NULL,
+              "Where the group starts in a partition: earliest, latest or by_duration:PnDTnHnMnS."},
+     .check = check_offset_reset},
+    BOUNDED("share", "delivery.count.limit", "5", 2, 10,
+            "How often a record is delivered at most."),
+    BOUNDED("share", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
+    {.info = {"share.isolation.level", META_TYPE_STRING, "read_uncommitted", NULL,
+              "With read_committed, records of open and aborted transactions are not delivered."},
+     .allowed = ISOLATION},
+    BOUNDED("share", "partition.max.record.locks", "2000", 100, 4000,
+            "The most records of one partition that are in flight."),
+    BOUNDED("share", "record.lock.duration.ms", "30000", 15000, 60000,
+            "A record that is not acknowledged within this time is delivered again."),
+    {.info = {"share.renew.acknowledge.enable", META_TYPE_BOOLEAN, "true", NULL,
+              "Consumers may extend the lock of a record."}},
+    BOUNDED("share", "session.timeout.ms", "45000", 45000, 60000, SESSION),
+};
+
+const struct meta_key *meta_broker_keys(size_t *ret_count)
+{
+    *ret_count = sizeof(broker_keys) / sizeof(broker_keys[0]);
+    return broker_keys;
+}
+
+const struct meta_key *meta_group_keys(size_t *ret_count)
+{
+    *ret_count = sizeof(group_keys) / sizeof(group_keys[0]);
+    return group_keys;
+}
+
+const struct meta_key *meta_key_find(enum meta_resource type, const char *name)
+{
+    const struct meta_key *keys = NULL;
+    size_t count = 0;
+    int topic_key = -1;
+    if (type == META_RESOURCE_TOPIC) {
+        topic_key = meta_topic_key_find(name);
+    } else if (type == META_RESOURCE_BROKER) {
+        topic_key = meta_topic_key_find_broker(name);
+        keys = meta_broker_keys(&count);
+    } else if (type == META_RESOURCE_GROUP) {
+        keys = meta_group_keys(&count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(keys[i].info.name, name) == 0)
+            return &keys[i];
+    }
+    return topic_key >= 0 ? meta_topic_key_def((enum meta_topic_key)topic_key) : NULL;
+}
+
+bool meta_key_has_effect(const struct meta_key *k)
+{
+    return k->info.doc != NO_EFFECT;
+}

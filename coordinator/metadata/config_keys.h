@@ -1,0 +1,35 @@
+#ifndef META_CONFIG_KEYS_H
+#define META_CONFIG_KEYS_H
+
+#include "coordinator/metadata/topic_config.h"
+
+/* The keys that can be changed at run time, for topics, brokers and groups. Static storage. */
+
+struct meta_key {
+    struct meta_topic_key_info info; /* broker_name: the broker key that gives its default */
+    int64_t min;
+    int64_t max;
+    const char *const *allowed; /* words of a string or list, ends with NULL */
+    /* Replaces the check of words. Returns NULL, or what the value must be. */
+    const char *(*check)(const char *value);
+    /* Broker keys that replace min and max if they are set. */
+    const char *min_name;
+    const char *max_name;
+};
+
+const struct meta_key *meta_topic_key_def(enum meta_topic_key key);
+/* Without the defaults of topic configs, which brokers take as well. */
+const struct meta_key *meta_broker_keys(size_t *ret_count);
+const struct meta_key *meta_group_keys(size_t *ret_count);
+/* NULL if a resource of this type has no such dynamic key. For the default of a topic config, such
+ * as log.retention.ms of a broker, this is the topic's key. */
+const struct meta_key *meta_key_find(enum meta_resource type, const char *name);
+/* False for a broker or group key that is accepted only because tools and scripts set it. */
+bool meta_key_has_effect(const struct meta_key *k);
+
+/* As meta_topic_value_tidy and meta_topic_value_check. */
+const char *meta_key_tidy(const struct meta_key *k, const char *value, struct kb_arena *arena);
+int meta_key_check(const struct meta_key *k, const char *value, struct kb_arena *arena,
+                   const char **ret_why);
+
+#endif

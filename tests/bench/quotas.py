@@ -1,0 +1,20 @@
+"""Byte quotas: what a client gets that produces and then fetches as fast as it can."""
+import light
+import machine
+from topics import Topic
+
+
+def run(who, sizes):
+    """Each direction takes about 10 s, so the burst of one second adds about 10 %."""
+    quota = 5_000_000
+    volume = int(5 * sizes.seconds * quota)
+    with Topic(who, 1) as topic:
+        def change(*words):
+            machine.output(who.system.binary, "quota", *words, "-b", topic.cluster.bootstrap())
+        change("set", "user:*", f"produce={quota}", f"fetch={quota}")
+        try:
+            produced = light.measure(who.system, topic, records=volume // 1000, **light.BATCHES)
+            fetched = light.measure(who.system, topic, mode="consume", records=topic.acknowledged)
+        finally:
+            change("rm", "user:*")
+    yield {name: 100 * abs(report["rate"] * 1000 / quota - 1) for name, report in (("produce", produced), ("fetch", fetched))}
