@@ -215,6 +215,15 @@ static bool list_items(struct share_fetch *f, struct node_share_session *s, bool
     return true;
 }
 
+static bool has_readable_item(const struct share_fetch *f)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        if (share_fetch_check(&f->items[i]) == KW_NONE)
+            return true;
+    }
+    return false;
+}
+
 static void serve(void *arg)
 {
     struct share_fetch *f = arg;
@@ -229,6 +238,12 @@ static void serve(void *arg)
         while (f->count > 0)
             node_share_partition_unref(f->items[--f->count].share.partition);
         f->error = KW_SHARE_SESSION_LIMIT_REACHED;
+    }
+    struct node_share_config config = node_share_config_of(f->rq->node, req->group_id);
+    f->lock_ms = config.rules.lock_ms;
+    if (has_readable_item(f)) {
+        api_share_state_create(f->rq->node);
+        create_dead_letter_topic(f->rq->node, config.dead_letter_topic);
     }
     share_fetch_begin(f);
     if (s != NULL && (closes || f->error != KW_NONE))
@@ -253,10 +268,6 @@ static void start(struct node_request *rq, const struct kw_share_fetch_request *
         share_fetch_respond(f);
         return;
     }
-    struct node_share_config config = node_share_config_of(rq->node, req->group_id);
-    f->lock_ms = config.rules.lock_ms;
-    create_dead_letter_topic(rq->node, config.dead_letter_topic);
-    api_share_state_create(rq->node);
     api_leader_wait_init(&f->leaders, rq);
     for (int32_t i = 0; i < req->topics_count && req->max_wait_ms > 0; i++) {
         struct api_partition_ref ref = {.topic_id = req->topics[i].topic_id};

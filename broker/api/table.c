@@ -6,6 +6,7 @@
 #include "broker/api/quotas.h"
 #include "broker/api/reassign.h"
 #include "broker/api/scram.h"
+#include "broker/api/share_fetch.h"
 #include "broker/node/request/login.h"
 #include "broker/api/transactions.h"
 
@@ -209,6 +210,12 @@ static struct node_api table[] = {
      .forward = true,
      .controller_level = META_KVORUM_V2,
      .fail = api_alter_scram_fail},
+    {.key = KW_API_SHARE_FETCH,
+     .access = NEEDS(READ, GROUP, "also Read on Topic"),
+     .handle = api_share_fetch},
+    {.key = KW_API_SHARE_ACKNOWLEDGE,
+     .access = NEEDS(READ, GROUP, "also Read on Topic"),
+     .handle = api_share_acknowledge},
     {.key = KW_API_KVORUM_STATUS,
      .access = OPEN("Describe on Cluster for more than the node's id and state"),
      .handle = api_status},

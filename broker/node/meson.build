@@ -69,6 +69,15 @@ node_lib = static_library('node', files(
     'request/request.c',
     'request/session.c',
     'request/yield.c',
+    'share/admin.c',
+    'share/coordinator.c',
+    'share/dead_letters.c',
+    'share/deliver.c',
+    'share/leader.c',
+    'share/rpc.c',
+    'share/session.c',
+    'share/sync.c',
+    'share/table.c',
     'txn/driver.c',
     'txn/markers.c',
     'txn/serve.c',
@@ -76,6 +85,6 @@ node_lib = static_library('node', files(
     'watch.c',
     'wiring.c',
   ),
-  include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep])
+  include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep])
 node_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
-  dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep])
+  dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep])

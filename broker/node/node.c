@@ -4,6 +4,7 @@
 #include "broker/node/peer/discovery.h"
 #include "broker/node/private.h"
 #include "broker/node/coord/group.h"
+#include "broker/node/share/share.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/identity.h"
@@ -62,6 +63,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
     node_txn_init(n);
+    node_share_init(n);
     return n;
 }
 
@@ -104,7 +106,9 @@ struct node *node_free(struct node *n)
     node_scrub_free(n);
     node_storage_free(n);
     node_txn_free(n);
+    node_share_stop(n);
     coord_runtime_free(n);
+    node_share_free(n);
     node_fetcher_free(n);
     node_partitions_free(n);
     node_controller_free(n);
@@ -151,7 +155,7 @@ static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_
 
 static void make_room_for_coordinators(struct node *n)
 {
-    size_t used = coord_memory_bytes(n);
+    size_t used = coord_memory_bytes(n) + node_share_memory_bytes(n);
     n->data_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_REPLICATION, used);
     n->read_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
     log_cache_set_limit(n->cache, node_share_bytes(&n->config, NODE_SHARE_CACHE, used));

@@ -1,6 +1,7 @@
 /* Connects the layers: which of them hear of each event, and in what order. */
 #include "broker/node/private.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/share/share.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/identity.h"
@@ -50,8 +51,8 @@ static void on_dead(struct node *n, struct node_peer *p, const char *why)
     node_peer_suspect(n, p->id);
 }
 
-/* Replication and transactions use the data link that the sender dialled; everything else goes over
- * control links, but a ping between brokers that have none (peer/liveness.c). */
+/* Replication, transactions and share groups use the data link that the sender dialled; all else
+ * goes over control links, but a ping between brokers that have none (peer/liveness.c). */
 static bool on_its_link(const struct node_message *msg)
 {
     const struct node_link *l = msg->link;
@@ -60,6 +61,7 @@ static bool on_its_link(const struct node_message *msg)
     case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
     case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
         return l->purpose == NODE_DATA && !l->dialled;
     case KVORUM__PEER_MESSAGE__BODY_PING:
         return true;
@@ -137,6 +139,9 @@ static void on_message(struct node *n, const struct node_message *msg)
     case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
         node_txn_serve(n, msg->m, &msg->reply);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
+        node_share_serve(n, msg->m->share_request, msg->payload, &msg->reply);
         break;
     default:
         refuse_message(n, msg, "unexpected_message");

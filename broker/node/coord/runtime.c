@@ -26,7 +26,7 @@ const struct coord_type *coord_type_of_topic(const struct node *n, const char *t
 const struct coord_type *coord_type_of_key(const struct node *n, int8_t key_type)
 {
     for (size_t i = 0; i < n->coord->types_count; i++) {
-        if (n->coord->types[i].type->key_type == key_type)
+        if (key_type >= 0 && n->coord->types[i].type->key_type == key_type)
             return n->coord->types[i].type;
     }
     return NULL;

@@ -24,7 +24,7 @@ struct coord_shard;
 struct coord_type {
     const char *name; /* module name in log lines */
     const char *topic;
-    int8_t key_type; /* of FindCoordinator */
+    int8_t key_type; /* of FindCoordinator; -1 if only brokers use it */
     /* The runtime keeps this many zeroed bytes for all shards of the type, such as a budget. */
     size_t shared_bytes;
     size_t (*memory_bytes)(const void *shared); /* optional: what those shards use */

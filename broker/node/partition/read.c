@@ -66,8 +66,10 @@ static void log_result(struct node_read_op *op, int result)
             return;
         }
         op->more = op->records.size > 0 && op->log_read.next_offset < op->log_read.bound_offset;
-        p->node->counters.fetch_bytes += op->records.size;
-        p->traffic.fetch_bytes += op->records.size;
+        if (!op->parsed) { /* such a reader sends only a part, and counts that */
+            p->node->counters.fetch_bytes += op->records.size;
+            p->traffic.fetch_bytes += op->records.size;
+        }
         finish(op, KW_NONE);
         return;
     case LOG_READ_OUT_OF_RANGE: /* retention passed by meanwhile */
