@@ -141,6 +141,25 @@ static int32_t i32_if_set(const struct srv_config *c, const char *key)
     return srv_config_is_set(c, key) ? (int32_t)srv_config_int(c, key) : 0;
 }
 
+static void copy_share_state(const struct srv_config *c, struct node_config *n)
+{
+    const char *prefix = srv_config_text(c, "errors.deadletterqueue.topic.name.prefix");
+    uint32_t segment_bytes = u32(c, "share.coordinator.state.topic.segment.bytes");
+    n->share_state_partitions = (int32_t)u32(c, "share.coordinator.state.topic.num.partitions");
+    n->share_state_replication = i32_if_set(c, "share.coordinator.state.topic.replication.factor");
+    n->share_state_min_isr = i32_if_set(c, "share.coordinator.state.topic.min.isr");
+    n->share_state_segment_bytes = segment_bytes > 1U << 20 ? segment_bytes : 1U << 20;
+    n->share_write_timeout_ms = u32(c, "share.coordinator.write.timeout.ms");
+    n->share_delivery_limit = u32(c, "group.share.delivery.count.limit");
+    n->share_lock_ms = u32(c, "group.share.record.lock.duration.ms");
+    n->share_locks_max = u32(c, "group.share.partition.max.record.locks");
+    n->share_sessions_max = u32(c, "group.share.max.share.sessions");
+    n->dead_letter_auto_create =
+        srv_config_bool(c, "errors.deadletterqueue.auto.create.topics.enable");
+    (void)snprintf(n->dead_letter_prefix, sizeof(n->dead_letter_prefix), "%s",
+                   prefix != NULL ? prefix : "");
+}
+
 static void copy_times(const struct srv_config *c, struct node_times *t)
 {
     t->broker_heartbeat = u32(c, "broker.heartbeat.interval.ms");
@@ -214,6 +233,7 @@ static void copy_numbers(const struct srv_config *c, struct node_config *n)
     n->group_session_max_ms = u32(c, "group.max.session.timeout.ms");
     n->group_members_max = u32(c, "group.max.size");
     n->consumer_groups = consumer_options(c);
+    copy_share_state(c, n);
     n->transaction_topic_partitions =
         (int32_t)srv_config_int(c, "transaction.state.log.num.partitions");
     n->transaction_topic_replication_factor =

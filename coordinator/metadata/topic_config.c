@@ -77,7 +77,7 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
         "How long delete markers (null values) stay in a compacted topic, in milliseconds."),
     [META_DEAD_LETTER_QUEUE_ENABLE] = BOOL_KEY("errors.deadletterqueue.group.enable", NULL,
                                                "Lets share groups use the topic as a dead-letter "
-                                               "queue. No effect: Kvorum has no share groups."),
+                                               "queue."),
     [META_FILE_DELETE_DELAY_MS] =
         LONG_KEY("file.delete.delay.ms", "60000", 0, "log.segment.delete.delay.ms",
                  "Wait before the file of a removed segment is deleted, in milliseconds."),

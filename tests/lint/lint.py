@@ -19,7 +19,7 @@ import sublayers
 
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "replication/log", "replication/replica",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
-         "coordinator/transactions", "broker/node", "broker/api",
+         "coordinator/transactions", "coordinator/share", "broker/node", "broker/api",
          "broker/tls", "broker/server", "broker/cli", "broker/http"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")

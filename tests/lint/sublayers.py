@@ -6,7 +6,7 @@ import subprocess
 
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
-    "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "txn", "."],
+    "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "txn", "share", "."],
     "broker/server": ["base", "config", "disk", "net", "."],
     "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
     "broker/http": ["query", "listener", "."],

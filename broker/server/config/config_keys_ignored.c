@@ -28,6 +28,8 @@ static const char built_in[] = "Kvorum uses a built-in value.";
 static const char groups[] = "Feature levels enable group protocols; there are no streams groups.";
 static const char transactions[] = "Transactions use built-in sizes and timings, always verify "
                                    "writes and have no two-phase commit with other systems.";
+static const char share_state[] = "Share state is written without delay, as whole snapshots. Keys "
+                                  "with this prefix that are not listed above have no effect.";
 static const char metrics[] = "Metrics are served at kvorum.http.listener.";
 static const char tiers[] = "Applies only to tiered storage. A setup that turns it on is refused.";
 static const char providers[] = "Placeholders in values are not expanded.";
@@ -124,7 +126,7 @@ static const struct srv_ignored_key keys[] = {
     {"group.coordinator.rebalance.protocols", groups},
     {"group.share.*", groups},
     {"group.streams.*", groups},
-    {"share.*", groups},
+    {"share.*", share_state},
     {"transaction.state.log.segment.bytes", transactions},
     {"transaction.state.log.load.buffer.size", transactions},
     {"transaction.abort.timed.out.transaction.cleanup.interval.ms", transactions},
