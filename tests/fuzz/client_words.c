@@ -403,6 +403,8 @@ static const struct words_api more_table[] = {
     {KW_API_ALTER_PARTITION_REASSIGNMENTS, words_reassign},
     {KW_API_LIST_PARTITION_REASSIGNMENTS, words_list_reassignments},
     {KW_API_ALTER_REPLICA_LOG_DIRS, words_alter_log_dirs},
+    {KW_API_SHARE_FETCH, words_share_fetch},
+    {KW_API_SHARE_ACKNOWLEDGE, words_share_acknowledge},
 };
 
 /* A longer words_table would change the meaning of most inputs in the corpus. */

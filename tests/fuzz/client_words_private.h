@@ -69,6 +69,11 @@ void words_describe_cluster(struct words *w, void *message);
 void words_describe_quorum(struct words *w, void *message);
 void words_describe_topic_partitions(struct words *w, void *message);
 
+/* ---- client_words_share_fetch.c ---- */
+
+void words_share_fetch(struct words *w, void *message);
+void words_share_acknowledge(struct words *w, void *message);
+
 /* ---- client_words_txn.c ---- */
 
 void words_add_partitions(struct words *w, void *message);

@@ -19,6 +19,7 @@ fuzz_targets = {
   'properties': [srv_dep],
   'recover': [log_dep, sim_dep],
   'sasl': [ks_dep],
+  'share': [share_dep],
   'start': [sim_cluster_dep, api_dep],
   'stream': [srv_dep],
   'transactions': [txn_dep],
@@ -27,7 +28,8 @@ fuzz_targets = {
 
 fuzz_parts = {
   'answers': files('answers_world.c'),
-  'client': files('client_expect.c', 'client_stage.c', 'client_words.c', 'client_words_admin.c', 'client_words_txn.c'),
+  'client': files('client_expect.c', 'client_stage.c', 'client_words.c', 'client_words_admin.c', 'client_words_share_fetch.c',
+    'client_words_txn.c'),
   'peer': files('peer_leader.c', 'peer_stage.c'),
 }
 fuzz_mutations = {'client': '2', 'peer': '2', 'recover': '5', 'start': '2'} # a whole node, a whole log: slow
