@@ -1,5 +1,6 @@
 /* Offsets whose time is over, and those of deleted topics. Work is sliced: a pass over all groups
  * takes as many ticks as it needs. */
+#include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
@@ -12,8 +13,20 @@ enum base {
     BASE_COMMIT, /* each offset since its commit */
 };
 
+static bool is_empty(const struct group *g)
+{
+    return consumer_owns(g) ? consumer_is_empty(g) : g->state == GROUP_EMPTY;
+}
+
+static int64_t empty_since_ms(const struct group *g)
+{
+    return consumer_owns(g) ? consumer_empty_since_ms(g) : g->image->state_wall_ms;
+}
+
 static enum base base_of(const struct group *g)
 {
+    if (consumer_owns(g))
+        return is_empty(g) ? BASE_STATE : BASE_COMMIT;
     if (g->image == NULL && g->members == NULL)
         return BASE_COMMIT; /* a consumer that manages its partitions by itself */
     if (g->state == GROUP_EMPTY)
@@ -24,7 +37,7 @@ static enum base base_of(const struct group *g)
 static bool expired(const struct group *g, const struct group_offset *o, enum base base,
                     int64_t wall_ms)
 {
-    int64_t since = base == BASE_STATE ? g->image->state_wall_ms : o->commit_wall_ms;
+    int64_t since = base == BASE_STATE ? empty_since_ms(g) : o->commit_wall_ms;
     int64_t until = 0;
     if (o->expire_wall_ms >= 0)
         return wall_ms >= o->expire_wall_ms;
@@ -69,7 +82,7 @@ static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
     for (const struct group_topic *t = g->topics; t != NULL; t = t->hh.next) {
         struct present present = present_topic(g->shard, t->name);
         bool kept = base == BASE_NEVER ||
-                    (g->state != GROUP_EMPTY && group_subscriptions_have(&subs, t->name) &&
+                    (!is_empty(g) && group_subscriptions_have(&subs, t->name) &&
                      !KB_MUTANT("offsets-expire-in-use"));
         for (size_t i = 0; i < t->count; i++) {
             struct group_offset o = group_offset_at(t, i);
@@ -89,11 +102,14 @@ static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
 static void expire_group(struct group *g, struct coord_now now, struct coord_effects *fx)
 {
     size_t left = expire_offsets(g, base_of(g), now.due_ms, fx);
-    if (left == 0 && g->image != NULL && g->state == GROUP_EMPTY && g->pending == NULL &&
+    if (left == 0 && (g->image != NULL || consumer_owns(g)) && is_empty(g) && g->pending == NULL &&
         g->unstable == NULL &&
         now.mono_ms - g->empty_since_ms >= g->shard->options.expiry_interval_ms) {
         kb_log_info("groups", "event=group_expired group=%.*s", g->id.size, g->id.data);
-        group_record_metadata_tombstone(g, fx);
+        if (consumer_owns(g))
+            consumer_delete(g, fx);
+        else
+            group_record_metadata_tombstone(g, fx);
     }
 }
 

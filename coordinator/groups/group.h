@@ -92,6 +92,10 @@ struct group_protocol {
     struct kw_str name;
     struct kw_bytes metadata;
 };
+struct group_committer {
+    bool is_loaded;      /* joined at an earlier coordinator */
+    uint64_t connection; /* the latest on which it has committed here; 0 = none */
+};
 struct group_member {
     UT_hash_handle hh;          /* of the group, by id; order of arrival */
     UT_hash_handle hh_instance; /* of static members */
@@ -105,13 +109,12 @@ struct group_member {
     struct group_protocol *protocols; /* in order of preference */
     size_t protocols_count;
     size_t protocols_bytes;
-    uint64_t join_token;        /* parked JoinGroup; 0 = none */
-    bool joining;               /* rejoined in this rebalance and waits for its end */
-    uint64_t sync_token;        /* parked SyncGroup; 0 = none */
-    bool is_new;                /* has not been told its generation yet: cannot send heartbeats */
-    bool pending_sync;          /* got its JoinGroup answer, has not sent SyncGroup */
-    bool is_loaded;             /* joined at an earlier coordinator */
-    uint64_t commit_connection; /* the latest on which it has committed here; 0 = none */
+    uint64_t join_token; /* parked JoinGroup; 0 = none */
+    bool joining;        /* rejoined in this rebalance and waits for its end */
+    uint64_t sync_token; /* parked SyncGroup; 0 = none */
+    bool is_new;         /* has not been told its generation yet: cannot send heartbeats */
+    bool pending_sync;   /* got its JoinGroup answer, has not sent SyncGroup */
+    struct group_committer committer;
     uint64_t session_deadline_ms;
     struct kw_bytes fresh_assignment; /* borrowed, during the leader's SyncGroup only */
 };
@@ -252,6 +255,8 @@ struct group_record_source {
 };
 void group_record_metadata(struct group *g, const struct group_record_source *source,
                            struct coord_effects *fx);
+void group_record_metadata_value(struct group *g, const struct kw_group_metadata_value *value,
+                                 struct coord_effects *fx);
 void group_record_metadata_tombstone(struct group *g, struct coord_effects *fx);
 void group_record_offset(struct group *g, struct kw_str topic, const struct group_offset *o,
                          struct coord_effects *fx);
@@ -350,6 +355,8 @@ void group_set_state(struct group *g, enum group_state to);
 void group_timers_run(struct group *g, struct coord_now now, struct coord_effects *fx);
 /* After a load. */
 void group_start(struct group *g, struct coord_now now, struct coord_effects *fx);
+/* Drop the live state, as the group changes its type. Waiting members are told to join again. */
+void group_stop(struct group *g, struct coord_effects *fx);
 /* All that want to sync have done so. */
 void group_sync_received(struct group_member *m);
 /* A successful JoinGroup answer. with_members: it leads and gets the list. */
@@ -368,6 +375,7 @@ void group_expiry_tick(struct group_shard *s, struct coord_now now, struct coord
 /* The topics that the last generation consumes, by the consumer protocol's subscriptions. */
 struct group_subscriptions {
     struct group_subscribed_topic *topics; /* uthash */
+    const struct group *consumer_group;    /* if set, it is asked instead */
     bool known;
     bool assume; /* the answer while not known */
 };

@@ -240,7 +240,7 @@ struct group_member *group_member_load(struct group *g, const struct group_image
     protocols_set(m, &req);
     m->session_timeout_ms = from->session_timeout_ms;
     m->rebalance_timeout_ms = from->rebalance_timeout_ms;
-    m->is_loaded = true;
+    m->committer.is_loaded = true;
     return m;
 }
 

@@ -1,4 +1,5 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
+#include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
@@ -31,6 +32,8 @@ static enum kw_error check_committer(const struct group *g, int16_t version, boo
             return KW_NONE;
         return version >= 9 ? KW_GROUP_ID_NOT_FOUND : KW_ILLEGAL_GENERATION;
     }
+    if (consumer_owns(g))
+        return consumer_check_commit(g, version, transactional, req);
     if (!has_offsets(g))
         return KW_GROUP_ID_NOT_FOUND;
     if (generation < 0 && g->state == GROUP_EMPTY)
@@ -184,30 +187,33 @@ bool group_shard_rewinds(struct group_shard *s, int16_t version,
            any_partition(s, g, version, req, rewinds);
 }
 
-static struct group_member *find_committer(struct group_shard *s,
-                                           const struct kw_offset_commit_request *req)
+static struct group_committer *find_committer(struct group_shard *s,
+                                              const struct kw_offset_commit_request *req)
 {
     const struct group *g = group_find(s, req->group_id);
-    return g != NULL ? group_member_find(g, req->member_id) : NULL;
+    if (consumer_owns(g))
+        return consumer_committer(g, req->member_id);
+    struct group_member *m = g != NULL ? group_member_find(g, req->member_id) : NULL;
+    return m != NULL ? &m->committer : NULL;
 }
 
 bool group_shard_has_moved_on(struct group_shard *s, const struct kw_offset_commit_request *req,
                               uint64_t connection)
 {
-    const struct group_member *m = find_committer(s, req);
+    const struct group_committer *m = find_committer(s, req);
     if (m == NULL)
         return false;
-    if (m->commit_connection == 0)
+    if (m->connection == 0)
         return m->is_loaded && connection < s->options.first_connection;
-    return connection < m->commit_connection;
+    return connection < m->connection;
 }
 
 void group_shard_note_connection(struct group_shard *s, const struct kw_offset_commit_request *req,
                                  uint64_t connection)
 {
-    struct group_member *m = find_committer(s, req);
-    if (m != NULL && connection > m->commit_connection)
-        m->commit_connection = connection;
+    struct group_committer *m = find_committer(s, req);
+    if (m != NULL && connection > m->connection)
+        m->connection = connection;
 }
 
 static bool has_room(struct group_shard *s, const struct group *g, int16_t version,
@@ -418,6 +424,10 @@ int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_reques
     group_handler_begin(s);
     kw_offset_fetch_response_group_init(ret);
     ret->group_id = req->group_id;
+    if (consumer_owns(g))
+        ret->error_code = (int16_t)consumer_check_fetch(g, req->member_id, req->member_epoch);
+    if (ret->error_code != KW_NONE)
+        return 0;
     return req->topics_count < 0 ? fetch_all(s, g, by_id, arena, ret)
                                  : fetch_listed(s, g, req, by_id, arena, ret);
 }

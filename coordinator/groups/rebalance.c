@@ -342,6 +342,18 @@ void group_start(struct group *g, struct coord_now now, struct coord_effects *fx
             g->leader = m;
     }
     group_set_state(g, GROUP_STABLE);
-    if (!has_assignments(g->image) || group_members_count(g) > g->shard->options.members_max)
+    if (g->image->leader.data == NULL)
+        group_rebalance(g, now, "the group changed to the classic protocol", fx);
+    else if (!has_assignments(g->image) || group_members_count(g) > g->shard->options.members_max)
         group_rebalance(g, now, "its generation has no assignments", fx);
+}
+
+void group_stop(struct group *g, struct coord_effects *fx)
+{
+    group_live_release(g, KW_REBALANCE_IN_PROGRESS, fx);
+    group_str_free(&g->protocol_type);
+    g->state = GROUP_EMPTY;
+    g->initial = false;
+    g->join_deadline_ms = UINT64_MAX;
+    g->sync_deadline_ms = UINT64_MAX;
 }

@@ -1,4 +1,5 @@
 /* Records of __consumer_offsets in Kafka's formats: an int16 version, then the message. */
+#include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
@@ -55,12 +56,22 @@ static void fill_member(const struct group_member *m, const struct group_record_
     ret->assignment = assignment_of(m, source);
 }
 
+void group_record_metadata_value(struct group *g, const struct kw_group_metadata_value *value,
+                                 struct coord_effects *fx)
+{
+    struct kb_chain chain = {0};
+    struct kw_writer w;
+    kw_writer_init(&w, &chain);
+    size_t key_size = put_metadata_key(&w, g);
+    kw_put_int16(&w, VALUE_METADATA);
+    kw_group_metadata_value_write(&w, VALUE_METADATA, value);
+    group_record_add(g->shard, &w, &chain, key_size, false, fx);
+}
+
 void group_record_metadata(struct group *g, const struct group_record_source *source,
                            struct coord_effects *fx)
 {
     struct kw_group_metadata_value value;
-    struct kb_chain chain = {0};
-    struct kw_writer w;
     const struct group_member *m = NULL;
     size_t count = group_members_count(g);
     struct kw_group_metadata_value_member *members =
@@ -74,11 +85,7 @@ void group_record_metadata(struct group *g, const struct group_record_source *so
     value.members = members;
     for (m = g->members; m != NULL; m = m->hh.next)
         fill_member(m, source, &members[value.members_count++]);
-    kw_writer_init(&w, &chain);
-    size_t key_size = put_metadata_key(&w, g);
-    kw_put_int16(&w, VALUE_METADATA);
-    kw_group_metadata_value_write(&w, VALUE_METADATA, &value);
-    group_record_add(g->shard, &w, &chain, key_size, false, fx);
+    group_record_metadata_value(g, &value, fx);
     (void)kb_free(members);
 }
 
@@ -237,6 +244,8 @@ static int replay(struct group_shard *s, int64_t producer_id, struct kb_view key
         r = replay_offset(s, producer_id, &rd, value, &arena);
     else if (version == KEY_METADATA && producer_id < 0)
         r = replay_metadata(s, &rd, value, &arena);
+    else if (consumer_is_key_type(version) && producer_id < 0)
+        r = consumer_replay(s, key, value);
     kb_arena_release(&arena);
     group_charge(s);
     return r;

@@ -1,4 +1,5 @@
 /* SyncGroup, Heartbeat, LeaveGroup, and clients that went away. */
+#include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
 #include "proto/base/mutant.h"
 
@@ -101,9 +102,13 @@ void group_shard_sync(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_sync_group_request *req,
                       struct coord_effects *fx)
 {
-    const struct group *g = group_find(s, req->group_id);
+    struct group *g = group_find(s, req->group_id);
     enum kw_error error = KW_UNKNOWN_MEMBER_ID;
     group_handler_begin(s);
+    if (consumer_owns(g)) {
+        consumer_classic_sync(g, now, caller->token, req, fx);
+        return;
+    }
     if (!group_id_valid(req->group_id))
         error = KW_INVALID_GROUP_ID;
     else if (g != NULL)
@@ -134,10 +139,12 @@ void group_shard_sync(struct group_shard *s, struct coord_now now,
 enum kw_error group_shard_heartbeat(struct group_shard *s, struct coord_now now,
                                     const struct kw_heartbeat_request *req)
 {
-    const struct group *g = group_find(s, req->group_id);
+    struct group *g = group_find(s, req->group_id);
     group_handler_begin(s);
     if (!group_id_valid(req->group_id))
         return KW_INVALID_GROUP_ID;
+    if (consumer_owns(g))
+        return consumer_classic_heartbeat(g, now, req);
     if (g == NULL)
         return KW_UNKNOWN_MEMBER_ID;
     enum kw_error error = group_member_check(g, req->member_id, req->group_instance_id);
@@ -223,7 +230,11 @@ int group_shard_leave(struct group_shard *s, struct coord_now now, int16_t versi
             return -KB_ENOMEM;
         ret->members_count = req->members_count;
     }
-    leave_all(group_find(s, req->group_id), now, version, req, ret, fx);
+    struct group *g = group_find(s, req->group_id);
+    if (consumer_owns(g))
+        consumer_classic_leave(g, now, version, req, ret, fx);
+    else
+        leave_all(g, now, version, req, ret, fx);
     return 0;
 }
 
