@@ -8,6 +8,7 @@ api_lib = static_library('api', files(
     'configs_describe.c',
     'configs_list.c',
     'configs_local.c',
+    'consumer_groups.c',
     'describe.c',
     'describe_producers.c',
     'fetch.c',

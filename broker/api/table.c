@@ -2,6 +2,7 @@
 
 #include "broker/api/access.h"
 #include "broker/api/configs.h"
+#include "broker/api/consumer_groups.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/quotas.h"
 #include "broker/api/reassign.h"
@@ -124,6 +125,12 @@ static struct node_api table[] = {
     {.key = KW_API_SYNC_GROUP, .access = NEEDS(READ, GROUP, NULL), .handle = api_sync_group},
     {.key = KW_API_HEARTBEAT, .access = NEEDS(READ, GROUP, NULL), .handle = api_heartbeat},
     {.key = KW_API_LEAVE_GROUP, .access = NEEDS(READ, GROUP, NULL), .handle = api_leave_group},
+    {.key = KW_API_CONSUMER_GROUP_HEARTBEAT,
+     .access = NEEDS(READ, GROUP, "and Describe on Topic"),
+     .handle = api_consumer_group_heartbeat},
+    {.key = KW_API_CONSUMER_GROUP_DESCRIBE,
+     .access = NEEDS(DESCRIBE, GROUP, "and on Topic"),
+     .handle = api_consumer_group_describe},
     {.key = KW_API_OFFSET_COMMIT,
      .access = NEEDS(READ, GROUP, "and on Topic"),
      .handle = api_offset_commit},
