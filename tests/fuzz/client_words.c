@@ -405,6 +405,8 @@ static const struct words_api more_table[] = {
     {KW_API_ALTER_REPLICA_LOG_DIRS, words_alter_log_dirs},
     {KW_API_SHARE_FETCH, words_share_fetch},
     {KW_API_SHARE_ACKNOWLEDGE, words_share_acknowledge},
+    {KW_API_CONSUMER_GROUP_HEARTBEAT, words_consumer_heartbeat},
+    {KW_API_CONSUMER_GROUP_DESCRIBE, words_consumer_describe},
 };
 
 /* A longer words_table would change the meaning of most inputs in the corpus. */

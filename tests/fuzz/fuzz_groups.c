@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "coordinator/groups/consumer/consumer.h"
 #include "coordinator/groups/shard.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
@@ -149,6 +150,8 @@ static void ask(struct group_shard *s, struct kw_str id, struct coord_effects *f
     struct kw_offset_fetch_response_group offsets;
     kb_arena_init(&arena, ARENA_BYTES);
     int r = group_shard_describe(s, 6, id, &arena, &about);
+    KB_ASSERT(r == 0);
+    r = consumer_describe(s, id, &arena, &(struct kw_consumer_group_describe_response_group){0});
     KB_ASSERT(r == 0);
     kw_offset_fetch_request_group_init(&all);
     all.group_id = id;

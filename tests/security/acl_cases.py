@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import wire
+from secured import wait_for
 
 RESOURCES = {"Topic": 2, "Group": 3, "Cluster": 4, "TransactionalId": 5}
 OPERATIONS = {name: code for code, name in enumerate(
@@ -52,6 +53,21 @@ def produce_in_transaction(s):
     batch = wire.batch([b"payload"], (s.transaction["producer_id"], s.transaction["producer_epoch"], 0))
     tail = struct.pack(">h", 16) + batch[23:]
     return produce(s.topic, batch=batch[:17] + struct.pack(">I", wire.crc32c(tail)) + tail) | {"transactional_id": s.name}
+
+
+def join_consumer_group(group, *topics):
+    return {"group_id": group, "member_id": "m", "rebalance_timeout_ms": 60000, "topic_partitions": [],
+            "subscribed_topic_names": [t["name"] for t in topics]}
+
+
+def describe_consumer_group(s, topic):
+    def assigned():
+        assignment = s.admin.request("ConsumerGroupHeartbeat", **join_consumer_group(s.name, topic))["assignment"]
+        return assignment and assignment["topic_partitions"]
+
+    if s.name != "our-shared":  # whose state must not change
+        wait_for(assigned, "an assignment")
+    return {"group_ids": [s.name, "hidden"], "include_authorized_operations": True}
 
 
 def fetch(*topics):
@@ -165,6 +181,11 @@ CASES = [
     Case("SyncGroup", "Read on Group", lambda s: {"group_id": s.group, "member_id": "m", "protocol_type": "test", "protocol_name": "p"}),
     Case("Heartbeat", "Read on Group", lambda s: {"group_id": s.group, "member_id": "m"}),
     Case("LeaveGroup", "Read on Group", lambda s: {"group_id": s.group, "member_id": "m", "members": [{"member_id": "m"}]}),
+    Case("ConsumerGroupHeartbeat", "Read on Group, Describe on Topic",
+         lambda s: join_consumer_group(s.name, {"name": "our-missing"}), changes=True),
+    Case("ConsumerGroupHeartbeat/partly", "Read on Group, Describe on Topic", lambda s: join_consumer_group(s.name, s.topic, s.hidden)),
+    Case("ConsumerGroupDescribe", "Describe on Group, Describe on Topic", lambda s: describe_consumer_group(s, s.topic), changes=True),
+    Case("ConsumerGroupDescribe/hidden", "Describe on Group", lambda s: describe_consumer_group(s, s.hidden), changes=True),
     Case("OffsetFetch", "Describe on Group, Describe on Topic", lambda s: fetch_offsets(s.group, s.topic, s.hidden)),
     Case("OffsetFetch/all", "Describe on Group, Describe on Topic", lambda s: fetch_offsets(s.group), since=2),
     Case("OffsetCommit", "Read on Group, Read on Topic", lambda s: commit(s.group, s.hidden, s.topic)),
