@@ -1,6 +1,7 @@
 /* Records of __consumer_offsets in Kafka's formats: an int16 version, then the message. */
 #include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
+#include "coordinator/groups/share/share.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -244,6 +245,8 @@ static int replay(struct group_shard *s, int64_t producer_id, struct kb_view key
         r = replay_offset(s, producer_id, &rd, value, &arena);
     else if (version == KEY_METADATA && producer_id < 0)
         r = replay_metadata(s, &rd, value, &arena);
+    else if (group_share_is_record(version) && producer_id < 0)
+        r = group_share_replay(s, version, &rd, value, &arena);
     else if (consumer_is_key_type(version) && producer_id < 0)
         r = consumer_replay(s, key, value);
     kb_arena_release(&arena);

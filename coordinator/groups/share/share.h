@@ -1,0 +1,38 @@
+#ifndef GROUP_SHARE_H
+#define GROUP_SHARE_H
+
+/* Membership of share groups (KIP-932). These are commands of a group shard, and shard.h states
+ * their rules. Responses live in the arena and may point into the request. A function that returns
+ * int gives 0, or -KB_ENOMEM if the arena refused; it has then added no records. */
+
+#include "coordinator/groups/shard.h"
+
+/* Sorts the request's topic names and removes duplicates. caller->token is not used. */
+int group_share_heartbeat(struct group_shard *s, struct coord_now now,
+                          const struct group_caller *caller,
+                          struct kw_share_group_heartbeat_request *req, struct kb_arena *arena,
+                          struct kw_share_group_heartbeat_response *ret, struct coord_effects *fx);
+int group_share_describe(struct group_shard *s, struct kw_str group_id, struct kb_arena *arena,
+                         struct kw_share_group_describe_response_group *ret);
+bool group_share_exists(struct group_shard *s, struct kw_str group_id);
+/* The message for GROUP_ID_NOT_FOUND. Null if the arena refused. */
+struct kw_str group_share_not_found(struct group_shard *s, struct kw_str group_id,
+                                    struct kb_arena *arena);
+
+enum group_share_change {
+    GROUP_SHARE_ALTER_OFFSETS, /* creates the group if needed */
+    GROUP_SHARE_DELETE_OFFSETS,
+    GROUP_SHARE_DELETE_GROUP, /* keeps members out until group_shard_delete, or for 10 s */
+};
+/* Call before changing a group's delivery state. With KW_NONE the group is empty, and fx has a
+ * record whose commit confirms that this is still its coordinator. */
+enum kw_error group_share_prepare(struct group_shard *s, struct coord_now now,
+                                  struct kw_str group_id, enum group_share_change change,
+                                  struct coord_effects *fx);
+
+/* For the shard's replay. key is positioned after the record type. */
+bool group_share_is_record(int16_t type);
+int group_share_replay(struct group_shard *s, int16_t type, struct kw_reader *key,
+                       struct kb_view value, struct kb_arena *arena);
+
+#endif
