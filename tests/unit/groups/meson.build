@@ -5,3 +5,7 @@ foreach name : ['memory', 'random', 'rules', 'share', 'transactions']
   test('groups_' + name, executable('test_groups_' + name, 'test_' + name + '.c',
     dependencies: [groups_toy_dep, check_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
+foreach name : ['assignors', 'consumer', 'migration']
+  test('groups_' + name, executable('test_groups_' + name, 'test_' + name + '.c', 'consumer_toy.c',
+    dependencies: [groups_toy_dep, check_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
+endforeach
