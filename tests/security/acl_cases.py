@@ -87,6 +87,17 @@ def fetch_offsets(group, *topics):
                 "groups": [{"group_id": group, "topics": [dict(t, partition_indexes=[0]) for t in topics] or None}]}
 
 
+def share_fetch(s, **partition):
+    """Of a partition that does not exist, so that the result does not depend on the group's state."""
+    return {"group_id": s.name + "-queue", "member_id": "AAAAAAAAAAAAAAAAAAAAAg",
+            "topics": [{"topic_id": t["topic_id"], "partitions": [dict(partition, partition_index=9)]} for t in (s.topic, s.hidden)]}
+
+
+def share_acknowledge(s):
+    s.admin.request("ShareFetch", **share_fetch(s))  # opens the session
+    return share_fetch(s, acknowledgement_batches=[{"acknowledge_types": [1]}]) | {"share_session_epoch": 1}
+
+
 def metadata(*topics, create=False):
     return {"topics": list(topics) or None, "allow_auto_topic_creation": create, "include_topic_authorized_operations": True}
 
@@ -208,6 +219,9 @@ CASES = [
     Case("EndTxn", WRITE_ID, lambda s: dict(s.transaction, committed=True), changes=True),
     Case("WriteTxnMarkers", "Alter on Cluster", abort_marker),
     Case("WriteTxnMarkers/broker", "ClusterAction on Cluster", abort_marker),
+    Case("ShareFetch", "Read on Group, Read on Topic", lambda s: share_fetch(s) | {"max_records": 1}),
+    Case("ShareFetch/acknowledge", "Read on Group, Read on Topic", lambda s: share_acknowledge(s) | {"max_records": 1}),
+    Case("ShareAcknowledge", "Read on Group, Read on Topic", share_acknowledge),
     Case("DescribeProducers", "Read on Topic", lambda s: {"topics": [{"name": n, "partition_indexes": [0]} for n in (s.name, "hidden")]}),
     Case("DescribeTransactions", "Describe on TransactionalId, Describe on Topic", lambda s: {"transactional_ids": [s.name]}),
     Case("ListTransactions", "Describe on TransactionalId", lambda s: {}),
