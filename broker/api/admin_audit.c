@@ -81,6 +81,15 @@ static void audit_partition(const struct node_request *rq, const Kc__PartitionRe
                    r->partition, r->has_leader ? r->leader : -1);
 }
 
+static void audit_voters(const struct node_request *rq, const Kc__VotersRecord *r)
+{
+    struct kb_buf ids = {0};
+    for (size_t i = 0; i < r->n_voters; i++)
+        kb_buf_printf(&ids, "%s%d", i > 0 ? "," : "", r->voters[i]->node_id);
+    node_audit(rq, "set_voters", "voters=%.*s", (int)ids.size, (const char *)ids.data);
+    kb_buf_release(&ids);
+}
+
 static void audit_record(const struct node_request *rq, const Kc__Record *r)
 {
     char id[KB_UUID_TEXT_SIZE];
@@ -96,6 +105,12 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
         break;
     case KC__RECORD__KIND_CONFIG:
         audit_config(rq, r->config);
+        break;
+    case KC__RECORD__KIND_VOTERS:
+        audit_voters(rq, r->voters);
+        break;
+    case KC__RECORD__KIND_BROKER_REMOVE:
+        node_audit(rq, "unregister_node", "node=%d", r->broker_remove->broker_id);
         break;
     case KC__RECORD__KIND_FEATURE:
         node_audit(rq, "update_feature", "feature=%s level=%d", r->feature->name,

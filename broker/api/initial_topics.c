@@ -40,13 +40,22 @@ static int32_t active_brokers(const struct meta_image *image)
     return count;
 }
 
+/* With separate controllers, the number of voters says nothing about the brokers. */
+static int32_t expected_brokers(const struct meta_image *image)
+{
+    const struct meta_voter *voters = NULL;
+    size_t brokers = meta_image_broker_roles(image);
+    return (int32_t)(brokers < meta_image_brokers_count(image) ? brokers
+                                                               : meta_image_voters(image, &voters));
+}
+
 static void request(struct node *n, struct pending *p, bool overdue)
 {
     const struct api_topic_spec spec = {p->name, p->partitions, p->replicas, p->cleanup_policy};
     int32_t brokers = active_brokers(n->image);
     uint64_t suppressed = 0;
     /* Replicas are not moved later, so they should not all land on the first broker that is up. */
-    if (!overdue && brokers < (int32_t)meta_image_founding_voter_count(n->image))
+    if (!overdue && brokers < expected_brokers(n->image))
         return;
     if (brokers >= p->replicas)
         api_create_topic(n, &spec);

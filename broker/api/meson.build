@@ -21,6 +21,7 @@ api_lib = static_library('api', files(
     'leader_wait.c',
     'list_offsets.c',
     'log_dirs.c',
+    'membership.c',
     'metadata.c',
     'produce.c',
     'producer_id.c',

@@ -69,6 +69,7 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
     SET(w, node_id, from->id);
     SET(w, fenced, from->fenced);
     SET(w, stopping, from->stopping);
+    SET(w, controller_only, from->controller_only);
     SET(w, epoch, from->epoch);
     w->rack = from->rack;
     w->endpoints = pointers(b, from->endpoints_count);

@@ -4,6 +4,7 @@
 #include "broker/api/configs.h"
 #include "broker/api/consumer_groups.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/membership.h"
 #include "broker/api/quotas.h"
 #include "broker/api/reassign.h"
 #include "broker/api/scram.h"
@@ -118,6 +119,31 @@ static struct node_api table[] = {
      .fail = api_describe_quorum_fail,
      .handle = api_describe_quorum,
      .forward = true},
+    {.key = KW_API_ADD_RAFT_VOTER,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_add_voter,
+     .timeout_ms = api_add_voter_timeout_ms,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_membership_fail},
+    {.key = KW_API_REMOVE_RAFT_VOTER,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_remove_voter,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_membership_fail},
+    {.key = KW_API_UNREGISTER_BROKER,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_unregister_broker,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_membership_fail},
+    {.key = KW_API_UNREGISTER_CONTROLLER,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .handle = api_unregister_controller,
+     .forward = true,
+     .controller_level = META_KVORUM_V3,
+     .fail = api_membership_fail},
     {.key = KW_API_FIND_COORDINATOR,
      .access = NEEDS(DESCRIBE, GROUP, "or on TransactionalId, by the type of key"),
      .handle = api_find_coordinator},

@@ -189,13 +189,40 @@ void api_auto_create(struct node *n, const char *topic)
     api_create_topic(n, &(struct api_topic_spec){.name = topic, .partitions = -1, .replicas = -1});
 }
 
+/* Kafka creates these topics by the broker's settings, so the configuration of a separate
+ * controller usually lacks them. */
+static void apply_own_defaults(const struct node_config *c, struct api_topic_spec *spec)
+{
+    bool internal = meta_topic_name_internal(spec->name);
+    int32_t partitions = c->num_partitions > 1 ? c->num_partitions : 0;
+    int32_t replicas = internal ? 0 : c->default_replication_factor;
+    if (strcmp(spec->name, NODE_OFFSETS_TOPIC) == 0) {
+        partitions = c->offsets_topic_partitions;
+    } else if (strcmp(spec->name, "__transaction_state") == 0) {
+        partitions = c->transaction_topic_partitions;
+        replicas = c->transaction_topic_replication_factor;
+    } else if (internal) {
+        partitions = c->share_state_partitions;
+        replicas = c->share_state_replication;
+    }
+    if (internal && replicas == 0)
+        replicas = c->offsets_topic_replication_factor;
+    if (spec->partitions < 0 && partitions > 0)
+        spec->partitions = partitions;
+    if (spec->replicas < 0 && replicas > 0)
+        spec->replicas = (int16_t)replicas;
+}
+
 void api_create_topic(struct node *n, const struct api_topic_spec *spec)
 {
     const char *topic = spec->name;
     if (strlen(topic) > META_TOPIC_NAME_MAX || !creation_begin(n, topic))
         return;
     struct creation_call *c = kb_new(struct creation_call);
-    struct kb_block *frame = creation_frame(spec);
+    struct api_topic_spec wanted = *spec;
+    if (meta_image_broker_roles(n->image) < meta_image_brokers_count(n->image))
+        apply_own_defaults(&n->config, &wanted);
+    struct kb_block *frame = creation_frame(&wanted);
     Kvorum__ForwardRequest q = KVORUM__FORWARD_REQUEST__INIT;
     q.principal = kc_str(NODE_PRINCIPAL_BROKER);
     if (spec->creator != NULL)

@@ -5,6 +5,7 @@
 #include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/identity.h"
+#include "broker/node/quorum/peers.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/peer/liveness.h"
@@ -172,31 +173,13 @@ const struct node_peer_handler node_peer_wiring = {
 
 /* ---- the quorum ---- */
 
-static void update_peers(struct node *n)
-{
-    const struct meta_voter *voters = NULL;
-    size_t count = meta_image_voters(n->image, &voters);
-    for (size_t i = 0; i < count; i++) {
-        if (voters[i].id == n->config.node_id)
-            continue;
-        (void)node_peer_get(n, voters[i].id, voters[i].host, voters[i].port);
-        node_peer_add_voter(n, voters[i].id, voters[i].host, voters[i].port);
-    }
-    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
-        const struct meta_broker *b = meta_image_broker_at(n->image, i);
-        if (b->id == n->config.node_id || b->peer_endpoints_count == 0)
-            continue;
-        (void)node_peer_get(n, b->id, b->peer_endpoints[0].host, b->peer_endpoints[0].port);
-    }
-}
-
 static void on_applied(struct node *n, const struct meta_delta *delta)
 {
     node_partitions_invalidate(n, delta);
     if (delta->cluster || (delta->all && meta_image_cluster_id(n->image) != NULL))
         node_identity_adopt(n, meta_image_cluster_id(n->image));
     if (delta->all || delta->voters || delta->brokers_count > 0)
-        update_peers(n);
+        node_peers_update(n);
     if (delta->all || delta->brokers_count > 0)
         node_lifecycle_applied(n);
     node_partitions_applied(n, delta);

@@ -262,11 +262,23 @@ static void replace(char **to, char *text)
     *to = text;
 }
 
+/* Twice the interval at which peers redial. None can know a port that is chosen at each start. */
+static uint32_t solo_bootstrap_delay_ms(const struct srv_config *c)
+{
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        if (c->listeners[i].controller && c->listeners[i].port != 0)
+            return 500;
+    }
+    return 0;
+}
+
 void srv_node_config(const struct srv_config *c, struct node_config *ret)
 {
     node_config_init(ret);
     ret->node_id = c->node_id;
     ret->observer = c->observer;
+    ret->controller_only = c->controller_only;
+    ret->solo_bootstrap_delay_ms = solo_bootstrap_delay_ms(c);
     ret->found_without_absent_voters = srv_config_bool(c, "kvorum.found.without.absent.voters");
     replace(&ret->rack, copy_or_null(srv_config_text(c, "broker.rack")));
     ret->rack_aware_fetch = srv_config_rack_aware_fetch(c);

@@ -45,7 +45,9 @@ struct srv_probes *srv_probes_new(struct event_base *loop, const struct node *n)
     for (size_t i = 0; i < n->config.listeners_count && i < SRV_LISTENERS_MAX; i++) {
         const struct node_listener_config *l = &n->config.listeners[i];
         struct sockaddr_un address;
-        if (l->controller || l->port == 0 || l->protocol == NODE_PLAINTEXT)
+        bool needed = l->controller ? n->config.listeners_count == 1
+                                    : l->protocol != NODE_PLAINTEXT;
+        if (!needed || l->port == 0)
             continue;
         socklen_t size = address_of(l->host, l->port, &address);
         p->listeners[i] = evconnlistener_new_bind(loop, on_accept, p,

@@ -239,7 +239,7 @@ static void on_started(void *arg, int result, const char *reason)
     struct kb_buf listeners = {0};
     for (size_t i = 0; i < p->config->listeners_count; i++) {
         const struct srv_listener_setting *l = &p->config->listeners[i];
-        if (!l->controller)
+        if (!l->controller || p->config->controller_only)
             kb_buf_printf(&listeners, "%s%s://%s:%u", listeners.size > 0 ? "," : "", l->name,
                           l->advertised_host, l->advertised_port);
     }
@@ -247,7 +247,10 @@ static void on_started(void *arg, int result, const char *reason)
                 "event=started version=%s pid=%d listeners=%s data=%s role=%s voters=%zu "
                 "took_ms=%llu",
                 KVORUM_VERSION, (int)getpid(), (const char *)listeners.data, p->config->log_dir,
-                p->config->observer ? "broker" : "broker,controller", p->config->voters_count,
+                p->config->observer          ? "broker"
+                : p->config->controller_only ? "controller"
+                                             : "broker,controller",
+                p->config->voters_count,
                 (unsigned long long)(kb_env_now_ms(srv_env_base(p->env)) - p->start_ms));
     kb_buf_release(&listeners);
     check_advertised(p);

@@ -192,6 +192,7 @@ static int take_broker(struct kb_arena *arena, const Kc__BrokerRecord *r, struct
         .fenced = !r->unfenced,
         .stopping = r->stopping,
         .stalled = r->stalled,
+        .controller_only = r->controller_only,
     };
     ret->directories = kb_arena_new_array(arena, struct kb_uuid, r->n_directory_ids);
     ret->endpoints = take_endpoints(arena, r->endpoints, r->n_endpoints);

@@ -308,9 +308,5 @@ int meta_controller_update_features(struct meta_controller *c,
                                     const struct kw_update_features_request *req,
                                     struct kb_arena *arena, struct meta_result *result,
                                     struct kw_update_features_response *ret);
-/* A fenced broker that holds no replica is forgotten. Returns the error. */
-int16_t meta_controller_unregister_broker(struct meta_controller *c, int32_t broker_id,
-                                          struct kb_arena *arena, struct meta_result *result,
-                                          const char **ret_message);
 
 #endif

@@ -105,6 +105,14 @@ const struct meta_broker *meta_image_broker(const struct meta_image *image, int3
     return at < image->brokers_count && image->brokers[at]->id == id ? image->brokers[at] : NULL;
 }
 
+size_t meta_image_broker_roles(const struct meta_image *image)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < image->brokers_count; i++)
+        count += !image->brokers[i]->controller_only;
+    return count;
+}
+
 bool meta_image_broker_live(const struct meta_image *image, int32_t id)
 {
     const struct meta_broker *b = meta_image_broker(image, id);
@@ -113,7 +121,7 @@ bool meta_image_broker_live(const struct meta_image *image, int32_t id)
 
 const struct meta_endpoint *meta_broker_endpoint(const struct meta_broker *b, const char *listener)
 {
-    for (size_t i = 0; i < b->endpoints_count; i++) {
+    for (size_t i = 0; i < b->endpoints_count && !b->controller_only; i++) {
         if (strcmp(b->endpoints[i].listener, listener) == 0)
             return &b->endpoints[i];
     }

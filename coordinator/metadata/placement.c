@@ -12,6 +12,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 /* Partitions with one given leader and one given successor. */
 struct succession {
@@ -92,18 +93,20 @@ struct meta_placer *meta_placer_new(struct meta_controller *c)
 {
     const struct meta_image *image = c->image;
     struct meta_placer *p = kb_new(struct meta_placer);
-    p->count = image->brokers_count;
-    p->candidates = kb_new_array(struct candidate, p->count);
+    p->candidates = kb_new_array(struct candidate, image->brokers_count);
+    for (size_t i = 0; i < image->brokers_count; i++) {
+        if (!image->brokers[i]->controller_only || KB_MUTANT("controller-gets-replicas"))
+            p->candidates[p->count++].broker = image->brokers[i];
+    }
     p->rack_used = kb_new_array(size_t, p->count);
     for (size_t i = 0; i < p->count; i++) {
         struct candidate *k = &p->candidates[i];
-        k->broker = image->brokers[i];
         k->successors = kb_new_array(struct succession, p->count);
         k->cordoned = meta_broker_cordoned(image, k->broker->id);
         p->cordoned_count += k->cordoned;
         k->live = meta_broker_active(k->broker) && !k->cordoned;
         p->live_count += k->live;
-        while (k->rack < i && !same_rack(image->brokers[k->rack], k->broker))
+        while (k->rack < i && !same_rack(p->candidates[k->rack].broker, k->broker))
             k->rack++;
     }
     shuffle(p, &c->prng);

@@ -419,8 +419,9 @@ size_t meta_query_default_replication(const struct meta_image *image)
      * starts must not stay with fewer replicas for ever. */
     const struct meta_voter *voters = NULL;
     size_t expected = meta_image_voters(image, &voters);
-    size_t brokers = meta_image_brokers_count(image);
-    if (brokers < expected)
+    size_t brokers = meta_image_broker_roles(image);
+    bool separate_controllers = brokers < meta_image_brokers_count(image);
+    if (brokers < expected && !separate_controllers)
         brokers = expected;
     return brokers < REPLICATION_DEFAULT ? brokers : REPLICATION_DEFAULT;
 }

@@ -107,6 +107,7 @@ static struct meta_broker broker_of(const struct meta_register_request *req)
         .features = (struct meta_feature *)(uintptr_t)req->features,
         .features_count = req->features_count,
         .fenced = true,
+        .controller_only = req->controller_only,
     };
 }
 
@@ -237,6 +238,17 @@ static void register_new(struct registration *reg, struct meta_plan *plan, struc
               req->broker_id, (unsigned long long)ret->broker_epoch, req->clean, reg->rolled_back);
 }
 
+static bool has_replicas(const struct meta_image *image, int32_t id)
+{
+    for (size_t i = 0; i < image->topics_count; i++) {
+        for (size_t k = 0; k < image->topics[i]->partitions_count; k++) {
+            if (meta_partition_replica(image->topics[i]->partitions[k], id) >= 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 static int16_t check(struct meta_controller *c, uint64_t now_ms,
                      const struct meta_register_request *req, const struct meta_broker *old,
                      struct kb_arena *arena, const char **ret_message)
@@ -254,6 +266,11 @@ static int16_t check(struct meta_controller *c, uint64_t now_ms,
     }
     if (req->broker_id < 0 || kb_uuid_is_zero(&req->directory)) {
         *ret_message = "a registration needs a node id and a directory id";
+        return KW_INVALID_REGISTRATION;
+    }
+    if (req->controller_only && has_replicas(c->image, req->broker_id)) {
+        *ret_message = "this node still has replicas; start it with the broker role and run kvorum "
+                       "node drain before setting process.roles=controller";
         return KW_INVALID_REGISTRATION;
     }
     char why[META_FEATURE_TEXT_SIZE];

@@ -101,6 +101,7 @@ void meta_broker_record_fill(Kc__BrokerRecord *m, const struct meta_broker *b,
     m->incarnation = b->incarnation;
     m->boot_id = b->boot_id;
     m->rack = b->rack;
+    m->has_controller_only = m->controller_only = b->controller_only;
     m->n_directory_ids = b->directories_count;
     m->directory_ids = kb_arena_new_array(arena, ProtobufCBinaryData, b->directories_count);
     for (size_t i = 0; i < b->directories_count; i++)

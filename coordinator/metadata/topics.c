@@ -46,6 +46,10 @@ struct meta_verdict meta_check_assignment(const struct meta_controller *c, struc
             return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
                                "partition %d names broker %d, which is not registered", partition,
                                ids[i]);
+        if (b->controller_only)
+            return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
+                               "partition %d names node %d, which is only a controller", partition,
+                               ids[i]);
         if (meta_ids_contain(ids, (size_t)i, ids[i]))
             return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
                                "partition %d names broker %d twice", partition, ids[i]);
@@ -168,8 +172,10 @@ static size_t default_replication(const struct creation *cr)
         if (config->offsets_topic_replication_factor > 0)
             return (size_t)config->offsets_topic_replication_factor;
         /* Rule 11.5. */
-        size_t voters = (size_t)meta_image_founding_voter_count(cr->c->image);
-        return voters > 0 && voters < REPLICATION_DEFAULT ? voters : REPLICATION_DEFAULT;
+        size_t nodes = meta_image_broker_roles(cr->c->image);
+        if (nodes < cr->c->image->voters_count)
+            nodes = cr->c->image->voters_count;
+        return nodes > 0 && nodes < REPLICATION_DEFAULT ? nodes : REPLICATION_DEFAULT;
     }
     if (config->default_replication_factor > 0)
         return (size_t)config->default_replication_factor;
@@ -238,7 +244,7 @@ static struct meta_verdict place_chosen(struct creation *cr)
     if (v.error != KW_NONE)
         return v;
     if (meta_place(cr->placer, cr->partitions, cr->rf, chosen) < 0) {
-        size_t brokers = cr->c->image->brokers_count;
+        size_t brokers = meta_image_broker_roles(cr->c->image);
         if (cr->rf > brokers)
             return meta_refuse(cr->arena, KW_INVALID_REPLICATION_FACTOR,
                                "cannot create \"%s\" with replication factor %zu: the cluster has "

@@ -8,6 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 /* A new link or a new term: nothing that was on its way counts. What the peer holds is asked anew,
  * because it may have lost it (5.6). */
@@ -86,6 +87,14 @@ static void send_chunk(struct raft_core *c, struct raft_peer *p)
     c->chunks[c->n_chunks++] = (struct raft_snapshot_send){.send_id = p->send_id, .header = m};
 }
 
+/* A voter must not get its removal before that commits. If the leader then lost its own unsynced
+ * copy, it could need the vote of a node that has the longer log and is no candidate (5.9). */
+static bool waits_for_voter_change(const struct raft_core *c, const struct raft_peer *p)
+{
+    return !p->voter && raft_present_set(c)->index > c->commit_index &&
+           !KB_MUTANT("raft-removal-sent-uncommitted");
+}
+
 static void feed(struct raft_core *c, struct raft_peer *p)
 {
     if (p->link_state != RAFT_LINK_UP) {
@@ -105,7 +114,7 @@ static void feed(struct raft_core *c, struct raft_peer *p)
     if (p->installing) {
         if (free && !p->chunk_out)
             send_chunk(c, p);
-    } else if (free && behind && p->n_inflight < window) {
+    } else if (free && behind && p->n_inflight < window && !waits_for_voter_change(c, p)) {
         send_entries(c, p);
     }
     if (p->beat) {

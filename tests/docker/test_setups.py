@@ -197,7 +197,6 @@ REFUSALS = {
         ["-eKAFKA_ADVERTISED_LISTENERS=IN://${HOST}:9092"],
         ["advertised.listeners", "write the value itself"],
     ),
-    "controller-only": (["-eKAFKA_PROCESS_ROLES=controller"], ["process.roles", "broker,controller"]),
     "two-volumes": (["-v", "/bitnami/kafka"], ["/bitnami/kafka", "Set log.dirs"]),
     "failing-command": (["-eHOSTNAME_COMMAND=false"], ["HOSTNAME_COMMAND", "set the value directly"]),
 }

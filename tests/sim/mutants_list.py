@@ -29,6 +29,7 @@ mutant("raft-leader-cuts-its-log", "R3", "a new leader drops what it has not com
 mutant("raft-append-without-meeting", "R4", "entries are taken without comparing what lies before them",
        "raft_cluster", "whole brokers rarely get there; the seeded runs of Raft alone do")
 mutant("raft-conflict-not-cut", "R4", "a follower appends without cutting what contradicts it")
+mutant("raft-follower-stamps-entries", "R4", "a follower stores entries with its own append time")
 mutant("raft-vote-for-short-log", "R5", "voters do not compare logs with the candidate")
 mutant("meta-replay-by-role", "R6", "the controller's own image skips some records")
 mutant("raft-commit-older-term", "R7", "an entry of an older term is committed by counting")
@@ -47,6 +48,14 @@ mutant("raft-candidate-waits-for-ever", "R14", "a candidate that is not elected 
 mutant("raft-observers-vote", "R15", "any linked directory counts as a voter")
 mutant("raft-two-changes-at-once", "R15", "a voter is replaced in one step, and a second change does not wait for the first")
 mutant("raft-change-before-own-commit", "R15", "a leader takes office, and may change the voter set, before an entry of its term is committed")
+mutant("raft-removal-sent-uncommitted", "R14", "a voter gets the record that removes it before that is committed",
+       "node_membership", "it needs a power loss during the sync of a change from two voters to one")
+mutant("voter-change-loses-quorum", "R14", "voters are changed although the new set has no running majority",
+       "node_membership", "the simulator starts all nodes again")
+mutant("leader-address-ignored", "R14", "a node with outdated voters does not learn the leader's address from its peers")
+mutant("unregister-voter", "R17", "a voter is unregistered")
+mutant("unregister-with-replicas", "R17", "a broker that has replicas is unregistered")
+mutant("controller-gets-replicas", "R17", "replicas are placed on controller-only nodes")
 mutant("raft-damaged-log-votes", "R5 R15", "a directory with a damaged log or vote file votes")
 mutant("raft-cut-forgotten", "R5 R8", "a cut that a start made in the metadata log is forgotten by the next one")
 

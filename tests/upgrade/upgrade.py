@@ -16,7 +16,7 @@ from bench import Bench
 from contents import Admin
 from load import Failure, expect, wait_until
 
-NEWEST_LEVEL = 2
+NEWEST_LEVEL = 3
 
 
 def stop(broker):
@@ -150,7 +150,7 @@ def mixed_bootstrap(bench, old):
     cluster.broker(3).binary = old
     bench.start(cluster)
     found = feature(Admin(bench.binary, cluster.brokers))
-    expect((found["finalized"], found["waiting_for_node"]) == (NEWEST_LEVEL - 1, 3), "the feature is %s", found)
+    expect((found["finalized"], found["waiting_for_node"]) == (1, 3), "the feature is %s", found)
     yield "a cluster with an old founder starts at the old level"
 
 

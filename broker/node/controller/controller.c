@@ -173,6 +173,7 @@ void node_controller_elected(struct node *n)
         e->heard_ms = p->heard_ms;
     }
     ctl->term = node_quorum_term(n);
+    ctl->elected_ms = node_now(n);
     ctl->c = meta_controller_new(n->image, &config, kb_env_random_u64(n->env), node_now(n),
                                  evidence, count);
     (void)kb_free(evidence);
@@ -355,6 +356,7 @@ static void take_register(struct node *n, const struct node_message *msg)
         .previous_broker_epoch = q->previous_broker_epoch,
         .boot_id = q->boot_id,
         .clean = q->clean,
+        .controller_only = q->controller_only,
         .rack = q->rack,
         .endpoints_count = q->n_endpoints,
         .peer_endpoints_count = q->n_peer_endpoints,

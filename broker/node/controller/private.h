@@ -10,8 +10,13 @@ struct node_control {
     uint64_t term;
     bool ticking;
     struct kb_map newest_alters; /* broker id -> struct newest_alter */
-    uint64_t voters_changed; /* last index of a membership change of ours, until it is applied */
+    uint64_t elected_ms;
     struct kb_log_rate voters_rate;
 };
+
+/* A voter change is in the log but not yet in the committed image. */
+bool node_voters_changing(const struct node *n);
+/* True, with *ret filled, if this directory is connected, follows the log and is able to vote. */
+bool node_voter_status(const struct node *n, struct raft_node node, struct raft_peer_status *ret);
 
 #endif

@@ -150,6 +150,7 @@ static void send_registration(struct node *n)
     q.has_clean = 1;
     q.clean = n->clean_start;
     q.rack = n->config.rack;
+    q.has_controller_only = q.controller_only = n->config.controller_only;
     q.has_creations_synced_index = 1;
     q.creations_synced_index = n->creations_index;
     q.n_features = node_wire_features_fill(&n->config, &features);
@@ -180,8 +181,16 @@ static bool can_register(struct node *n)
 
 static void register_if_due(struct node *n)
 {
-    if (can_register(n))
+    if (!can_register(n))
+        return;
+    /* An older controller would take this node for a broker and assign replicas to it. */
+    if (!n->config.controller_only || meta_kvorum_at_least(n->image, META_KVORUM_V3))
         send_registration(n);
+    else if (node_is_level_with_peers(n) && meta_image_brokers_count(n->image) > 0)
+        kb_log_rate_warn(
+            &n->lifecycle->rate, node_now(n), "lifecycle",
+            "event=registration_waits why=\"process.roles=controller needs "
+            "kvorum.version 3; run with the broker role until the upgrade is finalized\"");
 }
 
 /* The leader changed, took office, or its link opened: it must hear from us (8.3). */

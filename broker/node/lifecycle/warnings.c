@@ -2,6 +2,7 @@
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/base/image.h"
 #include "broker/node/peer/discovery.h"
+#include "coordinator/metadata/query.h"
 
 static void tell_voters(const struct node *n)
 {
@@ -19,8 +20,9 @@ static void tell_voters(const struct node *n)
         kb_buf_printf(&cluster, "%s%d", i > 0 ? "," : "", voters[i].id);
     if (same != count || same != n->config.voters_count)
         kb_log_warn("node",
-                    "event=voters_differ node=%d here=%s cluster=%s why=\"only those the cluster "
-                    "was founded with vote; controller.quorum.voters finds them\"",
+                    "event=voters_differ node=%d here=%s cluster=%s why=\"the metadata log "
+                    "decides who votes; update controller.quorum.voters, which this node needs if "
+                    "it loses its data\"",
                     n->config.node_id, (const char *)here.data, (const char *)cluster.data);
     kb_buf_release(&here);
     kb_buf_release(&cluster);
@@ -36,8 +38,8 @@ static void report_missing_vote(const struct node *n)
             return;
     }
     kb_log_warn("node",
-                "event=not_a_voter node=%d voters=%zu why=\"only the nodes that bootstrapped the "
-                "cluster vote; this one serves as a broker\"",
+                "event=not_a_voter node=%d voters=%zu why=\"this node is an observer until "
+                "kvorum quorum add gives it a vote\"",
                 n->config.node_id, count);
 }
 
@@ -94,12 +96,10 @@ static void warn_unclean_default(const struct node *n)
 static void warn_of_unreplicated_offsets(const struct node *n)
 {
     const struct meta_topic *t = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
-    const struct meta_voter *voters = NULL;
     bool single = t != NULL && t->partitions_count > 0
                       ? t->partitions[0]->replicas_count == 1
                       : n->config.offsets_topic_replication_factor == 1;
-    if (single &&
-        (meta_image_voters(n->image, &voters) > 1 || meta_image_brokers_count(n->image) > 1))
+    if (single && meta_query_default_replication(n->image) > 1)
         kb_log_warn("node",
                     "event=offsets_not_replicated key=offsets.topic.replication.factor why=\"with "
                     "one replica, losing any broker stops the consumer groups it coordinates; "

@@ -101,10 +101,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.has_purpose = 1;
     ret->body.purpose = (uint32_t)purpose;
     ret->body.has_voter = 1;
-    /* A list of addresses may be partial: then only the role tells. */
-    ret->body.voter = n->network->discovery != NULL
-                          ? !n->config.observer
-                          : node_configured_voter(n, n->config.node_id) != NULL;
+    ret->body.voter = !n->config.observer;
     ret->body.has_founded = 1;
     ret->body.founded = n->network->handler->quorum(n).founded;
     ret->body.configured_cluster_id = n->config.cluster_id;

@@ -377,6 +377,27 @@ static void control_evidence(struct node_peer *p, enum kb_close_reason reason, b
     }
 }
 
+void node_peer_drop_voter(struct node_peer *p)
+{
+    p->voter = false;
+    /* Without another dial, this evidence would never be corrected (rule 7.2). */
+    p->closed_ms = 0;
+    p->accepting = false;
+    kb_timer_cancel(p->grace);
+    if (p->dialled[NODE_CONTROL] != NULL)
+        link_close(p->dialled[NODE_CONTROL]);
+}
+
+void node_peer_drop_address(struct node_peer *p)
+{
+    p->host = kb_free(p->host);
+    p->data_open_ms = 0;
+    if (node_peer_link(p, NODE_CONTROL) == NULL) /* otherwise it is about to register */
+        p->console_url[0] = '\0';
+    if (p->dialled[NODE_DATA] != NULL)
+        link_close(p->dialled[NODE_DATA]);
+}
+
 static void link_free(struct node_link *l)
 {
     kb_map_release(&l->calls);
@@ -425,7 +446,7 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
                                                                                : delay * 2);
             kb_timer_arm(p->redial[l->purpose], delay);
         }
-        if (l->purpose == NODE_CONTROL && (was_open || !l->elsewhere))
+        if (l->purpose == NODE_CONTROL && p->voter && (was_open || !l->elsewhere))
             control_evidence(p, reason, was_open);
     } else {
         LIST_REMOVE(l, accepted_links);
@@ -525,39 +546,6 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
 /* ---- the clock
  * ------------------------------------------------------------------------------------- */
 
-static void send_ping(struct node_link *l, uint64_t sequence, bool answer)
-{
-    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-    Kvorum__Ping body = KVORUM__PING__INIT;
-    m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
-    m.ping = &body;
-    body.has_answer = body.answer = answer;
-    body.has_sequence = sequence != 0;
-    body.sequence = sequence;
-    body.has_leader_id = 1;
-    body.leader_id = l->node->network->handler->quorum(l->node).leader_id;
-    body.has_commit_index = 1;
-    body.commit_index = meta_image_last_index(l->node->image);
-    node_link_send(l, &m, NULL);
-}
-
-void node_link_ping(struct node_link *l, uint64_t sequence)
-{
-    send_ping(l, sequence, false);
-}
-
-void node_links_take_ping(struct node *n, const struct node_message *msg)
-{
-    const Kvorum__Ping *ping = msg->m->ping;
-    n->network->ping_heard_ms = node_now(n);
-    if (ping->commit_index > n->network->peers_index)
-        n->network->peers_index = ping->commit_index;
-    if (!ping->answer)
-        send_ping(msg->link, ping->sequence, true);
-    else if (ping->has_sequence)
-        node_leader_proven(n, msg->peer, ping->sequence);
-}
-
 /* A large frame may take longer than silence. One whose size has grown on the way would feed on
  * all that follow it, for days: its header tells. 0, or what is wrong with it. */
 static int watch_partial_frame(struct node_link *l, uint64_t now_ms)
@@ -614,6 +602,8 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (gap_ms > 0 && p->heard_ms != 0)
             p->heard_ms += gap_ms;
+        if (pings)
+            node_peer_announce_leader(p);
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             l = p->dialled[purpose];
             if (l == NULL)

@@ -24,6 +24,8 @@ struct node_network {
 void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 /* sequence 0: only a sign of life of ours; else the answer to it is node_leader_proven's. */
 void node_link_ping(struct node_link *l, uint64_t sequence);
+/* If this node leads, tell a broker that has not connected to it: it may not know of this voter. */
+void node_peer_announce_leader(struct node_peer *p);
 
 /* rpc.c: complete the call that m responds to; complete all calls without a response. */
 void node_link_take_answer(struct node_link *l, const Kvorum__PeerMessage *m,

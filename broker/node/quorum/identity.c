@@ -34,6 +34,7 @@ struct node_identity {
     struct voter_hello hellos[NODE_VOTERS_MAX]; /* in the order of node_config.voters */
     struct node_founding_voter voters[NODE_VOTERS_MAX];
     size_t voters_count;
+    struct kb_timer *solo_delay; /* NULL until it starts */
     struct kb_log_rate rate;
 };
 
@@ -148,6 +149,25 @@ static void choose_voters(struct node_identity *d)
                 d->voters[d->voters_count].id);
 }
 
+static void on_solo_delay(void *node)
+{
+    node_identity_check(node);
+}
+
+/* The first node of a cluster that has grown may still list only itself. If it loses its data, the
+ * only sign of that cluster is that the other nodes keep dialling it (rule 11.6). */
+static bool waits_for_cluster(struct node_identity *d)
+{
+    struct node *n = d->node;
+    if (n->config.voters_count > 1 || n->config.solo_bootstrap_delay_ms == 0)
+        return false;
+    if (d->solo_delay == NULL) {
+        d->solo_delay = kb_timer_new(n->env, on_solo_delay, n);
+        kb_timer_arm(d->solo_delay, n->config.solo_bootstrap_delay_ms);
+    }
+    return kb_timer_armed(d->solo_delay) || n->state != NODE_JOINING;
+}
+
 static void founding_check(struct node_identity *d)
 {
     struct node *n = d->node;
@@ -169,6 +189,8 @@ static void founding_check(struct node_identity *d)
     }
     if (absent > 0 && (node_discovery_enabled(n) || !n->config.found_without_absent_voters ||
                        absent * 2 >= n->config.voters_count))
+        return;
+    if (waits_for_cluster(d))
         return;
     choose_voters(d);
     founding_persist(d);
@@ -311,6 +333,8 @@ void node_identity_free(struct node *n)
 {
     for (size_t i = 0; n->identity != NULL && i < NODE_VOTERS_MAX; i++)
         (void)kb_free(n->identity->hellos[i].configured_cluster_id);
+    if (n->identity != NULL)
+        (void)kb_timer_free(n->identity->solo_delay);
     n->identity = kb_free(n->identity);
 }
 

@@ -3,6 +3,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
 #include "broker/node/quorum/identity.h"
+#include "broker/node/quorum/peers.h"
 
 /* ---- effects
  * ------------------------------------------------------------------------------------------ */
@@ -43,6 +44,9 @@ static void run_append(struct node_quorum *q, const struct raft_effects *fx,
     kw_batches_init(&it, data, msg->payload.size);
     for (size_t i = 0; i < fx->append_skip + fx->append_count; i++) {
         KB_ASSERT(kw_batches_next(&it, &b) == KW_BATCHES_ONE);
+        if (KB_MUTANT("raft-follower-stamps-entries"))
+            kw_batch_set_max_timestamp(msg->frame->data + (b.data - msg->frame->data), b.size, true,
+                                       kb_env_wall_ms(q->node->env));
         if (i < fx->append_skip)
             from += b.size;
         else
@@ -435,11 +439,6 @@ int32_t node_quorum_leader_id(const struct node *n)
     return n->quorum != NULL ? n->quorum->leader.id : -1;
 }
 
-uint64_t node_quorum_proposed(const struct node *n)
-{
-    return n->quorum->proposed;
-}
-
 uint64_t node_quorum_applied(const struct node *n)
 {
     return n->quorum->applied;
@@ -482,6 +481,7 @@ void node_quorum_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     } else if (stall_ms == 0) {
         q->stall_told = false;
     }
+    node_peers_prune(n, now_ms);
     quorum_space_tick(q, now_ms);
     quorum_waits_check(q);
     quorum_snapshot_if_due(q);

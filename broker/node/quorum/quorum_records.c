@@ -114,6 +114,16 @@ static void note_recovered(struct node_quorum *q, uint64_t index, const Kc__Reco
                                  r->base.unknown_fields[0].tag, (unsigned long long)index);
 }
 
+/* A voter set counts from its append, so an election may need its links before it commits. */
+static void note_appended(struct node_quorum *q, uint64_t index, const Kc__Record *r)
+{
+    note_level(q, index, r);
+    for (size_t i = 0; r->kind_case == KC__RECORD__KIND_VOTERS && i < r->voters->n_voters; i++) {
+        const Kc__Voter *v = r->voters->voters[i];
+        node_peer_add_voter(q->node, v->node_id, v->host, (uint16_t)v->port);
+    }
+}
+
 /* Records that cannot be decoded are skipped: replay reports them. */
 static void each_record(struct node_quorum *q, struct kb_view batches,
                         void (*fn)(struct node_quorum *, uint64_t, const Kc__Record *))
@@ -142,7 +152,7 @@ static void each_record(struct node_quorum *q, struct kb_view batches,
 
 void quorum_records_appended(struct node_quorum *q, struct kb_view batches)
 {
-    each_record(q, batches, note_level);
+    each_record(q, batches, note_appended);
 }
 
 void quorum_records_recovered(struct node_quorum *q, struct kb_view batches)

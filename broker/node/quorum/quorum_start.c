@@ -400,8 +400,7 @@ void node_quorum_begin(struct node *n)
         return;
     q->begun = true;
     node_discovery_connect(n);
-    if (node_discovery_enabled(n)) /* the listed nodes may be down, or not all of the voters */
-        quorum_link_stored_voters(q);
+    quorum_link_stored_voters(q); /* the configured list may be outdated */
     add_founding_voters(q);
     if (q->log_state == RAFT_LOG_DAMAGED && TAILQ_EMPTY(&q->ops)) {
         q->damage_drops = true;

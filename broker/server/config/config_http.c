@@ -54,6 +54,10 @@ static void choose_client_listener(struct srv_config *c)
     if (best == 0 && srv_config_has(c, CLIENT))
         srv_config_error(c, CLIENT ": \"%s\" is not a client listener. Use a name from listeners",
                          srv_config_text(c, CLIENT));
+    else if (c->listeners_count == 1)
+        srv_config_error(
+            c, LISTENER
+            " needs a client listener, also on a controller-only node. Add one to listeners");
     else if (best == 0)
         srv_config_error(c, LISTENER " needs a login on a secured cluster, but no listener uses "
                                      "SASL. Add one, or name a listener in " CLIENT

@@ -8,8 +8,8 @@
 /* name, type, our default, Kafka's default, min, max, choices, meaning */
 static const struct srv_key keys[] = {
     {"process.roles", SRV_KEY_LIST, NULL, NULL, 0, 0, "broker|controller",
-     "broker,controller for a voter, broker for a node that does not vote. If unset, it follows "
-     "from the list of voters."},
+     "A broker holds partitions, and a controller may be a voter. If unset, the node is a broker, "
+     "and also a controller unless the list of voters omits it."},
     {"node.id", SRV_KEY_INT, NULL, NULL, 0, INT32_MAX, NULL,
      "The id of this node, unique in the cluster. A single broker defaults to 1."},
     {"broker.id", SRV_KEY_INT, NULL, "-1", -1, INT32_MAX, NULL, "Older name of node.id."},
@@ -19,11 +19,12 @@ static const struct srv_key keys[] = {
      "org.apache.kafka.common.replica.RackAwareReplicaSelector sends consumers to an in-sync "
      "replica in their client.rack. With any other value they fetch from the leader."},
     {"controller.quorum.voters", SRV_KEY_LIST, NULL, "", 0, 0, NULL,
-     "The voters as id@host:port, an odd number up to 15. Without voters or bootstrap servers, the "
-     "node is a cluster of its own."},
+     "The voters of a new cluster as id@host:port, an odd number up to 15. A node that is not "
+     "listed joins through them. Without voters or bootstrap servers, the node is a cluster of its "
+     "own."},
     {"controller.quorum.bootstrap.servers", SRV_KEY_LIST, NULL, "", 0, 0, NULL,
      "The controllers as host:port, used if no voters are listed. They become the voters of a new "
-     "cluster, so every controller must list all of them."},
+     "cluster, so its controllers must list all of them. A node that joins later needs one."},
     {"kvorum.initial.controllers", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
      "The voters as id@host:port:directory-id (KAFKA_INITIAL_CONTROLLERS), used if "
      "controller.quorum.voters is not set. The directory ids are not used."},

@@ -49,8 +49,9 @@ static const struct srv_refused_key keys[] = {
      "Placement constraints are not supported. Remove the setting and use broker.rack"},
     {"controller.quorum.auto.join.enable", SRV_REFUSED_BY_CONTEXT,
      "it is true and the only bootstrap server is another node",
-     "Voters are fixed when the cluster is created. List all controllers in "
-     "controller.quorum.bootstrap.servers on every node"},
+     "Nodes do not add themselves as voters. Remove the setting, start the node and run kvorum "
+     "quorum add. For a new cluster, list all controllers in controller.quorum.bootstrap.servers "
+     "on every node"},
     {"zookeeper.connect", SRV_REFUSED_BY_CONTEXT,
      "a new broker has no voters and a replication factor or min.insync.replicas above 1",
      "ZooKeeper is not used. To form one cluster, set the same controller.quorum.voters on every "

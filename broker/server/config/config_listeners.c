@@ -159,6 +159,14 @@ static const char *implicit_host(struct srv_config *c, const struct srv_voter_se
 static struct srv_listener_setting *add_implicit(struct srv_config *c, const char *name)
 {
     const struct srv_voter_setting *self = srv_config_voter(c, c->node_id);
+    if (self == NULL && !c->observer && c->voters_count > 0 && c->voters[0].id >= 0) {
+        srv_config_error(
+            c,
+            "process.roles has controller, but node %d is not in %s. To join as a new "
+            "controller, add %s://host:port to listeners. Otherwise use process.roles=broker",
+            (int)c->node_id, srv_config_quorum_key(c), name);
+        return NULL;
+    }
     if (self == NULL && !c->observer && c->voters_count > 1) {
         srv_config_error(c,
                          "controller.quorum.bootstrap.servers does not say which address is this "
@@ -196,7 +204,7 @@ static void finish_controller(struct srv_config *c)
     if (l == NULL)
         return;
     l->controller = true;
-    if (c->listeners_count == 1)
+    if (c->listeners_count == 1 && !c->controller_only)
         srv_config_error(c,
                          "listeners has only the controller's listener %s. Add one for clients, "
                          "such as PLAINTEXT://:9092",
@@ -207,7 +215,7 @@ static void finish_controller(struct srv_config *c)
 static bool is_only_bootstrap_server(const struct srv_config *c,
                                      const struct srv_listener_setting *l)
 {
-    if (c->observer || c->voters_count != 1 || c->voters[0].port != l->port)
+    if (c->observer || c->voters_count != 1 || c->voters[0].id >= 0 || c->voters[0].port != l->port)
         return false;
     const char *host = c->voters[0].host;
     return strcasecmp(host, l->host) == 0 || (srv_is_loopback(host) && srv_is_wildcard(l->host));

@@ -130,18 +130,10 @@ static bool finish_id(struct srv_config *c, const char *key)
 static void check_roles(struct srv_config *c, const char *key, const char *roles)
 {
     bool controller = strstr(roles, "controller") != NULL;
-    if (strstr(roles, "broker") == NULL)
-        srv_config_error(c, "process.roles=controller alone is not supported: every voter is a "
-                            "broker too. Use process.roles=broker,controller");
-    else if (controller && c->observer)
-        srv_config_error(c,
-                         "process.roles has controller, but node %d is not in %s. Add it there, or "
-                         "use process.roles=broker",
-                         (int)c->node_id, key);
-    else if (!controller && c->voters_count == 0)
+    if (!controller && c->voters_count == 0)
         srv_config_error(c, "process.roles=broker needs " VOTERS " or " BOOTSTRAP
                             ", to know which cluster to join");
-    else if (!controller && !c->observer)
+    else if (!controller && srv_config_voter(c, c->node_id) != NULL)
         srv_config_error(
             c, "node %d is in %s, but process.roles=broker. Use process.roles=broker,controller",
             (int)c->node_id, key);
@@ -157,12 +149,11 @@ void srv_config_finish_node(struct srv_config *c)
     if (!finish_id(c, key))
         return;
     bool bootstrap = srv_config_voter(c, -1) != NULL;
-    if (bootstrap)
-        c->observer = roles != NULL && strstr(roles, "controller") == NULL;
-    else
-        c->observer = c->voters_count > 0 && srv_config_voter(c, c->node_id) == NULL;
-    /* A broker that only joins may know any subset of the controllers. */
-    if (c->voters_count > 0 && c->voters_count % 2 == 0 && !(bootstrap && c->observer))
+    bool unlisted = !bootstrap && c->voters_count > 0 && srv_config_voter(c, c->node_id) == NULL;
+    c->observer = roles != NULL ? strstr(roles, "controller") == NULL : unlisted;
+    c->controller_only = roles != NULL && !c->observer && strstr(roles, "broker") == NULL;
+    /* A node that only joins may know any subset of the controllers. */
+    if (c->voters_count > 0 && c->voters_count % 2 == 0 && !unlisted && !c->observer)
         srv_config_error(c,
                          "%s names %zu voters, an even number: that survives no more failures than "
                          "%zu, and can split into halves that both stop. Use %zu or %zu",

@@ -79,7 +79,8 @@ static void secure_controller(struct srv_config *c, struct srv_listener_setting 
         node_protocol_has_tls(inter->protocol))
         source = inter;
     if (!node_protocol_has_tls(source->protocol) || !tls_settings_have_trust(&source->tls)) {
-        if (demanded || c->observer || c->voters_count > 1) /* else nothing is replicated */
+        bool joins = c->voters_count == 1 && c->voters[0].id >= 0 && c->voters[0].id != c->node_id;
+        if (demanded || c->observer || joins || c->voters_count > 1) /* else it runs alone */
             srv_config_error(
                 c,
                 "listener %s asks for %s between nodes, but nodes authenticate each other only by "

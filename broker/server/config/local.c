@@ -77,7 +77,9 @@ static char *client_address(const struct srv_config *c)
         return NULL;
     for (size_t i = 0; i < c->listeners_count; i++) {
         const struct srv_listener_setting *l = &c->listeners[i];
-        if (!l->controller && l->port != 0)
+        /* A controller-only node may have no other listener. Its health socket is named after it.
+         */
+        if ((!l->controller || c->listeners_count == 1) && l->port != 0)
             return srv_format_host_port(srv_is_wildcard(l->host) ? "127.0.0.1" : l->host, l->port);
     }
     return NULL;

@@ -455,29 +455,6 @@ START_TEST(producer_ids__never_twice)
 }
 END_TEST
 
-START_TEST(unregister__only_the_fenced_without_replicas)
-{
-    struct toy *t = toy_up(3);
-    const char *why = NULL;
-    ck_assert_int_eq(meta_controller_unregister_broker(t->c, 3, &t->arena, &t->result, &why),
-                     KW_INVALID_REQUEST);
-    (void)toy_topic(t, "a", "3", NULL);
-    toy_kill(t, 3);
-    toy_tick(t);
-    ck_assert_int_eq(meta_controller_unregister_broker(t->c, 3, &t->arena, &t->result, &why),
-                     KW_INVALID_REQUEST);
-    toy_kill(t, 2);
-    toy_tick(t);
-    ck_assert_int_eq(meta_controller_unregister_broker(t->c, 2, &t->arena, &t->result, &why),
-                     KW_NONE);
-    (void)toy_commit(t);
-    ck_assert_ptr_null(meta_image_broker(t->committed, 2));
-    ck_assert_int_eq(meta_controller_unregister_broker(t->c, 2, &t->arena, &t->result, &why),
-                     KW_BROKER_ID_NOT_REGISTERED);
-    (void)toy_free(t);
-}
-END_TEST
-
 UNIT_MAIN("brokers", register__a_living_incarnation_is_not_displaced,
           register__a_silent_incarnation_gives_way, register__fast_restart_of_a_lone_leader,
           register__again_keeps_the_epoch, register__rolled_back_directory_counts_as_new,
@@ -488,5 +465,4 @@ UNIT_MAIN("brokers", register__a_living_incarnation_is_not_displaced,
           grace__doubles_for_who_was_not_dead, take_over__fences_the_absent_in_one_step,
           take_over__goes_on_at_once_when_all_are_linked, take_over__silence_counts_from_before,
           take_over__election_waits_for_reports, stop__leaders_move_first,
-          stop__hands_over_when_somebody_joins, producer_ids__never_twice,
-          unregister__only_the_fenced_without_replicas)
+          stop__hands_over_when_somebody_joins, producer_ids__never_twice)

@@ -22,6 +22,8 @@ static void adjust(struct node_config *c)
     c->cluster_id = f->cluster_id != NULL ? kb_strdup(f->cluster_id) : NULL;
     c->kvorum_version_max = f->level_max;
     c->observer = f->broker_only;
+    c->controller_only = f->controller_only;
+    c->solo_bootstrap_delay_ms = f->solo_delay_ms;
     if (f->advertised != NULL) {
         (void)kb_free(c->listeners[1].advertised_host);
         c->listeners[1].advertised_host = kb_strdup(f->advertised);
@@ -34,8 +36,9 @@ static void adjust(struct node_config *c)
     c->voters_count = strlen(f->servers);
     c->voters = kb_new_array(struct node_voter_config, c->voters_count);
     for (size_t i = 0; i < c->voters_count; i++)
-        c->voters[i] = (struct node_voter_config){
-            .id = -1, .host = kb_asprintf("node%c", f->servers[i]), .port = SIM_SOLO_PEER_PORT};
+        c->voters[i] = (struct node_voter_config){.id = f->by_id ? f->servers[i] - '0' : -1,
+                                                  .host = kb_asprintf("node%c", f->servers[i]),
+                                                  .port = SIM_SOLO_PEER_PORT};
 }
 
 void fleet_begin(uint64_t seed)

@@ -18,6 +18,9 @@ struct fleet_node {
     const char *advertised; /* host of the controller listener; NULL = its own */
     int16_t level_max;
     bool broker_only;
+    bool controller_only;
+    bool by_id; /* servers stands for controller.quorum.voters */
+    uint32_t solo_delay_ms;
 };
 extern struct fleet_node fleet[FLEET_MAX + 1]; /* by id */
 

@@ -223,7 +223,9 @@ START_TEST(config__voters_and_roles)
     check_error("controller.quorum.voters=99999999999@a:1\nnode.id=1", "is not id@host:port");
     check_error(THREE, "node.id is not set");
     check_error(THREE "node.id=1\nbroker.id=2", "broker.id, its old name");
-    check_error("process.roles=controller", "controller alone is not supported");
+    check_fine(THREE "node.id=1\nprocess.roles=controller\nlisteners=CONTROLLER://:9093");
+    check_fine("controller.quorum.voters=1@a:1,2@b:2\nnode.id=4\nprocess.roles=broker,controller\n"
+               "listeners=PLAINTEXT://:9092,CONTROLLER://:9093");
     check_error(THREE "node.id=4\nprocess.roles=broker,controller", "is not in");
     check_error(THREE "node.id=1\nprocess.roles=broker", "Use process.roles=broker,controller");
     check_error("process.roles=broker", "to know which cluster to join");

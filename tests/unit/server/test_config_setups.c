@@ -154,7 +154,7 @@ START_TEST(quorum__bootstrap_servers_are_voters_without_ids)
     check_file(BOTH "node.id=1\n" BOOTSTRAP "a:1,b:1,a:1", "error|a:1 twice");
     check_file("node.id=1\n" BOOTSTRAP "a:1,b:1,c:1", "error|Add CONTROLLER://");
     check_file(BOTH "controller.quorum.auto.join.enable=true\n" BOOTSTRAP "a:1",
-               "error|List all controllers");
+               "error|kvorum quorum add");
     check_env("KAFKA_CFG_NODE_ID=0|KAFKA_INITIAL_CONTROLLERS=0@a:1:fCOJBxFzQI6BOzGUcJJ4Cg,1@b:1,2@["
               "::1]:1:FiJab6USRQepdWtHoTYOWQ",
               "node 0;|voter 0@a:1; voter 1@b:1; voter 2@::1:1;");

@@ -1,0 +1,112 @@
+#include "broker/api/membership.h"
+
+#include "broker/api/internal.h"
+#include "broker/node/controller/membership.h"
+#include "coordinator/metadata/unregister.h"
+
+/* All versions of the four responses have the same fields and encoding. */
+API_WRITER(write_response, kw_add_raft_voter_response_write, kw_add_raft_voter_response)
+
+void api_membership_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_add_raft_voter_response resp = {.error_code = (int16_t)error,
+                                                    .error_message = kw_str_of(text)};
+    node_request_reply(rq, write_response, &resp);
+}
+
+/* NULL if the request was refused or postponed. */
+static struct meta_controller *begin(struct node_request *rq, struct kw_str cluster_id)
+{
+    struct node *n = rq->node;
+    struct meta_controller *c = node_controller_get(n);
+    if (c == NULL || meta_controller_scanning(c))
+        node_request_retry_later(rq);
+    else if (cluster_id.data != NULL && !kw_str_is(cluster_id, n->cluster_id))
+        api_membership_fail(rq, KW_INCONSISTENT_CLUSTER_ID,
+                            kb_arena_printf(&rq->arena,
+                                            "The request is for another cluster. This one is %s.",
+                                            n->cluster_id));
+    else if (!meta_kvorum_at_least(n->image, META_KVORUM_V3))
+        api_membership_fail(rq, KW_UNSUPPORTED_VERSION,
+                            "Membership changes need kvorum.version 3. Upgrade all nodes, then "
+                            "run: kvorum feature upgrade");
+    else
+        return c;
+    return NULL;
+}
+
+static void finish(struct node_request *rq, int error, struct kw_str why,
+                   struct meta_result *result)
+{
+    if (error == KW_NOT_CONTROLLER) {
+        node_request_retry_later(rq);
+        return;
+    }
+    struct kw_add_raft_voter_response *resp = kb_arena_new(&rq->arena,
+                                                           struct kw_add_raft_voter_response);
+    if (resp != NULL)
+        *resp = (struct kw_add_raft_voter_response){.error_code = (int16_t)error,
+                                                    .error_message = why};
+    api_admin_submit(rq, resp != NULL ? 0 : -KB_ENOMEM, result, write_response, resp);
+}
+
+int32_t api_add_voter_timeout_ms(struct node_request *rq)
+{
+    struct kw_add_raft_voter_request req;
+    struct kw_reader rd;
+    kw_reader_init(&rd, rq->body.data, rq->body.size);
+    int r = kw_add_raft_voter_request_read(&rd, rq->header.api_version, &rq->arena, &req);
+    return r == 0 ? req.timeout_ms : 0;
+}
+
+void api_add_voter(struct node_request *rq)
+{
+    struct kw_add_raft_voter_request req;
+    API_DECODE(rq, kw_add_raft_voter_request_read, &req);
+    if (begin(rq, req.cluster_id) == NULL)
+        return;
+    struct node_voter_change change = {
+        .voter = {.id = req.voter_id, .directory = req.voter_directory_id}, .arena = &rq->arena};
+    enum kw_error error = node_voter_add(rq->node, &change);
+    finish(rq, error, change.why, &change.result);
+}
+
+void api_remove_voter(struct node_request *rq)
+{
+    struct kw_remove_raft_voter_request req;
+    API_DECODE(rq, kw_remove_raft_voter_request_read, &req);
+    if (begin(rq, req.cluster_id) == NULL)
+        return;
+    struct node_voter_change change = {
+        .voter = {.id = req.voter_id, .directory = req.voter_directory_id}, .arena = &rq->arena};
+    enum kw_error error = node_voter_remove(rq->node, &change);
+    finish(rq, error, change.why, &change.result);
+}
+
+void api_unregister_broker(struct node_request *rq)
+{
+    struct kw_unregister_broker_request req;
+    struct meta_result result = {0};
+    struct kw_str why = {0};
+    API_DECODE(rq, kw_unregister_broker_request_read, &req);
+    struct meta_controller *c = begin(rq, kw_str_of(NULL));
+    if (c == NULL)
+        return;
+    int16_t error = meta_controller_unregister(c, node_now(rq->node), req.broker_id, &rq->arena,
+                                               &result, &why);
+    finish(rq, error, why, &result);
+}
+
+void api_unregister_controller(struct node_request *rq)
+{
+    struct kw_unregister_controller_request req;
+    struct meta_result result = {0};
+    struct kw_str why = {0};
+    API_DECODE(rq, kw_unregister_controller_request_read, &req);
+    struct meta_controller *c = begin(rq, kw_str_of(NULL));
+    if (c == NULL)
+        return;
+    int16_t error = meta_controller_unregister_controller(c, node_now(rq->node), req.controller_id,
+                                                          &rq->arena, &result, &why);
+    finish(rq, error, why, &result);
+}

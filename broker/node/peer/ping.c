@@ -1,0 +1,69 @@
+/* Pings show that a node is alive. They also carry the Raft leader's address, so that a node whose
+ * voters are all outdated finds it through any peer (rule 11.6). */
+#include "broker/node/peer/private.h"
+#include "proto/base/mutant.h"
+
+static void add_leader_address(struct node *n, Kvorum__Ping *ping)
+{
+    const struct node_peer *leader = node_peer_find(n, ping->leader_id);
+    if (ping->leader_id == n->config.node_id) {
+        ping->leader_host = n->controller_listener->advertised_host;
+        ping->leader_port = n->controller_listener->advertised_port;
+    } else if (leader != NULL) {
+        ping->leader_host = leader->host;
+        ping->leader_port = leader->port;
+    }
+    ping->has_leader_port = ping->leader_host != NULL;
+}
+
+static bool voters_may_change(const struct node *n)
+{
+    return n->network->required_levels.level[META_FEATURE_KVORUM] >= META_KVORUM_V3;
+}
+
+static void send_ping(struct node_link *l, uint64_t sequence, bool answer)
+{
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__Ping body = KVORUM__PING__INIT;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
+    m.ping = &body;
+    body.has_answer = body.answer = answer;
+    body.has_sequence = sequence != 0;
+    body.sequence = sequence;
+    body.has_leader_id = 1;
+    body.leader_id = l->node->network->handler->quorum(l->node).leader_id;
+    if (voters_may_change(l->node))
+        add_leader_address(l->node, &body);
+    body.has_commit_index = 1;
+    body.commit_index = meta_image_last_index(l->node->image);
+    node_link_send(l, &m, NULL);
+}
+
+void node_link_ping(struct node_link *l, uint64_t sequence)
+{
+    send_ping(l, sequence, false);
+}
+
+void node_links_take_ping(struct node *n, const struct node_message *msg)
+{
+    const Kvorum__Ping *ping = msg->m->ping;
+    n->network->ping_heard_ms = node_now(n);
+    if (ping->commit_index > n->network->peers_index)
+        n->network->peers_index = ping->commit_index;
+    if (ping->commit_index > meta_image_last_index(n->image) &&
+        !KB_MUTANT("leader-address-ignored"))
+        node_peer_add_voter(n, ping->leader_id, ping->leader_host, (uint16_t)ping->leader_port);
+    if (!ping->answer)
+        send_ping(msg->link, ping->sequence, true);
+    else if (ping->has_sequence)
+        node_leader_proven(n, msg->peer, ping->sequence);
+}
+
+void node_peer_announce_leader(struct node_peer *p)
+{
+    struct node *n = p->node;
+    struct node_link *data = node_peer_link(p, NODE_DATA);
+    if (!p->voter && data != NULL && node_peer_link(p, NODE_CONTROL) == NULL &&
+        voters_may_change(n) && n->network->handler->quorum(n).leader_id == n->config.node_id)
+        node_link_ping(data, 0);
+}

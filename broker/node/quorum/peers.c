@@ -1,0 +1,58 @@
+#include "broker/node/quorum/peers.h"
+
+#include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/private.h"
+
+void node_peers_update(struct node *n)
+{
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(n->image, &voters);
+    for (size_t i = 0; i < count; i++) {
+        if (voters[i].id == n->config.node_id)
+            continue;
+        (void)node_peer_get(n, voters[i].id, voters[i].host, voters[i].port);
+        node_peer_add_voter(n, voters[i].id, voters[i].host, voters[i].port);
+    }
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(n->image, i);
+        if (b->id == n->config.node_id || b->peer_endpoints_count == 0)
+            continue;
+        (void)node_peer_get(n, b->id, b->peer_endpoints[0].host, b->peer_endpoints[0].port);
+    }
+}
+
+static bool is_voter(const struct meta_image *image, int32_t id)
+{
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(image, &voters);
+    for (size_t i = 0; i < count; i++) {
+        if (voters[i].id == id)
+            return true;
+    }
+    return false;
+}
+
+/* Otherwise any node that the configuration or a peer has named may be the way to the leader. */
+static bool knows_current_voters(const struct node *n, uint64_t now_ms)
+{
+    const struct node_quorum *q = n->quorum;
+    return n->heartbeat_ms != 0 && now_ms < n->heartbeat_ms + n->config.times.broker_session &&
+           q->applied >= q->voters_index && q->applied >= node_peers_index(n) &&
+           is_voter(n->image, q->leader.id);
+}
+
+void node_peers_prune(struct node *n, uint64_t now_ms)
+{
+    size_t cursor = 0;
+    struct node_peer *p = NULL;
+    if (!knows_current_voters(n, now_ms) || !meta_kvorum_at_least(n->image, META_KVORUM_V3))
+        return;
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
+        if (is_voter(n->image, p->id))
+            continue;
+        if (p->voter)
+            node_peer_drop_voter(p);
+        if (p->host != NULL && meta_image_broker(n->image, p->id) == NULL)
+            node_peer_drop_address(p);
+    }
+}

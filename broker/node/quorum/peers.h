@@ -1,0 +1,13 @@
+#ifndef NODE_QUORUM_PEERS_H
+#define NODE_QUORUM_PEERS_H
+
+/* Keeps the nodes that this one dials in step with the metadata (rule 11.6). */
+
+#include "broker/node/base/state.h"
+
+/* Link to the voters and brokers of the image. */
+void node_peers_update(struct node *n);
+/* Stop dialling nodes that have lost their vote or left, if the image is known to be current. */
+void node_peers_prune(struct node *n, uint64_t now_ms);
+
+#endif
