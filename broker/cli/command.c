@@ -8,6 +8,7 @@
 #include "broker/cli/command.h"
 #include "broker/cli/demo/demo.h"
 #include "broker/cli/dump/dump.h"
+#include "broker/cli/scale/scale.h"
 #include "broker/cli/util/util.h"
 
 #define B(option) CLI_BIT(option)
@@ -28,8 +29,9 @@ static const struct cli_command commands[] = {
      CLI_ONLINE | B(WATCH) | B(INTERNAL) | B(UNDER_REPLICATED) | B(UNAVAILABLE) | B(UNDER_MIN_ISR) |
          B(AT_MIN_ISR),
      "[TOPIC…]", 0, CLI_OPERANDS_MAX, "show leaders, replicas, offsets and configs of topics"},
-    {"topic", "alter", NULL, cli_topic_alter, CLI_ONLINE | B(PARTITIONS) | B(CONFIG), "TOPIC", 1, 1,
-     "add partitions or set configs"},
+    {"topic", "alter", NULL, cli_topic_alter,
+     CLI_MOVES | B(PARTITIONS) | B(REPLICATION) | B(CONFIG), "TOPIC", 1, 1,
+     "add partitions, set configs or change the replication factor"},
     {"topic", "rm", "delete", cli_topic_rm, CLI_ONLINE | B(YES) | B(IF_EXISTS), "TOPIC…", 1,
      CLI_OPERANDS_MAX, "delete topics with all their records"},
     {"config", "get", "describe", cli_config_get, CLI_ONLINE, "KIND NAME [KEY…]", 2,
@@ -71,6 +73,18 @@ static const struct cli_command commands[] = {
      "show each node's view of the metadata log; works without a quorum"},
     {"quorum", "replication", NULL, cli_quorum_replication, CLI_ONLINE, "", 0, 0,
      "show how far voters and observers have replicated the metadata log"},
+    {"quorum", "add", NULL, cli_quorum_add, CLI_PLANNED, "ID…", 1, CLI_OPERANDS_MAX,
+     "make running nodes voters"},
+    {"quorum", "remove", "rm", cli_quorum_remove, CLI_PLANNED, "ID…", 1, CLI_OPERANDS_MAX,
+     "turn voters into observers"},
+    {"rebalance", NULL, NULL, cli_rebalance, CLI_MOVES, "[TOPIC…]", 0, CLI_OPERANDS_MAX,
+     "spread replicas and leaders evenly over brokers and racks"},
+    {"node", "drain", NULL, cli_node_drain, CLI_MOVES, "ID…", 1, CLI_OPERANDS_MAX,
+     "cordon brokers and move their replicas away; --cancel uncordons"},
+    {"node", "remove", "rm", cli_node_remove, CLI_MOVES, "ID…", 1, CLI_OPERANDS_MAX,
+     "drain nodes, take their votes, and unregister them once stopped"},
+    {"node", "can-stop", NULL, cli_node_can_stop, CLI_ONLINE | B(QUIET) | B(WAIT), "ID…", 1,
+     CLI_OPERANDS_MAX, "exit with 0 if the cluster works without these nodes, 10 if not"},
     {"leader", "elect", NULL, cli_leader_elect, CLI_ONLINE | B(UNCLEAN) | B(YES), "[TOPIC[:P,…]…]",
      0, CLI_OPERANDS_MAX, "elect preferred leaders, or with --unclean any live replica"},
     {"feature", "ls", "list", cli_feature_ls, CLI_ONLINE, "", 0, 0,

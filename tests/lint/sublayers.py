@@ -8,7 +8,7 @@ import subprocess
 ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "partition", "lifecycle", "request", "coord", "txn", "share", "."],
     "broker/server": ["base", "config", "disk", "net", "."],
-    "broker/cli": ["util", "client", "report", "cmd", "dump", "demo", "compat", "."],
+    "broker/cli": ["util", "client", "report", "plan", "scale", "cmd", "dump", "demo", "compat", "."],
     "broker/http": ["query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }

@@ -15,7 +15,7 @@ static json_t *reasons(const struct cli_cluster *c)
         const struct cli_node *n = &c->nodes[i];
         if (n->foreign)
             continue; /* the problems name it */
-        if (n->status == NULL)
+        if (!cli_node_is_up(n))
             (void)json_array_append_new(
                 list, json_sprintf("node %d is down: %s", n->id, cli_result_text(n->result)));
         else if (strcmp(cli_node_state(n), "running") != 0)

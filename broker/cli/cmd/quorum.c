@@ -153,7 +153,7 @@ static bool is_voter(const struct cli_cluster *c, int32_t id)
 
 static struct summary summarize(const struct cli_cluster *c)
 {
-    struct summary s = {.leader_id = -1, .follower_lag = -1, .follower_time_ms = -1};
+    struct summary s = {.leader_id = c->controller_id, .follower_lag = -1, .follower_time_ms = -1};
     for (size_t i = 0; i < c->nodes_count; i++) {
         const Kvorum__StatusResponse *n = c->nodes[i].status;
         if (n == NULL)
@@ -164,7 +164,6 @@ static struct summary summarize(const struct cli_cluster *c)
             s.leader_epoch = n->term;
         if (!n->in_office || n->node_id != c->controller_id)
             continue;
-        s.leader_id = n->node_id;
         s.follower_lag = s.follower_time_ms = 0;
         for (size_t k = 0; k < n->n_peers; k++) {
             const Kvorum__StatusPeer *p = n->peers[k];
@@ -191,10 +190,11 @@ static json_t *view_json(const struct cli_node *n, uint64_t newest)
 {
     const Kvorum__StatusResponse *s = n->status;
     json_t *o = member_json(n);
-    (void)json_object_set_new(o, "up", json_boolean(s != NULL));
+    (void)json_object_set_new(o, "up", json_boolean(cli_node_is_up(n)));
     (void)json_object_set_new(o, "voter", json_boolean(n->voter));
     if (s == NULL) {
-        (void)json_object_set_new(o, "error", json_string(cli_result_text(n->result)));
+        if (!n->indirect)
+            (void)json_object_set_new(o, "error", json_string(cli_result_text(n->result)));
         return o;
     }
     uint64_t lag = newest > s->last_index ? newest - s->last_index : 0;
@@ -245,11 +245,17 @@ static void print_json(const struct cli_args *args, const struct cli_cluster *c)
                         observers, "nodes", nodes, "problems", cli_words_problems(c)));
 }
 
-static void print_view(const struct cli_args *args, struct libscols_table *t,
-                       const struct cli_node *n, uint64_t newest)
+static void print_view(const struct cli_args *args, const struct cli_cluster *c,
+                       struct libscols_table *t, const struct cli_node *n, uint64_t newest)
 {
     const Kvorum__StatusResponse *s = n->status;
     char leader[16] = "none";
+    if (n->indirect) {
+        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t", n->id,
+                      n->id == c->controller_id ? "leader" : cli_node_role(c, n),
+                      n->voter ? "voter" : "observer", n->host != NULL ? n->host : "?", n->port);
+        return;
+    }
     if (s == NULL) {
         cli_table_row(t, "%d\tDOWN\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s", n->id,
                       n->voter ? "voter" : "-", n->host != NULL ? n->host : "?", n->port,
@@ -277,7 +283,10 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     struct libscols_table *t = cli_table_new(args, columns);
     (void)fprintf(args->out, "cluster %s  ",
                   c->best->cluster_id != NULL ? c->best->cluster_id : "(not founded)");
-    if (s.leader_id >= 0)
+    if (s.leader_id >= 0 && s.follower_lag < 0)
+        (void)fprintf(args->out, "leader: node %d (term %" PRIu64 ")\n", s.leader_id,
+                      s.leader_epoch);
+    else if (s.leader_id >= 0)
         (void)fprintf(args->out,
                       "leader: node %d (term %" PRIu64 ")  max follower lag: %" PRId64
                       " records, %" PRId64 " ms\n",
@@ -285,7 +294,7 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     else
         (void)fprintf(args->out, "no leader (highest term %" PRIu64 ")\n", s.leader_epoch);
     for (size_t i = 0; i < c->nodes_count; i++)
-        print_view(args, t, &c->nodes[i], newest_index(c));
+        print_view(args, c, t, &c->nodes[i], newest_index(c));
     cli_table_print(t);
     if (!c->changes) {
         struct kb_buf text = {0};

@@ -46,11 +46,14 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     const Kvorum__StatusResponse *s = n->status;
     json_t *o = json_pack("{s:i, s:s, s:s, s:b, s:b, s:b, s:I, s:I, s:I, s:s?, s:i}", "node_id",
                           n->id, "state", cli_node_state(n), "role", cli_node_role(c, n), "up",
-                          s != NULL, "voter", n->voter, "fenced", n->fenced, "leaders",
+                          cli_node_is_up(n), "voter", n->voter, "fenced", n->fenced, "leaders",
                           (json_int_t)n->leaders, "in_isr", (json_int_t)n->in_isr, "assigned",
                           (json_int_t)n->assigned, "host", n->host, "port", (int)n->port);
+    (void)json_object_set_new(o, "responded", json_boolean(s != NULL));
+    (void)json_object_set_new(o, "controller_only", json_boolean(n->controller_only));
     if (s == NULL) {
-        (void)json_object_set_new(o, "error", json_string(absence_text(n)));
+        if (!n->indirect)
+            (void)json_object_set_new(o, "error", json_string(absence_text(n)));
         if (n->seen_age_ms >= 0)
             (void)json_object_set_new(o, "seen_age_ms", json_integer(n->seen_age_ms));
         return o;
@@ -115,6 +118,13 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     char disk[16] = "-";
     char seen[32] = "now";
     const Kvorum__StatusResponse *s = n->status;
+    const char *kind = n->controller_only ? " (controller only)" : "";
+    if (n->indirect) {
+        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t%s:%u\tby its peers%s", n->id,
+                      cli_node_state(n), cli_node_role(c, n), n->host != NULL ? n->host : "?",
+                      n->port, kind);
+        return;
+    }
     if (s == NULL) {
         cli_age_text(n->seen_age_ms, seen);
         cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t%zu/%zu\t-\t%s:%u\t%s (%s)", n->id,
@@ -126,10 +136,10 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     uint64_t newest = c->best->commit_index;
     uint64_t lag = newest > s->applied_index ? newest - s->applied_index : 0;
     cli_bytes_text(s->disk_bytes, disk);
-    cli_table_row(t,
-                  "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%zu\t%zu/%zu\t%s\t%s:%u\t%s",
-                  n->id, cli_node_state(n), cli_node_role(c, n), s->term, s->commit_index, lag,
-                  n->leaders, n->in_isr, n->assigned, disk, n->host, n->port, seen);
+    cli_table_row(
+        t, "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%zu\t%zu/%zu\t%s\t%s:%u\t%s%s",
+        n->id, cli_node_state(n), cli_node_role(c, n), s->term, s->commit_index, lag, n->leaders,
+        n->in_isr, n->assigned, disk, n->host, n->port, seen, kind);
     if (strcmp(cli_node_state(n), "running") != 0)
         cli_table_color(args, t, CLI_YELLOW);
 }
@@ -148,6 +158,9 @@ static void print_counts(const struct cli_args *args, const struct cli_cluster *
     }
     (void)fprintf(args->out, "%s   below min ISR: %zu   leaderless: %zu\n",
                   before[0] == ',' ? ")" : "", c->under_min_isr, c->leaderless);
+    if (c->moving > 0)
+        (void)fprintf(args->out, "partitions moving: %zu (see: kvorum topic describe)\n",
+                      c->moving);
 }
 
 static void print_table(const struct cli_args *args, const struct cli_cluster *c)

@@ -108,7 +108,7 @@ static int list_all(struct strays *s)
         const struct cli_node *n = &s->cluster.nodes[i];
         if (n->status != NULL) {
             list_node(s, n);
-        } else if (!s->args->local) {
+        } else if (!s->args->local && !n->controller_only) {
             cli_error("node %d is down, so its stray logs are unknown", n->id);
             s->failed = true;
         }

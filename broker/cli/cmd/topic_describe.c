@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/cluster.h"
@@ -17,8 +18,11 @@ struct partition {
     int64_t log_start;                     /* -1: not known */
     int64_t high_watermark;                /* -1: not known */
     int32_t min_isr;                       /* -1: not known */
+    const struct kw_list_partition_reassignments_response_partition *move;
+    int32_t factor; /* without the replicas that are being added */
 };
 struct topic {
+    struct cli_moving moving;
     const struct kw_metadata_response_topic *meta;
     const struct kw_describe_configs_response_result *configs; /* NULL: not told */
     struct partition *partitions;
@@ -130,6 +134,8 @@ static void gather_status(struct cli_cluster *cluster, struct topic *t)
     for (size_t i = 0; i < t->count; i++) {
         struct partition *p = &t->partitions[i];
         const struct kw_metadata_response_partition *m = p->meta;
+        p->move = cli_moving_find(t->moving, t->meta->name, m->partition_index);
+        p->factor = cli_moving_factor(t->moving, t->meta->name, m);
         p->status = status_of(cluster, m->leader_id, t->meta->name, m->partition_index);
         for (int32_t k = 0; p->status == NULL && k < m->replica_nodes_count; k++)
             p->status = status_of(cluster, m->replica_nodes[k], t->meta->name, m->partition_index);
@@ -143,7 +149,7 @@ static bool passes(const struct cli_args *a, const struct partition *p)
 {
     const struct kw_metadata_response_partition *m = p->meta;
     bool any = a->under_replicated || a->unavailable || a->under_min_isr || a->at_min_isr;
-    return !any || (a->under_replicated && m->isr_nodes_count < m->replica_nodes_count) ||
+    return !any || (a->under_replicated && m->isr_nodes_count < p->factor) ||
            (a->unavailable && m->leader_id < 0) ||
            (a->under_min_isr && m->isr_nodes_count < p->min_isr) ||
            (a->at_min_isr && m->isr_nodes_count == p->min_isr);
@@ -222,6 +228,7 @@ static void list_ids(struct kb_buf *out, const int32_t *ids, int32_t count)
 
 /* Columns that are there only when some row needs them. */
 struct columns {
+    bool move;
     bool elr;
     bool offline;
     bool ends;
@@ -269,6 +276,7 @@ static struct columns needed(struct cli_cluster *cluster, const struct topic *t)
         const struct partition *p = &t->partitions[i];
         struct kb_buf left = {0};
         n.elr |= p->elr != NULL && p->elr->eligible_leader_replicas_count > 0;
+        n.move |= p->move->replicas_count > 0;
         n.offline |= p->meta->offline_replicas_count > 0;
         n.ends |= p->status != NULL;
         n.left |= left_text(cluster, t, p, &left);
@@ -297,6 +305,12 @@ static void print_partition(const struct cli_args *args, struct cli_cluster *clu
     list_ids(&row, m->replica_nodes, m->replica_nodes_count);
     kb_buf_append_str(&row, "\t");
     list_ids(&row, m->isr_nodes, m->isr_nodes_count);
+    if (with->move) {
+        kb_buf_append_str(&row, "\t");
+        list_ids(&row, p->move->adding_replicas, p->move->adding_replicas_count);
+        kb_buf_append_str(&row, "\t");
+        list_ids(&row, p->move->removing_replicas, p->move->removing_replicas_count);
+    }
     if (with->elr)
         kb_buf_append_str(&row, "\t");
     if (with->elr && p->elr != NULL)
@@ -318,7 +332,7 @@ static void print_partition(const struct cli_args *args, struct cli_cluster *clu
     cli_table_row(table, "%.*s", (int)row.size, (const char *)row.data);
     if (m->leader_id < 0 || m->isr_nodes_count < p->min_isr)
         cli_table_color(args, table, CLI_RED);
-    else if (m->isr_nodes_count < m->replica_nodes_count)
+    else if (m->isr_nodes_count < p->factor)
         cli_table_color(args, table, CLI_YELLOW);
     kb_buf_release(&row);
 }
@@ -344,7 +358,8 @@ static void print_topic(const struct cli_args *args, struct cli_cluster *cluster
     (void)fprintf(args->out, "topic %.*s  %d partitions", CLI_STR(t->meta->name),
                   t->meta->partitions_count);
     if (t->meta->partitions_count > 0)
-        (void)fprintf(args->out, " of %d replicas", t->meta->partitions[0].replica_nodes_count);
+        (void)fprintf(args->out, " of %d replicas",
+                      cli_moving_factor(t->moving, t->meta->name, &t->meta->partitions[0]));
     if (t->count > 0 && t->partitions[0].min_isr > 0)
         (void)fprintf(args->out, "  min ISR %d", t->partitions[0].min_isr);
     (void)fprintf(args->out, "  id %s%s\n", id, t->meta->is_internal ? "  internal" : "");
@@ -354,6 +369,10 @@ static void print_topic(const struct cli_args *args, struct cli_cluster *cluster
     names[n++] = ">EPOCH";
     names[n++] = "REPLICAS";
     names[n++] = "ISR";
+    if (with.move) {
+        names[n++] = "ADDING";
+        names[n++] = "REMOVING";
+    }
     if (with.elr)
         names[n++] = "ELR";
     if (with.offline)
@@ -401,6 +420,10 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
                           ids_json(m->replica_nodes, m->replica_nodes_count), "isr",
                           ids_json(m->isr_nodes, m->isr_nodes_count), "offline",
                           ids_json(m->offline_replicas, m->offline_replicas_count));
+    (void)json_object_set_new(o, "adding",
+                              ids_json(p->move->adding_replicas, p->move->adding_replicas_count));
+    (void)json_object_set_new(
+        o, "removing", ids_json(p->move->removing_replicas, p->move->removing_replicas_count));
     json_t *elr = json_null();
     if (p->elr != NULL)
         elr = ids_json(p->elr->eligible_leader_replicas, p->elr->eligible_leader_replicas_count);
@@ -437,6 +460,7 @@ static void key_of(const struct topic *t, FILE *key)
     for (size_t i = 0; i < t->count; i++) {
         const struct kw_metadata_response_partition *m = t->partitions[i].meta;
         struct kb_buf text = {0};
+        list_ids(&text, m->replica_nodes, m->replica_nodes_count);
         list_ids(&text, m->isr_nodes, m->isr_nodes_count);
         (void)fprintf(key, "%.*s %d %d %d %.*s\n", CLI_STR(t->meta->name), m->partition_index,
                       m->leader_id, m->leader_epoch, (int)text.size, (const char *)text.data);
@@ -468,13 +492,14 @@ static void describe(struct cli_client *c, struct kb_arena *arena, struct cli_cl
     const struct cli_args *args = c->args;
     size_t count = 0;
     size_t printed = 0;
+    struct cli_moving moving = cli_moving_load(c, arena);
     json_t *list = json_array();
     bool filtered = args->under_replicated || args->unavailable || args->under_min_isr ||
                     args->at_min_isr;
     const struct kw_metadata_response_topic **topics =
         cli_topics_sorted(c, args->internal || args->operands_count > 0 || filtered, &count);
     for (size_t i = 0; i < count; i++) {
-        struct topic t = {.meta = topics[i]};
+        struct topic t = {.moving = moving, .meta = topics[i]};
         if (!named(args, t.meta->name))
             continue;
         gather_topic(c, arena, cluster, &t);

@@ -2,8 +2,10 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
+#include "broker/cli/scale/scale.h"
 
 enum { CREATE_CAP = 6, DELETE_BY_NAME_CAP = 5, OPERATION_SET = 0 };
 
@@ -58,14 +60,16 @@ struct topic_counts {
     int32_t leaderless;
 };
 
-static struct topic_counts count_topic(const struct kw_metadata_response_topic *t)
+static struct topic_counts count_topic(struct cli_moving moving,
+                                       const struct kw_metadata_response_topic *t)
 {
     struct topic_counts n = {0};
     for (int32_t i = 0; i < t->partitions_count; i++) {
         const struct kw_metadata_response_partition *p = &t->partitions[i];
+        int32_t factor = cli_moving_factor(moving, t->name, p);
         if (n.replicas == 0)
-            n.replicas = p->replica_nodes_count;
-        n.under_replicated += p->isr_nodes_count < p->replica_nodes_count;
+            n.replicas = factor;
+        n.under_replicated += p->isr_nodes_count < factor;
         n.leaderless += p->leader_id < 0;
     }
     return n;
@@ -96,7 +100,7 @@ const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_cli
     return list;
 }
 
-static void list_topics(const struct cli_client *c)
+static void list_topics(const struct cli_client *c, struct cli_moving moving)
 {
     static const char *const columns[] = {"TOPIC",        ">PARTITIONS", ">REPLICAS",
                                           ">UNDER-REPL.", ">LEADERLESS", NULL};
@@ -107,7 +111,7 @@ static void list_topics(const struct cli_client *c)
     const struct kw_metadata_response_topic **list = cli_topics_sorted(c, args->internal, &count);
     for (size_t i = 0; i < count; i++) {
         const struct kw_metadata_response_topic *t = list[i];
-        struct topic_counts n = count_topic(t);
+        struct topic_counts n = count_topic(moving, t);
         cli_table_row(table, "%.*s\t%d\t%d\t%d\t%d", CLI_STR(t->name), t->partitions_count,
                       n.replicas, n.under_replicated, n.leaderless);
         if (n.under_replicated > 0)
@@ -132,9 +136,8 @@ static void list_topics(const struct cli_client *c)
 static int ls(struct cli_client *c, struct kb_arena *arena)
 {
     int r = cli_refresh_for(c, "cannot list topics", NULL, 0);
-    (void)arena;
     if (r == CLI_OK)
-        list_topics(c);
+        list_topics(c, cli_moving_load(c, arena));
     return r;
 }
 
@@ -274,8 +277,15 @@ static int alter(struct cli_client *c, struct kb_arena *arena)
 
 int cli_topic_alter(const struct cli_args *args)
 {
+    if (args->replication > 0 || args->cancel)
+        return cli_topic_set_factor(args);
+    if (args->dry_run || CLI_GIVEN(args, THROTTLE)) {
+        cli_error("--dry-run and --throttle need --replication-factor");
+        return CLI_USAGE;
+    }
     if (args->partitions < 0 && args->configs_count == 0) {
-        cli_error("nothing to change: give --partitions N or --config NAME=VALUE");
+        cli_error("nothing to change: give --partitions N, --replication-factor N or --config "
+                  "NAME=VALUE");
         return CLI_USAGE;
     }
     return cli_with_client(args, alter);

@@ -80,11 +80,17 @@ static void print_ids(const char *label, const json_t *ids)
 
 static void print_partition(const char *topic, const json_t *p)
 {
+    const json_t *adding = json_object_get(p, "adding");
+    const json_t *removing = json_object_get(p, "removing");
     int64_t leader = compat_json_number(p, "leader");
     (void)printf("\tTopic: %s\tPartition: %" PRId64, topic, compat_json_number(p, "partition"));
     (void)printf(leader >= 0 ? "\tLeader: %" PRId64 : "\tLeader: none", leader);
     print_ids("Replicas", json_object_get(p, "replicas"));
     print_ids("Isr", json_object_get(p, "isr"));
+    if (json_array_size(adding) + json_array_size(removing) > 0) {
+        print_ids("Adding Replicas", adding);
+        print_ids("Removing Replicas", removing);
+    }
     print_ids("Elr", json_object_get(p, "elr"));
     print_ids("LastKnownElr", json_object_get(p, "last_known_elr"));
     (void)putchar('\n');
@@ -106,7 +112,8 @@ static void print_summary(const json_t *topic, bool only_with_overrides)
             "Topic: %s\tTopicId: %s\tPartitionCount: %zu\tReplicationFactor: %zu\tConfigs: ",
             compat_json_text(topic, "name"), compat_json_text(topic, "topic_id"),
             json_array_size(partitions),
-            json_array_size(json_object_get(json_array_get(partitions, 0), "replicas")));
+            json_array_size(json_object_get(json_array_get(partitions, 0), "replicas")) -
+                json_array_size(json_object_get(json_array_get(partitions, 0), "adding")));
         compat_print_text((struct kw_str){(const char *)text.data, (int32_t)text.size});
         (void)putchar('\n');
     }

@@ -5,7 +5,7 @@
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/cluster.h"
 
-enum { ARENA_BYTES = 512 << 20, NODES_MAX = 512 };
+enum { ARENA_BYTES = 512 << 20, NODES_MAX = 512, SILENT_MS = 3000 };
 
 const char *cli_verdict_name(enum cli_verdict v)
 {
@@ -37,13 +37,18 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port)
     cli_calls_add(&c->calls_, host, port, KW_API_KVORUM_STATUS, &q.base)->tag = order;
 }
 
-static struct cli_node *find_node(struct cli_cluster *c, int32_t id)
+static struct cli_node *find_node(const struct cli_cluster *c, int32_t id)
 {
     for (size_t i = 0; i < c->nodes_count; i++) {
         if (c->nodes[i].id == id)
             return &c->nodes[i];
     }
     return NULL;
+}
+
+const struct cli_node *cli_cluster_node(const struct cli_cluster *c, int32_t id)
+{
+    return find_node(c, id);
 }
 
 static struct cli_node *get_node(struct cli_cluster *c, int32_t id)
@@ -221,6 +226,22 @@ static void pick_best(struct cli_cluster *c)
     }
 }
 
+static bool contains(const int32_t *ids, size_t count, int32_t id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ids[i] == id)
+            return true;
+    }
+    return false;
+}
+
+/* Once the cluster exists, a configured list of voters may name nodes that have left it. */
+static bool is_current_voter(const struct cli_cluster *c, const Kvorum__StatusPeer *p)
+{
+    return p->voter &&
+           (c->best->n_brokers == 0 || contains(c->best->voters, c->best->n_voters, p->node_id));
+}
+
 static void merge_peers(struct cli_cluster *c)
 {
     for (size_t i = 0; i < c->nodes_count; i++) {
@@ -228,7 +249,8 @@ static void merge_peers(struct cli_cluster *c)
         for (size_t k = 0; s != NULL && k < s->n_peers; k++) {
             const Kvorum__StatusPeer *p = s->peers[k];
             /* Who only knocked, such as a broker of another cluster, is none of its nodes. */
-            struct cli_node *n = p->voter ? get_node(c, p->node_id) : find_node(c, p->node_id);
+            struct cli_node *n = is_current_voter(c, p) ? get_node(c, p->node_id)
+                                                        : find_node(c, p->node_id);
             if (n == NULL)
                 continue;
             if (n->host == NULL && p->host != NULL)
@@ -253,21 +275,27 @@ static void judge_partition(struct cli_cluster *c, const Kvorum__StatusPartition
     c->leaderless += leader == NULL || leader->status == NULL ? count : 0;
     if (leader != NULL)
         leader->leaders += count; /* not touched below: nodes that are added move the others */
-    for (size_t i = 0; i < p->n_replicas; i++)
-        get_node(c, p->replicas[i])->assigned += count;
+    for (size_t i = 0; i < p->n_replicas; i++) {
+        int32_t id = p->replicas[i];
+        if (p->n_original == 0 || contains(p->original, p->n_original, id) ||
+            contains(p->isr, p->n_isr, id))
+            get_node(c, id)->assigned += count;
+    }
     for (size_t i = 0; i < p->n_isr; i++) {
         struct cli_node *n = get_node(c, p->isr[i]);
         n->in_isr += count;
         isr_up += n->status != NULL;
     }
-    c->under_replicated += isr_up < p->n_replicas ? count : 0;
+    c->moving += p->n_original > 0 ? count : 0;
+    c->under_replicated += isr_up < (p->n_original > 0 ? p->n_original : p->n_replicas) ? count : 0;
     c->under_min_isr += (int32_t)isr_up < p->min_isr ? count : 0;
 }
 
 bool cli_node_votes(const struct cli_node *n)
 {
-    return n->voter && n->status != NULL &&
-           (n->status->role == NULL || strcmp(n->status->role, "observer") != 0);
+    return n->voter && cli_node_is_up(n) &&
+           (n->status == NULL || n->status->role == NULL ||
+            strcmp(n->status->role, "observer") != 0);
 }
 
 /* The set in the metadata log counts; peers tell also who is a voter by their own files alone. */
@@ -277,6 +305,33 @@ static void take_voters(struct cli_cluster *c)
         c->nodes[i].voter = false;
     for (size_t i = 0; i < c->best->n_voters; i++)
         get_node(c, c->best->voters[i])->voter = true;
+}
+
+static bool is_connected(const struct cli_cluster *c, int32_t id)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        for (size_t k = 0; s != NULL && k < s->n_peers; k++) {
+            const Kvorum__StatusPeer *p = s->peers[k];
+            if (p->node_id == id && p->control_open && p->heard_age_ms < SILENT_MS)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Every node connects to the voters. Of an observer, they know only the controller's verdict. */
+static void infer_controllers(struct cli_cluster *c)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        struct cli_node *n = &c->nodes[i];
+        if (!n->controller_only || n->status != NULL)
+            continue;
+        n->indirect = n->voter ? is_connected(c, n->id) : !n->fenced;
+        c->nodes_up += n->indirect;
+        if (n->indirect && c->controller_id < 0 && c->best->leader_id == n->id)
+            c->controller_id = n->id;
+    }
 }
 
 static void at_least(size_t *count, uint32_t reported)
@@ -305,8 +360,10 @@ static void judge(struct cli_cluster *c)
         struct cli_node *n = get_node(c, c->best->brokers[i]->node_id);
         n->registered = true;
         n->fenced = c->best->brokers[i]->fenced;
+        n->controller_only = c->best->brokers[i]->controller_only;
     }
     take_voters(c);
+    infer_controllers(c);
     for (size_t i = 0; i < c->best->n_partitions; i++)
         judge_partition(c, c->best->partitions[i]);
     count_unlisted(c);
@@ -458,6 +515,8 @@ void cli_cluster_release(struct cli_cluster *c)
 
 const char *cli_node_state(const struct cli_node *n)
 {
+    if (n->indirect)
+        return n->fenced ? "fenced" : "running";
     if (n->status == NULL)
         return n->foreign ? "other cluster" : "DOWN";
     if (strcmp(n->status->state, "running") != 0)
@@ -467,6 +526,8 @@ const char *cli_node_state(const struct cli_node *n)
 
 const char *cli_node_role(const struct cli_cluster *c, const struct cli_node *n)
 {
+    if (n->indirect)
+        return n->id == c->controller_id ? "controller" : n->voter ? "follower" : "observer";
     if (n->status == NULL || n->status->role == NULL)
         return "-";
     return n->id == c->controller_id ? "controller" : n->status->role;
@@ -474,21 +535,21 @@ const char *cli_node_role(const struct cli_cluster *c, const struct cli_node *n)
 
 json_t *cli_cluster_json(const struct cli_cluster *c)
 {
-    return json_pack("{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:{s:I, s:I, s:I, s:I}}",
-                     "cluster_id", c->best->cluster_id, "verdict", cli_verdict_name(c->verdict),
-                     "controller_id", c->controller_id, "nodes", (json_int_t)c->nodes_count,
-                     "nodes_up", (json_int_t)c->nodes_up, "voters", (json_int_t)c->voters,
-                     "voters_up", (json_int_t)c->voters_up, "metadata_changes", c->changes,
-                     "partitions", "total", (json_int_t)c->partitions, "leaderless",
-                     (json_int_t)c->leaderless, "under_replicated", (json_int_t)c->under_replicated,
-                     "under_min_isr", (json_int_t)c->under_min_isr);
+    return json_pack(
+        "{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:{s:I, s:I, s:I, s:I, s:I}}", "cluster_id",
+        c->best->cluster_id, "verdict", cli_verdict_name(c->verdict), "controller_id",
+        c->controller_id, "nodes", (json_int_t)c->nodes_count, "nodes_up", (json_int_t)c->nodes_up,
+        "voters", (json_int_t)c->voters, "voters_up", (json_int_t)c->voters_up, "metadata_changes",
+        c->changes, "partitions", "total", (json_int_t)c->partitions, "leaderless",
+        (json_int_t)c->leaderless, "under_replicated", (json_int_t)c->under_replicated,
+        "under_min_isr", (json_int_t)c->under_min_isr, "moving", (json_int_t)c->moving);
 }
 
 void cli_cluster_key(const struct cli_cluster *c, FILE *key)
 {
-    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
+    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
                   c->controller_id, c->partitions, c->leaderless, c->under_replicated,
-                  c->under_min_isr, c->voters_up, c->conflicts);
+                  c->under_min_isr, c->voters_up, c->conflicts, c->moving);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
         (void)fprintf(key, "%d %s %s %zu %zu %zu %" PRIu64 "\n", n->id, cli_node_state(n),

@@ -15,10 +15,12 @@ struct cli_node {
     int32_t id; /* -1: an address of the bootstrap list of which nobody knows the node */
     char *host;
     uint16_t port;
-    int result;          /* 0 = it answered */
-    bool voter;          /* in the best view */
-    bool fenced;         /* in the best view */
-    bool registered;     /* in the best view */
+    int result;      /* 0 = it answered */
+    bool voter;      /* in the best view */
+    bool fenced;     /* in the best view */
+    bool registered; /* in the best view */
+    bool controller_only;
+    bool indirect;       /* it has no client listener, and the others report that it runs */
     bool foreign;        /* the node with this id responded, but from another cluster */
     int64_t seen_age_ms; /* -1 = nobody heard from it */
     const char *refusal; /* why the handshake of node refusal_by with it fails, or NULL */
@@ -52,7 +54,8 @@ struct cli_cluster {
     size_t leaderless; /* or led by a node that is down */
     size_t under_replicated;
     size_t under_min_isr;
-    bool changes; /* metadata can change: a controller is in office and has its majority */
+    size_t moving; /* their new replicas count for nothing until they are in sync */
+    bool changes;  /* metadata can change: a controller is in office and has its majority */
     enum cli_verdict verdict;
     /* Everything above describes one cluster. The responses may come from several. */
     struct cli_response *responses;
@@ -77,6 +80,12 @@ struct cli_cluster {
  * quiet. */
 int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_cluster *ret);
 void cli_cluster_release(struct cli_cluster *c);
+/* NULL if there is none. */
+const struct cli_node *cli_cluster_node(const struct cli_cluster *c, int32_t id);
+static inline bool cli_node_is_up(const struct cli_node *n)
+{
+    return n->status != NULL || n->indirect;
+}
 /* It is up and takes part: a voter's id with another data directory has no vote. */
 bool cli_node_votes(const struct cli_node *n);
 /* "running", "DOWN", "fenced", "out of space", … */

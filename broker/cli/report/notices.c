@@ -174,12 +174,14 @@ static void warn_of_replication(const struct cli_cluster *c, json_t *list)
     const Kvorum__StatusResponse *s = c->best;
     struct kb_buf text = {0};
     size_t replicas = offsets_replicas(s);
-    size_t advised = c->nodes_count < 3 ? c->nodes_count : 3;
+    size_t brokers = 0;
+    for (size_t i = 0; i < c->nodes_count; i++)
+        brokers += !c->nodes[i].controller_only;
+    size_t advised = brokers < 3 ? brokers : 3;
     if (replicas == 1 && advised > 1)
         kb_buf_printf(&text,
                       "__consumer_offsets has one replica: losing any node stops the consumer "
-                      "groups it coordinates. offsets.topic.replication.factor=%zu prevents this, "
-                      "but applies only when the topic is created.",
+                      "groups it coordinates. To give it %zu: kvorum rebalance",
                       advised);
     else if (replicas == 0 && s->offsets_replication_factor == 1 && advised > 1)
         kb_buf_printf(
@@ -187,18 +189,18 @@ static void warn_of_replication(const struct cli_cluster *c, json_t *list)
             "offsets.topic.replication.factor=1: losing any node will stop the consumer groups it "
             "coordinates. Set it to %zu on all nodes before the first group starts.",
             advised);
-    else if (replicas == 0 && s->offsets_replication_factor > c->nodes_count)
+    else if (replicas == 0 && s->offsets_replication_factor > brokers)
         kb_buf_printf(&text,
                       "offsets.topic.replication.factor=%u exceeds the number of nodes (%zu): "
                       "consumer groups cannot start. Lower it or add brokers.",
-                      s->offsets_replication_factor, c->nodes_count);
+                      s->offsets_replication_factor, brokers);
     cli_sentence_add(list, &text);
-    if (s->default_replication_factor > c->nodes_count)
+    if (s->default_replication_factor > brokers)
         kb_buf_printf(
             &text,
             "default.replication.factor=%u exceeds the number of nodes (%zu): topics cannot be "
             "created with the defaults or automatically. Lower it or add brokers.",
-            s->default_replication_factor, c->nodes_count);
+            s->default_replication_factor, brokers);
     cli_sentence_add(list, &text);
 }
 

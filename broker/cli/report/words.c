@@ -5,18 +5,9 @@
 
 enum { NAMES_MAX = 5 };
 
-static const struct cli_node *find_node(const struct cli_cluster *c, int32_t id)
-{
-    for (size_t i = 0; i < c->nodes_count; i++) {
-        if (c->nodes[i].id == id)
-            return &c->nodes[i];
-    }
-    return NULL;
-}
-
 static bool is_up(const struct cli_cluster *c, int32_t id)
 {
-    const struct cli_node *n = find_node(c, id);
+    const struct cli_node *n = cli_cluster_node(c, id);
     return n != NULL && n->status != NULL;
 }
 
@@ -146,7 +137,7 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
     for (size_t i = 0; i < c->nodes_count; i++) {
         up[i] = cli_node_votes(&c->nodes[i]);
         /* With a conflict, a missing node may be running under another identity. */
-        down[i] = c->nodes[i].voter && c->nodes[i].status == NULL && c->conflicts == 0 &&
+        down[i] = c->nodes[i].voter && !cli_node_is_up(&c->nodes[i]) && c->conflicts == 0 &&
                   c->nodes[i].refusal == NULL;
         with_space += up[i] && !c->nodes[i].status->disk_full;
     }

@@ -17,6 +17,7 @@ enum option_kind {
     TEXT,
     NUMBER, /* within min and max */
     MILLIS,
+    BYTES,
     OUTPUT,
     ISOLATION,
     OFFSET,  /* beginning, end, a number, or -N: the last N */
@@ -55,7 +56,7 @@ static const struct {
     [CLI_OPT_WATCH] = {'w', "watch", NULL, SWITCH, AT(watch), 0, 0,
                        "keep running and show changes"},
     [CLI_OPT_WAIT] = {0, "wait", NULL, SWITCH, AT(wait), 0, 0,
-                      "wait until healthy, at most for --timeout"},
+                      "wait until the check passes, at most for --timeout"},
     [CLI_OPT_YES] = {'y', "yes", NULL, SWITCH, AT(yes), 0, 0, "make the change without asking"},
     [CLI_OPT_PARTITIONS] = {'p', "partitions", "N", NUMBER, AT(partitions), 1, INT32_MAX,
                             "number of partitions"},
@@ -149,6 +150,12 @@ static const struct {
                          "read the records back and measure end-to-end latency"},
     [CLI_OPT_INTERVAL] = {0, "interval", "TIME", MILLIS, AT(interval_ms), 0, 0,
                           "time between reports (default 1s)"},
+    [CLI_OPT_DRY_RUN] = {0, "dry-run", NULL, SWITCH, AT(dry_run), 0, 0,
+                         "show the whole plan and change nothing"},
+    [CLI_OPT_THROTTLE] = {0, "throttle", "N[K|M|G]", BYTES, AT(throttle), 0, 0,
+                          "bytes per second that each broker may copy; 0 removes the limit"},
+    [CLI_OPT_CANCEL] = {0, "cancel", NULL, SWITCH, AT(cancel), 0, 0,
+                        "undo the moves that have not finished"},
 };
 
 /* ---- similar words ----------------------------------------------------------------------------
@@ -237,6 +244,22 @@ bool cli_parse_millis(const char *text, int64_t *ret)
     return false;
 }
 
+static bool take_bytes(const char *text, int64_t *ret)
+{
+    static const char *const units[] = {"", "K", "M", "G"};
+    size_t digits = strspn(text, "0123456789");
+    char *number = kb_strndup(text, digits);
+    bool ok = false;
+    for (int i = 0; i < 4 && !ok; i++) {
+        ok = strcasecmp(text + digits, units[i]) == 0 &&
+             cli_parse_number(number, 0, INT64_MAX >> (10 * i), ret);
+        if (ok)
+            *ret <<= 10 * i;
+    }
+    (void)kb_free(number);
+    return ok;
+}
+
 static bool take_output(struct cli_args *a, const char *text)
 {
     a->json_lines = strcmp(text, "jsonl") == 0;
@@ -276,6 +299,8 @@ static bool take(struct cli_args *a, enum cli_option o, const char *text)
         return cli_parse_number(text, options[o].min, options[o].max, (int64_t *)at);
     case MILLIS:
         return cli_parse_millis(text, (int64_t *)at);
+    case BYTES:
+        return take_bytes(text, (int64_t *)at);
     case OUTPUT:
         return take_output(a, text);
     case ISOLATION:

@@ -80,6 +80,10 @@ enum cli_option {
     CLI_OPT_DURATION,
     CLI_OPT_CONSUME,
     CLI_OPT_INTERVAL,
+    /* rebalance, node, quorum */
+    CLI_OPT_DRY_RUN,
+    CLI_OPT_THROTTLE,
+    CLI_OPT_CANCEL,
     CLI_OPT_COUNT_,
 };
 _Static_assert(CLI_OPT_COUNT_ <= 64, "options are bits of a word");
@@ -150,6 +154,9 @@ struct cli_args {
     int64_t size_bytes;
     int64_t duration_ms; /* 0 = no limit */
     int64_t interval_ms;
+    bool dry_run;
+    bool cancel;
+    int64_t throttle;                     /* bytes per second; 0 = no limit */
     const char *configs[CLI_CONFIGS_MAX]; /* NAME=VALUE */
     size_t configs_count;
     const char *topics[CLI_OPERANDS_MAX]; /* --topic, may be repeated */

@@ -23,15 +23,17 @@ interface NodeBase {
   node_id: number; state: string; role: string; voter: boolean; host: string | null; port: number;
   leaders: number; in_isr: number; assigned: number;
 }
-interface DownNode extends NodeBase { up: false; error: string; seen_age_ms?: number }
+interface DownNode extends NodeBase { up: false; responded: false; error: string; seen_age_ms?: number }
+/** A controller without a client listener: only its peers know that it runs. */
+interface IndirectNode extends NodeBase { up: true; responded: false; seen_age_ms?: number }
 interface UpNode extends NodeBase {
-  up: true; version: string; uptime_ms: number; disk_bytes: number;
+  up: true; responded: true; version: string; uptime_ms: number; disk_bytes: number;
   term: number; leader_id: number; last_index: number; commit_index: number; applied_index: number;
   counters: Record<string, number>;
   histograms: { produce: number[]; sync: number[] };
   view: { leaders: number; leaderless: number; peers: { node_id: number; connected: boolean }[] };
 }
-type ClusterNode = UpNode | DownNode;
+type ClusterNode = UpNode | IndirectNode | DownNode;
 
 interface Failover {
   node_id: number; wall_ms: number; age_ms: number; stopped?: boolean; silent?: boolean;
@@ -61,6 +63,7 @@ interface TopicTraffic { name: string; size_bytes: number; produce_bytes: number
 interface Traffic { nodes: { node_id: number; uptime_ms: number; topics: TopicTraffic[] }[] }
 interface Partition {
   partition: number; leader: number; leader_epoch: number; replicas: number[]; isr: number[]; offline: number[];
+  adding: number[]; removing: number[];
   min_isr: number | null; log_start: number | null; high_watermark: number | null;
   log_ends: { node_id: number; lag: number | null }[];
 }

@@ -29,7 +29,7 @@ function ratesBetween(before, after) {
   // Counters restart with their process, so a node counts only if it ran throughout.
   const pairs = after.node_list.flatMap((now) => {
     const then = before.node_list.find((node) => node.node_id === now.node_id);
-    return now.up && then?.up && now.uptime_ms > then.uptime_ms ? [{ now, then }] : [];
+    return now.responded && then?.responded && now.uptime_ms > then.uptime_ms ? [{ now, then }] : [];
   });
   /** @param {string} name */
   const rate = (name) => sum(pairs.map(({ now, then }) =>

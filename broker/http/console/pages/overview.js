@@ -37,16 +37,17 @@ const health = (o) => h(`section.card.health.${VERDICT_TONES[o.verdict]}`, { "ar
 function nodeCard(node) {
   const catchingUp = node.state === "running" && node.in_isr < node.assigned;
   const tone = !node.up ? "bad" : node.state !== "running" || catchingUp ? "warn" : "good";
+  const detail = node.responded ? `version ${node.version}` : node.up ? "controller only" : node.error;
   return h(`section.card.node.${tone}`, { "aria-label": `Node ${node.node_id}` },
     h("header", {},
       h("h2", {}, `Node ${node.node_id}`),
       node.role === "controller" && badge("info", "Controller"),
       badge(tone, catchingUp ? "Catching up" : capital(node.state.toLowerCase()))),
-    h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${node.up ? `version ${node.version}` : node.error}`),
+    h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${detail}`),
     facts({
       Leaders: number(node.leaders),
       "In sync": `${short(node.up ? node.in_isr : 0)} / ${short(node.assigned)}`,
-      ...(node.up
+      ...(node.responded
         ? { Data: bytes(node.disk_bytes), Uptime: duration(node.uptime_ms) }
         : { "Last seen": node.seen_age_ms === undefined ? "never" : `${duration(node.seen_age_ms)} ago` }),
     }));

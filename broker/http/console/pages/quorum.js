@@ -13,7 +13,7 @@ export const nodeName = (id) => (id >= 0 ? `Node ${id}` : "None");
 export const spareVoters = ({ voters, voters_up: up }) => Math.max(0, up - Math.floor(voters / 2) - 1);
 
 /** @param {(node: UpNode) => string | number} value */
-const ifUp = (value) => (/** @type {ClusterNode} */ node) => (node.up ? value(node) : null);
+const ifUp = (value) => (/** @type {ClusterNode} */ node) => (node.responded ? value(node) : null);
 
 /** @type {Column<ClusterNode>[]} */
 const COLUMNS = [
@@ -27,7 +27,7 @@ const COLUMNS = [
   {
     title: "Its connections",
     value: ifUp((n) => n.view.peers.filter((peer) => peer.connected).length),
-    cell: (n) => (n.up ? n.view.peers.toSorted((a, b) => a.node_id - b.node_id)
+    cell: (n) => (n.responded ? n.view.peers.toSorted((a, b) => a.node_id - b.node_id)
       .map((peer) => badge(peer.connected ? "good" : "bad", `Node ${peer.node_id}${peer.connected ? "" : " lost"}`)) : null),
   },
   { title: "Term", numeric: true, value: ifUp((n) => n.term) },
@@ -47,7 +47,7 @@ export function quorumPage() {
     !o.metadata_changes && notice("bad", o.problems.map((text) => h("p", {}, capital(text)))),
     h("div.card.tiles", {}, facts({
       Controller: nodeName(o.controller_id),
-      Term: Math.max(...o.node_list.map((n) => (n.up ? n.term : 0))),
+      Term: Math.max(...o.node_list.map((n) => (n.responded ? n.term : 0))),
       "Voters up": `${o.voters_up} of ${o.voters}`,
       "Can lose": plural(spareVoters(o), "voter"),
     })),

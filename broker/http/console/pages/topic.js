@@ -11,12 +11,14 @@ import { recordsTab } from "./records.js";
 function stateOf(p) {
   if (p.leader < 0) return ["bad", "Leaderless"];
   if (p.isr.length < (p.min_isr ?? 0)) return ["bad", "Below min ISR"];
-  return p.isr.length < p.replicas.length ? ["warn", "Under-replicated"] : ["good", "In sync"];
+  if (p.isr.length < p.replicas.length - p.adding.length) return ["warn", "Under-replicated"];
+  return p.adding.length + p.removing.length > 0 ? ["info", "Moving"] : ["good", "In sync"];
 }
 
 /** @param {Partition} p */
 const replicas = (p) => p.log_ends.map(({ node_id: id, lag }) => {
   if (p.offline.includes(id)) return badge("bad", `${id} offline`);
+  if (p.adding.includes(id) && !p.isr.includes(id)) return badge("plain", `${id} copying`);
   if (!p.isr.includes(id)) return badge("warn", `${id} behind${lag ? ` by ${number(lag)}` : ""}`);
   return badge(id === p.leader ? "info" : "plain", String(id));
 });
@@ -48,7 +50,7 @@ function partitionsTab(signal, params) {
     h("div.card.tiles", {}, facts({
       Partitions: number(partitions.length),
       "Not in sync": number(partitions.filter((p) => stateOf(p)[0] !== "good").length),
-      Replicas: number(partitions[0]?.replicas.length),
+      Replicas: number(partitions[0] && partitions[0].replicas.length - partitions[0].adding.length),
       "Minimum ISR": number(partitions[0]?.min_isr),
       "Retained offsets": number(sum(partitions.map((p) => Math.max(0, (p.high_watermark ?? 0) - (p.log_start ?? 0))))),
     })),

@@ -1,0 +1,184 @@
+#ifndef CLI_SCALE_PRIVATE_H
+#define CLI_SCALE_PRIVATE_H
+
+#include "broker/cli/plan/plan.h"
+#include "broker/cli/report/client_text.h"
+#include "broker/cli/report/cluster.h"
+#include "broker/cli/scale/scale.h"
+
+/* Functions that return int give CLI_OK, or print the error and give the exit code.
+ * In this folder, a plan_list holds node ids. */
+
+enum { SCALE_BATCH = 1000 }; /* partitions in one request */
+
+struct scale_broker {
+    int32_t id;
+    struct kw_str rack;
+    bool registered; /* false: only replica lists name it */
+    bool up;
+    bool cordoned;
+    int64_t free_bytes; /* after the moves in progress; -1 if unknown */
+};
+
+struct scale_partition {
+    struct kw_str topic;
+    int32_t index;
+    int32_t leader;
+    bool internal;
+    bool moving;
+    int64_t size_bytes;    /* of the largest replica */
+    int64_t missing_bytes; /* that its move has yet to copy */
+    struct plan_list isr;
+    struct plan_list all;  /* the union of `from` and `to` */
+    struct plan_list from; /* before the move in progress */
+    struct plan_list to;   /* after it */
+    int64_t *sizes;        /* parallel to `all` */
+    /* Set by the command. */
+    bool selected; /* its move in progress is awaited or cancelled */
+    bool balance;
+    int32_t factor;
+    struct plan_list target; /* initially `to` */
+};
+
+/* The cluster at one moment. Zero-initialise; release also after a failed load. */
+struct scale_state {
+    struct kb_arena responses;
+    struct kb_arena memory;       /* without a limit */
+    struct scale_broker *brokers; /* sorted by id */
+    size_t brokers_count;
+    size_t brokers_capacity;
+    struct scale_partition *partitions; /* sorted by topic and index */
+    size_t partitions_count;
+    size_t moving_count;
+};
+
+/* One run of a command. */
+struct scale {
+    const struct cli_args *args;
+    const char *what; /* starts error messages: "cannot rebalance" */
+    struct cli_client client;
+    struct kb_arena arena;
+    struct scale_state state;
+    struct cli_cluster cluster;
+    struct plan_list nodes;
+    json_t *steps;     /* of the plan, other than moves */
+    json_t *report;    /* NULL until the plan is shown */
+    bool started;      /* changes may have been made */
+    uint64_t drawn_ms; /* of the last progress line */
+    bool bar_is_open;
+};
+
+/* ---- session.c ---- */
+
+int scale_run(const struct cli_args *args, const char *what, int (*run)(struct scale *));
+/* Print s->what and the reason, and return `code`. */
+int scale_fail(struct scale *s, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Set s->nodes from the operands, and s->cluster, which must know each of them. */
+int scale_load_nodes(struct scale *s);
+/* Show the plan and ask. Afterwards s->started says whether to carry it out. */
+int scale_confirm(struct scale *s);
+/* Sleep, or return CLI_INTERRUPTED. */
+int scale_pause(struct scale *s, int64_t ms);
+/* How long a request is retried. Once changes have begun, it outlasts a controller failover. */
+uint64_t scale_patience_ms(const struct scale *s);
+
+struct scale_error {
+    int16_t code;
+    struct kw_str message;
+};
+/* A request that is safe to repeat. */
+struct scale_call {
+    int16_t api_key;
+    const void *request;
+    struct scale_error (*error_of)(const void *response);
+    const void *response; /* the result, in the arena */
+};
+/* Send it to any broker, and retry while the error is temporary. */
+int scale_call(struct scale *s, struct kb_arena *arena, struct scale_call *call);
+int32_t scale_request_timeout_ms(const struct scale *s);
+
+/* ---- state.c ---- */
+
+/* Replaces what *state held. */
+int scale_state_load(struct scale *s, struct scale_state *state);
+void scale_state_release(struct scale_state *state);
+/* NULL if there is none. */
+struct scale_broker *scale_broker(const struct scale_state *state, int32_t id);
+struct scale_partition *scale_partition(const struct scale_state *state, struct kw_str topic,
+                                        int32_t index);
+/* The position after the last partition of the topic that starts at `first`. */
+size_t scale_topic_end(const struct scale_state *state, size_t first);
+struct plan_list scale_list_new(struct kb_arena *arena, int32_t capacity);
+bool scale_list_equal(struct plan_list a, struct plan_list b);
+/* How many of a's nodes are in b. */
+int32_t scale_list_common(struct plan_list a, struct plan_list b);
+
+static inline bool scale_is_planned(const struct scale_partition *p)
+{
+    return (p->moving && p->selected) || !scale_list_equal(p->to, p->target);
+}
+static inline int64_t scale_copy_bytes(const struct scale_partition *p)
+{
+    return p->size_bytes * (p->target.count - scale_list_common(p->target, p->from));
+}
+
+/* ---- targets.c ---- */
+
+/* Set the targets in s->state so that s->nodes end up empty, or for --cancel so that the selected
+ * moves are undone. */
+int scale_plan(struct scale *s);
+/* Brokers that are up, not cordoned and not in s->nodes. */
+int32_t scale_open_brokers(const struct scale *s);
+
+/* ---- moves.c ---- */
+
+/* Start or cancel the planned moves, wait for them and clear the throttle. */
+int scale_move(struct scale *s);
+
+/* ---- configs.c ---- */
+
+int scale_throttle_set(struct scale *s);
+int scale_throttle_clear(struct scale *s, const struct scale_state *state);
+int scale_cordon(struct scale *s, int32_t id, bool cordoned);
+/* *ret is 0 unless min.insync.replicas is set for the topic or the cluster. */
+int scale_configured_min_isr(struct scale *s, struct kw_str topic, int64_t *ret);
+
+/* ---- voters.c ---- */
+
+/* Check that those of s->nodes that vote can leave the quorum, and add the steps to the plan. */
+int scale_plan_voter_removal(struct scale *s);
+int scale_remove_voters(struct scale *s);
+
+/* ---- show.c ---- */
+
+enum scale_action {
+    SCALE_CORDON,
+    SCALE_UNCORDON,
+    SCALE_ADD_VOTER,
+    SCALE_REMOVE_VOTER,
+    SCALE_UNREGISTER,
+};
+void scale_step(struct scale *s, enum scale_action action, int32_t id);
+/* Print the plan and set s->report. Returns whether it has anything that is not under way yet. */
+bool scale_show_plan(struct scale *s);
+void scale_show_result(struct scale *s, int code);
+/* A line on stderr, unless --quiet. */
+void scale_note(struct scale *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* ---- progress.c ---- */
+
+struct scale_progress {
+    const char *things; /* "partitions" */
+    size_t done;
+    size_t total;
+    int64_t bytes_done;
+    int64_t bytes_total;
+    int64_t bytes_per_s;
+    int32_t waiting_for; /* a node that is down, or -1 */
+};
+void scale_progress(struct scale *s, const struct scale_progress *p);
+/* End the bar's line, before anything else is printed. */
+void scale_progress_end(struct scale *s);
+
+#endif

@@ -1,0 +1,123 @@
+/* kvorum rebalance, and topic alter -r. */
+#include "broker/cli/scale/private.h"
+
+enum { INTERNAL_FACTOR = 3 };
+
+/* Loads the state and selects the topics that the operands name, or all. */
+static int select_topics(struct scale *s)
+{
+    const struct cli_args *args = s->args;
+    int r = cli_refresh_for(&s->client, s->what, args->operands, args->operands_count);
+    for (size_t i = 0; r == CLI_OK && i < args->operands_count; i++) {
+        if (cli_need_topic(&s->client, args->operands[i]) == NULL)
+            r = CLI_NOT_FOUND;
+    }
+    if (r == CLI_OK)
+        r = scale_state_load(s, &s->state);
+    for (size_t i = 0; r == CLI_OK && i < s->state.partitions_count; i++) {
+        struct scale_partition *p = &s->state.partitions[i];
+        p->selected = args->operands_count == 0;
+        for (size_t k = 0; k < args->operands_count; k++)
+            p->selected |= kw_str_is(p->topic, args->operands[k]);
+    }
+    return r;
+}
+
+static int plan_and_move(struct scale *s)
+{
+    int r = scale_plan(s);
+    if (r == CLI_OK)
+        r = scale_confirm(s);
+    return r == CLI_OK && s->started ? scale_move(s) : r;
+}
+
+/* A plan without a broker that is only restarting would have to be undone afterwards. */
+static int request_balance(struct scale *s)
+{
+    int32_t open = scale_open_brokers(s);
+    int32_t internal_factor = open < INTERNAL_FACTOR ? open : INTERNAL_FACTOR;
+    for (size_t i = 0; i < s->state.brokers_count; i++) {
+        int32_t id = s->state.brokers[i].id;
+        if (s->state.brokers[i].up)
+            continue;
+        if (s->state.moving_count == 0)
+            return scale_fail(s, CLI_FAILED,
+                              "node %d is down or unreachable. Start it, or: kvorum node remove %d",
+                              id, id);
+        scale_note(s, "Node %d is down, so no further moves are planned.", id);
+        return CLI_OK;
+    }
+    for (size_t i = 0; i < s->state.partitions_count; i++) {
+        struct scale_partition *p = &s->state.partitions[i];
+        p->balance = p->selected;
+        if (p->selected && p->internal && p->factor < internal_factor)
+            p->factor = internal_factor;
+    }
+    return CLI_OK;
+}
+
+static void note_single_replicas(struct scale *s)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s->state.partitions_count; i = scale_topic_end(&s->state, i))
+        count += s->state.partitions[i].balance && s->state.partitions[i].factor == 1;
+    if (count > 0 && scale_open_brokers(s) >= INTERNAL_FACTOR)
+        scale_note(s, "Topics with only one replica: %zu. For more: kvorum topic alter TOPIC -r 3",
+                   count);
+}
+
+static int rebalance(struct scale *s)
+{
+    int r = select_topics(s);
+    if (r == CLI_OK && !s->args->cancel)
+        r = request_balance(s);
+    if (r != CLI_OK)
+        return r;
+    note_single_replicas(s);
+    return plan_and_move(s);
+}
+
+int cli_rebalance(const struct cli_args *args)
+{
+    return scale_run(args, "cannot rebalance", rebalance);
+}
+
+static int request_factor(struct scale *s)
+{
+    const char *topic = s->args->operands[0];
+    int32_t factor = (int32_t)s->args->replication;
+    int64_t min_isr = 0;
+    bool lowers = false;
+    if ((size_t)factor > s->state.brokers_count)
+        return scale_fail(s, CLI_FAILED,
+                          "too few brokers for %d replicas: the cluster has %zu "
+                          "(INVALID_REPLICATION_FACTOR)",
+                          factor, s->state.brokers_count);
+    for (size_t i = 0; i < s->state.partitions_count; i++) {
+        struct scale_partition *p = &s->state.partitions[i];
+        lowers |= p->selected && factor < p->factor;
+        p->factor = p->selected ? factor : p->factor;
+    }
+    int r = lowers ? scale_configured_min_isr(s, kw_str_of(topic), &min_isr) : CLI_OK;
+    if (r == CLI_OK && factor < min_isr)
+        return scale_fail(s, CLI_FAILED,
+                          "the topic has min.insync.replicas=%" PRId64 ". Lower that first: kvorum "
+                          "config set topic %s min.insync.replicas=%d",
+                          min_isr, topic, factor);
+    return r;
+}
+
+static int set_factor(struct scale *s)
+{
+    if (CLI_GIVEN(s->args, PARTITIONS) || CLI_GIVEN(s->args, CONFIG))
+        return scale_fail(s, CLI_USAGE, "use a separate command for --partitions and --config");
+    int r = select_topics(s);
+    if (r == CLI_OK && !s->args->cancel)
+        r = request_factor(s);
+    return r == CLI_OK ? plan_and_move(s) : r;
+}
+
+int cli_topic_set_factor(const struct cli_args *args)
+{
+    return scale_run(args, "cannot change the replication factor", set_factor);
+}

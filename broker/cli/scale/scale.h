@@ -1,0 +1,20 @@
+#ifndef CLI_SCALE_H
+#define CLI_SCALE_H
+
+#include "broker/cli/util/args.h"
+
+/* The commands that grow and shrink a cluster. Each prints its errors and returns the exit code. */
+
+#define CLI_PLANNED (CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(QUIET))
+#define CLI_MOVES (CLI_PLANNED | CLI_BIT(THROTTLE) | CLI_BIT(CANCEL))
+
+int cli_rebalance(const struct cli_args *args);
+/* topic alter with -r or --cancel. */
+int cli_topic_set_factor(const struct cli_args *args);
+int cli_node_drain(const struct cli_args *args);
+int cli_node_remove(const struct cli_args *args);
+int cli_node_can_stop(const struct cli_args *args);
+int cli_quorum_add(const struct cli_args *args);
+int cli_quorum_remove(const struct cli_args *args);
+
+#endif

@@ -1,0 +1,246 @@
+/* The plan and the result, as tables or JSON. */
+#include <stdarg.h>
+#include <unistd.h>
+
+#include "broker/cli/scale/private.h"
+
+enum { ROWS_MAX = 20, IDS_BYTES = 256 };
+
+void scale_note(struct scale *s, const char *format, ...)
+{
+    va_list list;
+    if (s->args->quiet)
+        return;
+    scale_progress_end(s);
+    va_start(list, format);
+    (void)vfprintf(stderr, format, list);
+    va_end(list);
+    (void)fputc('\n', stderr);
+}
+
+void scale_step(struct scale *s, enum scale_action action, int32_t id)
+{
+    static const struct {
+        const char *name;
+        const char *text;
+    } actions[] = {
+        [SCALE_CORDON] = {"cordon", "gets no new replicas"},
+        [SCALE_UNCORDON] = {"uncordon", "may get new replicas again"},
+        [SCALE_ADD_VOTER] = {"add_voter", "becomes a voter"},
+        [SCALE_REMOVE_VOTER] = {"remove_voter", "stops being a voter"},
+        [SCALE_UNREGISTER] = {"unregister", "leaves the cluster once it is stopped"},
+    };
+    (void)json_array_append_new(
+        s->steps, json_pack("{s:s, s:i, s:o}", "action", actions[action].name, "node_id", id,
+                            "text", json_sprintf("Node %d %s.", id, actions[action].text)));
+}
+
+struct load {
+    json_int_t replicas;
+    json_int_t leaders;
+    json_int_t bytes;
+};
+
+static struct load load_of(const struct scale_state *state, int32_t id, bool after)
+{
+    struct load load = {0};
+    for (size_t i = 0; i < state->partitions_count; i++) {
+        const struct scale_partition *p = &state->partitions[i];
+        if (!plan_has(after ? p->target : p->from, id))
+            continue;
+        load.replicas++;
+        load.leaders += id == (after ? p->target.at[0] : p->leader);
+        load.bytes += p->size_bytes;
+    }
+    return load;
+}
+
+static const char *state_of(const struct scale_broker *b)
+{
+    if (!b->up)
+        return b->registered ? "down" : "unregistered";
+    return b->cordoned ? "cordoned" : "up";
+}
+
+/* ---- JSON ---- */
+
+static json_t *ids_json(struct plan_list ids)
+{
+    json_t *list = json_array();
+    for (int32_t i = 0; i < ids.count; i++)
+        (void)json_array_append_new(list, json_integer(ids.at[i]));
+    return list;
+}
+
+static json_t *load_json(struct load l)
+{
+    return json_pack("{s:I, s:I, s:I}", "replicas", l.replicas, "leaders", l.leaders, "bytes",
+                     l.bytes);
+}
+
+static json_t *plan_json(const struct scale *s, int64_t bytes)
+{
+    json_t *moves = json_array();
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < s->state.partitions_count; i++) {
+        const struct scale_partition *p = &s->state.partitions[i];
+        if (scale_is_planned(p))
+            (void)json_array_append_new(
+                moves,
+                json_pack("{s:o, s:i, s:o, s:o, s:I, s:b}", "topic", cli_str_json(p->topic),
+                          "partition", p->index, "from",
+                          ids_json(s->args->cancel ? p->all : p->from), "to", ids_json(p->target),
+                          "copy_bytes", (json_int_t)scale_copy_bytes(p), "in_progress", p->moving));
+    }
+    for (size_t i = 0; i < s->state.brokers_count; i++) {
+        const struct scale_broker *b = &s->state.brokers[i];
+        (void)json_array_append_new(nodes,
+                                    json_pack("{s:i, s:s, s:o, s:o, s:o}", "node_id", b->id,
+                                              "state", state_of(b), "rack", cli_str_json(b->rack),
+                                              "before", load_json(load_of(&s->state, b->id, false)),
+                                              "after", load_json(load_of(&s->state, b->id, true))));
+    }
+    return json_pack("{s:s, s:I, s:o, s:o, s:O}", "status", "planned", "copy_bytes",
+                     (json_int_t)bytes, "moves", moves, "nodes", nodes, "steps", s->steps);
+}
+
+/* ---- tables ---- */
+
+static const char *ids_text(struct plan_list ids, char text[IDS_BYTES])
+{
+    size_t size = 0;
+    text[0] = '\0';
+    for (int32_t i = 0; i < ids.count && size < IDS_BYTES; i++)
+        size += (size_t)snprintf(text + size, IDS_BYTES - size, "%s%d", i > 0 ? "," : "",
+                                 ids.at[i]);
+    return text;
+}
+
+static void print_moves(const struct cli_args *args, const struct scale_state *state, size_t count)
+{
+    static const char *const columns[] = {"TOPIC", ">PARTITION", "FROM", "TO", ">COPY", NULL};
+    struct libscols_table *t = cli_table_new(args, columns);
+    size_t rows = 0;
+    for (int internal = 0; internal < 2; internal++) {
+        for (size_t i = 0; i < state->partitions_count && (args->dry_run || rows < ROWS_MAX); i++) {
+            const struct scale_partition *p = &state->partitions[i];
+            char from[IDS_BYTES];
+            char to[IDS_BYTES];
+            char size[16];
+            if (!scale_is_planned(p) || p->internal != internal)
+                continue;
+            cli_bytes_text((uint64_t)scale_copy_bytes(p), size);
+            cli_table_row(t, "%.*s\t%d\t%s\t%s\t%s", CLI_STR(p->topic), p->index,
+                          ids_text(args->cancel ? p->all : p->from, from), ids_text(p->target, to),
+                          size);
+            rows++;
+        }
+    }
+    cli_table_print(t);
+    if (rows < count)
+        (void)fprintf(args->out, "and %zu more; --dry-run lists all\n", count - rows);
+    (void)fputc('\n', args->out);
+}
+
+static void print_brokers(const struct cli_args *args, const struct scale_state *state)
+{
+    static const char *const columns[] = {">NODE", "STATE", ">REPLICAS", ">LEADERS",
+                                          ">SIZE", "RACK",  NULL};
+    struct libscols_table *t = cli_table_new(args, columns);
+    for (size_t i = 0; i < state->brokers_count; i++) {
+        const struct scale_broker *b = &state->brokers[i];
+        struct load before = load_of(state, b->id, false);
+        struct load after = load_of(state, b->id, true);
+        struct kw_str rack = b->rack.size > 0 ? b->rack : KW_STR("-");
+        char sizes[2][16];
+        cli_bytes_text((uint64_t)before.bytes, sizes[0]);
+        cli_bytes_text((uint64_t)after.bytes, sizes[1]);
+        cli_table_row(t, "%d\t%s\t%lld → %lld\t %lld → %lld\t %s → %s\t%.*s", b->id, state_of(b),
+                      before.replicas, after.replicas, before.leaders, after.leaders, sizes[0],
+                      sizes[1], CLI_STR(rack));
+    }
+    cli_table_print(t);
+    (void)fputc('\n', args->out);
+}
+
+struct totals {
+    size_t planned;
+    size_t fresh; /* not under way yet */
+    int64_t bytes;
+};
+
+static void print_summary(const struct cli_args *args, struct totals t)
+{
+    char text[16];
+    if (args->cancel) {
+        (void)fprintf(args->out, "Moves to cancel: %zu.\n", t.planned);
+        return;
+    }
+    (void)fprintf(args->out, "Partitions to change: %zu", t.planned);
+    if (t.fresh < t.planned)
+        (void)fprintf(args->out, " (%zu already moving)", t.planned - t.fresh);
+    cli_bytes_text((uint64_t)t.bytes, text);
+    (void)fprintf(args->out, ". To copy: %s", text);
+    cli_bytes_text((uint64_t)args->throttle, text);
+    if (args->throttle > 0)
+        (void)fprintf(args->out, ", at most %s/s per broker", text);
+    (void)fputs(".\n", args->out);
+}
+
+static void print_plan(const struct scale *s, struct totals t, FILE *out)
+{
+    struct cli_args args = *s->args;
+    args.out = out;
+    if (t.planned > 0) {
+        print_moves(&args, &s->state, t.planned);
+        print_brokers(&args, &s->state);
+        print_summary(&args, t);
+    } else if (json_array_size(s->steps) == 0) {
+        (void)fputs("Nothing to change.\n", out);
+    }
+    for (size_t i = 0; i < json_array_size(s->steps); i++)
+        (void)fprintf(out, "%s\n",
+                      json_string_value(json_object_get(json_array_get(s->steps, i), "text")));
+}
+
+bool scale_show_plan(struct scale *s)
+{
+    const struct cli_args *args = s->args;
+    struct totals t = {0};
+    for (size_t i = 0; i < s->state.partitions_count; i++) {
+        const struct scale_partition *p = &s->state.partitions[i];
+        if (!scale_is_planned(p))
+            continue;
+        t.planned++;
+        t.fresh += !scale_list_equal(p->to, p->target);
+        t.bytes += scale_copy_bytes(p);
+    }
+    s->report = plan_json(s, t.bytes);
+    if (!args->json)
+        print_plan(s, t, args->out);
+    else if (!args->yes && !args->dry_run && isatty(STDIN_FILENO))
+        print_plan(s, t, stderr); /* for the question that follows */
+    if (args->json_lines)
+        cli_json_print(args, json_incref(s->report));
+    (void)fflush(args->out);
+    return t.fresh > 0 || json_array_size(s->steps) > 0;
+}
+
+void scale_show_result(struct scale *s, int code)
+{
+    const char *status = code == CLI_INTERRUPTED ? "interrupted" : "failed";
+    bool moves = json_array_size(json_object_get(s->report, "moves")) > 0;
+    scale_progress_end(s);
+    if (code == CLI_OK)
+        status = s->args->cancel ? "cancelled" : "done";
+    if (s->started)
+        (void)json_object_set_new(s->report, "status", json_string(status));
+    if (s->args->json && (s->started || !s->args->json_lines))
+        cli_json_print(s->args, json_incref(s->report));
+    if (s->started && code != CLI_OK && moves && !s->args->cancel)
+        scale_note(s, "Moves that have started continue. Run the command again to finish, or with "
+                      "--cancel to stop them.");
+    else if (s->started && code == CLI_OK && !s->args->json &&
+             (moves || json_array_size(s->steps) > 0))
+        scale_note(s, "Done.");
+}

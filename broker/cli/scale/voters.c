@@ -1,0 +1,168 @@
+/* kvorum quorum add and remove. Raft changes one voter at a time. */
+#include "broker/cli/scale/private.h"
+
+static const struct cli_node *operand(const struct scale *s, int32_t i)
+{
+    return cli_cluster_node(&s->cluster, s->nodes.at[i]);
+}
+
+static size_t voting_operands(const struct scale *s)
+{
+    size_t count = 0;
+    for (int32_t i = 0; i < s->nodes.count; i++)
+        count += operand(s, i)->voter;
+    return count;
+}
+
+/* A short election is no reason to refuse: the requests wait for it. */
+static int require_majority(struct scale *s)
+{
+    const struct cli_cluster *c = &s->cluster;
+    if (c->voters_up > c->voters / 2)
+        return CLI_OK;
+    return scale_fail(
+        s, CLI_FAILED,
+        "the quorum needs %zu of its %zu voters to change anything, and has %zu. See: "
+        "kvorum status",
+        c->voters / 2 + 1, c->voters, c->voters_up);
+}
+
+static void note_size(struct scale *s, size_t voters)
+{
+    if (voters != s->cluster.voters)
+        scale_note(s, "Voters: %zu → %zu, of which %zu may fail.%s", s->cluster.voters, voters,
+                   (voters - 1) / 2, voters % 2 == 0 ? " An odd number is better." : "");
+}
+
+/* After a lost response, the retry finds the change made. */
+static struct scale_error add_error(const void *response)
+{
+    const struct kw_add_raft_voter_response *got = response;
+    return got->error_code == KW_DUPLICATE_VOTER
+               ? (struct scale_error){0}
+               : (struct scale_error){got->error_code, got->error_message};
+}
+
+static struct scale_error remove_error(const void *response)
+{
+    const struct kw_remove_raft_voter_response *got = response;
+    return got->error_code == KW_VOTER_NOT_FOUND
+               ? (struct scale_error){0}
+               : (struct scale_error){got->error_code, got->error_message};
+}
+
+static int change_voter(struct scale *s, struct scale_call *call, struct scale_progress *progress)
+{
+    scale_progress(s, progress);
+    int r = scale_call(s, &s->arena, call);
+    progress->done += r == CLI_OK;
+    if (progress->done == progress->total)
+        scale_progress(s, progress);
+    return r;
+}
+
+static int plan_additions(struct scale *s)
+{
+    for (int32_t i = 0; i < s->nodes.count; i++) {
+        const struct cli_node *n = operand(s, i);
+        if (n->voter)
+            continue;
+        if (!cli_node_is_up(n))
+            return scale_fail(s, CLI_FAILED, "node %d is down. Start it first", n->id);
+        scale_step(s, SCALE_ADD_VOTER, n->id);
+    }
+    int r = require_majority(s);
+    if (r == CLI_OK)
+        note_size(s, s->cluster.voters + json_array_size(s->steps));
+    return r;
+}
+
+static int add(struct scale *s)
+{
+    int r = scale_load_nodes(s);
+    if (r == CLI_OK)
+        r = cli_refresh_for(&s->client, s->what, NULL, 0); /* brokers to fall back on */
+    if (r == CLI_OK)
+        r = plan_additions(s);
+    if (r == CLI_OK)
+        r = scale_confirm(s);
+    struct scale_progress progress = {
+        .things = "voters", .total = json_array_size(s->steps), .waiting_for = -1};
+    for (int32_t i = 0; r == CLI_OK && s->started && i < s->nodes.count; i++) {
+        /* The controller uses the directory id and the address that the node registered. */
+        const struct kw_add_raft_voter_request request = {
+            .cluster_id = kw_str_of(s->cluster.best->cluster_id),
+            .timeout_ms = scale_request_timeout_ms(s),
+            .voter_id = s->nodes.at[i],
+            .ack_when_committed = true};
+        struct scale_call call = {KW_API_ADD_RAFT_VOTER, &request, add_error, NULL};
+        if (!operand(s, i)->voter)
+            r = change_voter(s, &call, &progress);
+    }
+    return r;
+}
+
+int cli_quorum_add(const struct cli_args *args)
+{
+    return scale_run(args, "cannot add a voter", add);
+}
+
+int scale_plan_voter_removal(struct scale *s)
+{
+    size_t left = s->cluster.voters - voting_operands(s);
+    size_t left_up = s->cluster.voters_up;
+    int r = require_majority(s);
+    if (r != CLI_OK)
+        return r;
+    for (int32_t i = 0; i < s->nodes.count; i++) {
+        left_up -= cli_node_votes(operand(s, i));
+        if (operand(s, i)->voter)
+            scale_step(s, SCALE_REMOVE_VOTER, s->nodes.at[i]);
+    }
+    if (left == 0)
+        return scale_fail(s, CLI_FAILED,
+                          "no voter would be left. Add another first: kvorum quorum add ID");
+    if (left_up <= left / 2)
+        return scale_fail(
+            s, CLI_FAILED,
+            "the quorum would be lost, with %zu of the %zu remaining voters up. Start "
+            "or remove those that are down first",
+            left_up, left);
+    note_size(s, left);
+    return CLI_OK;
+}
+
+/* Voters that are down go first, so that every intermediate set has a running majority. */
+int scale_remove_voters(struct scale *s)
+{
+    struct scale_progress progress = {
+        .things = "voters", .total = voting_operands(s), .waiting_for = -1};
+    int r = CLI_OK;
+    for (int up = 0; up < 2; up++) {
+        for (int32_t i = 0; r == CLI_OK && i < s->nodes.count; i++) {
+            const struct kw_remove_raft_voter_request request = {
+                .cluster_id = kw_str_of(s->cluster.best->cluster_id), .voter_id = s->nodes.at[i]};
+            struct scale_call call = {KW_API_REMOVE_RAFT_VOTER, &request, remove_error, NULL};
+            if (operand(s, i)->voter && cli_node_votes(operand(s, i)) == up)
+                r = change_voter(s, &call, &progress);
+        }
+    }
+    return r;
+}
+
+static int remove_voters(struct scale *s)
+{
+    int r = scale_load_nodes(s);
+    if (r == CLI_OK)
+        r = cli_refresh_for(&s->client, s->what, NULL, 0);
+    if (r == CLI_OK)
+        r = scale_plan_voter_removal(s);
+    if (r == CLI_OK)
+        r = scale_confirm(s);
+    return r == CLI_OK && s->started ? scale_remove_voters(s) : r;
+}
+
+int cli_quorum_remove(const struct cli_args *args)
+{
+    return scale_run(args, "cannot remove a voter", remove_voters);
+}
