@@ -159,6 +159,8 @@ void sim_audit_check_answer(struct sim_audit_check *c, const struct sim_audit_qu
         check_topic(c, q, answer, after);
     if (q->other_topic)
         return;
+    if (before->removal_epoch != after->removal_epoch)
+        return; /* the replica may have come and gone between the two views */
     check_epoch(c, q, answer, after);
     if (answer->error != KW_NONE || !before->leads || !after->leads ||
         before->leader_epoch != after->leader_epoch)

@@ -11,8 +11,9 @@ struct sim_audit_check;
 
 /* A broker and its replica of the partition asked about, at one moment. */
 struct sim_audit_view {
-    uint32_t life; /* of its process; 0 it is down */
-    bool open;     /* it has the log */
+    int32_t removal_epoch; /* when a reassignment last removed a replica */
+    uint32_t life;         /* of its process; 0 it is down */
+    bool open;             /* it has the log */
     bool leads;
     bool knows_topic;     /* by the committed records it has applied the topic id is there */
     uint64_t applied;     /* the index of the last of them */

@@ -155,6 +155,12 @@ void sim_compact_check_life(struct sim_compact_check *c, uint64_t life)
     c->life = life;
 }
 
+void sim_compact_check_removed(struct sim_compact_check *c, uint32_t node)
+{
+    c->last_look[node] = 0;
+    c->overdue[node] = 0;
+}
+
 /* It was on a disk, and each disk has been seen without it since. */
 static bool is_cleaned_everywhere(const struct sim_compact_check *c, const struct original *o)
 {

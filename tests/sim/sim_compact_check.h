@@ -33,6 +33,8 @@ void sim_compact_check_begin(struct sim_compact_check *c, uint32_t node, int64_t
 /* The look is at the same process as others with this number, which is not 0: its high watermark
  * has not fallen since, and it cleans below that only. After the beginning. */
 void sim_compact_check_life(struct sim_compact_check *c, uint64_t life);
+/* The node is not a replica any more. */
+void sim_compact_check_removed(struct sim_compact_check *c, uint32_t node);
 void sim_compact_check_record(struct sim_compact_check *c, const struct sim_compact_record *r,
                               int64_t now_ms);
 void sim_compact_check_end(struct sim_compact_check *c, int64_t now_ms);

@@ -315,7 +315,10 @@ void sim_epoch_check_step(struct sim_epoch_check *c, uint32_t node, uint32_t par
     struct replica *r = &c->replicas[(size_t)node * c->partitions + partition];
     if (sim_epoch_check_knows(c, node, partition, view))
         return;
-    bool same_life = r->seen && r->view.life == view->life;
+    if (view->removed && r->seen && r->view.open && r->view.leader)
+        step_former_leader(c, node, partition, &r->view, view);
+    /* If the replica is added again, it has a new log. */
+    bool same_life = r->seen && r->view.life == view->life && !view->removed;
     r->excused = same_life && (r->excused || view->damaged);
     if (!view->open) {
         if (!same_life) { /* what it was before its start says nothing */

@@ -22,6 +22,7 @@ struct sim_epoch_entry {
 struct sim_replica_view {
     uint32_t life; /* of its process */
     bool open;     /* the log is; without it only life, damaged and member are known */
+    bool removed;  /* its log is being deleted */
     bool leader;
     bool cutting;       /* it has decided to cut or empty its log, and has not finished */
     bool damaged;       /* it knows that it holds less than it should, and begins anew */
@@ -38,8 +39,8 @@ struct sim_replica_view {
 static inline bool sim_replica_view_differs(const struct sim_replica_view *a,
                                             const struct sim_replica_view *b)
 {
-    return a->life != b->life || a->open != b->open || a->leader != b->leader ||
-           a->cutting != b->cutting || a->damaged != b->damaged ||
+    return a->life != b->life || a->open != b->open || a->removed != b->removed ||
+           a->leader != b->leader || a->cutting != b->cutting || a->damaged != b->damaged ||
            a->below_minimum != b->below_minimum || a->waits_on != b->waits_on ||
            a->leader_epoch != b->leader_epoch || a->partition_epoch != b->partition_epoch ||
            a->start != b->start || a->end != b->end || a->high_watermark != b->high_watermark;

@@ -170,6 +170,9 @@ static void look_at_node(struct sim_keyed *k, uint32_t node)
     struct sim_disk *disk = sim_host_disk(sim_cluster_host(k->options.cluster, node));
     struct sim_log *log = &k->logs[node];
     int64_t bound = high_watermark(k, node);
+    if (sim_cluster_is_running(k->options.cluster, node) &&
+        sim_probe_replica_since(sim_cluster_node(k->options.cluster, node), TOPIC, 0) == 0)
+        sim_compact_check_removed(k->check, node);
     if (bound <= 0 || sim_disk_failed_us(disk) != 0)
         return; /* with a call that failed a replacement may have ended in the middle */
     sim_log_release(log);
@@ -185,8 +188,11 @@ static void look_at_node(struct sim_keyed *k, uint32_t node)
     if (sim_log_end(log) < k->highest)
         return;
     sim_compact_check_begin(k->check, node, bound);
+    /* A replica that is added again starts a new log, like a new process. */
+    uint64_t since = sim_probe_replica_since(sim_cluster_node(k->options.cluster, node), TOPIC, 0);
     if (sim_disk_rotten(disk) == 0) /* what was damaged is copied anew, as others have cleaned it */
-        sim_compact_check_life(k->check, sim_env_life(sim_cluster_env(k->options.cluster, node)));
+        sim_compact_check_life(
+            k->check, since << 16 | sim_env_life(sim_cluster_env(k->options.cluster, node)));
     for (size_t i = 0; i < log->count; i++)
         look_at_batch(k, disk, &log->batches[i]);
     sim_compact_check_end(k->check, now_ms(k));

@@ -21,7 +21,8 @@ struct partition {
     uint64_t leader_broker_epoch;
     int32_t leader_epoch, partition_epoch;
     uint32_t replicas, isr, elr;
-    bool shared; /* two were eligible once */
+    uint32_t original; /* the replicas before a reassignment in progress, or 0 */
+    bool shared;       /* two were eligible once */
 };
 
 struct broker {
@@ -139,6 +140,26 @@ static void check_move(struct sim_metadata_check *c, const struct partition *fro
               to->leader_epoch, to->leader, from->isr, from->elr);
 }
 
+/* Rules 4.10 and 4.11. */
+static void check_reassignment(struct sim_metadata_check *c, const struct partition *from,
+                               const struct partition *to)
+{
+    uint32_t before = from->original != 0 ? from->original : from->replicas;
+    uint32_t removed = from->replicas & ~to->replicas;
+    int needed = __builtin_popcount(to->replicas) >= 3 ? 2 : 1;
+    sim_check(c->checks, SIM_CHECK_R16,
+              to->original != 0 ? to->original == before
+                                : (to->replicas & ~before & ~from->isr) == 0,
+              "partition %d: replicas %x with ISR %x become %x, originally %x", to->index, before,
+              from->isr, to->replicas, to->original);
+    sim_check(c->checks, SIM_CHECK_R16, removed == 0 || to->leader_epoch > from->leader_epoch,
+              "partition %d: replicas %x are removed within leader epoch %d", to->index, removed,
+              to->leader_epoch);
+    sim_check(c->checks, SIM_CHECK_R16,
+              (removed & (from->isr | from->elr)) == 0 || __builtin_popcount(to->isr) >= needed,
+              "partition %d: removing replicas %x leaves ISR %x", to->index, removed, to->isr);
+}
+
 static void take_partition(struct sim_metadata_check *c, const Kc__PartitionRecord *r)
 {
     struct partition p = {.index = r->partition,
@@ -147,6 +168,7 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
                           .leader_epoch = r->leader_epoch,
                           .partition_epoch = r->partition_epoch,
                           .replicas = mask_of(r->replicas, r->n_replicas),
+                          .original = mask_of(r->original_replicas, r->n_original_replicas),
                           .isr = mask_of(r->isr, r->n_isr),
                           .elr = mask_of(r->elr, r->n_elr)};
     p.shared = __builtin_popcount(p.isr | p.elr) > 1;
@@ -161,6 +183,8 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
         struct partition *old = &c->partitions[i];
         if (old->index == p.index && memcmp(old->topic_id, p.topic_id, sizeof(p.topic_id)) == 0) {
             check_move(c, old, &p);
+            if (p.replicas != old->replicas || p.original != old->original)
+                check_reassignment(c, old, &p);
             /* Who is elected out of the ELR did not join: nobody else lives (4.5). */
             c->joined |= p.isr & ~old->isr & ~(p.leader >= 0 ? old->elr & bit_of(p.leader) : 0);
             p.shared = p.shared || old->shared;
@@ -343,7 +367,8 @@ bool sim_metadata_check_whole(const struct sim_metadata_check *c, char text[96])
     for (size_t i = 0; i < c->count; i++) {
         const struct partition *p = &c->partitions[i];
         const struct topic *t = topic_of(c, p->topic_id);
-        if ((t != NULL && t->removed != 0) || (p->leader >= 0 && p->isr == p->replicas))
+        if ((t != NULL && t->removed != 0) ||
+            (p->leader >= 0 && p->isr == p->replicas && p->original == 0))
             continue;
         (void)snprintf(text, 96, "partition %d of topic %02x%02x: leader %d, ISR %x of %x",
                        p->index, p->topic_id[0], p->topic_id[1], p->leader, p->isr, p->replicas);

@@ -94,6 +94,9 @@ static inline void take_view(const struct node_partition *p, struct sim_replica_
     ret->damaged = is_damaged(r);
     ret->leader_epoch = r->image.leader_epoch;
     ret->partition_epoch = r->image.partition_epoch;
+    ret->removed = p->leaving;
+    if (ret->removed)
+        ret->high_watermark = r->hw;
     if (!ret->open)
         return;
     const struct node_append_op *oldest = TAILQ_FIRST(&p->produce_waits);
@@ -424,6 +427,14 @@ int64_t sim_probe_mark(struct sim_disk *disk, const char *data_dir, const char *
     return m.mark;
 }
 
+uint64_t sim_probe_replica_since(const struct node *n, const char *topic, int32_t partition)
+{
+    return n->image != NULL ? meta_replica_since(meta_topic_partition(
+                                                     meta_image_topic(n->image, topic), partition),
+                                                 n->config.node_id)
+                            : 0;
+}
+
 uint64_t sim_probe_applied(const struct node *n)
 {
     return n->image != NULL ? meta_image_last_index(n->image) : 0;
@@ -433,6 +444,10 @@ void sim_probe_audit(struct node *n, const struct kb_uuid *topic_id, int32_t par
                      struct sim_audit_view *ret)
 {
     const struct node_partition *p = node_partition_find(n, topic_id, partition);
+    const struct meta_partition *m = n->image != NULL
+                                         ? meta_image_partition(n->image, topic_id, partition)
+                                         : NULL;
+    ret->removal_epoch = m != NULL ? m->last_removal_epoch : 0;
     if (p == NULL || p->rep == NULL || p->state != NODE_PARTITION_OPEN)
         return;
     ret->open = true;

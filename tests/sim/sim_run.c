@@ -14,6 +14,7 @@
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_impostor.h"
 #include "tests/sim/sim_life.h"
+#include "tests/sim/sim_mover.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/sim/sim_security.h"
@@ -60,6 +61,7 @@ struct run {
     struct sim_consumer *consumers[2];
     struct sim_groups *groups;               /* NULL: a run without */
     struct sim_txns *txns;                   /* NULL: a run without */
+    struct sim_mover *mover;                 /* NULL: a run without */
     struct sim_admin *topics_admin;          /* NULL: a run without */
     struct sim_security *security;           /* NULL: a run without */
     bool writing[SIM_CLUSTER_NODES_MAX + 1]; /* asks this broker to change a topic's config */
@@ -407,6 +409,8 @@ static void work(struct run *run)
         start_admin(run);
     sim_txns_start(run->txns);
     sim_life_start(run->life);
+    struct sim_client_options mover_client = client_options(run);
+    run->mover = sim_mover_new(run->world, run->cluster, &mover_client);
     run->faults = sim_faults_new(run->world, run->cluster, 500, RUN_WORK_MS);
     for (uint64_t ms = 0; ms < RUN_WORK_MS; ms += RUN_COMPARE_MS) {
         sim_world_run_for(run->world, RUN_COMPARE_MS);
@@ -508,6 +512,7 @@ static bool heal(struct run *run)
     bool pushed = false;
     sim_faults_heal(run->faults);
     sim_cluster_healed(run->cluster);
+    sim_mover_heal(run->mover);
     work_more(run); /* members come and go until then */
     if (run->groups != NULL)
         sim_groups_heal(run->groups);
@@ -524,7 +529,7 @@ static bool heal(struct run *run)
             ask_to_write(run);
         if (nodes_running(run) && isrs_full(run) && producers_idle(run) &&
             sim_cluster_heal(run->cluster)->quorum_us != 0) {
-            if (pushed && all_caught_up(run) && groups_whole(run))
+            if (pushed && sim_mover_settled(run->mover) && all_caught_up(run) && groups_whole(run))
                 return sim_check(&run->checks, SIM_CHECK_LIVE, true, "healed");
             for (uint32_t p = 0; p < run->partitions && !pushed; p++)
                 sim_producer_push(run->producers[0], p);
@@ -678,6 +683,7 @@ static void judge(struct run *run)
     sim_cluster_check_producers(run->cluster);
     sim_cluster_check_events(run->cluster);
     sim_cluster_check_whole(run->cluster);
+    sim_mover_check(run->mover, &run->checks);
     run->reader = "the first replica's disk";
     sim_replica_check_on_scan(sim_cluster_replicas(run->cluster), on_scanned, run);
     sim_replica_check_final(sim_cluster_replicas(run->cluster), on_final, run);
@@ -710,6 +716,7 @@ static void end_clients(struct run *run)
     run->admin = sim_client_free(run->admin);
     run->topics_admin = sim_admin_free(run->topics_admin);
     run->security = sim_security_free(run->security);
+    run->mover = sim_mover_free(run->mover);
     sim_life_end(run->life);
     run->txns = sim_txns_free(run->txns);
     sim_groups_end(run->groups);

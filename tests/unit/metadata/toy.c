@@ -243,6 +243,8 @@ static struct meta_register_request make_request(struct toy *t, int32_t id,
                                                  const struct meta_endpoint *endpoint)
 {
     const struct toy_broker *b = &t->brokers[id];
+    static char name[] = "kvorum.version";
+    static const struct meta_feature levels = {name, META_KVORUM_V1, META_KVORUM_LATEST};
     return (struct meta_register_request){
         .broker_id = id,
         .cluster_id = "toy-cluster",
@@ -254,6 +256,8 @@ static struct meta_register_request make_request(struct toy *t, int32_t id,
         .rack = b->rack,
         .endpoints = endpoint,
         .endpoints_count = 1,
+        .features = &levels,
+        .features_count = meta_kvorum_at_least(t->committed, META_KVORUM_V3),
         .creations_synced_index = how->creations_synced != 0 ? how->creations_synced
                                                              : meta_image_last_index(t->committed),
     };
