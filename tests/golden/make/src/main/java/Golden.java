@@ -104,6 +104,8 @@ public final class Golden {
         if (fill == Fill.EMPTY) return map;
         for (Map.Entry<Integer, Field> e : type.fields().entrySet())
             if (random.nextInt(4) != 0) map.put(e.getKey(), value(e.getValue().type));
+        // For a null struct, Schema writes a marker that the message classes do not read in a tag.
+        map.entrySet().removeIf(e -> e.getValue() == null && type.fields().get(e.getKey()).type instanceof Schema);
         return map;
     }
 
