@@ -5,6 +5,7 @@ from functools import partial
 
 import disturbances
 import groups
+import quotas
 import scrape
 import throughput
 import tls
@@ -110,6 +111,8 @@ SCENARIOS = [
               settings=PROMPT),
     isolation("compaction", "During compaction", partial(disturbances.cleanup, key="cleanup.policy", value="compact"),
               settings=PROMPT),
+    Scenario("quotas", "isolation", "Byte quotas of 5 MB/s", quotas.run,
+             [Row(name, f"% off the {name} quota", True, must={None: 20}) for name in ("produce", "fetch")], ("kvorum",)),
     Scenario("scrape", "isolation", "A scrape every 5 s, 10,000 partitions", scrape.run,
              [Row("share", "share of the rate without scrapes", must={None: 0.95}), rate(),
               Row("scrape_ms", "slowest scrape, ms", True), Row("incomplete", "scrapes without all lag", True)], ("kvorum",), scrape.SETTINGS),

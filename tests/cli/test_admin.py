@@ -243,11 +243,18 @@ def configs(k):
     expect("config get all", k("config", "get", "topic", "orders"), 0, "KEY +VALUE +SOURCE", "cleanup.policy +delete")
     expect("config get broker", k("config", "get", "broker", "2"), 0, "min.insync.replicas")
     expect("config get no broker", k("config", "get", "broker", "9"), 3, "broker 9 is not in the cluster")
-    expect("config get nonsense", k("config", "get", "planet", "mars"), 2, "topic NAME or broker ID")
+    expect("config get nonsense", k("config", "get", "planet", "mars"), 2, "topic NAME, broker ID")
     expect("config unset", k("config", "unset", "topic", "orders", "max.message.bytes"), 0, "unset")
     expect("config set bad value", k("config", "set", "topic", "orders", "retention.ms=soon"), 1, "INVALID_CONFIG")
     expect("config set unknown", k("config", "set", "topic", "orders", "retenton.ms=1"), 1, 'Did you mean "retention.ms"')
-    expect("config set broker", k("config", "set", "broker", "1", "num.partitions=3"), 2, "only those of topics")
+    expect("config set broker", k("config", "set", "broker", "1", "num.partitions=3"), 1, "cannot be changed at run time")
+    for kind, name, key, value, source in (("broker", "2", "max.connections", "5000", "DYNAMIC_BROKER_CONFIG"),
+                                           ("broker", "all", "log.roll.ms", "9999999", "DYNAMIC_DEFAULT_BROKER_CONFIG"),
+                                           ("logger", "3", "scrub", "DEBUG", "DYNAMIC_BROKER_LOGGER_CONFIG"),
+                                           ("group", "jobs", "share.delivery.count.limit", "3", "DYNAMIC_GROUP_CONFIG")):
+        expect(f"config set {kind}", k("config", "set", kind, name, f"{key}={value}"), 0, f"set {key}")
+        expect(f"config explain {kind}", k("config", "explain", key, kind, name), 0, f"{key} = {value}", source)
+        expect(f"config unset {kind}", k("config", "unset", kind, name, key), 0, f"unset {key}")
     expect("config set without value", k("config", "set", "topic", "orders", "retention.ms"), 2, "is not KEY=VALUE")
     r = k("config", "explain", "retention.ms", "topic", "orders", "-o", "json")
     e = r.json()

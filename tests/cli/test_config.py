@@ -140,6 +140,28 @@ def check_default_read_memory():
                   (len(read), hit))
 
 
+def check_quotas():
+    with Broker("quotas", *free_ports(2), KAFKA_CREATE_TOPICS="t:1:1") as broker:
+        broker.topic("t")
+        broker.ask("quota", "set", "user:*", "produce=100K", "request_percentage=90.5")
+        broker.ask("quota", "set", "user:a", "client:x\x1by", "fetch=1.5M")
+        listed = broker.ask("quota", "ls", "user:*")["quotas"]
+        check("quota ls filters", listed == [{"user": "*", "client_id": None, "producer_byte_rate": 102400, "consumer_byte_rate": None,
+                                              "request_percentage": 90.5, "controller_mutation_rate": None}], listed)
+        table = kvorum("quota", "ls", "-b", broker.address).stdout
+        check("quota ls escapes names", "1.5 M" in table and "\x1b" not in table, table)
+        r = subprocess.run([BINARY, "produce", "t", "-b", broker.address], input="x" * 120000, text=True, capture_output=True,
+                           timeout=60, check=False)
+        check("a producer is served and throttled", r.returncode == 0 and broker.logs("event=throttled"), r)
+        dump = kvorum("log", "dump", "--deep", *Path("quotas/__cluster_metadata-0").glob("*.log")).stdout
+        check("the dump shows quotas", "producer_byte_rate" in dump, dump)
+        for words, code in (("set user:a produce=0", 2), ("set user:a produce=fast", 2), ("set user:a speed=1", 2),
+                            ("set produce=1 fetch=1", 2), ("set user: produce=1", 2), ("set user:a produce=0.5", 1),
+                            ("rm user:a", 3), ("rm user:* request", 0), ("rm user:*", 0), ("rm user:*", 3)):
+            r = kvorum("quota", *words.split(), "-b", broker.address)
+            check(f"quota {words} exits with {code}", r.returncode == code, r)
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="kvorum-") as directory, socket.socket() as closed:
         os.chdir(directory)
@@ -150,6 +172,7 @@ def main():
         check_cluster(nobody)
         check_directory_marker()
         check_default_read_memory()
+        check_quotas()
 
 
 if __name__ == "__main__":

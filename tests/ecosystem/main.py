@@ -10,6 +10,7 @@ import traceback
 from functools import partial
 from pathlib import Path
 
+import configs_tool
 import engines
 import group_tools
 import librdkafka_suite
@@ -22,7 +23,8 @@ from testbed import ROOT, Testbed, output
 CASES = {name: partial(loops.kills, name=name) for name in loops.CLIENTS} | {
     "power-loss": loops.power_loss, "kafka-transactions": transactions_tool.run, "streams": engines.streams,
     "connect": engines.connect, "mirrormaker": engines.mirrormaker, "flink": engines.flink, "spark": engines.spark,
-    "librdkafka-suite": librdkafka_suite.run, "share": share.run, "kafka-groups": group_tools.run}
+    "librdkafka-suite": librdkafka_suite.run, "share": share.run, "kafka-groups": group_tools.run,
+    "kafka-configs": configs_tool.run}
 DEFAULT = ["franzgo", "streams"]
 
 

@@ -3,20 +3,25 @@
 #include <stdio.h>
 
 #include "broker/node/base/state.h"
+#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/quota.h"
 #include "coordinator/metadata/scram.h"
 
 enum {
-    ENTRIES_MAX = 256,
-    PAUSE_MS = 250,
+    ENTRIES_MAX = 512,
+    PAUSE_MS = 125,
     /* A broker forwards a request again after 50 ms at the earliest. The first copy may then still
      * arrive, after a deletion too, so only entries that were created faster are deleted. */
     SENT_ONCE_MS = 40,
     SCRAM_SHA_256 = 1,
 };
 
+enum kind { USER, ACL, QUOTA, GROUP_CONFIG, KINDS };
+static const char GROUP_KEY[] = "share.auto.offset.reset";
+
 struct entry {
     char name[16];
-    bool is_user;
+    enum kind kind;
     enum { UNKNOWN, PRESENT, ABSENT } state;
     bool deletable;
 };
@@ -43,7 +48,13 @@ static bool succeeded(const struct sim_security *s, const void *response)
     const struct kw_alter_user_scram_credentials_response *altered = response;
     const struct kw_delete_acls_response *deleted = response;
     const struct kw_create_acls_response *created = response;
-    if (s->current->is_user)
+    const struct kw_alter_client_quotas_response *quotas = response;
+    const struct kw_incremental_alter_configs_response *configs = response;
+    if (s->current->kind == QUOTA)
+        return quotas->entries[0].error_code == KW_NONE;
+    if (s->current->kind == GROUP_CONFIG)
+        return configs->responses[0].error_code == KW_NONE;
+    if (s->current->kind == USER)
         return altered->results[0].error_code == KW_NONE;
     return (s->deleting ? deleted->filter_results[0].error_code : created->results[0].error_code) ==
            KW_NONE;
@@ -101,6 +112,37 @@ static void change_user(struct sim_security *s, struct kw_str name)
                     on_response, s);
 }
 
+static void change_quota(struct sim_security *s, struct kw_str name)
+{
+    struct kw_alter_client_quotas_request_entity entity = {KW_STR("user"), name};
+    struct kw_alter_client_quotas_request_op op = {KW_STR("producer_byte_rate"), 1, s->deleting};
+    struct kw_alter_client_quotas_request_entry entry = {&entity, 1, &op, 1};
+    const struct kw_alter_client_quotas_request req = {.entries = &entry, .entries_count = 1};
+    sim_client_call(s->client, SIM_ANY_BROKER, KW_API_ALTER_CLIENT_QUOTAS, &req, on_response, s);
+}
+
+static void change_group_config(struct sim_security *s, struct kw_str name)
+{
+    struct kw_incremental_alter_configs_request_config config = {
+        .name = kw_str_of(GROUP_KEY),
+        .config_operation = s->deleting ? 1 : 0,
+        .value = KW_STR("earliest")};
+    struct kw_incremental_alter_configs_request_resource group = {META_RESOURCE_GROUP, name,
+                                                                  &config, 1};
+    const struct kw_incremental_alter_configs_request req = {.resources = &group,
+                                                             .resources_count = 1};
+    sim_client_call(s->client, SIM_ANY_BROKER, KW_API_INCREMENTAL_ALTER_CONFIGS, &req, on_response,
+                    s);
+}
+
+static const struct {
+    const char *name;
+    void (*change)(struct sim_security *s, struct kw_str name);
+} kinds[KINDS] = {{"user", change_user},
+                  {"ACL", change_acl},
+                  {"quota", change_quota},
+                  {"group config", change_group_config}};
+
 static void on_timer(void *arg)
 {
     struct sim_security *s = arg;
@@ -111,14 +153,14 @@ static void on_timer(void *arg)
     s->deleting = e->deletable;
     if (!s->deleting) {
         e = &s->entries[s->count++];
-        e->is_user = s->count % 2 == 0;
+        e->kind = s->count % KINDS;
         (void)snprintf(e->name, sizeof(e->name), "e%u", (unsigned)s->count);
     }
     e->state = UNKNOWN;
     e->deletable = false;
     s->current = e;
     s->sent_ms = kb_env_now_ms(env);
-    (e->is_user ? change_user : change_acl)(s, kw_str_of(e->name));
+    kinds[e->kind].change(s, kw_str_of(e->name));
 }
 
 struct sim_security *sim_security_new(struct kb_env *env, const struct sim_client_options *client)
@@ -139,7 +181,11 @@ void sim_security_stop(struct sim_security *s)
 static bool is_present(const struct meta_image *image, const struct entry *e)
 {
     const struct meta_acl_client app = {.principal = "User:app", .host = "client"};
-    if (e->is_user)
+    if (e->kind == QUOTA)
+        return meta_quota_find(image, kw_str_of(e->name), kw_str_null()) != NULL;
+    if (e->kind == GROUP_CONFIG)
+        return meta_group_config(image, e->name, strlen(e->name), GROUP_KEY) != NULL;
+    if (e->kind == USER)
         return meta_scram_find(image, e->name, KS_SCRAM_SHA_256) != NULL;
     return meta_acl_decide(image, &app, KW_ACL_READ, KW_ACL_GROUP, kw_str_of(e->name)).allowed;
 }
@@ -154,16 +200,16 @@ void sim_security_check(const struct sim_security *s, struct sim_world *world,
         counts[e->state]++;
         for (uint32_t i = 0; e->state != UNKNOWN && i < sim_cluster_nodes(cluster); i++) {
             if (sim_cluster_is_running(cluster, i))
-                sim_check(checks, SIM_CHECK_ADMIN,
-                          is_present(sim_cluster_node(cluster, i)->image, e) ==
-                              (e->state == PRESENT),
-                          "node %u lacks the acknowledged %s of the %s %s", i + 1,
-                          e->state == PRESENT ? "creation" : "deletion",
-                          e->is_user ? "user" : "ACL", e->name);
+                sim_check(
+                    checks, SIM_CHECK_ADMIN,
+                    is_present(sim_cluster_node(cluster, i)->image, e) == (e->state == PRESENT),
+                    "node %u lacks the acknowledged %s of the %s %s", i + 1,
+                    e->state == PRESENT ? "creation" : "deletion", kinds[e->kind].name, e->name);
         }
     }
-    sim_world_note(world, "ACLs and users: %u present, %u deleted, %u unknown", counts[PRESENT],
-                   counts[ABSENT], counts[UNKNOWN]);
+    sim_world_note(world,
+                   "ACLs, users, quotas and group configs: %u present, %u deleted, %u unknown",
+                   counts[PRESENT], counts[ABSENT], counts[UNKNOWN]);
 }
 
 struct sim_security *sim_security_free(struct sim_security *s)

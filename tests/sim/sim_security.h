@@ -3,8 +3,8 @@
 
 #include "tests/sim/sim_cluster.h"
 
-/* An administrator who creates and deletes ACLs and SCRAM users while faults run. Each entry has a
- * name of its own, and is created once and deleted at most once. */
+/* An administrator who creates and deletes ACLs, SCRAM users, quotas and group configs while faults
+ * run. Each entry has a name of its own, and is created once and deleted at most once. */
 struct sim_security;
 
 /* Turn on a node's authorizer, with all simulated clients as super users. */

@@ -1,10 +1,11 @@
-"""ACLs and SCRAM users during an upgrade."""
+"""ACLs, SCRAM users, quotas and dynamic configs during an upgrade."""
 from contents import Admin
 from load import expect, wait_until
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 AS_SUPER_USER = AUTHORIZER | {"super.users": "User:ANONYMOUS"}
-CHANGES = [("acl", "allow", "User:app", "read", "topic:app-*"), ("user", "set", "app")]
+CHANGES = [("acl", "allow", "User:app", "read", "topic:app-*"), ("user", "set", "app"), ("quota", "set", "user:app", "fetch=1M")]
+CONFIGS = [("group", "jobs", "share.delivery.count.limit", "3"), ("broker", "all", "max.connections", "4321")]
 PASSWORD = ["only-for-tests"]
 
 
@@ -38,7 +39,10 @@ def access_control(bench, old):
     yield "a broker with an authorizer does not forward denied requests to the release"
 
     expect_refused(restart(broker, new, observer | AS_SUPER_USER))
-    expect_refused(restart(controller, new, voter | AS_SUPER_USER))
+    admin = restart(controller, new, voter | AS_SUPER_USER)
+    expect_refused(admin)
+    for kind, name, key, value in CONFIGS:
+        expect("feature upgrade" in admin("config", "set", kind, name, f"{key}={value}", code=1), "no remedy for %s", key)
     restart(controller, old, voter)
     yield "ACLs and users are refused before finalizing, so the release still starts"
 
@@ -47,7 +51,12 @@ def access_control(bench, old):
     broker.kill()
     for words in CHANGES:
         admin(*words, lines=PASSWORD)
+    for kind, name, key, value in CONFIGS:
+        admin("config", "set", kind, name, f"{key}={value}")
     for node, settings in ((controller, voter), (broker, observer)):
         admin = restart(node, new, settings | AS_SUPER_USER)
         expect("topic:app-*" in admin("acl", "ls") and "app" in admin("user", "ls"), "node %d lacks the ACL or the user", node.id)
+        expect("app" in admin("quota", "ls"), "node %d lacks the quota", node.id)
+        for kind, name, key, value in CONFIGS:
+            expect(value in admin("config", "get", kind, name, key), "node %d lacks %s", node.id, key)
     yield "after finalizing they survive a crash and reach a broker that was down"
