@@ -15,6 +15,7 @@
 #include "tests/sim/sim_impostor.h"
 #include "tests/sim/sim_life.h"
 #include "tests/sim/sim_mover.h"
+#include "tests/sim/sim_mixed_run.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/sim/sim_security.h"
@@ -60,6 +61,7 @@ struct run {
     struct sim_producer *producers[RUN_PRODUCERS];
     struct sim_consumer *consumers[2];
     struct sim_groups *groups;               /* NULL: a run without */
+    struct sim_mixed *mixed;                 /* NULL: a run without */
     struct sim_txns *txns;                   /* NULL: a run without */
     struct sim_mover *mover;                 /* NULL: a run without */
     struct sim_admin *topics_admin;          /* NULL: a run without */
@@ -95,6 +97,7 @@ static bool has_security(const struct run *run)
 static void adjust_config(void *arg, uint32_t node, struct node_config *config)
 {
     struct run *run = arg;
+    sim_mixed_configure(config);
     sim_upgrade_adjust(&run->upgrade, node, config);
     if (has_security(run) && config->kvorum_version_max != META_KVORUM_V1)
         sim_security_configure(config);
@@ -244,6 +247,7 @@ static void make_world(struct run *run)
         .client = options, .checks = &run->checks, .cluster = run->cluster};
     if (sim_txns_wanted(run->options->seed))
         run->txns = sim_txns_new(run->world, &to);
+    run->mixed = sim_mixed_new(run->world, &options, &run->checks, !run->upgrade.upgrades);
     sim_life_begin(run->life, run->world, run->cluster, &options);
 }
 
@@ -261,7 +265,8 @@ static bool start(struct run *run)
     for (uint64_t ms = 0; ms < RUN_START_LIMIT_MS; ms += 100) {
         if (run->created == all && nodes_running(run) && isrs_full(run) &&
             (run->groups == NULL || sim_groups_prepare(run->groups)) &&
-            sim_life_prepare(run->life) && sim_txns_prepare(run->txns)) {
+            sim_life_prepare(run->life) && sim_txns_prepare(run->txns) &&
+            sim_mixed_prepare(run->mixed)) {
             assign(run);
             return true;
         }
@@ -407,6 +412,7 @@ static void work(struct run *run)
         sim_groups_start(run->groups);
     if (run->options->seed % RUN_ADMIN_EVERY == 2)
         start_admin(run);
+    sim_mixed_start(run->mixed);
     sim_txns_start(run->txns);
     sim_life_start(run->life);
     struct sim_client_options mover_client = client_options(run);
@@ -668,6 +674,7 @@ static void judge(struct run *run)
 {
     if (run->groups != NULL)
         sim_groups_probe(run->groups);
+    sim_mixed_finish(run->mixed);
     sim_txns_finish(run->txns);
     settle(run);
     if (run->groups != NULL)
@@ -718,6 +725,7 @@ static void end_clients(struct run *run)
     run->security = sim_security_free(run->security);
     run->mover = sim_mover_free(run->mover);
     sim_life_end(run->life);
+    run->mixed = sim_mixed_free(run->mixed);
     run->txns = sim_txns_free(run->txns);
     sim_groups_end(run->groups);
 }
