@@ -1,5 +1,6 @@
 /* DescribeGroups, ListGroups, DeleteGroups: over all shards led here. */
 #include "broker/api/access.h"
+#include "broker/api/share_groups.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"
@@ -183,6 +184,10 @@ static int delete_part(struct node_request *rq, const struct coord_gather *s, in
                : NULL;
     kw_delete_groups_response_result_init(w);
     w->group_id = req->groups_names[i];
+    if (*ret != NULL && group_share_exists(coord_machine(*ret), w->group_id)) {
+        w->error_code = API_SHARE_DELETE_PENDING;
+        return 0;
+    }
     if (*ret != NULL) {
         coord_effects_init(&fx);
         error = group_shard_delete(coord_machine(*ret), req->groups_names[i], &fx);
@@ -226,6 +231,7 @@ void api_delete_groups(struct node_request *rq)
                              .request = req,
                              .body = resp,
                              .write = write_delete,
-                             .fail = fail_deletes};
+                             .fail = fail_deletes,
+                             .then = api_delete_share_groups};
     coord_gather(rq, &s);
 }

@@ -33,6 +33,8 @@ api_lib = static_library('api', files(
     'share_fetch.c',
     'share_fetch_request.c',
     'share_fetch_response.c',
+    'share_groups.c',
+    'share_offsets.c',
     'state.c',
     'status.c',
     'status_metrics.c',

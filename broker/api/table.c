@@ -8,6 +8,7 @@
 #include "broker/api/quotas.h"
 #include "broker/api/reassign.h"
 #include "broker/api/scram.h"
+#include "broker/api/share_groups.h"
 #include "broker/api/share_fetch.h"
 #include "broker/node/request/login.h"
 #include "broker/api/transactions.h"
@@ -243,6 +244,21 @@ static struct node_api table[] = {
      .forward = true,
      .controller_level = META_KVORUM_V2,
      .fail = api_alter_scram_fail},
+    {.key = KW_API_SHARE_GROUP_HEARTBEAT,
+     .access = NEEDS(READ, GROUP, "also Describe on each subscribed Topic"),
+     .handle = api_share_group_heartbeat},
+    {.key = KW_API_SHARE_GROUP_DESCRIBE,
+     .access = NEEDS(DESCRIBE, GROUP, "also on each assigned Topic"),
+     .handle = api_share_group_describe},
+    {.key = KW_API_DESCRIBE_SHARE_GROUP_OFFSETS,
+     .access = NEEDS(DESCRIBE, GROUP, "also on Topic"),
+     .handle = api_describe_share_group_offsets},
+    {.key = KW_API_ALTER_SHARE_GROUP_OFFSETS,
+     .access = NEEDS(READ, GROUP, "also on Topic"),
+     .handle = api_alter_share_group_offsets},
+    {.key = KW_API_DELETE_SHARE_GROUP_OFFSETS,
+     .access = NEEDS(DELETE, GROUP, "also Read on Topic"),
+     .handle = api_delete_share_group_offsets},
     {.key = KW_API_SHARE_FETCH,
      .access = NEEDS(READ, GROUP, "also Read on Topic"),
      .handle = api_share_fetch},

@@ -150,6 +150,9 @@ static void copy_share_state(const struct srv_config *c, struct node_config *n)
     n->share_state_min_isr = i32_if_set(c, "share.coordinator.state.topic.min.isr");
     n->share_state_segment_bytes = segment_bytes > 1U << 20 ? segment_bytes : 1U << 20;
     n->share_write_timeout_ms = u32(c, "share.coordinator.write.timeout.ms");
+    n->share_session_ms = u32(c, "group.share.session.timeout.ms");
+    n->share_heartbeat_ms = u32(c, "group.share.heartbeat.interval.ms");
+    n->share_members_max = u32(c, "group.share.max.size");
     n->share_delivery_limit = u32(c, "group.share.delivery.count.limit");
     n->share_lock_ms = u32(c, "group.share.record.lock.duration.ms");
     n->share_locks_max = u32(c, "group.share.partition.max.record.locks");

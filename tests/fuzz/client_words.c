@@ -407,6 +407,11 @@ static const struct words_api more_table[] = {
     {KW_API_SHARE_ACKNOWLEDGE, words_share_acknowledge},
     {KW_API_CONSUMER_GROUP_HEARTBEAT, words_consumer_heartbeat},
     {KW_API_CONSUMER_GROUP_DESCRIBE, words_consumer_describe},
+    {KW_API_SHARE_GROUP_HEARTBEAT, words_share_heartbeat},
+    {KW_API_SHARE_GROUP_DESCRIBE, words_share_describe},
+    {KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, words_describe_share_offsets},
+    {KW_API_ALTER_SHARE_GROUP_OFFSETS, words_alter_share_offsets},
+    {KW_API_DELETE_SHARE_GROUP_OFFSETS, words_delete_share_offsets},
 };
 
 /* A longer words_table would change the meaning of most inputs in the corpus. */

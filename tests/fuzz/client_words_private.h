@@ -74,6 +74,14 @@ void words_describe_topic_partitions(struct words *w, void *message);
 void words_share_fetch(struct words *w, void *message);
 void words_share_acknowledge(struct words *w, void *message);
 
+/* ---- client_words_share_groups.c ---- */
+
+void words_share_heartbeat(struct words *w, void *message);
+void words_share_describe(struct words *w, void *message);
+void words_describe_share_offsets(struct words *w, void *message);
+void words_alter_share_offsets(struct words *w, void *message);
+void words_delete_share_offsets(struct words *w, void *message);
+
 /* ---- client_words_txn.c ---- */
 
 void words_add_partitions(struct words *w, void *message);

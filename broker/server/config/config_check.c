@@ -145,6 +145,10 @@ void srv_config_check_combinations(struct srv_config *c)
         srv_config_int(c, "group.consumer.session.timeout.ms"))
         srv_config_error(c, "group.consumer.heartbeat.interval.ms must be less than "
                             "group.consumer.session.timeout.ms");
+    if (srv_config_int(c, "group.share.heartbeat.interval.ms") >=
+        srv_config_int(c, "group.share.session.timeout.ms"))
+        srv_config_error(c, "group.share.heartbeat.interval.ms must be less than "
+                            "group.share.session.timeout.ms");
     if (srv_config_int(c, "group.min.session.timeout.ms") >
         srv_config_int(c, "group.max.session.timeout.ms"))
         srv_config_error(c, "group.min.session.timeout.ms is larger than "

@@ -28,6 +28,7 @@ static const char built_in[] = "Kvorum uses a built-in value.";
 static const char groups[] = "Feature levels enable group protocols; there are no streams groups.";
 static const char transactions[] = "Transactions use built-in sizes and timings, always verify "
                                    "writes and have no two-phase commit with other systems.";
+static const char share_groups[] = "Share groups always use the simple assignor, without delay.";
 static const char share_state[] = "Share state is written without delay, as whole snapshots. Keys "
                                   "with this prefix that are not listed above have no effect.";
 static const char metrics[] = "Metrics are served at kvorum.http.listener.";
@@ -124,7 +125,7 @@ static const struct srv_ignored_key keys[] = {
     {"offsets.topic.compression.codec", built_in},
     {"producer.id.expiration.check.interval.ms", built_in},
     {"group.coordinator.rebalance.protocols", groups},
-    {"group.share.*", groups},
+    {"group.share.*", share_groups},
     {"group.streams.*", groups},
     {"share.*", share_state},
     {"transaction.state.log.segment.bytes", transactions},
