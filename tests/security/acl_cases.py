@@ -87,6 +87,24 @@ def fetch_offsets(group, *topics):
                 "groups": [{"group_id": group, "topics": [dict(t, partition_indexes=[0]) for t in topics] or None}]}
 
 
+def join_share_group(group, *topics):
+    return {"group_id": group, "member_id": "member", "subscribed_topic_names": [t["name"] for t in topics]}
+
+
+def describe_share_group(s, topic):
+    def assigned():
+        assignment = s.admin.request("ShareGroupHeartbeat", **join_share_group(s.name, topic))["assignment"]
+        return assignment and assignment["topic_partitions"]
+
+    if s.name != "our-shared":  # whose state must not change
+        wait_for(assigned, "an assignment")
+    return {"group_ids": ["hidden", s.name], "include_authorized_operations": True}
+
+
+def share_offsets(group, *topics, **fields):
+    return {"group_id": group, "topics": [dict(fields, topic_name=t["name"]) for t in topics] or None}
+
+
 def share_fetch(s, **partition):
     """Of a partition that does not exist, so that the result does not depend on the group's state."""
     return {"group_id": s.name + "-queue", "member_id": "AAAAAAAAAAAAAAAAAAAAAg",
@@ -219,6 +237,17 @@ CASES = [
     Case("EndTxn", WRITE_ID, lambda s: dict(s.transaction, committed=True), changes=True),
     Case("WriteTxnMarkers", "Alter on Cluster", abort_marker),
     Case("WriteTxnMarkers/broker", "ClusterAction on Cluster", abort_marker),
+    Case("ShareGroupHeartbeat", "Read on Group, Describe on Topic", lambda s: join_share_group(s.name, {"name": "our-missing"}), changes=True),
+    Case("ShareGroupHeartbeat/partly", "Read on Group, Describe on Topic", lambda s: join_share_group(s.name, s.topic, s.hidden)),
+    Case("ShareGroupDescribe", "Describe on Group, Describe on Topic", lambda s: describe_share_group(s, s.topic), changes=True),
+    Case("ShareGroupDescribe/hidden", "Describe on Group", lambda s: describe_share_group(s, s.hidden), changes=True),
+    Case("DescribeShareGroupOffsets", "Describe on Group, Describe on Topic",
+         lambda s: {"groups": [share_offsets(s.share_group, s.topic, s.hidden, partitions=[0])]}),
+    Case("DescribeShareGroupOffsets/all", "Describe on Group, Describe on Topic",
+         lambda s: {"groups": [share_offsets("hidden"), share_offsets(s.share_group)]}),
+    Case("AlterShareGroupOffsets", "Read on Group, Read on Topic",
+         lambda s: share_offsets(s.share_group, s.topic, s.hidden, partitions=[{"start_offset": 1}]), changes=True),
+    Case("DeleteShareGroupOffsets", "Delete on Group, Read on Topic", lambda s: share_offsets(s.share_group, s.topic, s.hidden), changes=True),
     Case("ShareFetch", "Read on Group, Read on Topic", lambda s: share_fetch(s) | {"max_records": 1}),
     Case("ShareFetch/acknowledge", "Read on Group, Read on Topic", lambda s: share_acknowledge(s) | {"max_records": 1}),
     Case("ShareAcknowledge", "Read on Group, Read on Topic", share_acknowledge),

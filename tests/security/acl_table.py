@@ -49,6 +49,8 @@ def settings(users):
             f'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="{PASSWORD}" {accounts};',
         "group.initial.rebalance.delay.ms": 0,
         "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
+        "share.coordinator.state.topic.num.partitions": 1, "share.coordinator.state.topic.replication.factor": 1,
+        "share.coordinator.state.topic.min.isr": 1,
         "transaction.state.log.num.partitions": 1, "transaction.state.log.replication.factor": 1}
 
 
@@ -78,6 +80,12 @@ class Scene:
     def group(self):
         succeed(self.admin, "OffsetCommit", cases.commit(self.name, self.topic, self.hidden, offset=1))
         return self.name
+
+    @cached_property
+    def share_group(self):
+        name = f"{self.name}-queue"
+        succeed(self.admin, "AlterShareGroupOffsets", cases.share_offsets(name, self.topic, self.hidden, partitions=[{}]))
+        return name
 
     @cached_property
     def transaction(self):
@@ -117,7 +125,7 @@ class Table:
             succeed(admin, "FindCoordinator", cases.find("any", kind))
         self.scene = Scene(admin, "our-shared", create_topic(admin, "hidden"))
         succeed(admin, "OffsetCommit", cases.commit("hidden", self.scene.hidden))
-        assert self.scene.transaction
+        assert self.scene.transaction and self.scene.share_group
 
     def state(self, name):
         """Of the topic and the group with this name."""
@@ -131,6 +139,7 @@ class Table:
     def whole_state(self):
         requests = {"DescribeTopicPartitions": {}, "ListGroups": {}, "DescribeAcls": cases.acl_filter(),
                     "DescribeUserScramCredentials": {"users": None}, "DescribeTransactions": {"transactional_ids": ["our-shared"]}}
+        requests["DescribeShareGroupOffsets"] = {"groups": [cases.share_offsets(self.scene.share_group)]}
         return [self.state("hidden"), self.state("our-shared"), *(self.admin.request(a, **fields) for a, fields in requests.items())]
 
     def send(self, case, version, user, scene):
