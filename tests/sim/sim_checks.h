@@ -114,6 +114,13 @@ enum sim_check_id {
     SIM_CHECK_T11, /* each replica's open transactions agree with its log */
     SIM_CHECK_T12, /* expiry spares a producer with an open transaction */
     SIM_CHECK_T13, /* consume-transform-produce copies each input once */
+
+    SIM_CHECK_S1, /* no record of a share group has two locks */
+    SIM_CHECK_S2, /* none is delivered after a confirmed accept or reject */
+    SIM_CHECK_S3, /* each ends either accepted or as a dead letter */
+    SIM_CHECK_S4, /* read_committed share groups get no aborted and no open record */
+    SIM_CHECK_S5, /* delivery counts rise, up to the limit */
+    SIM_CHECK_S6, /* member epochs never fall, sessions hold, and all partitions get assigned */
     SIM_CHECK_MAX_
 };
 
