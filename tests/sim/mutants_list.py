@@ -226,6 +226,15 @@ mutant("journal-corruption-hidden", "P20", "a corrupt entry is skipped silently"
 mutant("journal-gap-hidden", "P20", "a missing entry is not reported", "crash_journal", UNTOUCHED)
 mutant("journal-crc-ignored", "P20", "corrupt entries are replayed", "crash_journal", UNTOUCHED)
 
+# ---- consumer groups (KIP-848)
+mutant("consumer-takes-owned-partition", "G4", "a member gets a partition that another still has")
+mutant("consumer-silence-revokes", "G4", "a heartbeat that lists no partitions counts as giving them up")
+mutant("consumer-owners-lost-at-load", "G4", "a new coordinator treats all partitions as free")
+mutant("consumer-upgrade-forgets-owners", "G4", "a converted group forgets the classic members' partitions")
+mutant("consumer-stale-epoch-commits", "G5", "any member epoch may commit")
+mutant("consumer-never-expires", "G7", "a dead member keeps its partitions")
+mutant("consumer-misses-new-partitions", "G10", "new partitions cause no rebalance")
+
 
 def in_sources(root):
     """Name of each mutant in the sources."""
