@@ -15,8 +15,8 @@ RECORDED = HERE / "configs/kafka.txt"
 
 def comparable(text, pattern):
     """Of a failure only the exception's class counts. Lines are sorted because the tool iterates over hash maps."""
-    if "exit 1" in text.splitlines():
-        return ["fails with " + re.findall(r"\.(\w+Exception)\b", text)[-1]]
+    if "exit 1" in text.splitlines() and (exceptions := re.findall(r"\.(\w+Exception)\b", text)):
+        return ["fails with " + exceptions[-1]]
     return sorted(line.rstrip() for line in text.splitlines() if line and re.search(pattern, line))
 
 

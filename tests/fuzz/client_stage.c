@@ -3,6 +3,9 @@
 #include <string.h>
 
 #include "broker/api/api.h"
+#include "broker/node/base/state.h"
+#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/quota.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -228,6 +231,14 @@ static bool is_waiting(const struct cstage *s, uint64_t *ret_ms)
     return waits;
 }
 
+/* The input has told the broker to delay or turn away its clients. */
+static bool limits_clients(const struct cstage *s)
+{
+    const struct meta_image *image = s->solo.node->image;
+    return meta_quotas_version(image) != 0 ||
+           meta_broker_config(image, 1, "max.connections") != NULL;
+}
+
 static void wait_for_answers(struct cstage *s)
 {
     uint64_t ms = 0;
@@ -236,7 +247,7 @@ static void wait_for_answers(struct cstage *s)
     limit_ms += ANSWER_MS;
     for (uint64_t waited = 0; is_waiting(s, &ms) && waited < limit_ms; waited += STEP_MS)
         cstage_run(s, STEP_MS);
-    KB_ASSERT(!is_waiting(s, &ms));
+    KB_ASSERT(!is_waiting(s, &ms) || limits_clients(s));
 }
 
 /* ---- the same after a restart ---- */
@@ -369,8 +380,8 @@ void cstage_release(struct cstage *s, bool reopen)
     for (size_t i = 0; i < CSTAGE_SLOTS; i++)
         cstage_close(s, i);
     cstage_run(s, STEP_MS);
-    KB_ASSERT(sim_probe_client_bytes(s->solo.node) == 0);
-    if (reopen)
+    KB_ASSERT(sim_probe_client_bytes(s->solo.node) == 0 || limits_clients(s));
+    if (reopen && !limits_clients(s))
         check_reopen(s);
     end_life(s);
     sim_solo_release(&s->solo);

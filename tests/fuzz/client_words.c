@@ -400,6 +400,9 @@ static const struct words_api txn_table[] = {
 };
 
 static const struct words_api more_table[] = {
+    {KW_API_DESCRIBE_CLIENT_QUOTAS, words_describe_quotas},
+    {KW_API_ALTER_CLIENT_QUOTAS, words_alter_quotas},
+    {KW_API_LIST_CONFIG_RESOURCES, words_list_config_resources},
     {KW_API_ALTER_PARTITION_REASSIGNMENTS, words_reassign},
     {KW_API_LIST_PARTITION_REASSIGNMENTS, words_list_reassignments},
     {KW_API_ALTER_REPLICA_LOG_DIRS, words_alter_log_dirs},

@@ -168,6 +168,10 @@ static struct kw_str config_name(struct words *w)
             meta_topic_key_info(words_pick(w, META_TOPIC_KEY_COUNT_));
         return kw_str_of(words_flag(w) ? key->broker_name : key->name);
     }
+    if (w->in->size > 0 && w->in->data[0] >> 4 == 7) /* of brokers, loggers and groups */
+        return TEXT(w, "share.auto.offset.reset", "errors.deadletterqueue.topic.name",
+                    "consumer.session.timeout.ms", "cordoned.log.dirs", "log.cleaner.backoff.ms",
+                    "raft");
     return TEXT(w, "cleanup.policy", "retention.ms", "segment.bytes", "max.message.bytes",
                 "min.insync.replicas", "compression.type", "message.timestamp.type",
                 "flush.messages", "retention.bytes", "delete.retention.ms", "no.such.config", "",
@@ -177,6 +181,8 @@ static struct kw_str config_name(struct words *w)
 
 static struct kw_str config_value(struct words *w)
 {
+    if (w->in->size > 0 && w->in->data[0] >> 4 == 7)
+        return TEXT(w, "by_duration:P1DT2H3M4.5S", "earliest", "50000", "*", "ERROR");
     return TEXT(w, "1", "compact", "delete", "compact,delete", "-1", NULL, "", "1048576", "zstd",
                 "LogAppendTime", "gzip", "uncompressed", "9223372036854775807", "0.5", "1000",
                 "lz4", "snappy", "producer", "true", "9999999999999999999999", "0", "2147483647",

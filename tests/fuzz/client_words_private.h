@@ -82,6 +82,12 @@ void words_describe_share_offsets(struct words *w, void *message);
 void words_alter_share_offsets(struct words *w, void *message);
 void words_delete_share_offsets(struct words *w, void *message);
 
+/* ---- client_words_quotas.c ---- */
+
+void words_describe_quotas(struct words *w, void *message);
+void words_alter_quotas(struct words *w, void *message);
+void words_list_config_resources(struct words *w, void *message);
+
 /* ---- client_words_txn.c ---- */
 
 void words_add_partitions(struct words *w, void *message);

@@ -30,7 +30,7 @@ fuzz_parts = {
   'answers': files('answers_world.c'),
   'client': files('client_expect.c', 'client_stage.c', 'client_words.c', 'client_words_admin.c', 'client_words_share_fetch.c',
     'client_words_share_groups.c',
-    'client_words_txn.c',
+    'client_words_quotas.c', 'client_words_txn.c',
     'client_words_consumer.c'),
   'peer': files('peer_leader.c', 'peer_stage.c'),
 }

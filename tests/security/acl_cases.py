@@ -141,6 +141,10 @@ def configure_brokers(_):
     return {"resources": [{"resource_type": 4, "configs": [{"name": "log.retention.ms", "value": "888888888"}]}]}
 
 
+def set_config(kind, name, key, value):
+    return {"resources": [{"resource_type": kind, "resource_name": name, "configs": [{"name": key, "value": value}]}]}
+
+
 def describe_configs(kind, name):
     return {"resources": [{"resource_type": kind, "resource_name": name, "configuration_keys": ["retention.ms", "log.retention.ms"]}]}
 
@@ -278,6 +282,13 @@ CASES = [
     Case("CreateAcls/invalid", "Alter on Cluster", lambda s: {"creations": [
         acl("new", "Read on Topic") | bad for bad in ({"principal": "new"}, {"host": ""}, {"host": "10.0.0.0/33"})]}),
     Case("DeleteAcls", "Alter on Cluster", lambda s: {"filters": [acl_filter(principal_filter="User:owner")]}),
+    Case("DescribeConfigs/group", "DescribeConfigs on Group", lambda s: describe_configs(32, s.name)),
+    Case("DescribeConfigs/logger", "DescribeConfigs on Cluster", lambda s: describe_configs(8, "1")),
+    Case("IncrementalAlterConfigs/group", "AlterConfigs on Group", lambda s: set_config(32, s.name, "share.delivery.count.limit", "4")),
+    Case("IncrementalAlterConfigs/logger", "AlterConfigs on Cluster", lambda s: set_config(8, "1", "root", "INFO")),
+    Case("ListConfigResources", "DescribeConfigs on Cluster", lambda s: {"resource_types": [2]}),
+    Case("AlterClientQuotas", "AlterConfigs on Cluster", lambda s: {"entries": [
+        {"entity": [{"entity_type": "user", "entity_name": "new"}], "ops": [{"key": "producer_byte_rate", "value": 1000}]}]}),
     Case("DescribeClientQuotas", "DescribeConfigs on Cluster", lambda s: {}),
     Case("DescribeUserScramCredentials", "Describe on Cluster", lambda s: {}),  # Kafka never responds to a denied null list
     Case("AlterUserScramCredentials", "Alter on Cluster", lambda s: scram_user(s.name)),

@@ -21,7 +21,9 @@ static const char raft[] = "The metadata log and its Raft quorum use built-in ti
 static const char threads[] =
     "One thread handles all requests. See kvorum.job.threads and kvorum.reader.threads.";
 static const char memory[] = "Queues, buffers and caches are bounded by kvorum.memory.max.bytes.";
-static const char quotas[] = "Quotas and throttling are not supported.";
+static const char quotas[] =
+    "Quotas and throttles use built-in windows, and do not limit connection rates or compaction.";
+static const char dynamic_only[] = "Set it at run time, with kvorum config set broker.";
 static const char sockets[] = "Sockets use the buffer sizes of the system and built-in timeouts.";
 static const char replication[] = "Replication uses built-in sizes and timings.";
 static const char built_in[] = "Kvorum uses a built-in value.";
@@ -97,9 +99,9 @@ static const struct srv_ignored_key keys[] = {
     {"controller.quota.window.num", quotas},
     {"controller.quota.window.size.seconds", quotas},
     {"client.quota.callback.class", quotas},
-    {"leader.replication.throttled.rate", quotas},
-    {"follower.replication.throttled.rate", quotas},
     {"replica.alter.log.dirs.io.max.bytes.per.second", quotas},
+    {"leader.replication.throttled.rate", dynamic_only},
+    {"follower.replication.throttled.rate", dynamic_only},
     {"socket.send.buffer.bytes", sockets},
     {"socket.receive.buffer.bytes", sockets},
     {"socket.listen.backlog.size", sockets},

@@ -41,8 +41,8 @@ static const struct srv_refused_key keys[] = {
     {"metadata.log.dir", SRV_REFUSED_BY_CONTEXT, "it is outside the data directory",
      "The metadata log is always stored in the data directory. Remove the setting"},
     {"cordoned.log.dirs", SRV_REFUSED_IF_SET, NULL,
-     "A broker cannot be excluded from replica placement. Remove the setting and assign replicas "
-     "explicitly"},
+     "A broker is cordoned at run time. Remove the setting and run kvorum config set broker ID "
+     "'cordoned.log.dirs=*'"},
     {"remote.log.storage.system.enable", SRV_REFUSED_UNLESS_VALUE, "false", NO_TIERS},
     {"confluent.tier.enable", SRV_REFUSED_UNLESS_VALUE, "false", NO_TIERS},
     {"confluent.log.placement.constraints", SRV_REFUSED_IF_SET, NULL,
