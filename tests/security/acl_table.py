@@ -144,7 +144,7 @@ class Table:
 
     def send(self, case, version, user, scene):
         request = case.request(scene)
-        port = self.ports.get(case.api, self.port)
+        port = self.port if case.name.endswith("/logger") else self.ports.get(case.api, self.port)  # levels are not forwarded
         client = self.clients.pop((port, user), None) or Client(port, user, PASSWORD)
         # Kafka reports a topic that it is creating as unknown.
         transient = TRANSIENT | ({"UNKNOWN_TOPIC_OR_PARTITION"} if case.name == "Metadata/create" else set())
