@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from pathlib import Path
@@ -17,6 +18,7 @@ BUILD = Path(sys.argv[1]).resolve()
 KVORUM = BUILD / "broker/kvorum"
 NESTJS = BUILD / "examples/nestjs"
 PYTHON = BUILD / "examples/python/bin/python"
+QUEUE = ROOT / "deploy/examples/queue"
 TIMEOUT_S = 180
 results = []
 
@@ -60,7 +62,7 @@ def check_sources():
     expect("eslint", run("npm", "run", "--silent", "lint", cwd=NESTJS), "")
     expect("the lock file names no registry", '"resolved"' in (NESTJS / "package-lock.json").read_text(), False)
     cache = f"--cache-dir={BUILD}/examples/mypy"
-    expect("mypy", run(PYTHON, "-m", "mypy", "--strict", "--no-error-summary", cache, "."), "")
+    expect("mypy", run(PYTHON, "-m", "mypy", "--strict", "--no-error-summary", cache, ".", QUEUE), "")
 
 
 def check_python():
@@ -68,6 +70,17 @@ def check_python():
     expect("consumer", run(PYTHON, "consumer.py", "--count", "2"), "offset 0: 'hello'\noffset 1: 'world'\n")
     expect("a second producer appends", run(PYTHON, "producer.py", "grüß dich"), "stored at offset 2\n")
     expect("a second consumer resumes", run(PYTHON, "consumer.py", "--count", "1"), "offset 2: 'grüß dich'\n")
+
+
+def check_queue():
+    for what in ("prepare", "prepare again"):
+        expect(what, run(PYTHON, QUEUE / "prepare.py"), "")
+    subprocess.run([KVORUM, "produce", "jobs"], input=b"hello.txt\n../secret\nmissing.txt\n", timeout=TIMEOUT_S, check=True)
+    shown = [line.strip() for line in (QUEUE / "README.md").read_text().splitlines() if ", attempt " in line]
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "hello.txt").write_text("hello\n")
+        expect("queue worker", run(PYTHON, QUEUE / "worker.py", "--count", "5", cwd=folder).splitlines(), shown)
+    expect("dead letters", sorted(run(KVORUM, "consume", "dlq.jobs", "--count", "2").split()), ["../secret", "missing.txt"])
 
 
 def check_nestjs():
@@ -106,6 +119,7 @@ def main():
         check_sources()
         wait_healthy()
         check_python()
+        check_queue()
         check_nestjs()
     except (OSError, ValueError, subprocess.SubprocessError) as error:
         expect("the examples run to the end", error, None)
