@@ -83,25 +83,6 @@ int scale_cordon(struct scale *s, int32_t id, bool cordoned)
     return flush(&c);
 }
 
-/* The topics' lists are set first and deleted last, so they show a later run what to clear. They
- * can name all replicas, because brokers throttle only those outside the ISR. */
-int scale_throttle_set(struct scale *s)
-{
-    static const char *const all[KEYS] = {"*", "*"};
-    struct changes c = {.scale = s};
-    struct kw_str last = kw_str_null();
-    for (size_t i = 0; i < s->state.partitions_count; i++) {
-        const struct scale_partition *p = &s->state.partitions[i];
-        if (scale_is_planned(p) && !kw_str_equal(p->topic, last)) {
-            change(&c, RESOURCE_TOPIC, p->topic, list_keys, all);
-            last = p->topic;
-        }
-    }
-    if (flush(&c) != CLI_OK || last.data == NULL)
-        return c.result;
-    return set_rates(&c, &s->state, kb_arena_printf(&s->arena, "%" PRId64, s->args->throttle));
-}
-
 /* A topic that is gone, or that the user may not describe, has no configs in the response. */
 static struct scale_error describe_error(const void *response)
 {
@@ -124,11 +105,14 @@ static bool has_value(const struct kw_describe_configs_response_result *topic)
     return false;
 }
 
-int scale_throttle_clear(struct scale *s, const struct scale_state *state)
+/* Without lists of replicas, the rates apply to exactly those that are being added. Lists would
+ * also slow a broker that restarts during the move, so any that other tools have left are deleted.
+ */
+int scale_throttle(struct scale *s, const struct scale_state *state, int64_t rate)
 {
     struct kw_str keys[KEYS] = {kw_str_of(list_keys[0]), kw_str_of(list_keys[1])};
     struct changes c = {.scale = s};
-    bool rates_cleared = false;
+    (void)set_rates(&c, state, rate > 0 ? kb_arena_printf(&s->arena, "%" PRId64, rate) : NULL);
     for (size_t i = 0; c.result == CLI_OK && i < state->partitions_count;) {
         struct kw_describe_configs_request_resource topics[TOPICS_PER_REQUEST];
         struct kw_describe_configs_request request = {.resources = topics};
@@ -143,11 +127,8 @@ int scale_throttle_clear(struct scale *s, const struct scale_state *state)
         c.result = scale_call(s, &s->arena, &call);
         const struct kw_describe_configs_response *got = call.response;
         for (int32_t k = 0; c.result == CLI_OK && k < got->results_count; k++) {
-            if (!has_value(&got->results[k]))
-                continue;
-            if (!rates_cleared)
-                rates_cleared = set_rates(&c, state, NULL) == CLI_OK;
-            change(&c, RESOURCE_TOPIC, got->results[k].resource_name, list_keys, no_values);
+            if (has_value(&got->results[k]))
+                change(&c, RESOURCE_TOPIC, got->results[k].resource_name, list_keys, no_values);
         }
     }
     return flush(&c);

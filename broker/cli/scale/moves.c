@@ -148,30 +148,25 @@ static int wait_for_moves(struct scale *s, struct scale_state *now)
     }
 }
 
-static int submit(struct scale *s)
-{
-    int r = CLI_OK;
-    if (CLI_GIVEN(s->args, THROTTLE))
-        r = s->args->throttle > 0 ? scale_throttle_set(s) : scale_throttle_clear(s, &s->state);
-    for (size_t next = 0; r == CLI_OK && next < s->state.partitions_count;)
-        r = submit_batch(s, &next);
-    return r;
-}
-
 int scale_move(struct scale *s)
 {
     struct scale_state now = {0};
-    int submitted = submit(s);
-    if (submitted != CLI_OK && submitted != CLI_FAILED && submitted != CLI_UNAUTHORIZED)
+    int r = CLI_GIVEN(s->args, THROTTLE) ? scale_throttle(s, &s->state, s->args->throttle) : CLI_OK;
+    int submitted = r;
+    for (size_t next = 0; submitted == CLI_OK && next < s->state.partitions_count;)
+        submitted = submit_batch(s, &next);
+    bool undo_throttle = r == CLI_OK && s->args->throttle > 0 &&
+                         (submitted == CLI_FAILED || submitted == CLI_UNAUTHORIZED);
+    if (submitted != CLI_OK && !undo_throttle)
         return submitted;
     /* After a refusal or a cancellation, only the throttle is left to clear. */
     bool moves = submitted == CLI_OK && !s->args->cancel;
-    int r = moves ? wait_for_moves(s, &now) : scale_state_load(s, &now);
+    r = moves ? wait_for_moves(s, &now) : scale_state_load(s, &now);
     scale_progress_end(s);
     for (size_t next = 0; moves && r == CLI_OK && next < s->state.partitions_count;)
         r = elect_batch(s, &now, &next);
     if (r == CLI_OK && now.moving_count == 0)
-        r = scale_throttle_clear(s, &now);
+        r = scale_throttle(s, &now, 0);
     else if (r == CLI_OK)
         scale_note(s, "%zu other partitions are moving, so any throttle stays.", now.moving_count);
     scale_state_release(&now);

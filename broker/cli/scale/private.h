@@ -138,8 +138,8 @@ int scale_move(struct scale *s);
 
 /* ---- configs.c ---- */
 
-int scale_throttle_set(struct scale *s);
-int scale_throttle_clear(struct scale *s, const struct scale_state *state);
+/* In bytes per second; 0 removes the throttle. */
+int scale_throttle(struct scale *s, const struct scale_state *state, int64_t rate);
 int scale_cordon(struct scale *s, int32_t id, bool cordoned);
 /* *ret is 0 unless min.insync.replicas is set for the topic or the cluster. */
 int scale_configured_min_isr(struct scale *s, struct kw_str topic, int64_t *ret);

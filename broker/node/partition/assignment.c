@@ -114,10 +114,10 @@ static void refresh_throttles(struct node_partition *p)
         node_replicate_wake(p);
     if (p->follower_throttled)
         node_fetcher_kick(p);
-    p->leader_throttled = m->leader == self && m->isr_count < m->replicas_count &&
-                          node_throttle_lists(m, META_LEADER_THROTTLED, self);
-    p->follower_throttled = !meta_partition_in_isr(m, self) &&
-                            node_throttle_lists(m, META_FOLLOWER_THROTTLED, self);
+    p->leader_throttled = false;
+    for (size_t i = 0; m->leader == self && i < m->replicas_count; i++)
+        p->leader_throttled |= node_throttle_applies(m, META_LEADER_THROTTLED, m->replicas[i]);
+    p->follower_throttled = node_throttle_applies(m, META_FOLLOWER_THROTTLED, self);
 }
 
 /* Hand the replica what the image says now. */

@@ -104,9 +104,8 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
             .fenced = b == NULL || b->fenced,
             .stopping = b != NULL && b->stopping,
             .stalled = (b != NULL && b->stalled) || disk_stalled(n, p->replicas[i]),
-            .throttled = !meta_partition_in_isr(p, p->replicas[i]) &&
-                         (node_throttle_lists(p, META_LEADER_THROTTLED, p->leader) ||
-                          node_throttle_lists(p, META_FOLLOWER_THROTTLED, p->replicas[i])),
+            .throttled = node_throttle_applies(p, META_LEADER_THROTTLED, p->replicas[i]) ||
+                         node_throttle_applies(p, META_FOLLOWER_THROTTLED, p->replicas[i]),
         };
     }
     *ret = (struct rep_image){

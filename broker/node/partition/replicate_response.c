@@ -132,7 +132,8 @@ static size_t read_allowance(struct follow *f, int64_t hw)
     const struct node_partition *p = f->partition;
     const struct meta_partition *m =
         p->leader_throttled ? meta_image_partition(p->node->image, &p->topic_id, p->index) : NULL;
-    bool throttled = m != NULL && !meta_partition_in_isr(m, f->fetch.follower);
+    bool throttled = m != NULL &&
+                     node_throttle_applies(m, META_LEADER_THROTTLED, f->fetch.follower);
     size_t allowed = node_throttle_acquire(throttled ? p->node->replicas->leader_throttle : NULL,
                                            &f->ticket);
     if (allowed > f->max_bytes)

@@ -131,13 +131,18 @@ void node_throttle_release(struct node_throttle_ticket *ticket)
     *ticket = (struct node_throttle_ticket){.granted = ticket->granted, .arg = ticket->arg};
 }
 
-bool node_throttle_lists(const struct meta_partition *p, enum meta_topic_key key, int32_t broker_id)
+bool node_throttle_applies(const struct meta_partition *p, enum meta_topic_key key,
+                           int32_t follower)
 {
-    const char *list = meta_configs_get(&p->topic->configs, meta_topic_key_info(key)->name);
     char pair[32];
-    if (list == NULL)
+    int position = meta_partition_replica(p, follower);
+    if (position < 0 || meta_partition_in_isr(p, follower))
         return false;
-    int size = snprintf(pair, sizeof(pair), "%d:%d", p->index, broker_id);
+    const char *list = meta_configs_get(&p->topic->configs, meta_topic_key_info(key)->name);
+    if (list == NULL || *list == '\0')
+        return meta_replica_adding(p, (size_t)position);
+    int size = snprintf(pair, sizeof(pair), "%d:%d", p->index,
+                        key == META_LEADER_THROTTLED ? p->leader : follower);
     for (const char *at = strstr(list, pair); at != NULL; at = strstr(at + 1, pair)) {
         if ((at == list || at[-1] == ',' || at[-1] == ' ') &&
             (at[size] == '\0' || at[size] == ',' || at[size] == ' '))

@@ -34,8 +34,10 @@ void node_throttle_charge(struct node_throttle_ticket *ticket, size_t bytes, boo
 /* Leave the queue and return the reservation. */
 void node_throttle_release(struct node_throttle_ticket *ticket);
 
-/* Whether the topic's list META_LEADER_THROTTLED or META_FOLLOWER_THROTTLED has this replica. */
-bool node_throttle_lists(const struct meta_partition *p, enum meta_topic_key key,
-                         int32_t broker_id);
+/* Whether copying to this follower is throttled on the side META_LEADER_THROTTLED or
+ * META_FOLLOWER_THROTTLED. If the topic has no such list, only replicas being added are, so that
+ * a move can be throttled without slowing the recovery of a restarted broker. */
+bool node_throttle_applies(const struct meta_partition *p, enum meta_topic_key key,
+                           int32_t follower);
 
 #endif

@@ -267,6 +267,25 @@ START_TEST(throttle__ends_with_its_rate_its_list_or_the_move)
 }
 END_TEST
 
+START_TEST(throttle__without_a_list_spares_a_restarted_replica)
+{
+    for (int side = 0; side < 2; side++) {
+        begin_on_broker_1(8);
+        move("orders", "12");
+        sim_cluster_kill(s.cluster, 2, false);
+        scenario_run_for(&s, 5000);
+        fill("orders", 1, 5, 1000);
+        set_broker_config("", RATES[side], "1");
+        ck_assert_int_eq(start_move("orders", "123"), KW_NONE);
+        sim_cluster_start(s.cluster, 2);
+        scenario_run_for(&s, 5000);
+        ck_assert_int_eq(end_on(2), 5);
+        ck_assert_int_eq(end_on(3), 1);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 START_TEST(list__works_without_a_quorum)
 {
     begin_on_broker_1(7);
@@ -384,6 +403,7 @@ UNIT_MAIN("reassign", move__copies_the_log_and_deletes_the_old_one,
           replica__is_added_again_while_its_log_is_removed,
           returning_broker__deletes_a_moved_log_unless_records_were_lost,
           throttle__holds_the_rate_of_a_broker, throttle__does_not_hold_producers_back,
-          throttle__ends_with_its_rate_its_list_or_the_move, list__works_without_a_quorum,
+          throttle__ends_with_its_rate_its_list_or_the_move,
+          throttle__without_a_list_spares_a_restarted_replica, list__works_without_a_quorum,
           alter_log_dirs__accepts_only_the_one_directory,
           nearest__serves_committed_records_while_in_sync)
