@@ -13,7 +13,7 @@ sim_clients_lib = static_library('sim_clients',
     'sim_group_offsets.c', 'sim_group_wire.c', 'sim_heal_check.c', 'sim_history.c', 'sim_logs.c', 'sim_metadata_check.c',
     'sim_peer_check.c', 'sim_producer.c', 'sim_raft_check.c', 'sim_recovery_check.c', 'sim_replica_check.c', 'sim_return_check.c',
     'sim_start_check.c', 'sim_txn_check.c', 'sim_txn_history.c', 'sim_txn_producer.c', 'sim_txn_read_check.c', 'sim_txn_wire.c',
-    'sim_voters_check.c', 'sim_wire_check.c', 'sim_owner_check.c'),
+    'sim_share_check.c', 'sim_voters_check.c', 'sim_wire_check.c', 'sim_owner_check.c'),
   include_directories: root_inc, dependencies: [sim_dep, kw_dep, kc_dep])
 sim_clients_dep = declare_dependency(link_with: sim_clients_lib, include_directories: root_inc,
   dependencies: [sim_dep, kw_dep, kc_dep])
@@ -22,6 +22,7 @@ sim_clients_dep = declare_dependency(link_with: sim_clients_lib, include_directo
 sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_cluster_ask.c', 'sim_cluster_watch.c', 'sim_faults.c', 'sim_faults_disk.c', 'sim_faults_net.c',
     'sim_faults_late.c', 'sim_faults_race.c', 'sim_faults_stop.c', 'sim_group_log.c', 'sim_group_outsider.c', 'sim_group_run.c', 'sim_group_watch.c', 'sim_impostor.c', 'sim_keyed.c', 'sim_life.c', 'sim_mover.c', 'sim_probe.c', 'sim_remade.c', 'sim_upgrade.c',
     'sim_mixed_classic.c', 'sim_mixed_member.c', 'sim_mixed_run.c',
+    'sim_share_member.c', 'sim_share_producer.c', 'sim_share_run.c', 'sim_share_session.c',
     'sim_report.c', 'sim_run.c', 'sim_security.c', 'sim_solo.c', 'sim_txn_probe.c', 'sim_txn_run.c', 'sim_txn_watch.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root_inc,

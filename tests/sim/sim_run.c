@@ -19,6 +19,7 @@
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/sim/sim_security.h"
+#include "tests/sim/sim_share_run.h"
 #include "tests/sim/sim_txn_run.h"
 #include "tests/sim/sim_upgrade.h"
 
@@ -63,6 +64,7 @@ struct run {
     struct sim_groups *groups;               /* NULL: a run without */
     struct sim_mixed *mixed;                 /* NULL: a run without */
     struct sim_txns *txns;                   /* NULL: a run without */
+    struct sim_shares *shares;               /* NULL: a run without */
     struct sim_mover *mover;                 /* NULL: a run without */
     struct sim_admin *topics_admin;          /* NULL: a run without */
     struct sim_security *security;           /* NULL: a run without */
@@ -99,6 +101,8 @@ static void adjust_config(void *arg, uint32_t node, struct node_config *config)
     struct run *run = arg;
     sim_mixed_configure(config);
     sim_upgrade_adjust(&run->upgrade, node, config);
+    if (sim_shares_wanted(run->options->seed))
+        sim_shares_configure(config);
     if (has_security(run) && config->kvorum_version_max != META_KVORUM_V1)
         sim_security_configure(config);
 }
@@ -247,6 +251,8 @@ static void make_world(struct run *run)
         .client = options, .checks = &run->checks, .cluster = run->cluster};
     if (sim_txns_wanted(run->options->seed))
         run->txns = sim_txns_new(run->world, &to);
+    if (sim_shares_wanted(run->options->seed))
+        run->shares = sim_shares_new(run->world, run->cluster, &run->checks, &options);
     run->mixed = sim_mixed_new(run->world, &options, &run->checks, !run->upgrade.upgrades);
     sim_life_begin(run->life, run->world, run->cluster, &options);
 }
@@ -266,7 +272,7 @@ static bool start(struct run *run)
         if (run->created == all && nodes_running(run) && isrs_full(run) &&
             (run->groups == NULL || sim_groups_prepare(run->groups)) &&
             sim_life_prepare(run->life) && sim_txns_prepare(run->txns) &&
-            sim_mixed_prepare(run->mixed)) {
+            sim_shares_prepare(run->shares) && sim_mixed_prepare(run->mixed)) {
             assign(run);
             return true;
         }
@@ -414,6 +420,7 @@ static void work(struct run *run)
         start_admin(run);
     sim_mixed_start(run->mixed);
     sim_txns_start(run->txns);
+    sim_shares_start(run->shares);
     sim_life_start(run->life);
     struct sim_client_options mover_client = client_options(run);
     run->mover = sim_mover_new(run->world, run->cluster, &mover_client);
@@ -676,6 +683,7 @@ static void judge(struct run *run)
         sim_groups_probe(run->groups);
     sim_mixed_finish(run->mixed);
     sim_txns_finish(run->txns);
+    sim_shares_finish(run->shares);
     settle(run);
     if (run->groups != NULL)
         sim_groups_judge(run->groups);
@@ -727,6 +735,7 @@ static void end_clients(struct run *run)
     sim_life_end(run->life);
     run->mixed = sim_mixed_free(run->mixed);
     run->txns = sim_txns_free(run->txns);
+    run->shares = sim_shares_free(run->shares);
     sim_groups_end(run->groups);
 }
 
