@@ -147,7 +147,9 @@ static void describe_broker(const struct description *d)
         if (!wanted(d, k->name) || node_setting(n, k->name) != NULL)
             continue;
         struct meta_config_line line = new_line(k->name, k->type, k->doc);
-        add_broker_synonyms(n, &line, k->name, NULL, k->default_value);
+        line.value = k->default_value;
+        add_broker_synonyms(n, &line, k->name, NULL,
+                            dynamic[i].dynamic_only ? NULL : k->default_value);
         add_line(d, &line, false);
     }
 }
@@ -181,13 +183,12 @@ static void describe_group(const struct description *d)
         if (!wanted(d, k->name))
             continue;
         struct meta_config_line line = new_line(k->name, k->type, k->doc);
-        line.value = k->default_value;
         add_synonym(&line, k->name, meta_group_config(n->image, id.data, (size_t)id.size, k->name),
                     META_SOURCE_GROUP);
-        if (k->broker_name != NULL)
-            add_broker_synonyms(n, &line, k->broker_name, node_setting(n, k->broker_name),
-                                k->default_value);
-        add_line(d, &line, false);
+        const char *fallback = k->broker_name != NULL ? k->broker_name : k->name;
+        add_broker_synonyms(n, &line, fallback, node_setting(n, fallback), k->default_value);
+        if (!keys[i].internal || line.source == META_SOURCE_GROUP)
+            add_line(d, &line, false);
     }
 }
 

@@ -2,6 +2,7 @@
  * records, and waits for the commit. The first round does not wait for the acknowledgements, so one
  * state write usually covers both. */
 #include "broker/api/share_fetch_private.h"
+#include "broker/node/request/quota.h"
 
 enum { RETRY_MS = 50 };
 
@@ -211,6 +212,13 @@ void share_fetch_begin(struct share_fetch *f)
 
 void share_fetch_run(struct share_fetch *f, int32_t wait_ms)
 {
+    size_t allowed = node_quota_fetch_bytes(f->rq);
+    if (f->req.max_bytes > 0 && (size_t)f->req.max_bytes > allowed)
+        f->req.max_bytes = (int32_t)allowed;
+    if (f->req.min_bytes > 0 && (size_t)f->req.min_bytes > allowed)
+        f->req.min_bytes = (int32_t)allowed;
+    if (allowed == 0)
+        f->req.max_records = wait_ms = 0;
     f->deadline_ms = f->rq->received_us / 1000 + (wait_ms > 0 ? (uint64_t)wait_ms : 0);
     f->measuring = wait_ms > 0 && f->req.min_bytes > 1;
     start_round(f);

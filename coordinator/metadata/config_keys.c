@@ -5,7 +5,11 @@
 
 #include "coordinator/metadata/dynamic_config.h"
 
-#define UNLIMITED "9223372036854775807"
+#define THROTTLE(name, doc)                                                                        \
+    {                                                                                              \
+        .info = {(name), META_TYPE_LONG, "9223372036854775807", NULL, (doc)}, .max = INT64_MAX,    \
+        .dynamic_only = true                                                                       \
+    }
 #define NUMBER(name, type, default_value, low, high, doc)                                          \
     {                                                                                              \
         .info = {(name), META_TYPE_##type, (default_value), NULL, (doc)}, .min = (low),            \
@@ -26,6 +30,7 @@
 
 static const char NO_EFFECT[] = "Accepted for compatibility with Apache Kafka. No effect.";
 static const char SESSION[] = "A member that sends no heartbeat for this long is removed.";
+static const char ASSIGNMENT[] = "The least time between two assignments of a consumer group.";
 static const char HEARTBEAT[] = "Time between a member's heartbeats.";
 static const char *const ISOLATION[] = {"read_committed", "read_uncommitted", NULL};
 
@@ -53,10 +58,11 @@ static const struct meta_key broker_keys[] = {
     {.info = {META_CORDONED_LOG_DIRS, META_TYPE_LIST, "", NULL,
               "With * or its log directory, the broker gets no new replicas."},
      .check = check_cordon},
-    NUMBER(META_FOLLOWER_THROTTLED_RATE, LONG, UNLIMITED, 0, INT64_MAX,
-           "Bytes per second that the broker fetches for throttled replicas."),
-    NUMBER(META_LEADER_THROTTLED_RATE, LONG, UNLIMITED, 0, INT64_MAX,
-           "Bytes per second that the broker sends for throttled replicas."),
+    THROTTLE(META_FOLLOWER_THROTTLED_RATE,
+             "Bytes per second that the broker fetches for throttled replicas."),
+    THROTTLE(META_LEADER_THROTTLED_RATE,
+             "Bytes per second that the broker sends for throttled replicas."),
+    NUMBER("group.consumer.assignment.interval.ms", INT, "0", 0, INT32_MAX, ASSIGNMENT),
     NUMBER("log.cleaner.backoff.ms", LONG, "15000", 0, INT64_MAX,
            "Time that compaction pauses when it finds no work."),
     NUMBER("log.cleaner.dedupe.buffer.size", LONG, "134217728", 1048576, INT64_MAX,
@@ -66,7 +72,6 @@ static const struct meta_key broker_keys[] = {
     NUMBER("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX,
            "A partition forgets an idempotent producer that has not written for this long."),
     IGNORED("background.threads", INT, "10", 1, INT32_MAX),
-    IGNORED("group.consumer.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
     IGNORED("group.consumer.assignor.offload.enable", BOOLEAN, "true", 0, 0),
     IGNORED("group.share.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
     IGNORED("group.share.assignor.offload.enable", BOOLEAN, "true", 0, 0),
@@ -77,13 +82,14 @@ static const struct meta_key broker_keys[] = {
     IGNORED("num.network.threads", INT, "3", 1, INT32_MAX),
     IGNORED("num.recovery.threads.per.data.dir", INT, "2", 1, INT32_MAX),
     IGNORED("num.replica.fetchers", INT, "1", 1, INT32_MAX),
-    IGNORED("replica.alter.log.dirs.io.max.bytes.per.second", LONG, UNLIMITED, 0, INT64_MAX),
+    THROTTLE("replica.alter.log.dirs.io.max.bytes.per.second", NO_EFFECT),
 };
 
 static const struct meta_key group_keys[] = {
-    BOUNDED("consumer", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
+    BOUNDED("consumer", "assignment.interval.ms", "0", 0, 15000, ASSIGNMENT),
     {.info = {"consumer.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
-              "group.consumer.assignor.offload.enable", NO_EFFECT}},
+              "group.consumer.assignor.offload.enable", NO_EFFECT},
+     .internal = true},
     BOUNDED("consumer", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
     BOUNDED("consumer", "session.timeout.ms", "45000", 45000, 60000, SESSION),
     {.info = {"errors.deadletterqueue.copy.record.enable", META_TYPE_BOOLEAN, "false", NULL,
@@ -93,7 +99,8 @@ static const struct meta_key group_keys[] = {
      .check = check_dead_letter_topic},
     BOUNDED("share", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
     {.info = {"share.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
-              "group.share.assignor.offload.enable", NO_EFFECT}},
+              "group.share.assignor.offload.enable", NO_EFFECT},
+     .internal = true},
     {.info = {"share.auto.offset.reset", META_TYPE_STRING, "latest", NULL,
               "Where the group starts in a partition: earliest, latest or by_duration:PnDTnHnMnS."},
      .check = check_offset_reset},

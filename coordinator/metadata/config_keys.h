@@ -15,6 +15,8 @@ struct meta_key {
     /* Broker keys that replace min and max if they are set. */
     const char *min_name;
     const char *max_name;
+    bool internal;     /* of a group: described only if it is set */
+    bool dynamic_only; /* of a broker: its default is not listed as a synonym */
 };
 
 const struct meta_key *meta_topic_key_def(enum meta_topic_key key);

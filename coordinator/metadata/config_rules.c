@@ -118,13 +118,15 @@ static struct meta_verdict check_for_broker(const struct meta_config_target *t,
     if (!single && strcmp(name, META_CORDONED_LOG_DIRS) == 0)
         return meta_refuse(t->arena, KW_INVALID_REQUEST, "%s needs the id of a broker", name);
     struct meta_verdict v = check_value(t->arena, k, value);
+    if (v.error == KW_INVALID_CONFIG) /* Kafka's code for a bad broker config */
+        v.error = KW_INVALID_REQUEST;
     if (v.error == KW_NONE && topic_key < 0)
         return need_level(t);
     /* The only default whose range in Kafka differs from that of the topic config. */
     if (topic_key != META_RETENTION_MS || *value == NULL || !meta_parse_long(*value, &ms))
         return v;
     if (ms == 0)
-        return meta_refuse(t->arena, KW_INVALID_CONFIG,
+        return meta_refuse(t->arena, KW_INVALID_REQUEST,
                            "%s=0 would delete all records; use -1 for no limit, or at least 1",
                            name);
     if (ms < 0)
@@ -138,7 +140,7 @@ struct meta_verdict meta_config_check_one(const struct meta_config_target *t, co
     name = name != NULL ? name : "";
     const struct meta_key *k = meta_key_find(t->type, name);
     if (k == NULL && t->type == META_RESOURCE_BROKER)
-        return meta_refuse(t->arena, KW_INVALID_CONFIG,
+        return meta_refuse(t->arena, KW_INVALID_REQUEST,
                            "broker config \"%.128s\" cannot be changed at run time: check its "
                            "name, or set it in server.properties and restart",
                            name);

@@ -1,6 +1,7 @@
 #include "coordinator/metadata/unregister.h"
 
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/dynamic_config.h"
 #include "proto/base/mutant.h"
 
 struct holdings {
@@ -54,7 +55,18 @@ static struct meta_verdict check_unused(struct meta_plan *plan, struct kb_arena 
     return meta_fine();
 }
 
-static void emit_removal(struct meta_result *result, const struct meta_broker *b)
+/* A later node with this id must not start out cordoned or throttled. */
+static void remove_configs(struct meta_result *result, const struct meta_image *image, int32_t id)
+{
+    const struct meta_configs *configs = meta_broker_configs(image, id);
+    char *name = kb_asprintf("%d", id);
+    for (size_t i = 0; configs != NULL && i < configs->count; i++)
+        meta_emit_config(result, META_RESOURCE_BROKER, name, configs->entries[i].name, NULL);
+    (void)kb_free(name);
+}
+
+static void emit_removal(struct meta_result *result, const struct meta_image *image,
+                         const struct meta_broker *b)
 {
     Kc__BrokerRemoveRecord removal = KC__BROKER_REMOVE_RECORD__INIT;
     removal.has_broker_id = removal.has_broker_epoch = 1;
@@ -63,6 +75,7 @@ static void emit_removal(struct meta_result *result, const struct meta_broker *b
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_BROKER_REMOVE;
     record.broker_remove = &removal;
+    remove_configs(result, image, b->id);
     meta_records_add(&result->records, &record);
     meta_note(result, "event=broker_unregistered broker=%d", b->id);
 }
@@ -81,7 +94,7 @@ int16_t meta_controller_unregister(struct meta_controller *c, uint64_t now_ms, i
     if (verdict.error == KW_NONE)
         verdict = check_unused(&plan, arena, b);
     if (verdict.error == KW_NONE)
-        emit_removal(result, b);
+        emit_removal(result, c->image, b);
     *ret_why = verdict.message;
     return verdict.error;
 }

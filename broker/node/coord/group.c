@@ -3,6 +3,8 @@
 
 #include "broker/node/base/shares.h"
 #include "broker/node/coord/private.h"
+#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/dynamic_config.h"
 
 enum {
     DELETED_AT_ONCE = 8, /* topics whose offsets are deleted in the same event */
@@ -54,11 +56,11 @@ static struct kw_str topic_at(void *arg, size_t index)
 static const char *find_config(void *arg, struct kw_str group_id, const char *name)
 {
     const struct node *n = arg;
-    char *id = kb_strndup(group_id.data, (size_t)group_id.size);
-    const struct meta_configs *configs = meta_image_resource_configs(n->image, META_RESOURCE_GROUP,
-                                                                     id);
-    (void)kb_free(id);
-    return configs != NULL ? meta_configs_get(configs, name) : NULL;
+    const char *value = meta_group_config(n->image, group_id.data, (size_t)group_id.size, name);
+    const struct meta_key *k = value == NULL ? meta_key_find(META_RESOURCE_GROUP, name) : NULL;
+    if (k != NULL && k->info.broker_name != NULL)
+        return meta_broker_config(n->image, n->config.node_id, k->info.broker_name);
+    return value;
 }
 
 static size_t memory_bytes(const void *shared)

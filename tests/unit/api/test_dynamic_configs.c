@@ -134,11 +134,11 @@ START_TEST(alter__refuses_bad_input_and_changes_nothing)
         int8_t type;
         int error;
     } cases[] = {
-        {"1", "node.id", "5", BROKER, KW_INVALID_CONFIG},
-        {"1", "max.connections", "0", BROKER, KW_INVALID_CONFIG},
+        {"1", "node.id", "5", BROKER, KW_INVALID_REQUEST},
+        {"1", "max.connections", "0", BROKER, KW_INVALID_REQUEST},
         {"1", "min.insync.replicas", "1", BROKER, KW_INVALID_CONFIG},
         {"1", "log.flush.interval.messages", "5", BROKER, KW_INVALID_CONFIG},
-        {"1", META_LEADER_THROTTLED_RATE, "-1", BROKER, KW_INVALID_CONFIG},
+        {"1", META_LEADER_THROTTLED_RATE, "-1", BROKER, KW_INVALID_REQUEST},
         {"1", META_CORDONED_LOG_DIRS, "/elsewhere", BROKER, KW_INVALID_REQUEST},
         {"", META_CORDONED_LOG_DIRS, "*", BROKER, KW_INVALID_REQUEST},
         {"01", "max.connections", "5", BROKER, KW_INVALID_REQUEST},

@@ -1,5 +1,7 @@
 /* Scenario: topic configs are set on topics, as defaults of all brokers, in a node's file and at
  * founding; the highest that is set counts, and everybody is told where it comes from. */
+#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/unregister.h"
 #include "tests/unit/metadata/toy.h"
 #include "tests/unit/unit.h"
 
@@ -297,8 +299,8 @@ START_TEST(incremental__resources)
     ck_assert_int_eq(toy_set_config(t, "none", "retention.ms", "1"), KW_UNKNOWN_TOPIC_OR_PARTITION);
     ck_assert_int_eq(toy_set_config(t, "no name", "retention.ms", "1"), KW_INVALID_TOPIC_EXCEPTION);
     ck_assert_int_eq(toy_set_config(t, "", "retention.ms", "1"), KW_INVALID_REQUEST);
-    ck_assert_int_eq(toy_set_config(t, NULL, "retention.ms", "1"), KW_INVALID_CONFIG);
-    ck_assert_int_eq(toy_set_config(t, NULL, "num.io.threads", "1"), KW_INVALID_CONFIG);
+    ck_assert_int_eq(toy_set_config(t, NULL, "retention.ms", "1"), KW_INVALID_REQUEST);
+    ck_assert_int_eq(toy_set_config(t, NULL, "num.io.threads", "1"), KW_UNSUPPORTED_VERSION);
     ck_assert_int_eq(toy_set_config(t, NULL, "num.io.threads", NULL), KW_NONE);
     ck_assert_int_eq(toy_set_config(t, "none", "nonsense", NULL), KW_UNKNOWN_TOPIC_OR_PARTITION);
     ck_assert_int_eq(toy_set_config(t, NULL, "log.retention.ms", "1"), KW_NONE);
@@ -435,8 +437,35 @@ START_TEST(cluster_default__for_too_many_partitions)
 }
 END_TEST
 
-UNIT_MAIN("configs", value_check__limits, value__highest_level_counts,
-          min_isr__by_founding_topic_and_replicas, log_config__is_typed, incremental__operations,
-          incremental__tidies_values, incremental__append_ends_at_the_longest_string,
-          incremental__resources, alter_configs__replaces, alter_configs__repeated,
+START_TEST(unregister__removes_the_brokers_configs)
+{
+    struct kw_incremental_alter_configs_request_config config = {
+        .name = KW_STR(META_CORDONED_LOG_DIRS), .value = KW_STR("*")};
+    struct kw_incremental_alter_configs_request_resource resource = {META_RESOURCE_BROKER,
+                                                                     KW_STR("2"), &config, 1};
+    const struct kw_incremental_alter_configs_request rq = {&resource, 1};
+    struct kw_incremental_alter_configs_response resp;
+    struct kw_str why;
+    struct toy *t = toy_up(1);
+    toy_join(t, 2);
+    toy_finalize(t, META_KVORUM_V3);
+    toy_kill(t, 2);
+    toy_run(t, 5000);
+    ck_assert_int_eq(
+        meta_controller_incremental_alter_configs(t->c, &rq, &t->arena, &t->result, &resp), 0);
+    (void)toy_commit(t);
+    ck_assert(meta_broker_cordoned(t->committed, 2));
+    ck_assert_int_eq(meta_controller_unregister(t->c, t->now_ms, 2, &t->arena, &t->result, &why),
+                     KW_NONE);
+    (void)toy_commit(t);
+    ck_assert_ptr_null(meta_broker_configs(t->committed, 2));
+    (void)toy_free(t);
+}
+END_TEST
+
+UNIT_MAIN("configs", unregister__removes_the_brokers_configs, value_check__limits,
+          value__highest_level_counts, min_isr__by_founding_topic_and_replicas,
+          log_config__is_typed, incremental__operations, incremental__tidies_values,
+          incremental__append_ends_at_the_longest_string, incremental__resources,
+          alter_configs__replaces, alter_configs__repeated,
           cluster_default__for_too_many_partitions)

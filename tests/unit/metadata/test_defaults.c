@@ -142,8 +142,8 @@ START_TEST(dynamic__retention_of_zero_is_refused_but_replays)
 {
     struct toy *t = toy_up(1);
     (void)toy_topic(t, "a", "1", NULL);
-    ck_assert_int_eq(toy_set_config(t, NULL, "log.retention.ms", "0"), KW_INVALID_CONFIG);
-    ck_assert_int_eq(toy_set_config(t, NULL, "log.retention.ms", " -00"), KW_INVALID_CONFIG);
+    ck_assert_int_eq(toy_set_config(t, NULL, "log.retention.ms", "0"), KW_INVALID_REQUEST);
+    ck_assert_int_eq(toy_set_config(t, NULL, "log.retention.ms", " -00"), KW_INVALID_REQUEST);
     ck_assert_int_eq(toy_set_config(t, "a", "retention.ms", "0"), KW_NONE);
     meta_emit_config(&t->result, META_RESOURCE_BROKER, "", "log.retention.ms", "0");
     (void)toy_commit(t);

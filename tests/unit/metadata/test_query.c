@@ -150,7 +150,7 @@ START_TEST(describe_configs__topic)
     ck_assert_int_eq(r.configs_count, 1);
     ck_assert(kw_str_is(r.configs[0].value, "5"));
     ck_assert_int_eq(r.configs[0].config_source, META_SOURCE_TOPIC);
-    ck_assert_int_eq(r.configs[0].synonyms_count, 2);
+    ck_assert_int_eq(r.configs[0].synonyms_count, 1); /* log.retention.ms has no default */
     ck_assert_int_gt(r.configs[0].documentation.size, 0);
     ck_assert_int_eq(meta_query_describe_topic_configs(&q, NULL, &resource, false, false, &r), 0);
     ck_assert_int_eq(r.configs[0].synonyms_count, 0);

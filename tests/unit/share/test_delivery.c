@@ -314,6 +314,29 @@ START_TEST(unfinalized_cluster__refuses_share_fetches)
 }
 END_TEST
 
+START_TEST(fetch_quota__limits_and_delays_deliveries)
+{
+    struct kw_alter_client_quotas_request_entity all = {.entity_type = KW_STR("user")};
+    struct kw_alter_client_quotas_request_op op = {KW_STR("consumer_byte_rate"), 50};
+    struct kw_alter_client_quotas_request_entry entry = {&all, 1, &op, 1};
+    queue_begin(3);
+    struct consumer ann = consumer_new("ann");
+    struct consumer bob = consumer_new("bob");
+    produce("a");
+    produce("b");
+    (void)producer_call(&admin, 1, KW_API_ALTER_CLIENT_QUOTAS, 1,
+                        &(struct kw_alter_client_quotas_request){&entry, 1});
+    fleet_run_for(SETTLE_MS);
+    ck_assert_str_eq(fetch(&ann), "0-0:1");
+    ck_assert_str_eq(fetch(&bob), "");
+    fetch_start(&ann, 0, "a");
+    fleet_run_for(1000);
+    ck_assert(!ann.done);
+    ck_assert_str_eq(consumer_wait(&ann), "1-1:1");
+    queue_end();
+}
+END_TEST
+
 UNIT_MAIN("share_delivery", consumers__share_a_partition,
           locks__expire_unless_renewed_and_end_with_the_connection, bad_requests__get_kafkas_errors,
           memory__is_bounded_and_returned, acknowledgements__survive_the_coordinator_and_the_leader,
@@ -323,4 +346,4 @@ UNIT_MAIN("share_delivery", consumers__share_a_partition,
           read_committed__skips_aborted_records_and_markers,
           dead_letters__are_committed_before_the_record_is_archived,
           dead_letter_topic__is_created_on_demand_or_can_be_unset,
-          unfinalized_cluster__refuses_share_fetches)
+          fetch_quota__limits_and_delays_deliveries, unfinalized_cluster__refuses_share_fetches)
