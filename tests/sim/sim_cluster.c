@@ -15,11 +15,28 @@ static struct node_listener_config listener(const char *name, const char *host, 
                                          .controller = controller};
 }
 
-static void configure(const struct member *m, struct node_config *c)
+static void configure_roles(const struct member *m, struct node_config *c)
 {
     const struct sim_cluster *cluster = m->cluster;
     const char *name = sim_host_name(m->host);
     uint16_t port = (uint16_t)(CONTROLLER_PORT + cluster->moved);
+    c->observer = m->index >= sim_cluster_voters(cluster);
+    c->controller_only = m->index >= sim_cluster_brokers(cluster);
+    c->listeners = kb_new_array(struct node_listener_config, 2);
+    if (!c->controller_only)
+        c->listeners[c->listeners_count++] = listener("PLAINTEXT", name, SIM_CLUSTER_PORT, false);
+    c->listeners[c->listeners_count++] = listener("CONTROLLER", name, port, true);
+    /* When all addresses change, only the configuration can tell the new ones. */
+    c->voters_count = cluster->moved > 0 ? sim_cluster_voters(cluster) : cluster->options.voters;
+    c->voters = kb_new_array(struct node_voter_config, c->voters_count);
+    for (uint32_t i = 0; i < c->voters_count; i++)
+        c->voters[i] = (struct node_voter_config){
+            .id = (int32_t)i + 1, .host = kb_asprintf("node%u", i + 1), .port = port};
+}
+
+static void configure(const struct member *m, struct node_config *c)
+{
+    const struct sim_cluster *cluster = m->cluster;
     node_config_init(c);
     c->node_id = (int32_t)m->index + 1;
     c->log_dir = kb_strdup(LOG_DIR);
@@ -47,16 +64,7 @@ static void configure(const struct member *m, struct node_config *c)
     c->scrub_interval_ms = 5000;
     c->group_session_min_ms = 500;
     c->memory_max_bytes = 64 << 20;
-    c->listeners = kb_new_array(struct node_listener_config, 2);
-    c->listeners[0] = listener("PLAINTEXT", name, SIM_CLUSTER_PORT, false);
-    c->listeners[1] = listener("CONTROLLER", name, port, true);
-    c->listeners_count = 2;
-    c->observer = m->index >= cluster->options.voters;
-    c->voters = kb_new_array(struct node_voter_config, cluster->options.voters);
-    c->voters_count = cluster->options.voters;
-    for (uint32_t i = 0; i < cluster->options.voters; i++)
-        c->voters[i] = (struct node_voter_config){
-            .id = (int32_t)i + 1, .host = kb_asprintf("node%u", i + 1), .port = port};
+    configure_roles(m, c);
     c->apis = cluster->options.apis;
     c->apis_count = cluster->options.apis_count;
 }
@@ -222,7 +230,7 @@ void sim_cluster_replace_disk(struct sim_cluster *c, uint32_t i, const struct si
         sim_disk_restore(sim_host_disk(m->host), copy);
     else
         sim_disk_wipe(sim_host_disk(m->host));
-    if (i < c->options.voters)
+    if (i < sim_cluster_voters(c))
         sim_raft_check_replaced(c->raft, i);
     sim_replica_check_replaced(c->replicas, i);
     m->replaced = true;
@@ -300,7 +308,8 @@ struct sim_cluster *sim_cluster_new(struct sim_world *w, const struct sim_cluste
     struct sim_cluster *c = kb_new(struct sim_cluster);
     uint32_t voters = options->voters != 0 ? options->voters : options->nodes;
     struct sim_raft_options ro = {.checks = options->checks,
-                                  .voter_count = voters,
+                                  .voter_count = options->voters_change ? options->nodes : voters,
+                                  .voters_change = options->voters_change,
                                   .first_id = 1,
                                   .log_dir = METADATA_DIR,
                                   .vote_of = sim_probe_vote,
@@ -390,7 +399,17 @@ uint32_t sim_cluster_nodes(const struct sim_cluster *c)
 
 uint32_t sim_cluster_voters(const struct sim_cluster *c)
 {
-    return c->options.voters;
+    return c->options.voters_change ? c->options.nodes : c->options.voters;
+}
+
+uint32_t sim_cluster_brokers(const struct sim_cluster *c)
+{
+    return c->options.nodes - c->options.controllers_only;
+}
+
+bool sim_cluster_disks_keep_data(const struct sim_cluster *c)
+{
+    return c->options.disks_keep_data;
 }
 
 struct sim_host *sim_cluster_host(const struct sim_cluster *c, uint32_t i)

@@ -24,6 +24,9 @@ struct sim_cluster_options {
     const struct sim_topics *topics; /* borrowed; what the clients work on */
     uint32_t nodes;
     uint32_t voters;             /* the first ones; 0 = all, the others are brokers only */
+    bool voters_change;          /* those only bootstrap, and any node may become a voter */
+    uint32_t controllers_only;   /* the last ones; needs voters_change */
+    bool disks_keep_data;        /* no fault destroys synced data */
     const struct node_api *apis; /* borrowed */
     size_t apis_count;
     struct sim_start_check *starts; /* told of all that begins and goes; borrowed, NULL: nobody */
@@ -46,7 +49,10 @@ typedef void sim_node_event_fn(void *arg, uint32_t node);
 void sim_cluster_on_event(struct sim_cluster *c, sim_node_event_fn *fn, void *arg);
 
 uint32_t sim_cluster_nodes(const struct sim_cluster *c);
-uint32_t sim_cluster_voters(const struct sim_cluster *c); /* the first ones */
+/* The first ones have the controller role, and likewise the broker role. */
+uint32_t sim_cluster_voters(const struct sim_cluster *c);
+uint32_t sim_cluster_brokers(const struct sim_cluster *c);
+bool sim_cluster_disks_keep_data(const struct sim_cluster *c);
 struct sim_host *sim_cluster_host(const struct sim_cluster *c, uint32_t i);
 /* The running process; NULL while it is down. */
 struct sim_env *sim_cluster_env(const struct sim_cluster *c, uint32_t i);

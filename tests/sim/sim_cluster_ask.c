@@ -46,7 +46,9 @@ bool sim_cluster_is_voter(const struct sim_cluster *c, uint32_t i)
 
 bool sim_cluster_is_member(const struct sim_cluster *c, uint32_t i)
 {
-    return i < c->options.voters ? sim_cluster_is_voter(c, i) : sim_cluster_is_running(c, i);
+    uint32_t seats = sim_metadata_check_votes(sim_cluster_metadata(c))->seats;
+    bool votes = c->options.voters_change ? (seats >> (i + 1) & 1) != 0 : i < c->options.voters;
+    return votes ? sim_cluster_is_voter(c, i) : sim_cluster_is_running(c, i);
 }
 
 bool sim_cluster_is_registered(const struct sim_cluster *c, uint32_t i)

@@ -372,7 +372,8 @@ struct sim_faults *sim_faults_new(struct sim_world *w, struct sim_cluster *c, ui
         plan(f, draw_fault(f), at, end_us);
         at += sim_faults_draw(f, 200000, 3500000);
     }
-    plan_victim(f, start_us, end_us);
+    if (!sim_cluster_disks_keep_data(c))
+        plan_victim(f, start_us, end_us);
     plan_stops(f, start_us, end_us);
     return f;
 }

@@ -283,7 +283,7 @@ struct sim_groups *sim_groups_new(struct sim_world *w, const struct sim_groups_o
                                       .groups = group_ids,
                                       .group_count = GROUP_COUNT,
                                       .memberless = GROUP_MEMBERLESS,
-                                      .brokers = (int32_t)sim_cluster_nodes(options->cluster)};
+                                      .brokers = (int32_t)sim_cluster_brokers(options->cluster)};
     g->outsider = sim_outsider_new(sim_env_kb(g->outside), &po);
     make_slots(g);
     struct sim_group_watch_options wo = {.world = w,

@@ -49,7 +49,9 @@ struct sim_metadata_check {
     struct broker brokers[32]; /* by id */
     uint64_t newest_epoch;     /* of any broker */
     int64_t next_producer_id;
-    int32_t level; /* of kvorum.version; 0 = no record */
+    struct sim_votes votes;
+    uint32_t without_replicas; /* controller-only and unregistered nodes */
+    int32_t level;             /* of kvorum.version; 0 = no record */
     /* Of the batch under way: who joined an ISR, and what lies in an ISR somebody wrote. */
     uint32_t joined, members;
     int32_t example; /* the number of a partition that has them */
@@ -177,6 +179,9 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
         return;
     memcpy(p.topic_id, r->topic_id.data, sizeof(p.topic_id));
     check_state(c, &p);
+    sim_check(c->checks, SIM_CHECK_R17, (p.replicas & c->without_replicas) == 0,
+              "partition %d has replicas on nodes %#x, which are not brokers", p.index,
+              p.replicas & c->without_replicas);
     c->members |= p.isr;
     c->example = p.index;
     for (size_t i = 0; i < c->count; i++) {
@@ -256,6 +261,8 @@ static void take_broker_remove(struct sim_metadata_check *c, const Kc__BrokerRem
     sim_check(c->checks, SIM_CHECK_R17, b->epoch == r->broker_epoch,
               "broker %d of epoch %llu is removed as if it had %llu", r->broker_id,
               (unsigned long long)b->epoch, (unsigned long long)r->broker_epoch);
+    sim_check(c->checks, SIM_CHECK_R17, (c->votes.voters & mask_of(&r->broker_id, 1)) == 0,
+              "voter %d is unregistered", r->broker_id);
     b->removed = true;
 }
 
@@ -443,6 +450,38 @@ static void take_feature(struct sim_metadata_check *c, const Kc__FeatureRecord *
     check_support(c);
 }
 
+static void take_voters(struct sim_metadata_check *c, const Kc__VotersRecord *r)
+{
+    uint32_t voters = 0, retired = 0;
+    for (size_t i = 0; i < r->n_voters; i++)
+        voters |= mask_of(&r->voters[i]->node_id, 1);
+    for (size_t i = 0; i < r->n_retired; i++)
+        retired |= mask_of(&r->retired[i]->node_id, 1);
+    uint32_t changed = (c->votes.voters ^ voters) | (c->votes.seats ^ (voters | retired));
+    for (uint32_t id = 0; id < 32; id++)
+        c->votes.changes[id] += changed >> id & 1;
+    c->votes.voters = voters;
+    c->votes.seats = voters | retired;
+}
+
+const struct sim_votes *sim_metadata_check_votes(const struct sim_metadata_check *c)
+{
+    return &c->votes;
+}
+
+static void take_broker_role(struct sim_metadata_check *c, int32_t id, bool has_role)
+{
+    uint32_t bit = mask_of(&id, 1);
+    c->without_replicas = has_role ? c->without_replicas & ~bit : c->without_replicas | bit;
+    for (size_t i = 0; i < c->count && !has_role; i++) {
+        const struct partition *p = &c->partitions[i];
+        const struct topic *t = topic_of(c, p->topic_id);
+        sim_check(c->checks, SIM_CHECK_R17,
+                  (p->replicas & bit) == 0 || (t != NULL && t->removed != 0),
+                  "node %d is no longer a broker but has a replica of partition %d", id, p->index);
+    }
+}
+
 static void take_record(struct sim_metadata_check *c, int64_t index, const Kc__Record *r)
 {
     switch (r->kind_case) {
@@ -452,6 +491,10 @@ static void take_record(struct sim_metadata_check *c, int64_t index, const Kc__R
     case KC__RECORD__KIND_BROKER:
         take_broker(c, index, r->broker);
         take_support(c, r->broker);
+        take_broker_role(c, r->broker->broker_id, !r->broker->controller_only);
+        break;
+    case KC__RECORD__KIND_VOTERS:
+        take_voters(c, r->voters);
         break;
     case KC__RECORD__KIND_FEATURE:
         take_feature(c, r->feature);
@@ -461,6 +504,7 @@ static void take_record(struct sim_metadata_check *c, int64_t index, const Kc__R
         break;
     case KC__RECORD__KIND_BROKER_REMOVE:
         take_broker_remove(c, r->broker_remove);
+        take_broker_role(c, r->broker_remove->broker_id, false);
         break;
     case KC__RECORD__KIND_TOPIC:
         take_topic(c, index, r->topic);

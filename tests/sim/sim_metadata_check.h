@@ -48,6 +48,13 @@ bool sim_metadata_check_makes_alone(const struct sim_metadata_check *c, struct k
 
 /* Changes of leader so far. */
 uint64_t sim_metadata_check_elections(const struct sim_metadata_check *c);
+/* The committed voters, by node id. */
+struct sim_votes {
+    uint32_t voters;      /* a mask */
+    uint32_t seats;       /* those, and nodes whose directory is being replaced */
+    uint32_t changes[32]; /* records that changed the node's bit in either */
+};
+const struct sim_votes *sim_metadata_check_votes(const struct sim_metadata_check *c);
 /* The committed kvorum.version. */
 int32_t sim_metadata_check_level(const struct sim_metadata_check *c);
 

@@ -580,7 +580,7 @@ bool sim_probe_events(struct node *n, char reason[160])
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         last = last_about(e, p->id, NODE_EVENT_LINK_LOST, NODE_EVENT_PEER_BACK);
         bool lost = last != NULL && last->kind == NODE_EVENT_LINK_LOST;
-        if (!p->voter && n->config.observer) /* control links are kept with voters (7.1) */
+        if (!p->voter && !sim_probe_is_voter(n)) /* control links are kept with voters (7.1) */
             continue;
         if (p->id == n->config.node_id || lost == (node_peer_link(p, NODE_CONTROL) == NULL) ||
             (last == NULL && e->last > NODE_EVENTS_MAX))

@@ -160,6 +160,20 @@ static bool has_entry(const struct sim_log *l, const struct committed *e)
 
 /* ---- votes ---- */
 
+static bool has_vote(const struct sim_raft_check *c, const struct sim_raft_view *view, uint32_t n)
+{
+    bool found = !c->options.voters_change;
+    for (uint32_t i = 0; i < view->set.count && !found; i++)
+        found = view->set.voters[i].id == c->options.first_id + (int32_t)n;
+    return found;
+}
+
+static bool is_majority(const struct sim_raft_check *c, const struct sim_raft_view *view,
+                        uint32_t count)
+{
+    return count > (c->options.voters_change ? view->set.count : c->options.voter_count) / 2;
+}
+
 static void check_votes_of(struct sim_raft_check *c, uint32_t voter)
 {
     struct voter *v = &c->voters[voter];
@@ -232,19 +246,23 @@ void sim_raft_check_replaced(struct sim_raft_check *c, uint32_t voter)
 }
 
 /* R2: who leads was given durable votes by a majority; a voter may have moved on since. */
-static void check_votes_for(struct sim_raft_check *c, uint32_t leader, uint64_t term)
+static void check_votes_for(struct sim_raft_check *c, uint32_t leader,
+                            const struct sim_raft_view *view)
 {
+    uint64_t term = view->term;
     uint32_t votes = 0;
     if (c->options.vote_of == NULL)
         return;
     for (uint32_t n = 0; n < c->options.voter_count; n++) {
         sim_raft_check_votes(c, n);
+        if (!has_vote(c, view, n))
+            continue;
         const struct voter *v = &c->voters[n];
         int32_t id = c->options.first_id + (int32_t)leader;
         votes += v->vote_term > term || (v->vote_term == term && v->voted_for == id) ||
                  v->lost_term > term || (v->lost_term == term && v->lost_for == id);
     }
-    sim_check(c->options.checks, SIM_CHECK_R2, votes > c->options.voter_count / 2,
+    sim_check(c->options.checks, SIM_CHECK_R2, is_majority(c, view, votes),
               "voter %u leads term %llu with %u durable votes", leader + 1,
               (unsigned long long)term, votes);
 }
@@ -266,10 +284,9 @@ static void check_candidacy(struct sim_raft_check *c, uint32_t voter,
     uint64_t steady = 0;
     for (uint32_t n = 0; n < c->options.voter_count; n++) {
         uint64_t at = n != voter ? heard_us(c, n, voter, &steady) : 0;
-        heard += at != 0 && now_us - at <= PRE_VOTE_US;
+        heard += has_vote(c, view, n) && at != 0 && now_us - at <= PRE_VOTE_US;
     }
-    sim_check(c->options.checks, SIM_CHECK_R11,
-              view->transferred || heard > c->options.voter_count / 2,
+    sim_check(c->options.checks, SIM_CHECK_R11, view->transferred || is_majority(c, view, heard),
               "voter %u raises its term to %llu and hears %u voters, itself included", voter + 1,
               (unsigned long long)view->term, heard);
 }
@@ -296,9 +313,9 @@ static void check_displaced(struct sim_raft_check *c, uint32_t voter,
         if (old == voter || !v->seen || !v->view.leader || v->view.term >= view->term)
             continue;
         for (uint32_t n = 0; n < c->options.voter_count; n++)
-            steady += n != old && steady_between(c, old, n, now_us) &&
+            steady += n != old && has_vote(c, &v->view, n) && steady_between(c, old, n, now_us) &&
                       steady_between(c, n, old, now_us);
-        bool sound = now_us >= v->leads_since_us + STEADY_US && steady > c->options.voter_count / 2;
+        bool sound = now_us >= v->leads_since_us + STEADY_US && is_majority(c, &v->view, steady);
         sim_check(c->options.checks, SIM_CHECK_R13, !sound || asked_for,
                   "voter %u is elected in term %llu beside voter %u, whom %u voters hear",
                   voter + 1, (unsigned long long)view->term, old + 1, steady);
@@ -370,7 +387,7 @@ static void check_leader(struct sim_raft_check *c, uint32_t voter, const struct 
     c->leader_terms++;
     c->newest_term = view->term > c->newest_term ? view->term : c->newest_term;
     sim_check(c->options.checks, SIM_CHECK_R1, true, "first leader of its term");
-    check_votes_for(c, voter, view->term);
+    check_votes_for(c, voter, view);
     if (c->voter_sets != NULL)
         sim_voters_check_elected(c->voter_sets, voter, view->term, &view->set);
     const struct sim_log *log = refresh(c, voter, false);
@@ -462,8 +479,9 @@ static void check_leader_commit(struct sim_raft_check *c, uint32_t voter,
               "voter %u, leader of term %llu, commits %llu through an entry of term %d", voter + 1,
               (unsigned long long)view->term, (unsigned long long)view->leader_commit, e.term);
     for (uint32_t n = 0; n < c->options.voter_count; n++)
-        copies += c->voters[n].replaced || has_entry(refresh(c, n, true), &e);
-    sim_check(c->options.checks, SIM_CHECK_R8, copies > c->options.voter_count / 2,
+        copies += has_vote(c, view, n) &&
+                  (c->voters[n].replaced || has_entry(refresh(c, n, true), &e));
+    sim_check(c->options.checks, SIM_CHECK_R8, is_majority(c, view, copies),
               "voter %u commits %llu, which lies durably on %u disks", voter + 1,
               (unsigned long long)view->leader_commit, copies);
     if (c->voter_sets != NULL)

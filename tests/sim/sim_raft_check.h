@@ -14,6 +14,7 @@ struct sim_raft_options {
     struct sim_checks *checks;
     struct sim_disk *disks[8]; /* by voter, then brokers without a vote, borrowed */
     uint32_t voter_count;
+    bool voters_change; /* of those, only the ones in a node's voter set count for its majorities */
     uint32_t disk_count; /* 0: only voters have one */
     int32_t first_id;    /* voter v has node id first_id + v */
     const char *log_dir; /* of the metadata log */

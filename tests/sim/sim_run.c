@@ -14,6 +14,7 @@
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_impostor.h"
 #include "tests/sim/sim_life.h"
+#include "tests/sim/sim_membership.h"
 #include "tests/sim/sim_mover.h"
 #include "tests/sim/sim_mixed_run.h"
 #include "tests/sim/sim_net.h"
@@ -54,6 +55,7 @@ struct run {
     struct sim_history *history;
     struct sim_faults *faults;
     struct sim_upgrade upgrade;
+    struct sim_membership *membership; /* NULL: a run without */
     struct sim_env *clients[2];
     struct sim_client *admin;
     uint32_t nodes, voters;
@@ -225,6 +227,8 @@ static void make_world(struct run *run)
                                      .apis_count = run->options->apis_count};
     draw_shape(run, &co);
     sim_upgrade_init(&run->upgrade, run->options->seed);
+    run->membership = sim_membership_new(run->options->seed, &co);
+    run->upgrade.upgrades &= run->membership == NULL;
     co.adjust = adjust_config;
     co.adjust_arg = run;
     run->life = sim_life_new(run->options->seed, &run->checks, &run->topics);
@@ -235,7 +239,7 @@ static void make_world(struct run *run)
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
     run->voters = co.voters;
-    run->bootstrap_count = co.nodes;
+    run->bootstrap_count = co.nodes - co.controllers_only;
     run->cluster = sim_cluster_new(run->world, &co);
     run->clients[0] = sim_world_add_env(run->world, "client1");
     run->clients[1] = sim_world_add_env(run->world, "client2");
@@ -397,7 +401,7 @@ static void start_auditor(struct run *run)
     struct sim_auditor_options ao = {.client = run->admin,
                                      .topics = &run->topics,
                                      .check = run->audit,
-                                     .brokers = (int32_t)sim_cluster_nodes(run->cluster),
+                                     .brokers = (int32_t)sim_cluster_brokers(run->cluster),
                                      .any_topic = any_topic,
                                      .look = look,
                                      .arg = run};
@@ -413,7 +417,9 @@ static void on_scanned(void *arg, uint32_t partition, int64_t offset, int32_t ep
 
 static void work(struct run *run)
 {
+    struct sim_client_options client = client_options(run);
     start_auditor(run);
+    sim_membership_start(run->membership, run->world, run->cluster, &client);
     if (run->groups != NULL)
         sim_groups_start(run->groups);
     if (run->options->seed % RUN_ADMIN_EVERY == 2)
@@ -422,8 +428,7 @@ static void work(struct run *run)
     sim_txns_start(run->txns);
     sim_shares_start(run->shares);
     sim_life_start(run->life);
-    struct sim_client_options mover_client = client_options(run);
-    run->mover = sim_mover_new(run->world, run->cluster, &mover_client);
+    run->mover = sim_mover_new(run->world, run->cluster, &client);
     run->faults = sim_faults_new(run->world, run->cluster, 500, RUN_WORK_MS);
     for (uint64_t ms = 0; ms < RUN_WORK_MS; ms += RUN_COMPARE_MS) {
         sim_world_run_for(run->world, RUN_COMPARE_MS);
@@ -484,7 +489,7 @@ static void ask_to_write(struct run *run)
     rq.resources_count = 1;
     resource.configs = &config;
     resource.configs_count = 1;
-    for (uint32_t i = 1; i <= run->nodes; i++) {
+    for (uint32_t i = 1; i <= sim_cluster_brokers(run->cluster); i++) {
         char value[24];
         if (run->writing[i])
             continue;
@@ -523,6 +528,7 @@ static void work_more(struct run *run)
 static bool heal(struct run *run)
 {
     bool pushed = false;
+    sim_membership_stop(run->membership);
     sim_faults_heal(run->faults);
     sim_cluster_healed(run->cluster);
     sim_mover_heal(run->mover);
@@ -709,6 +715,7 @@ static void judge(struct run *run)
     sim_history_judge(run->history);
     sim_upgrade_check(&run->upgrade, run->world, run->cluster, run->admin, &run->checks);
     sim_impostor_try(run->world, run->cluster, &run->checks);
+    sim_membership_check(run->membership);
     uint64_t acked = sim_history_acked(run->history);
     const struct sim_faults *f = run->faults;
     sim_check(&run->checks, SIM_CHECK_RUN, acked >= RUN_ACKED_MIN, "only %llu records acknowledged",
@@ -727,6 +734,7 @@ static void end_clients(struct run *run)
         run->producers[i] = sim_producer_free(run->producers[i]);
     for (uint32_t i = 0; i < 2; i++)
         run->consumers[i] = sim_consumer_free(run->consumers[i]);
+    run->membership = sim_membership_free(run->membership);
     run->auditor = sim_auditor_free(run->auditor);
     run->admin = sim_client_free(run->admin);
     run->topics_admin = sim_admin_free(run->topics_admin);
