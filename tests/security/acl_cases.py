@@ -276,6 +276,10 @@ CASES = [
     Case("ListPartitionReassignments", "Describe on Cluster", lambda s: {}),
     Case("AlterReplicaLogDirs", "Alter on Cluster", lambda s: {"dirs": [
         {"path": "/absent", "topics": [{"name": s.topic["name"], "partitions": [0]}]}]}),
+    Case("AddRaftVoter", "Alter on Cluster", lambda s: {"cluster_id": "another", "voter_id": 9}),
+    Case("RemoveRaftVoter", "Alter on Cluster", lambda s: {"cluster_id": "another", "voter_id": 9}),
+    Case("UnregisterBroker", "Alter on Cluster", lambda s: {"broker_id": 9}),
+    Case("UnregisterController", "Alter on Cluster", lambda s: {"controller_id": 9}),
     Case("UpdateFeatures", "Alter on Cluster", lambda s: {"feature_updates": [{"feature": "unknown", "max_version_level": 1}]}),
     Case("DescribeAcls", "Describe on Cluster", lambda s: acl_filter(pattern_type_filter=MATCH, resource_name_filter="hidden")),
     Case("CreateAcls", "Alter on Cluster", lambda s: {"creations": [acl("new", "Read on Topic", host="10.0.0.0/8")]}),
