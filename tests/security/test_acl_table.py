@@ -46,7 +46,14 @@ def test_denied_requests_change_nothing(states):
     assert after == before
 
 
+def expected(line):
+    """Kafka's AlterShareGroupOffsets reveals the ids of denied topics. Kvorum must not."""
+    if line.startswith("AlterShareGroupOffsets |"):
+        return line.replace(" shows-hidden-id shows-id", " shows-id" if "least rights" in line else "")
+    return line
+
+
 @pytest.mark.usefixtures("states")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_results_are_kafkas(table, case):
-    assert table.lines(case) == [line for line in RECORDED.read_text().splitlines() if line.startswith(case.name + " |")]
+    assert table.lines(case) == [expected(line) for line in RECORDED.read_text().splitlines() if line.startswith(case.name + " |")]
