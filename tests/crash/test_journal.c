@@ -195,7 +195,7 @@ START_TEST(enable__raises_both_versions)
     struct store s;
     begin(&s, SMALL_FILE);
     struct kb_view meta = file(&s, STORE_ROOT "/" DIR_FILE_META);
-    ck_assert_ptr_nonnull(memmem(meta.data, meta.size, "\nversion=2\n", 11));
+    ck_assert_ptr_nonnull(memmem(meta.data, meta.size, "\nversion=2\nversion: 1\n", 22));
     ck_assert_mem_eq(file(&s, STORE_ROOT "/" DIR_FILE_STATE).data, "version=2\n", 10);
     store_release(&s);
 }

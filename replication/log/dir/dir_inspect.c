@@ -101,6 +101,8 @@ static bool meta_is_ours(struct dir_start *s, struct kb_fs *fs)
                 dir_meta_parse(kb_view_of(text.data, text.size), &meta) == 0;
     if (same) {
         dir_meta_format(&meta, &ours);
+        if (meta.journaled && text.size < ours.size) /* the line is optional */
+            ours.size -= strlen(DIR_META_KAFKA_VERSION);
         same = kb_view_equal(kb_view_of(text.data, text.size), kb_view_of(ours.data, ours.size));
     }
     kb_buf_release(&text);

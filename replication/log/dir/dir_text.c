@@ -127,6 +127,8 @@ void dir_meta_format(const struct dir_meta *m, struct kb_buf *ret)
         kb_buf_printf(ret, "cluster.id=%s\n", m->cluster_id);
     kb_buf_printf(ret, "directory.id=%s\nnode.id=%d\nversion=%d\n", id, m->node_id,
                   m->journaled ? 2 : 1);
+    if (m->journaled)
+        kb_buf_append_str(ret, DIR_META_KAFKA_VERSION);
 }
 
 /* ---- kvorum.state ---- */

@@ -13,6 +13,10 @@
 
 #define DIR_TEXT_BYTES_MAX (64u << 20)
 
+/* Ends meta.properties from version 2. Kafka's add-controller tool reads that file and accepts only
+ * version 1. Java takes the last value of a key, while every Kvorum release skips this line. */
+#define DIR_META_KAFKA_VERSION "version: 1\n"
+
 /* meta.properties. */
 struct dir_meta {
     struct kb_uuid directory_id;
