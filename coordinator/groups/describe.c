@@ -31,8 +31,7 @@ static int describe_unknown(int16_t version, bool exists, struct kb_arena *arena
     ret->group_state = KW_STR("Dead");
     if (version < 6)
         return 0;
-    char *text = kb_arena_printf(arena, "Group %.*s %s.", ret->group_id.size, ret->group_id.data,
-                                 exists ? "is not a classic group" : "not found");
+    const char *text = group_why_not_found(ret->group_id, "classic", exists, arena);
     if (text == NULL)
         return -KB_ENOMEM;
     ret->error_code = KW_GROUP_ID_NOT_FOUND;
@@ -204,25 +203,18 @@ static void dump_image(const struct group_image *im, struct kb_buf *b)
     }
 }
 
-static int compare_names(struct kw_str a, struct kw_str b)
-{
-    int32_t size = a.size < b.size ? a.size : b.size;
-    int c = memcmp(a.data, b.data, (size_t)size);
-    return c != 0 ? c : a.size - b.size;
-}
-
 static int compare_topics(const void *a, const void *b)
 {
     const struct group_topic *const *x = a;
     const struct group_topic *const *y = b;
-    return compare_names((*x)->name, (*y)->name);
+    return group_str_compare((*x)->name, (*y)->name);
 }
 
 static int compare_groups(const void *a, const void *b)
 {
     const struct group *const *x = a;
     const struct group *const *y = b;
-    return compare_names((*x)->id, (*y)->id);
+    return group_str_compare((*x)->id, (*y)->id);
 }
 
 static void dump_offsets(const struct group *g, struct kb_buf *b)

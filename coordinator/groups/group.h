@@ -9,6 +9,7 @@
 #include <uthash.h>
 
 #include "coordinator/groups/shard.h"
+#include "coordinator/groups/text.h"
 #include "coordinator/groups/type.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"

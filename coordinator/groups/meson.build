@@ -34,6 +34,7 @@ group_lib = static_library('group', files(
     'share/records.c',
     'subscription.c',
     'sync.c',
+    'text.c',
     'txn_offsets.c',
   ),
   include_directories: root_inc, dependencies: [coord_common_dep])

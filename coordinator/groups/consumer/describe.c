@@ -1,8 +1,6 @@
 /* ConsumerGroupDescribe, and the dump for tests. */
 #include "coordinator/groups/consumer/internal.h"
 
-enum { MESSAGE_ID_BYTES_MAX = 1000 };
-
 const char *consumer_state_name(const struct group *g)
 {
     const struct consumer_group *c = g->typed;
@@ -17,20 +15,6 @@ const char *consumer_state_name(const struct group *g)
     return "Stable";
 }
 
-const char *consumer_why_not_found(const struct group *g, struct kw_str id, struct kb_arena *arena)
-{
-    return kb_arena_printf(arena, "Group %.*s %s.",
-                           id.size < MESSAGE_ID_BYTES_MAX ? id.size : MESSAGE_ID_BYTES_MAX, id.data,
-                           g != NULL ? "is not a consumer group" : "not found");
-}
-
-static struct kw_str copy(struct kb_arena *arena, struct kw_str s)
-{
-    if (s.data != NULL)
-        s.data = kb_arena_strndup(arena, s.data, (size_t)s.size);
-    return s;
-}
-
 static struct kw_consumer_group_describe_response_assignment
 describe_set(const struct group_shard *s, const struct consumer_set *set, struct kb_arena *arena)
 {
@@ -38,7 +22,7 @@ describe_set(const struct group_shard *s, const struct consumer_set *set, struct
     a.topic_partitions = kb_arena_calloc(arena, consumer_set_topics(set),
                                          sizeof(*a.topic_partitions));
     for (struct consumer_run run = {0}; consumer_set_next(set, arena, &run);) {
-        struct kw_str name = copy(arena, consumer_topic_name(s, run.topic_id));
+        struct kw_str name = group_str_copy(arena, consumer_topic_name(s, run.topic_id));
         if (name.data != NULL)
             a.topic_partitions[a.topic_partitions_count++] =
                 (struct kw_consumer_group_describe_response_topic_partition){
@@ -54,21 +38,21 @@ static void describe_member(const struct group_shard *s, const struct consumer_m
     const struct consumer_names *names = &m->subscription->topics;
     struct consumer_set owned = consumer_set_union(&m->current.assigned, &m->current.revoking);
     *ret = (struct kw_consumer_group_describe_response_member){
-        .member_id = copy(arena, m->id),
-        .instance_id = copy(arena, m->info.instance_id),
-        .rack_id = copy(arena, m->info.rack_id),
+        .member_id = group_str_copy(arena, m->id),
+        .instance_id = group_str_copy(arena, m->info.instance_id),
+        .rack_id = group_str_copy(arena, m->info.rack_id),
         .member_epoch = m->current.epoch,
-        .client_id = copy(arena, m->info.client_id),
-        .client_host = copy(arena, m->info.client_host),
+        .client_id = group_str_copy(arena, m->info.client_id),
+        .client_host = group_str_copy(arena, m->info.client_host),
         .subscribed_topic_names = kb_arena_new_array(arena, struct kw_str, (size_t)names->count),
-        .subscribed_topic_regex = copy(arena, m->info.subscribed_topic_regex),
+        .subscribed_topic_regex = group_str_copy(arena, m->info.subscribed_topic_regex),
         .assignment = describe_set(s, &owned, arena),
         .target_assignment = describe_set(s, &m->target, arena),
         .member_type = consumer_is_classic(m) ? 0 : 1,
     };
     for (int32_t i = 0; !arena->failed && i < names->count; i++)
-        ret->subscribed_topic_names[ret->subscribed_topic_names_count++] = copy(arena,
-                                                                                names->items[i]);
+        ret->subscribed_topic_names[ret->subscribed_topic_names_count++] =
+            group_str_copy(arena, names->items[i]);
     consumer_set_release(&owned);
 }
 
@@ -81,7 +65,7 @@ int consumer_describe(struct group_shard *s, struct kw_str group_id, struct kb_a
     ret->group_id = group_id;
     if (!consumer_owns(g)) {
         ret->error_code = KW_GROUP_ID_NOT_FOUND;
-        ret->error_message = kw_str_of(consumer_why_not_found(g, group_id, arena));
+        ret->error_message = kw_str_of(group_why_not_found(group_id, "consumer", g != NULL, arena));
         return 0;
     }
     const struct consumer_group *c = g->typed;

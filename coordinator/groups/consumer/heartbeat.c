@@ -331,7 +331,7 @@ static enum kw_error dispatch(struct heartbeat *h)
         h->cmd.c = g->typed;
     else if (!joins || (g != NULL && g->type != NULL))
         return refuse(h, KW_GROUP_ID_NOT_FOUND,
-                      consumer_why_not_found(g, h->req->group_id, h->arena));
+                      group_why_not_found(h->req->group_id, "consumer", g != NULL, h->arena));
     if (joins)
         return join(h, g);
     enum kw_error error = consumer_identify(h->cmd.c, h->member_id, h->req->instance_id, &m);

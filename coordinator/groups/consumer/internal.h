@@ -156,7 +156,6 @@ void consumer_delete_unused_patterns(const struct consumer_command *cmd);
 
 /* ---- subscriptions.c ---- */
 
-int consumer_compare_text(struct kw_str a, struct kw_str b);
 size_t consumer_names_bytes(const struct kw_str *items, int32_t count);
 /* Replace names by a copy of items, which may point into it, and charge the difference. */
 void consumer_names_set(struct group_shard *s, struct consumer_names *names,
@@ -262,8 +261,6 @@ bool consumer_try_downgrade(const struct consumer_command *cmd);
 /* ---- describe.c ---- */
 
 const char *consumer_state_name(const struct group *g);
-/* g is NULL or of another type. Returns NULL if the arena refuses. */
-const char *consumer_why_not_found(const struct group *g, struct kw_str id, struct kb_arena *arena);
 void consumer_dump(const struct group *g, struct kb_buf *out);
 
 #endif

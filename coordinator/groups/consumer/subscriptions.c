@@ -1,18 +1,6 @@
 /* Subscriptions and patterns are stored once per group, however many members have them. */
 #include "coordinator/groups/consumer/internal.h"
 
-int consumer_compare_text(struct kw_str a, struct kw_str b)
-{
-    int32_t size = a.size < b.size ? a.size : b.size;
-    int c = size > 0 ? memcmp(a.data, b.data, (size_t)size) : 0;
-    return c != 0 ? c : a.size - b.size;
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    return consumer_compare_text(*(const struct kw_str *)a, *(const struct kw_str *)b);
-}
-
 size_t consumer_names_bytes(const struct kw_str *items, int32_t count)
 {
     size_t bytes = 0;
@@ -29,7 +17,7 @@ void consumer_names_set(struct group_shard *s, struct consumer_names *names,
         copy.items = kb_alloc(copy.bytes);
         char *text = (char *)(copy.items + count);
         memcpy(copy.items, items, (size_t)count * sizeof(items[0]));
-        qsort(copy.items, (size_t)count, sizeof(items[0]), compare_names);
+        qsort(copy.items, (size_t)count, sizeof(items[0]), group_str_order);
         for (int32_t i = 0; i < count; i++) {
             struct kw_str name = copy.items[i];
             if (i > 0 && kw_str_equal(name, copy.items[copy.count - 1]))
@@ -46,8 +34,8 @@ void consumer_names_set(struct group_shard *s, struct consumer_names *names,
 
 static bool has_name(const struct consumer_names *names, struct kw_str name)
 {
-    return names->count > 0 &&
-           bsearch(&name, names->items, (size_t)names->count, sizeof(name), compare_names) != NULL;
+    return names->count > 0 && bsearch(&name, names->items, (size_t)names->count, sizeof(name),
+                                       group_str_order) != NULL;
 }
 
 bool consumer_subscribes_to(const struct group *g, struct kw_str topic)

@@ -21,23 +21,7 @@ bool group_share_exists(struct group_shard *s, struct kw_str group_id)
     return group_share_of(group_find(s, group_id)) != NULL;
 }
 
-struct kw_str group_share_not_found(struct group_shard *s, struct kw_str group_id,
-                                    struct kb_arena *arena)
-{
-    /* The longest id would not leave room for the rest in a string. */
-    int shown = group_id.size < 1000 ? group_id.size : 1000;
-    return kw_str_of(
-        kb_arena_printf(arena, "Group %.*s %s.", shown, group_id.data,
-                        group_find(s, group_id) != NULL ? "is not a share group" : "not found"));
-}
-
 /* ---- ShareGroupDescribe: a failed allocation shows in arena->failed ---- */
-
-static struct kw_str copy(struct kb_arena *arena, struct kw_str s)
-{
-    s.data = s.size > 0 ? kb_arena_strndup(arena, s.data, (size_t)s.size) : "";
-    return s;
-}
 
 static void describe_assignment(const struct group_options *o,
                                 const struct kw_share_group_current_member_assignment_value *v,
@@ -53,7 +37,7 @@ static void describe_assignment(const struct group_options *o,
         int32_t partitions = 0;
         if (o->topic == NULL || !o->topic(o->topic_arg, &t.topic_name, &t.topic_id, &partitions))
             continue;
-        t.topic_name = copy(arena, t.topic_name);
+        t.topic_name = group_str_copy(arena, t.topic_name);
         t.partitions = kb_arena_memdup(arena, v->assigned_partitions[i].partitions,
                                        (size_t)t.partitions_count * sizeof(int32_t));
         ret->topic_partitions[ret->topic_partitions_count++] = t;
@@ -66,17 +50,18 @@ static void describe_member(const struct group_shard *s, const struct group_shar
 {
     const struct kw_share_group_member_metadata_value *v = &m->metadata;
     kw_share_group_describe_response_member_init(ret);
-    ret->member_id = copy(arena, m->id);
+    ret->member_id = group_str_copy(arena, m->id);
     ret->member_epoch = m->current.member_epoch;
-    if (v->rack_id.data != NULL)
-        ret->rack_id = copy(arena, v->rack_id);
-    ret->client_id = copy(arena, v->client_id);
-    ret->client_host = copy(arena, v->client_host);
+    if (v->client_id.data == NULL)
+        return; /* the log has no metadata record for it */
+    ret->rack_id = group_str_copy(arena, v->rack_id);
+    ret->client_id = group_str_copy(arena, v->client_id);
+    ret->client_host = group_str_copy(arena, v->client_host);
     ret->subscribed_topic_names_count = v->subscribed_topic_names_count;
     ret->subscribed_topic_names = kb_arena_new_array(arena, struct kw_str,
                                                      (size_t)v->subscribed_topic_names_count);
     for (int32_t i = 0; !arena->failed && i < v->subscribed_topic_names_count; i++)
-        ret->subscribed_topic_names[i] = copy(arena, v->subscribed_topic_names[i]);
+        ret->subscribed_topic_names[i] = group_str_copy(arena, v->subscribed_topic_names[i]);
     describe_assignment(&s->options, &m->current, arena, &ret->assignment);
 }
 
@@ -90,7 +75,7 @@ int group_share_describe(struct group_shard *s, struct kw_str group_id, struct k
     ret->group_id = group_id;
     if (share == NULL) {
         ret->error_code = KW_GROUP_ID_NOT_FOUND;
-        ret->error_message = group_share_not_found(s, group_id, arena);
+        ret->error_message = kw_str_of(group_why_not_found(group_id, "share", g != NULL, arena));
         return 0;
     }
     ret->group_state = kw_str_of(state_name(g));
@@ -171,7 +156,7 @@ static void dump(const struct group *g, struct kb_buf *out)
     size_t count = 0;
     for (const struct group_share_member *m = share->members; m != NULL; m = m->hh.next)
         ids[count++] = m->id;
-    qsort(ids, count, sizeof(*ids), group_share_name_order);
+    qsort(ids, count, sizeof(*ids), group_str_order);
     kb_buf_printf(out, " type=share epoch=%d\n", share->epoch);
     for (size_t i = 0; i < count; i++)
         dump_member(group_share_member(g, ids[i]), out);

@@ -9,14 +9,6 @@ struct peers {
     uint32_t before; /* those with a lower id */
 };
 
-int group_share_name_order(const void *a, const void *b)
-{
-    const struct kw_str *x = a;
-    const struct kw_str *y = b;
-    int order = memcmp(x->data, y->data, (size_t)(x->size < y->size ? x->size : y->size));
-    return order != 0 ? order : x->size - y->size;
-}
-
 /* Returns those with the same subscription as m, who are usually all. The rest count in by_topic.
  */
 static struct peers count_peers(const struct group_share *share, const struct group_share_member *m,
@@ -26,7 +18,7 @@ static struct peers count_peers(const struct group_share *share, const struct gr
     size_t count = (size_t)m->metadata.subscribed_topic_names_count;
     struct peers alike = {0};
     for (const struct group_share_member *o = share->members; o != NULL; o = o->hh.next) {
-        int order = group_share_name_order(&o->id, &m->id);
+        int order = group_str_order(&o->id, &m->id);
         if (order == 0)
             continue;
         if (o->subscription_hash == m->subscription_hash) {
@@ -36,7 +28,7 @@ static struct peers count_peers(const struct group_share *share, const struct gr
         }
         for (int32_t i = 0; count > 0 && i < o->metadata.subscribed_topic_names_count; i++) {
             const struct kw_str *found = bsearch(&o->metadata.subscribed_topic_names[i], names,
-                                                 count, sizeof(*names), group_share_name_order);
+                                                 count, sizeof(*names), group_str_order);
             if (found != NULL) {
                 by_topic[found - names].count++;
                 by_topic[found - names].before += order < 0;

@@ -126,7 +126,7 @@ static bool admit(struct heartbeat *h)
         return true;
     if (share == NULL)
         return refuse(h, KW_GROUP_ID_NOT_FOUND,
-                      group_share_not_found(h->shard, h->req->group_id, h->arena).data);
+                      group_why_not_found(h->req->group_id, "share", h->group != NULL, h->arena));
     if (epoch == JOIN_EPOCH)
         return m != NULL || admit_new_member(h, share);
     if (m == NULL)
@@ -176,7 +176,7 @@ static void sort_names(struct kw_share_group_heartbeat_request *req)
     int32_t kept = 1;
     if (req->subscribed_topic_names_count <= 1)
         return;
-    qsort(names, (size_t)req->subscribed_topic_names_count, sizeof(*names), group_share_name_order);
+    qsort(names, (size_t)req->subscribed_topic_names_count, sizeof(*names), group_str_order);
     for (int32_t i = 1; i < req->subscribed_topic_names_count; i++) {
         if (!kw_str_equal(names[i], names[kept - 1]))
             names[kept++] = names[i];

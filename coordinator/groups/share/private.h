@@ -54,8 +54,6 @@ void group_share_record_current(struct group *g, struct kw_str member_id,
 
 /* ---- assignor.c ---- */
 
-/* For qsort and bsearch over struct kw_str. */
-int group_share_name_order(const void *a, const void *b);
 /* Set the partitions of m->current, in the arena. m need not be among the group's members, and
  * replaces the one with its id. share may be NULL. 0 or -KB_ENOMEM. */
 int group_share_assign(const struct group_shard *s, const struct group_share *share,

@@ -15,9 +15,6 @@ int group_share_heartbeat(struct group_shard *s, struct coord_now now,
 int group_share_describe(struct group_shard *s, struct kw_str group_id, struct kb_arena *arena,
                          struct kw_share_group_describe_response_group *ret);
 bool group_share_exists(struct group_shard *s, struct kw_str group_id);
-/* The message for GROUP_ID_NOT_FOUND. Null if the arena refused. */
-struct kw_str group_share_not_found(struct group_shard *s, struct kw_str group_id,
-                                    struct kb_arena *arena);
 
 enum group_share_change {
     GROUP_SHARE_ALTER_OFFSETS, /* creates the group if needed */

@@ -1,0 +1,18 @@
+#ifndef GROUP_TEXT_H
+#define GROUP_TEXT_H
+
+/* String helpers for all types of group. If the arena refuses, results are null. */
+
+#include "proto/base/arena.h"
+#include "proto/kafka/codec.h"
+
+int group_str_compare(struct kw_str a, struct kw_str b);
+/* The same for qsort and bsearch over struct kw_str. */
+int group_str_order(const void *a, const void *b);
+/* Null stays null. */
+struct kw_str group_str_copy(struct kb_arena *arena, struct kw_str s);
+/* The message for GROUP_ID_NOT_FOUND. exists: a group of another type has the id. */
+const char *group_why_not_found(struct kw_str id, const char *type, bool exists,
+                                struct kb_arena *arena);
+
+#endif
