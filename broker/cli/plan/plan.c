@@ -33,6 +33,7 @@ struct search {
     const struct plan *plan;
     struct load *loads;
     struct topic_load *topic_loads; /* topics x nodes */
+    int32_t *followers;             /* nodes x nodes: replicas added per preferred leader */
     struct visit *order;
     double unit_bytes; /* the mean size of a replica */
     double mean_bytes; /* per open node */
@@ -165,6 +166,14 @@ static void drop_surplus(struct search *s, struct plan_partition *p)
     drop(s, p, best.position);
 }
 
+/* If all of a node's partitions got the same follower, that one would take all their load in a
+ * failover. */
+static int32_t *followers(const struct search *s, const struct plan_partition *p, int32_t node)
+{
+    int32_t leader = p->target.count > 0 ? p->target.at[0] : node;
+    return &s->followers[leader * s->plan->nodes_count + node];
+}
+
 static enum plan_result add_missing(struct search *s, struct plan_partition *p)
 {
     struct choice best = {.node = NONE};
@@ -172,13 +181,14 @@ static enum plan_result add_missing(struct search *s, struct plan_partition *p)
     for (int32_t node = 0; node < s->plan->nodes_count; node++) {
         candidates += is_candidate(s, p, node);
         if (is_candidate(s, p, node) && has_room(s, p, node))
-            offer(&best,
-                  (struct choice){0, node, -in_rack(s, p, node, NONE), score(s, p, node, 1)});
+            offer(&best, (struct choice){0, node, -in_rack(s, p, node, NONE),
+                                         score(s, p, node, 1) - *followers(s, p, node) / 2.0});
     }
     if (candidates < p->factor - p->target.count)
         return PLAN_TOO_FEW_NODES;
     if (best.node == NONE)
         return PLAN_NO_ROOM;
+    ++*followers(s, p, best.node);
     p->target.at[p->target.count++] = best.node;
     count_replica(s, p, best.node, 1);
     return PLAN_OK;
@@ -352,11 +362,13 @@ enum plan_result plan_make(const struct plan *plan, size_t *ret_failed)
         .plan = plan,
         .loads = kb_new_array(struct load, nodes),
         .topic_loads = kb_new_array(struct topic_load, (size_t)plan->topics_count * nodes),
+        .followers = kb_new_array(int32_t, nodes * nodes),
         .order = kb_new_array(struct visit, plan->partitions_count),
     };
     enum plan_result r = run(&s, ret_failed);
     (void)kb_free(s.loads);
     (void)kb_free(s.topic_loads);
+    (void)kb_free(s.followers);
     (void)kb_free(s.order);
     return r;
 }

@@ -255,6 +255,24 @@ START_TEST(make__lower_factor_keeps_the_in_sync_replica)
 }
 END_TEST
 
+START_TEST(make__higher_factor_varies_the_followers)
+{
+    int pairs[4][4] = {0};
+    begin(4, 4, 1);
+    add_topic(360, 1, 4, 0, 0);
+    for (struct plan_partition *p = partitions; p < end(); p++) {
+        p->replicas.at[0] = p->index % 4;
+        p->factor = 2;
+        p->balance = false;
+    }
+    CHECK(make() == PLAN_OK);
+    for (struct plan_partition *p = partitions; p < end(); p++)
+        CHECK(++pairs[p->target.at[0]][p->target.at[1]] <= 40); /* 30 if even */
+    for (int32_t i = 0; i < 4; i++)
+        CHECK(near_mean(totals_of(i).replicas, 720, 2));
+}
+END_TEST
+
 START_TEST(make__refusals_name_the_partition)
 {
     size_t failed = 0;
@@ -278,4 +296,4 @@ END_TEST
 UNIT_MAIN("cli_plan", make__respects_roles_factors_and_room, make__equal_sizes_need_few_moves,
           make__evens_out_bytes_and_copies_little, make__spreads_racks_and_is_stable,
           make__drain_moves_nothing_else, make__lower_factor_keeps_the_in_sync_replica,
-          make__refusals_name_the_partition)
+          make__higher_factor_varies_the_followers, make__refusals_name_the_partition)
