@@ -6,6 +6,7 @@ from functools import partial
 import disturbances
 import groups
 import quotas
+import moves
 import scrape
 import throughput
 import tls
@@ -107,6 +108,9 @@ SCENARIOS = [
              [Row("max_ms", STALL.unit, True, must={None: 500})], settings=tls.SETTINGS),
     isolation("dd", "Beside dd", disturbances.beside_dd, "one partition's rate"),
     isolation("catch-up", "While a replica catches up", disturbances.catch_up),
+    Scenario("move", "isolation", "During a throttled move", moves.throttled,
+             [Row("share", "share of the calm rate", must={None: 0.5}), STALL, Row("throttle_mb_s", "throttle, MB/s"),
+              Row("move_mb_s", "copied, MB/s"), Row("deviation", "% off the throttle", True, must={None: 20})], ("kvorum",)),
     isolation("retention", "During retention", partial(disturbances.cleanup, key="retention.bytes", value="1"),
               settings=PROMPT),
     isolation("compaction", "During compaction", partial(disturbances.cleanup, key="cleanup.policy", value="compact"),

@@ -18,13 +18,14 @@ import faults_groups  # noqa: E402
 import faults_input  # noqa: E402
 import faults_memory  # noqa: E402
 import faults_new_topic  # noqa: E402
+import faults_scaling  # noqa: E402
 import faults_start  # noqa: E402
 from bench import Bench  # noqa: E402
 from load import Failure  # noqa: E402
 
 TESTS = faults_crash.TESTS + faults_disk.TESTS + faults_groups.TESTS + faults_input.TESTS + faults_memory.TESTS + faults_start.TESTS
 TESTS += faults_defaults.TESTS
-TESTS += faults_batches.TESTS + faults_new_topic.TESTS
+TESTS += faults_batches.TESTS + faults_new_topic.TESTS + faults_scaling.TESTS
 
 
 def run(args, name, test):

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 import configs_tool
+import admin_tools
 import engines
 import group_tools
 import librdkafka_suite
@@ -23,6 +24,7 @@ from testbed import ROOT, Testbed, output
 CASES = {name: partial(loops.kills, name=name) for name in loops.CLIENTS} | {
     "power-loss": loops.power_loss, "kafka-transactions": transactions_tool.run, "streams": engines.streams,
     "connect": engines.connect, "mirrormaker": engines.mirrormaker, "flink": engines.flink, "spark": engines.spark,
+    "kafka-admin": admin_tools.run,
     "librdkafka-suite": librdkafka_suite.run, "share": share.run, "kafka-groups": group_tools.run,
     "kafka-configs": configs_tool.run}
 DEFAULT = ["franzgo", "streams"]
