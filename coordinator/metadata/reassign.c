@@ -12,6 +12,7 @@ struct draft {
     struct meta_partition next;
     int32_t replicas[META_REPLICAS_MAX];
     struct kb_uuid directories[META_REPLICAS_MAX];
+    uint64_t indexes[META_REPLICAS_MAX];
 };
 
 static size_t count_common(const int32_t *a, size_t a_count, const int32_t *b, size_t b_count)
@@ -51,6 +52,7 @@ static void draft_add(struct draft *d, const struct meta_plan *plan, int32_t id)
     int was = meta_partition_replica(d->from, id);
     KB_ASSERT(at < META_REPLICAS_MAX);
     d->replicas[at] = id;
+    d->indexes[at] = meta_replica_since(d->from, id);
     d->directories[at] = was >= 0 ? d->from->directories[was]
                                   : meta_image_broker(plan->c->image, id)->directories[0];
 }
@@ -63,7 +65,7 @@ static void draft_init(struct draft *d, const struct meta_plan *plan,
     d->next = *p;
     d->next.replicas = d->replicas;
     d->next.directories = d->directories;
-    d->next.replica_indexes = NULL; /* replay sets them */
+    d->next.replica_indexes = d->indexes;
     d->next.replicas_count = d->next.target_count = d->next.original_count = 0;
     for (size_t i = 0; i < count; i++)
         draft_add(d, plan, ids[i]);

@@ -174,6 +174,12 @@ static void read_altered(void *arg, const void *response)
 
 void scenario_set_config(struct scenario *s, const char *topic, const char *name, const char *value)
 {
+    scenario_set_config_at(s, SIM_ANY_BROKER, topic, name, value);
+}
+
+void scenario_set_config_at(struct scenario *s, int32_t broker, const char *topic, const char *name,
+                            const char *value)
+{
     struct kw_incremental_alter_configs_request rq;
     struct kw_incremental_alter_configs_request_resource resource;
     struct kw_incremental_alter_configs_request_config config;
@@ -192,8 +198,7 @@ void scenario_set_config(struct scenario *s, const char *topic, const char *name
     /* A host without power says nothing: asked again, the client takes another one. */
     bool heard = false;
     for (int i = 0; i < 3 && !heard; i++)
-        heard = scenario_call(s, SIM_ANY_BROKER, KW_API_INCREMENTAL_ALTER_CONFIGS, &rq,
-                              read_altered, s);
+        heard = scenario_call(s, broker, KW_API_INCREMENTAL_ALTER_CONFIGS, &rq, read_altered, s);
     ck_assert(heard);
     ck_assert_int_eq(s->errors[0], KW_NONE);
     scenario_run_for(s, 100); /* everywhere */

@@ -61,6 +61,9 @@ void scenario_ask(struct scenario *s, int32_t broker, int16_t api_key, const voi
                   sim_answer_fn *read, void *arg);
 void scenario_set_config(struct scenario *s, const char *topic, const char *name,
                          const char *value);
+/* The same through this broker, which responds once it has applied the change. */
+void scenario_set_config_at(struct scenario *s, int32_t broker, const char *topic, const char *name,
+                            const char *value);
 /* Make a topic of one partition; the error, or -1. Needs a quorum. */
 int scenario_create(struct scenario *s, const char *name);
 /* Append one record with acks=all to orders-0; the error. -1: the answer was lost. */

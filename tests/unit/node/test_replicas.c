@@ -216,7 +216,8 @@ START_TEST(turned_strong__counts_once_everything_is_synced)
     ck_assert(produces(&s));
     uint32_t victim = bystander(&s);
     sim_disk_stall(sim_host_disk(sim_cluster_host(s.cluster, victim)), 2000);
-    scenario_set_config(&s, "orders", "flush.messages", "1");
+    scenario_set_config_at(&s, sim_cluster_controller(s.cluster) + 1, "orders", "flush.messages",
+                           "1");
     ck_assert(!is_synced(&s));
     scenario_run_for(&s, 500);
     ck_assert(!is_synced(&s));
