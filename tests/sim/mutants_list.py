@@ -6,7 +6,7 @@ SIM = "sim"
 
 # The invariants in the table of tests/evidence.md.
 PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13)]
-            + [f"T{n}" for n in range(1, 14)])
+            + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
 
 MUTANTS = []
@@ -234,6 +234,17 @@ mutant("consumer-upgrade-forgets-owners", "G4", "a converted group forgets the c
 mutant("consumer-stale-epoch-commits", "G5", "any member epoch may commit")
 mutant("consumer-never-expires", "G7", "a dead member keeps its partitions")
 mutant("consumer-misses-new-partitions", "G10", "new partitions cause no rebalance")
+
+# ---- share groups
+mutant("share-acquires-locked", "S1", "a fetch acquires records that another consumer holds")
+mutant("share-confirms-before-commit", "S2", "acknowledgements are confirmed before their state is committed")
+mutant("share-write-not-fenced", "S2", "the coordinator takes state from an earlier leader", "share_state",
+       "a deposed leader must still reach the coordinator after its successor has loaded the state, which is rare")
+mutant("share-archives-before-dead-letter", "S3", "a record is archived before its dead letter is committed")
+mutant("share-load-drops-unfinished", "S3", "a new leader takes all delivered records for finished")
+mutant("share-delivers-aborted", "S4", "a read_committed share group gets aborted records")
+mutant("share-count-lost-at-load", "S5", "a new leader forgets delivery counts")
+mutant("share-epoch-lost-at-load", "S6", "a new coordinator forgets a share group's epoch")
 
 
 def in_sources(root):

@@ -129,7 +129,8 @@ struct sim_share_lock sim_share_check_acquired(struct sim_share_check *c,
     for (size_t i = 0; i < r->count; i++) {
         const struct delivery *earlier = &r->deliveries[i];
         /* A new leader repeats the last attempt, since its consumer could not acknowledge. */
-        bool repeats = count == SIM_SHARE_DELIVERY_LIMIT && !same_leadership(earlier, &d);
+        bool repeats = count == SIM_SHARE_DELIVERY_LIMIT &&
+                       !(same_leadership(earlier, &d) && same_leadership(&d, earlier));
         bool overtaken = count < earlier->count && !precedes(earlier, &d);
         sim_check(c->checks, SIM_CHECK_S5, count > earlier->count || repeats || overtaken,
                   "record %u has delivery count %d after %d", record, count, earlier->count);
