@@ -54,7 +54,11 @@ static uint64_t cut_off_since(struct sim_group_watch *w, uint32_t node, uint64_t
     const struct node *n = sim_cluster_node(w->options.cluster, node);
     struct sim_leader_view view;
     uint64_t heard = heard_us(w, node);
-    if (now_us - heard < SILENT_US || !sim_probe_leads(n, SIM_GROUP_TOPIC, 0, &view) ||
+    /* The only voter is the controller, and always hears itself. */
+    bool only_voter = sim_metadata_check_votes(sim_cluster_metadata(w->options.cluster))->voters ==
+                      2U << node;
+    if (only_voter || now_us - heard < SILENT_US ||
+        !sim_probe_leads(n, SIM_GROUP_TOPIC, 0, &view) ||
         !sim_probe_has_others(n, SIM_GROUP_TOPIC, 0)) {
         at->leads_us = 0;
         return 0;
