@@ -40,7 +40,7 @@ def main(build):
         source = sh.out("kvorum man")
         page = run("groff", "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=200n", stdin=source)
         sh.check("the man page has no warnings", source.isascii() and not page.stderr, page.stderr)
-        commands = re.findall(r"^  (.{18})", sh.out("kvorum help").split("\n\n")[2], re.M)
+        commands = re.findall(r"^  (.{18})", sh.out("kvorum help").split("\n\n")[2], re.MULTILINE)
         wanted = {word for command in commands
                   for word in (f"kvorum {command.strip()}", *re.findall(r"--[a-z-]+", sh.out(f"kvorum {command} --help")))}
         missing = [word for word in wanted if word not in page.stdout]

@@ -34,7 +34,7 @@ def check_installation(name, prefix):
 
 
 def test_meson_install_as_documented(tmp_path):
-    [commands] = re.findall(r"## From source.*?```sh\n(.*?)```", Path(ROOT, "deploy/docs/installation.md").read_text(), re.S)
+    [commands] = re.findall(r"## From source.*?```sh\n(.*?)```", Path(ROOT, "deploy/docs/installation.md").read_text(), re.DOTALL)
     with container(BASE, "sleep", "infinity") as name:
         clone(name, tmp_path)
         shell(name, f"cd /src\n{commands.replace('sudo ', '')}rm -rf /src /kvorum.git")
