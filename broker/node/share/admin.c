@@ -33,6 +33,7 @@ static void free_if_unused(struct node_share_admin_call *c)
 
 static void detach(struct node_share_admin_call *c)
 {
+    KB_ASSERT(c->op != NULL);
     c->op->call_ = NULL;
     c->op = NULL;
     c->timer = kb_timer_free(c->timer);
