@@ -1,0 +1,68 @@
+"""The three types of group in the admin command, the metrics and the page."""
+import contextlib
+import json
+
+import pytest
+from confluent_kafka import AcknowledgeType, Consumer, ShareConsumer
+from playwright.sync_api import expect
+from secured import wait_for
+from served import PATIENCE, ServedCluster
+
+
+@pytest.fixture(scope="module")
+def node():
+    with ServedCluster(nodes=1).running() as c:
+        c.admin("topic", "create", "jobs", "-p", 1)
+        c.produce("jobs", [{"value": str(i)} for i in range(10)], {"linger.ms": 60000})
+        c.admin("config", "set", "group", "share", "share.auto.offset.reset=earliest")
+        yield c
+
+
+@contextlib.contextmanager
+def member_that_finished_three_records(node, kind):
+    """Yields the offset from which the group goes on."""
+    config = {"bootstrap.servers": node.bootstrap(), "group.id": kind, "log_level": 0}
+    if kind == "share":
+        with ShareConsumer(config | {"share.acknowledgement.mode": "explicit"}) as consumer:
+            consumer.subscribe(["jobs"])
+            for record in wait_for(lambda: consumer.poll(1), "records"):
+                consumer.acknowledge(record, AcknowledgeType.ACCEPT if record.offset() in (0, 4, 5) else AcknowledgeType.RELEASE)
+            consumer.commit_sync(PATIENCE)
+            yield 1
+    else:
+        with Consumer(config | {"group.protocol": kind, "auto.offset.reset": "earliest", "enable.auto.commit": False}) as consumer:
+            consumer.subscribe(["jobs"])
+            consumer.commit(consumer.consume(3, PATIENCE)[2], asynchronous=False)
+            yield 3
+
+
+@pytest.mark.parametrize("kind", ["classic", "consumer", "share"])
+def test_group(node, page, kind):
+    def describe():
+        return json.loads(node.admin("group", "describe", kind, "-o", "json"))["groups"][0]
+
+    def listed():
+        return {g["group"]: g["type"] for g in node.api("groups")["groups"]}
+
+    with member_that_finished_three_records(node, kind) as offset:
+        group = wait_for(lambda: (g := describe())["state"] == "Stable" and g, "a stable group")
+        assert (group["type"], listed()[kind], len(group["members"])) == (kind, kind, 1)
+        assert [(p["committed"], p["lag"], p["members"]) for p in group["partitions"]] == [(offset, 7, 1)]
+        reason = group["last_rebalance"]["reason"]
+        assert reason in node.admin("group", "describe", kind)
+
+        metrics = wait_for(lambda: "scrape_complete 1" in (text := node.get("/metrics").text) and text, "a whole scrape")
+        assert f'lag_sum{{consumergroup="{kind}",topic="jobs"}} 7' in metrics
+        assert f'info{{consumergroup="{kind}",type="{kind}",state="Stable"}} 1' in metrics
+        assert f'timestamp_seconds{{consumergroup="{kind}",reason="{reason}"}}' in metrics
+
+        page.goto(f"{node.url()}/#/groups?name={kind}")
+        expect(page.get_by_text("Last rebalance")).to_contain_text(reason)
+        expect(page.locator("tbody td:last-child").first).to_have_text("7")
+
+    wait_for(lambda: describe()["state"] == "Empty", "an empty group")
+    assert describe()["last_rebalance"]["reason"] != reason
+    node.admin("group", "reset", kind, "--to-offset", 8, "--yes")
+    assert describe()["total_lag"] == 2
+    node.admin("group", "rm", kind, "--yes")
+    assert kind not in listed()
