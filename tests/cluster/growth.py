@@ -64,7 +64,7 @@ class Command:
         self.line = line
         self.events = queue.Queue()
         self.process = subprocess.Popen(
-            [cluster.binary, *line.split(), "--yes", "-b", cluster.bootstrap(), "-o", "jsonl"],
+            [cluster.binary, *line.split(), "--yes", "-b", cluster.bootstrap(), "-o", "jsonl", "--timeout", "30s"],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         threading.Thread(target=self.read, daemon=True).start()
 

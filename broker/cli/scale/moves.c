@@ -98,8 +98,12 @@ static const struct scale_partition *measure(const struct scale *s, const struct
     for (size_t i = 0; i < s->state.partitions_count; i++) {
         const struct scale_partition *p = &s->state.partitions[i];
         const struct scale_partition *q = scale_partition(now, p->topic, p->index);
-        if (!scale_is_planned(p) || q == NULL)
+        if (!scale_is_planned(p))
             continue;
+        if (q == NULL) { /* deleted, or the broker has just restarted */
+            ret->total += now->incomplete;
+            continue;
+        }
         int64_t bytes = q->size_bytes * (p->target.count - scale_list_common(p->target, p->from));
         ret->total++;
         ret->bytes_total += bytes;

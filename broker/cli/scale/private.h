@@ -50,6 +50,7 @@ struct scale_state {
     struct scale_partition *partitions; /* sorted by topic and index */
     size_t partitions_count;
     size_t moving_count;
+    bool incomplete; /* the controller moves partitions that the metadata lacks */
 };
 
 /* One run of a command. */

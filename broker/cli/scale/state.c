@@ -165,6 +165,7 @@ static void take_moves(struct scale_state *state,
         struct plan_list adding = {m->adding_replicas, m->adding_replicas_count};
         struct plan_list removing = {m->removing_replicas, m->removing_replicas_count};
         state->moving_count++;
+        state->incomplete |= p == NULL;
         if (p == NULL || scale_list_common(all, removing) == all.count)
             continue;
         p->moving = true;
