@@ -52,7 +52,8 @@ mutant("raft-removal-sent-uncommitted", "R14", "a voter gets the record that rem
        "node_membership", "it needs a power loss during the sync of a change from two voters to one")
 mutant("voter-change-loses-quorum", "R14", "voters are changed although the new set has no running majority",
        "node_membership", "the simulator starts all nodes again")
-mutant("leader-address-ignored", "R14", "a node with outdated voters does not learn the leader's address from its peers")
+mutant("leader-address-ignored", "R14", "a node with outdated voters does not learn the leader's address from its peers",
+       "node_membership", "simulated nodes rarely miss the addition of the voter that leads at the end")
 mutant("unregister-voter", "R17", "a voter is unregistered")
 mutant("unregister-with-replicas", "R17", "a broker that has replicas is unregistered")
 mutant("controller-gets-replicas", "R17", "replicas are placed on controller-only nodes")
