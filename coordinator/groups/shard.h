@@ -40,8 +40,6 @@ struct group_shard;
 typedef bool group_topic_fn(void *arg, struct kw_str *name, struct kb_uuid *id,
                             int32_t *ret_partitions);
 
-/* The name of the index-th topic, in name order; null past the last. Valid as above. */
-typedef struct kw_str group_topic_at_fn(void *arg, size_t index);
 /* The value that a group sets for a config, or NULL. Valid as above. */
 typedef const char *group_config_fn(void *arg, struct kw_str group_id, const char *name);
 
@@ -66,10 +64,11 @@ struct group_options {
     uint32_t offset_metadata_max; /* offset.metadata.max.bytes */
     uint64_t seed;                /* for member ids: random for each shard */
     group_topic_fn *topic;        /* NULL: every topic exists */
-    group_topic_at_fn *topic_at;  /* NULL: patterns match nothing */
-    group_config_fn *config;      /* NULL: no group has configs */
-    void *topic_arg;              /* for these three */
-    uint64_t first_connection;    /* those of lower numbers are older than the shard */
+    /* The name of the index-th topic in name order; null past the last. NULL: no topics. */
+    struct kw_str (*topic_at)(void *arg, size_t index);
+    group_config_fn *config;   /* NULL: no group has configs */
+    void *topic_arg;           /* for these three */
+    uint64_t first_connection; /* those of lower numbers are older than the shard */
     struct consumer_options consumer;
     /* Limits on what clients can make us keep. */
     size_t group_bytes_max;      /* protocols or assignments of one group: GROUP_MAX_SIZE_REACHED */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "coordinator/groups/consumer/assignors.h"
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
 #include "tests/unit/unit.h"
@@ -15,6 +16,7 @@ static uint32_t draw(struct kb_prng *prng, uint32_t low, uint32_t high)
 static void fill(struct consumer_problem *p, uint32_t partitions_max, uint32_t owning,
                  struct kb_prng *prng)
 {
+    KB_ASSERT(p->cohorts_count > 0);
     p->topics = kb_new_array(struct consumer_problem_topic, p->topics_count);
     for (uint32_t t = 0; t < p->topics_count; t++) {
         p->topics[t].first = p->partitions_count;
