@@ -1,7 +1,7 @@
 /* The image's client quotas. */
 #include "coordinator/metadata/quota.h"
 
-#include <float.h>
+#include <math.h>
 
 #include "coordinator/metadata/image_private.h"
 #include "proto/base/err.h"
@@ -120,7 +120,7 @@ int meta_quotas_apply(struct meta_quotas *s, const Kc__QuotaRecord *r)
         q.client_id.size > META_TEXT_MAX)
         return -KB_ECORRUPT;
     for (int kind = 0; kind < META_QUOTA_KINDS; kind++) {
-        if (!(q.limits[kind] >= 0 && q.limits[kind] <= DBL_MAX))
+        if (!(q.limits[kind] >= 0 && isfinite(q.limits[kind])))
             return -KB_ECORRUPT;
         limited |= q.limits[kind] > 0;
     }

@@ -1,5 +1,5 @@
 /* DescribeClientQuotas and AlterClientQuotas. */
-#include <float.h>
+#include <math.h>
 
 #include "coordinator/metadata/admin_private.h"
 #include "coordinator/metadata/features.h"
@@ -133,7 +133,7 @@ static struct meta_verdict check_limit(struct kb_arena *arena, enum meta_quota_k
                                        double value)
 {
     bool bytes = kind == META_QUOTA_PRODUCE || kind == META_QUOTA_FETCH;
-    if (!(value > 0 && value <= DBL_MAX))
+    if (!(value > 0 && isfinite(value)))
         return meta_refuse(arena, KW_INVALID_REQUEST,
                            "%s must be above 0; delete the quota to lift it", meta_quota_key(kind));
     if (bytes && (value > (double)INT64_MAX || value != (double)(uint64_t)value))

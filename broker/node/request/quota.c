@@ -1,6 +1,6 @@
 #include "broker/node/request/quota.h"
 
-#include <float.h>
+#include <math.h>
 
 #include "broker/node/request/bucket.h"
 #include "broker/node/request/private.h"
@@ -96,7 +96,7 @@ static bool find_rate(const struct node_request *rq, enum meta_quota_kind kind,
         .key = hash[0],
         .per_second = per_second,
         .burst = per_second * (kind == META_QUOTA_MUTATION ? WINDOW_SECONDS : 1),
-        .debt_max = kind == META_QUOTA_REQUEST ? per_second * WINDOW_SECONDS : DBL_MAX,
+        .debt_max = kind == META_QUOTA_REQUEST ? per_second * WINDOW_SECONDS : HUGE_VAL,
     };
     return true;
 }
