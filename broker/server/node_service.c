@@ -265,12 +265,12 @@ static void replace(char **to, char *text)
     *to = text;
 }
 
-/* Twice the interval at which peers redial. None can know a port that is chosen at each start. */
+/* No peer can know a port that is chosen at each start. */
 static uint32_t solo_bootstrap_delay_ms(const struct srv_config *c)
 {
     for (size_t i = 0; i < c->listeners_count; i++) {
         if (c->listeners[i].controller && c->listeners[i].port != 0)
-            return 500;
+            return (uint32_t)srv_config_int(c, "kvorum.bootstrap.delay.ms");
     }
     return 0;
 }

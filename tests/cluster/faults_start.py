@@ -84,9 +84,9 @@ def refuse_configurations(bench, directory):
     cases = [
         ("an even voter count", ["2 voters", "even"], dict(controller__quorum__voters="1@127.0.0.1:1,2@127.0.0.1:2")),
         ("four voters", ["4 voters", "even"], dict(controller__quorum__voters=three + ",4@127.0.0.1:4")),
-        ("a node that is no voter but a controller", ["node 7"],
-         dict(node__id=7, controller__quorum__voters=three, process__roles="broker,controller")),
-        ("a controller alone", ["process.roles"], dict(process__roles="controller")),
+        ("a joining controller without a controller listener", ["node 7"],
+         dict(node__id=7, controller__quorum__voters=three, process__roles="broker,controller", listeners="PLAINTEXT://127.0.0.1:0")),
+        ("a listed voter without the controller role", ["process.roles"], dict(process__roles="broker")),
         ("a number that is none", ["num.partitions", "abc"], dict(num__partitions="abc")),
         ("a number out of range", ["num.partitions"], dict(num__partitions="-5")),
         ("a listener mapped to SSL", ["TLS needs a certificate", "ssl.keystore.location"],

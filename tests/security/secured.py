@@ -51,6 +51,7 @@ class SecuredCluster(Cluster):
             "listener.security.protocol.map": f"CLIENT:{self.protocol},OPEN:PLAINTEXT,CONTROLLER:{self.peers}",
             "ssl.keystore.location": b.identity.pem,
             "ssl.truststore.location": self.pki.cert,
+            "kvorum.bootstrap.delay.ms": 0,
             "kvorum.reserve.bytes": 1 << 20,
             "offsets.topic.num.partitions": 3,
             **self.settings, **(settings or {})})

@@ -28,6 +28,10 @@ static const struct srv_key keys[] = {
     {"kvorum.initial.controllers", SRV_KEY_LIST, NULL, NULL, 0, 0, NULL,
      "The voters as id@host:port:directory-id (KAFKA_INITIAL_CONTROLLERS), used if "
      "controller.quorum.voters is not set. The directory ids are not used."},
+    {"kvorum.bootstrap.delay.ms", SRV_KEY_INT, "500", NULL, 0, INT32_MAX, NULL,
+     "An empty node that lists no other node and has a fixed controller port waits this long for "
+     "an "
+     "existing cluster to contact it, before it forms a new one."},
     {"controller.quorum.fetch.timeout.ms", SRV_KEY_INT, "1000", "2000", 300, INT32_MAX, NULL,
      "A voter starts an election after this time without a message from the Raft leader."},
     {"controller.listener.names", SRV_KEY_LIST, "CONTROLLER", NULL, 0, 0, NULL,
