@@ -36,12 +36,12 @@ START_TEST(replay__ignores_what_is_not_ours)
     struct group_options o;
     group_options_init(&o);
     struct group_shard *s = group_shard_new(&o);
-    const uint8_t consumer_group[] = {0, 3, 0, 1, 'g', 0};
+    const uint8_t unknown_type[] = {0, 99, 0, 1, 'g', 0};
     const uint8_t cut_key[] = {0, 2, 0, 9, 'g'};
     const uint8_t metadata_key[] = {0, 2, 0, 1, 'g'};
     const uint8_t later_value[] = {0, 99, 1, 2, 3};
     const uint8_t cut_value[] = {0, 3, 0};
-    ck_assert_int_eq(group_shard_replay(s, kb_view_of(consumer_group, 6), kb_view_of("x", 1)),
+    ck_assert_int_eq(group_shard_replay(s, kb_view_of(unknown_type, 6), kb_view_of("x", 1)),
                      GROUP_REPLAY_IGNORED);
     ck_assert_int_eq(group_shard_replay(s, kb_view_of(cut_key, 5), kb_view_of(NULL, 0)),
                      -KB_ECORRUPT);
