@@ -167,7 +167,7 @@ static void on_fetched(void *arg, const void *response)
 {
     struct sim_share_session *s = arg;
     const struct kw_share_fetch_response *rs = response;
-    if (!take_response(s, rs != NULL ? rs->error_code : KW_NETWORK_EXCEPTION))
+    if (!take_response(s, rs != NULL ? rs->error_code : KW_NETWORK_EXCEPTION) || rs == NULL)
         return;
     for (int32_t t = 0; t < rs->responses_count; t++) {
         for (int32_t i = 0; i < rs->responses[t].partitions_count; i++) {
@@ -185,7 +185,7 @@ static void on_acknowledged(void *arg, const void *response)
 {
     struct sim_share_session *s = arg;
     const struct kw_share_acknowledge_response *rs = response;
-    if (!take_response(s, rs != NULL ? rs->error_code : KW_NETWORK_EXCEPTION))
+    if (!take_response(s, rs != NULL ? rs->error_code : KW_NETWORK_EXCEPTION) || rs == NULL)
         return;
     for (int32_t t = 0; t < rs->responses_count; t++) {
         for (int32_t i = 0; i < rs->responses[t].partitions_count; i++)

@@ -105,7 +105,7 @@ enum kw_error group_share_prepare(struct group_shard *s, struct coord_now now,
     }
     if (share == NULL)
         return KW_GROUP_ID_NOT_FOUND;
-    if (!is_empty(g))
+    if (share->members != NULL)
         return KW_NON_EMPTY_GROUP;
     if (change == GROUP_SHARE_DELETE_GROUP)
         share->deleting_until_ms = now.mono_ms + DELETE_MS;
