@@ -132,9 +132,9 @@ struct group {
     struct group_shard *shard;
     struct kw_str id;
 
-    const struct group_type *type; /* NULL: classic */
-    void *typed;                   /* the state of that type */
-    struct group_rebalance_info last_rebalance;
+    const struct group_type *type;               /* NULL: classic */
+    void *typed;                                 /* the state of that type */
+    struct group_rebalance_info *last_rebalance; /* NULL before the first */
 
     struct group_image *image; /* NULL: no metadata record */
     struct group_topic *topics;
@@ -144,15 +144,14 @@ struct group {
     enum group_state state;
     bool initial; /* PREPARING that began in EMPTY: ends by its timer alone */
     bool new_member_added;
-    uint32_t initial_delay_ms; /* the step under way */
-    uint32_t initial_left_ms;  /* how much it may still be extended */
+    uint32_t joining_count;
+    uint32_t initial_left_ms; /* how much the initial delay may still be extended */
     struct kw_str protocol_type;
     size_t protocols_bytes; /* of all members */
     struct group_member *members;
     struct group_member *statics;
     struct group_member *leader;
     struct group_pending *pending;
-    size_t joining_count;
     uint64_t join_deadline_ms; /* UINT64_MAX: none */
     uint64_t sync_deadline_ms;
 

@@ -63,7 +63,6 @@ void group_rebalance(struct group *g, struct coord_now now, const char *reason,
     group_set_state(g, GROUP_PREPARING);
     g->new_member_added = false;
     if (g->initial) {
-        g->initial_delay_ms = delay_ms;
         g->initial_left_ms = timeout_ms > delay_ms ? timeout_ms - delay_ms : 0;
         join_timer(g, now.mono_ms + delay_ms);
     } else {
@@ -280,7 +279,6 @@ static void end_initial(struct group *g, struct coord_now now, struct coord_effe
     g->new_member_added = false;
     uint32_t next_ms = delay_ms < g->initial_left_ms ? delay_ms : g->initial_left_ms;
     g->initial_left_ms -= next_ms;
-    g->initial_delay_ms = next_ms;
     join_timer(g, now.mono_ms + next_ms);
 }
 

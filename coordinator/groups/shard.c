@@ -2,6 +2,7 @@
 #include "coordinator/groups/group.h"
 
 enum { TICK_GROUPS_MAX = 64 }; /* groups whose timers run in one call */
+enum { REBALANCE_INFO_BYTES = sizeof(struct group_rebalance_info) + GROUP_ALLOCATION_BYTES };
 
 void group_options_init(struct group_options *o)
 {
@@ -109,16 +110,21 @@ void group_set_type(struct group *g, const struct group_type *type, void *typed)
 
 void group_note_rebalance(struct group *g, struct coord_now now, const char *reason)
 {
-    g->last_rebalance.reason = reason;
-    g->last_rebalance.wall_ms = now.wall_ms;
-    g->last_rebalance.count++;
+    if (g->last_rebalance == NULL) {
+        g->last_rebalance = kb_new(struct group_rebalance_info);
+        g->shard->bytes += REBALANCE_INFO_BYTES;
+    }
+    g->last_rebalance->reason = reason;
+    g->last_rebalance->wall_ms = now.wall_ms;
+    g->last_rebalance->count++;
 }
 
 struct group_rebalance_info group_shard_last_rebalance(struct group_shard *s,
                                                        struct kw_str group_id)
 {
     const struct group *g = group_find(s, group_id);
-    return g != NULL ? g->last_rebalance : (struct group_rebalance_info){0};
+    return g != NULL && g->last_rebalance != NULL ? *g->last_rebalance
+                                                  : (struct group_rebalance_info){0};
 }
 
 uint32_t group_config_u32(const struct group_shard *s, struct kw_str group_id, const char *name,
@@ -146,7 +152,8 @@ static void group_free(struct group *g, enum kw_error error, struct coord_effect
         s->expiry_next = TAILQ_NEXT(g, entries);
     HASH_DEL(s->groups, g);
     TAILQ_REMOVE(&s->list, g, entries);
-    s->bytes -= group_bytes(g);
+    s->bytes -= group_bytes(g) + (g->last_rebalance != NULL ? REBALANCE_INFO_BYTES : 0);
+    (void)kb_free(g->last_rebalance);
     group_str_free(&g->protocol_type);
     group_str_free(&g->id);
     (void)kb_free(g);
