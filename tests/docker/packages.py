@@ -1,5 +1,6 @@
 """The Debian package and "meson install" of HEAD, each in a clean container. Run by tests/docker/run --packages."""
 
+import os
 import re
 from pathlib import Path
 
@@ -45,15 +46,23 @@ def service(name, key):
     return run(["docker", "exec", name, "systemctl", "show", "--value", "-p", key, "kvorum"])[1].strip()
 
 
-def test_debian_package(tmp_path):
+def build_package(tmp_path):
+    """Returns its directory. KVORUM_PACKAGES names one that was built before."""
+    if "KVORUM_PACKAGES" in os.environ:
+        return os.environ["KVORUM_PACKAGES"]
     with container(BASE, "sleep", "infinity") as name:
         clone(name, tmp_path)
         shell(name, "/src/deploy/build-deb /packages")
         output("docker", "cp", f"{name}:/packages", tmp_path)
+    return tmp_path / "packages"
+
+
+def test_debian_package(tmp_path):
+    packages = build_package(tmp_path)
     install = f"{APT} install --reinstall /packages/kvorum_*.deb"
     start = "systemctl enable --now kvorum; kvorum health --wait --timeout 2m"
     with container(*SYSTEMD) as name:
-        output("docker", "cp", tmp_path / "packages", f"{name}:/")
+        output("docker", "cp", packages, f"{name}:/packages")
         # Debian's own image leaves out man pages and does not let packages stop services.
         shell(name, "rm -f /etc/dpkg/dpkg.cfg.d/docker /usr/sbin/policy-rc.d")
         shell(name, f"{APT} update; {APT} install systemd; touch /boot-now")
