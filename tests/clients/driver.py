@@ -20,6 +20,7 @@ import dump  # noqa: E402
 import kill  # noqa: E402
 import nestjs_test  # noqa: E402
 import plain  # noqa: E402
+import protocols  # noqa: E402
 import selftest  # noqa: E402
 import tools  # noqa: E402
 import view  # noqa: E402
@@ -100,6 +101,7 @@ def plain_phase(report, cluster, client, readers):
     report.test(client.name, "topic made by asking for it", plain.auto_created, cluster, client)
     group = plain.Group(cluster, client)
     if report.test(client.name, "two members", group.two_members):
+        report.test(client.name, "group type", protocols.wait_type, cluster, group.group, contract.GROUP_PROTOCOL)
         report.test(client.name, "a third joins, one leaves", group.third_joins_one_leaves)
     if client.extra():
         report.test(client.name, "extra", plain.extra, cluster, client)
@@ -173,7 +175,9 @@ def play(report, args, clients, readers, logs):
         jobs = [lambda c=c: plain_phase(report, cluster, c, readers) for c in clients]
         if not args.only:
             jobs.insert(0, lambda: tools_phase(report, cluster, logs))
-        in_threads(jobs, AT_ONCE)
+        migrations = [lambda c=c: report.test(c.name, "live migration", protocols.migrate, cluster, c)
+                      for c in clients if c.name in protocols.CLIENTS]
+        in_threads(jobs + migrations, AT_ONCE)
         kill_phase(report, cluster, clients)
         for c in clients:
             if c.name == "nestjs":
@@ -206,6 +210,10 @@ def main():
     parser.add_argument("--keep", action="store_true", help="keep the brokers' data and logs")
     parser.add_argument("--clients-only", dest="only", action="store_true", help="without Kafka's tools")
     args = parser.parse_args()
+    if contract.GROUP_PROTOCOL != "classic":
+        args.names = args.names or protocols.CLIENTS
+        if contract.GROUP_PROTOCOL != "consumer" or set(args.names) - set(protocols.CLIENTS):
+            parser.error("GROUP_PROTOCOL is classic, or consumer for " + ", ".join(protocols.CLIENTS))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("asked to end"))  # brokers and clients are ended on the way out
     logs = os.path.join(os.environ["BUILD"], "clients", "logs")
     os.makedirs(logs, exist_ok=True)

@@ -8,6 +8,7 @@ from testbed import PATIENCE, client_settings
 from tools import TOOLS, Tools, has
 
 COORDINATOR = r"127\.0\.0\.1:\d+\s+\(\d\)"
+HOST = r"/?127\.0\.0\.1"  # Kafka adds the slash
 
 
 def row(*cells):
@@ -44,10 +45,10 @@ def check_consumer_groups(tool, member):
     require("g-classic" not in listed and "g-share" not in listed, listed)
     described = tool("--describe", "--all-groups")
     for each in (name, "g-classic"):
-        has(described, row(each, "orders", 0, 4, 10, 6, r"\S+", "/127.0.0.1", "rdkafka"))
+        has(described, row(each, "orders", 0, 4, 10, 6, r"\S+", HOST, "rdkafka"))
     has(group("--describe", "--state", "--verbose"), row(name, COORDINATOR, "uniform", "Stable", r"(\d+)", r"\1", 1))
     has(group("--describe", "--members", "--verbose"),
-        row(name, r"\S+", "/127.0.0.1", "rdkafka", 1, r"(\d+)", "orders:0", r"\1", "orders:0"))
+        row(name, r"\S+", HOST, "rdkafka", 1, r"(\d+)", "orders:0", r"\1", "orders:0"))
     has(group("--delete"), "GroupNotEmptyException")
     member.close()
     has(group("--reset-offsets", "--topic", "orders", "--shift-by", "3", "--execute"), row(name, "orders", 0, 7))
@@ -61,7 +62,7 @@ def check_share_groups(bed, tool, member):
     has(tool("--list", "--state"), row(name, "Stable"))
     has(group("--describe"), row(name, "orders", 0, 10, 0))
     has(group("--describe", "--state", "--verbose"), row(name, COORDINATOR, "Stable", r"(\d+)", r"\1", 1))
-    has(group("--describe", "--members"), row(name, r"\S+", "/127.0.0.1", "rdkafka", 1, "orders:0"))
+    has(group("--describe", "--members"), row(name, r"\S+", HOST, "rdkafka", 1, "orders:0"))
     member.close()
     bed.wait("an empty group", lambda: "Empty" in tool("--list", "--state"))
     has(group("--reset-offsets", "--topic", "orders", "--to-earliest", "--execute"), row(name, "orders", 0, 0))

@@ -10,7 +10,8 @@ from testbed import GROUP, HERE, TRANSACTION, output
 TRANSACTIONS = (98, 103, 129)
 IDEMPOTENCE = (76, 90, 94)
 CONSUMER = (113, 12, 13, 14, 15, 18, 20, 22, 26, 29, 30, 31, 33, 34, 36, 40, 41, 42, 45, 49, 50, 51, 54, 56, 59, 60, 61,
-            67, 69, 70, 73, 82, 83, 85, 89, 91, 93, 99, 102, 112, 118, 122, 127, 130, 132, 137, 140)
+            67, 69, 70, 73, 82, 83, 85, 89, 91, 93, 99, 102, 112, 118, 122, 127, 130, 137, 140)
+CLIENT_ASSIGNORS = (132,) if GROUP_PROTOCOL == "classic" else ()
 SHARE = (170, 171, 172, 173, 174, 175, 176, 177, 178, 179, 180, 181, 184, 185)
 WITHOUT_AUTO_CREATION =  (45, 107, 111)
 NOT_QUICK = (82, 94, 98, 113)  # quick mode would skip cases of these, and only shrinks the others
@@ -53,7 +54,7 @@ def scenario(bed, tree, name, numbers):
 
 def run(bed):
     tree = output(HERE / "librdkafka-setup")
-    results = (scenario(bed, tree, "default", TRANSACTIONS + IDEMPOTENCE + CONSUMER + SHARE)
+    results = (scenario(bed, tree, "default", TRANSACTIONS + IDEMPOTENCE + CONSUMER + CLIENT_ASSIGNORS + SHARE)
                | scenario(bed, tree, "noautocreate", WITHOUT_AUTO_CREATION))
     require(results, "TESTS selects none of the tests in librdkafka_suite.py")
     failed = [name for name, passed in results.items() if not passed]

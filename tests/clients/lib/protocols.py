@@ -45,7 +45,8 @@ def migrate(cluster, client):
         plain.wait_owned(members, f"{len(members)} in a {kind} group")
         wait_type(cluster, name, kind)
         before = {m: len(m.heard()) for m in members}
-        wait_for(plain.READ_S, lambda: all(len(m.heard()) > before[m] for m in members), "a member reads nothing")
+        wait_for(plain.READ_S, lambda: all({r.partition for r in m.heard()[before[m]:]} >= m.assigned for m in members),
+                 "a member does not read all its partitions")
 
     for protocol in ("classic", "consumer", "classic"):
         group.members.append(client.consume(cluster, name, name, protocol))
@@ -59,5 +60,5 @@ def migrate(cluster, client):
     group.wait_read(producer.acks)
     group.members[-1].ask_to_end()
     group.members[-1].wait_end()
-    require(any(r.offset > 0 for r in group.members[-1].heard()[:1]), "the last member ignored the committed offsets")
+    require(all(r.offset > 0 for r in group.members[-1].heard()), "the last member ignored the committed offsets")
     return f"{len(producer.acks)} records, {len(group.read()) - len(producer.acks)} read again"

@@ -189,7 +189,43 @@ START_TEST(find_coordinator__succeeds_with_kafkas_message)
 }
 END_TEST
 
-UNIT_MAIN("new_leader", find_coordinator__succeeds_with_kafkas_message, request__waits_for_the_log,
+static void read_api_versions(void *arg, const void *response)
+{
+    *(int *)arg = ((const struct kw_api_versions_response *)response)->error_code;
+}
+
+/* With stale metadata, a client may also find another broker at an address. */
+START_TEST(api_versions__detects_a_misrouted_connection)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 1, 1);
+    const char *own = call_node(&s, 1)->cluster_id;
+    const struct {
+        const char *cluster_id;
+        int32_t node_id;
+        int error;
+    } cases[] = {{NULL, -1, KW_NONE},
+                 {own, 1, KW_NONE},
+                 {own, 2, KW_REBOOTSTRAP_REQUIRED},
+                 {"other", 1, KW_REBOOTSTRAP_REQUIRED},
+                 {own, -1, KW_INVALID_REQUEST},
+                 {NULL, 1, KW_INVALID_REQUEST}};
+    sim_client_set_version(s.client, KW_API_API_VERSIONS, 5);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct kw_api_versions_request req = {.client_software_name = KW_STR("test"),
+                                              .client_software_version = KW_STR("1"),
+                                              .cluster_id = kw_str_of(cases[i].cluster_id),
+                                              .node_id = cases[i].node_id};
+        int error = -1;
+        ck_assert(scenario_call(&s, 1, KW_API_API_VERSIONS, &req, read_api_versions, &error));
+        ck_assert_int_eq(error, cases[i].error);
+    }
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("new_leader", api_versions__detects_a_misrouted_connection,
+          find_coordinator__succeeds_with_kafkas_message, request__waits_for_the_log,
           request__waits_for_the_metadata, request__wrong_client_is_not_kept_waiting,
           produce__waiting_keeps_the_order, produce__waits_no_longer_than_its_timeout,
           produce__without_acks_outlives_its_connection, metadata__lists_the_topic_it_creates)
