@@ -5,7 +5,7 @@
  * has moved. A poll is answered when a partition has records behind the follower's position,
  * soon after its high watermark moved, when a partition must be told something (diverging, error),
  * or when its time is up. */
-#include "broker/node/partition/replicate.h"
+#include "broker/node/partition/replicate_private.h"
 
 enum {
     FOLLOWS_MAX = 1 << 17, /* partitions one follower may ask for */

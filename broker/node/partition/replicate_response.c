@@ -1,5 +1,5 @@
 /* Decides when a follower's long poll gets its response, and builds it. */
-#include "broker/node/partition/replicate.h"
+#include "broker/node/partition/replicate_private.h"
 
 #include "proto/base/mutant.h"
 #include "replication/log/cache.h"

@@ -1,5 +1,5 @@
-#ifndef NODE_REPLICATE_H
-#define NODE_REPLICATE_H
+#ifndef NODE_REPLICATE_PRIVATE_H
+#define NODE_REPLICATE_PRIVATE_H
 
 /* What a leader keeps per follower link. replicate.c updates it from requests, and
  * replicate_response.c responds from it. */
