@@ -253,6 +253,7 @@ static size_t create_partitions_of(struct growth *g, enum meta_mention mention, 
     if (v.error == KW_NONE && !validate_only)
         v = meta_check_mutations(result);
     if (v.error == KW_NONE && !validate_only) {
+        KB_ASSERT(g->topic != NULL);
         size_t before = result->records.count;
         int32_t epoch = meta_first_leader_epoch(g->c->image, g->topic->name);
         for (size_t i = 0; i < g->more; i++)

@@ -5,8 +5,8 @@ from functools import partial
 
 import disturbances
 import groups
-import quotas
 import moves
+import quotas
 import scrape
 import throughput
 import tls

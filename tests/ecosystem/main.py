@@ -10,8 +10,8 @@ import traceback
 from functools import partial
 from pathlib import Path
 
-import configs_tool
 import admin_tools
+import configs_tool
 import engines
 import group_tools
 import librdkafka_suite

@@ -6,6 +6,7 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/util/local.h"
+#include "proto/base/assert.h"
 
 enum { TYPE_TOPIC = 2, TYPE_BROKER = 4, TYPE_LOGGER = 8, TYPE_GROUP = 32 };
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
@@ -134,6 +135,7 @@ int cli_topic_configs(struct cli_client *c, struct kb_arena *arena, const char *
 const struct kw_describe_configs_response_config *
 cli_config_find(const struct kw_describe_configs_response_result *all, const char *name)
 {
+    KB_ASSERT(all != NULL);
     for (int32_t i = 0; i < all->configs_count; i++) {
         if (kw_str_is(all->configs[i].name, name))
             return &all->configs[i];
@@ -164,6 +166,7 @@ static const char *similar(struct kb_arena *arena,
                            const struct kw_describe_configs_response_result *all, const char *key)
 {
     struct cli_nearest near = {.word = key};
+    KB_ASSERT(all != NULL);
     for (int32_t i = 0; i < all->configs_count; i++) {
         const char *name = kb_arena_strndup(arena, all->configs[i].name.data,
                                             (size_t)all->configs[i].name.size);
