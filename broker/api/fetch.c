@@ -335,6 +335,7 @@ static bool redirect(struct fetch_item *it)
 {
     struct fetch_op *op = it->op;
     struct node_partition *p = it->read.partition;
+    KB_ASSERT(p != NULL);
     if (!op->rq->node->config.rack_aware_fetch || op->req.rack_id.size <= 0 ||
         node_partition_check_leader(p, it->read.current_leader_epoch) != KW_NONE)
         return false;
