@@ -117,6 +117,12 @@ def dedicated_controller(sh):
     sh.equal("it cannot stop", admin(sh.cluster, "node can-stop 5", 10)["voters_left"], 0)
     admin(sh.cluster, "quorum add 1 2 3 --yes")
     settle(sh, 5)
+    for broker in sh.cluster.brokers[:2]:
+        broker.kill()
+    sh.check("status without a quorum", "STOPPED (2 of 4" in (out := sh.out("kvorum status")), out)
+    for broker in sh.cluster.brokers[:2]:
+        broker.start()
+    settle(sh, 5)
     with Command(sh.cluster, "node remove 5") as command:
         command.until("stop_node")
         node.kill(signal.SIGTERM)

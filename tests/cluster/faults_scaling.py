@@ -5,7 +5,15 @@ slow the machine is. A second run of the command then lifts the throttle."""
 import random
 import signal
 
-from growth import Command, admin, is_healthy, new_node, partitions, reserve_ports, throttles
+from growth import (
+    Command,
+    admin,
+    is_healthy,
+    new_node,
+    partitions,
+    reserve_ports,
+    throttles,
+)
 from load import expect, wait_until
 
 SETTINGS = {"offsets.topic.num.partitions": 10}

@@ -56,7 +56,7 @@ class Session:
             arguments = f"{arguments} {server}" if tool == "kafka-cluster" else f"{server} {arguments}"
         print(f"org.apache.kafka.tools.{TOOLS[tool]} {arguments}", file=self.runner.stdin, flush=True)
         text = ""
-        while not re.search(r"^exit \d+\n", text, re.M):
+        while not re.search(r"^exit \d+\n", text, re.MULTILINE):
             text += (more := self.runner.stdout.readline())
             require(more, "the tools' JVM ended: %s", text)
         return text
@@ -123,7 +123,7 @@ def membership(s):
     s.step("kafka-cluster list-endpoints")
     s.step("kafka-metadata-quorum describe --status")
     s.step("kafka-metadata-quorum describe --replication")
-    directory = re.search(r"^2\s+(\S+)", s.call("kafka-metadata-quorum describe --replication"), re.M)[1]
+    directory = re.search(r"^2\s+(\S+)", s.call("kafka-metadata-quorum describe --replication"), re.MULTILINE)[1]
     for _ in range(2):
         s.step(f"kafka-metadata-quorum --command-config {second.config} add-controller")
     s.step("kafka-metadata-quorum describe --status")

@@ -89,13 +89,13 @@ const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_cli
 {
     size_t n = 0;
     const struct kw_metadata_response_topic **list =
-        kb_calloc((size_t)c->metadata->topics_count + 1, sizeof(*list));
+        kb_calloc((size_t)c->metadata->topics_count + 1, sizeof(void *));
     for (int32_t i = 0; i < c->metadata->topics_count; i++) {
         const struct kw_metadata_response_topic *t = &c->metadata->topics[i];
         if (t->name.data != NULL && (internal || !t->is_internal))
             list[n++] = t;
     }
-    qsort(list, n, sizeof(*list), by_name);
+    qsort(list, n, sizeof(void *), by_name);
     *ret_count = n;
     return list;
 }

@@ -139,7 +139,7 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
         /* With a conflict, a missing node may be running under another identity. */
         down[i] = c->nodes[i].voter && !cli_node_is_up(&c->nodes[i]) && c->conflicts == 0 &&
                   c->nodes[i].refusal == NULL;
-        with_space += up[i] && !c->nodes[i].status->disk_full;
+        with_space += up[i] && !(c->nodes[i].status != NULL && c->nodes[i].status->disk_full);
     }
     if (c->best->cluster_id == NULL) {
         kb_buf_append_str(ret, "metadata changes are stopped: the cluster is not founded yet. "

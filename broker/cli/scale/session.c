@@ -5,7 +5,7 @@
 
 #include "broker/cli/scale/private.h"
 
-enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000 };
+enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000, KVORUM_VERSION_MIN = 3 };
 
 int scale_run(const struct cli_args *args, const char *what, int (*run)(struct scale *))
 {
@@ -71,8 +71,30 @@ int scale_load_nodes(struct scale *s)
     return r;
 }
 
+/* The controller would refuse too, but an older one cannot say why. */
+static bool needs_upgrade(struct scale *s)
+{
+    struct cli_args quiet = *s->args;
+    quiet.quiet = true;
+    if (s->cluster.best == NULL) {
+        s->cluster.summary = true;
+        (void)cli_cluster_gather(&quiet, false, &s->cluster);
+    }
+    for (size_t i = 0; s->cluster.best != NULL && i < s->cluster.best->n_features; i++) {
+        const Kvorum__StatusFeature *f = s->cluster.best->features[i];
+        if (strcmp(f->name, "kvorum.version") == 0)
+            return f->finalized < KVORUM_VERSION_MIN;
+    }
+    return false;
+}
+
 int scale_confirm(struct scale *s)
 {
+    if (needs_upgrade(s))
+        return scale_fail(
+            s, CLI_FAILED,
+            "this needs kvorum.version %d. Upgrade all nodes, then run: kvorum feature upgrade",
+            KVORUM_VERSION_MIN);
     bool is_new = scale_show_plan(s);
     if (s->args->dry_run)
         return CLI_OK;
