@@ -112,10 +112,10 @@ func queue() {
 	}
 	working.Wait()
 	m.report()
-	time.AfterFunc(time.Duration(*seconds*float64(time.Second)), stop)
+	start := time.Now()
 	for _, member := range members {
 		working.Go(func() {
-			for ctx.Err() == nil {
+			for ctx.Err() == nil && time.Since(start).Seconds() < *seconds {
 				work(member)
 			}
 		})
