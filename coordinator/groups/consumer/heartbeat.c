@@ -58,13 +58,23 @@ static const char *why_invalid(int16_t version,
                                         : NULL;
 }
 
+/* If librdkafka 2.16 unsubscribes during a revocation, it sends its next subscription as an update
+ * with epoch 0. INVALID_REQUEST would be fatal to it; after UNKNOWN_MEMBER_ID it joins properly. */
+static bool is_update_after_leaving(const struct kw_consumer_group_heartbeat_request *req)
+{
+    return req->member_epoch == CONSUMER_EPOCH_JOIN && !is_blank(req->group_id) &&
+           !is_blank(req->member_id) && req->rebalance_timeout_ms == -1 &&
+           req->topic_partitions_count < 0 &&
+           (req->subscribed_topic_names_count >= 0 || req->subscribed_topic_regex.data != NULL);
+}
+
 enum kw_error consumer_heartbeat_check(const struct consumer_options *o, int16_t version,
                                        const struct kw_consumer_group_heartbeat_request *req,
                                        const char **ret_why)
 {
     *ret_why = why_invalid(version, req);
     if (*ret_why != NULL)
-        return KW_INVALID_REQUEST;
+        return is_update_after_leaving(req) ? KW_UNKNOWN_MEMBER_ID : KW_INVALID_REQUEST;
     if (req->server_assignor.data == NULL || consumer_find_assignor(o, req->server_assignor) >= 0)
         return KW_NONE;
     *ret_why =

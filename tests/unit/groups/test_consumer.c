@@ -102,6 +102,8 @@ START_TEST(bad_requests__change_nothing)
         req[8].subscribed_topic_names_count = -1;
     for (int i = 0; i < 9; i++)
         ck_assert_int_eq(member_send(w, &a, &req[i]), KW_INVALID_REQUEST);
+    req[6].topic_partitions_count = -1; /* only a subscription, as librdkafka may send */
+    ck_assert_int_eq(member_send(w, &a, &req[6]), KW_UNKNOWN_MEMBER_ID);
     ck_assert_int_eq(member_beat_at(w, &a, 1), KW_GROUP_ID_NOT_FOUND);
     memset(huge, 'a', sizeof(huge) - 1);
     for (int i = 0; i < 3; i++)
