@@ -80,7 +80,8 @@ class ChaosBench(Bench):
         """Loads get the one that comes with its makers' Python package, in the version that tests/clients has."""
         build = os.path.abspath(self.build_dir)
         setup = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients", "confluent-kafka", "setup")
-        subprocess.run([setup], env={**os.environ, "BUILD": build}, stdout=subprocess.DEVNULL, check=True)
+        # Rows that run side by side would otherwise install into the same directory at once.
+        subprocess.run(["flock", build, setup], env={**os.environ, "BUILD": build}, stdout=subprocess.DEVNULL, check=True)
         found = glob.glob(os.path.join(glob.escape(build), "clients/confluent-kafka/lib/*/site-packages/*.libs/librdkafka*"))
         expect(found, "the package confluent-kafka has brought no librdkafka")
         self.library = found[0]
