@@ -93,9 +93,9 @@ static void draft_emit(struct draft *d, struct meta_plan *plan, const char *even
     meta_change_begin(&ch, &d->next);
     ch.touched = true;
     /* The replica deletes its log and may return, so what the leader knows of it must expire. */
-    ch.new_epoch = count_common(p->replicas, p->replicas_count, d->replicas, count) <
-                       p->replicas_count &&
-                   !KB_MUTANT("move-keeps-leader-epoch");
+    if (!KB_MUTANT("move-keeps-leader-epoch"))
+        ch.new_epoch = count_common(p->replicas, p->replicas_count, d->replicas, count) <
+                       p->replicas_count;
     if (ch.new_epoch)
         d->next.last_removal_epoch = p->leader_epoch + 1;
     meta_change_set_isr(&ch, plan, p->isr, p->isr_count);
@@ -119,9 +119,10 @@ static bool may_complete(const struct draft *d, const struct meta_plan *plan)
     if (count == factor && count == p->replicas_count)
         return true; /* only the order changes */
     size_t in_sync = count_in_sync(plan, p, d->replicas, count);
-    return (in_sync >= (size_t)meta_min_isr(plan->c->image, &d->next) &&
-            (in_sync == count || in_sync >= count_in_sync(plan, p, original_of(p), factor))) ||
-           KB_MUTANT("move-drops-in-sync-copies");
+    if (KB_MUTANT("move-drops-in-sync-copies"))
+        return true;
+    return in_sync >= (size_t)meta_min_isr(plan->c->image, &d->next) &&
+           (in_sync == count || in_sync >= count_in_sync(plan, p, original_of(p), factor));
 }
 
 static bool try_complete(struct draft *d, struct meta_plan *plan)
