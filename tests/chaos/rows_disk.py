@@ -527,6 +527,11 @@ def flip_all(bench, times):
                lambda: all(durable_mark(b, 0, "doomed") >= 51 for b in stage.cluster.brokers), 30, 0.1)
     for b in stage.cluster.brokers:
         b.kill()
+    # The journal has further copies, which would repair the segments. A start discards it.
+    stage.cluster.start()
+    stage.wait_healthy()
+    for b in stage.cluster.brokers:
+        b.kill()
     at = os.path.getsize(segments_of(stage.cluster.brokers[0], 0, "doomed")[-1]) // 2
     for b in stage.cluster.brokers:
         path = segments_of(b, 0, "doomed")[-1]
