@@ -117,7 +117,7 @@ struct node_partition {
     } unreadable;                   /* where the leader's reads fail (scrub.c) */
     uint32_t scrub_round;           /* the last one that met it */
     bool compaction_unfinished;     /* the last run ended because its map was full */
-    bool compaction_failed;         /* the last one: others come first */
+    uint64_t compaction_failed_ms;  /* when the last attempt ended without progress, or 0 */
     bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
     uint32_t retention_round;       /* likewise */
     struct meta_log_config config;  /* the topic's, as of configs_changed == config_seen */

@@ -167,7 +167,8 @@ static void cleaner_end(struct cleaner *c, bool complete)
     complete = complete && (p == NULL || rep_state(p->rep) != REP_TRUNCATING);
     if (p != NULL) {
         /* A transaction whose marker is in the active segment can stop all progress. */
-        p->compaction_failed = !complete || c->result.first_dirty == c->input.first_dirty;
+        bool failed = !complete || c->result.first_dirty == c->input.first_dirty;
+        p->compaction_failed_ms = failed ? node_now(n) : 0;
         rep_purge_end(p->rep);
     }
     if (complete && c->result.first_dirty > c->input.first_dirty)
@@ -326,12 +327,14 @@ struct candidate {
     struct log_compact_segment *segments;
 };
 
-/* What cannot be cleaned stays dirty, and would always come first. */
+/* What cannot be cleaned stays dirty, and would always come first. So logs whose last attempt
+ * failed come last, and take turns among themselves. */
 static bool comes_before(const struct node_partition *p, const struct log_compact_plan *plan,
                          const struct candidate *best)
 {
-    if (best->partition == NULL || p->compaction_failed != best->partition->compaction_failed)
-        return best->partition == NULL || !p->compaction_failed;
+    if (best->partition == NULL || p->compaction_failed_ms != best->partition->compaction_failed_ms)
+        return best->partition == NULL ||
+               p->compaction_failed_ms < best->partition->compaction_failed_ms;
     return plan->ratio > best->plan.ratio;
 }
 
