@@ -95,6 +95,20 @@ static void fill_endpoints(struct node *n, struct kb_arena *a, Kvorum__RegisterR
     }
 }
 
+/* While the controller did not hear from this process, the node was unregistered, or an earlier
+ * process's registration arrived late. This one then registered as if it were new, but a process
+ * has only one epoch (8.4). */
+static bool exit_if_superseded(struct node *n, uint64_t registered_epoch)
+{
+    if (n->broker_epoch == 0 || n->broker_epoch == registered_epoch)
+        return false;
+    kb_log_error("lifecycle", "event=superseded node=%d epoch=%llu registered=%llu action=exit",
+                 n->config.node_id, (unsigned long long)n->broker_epoch,
+                 (unsigned long long)registered_epoch);
+    kb_env_exit(n->env, 1, NODE_SUPERSEDED);
+    return true;
+}
+
 static void on_registered(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
                           struct kb_view payload)
 {
@@ -120,6 +134,8 @@ static void on_registered(void *arg, const Kvorum__PeerMessage *answer, struct k
                              r->message != NULL ? r->message : "");
         return;
     }
+    if (exit_if_superseded(n, r->broker_epoch))
+        return;
     y->registered = true;
     kb_log_info("lifecycle", "event=registered node=%d controller=%d epoch=%llu", n->config.node_id,
                 y->controller, (unsigned long long)r->broker_epoch);
@@ -461,16 +477,8 @@ void node_lifecycle_applied(struct node *n)
         node_partitions_refresh_all(n);
         beat(n);
     }
-    if (n->broker_epoch != b->epoch) {
-        /* A registration of a former life came late, when the controller did not hear from us, and
-         * then ours again, as a new one. One life has one epoch (8.4): the next one will be heard.
-         */
-        kb_log_error("lifecycle", "event=superseded node=%d epoch=%llu registered=%llu action=exit",
-                     n->config.node_id, (unsigned long long)n->broker_epoch,
-                     (unsigned long long)b->epoch);
-        kb_env_exit(n->env, 1, NODE_SUPERSEDED);
+    if (exit_if_superseded(n, b->epoch))
         return;
-    }
     n->fenced = b->fenced;
     n->caught_up = n->caught_up || !b->fenced;
     if (n->state == NODE_JOINING || n->state == NODE_FENCED || n->state == NODE_RUNNING)
