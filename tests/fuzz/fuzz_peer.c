@@ -141,6 +141,13 @@ static bool make_lawful(const struct stage *s, Kvorum__PeerMessage *m, struct kb
     return !breaks_raft(s, m);
 }
 
+static void note_registration(struct stage *s, const Kvorum__PeerMessage *m)
+{
+    if (m->body_case == KVORUM__PEER_MESSAGE__BODY_REGISTER_RESPONSE &&
+        m->register_response->error == 0)
+        s->assigned_epoch = true;
+}
+
 static void say(struct stage *s, size_t slot, const struct step *step, bool sealed)
 {
     struct kb_view header = step->header, payload = step->payload;
@@ -166,6 +173,7 @@ static void say(struct stage *s, size_t slot, const struct step *step, bool seal
             m->response_to = c->asked[c->asked_count - 1];
         }
         put_present(s, slot, m);
+        note_registration(s, m);
         stage_send_message(s, slot, m, kb_view_of(body.data, body.size));
     }
     kb_buf_release(&body);
@@ -179,7 +187,10 @@ static void send_raw(struct stage *s, size_t slot, struct kb_view frame)
     Kvorum__PeerMessage *m = NULL;
     struct kb_view payload = {0};
     kb_arena_init(&arena, ARENA_BYTES);
-    if (node_frame_read(frame, &arena, &m, &payload) < 0 || !breaks_raft(s, m))
+    bool valid = node_frame_read(frame, &arena, &m, &payload) == 0;
+    if (valid)
+        note_registration(s, m);
+    if (!valid || !breaks_raft(s, m))
         stage_send(s, slot, frame.data, frame.size);
     kb_arena_release(&arena);
 }

@@ -486,9 +486,11 @@ void stage_release(struct stage *s)
     for (size_t i = 0; i < STAGE_PEERS; i++)
         s->peers[i].listener = kb_listener_close(s->peers[i].listener);
     stage_run(s, STEP_MS);
-    KB_ASSERT(!sim_env_is_down(s->solo.env) ||
-              sim_env_exit_status(s->solo.env) == 2 /* metadata of a newer release */ ||
-              strstr(sim_env_exit_reason(s->solo.env), "record cannot be replayed") != NULL);
+    KB_ASSERT(
+        !sim_env_is_down(s->solo.env) ||
+        sim_env_exit_status(s->solo.env) == 2 /* metadata of a newer release */ ||
+        (s->assigned_epoch && strcmp(sim_env_exit_reason(s->solo.env), NODE_SUPERSEDED) == 0) ||
+        strstr(sim_env_exit_reason(s->solo.env), "record cannot be replayed") != NULL);
     sim_env_kill(s->solo.env);
     s->solo.node = node_free(s->solo.node);
     KB_ASSERT(sim_env_leaks(s->solo.env) == 0);

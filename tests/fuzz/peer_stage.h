@@ -42,11 +42,13 @@ struct stage {
     char *cluster_id;
     struct kb_uuid topic_id;
     bool manners;
+    bool assigned_epoch; /* a peer has sent node 1 a successful RegisterResponse */
 };
 
 /* Node 1 runs; with manners it is the controller when this returns. */
 void stage_init(struct stage *s, bool manners);
-/* Node 1 has left nothing behind, and lives unless a leader has committed what is no record. */
+/* Node 1 has left nothing behind. It lives unless a leader has committed what is no record, or has
+ * assigned it a second broker epoch (rule 8.4). */
 void stage_release(struct stage *s);
 /* Let the world run. */
 void stage_run(struct stage *s, uint64_t duration_ms);
