@@ -95,8 +95,10 @@ static void start(struct node_request *rq, struct txn_command command)
     command.connection = node_request_connection(rq);
     *op = (struct node_txn_op){
         .command = command, .client_host = rq->client_host, .done = on_done, .user = rq};
-    if (command.id.size == 0 || node_txn_is_disabled(rq->node))
+    if (command.id.size == 0)
         respond(rq, KW_INVALID_REQUEST, TXN_NO_PRODUCER);
+    else if (node_txn_is_disabled(rq->node)) /* the broker that named this one may know better */
+        respond(rq, KW_COORDINATOR_NOT_AVAILABLE, TXN_NO_PRODUCER);
     else if (api_txn_is_ready(rq, command.id))
         run(rq, op);
 }

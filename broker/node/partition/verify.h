@@ -22,7 +22,7 @@ struct node_verify_op {
      *   NOT_LEADER_OR_FOLLOWER     the leadership ended, or the node is being freed
      *   COORDINATOR_NOT_AVAILABLE  any other retriable cause
      *   TRANSACTION_ABORTABLE      the partition is not in an open transaction
-     *   INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_TXN_STATE */
+     *   INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING */
     void (*done)(struct node_verify_op *op, enum kw_error error);
     void *user;
     /* Private. */

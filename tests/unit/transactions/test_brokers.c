@@ -400,7 +400,15 @@ START_TEST(unfinalized_cluster__refuses_and_names_the_command)
     ck_assert_ptr_null(meta_image_topic(fleet_node(1)->image, NODE_TRANSACTIONS_TOPIC));
     create_topic(&p, ORDERS, 1, 3);
     p.identity = (struct txn_producer){1, 0};
-    ck_assert_int_eq(producer_write(&p), KW_INVALID_TXN_STATE);
+    /* Retriable, because a broker cannot tell that it has not just missed the finalization. */
+    ck_assert_int_eq(producer_write(&p), KW_NOT_ENOUGH_REPLICAS);
+    struct kw_init_producer_id_request init = {.transactional_id = APP,
+                                               .transaction_timeout_ms = 1000,
+                                               .producer_id = -1,
+                                               .producer_epoch = -1};
+    const struct kw_init_producer_id_response *refused =
+        producer_call(&p, 1, KW_API_INIT_PRODUCER_ID, 1, &init);
+    ck_assert_int_eq(refused->error_code, KW_COORDINATOR_NOT_AVAILABLE);
     ck_assert_int_eq(abort_as_admin(&p, 0), KW_INVALID_REQUEST);
     ck_assert_int_eq(stable_end(), 0);
     struct kw_update_features_request_update alone = {
