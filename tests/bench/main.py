@@ -24,7 +24,7 @@ class Sizes:
     bytes: int = 500_000_000  # or after this much data, before replication
     count: int = 10000  # the most partitions or clients
     restart_bytes: int = 10**10
-    warm_seconds: float = 120
+    warm_seconds: float = 170
 
 
 def parse():
@@ -42,7 +42,7 @@ def parse():
     add("--rounds", type=int, help="default: 3")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
-    add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 120)")
+    add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 170)")
     add("--out", type=Path, metavar="DIR", help="default: build/bench/DATE-TIME")
     add("--report", nargs="+", type=Path, metavar="JSON", help="run nothing; merge these results, later ones winning")
     add("--docs", type=Path, metavar="PAGE", help="also write the tables into this page, and the plots beside it")

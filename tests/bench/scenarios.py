@@ -49,7 +49,7 @@ def table(name, title, run, *rows):
 
 def commits(clients, title, must):
     rows = [Row("rate", "commits/s", must=must), p50(), Row("cpu_us", "CPU µs/commit", True)]
-    return Scenario(f"transactions-{clients}", "table", title, partial(transactions.commit, clients=clients), rows,
+    return Scenario(f"transactions-{clients}", "rest", title, partial(transactions.commit, clients=clients), rows,
                     ("kvorum", "kafka", "kafka-flush"))
 
 

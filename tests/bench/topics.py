@@ -9,7 +9,8 @@ import wire
 from load import Failure, wait_until
 
 PATIENCE = 300  # seconds
-INCREMENTAL_ALTER_CONFIGS, TOPIC_RESOURCE, GROUP_RESOURCE = 44, 2, 32
+CREATE_PARTITIONS, INCREMENTAL_ALTER_CONFIGS, TOPIC_RESOURCE, GROUP_RESOURCE = 37, 44, 2, 32
+KAFKA_PARTITIONS_AT_ONCE = 9000  # its controller refuses a request that needs over 10,000 records
 numbers = itertools.count()
 
 
@@ -31,11 +32,14 @@ class Topic:
         self.acknowledged = 0
         self.pause = 0.03 + partitions / 20000  # between polls, which cost more with more partitions
         configs = {key: str(value) for key, value in (contestant.topic_configs | (configs or {})).items()}
+        first = min(partitions, KAFKA_PARTITIONS_AT_ONCE) if contestant.kind.startswith("kafka") else partitions
         with self.connect() as connection:
-            error, message = connection.create_topic(self.name, partitions, 3, configs,
+            error, message = connection.create_topic(self.name, first, 3, configs,
                                                      replicas and [replicas] * partitions, PATIENCE * 1000)
         if error:
             raise Failure(f"CreateTopics: error {error}: {message}")
+        if first < partitions:
+            self.add_remaining_partitions()
         for broker in self.cluster.brokers:
             self.wait("metadata", lambda node=broker.id: len(self.metadata(node)) == partitions)
 
@@ -49,6 +53,13 @@ class Topic:
 
     def connect(self, node=1):
         return tls.connect(self.cluster.broker(node), PATIENCE)
+
+    def add_remaining_partitions(self):
+        topic = wire.string(self.name) + struct.pack(">ii", self.partitions, -1)
+        with self.connect() as connection:
+            response = connection.call(CREATE_PARTITIONS, 0, wire.array([topic]) + struct.pack(">i?", PATIENCE * 1000, False))
+        if error := response.take(f">{10 + len(self.name)}xh"):
+            raise Failure(f"CreatePartitions: error {error}: {response.string()}")
 
     def wait(self, what, probe):
         return wait_until(f"{self.name}: {what}", probe, PATIENCE, self.pause)
