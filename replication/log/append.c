@@ -257,7 +257,6 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
     s->size_bytes += h->size;
     log->end = h->last_offset + 1;
     log->ends_with_digit = (h->attributes & LOG_DIGIT_MASK) != 0;
-    log_cache_add(log, block, position, h);
 }
 
 /* Hand [position, position + size) of the block to the lane; it was noted already. */
@@ -320,6 +319,7 @@ int log_append_leader(struct log *log, struct kb_block *block, size_t position, 
     kb_put_be64(p, (uint64_t)h.base_offset);
     kb_put_be32(p + LOG_HEAD_BEFORE_LENGTH, (uint32_t)h.epoch);
     append_note(log, block, position, &h);
+    log_cache_add(log, block, position, &h);
     append_write(log, block, position, size, delta + 1, (h.attributes & KW_BATCH_CONTROL) != 0);
     *ret = (struct log_appended){h.base_offset, h.last_offset, size};
     return LOG_APPEND_OK;
@@ -387,6 +387,10 @@ int log_append_follower(struct log *log, struct kb_block *block, size_t position
         if (r != 0)
             break;
         append_note(log, block, at, &h);
+        if ((flags & LOG_APPEND_UNCACHED) != 0)
+            log_cache_cut(log, 0); /* what is cached must reach up to the end */
+        else
+            log_cache_add(log, block, at, &h);
         marker = marker || (h.attributes & KW_BATCH_CONTROL) != 0;
         if (done.first_offset < 0)
             done.first_offset = h.base_offset;

@@ -227,6 +227,8 @@ enum log_append_flags {
     LOG_APPEND_CHECK_CRC = 1,
     LOG_APPEND_GAPS = 2, /* a base above the end is fine: the leader's log is or was compacted. The
                             first one is answered with BUSY until the disk says so */
+    /* Skips the tail cache, which saves a copy where readers are rare. */
+    LOG_APPEND_UNCACHED = 4,
 };
 /* Append whole batches as they are (rule 2.4): each base is the end, epochs do not fall and are at
  * most epoch_max, CRCs hold. Takes as many as it can: LOG_APPEND_OK with size_taken < size when the

@@ -363,7 +363,8 @@ static bool entry_append(struct node_fetcher_entry *e)
         struct log_appended appended = {0};
         struct rep_effects fx;
         int r = log_append_follower(p->log, e->block, e->position, e->size, e->answer.leader_epoch,
-                                    LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS, &appended);
+                                    LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS | LOG_APPEND_UNCACHED,
+                                    &appended);
         if (r == LOG_APPEND_BUSY || r == LOG_APPEND_NO_SPACE)
             return false;
         if (r != LOG_APPEND_OK) {

@@ -122,6 +122,37 @@ START_TEST(read__cache_and_files_agree)
 }
 END_TEST
 
+START_TEST(append__uncached_leaves_no_hole_in_the_cache)
+{
+    struct lw leader;
+    struct lw f;
+    struct log_appended a;
+    struct log_read r;
+    lw_init(&leader, 5);
+    lw_create(&leader, 0);
+    fill(&leader, 3, 1000);
+    lw_init(&f, 6);
+    f.cache = log_cache_new(1 << 20);
+    lw_create(&f, 0);
+    struct kb_block *block = kb_block_copy(leader.bytes.data, leader.bytes.size);
+    for (size_t i = 0; i < 3; i++) {
+        const struct lw_batch *b = &leader.batches[i];
+        uint32_t flags = i == 1 ? LOG_APPEND_UNCACHED : 0;
+        while (log_append_follower(f.log, block, b->position, b->size, 9, flags, &a) ==
+               LOG_APPEND_BUSY)
+            lw_run(&f, 5);
+        ck_assert_int_eq(log_cache_bytes(f.cache) == 0, i == 1);
+    }
+    lw_settle(&f);
+    ck_assert_int_eq(lw_read(&f, &r, 0, log_end_offset(leader.log), 1 << 20, true), LOG_READ_OK);
+    ck_assert_uint_eq(r.records.size, block->size);
+    kb_chain_release(&r.records);
+    (void)kb_block_unref(block);
+    lw_release(&f);
+    lw_release(&leader);
+}
+END_TEST
+
 START_TEST(read__large_ranges_come_as_file_ranges)
 {
     struct lw l;
@@ -612,8 +643,8 @@ END_TEST
 UNIT_MAIN("log", create__is_durable_and_empty, create__refuses_a_log_with_bytes,
           open__without_directory_is_missing, append__is_written_then_durable,
           append__refuses_the_largest_requests, read__cache_and_files_agree,
-          read__large_ranges_come_as_file_ranges, read__a_batch_larger_than_the_limit_comes_whole,
-          read__a_flipped_bit_is_not_served_cold,
+          append__uncached_leaves_no_hole_in_the_cache, read__large_ranges_come_as_file_ranges,
+          read__a_batch_larger_than_the_limit_comes_whole, read__a_flipped_bit_is_not_served_cold,
           read__a_flipped_bit_is_not_served_because_it_is_resident,
           append__follower_takes_whole_batches_in_place,
           append__follower_rolls_between_two_batches_of_one_answer,
