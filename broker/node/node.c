@@ -143,12 +143,12 @@ int32_t node_id(const struct node *n)
  * --------------------------------------------------------------------------------------- */
 
 /* Cached batches keep their frames charged, and leave only when others come: a frame that does not
- * fit beside them would wait for ever. */
+ * fit beside them would wait for ever. Frames of replication are not cached. */
 static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_limit limit)
 {
     if (b->awaited_bytes > 0)
         node_limit_hit(n, limit, b->limit_bytes, NULL);
-    if (b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
+    if (b == &n->client_budget && b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
         log_cache_clear(n->cache);
     b->awaited_bytes = 0;
 }

@@ -13,16 +13,19 @@ static void produce_bytes(struct scenario *s, size_t size)
 }
 
 /* Cached batches keep the frames they came in, and those their part of the budget. A frame that
- * needed some of that part waited for ever, and with it all that is followed at that leader. */
-START_TEST(follower__takes_a_frame_that_needs_what_its_cache_keeps)
+ * needed some of that part must not wait for ever. Followers cache nothing. */
+START_TEST(replicas__take_a_frame_that_needs_what_the_cache_keeps)
 {
     struct scenario s;
     scenario_start(&s, 71);
     scenario_set_config(&s, "orders", "max.message.bytes", "10000000");
     const struct node *follower = sim_cluster_node(s.cluster, scenario_bystander(&s));
+    struct node *leader = sim_cluster_node(s.cluster, (uint32_t)scenario_leader(&s) - 1);
+    leader->client_budget.limit_bytes = follower->data_budget.limit_bytes;
     for (int i = 0; i < 4; i++)
         produce_bytes(&s, 1000000);
-    ck_assert_uint_gt(follower->data_budget.used_bytes, 4000000);
+    ck_assert_uint_gt(leader->client_budget.used_bytes, 4000000);
+    ck_assert_uint_eq(follower->data_budget.used_bytes, 0);
     produce_bytes(&s, follower->data_budget.limit_bytes - 3500000);
     ck_assert(scenario_isr_full(&s));
     scenario_end(&s);
@@ -100,5 +103,5 @@ START_TEST(follower__gets_a_large_batch_beside_a_busy_partition)
 }
 END_TEST
 
-UNIT_MAIN("large", follower__takes_a_frame_that_needs_what_its_cache_keeps,
+UNIT_MAIN("large", replicas__take_a_frame_that_needs_what_the_cache_keeps,
           follower__gets_a_large_batch_beside_a_busy_partition)
