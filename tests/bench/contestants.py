@@ -60,6 +60,9 @@ class Kafka(Kvorum):
     JVM = ("-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
            "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
 
+    def compiler_seconds(self):
+        return sum(machine.compiler_seconds(b.process.pid) for b in self.cluster.brokers)
+
     def format(self):
         for broker in self.cluster.brokers:
             broker.write_config(COMMON | self.settings | tls.stores(self.settings) | {

@@ -1,4 +1,5 @@
 """The machine under the benchmark: its tools, its page cache, and what processes use of it."""
+import contextlib
 import functools
 import mmap
 import os
@@ -48,6 +49,17 @@ def settle(size):
 
 def cpu_seconds(pid):
     return time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
+
+
+def compiler_seconds(pid):
+    """The CPU time of a JVM's JIT compiler threads."""
+    ticks = 0
+    for path in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            name, _, fields = (path / "stat").read_text().rpartition(")")
+            if "CompilerThre" in name:
+                ticks += sum(map(int, fields.split()[11:13]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def peak_rss_mb(pid):

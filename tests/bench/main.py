@@ -24,7 +24,7 @@ class Sizes:
     bytes: int = 500_000_000  # or after this much data, before replication
     count: int = 10000  # the most partitions or clients
     restart_bytes: int = 10**10
-    warm_seconds: float = 170
+    warm_seconds: float = 400
 
 
 def parse():
@@ -33,7 +33,7 @@ def parse():
         epilog="scenarios and their groups:\n" + "\n".join(f"  {s.name:18}{s.group:11}{s.title}" for s in SCENARIOS))
     add = parser.add_argument
     add("names", nargs="*", metavar="SCENARIO", help="scenarios or groups (default: all)")
-    add("--quick", action="store_true", help="the group table")
+    add("--quick", action="store_true", help="the group table, with at most 120 s to warm Kafka")
     add("--tiny", action="store_true", help="one round at a tiny size, to test the benchmark itself")
     add("--contestants", metavar="A,B", help=f"of {','.join(contestants.NAMES)} (default: all but nosync)")
     add("--against", action="append", default=[], metavar="NAME=BINARY",
@@ -42,7 +42,7 @@ def parse():
     add("--rounds", type=int, help="default: 3")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
-    add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 170)")
+    add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 400)")
     add("--out", type=Path, metavar="DIR", help="default: build/bench/DATE-TIME")
     add("--report", nargs="+", type=Path, metavar="JSON", help="run nothing; merge these results, later ones winning")
     add("--docs", type=Path, metavar="PAGE", help="also write the tables into this page, and the plots beside it")
@@ -59,6 +59,8 @@ def parse():
         if name in contestants.NAMES or not (shutil.which(path) if path else name == "e1ff2496"):
             parser.error(f"--against {name}={path}: give a new name and an executable file")
     args.sizes = Sizes(1, 0.5, 24_000_000, 30, 24_000_000, 1) if args.tiny else Sizes()
+    if args.quick:
+        args.sizes.warm_seconds = min(args.sizes.warm_seconds, 120)
     args.bytes = args.megabytes and args.megabytes * 10**6
     for key in ("rounds", "seconds", "bytes", "warm_seconds"):
         if (value := getattr(args, key)) is not None:

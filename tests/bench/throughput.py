@@ -97,17 +97,20 @@ def java(who, sizes):
 
 
 def warm(who, sizes):
-    """Runs small requests, batches and reads until two passes in a row beat no earlier produce rate by 5 %."""
+    """Runs small requests, batches and reads until two passes in a row neither gain 5 % nor compile much."""
     start, passes, flat = time.monotonic(), [], 0
-    # Noise can look like a plateau while the JIT compiler is still at work, hence the minimum time.
-    while time.monotonic() - start < sizes.warm_seconds / (1 if flat < 2 else 2):
+    while flat < 2 and time.monotonic() - start < sizes.warm_seconds:
+        cpu, compiler = who.system.cpu_seconds(), who.system.compiler_seconds()
         with Topic(who, 12) as topic:
             rates = [light.measure(who.system, topic, seconds=share * sizes.seconds, records=sizes.bytes // 1000,
                                    **shape)["rate"]
                      for share, shape in ((2.5, light.SINGLE | {"clients": 24}), (0.75, light.BATCHES))]
             light.measure(who.system, topic, mode="consume", records=topic.acknowledged)
         rising = any(rate > 1.05 * max((p[i] for p in passes), default=0) for i, rate in enumerate(rates))
-        flat = 0 if rising else flat + 1
+        # The rate also stays flat, at a fraction of its final value, while the JIT compiler takes the cores.
+        compiling = (who.system.compiler_seconds() - compiler) / (who.system.cpu_seconds() - cpu)
+        flat = 0 if rising or compiling > 0.1 else flat + 1
         passes.append(rates)
-        print(f"warming Kafka: {rates[0]:,.0f} single and {rates[1]:,.0f} batched records/s", flush=True)
+        print(f"warming Kafka: {rates[0]:,.0f} single and {rates[1]:,.0f} batched records/s, "
+              f"{compiling:.0%} of its CPU compiles", flush=True)
     return {"seconds": time.monotonic() - start, "steady": flat >= 2, "rates": passes}
