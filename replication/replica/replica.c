@@ -432,8 +432,8 @@ void rep_on_truncated(struct rep *r, uint64_t generation, int64_t log_end, uint6
         return;
     }
     r->log_end = log_end;
-    r->ends.written = rep_min(r->ends.written, log_end);
-    r->ends.durable = rep_min(r->ends.durable, log_end);
+    /* The truncation synced what remains, including writes whose reports it made stale (2.5). */
+    r->ends.written = r->ends.durable = log_end;
     /* Cuts are at or above the HW (2.6) or lowered it (2.7). If the batch cut at began below it,
      * the HW came from a spoilt checkpoint: no batch is ever half committed. */
     r->hw = rep_min(r->hw, log_end);

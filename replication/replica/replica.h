@@ -211,9 +211,8 @@ void rep_on_written(struct rep *r, uint64_t generation, int64_t offset, uint64_t
                     struct rep_effects *fx);
 void rep_on_durable(struct rep *r, uint64_t generation, int64_t offset, uint64_t now_ms,
                     struct rep_effects *fx);
-/* The cut asked for is queued: the log accepts appends at log_end and syncs the cut before them.
- * Reports of the former generation are void from here on, so once the cut is synced the log reports
- * written and durable log_end under the new one. */
+/* The truncation is done and synced, so the log is durable up to log_end. Reports of the former
+ * generation are void from here on. */
 void rep_on_truncated(struct rep *r, uint64_t generation, int64_t log_end, uint64_t now_ms,
                       struct rep_effects *fx);
 /* The log is empty and starts at log_start; a new log may count its generations anew. Says nothing

@@ -302,6 +302,19 @@ START_TEST(truncation__reports_of_the_former_generation_are_dropped)
 }
 END_TEST
 
+START_TEST(truncation__unreported_writes_that_remain_count_as_durable)
+{ /* 2.5: or the high watermark would wait for the next append (simulator seed 666) */
+    follow(6);
+    toy_log_append(&t.log, 5, 10);
+    toy_log_append(&t.log, 5, 11);
+    rep_on_appended(t.rep, 12, 1001, &t.fx);
+    ck_assert_int_eq(rep_durable_end(t.rep), 10);
+    handle(diverging(5, 11), 1002);
+    ck_assert_int_eq(rep_log_end(t.rep), 11);
+    ck_assert_int_eq(rep_durable_end(t.rep), 11);
+}
+END_TEST
+
 START_TEST(truncation__start_that_becomes_durable_meanwhile_counts)
 { /* 4.1, 10.3: the leader lets nobody join below its start (simulator seed 70017) */
     struct rep_fetch_target at;
@@ -499,6 +512,7 @@ UNIT_MAIN("replica follower", position__comes_from_the_log,
           diverging__below_the_hw_is_legal_after_an_unclean_election,
           diverging__below_the_log_start_begins_again, diverging__without_progress_is_dropped,
           truncation__reports_of_the_former_generation_are_dropped,
+          truncation__unreported_writes_that_remain_count_as_durable,
           truncation__start_that_becomes_durable_meanwhile_counts, reset__member_waits_to_be_out,
           reset__member_let_in_again_stays, reset__empty_log_drops_nothing,
           batch__that_holds_the_start_is_taken_from_its_base, reset__backwards_is_refused,

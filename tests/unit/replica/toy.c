@@ -161,11 +161,9 @@ void toy_node_finish_cut(struct toy_node *t, uint64_t now_ms)
         rep_on_reset(t->rep, t->log.generation, t->reset_to, now_ms, &t->fx);
     } else {
         toy_log_cut(&t->log, t->truncated_to);
+        t->log.written = t->log.durable = t->log.end;
         rep_on_truncated(t->rep, t->log.generation, t->log.end, now_ms, &t->fx);
     }
-    toy_node_do(t, now_ms);
-    /* What was on its way to the disk under the old generation is reported under the new one. */
-    rep_on_durable(t->rep, t->log.generation, t->log.durable, now_ms, &t->fx);
     toy_node_do(t, now_ms);
 }
 
