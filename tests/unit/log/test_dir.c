@@ -879,6 +879,39 @@ START_TEST(life__survives_a_crash_at_each_file_call)
 }
 END_TEST
 
+/* A full disk refuses the rename, so the files are removed under the log's own name. */
+START_TEST(delete__interrupted_on_a_full_disk_leaves_no_partial_log)
+{
+    size_t partial = 0;
+    bool finished = false;
+    for (uint64_t run = 0; !finished; run++) {
+        ck_assert_uint_lt(run, 100);
+        bool power = run % 2 == 1;
+        struct life l;
+        life_init(&l, run);
+        ck_assert(life_open(&l));
+        struct sim_disk *disk = sim_host_disk(l.host);
+        put_log(&l, "orders-0");
+        sim_disk_put(disk, ROOT "/orders-0/00000000000000000000.log", "a", 1);
+        sim_disk_put(disk, ROOT "/orders-0/00000000000000000001.log", "b", 1);
+        sim_disk_settings(disk)->no_space_to_move = true;
+        sim_env_crash_after(l.env, 1 + run / 2, power);
+        struct answer a = {0};
+        log_dir_delete(l.dir, log_dir_log_add(l.dir, "orders", 0), on_done, &a);
+        finished = wait_for(&l, &a) && power;
+        life_end(&l, power);
+        int segments = exists(&l, "orders-0/00000000000000000000.log") +
+                       exists(&l, "orders-0/00000000000000000001.log");
+        partial += segments == 1;
+        ck_assert(segments == 2 || !exists(&l, "orders-0/partition.metadata"));
+        ck_assert(!a.came || (a.result == 0 && !exists(&l, "orders-0")));
+        ck_assert(life_open(&l) && l.result == 0);
+        life_release(&l);
+    }
+    ck_assert_uint_gt(partial, 0);
+}
+END_TEST
+
 UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
           open__formats_once_and_keeps_the_identity, close__marks_clean_once,
           open__boot_id_counts_from_the_broker_epoch_on, open__refuses_what_is_not_its_own,
@@ -890,4 +923,5 @@ UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
           open__makes_durable_what_a_killed_life_has_made, open__makes_its_own_name_durable,
           set_aside__keeps_and_delete__removes, reserve__gives_space_back_and_takes_it_again,
           failure__is_final_and_leaves_no_marker, close__waits_for_what_is_under_way,
-          open__says_who_is_in_the_way, life__survives_a_crash_at_each_file_call)
+          open__says_who_is_in_the_way, life__survives_a_crash_at_each_file_call,
+          delete__interrupted_on_a_full_disk_leaves_no_partial_log)
