@@ -228,6 +228,8 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
 {
     uint32_t flags = fx->flags;
     p->rep_deadline_ms = fx->deadline_ms;
+    if (flags & REP_FX_REPORT) /* also without a log */
+        p->node->replicas->may_report = true;
     if (flags & REP_FX_FAIL_PARKED) {
         node_produce_fail_all(p, fx->fail);
         node_deletes_fail_all(p);
@@ -366,15 +368,25 @@ const struct log_handler node_partition_log_handler = {
  * --------------------------------------------------------------------------------------------------------
  */
 
+enum { UNSTABLE_CHECK_MS = 1000 };
+
 /* For status. Record timestamps cannot tell a transaction's age, because producers choose them. */
-static void watch_unstable(struct node_partition *p, uint64_t now_ms)
+static void watch_unstable(struct node *n, uint64_t now_ms)
 {
-    int64_t offset = p->leading ? log_producers_first_unstable(log_producers(p->log)) : -1;
-    if (offset != p->unstable_offset)
-        p->unstable_since_ms = now_ms;
-    p->unstable_offset = offset;
+    if (now_ms < n->replicas->unstable_check_ms)
+        return;
+    n->replicas->unstable_check_ms = now_ms + UNSTABLE_CHECK_MS;
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        bool leads = p->state == NODE_PARTITION_OPEN && p->leading;
+        int64_t offset = leads ? log_producers_first_unstable(log_producers(p->log)) : -1;
+        if (offset != p->unstable_offset)
+            p->unstable_since_ms = now_ms;
+        p->unstable_offset = offset;
+    }
 }
 
+/* Every request waits while this runs for all partitions. For an idle one it must read only *p. */
 static void partition_tick(struct node_partition *p, uint64_t now_ms)
 {
     struct rep_effects fx;
@@ -395,8 +407,8 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
         return;
     node_produce_expire(p, now_ms);
     node_refused_expire(p, now_ms);
-    watch_unstable(p, now_ms);
-    node_deletes_check(p);
+    if (!TAILQ_EMPTY(&p->delete_waits))
+        node_deletes_check(p);
     if (p->cut_retry_ms != 0 && now_ms >= p->cut_retry_ms) {
         p->cut_retry_ms = 0;
         on_mark_lowered(p, 0);
@@ -427,6 +439,7 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
     {
         partition_tick(p, now_ms);
     }
+    watch_unstable(n, now_ms);
     node_retention_tick(n, now_ms);
     node_scrub_tick(n, now_ms);
 }

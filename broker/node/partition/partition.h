@@ -100,7 +100,7 @@ struct node_partition {
     TAILQ_HEAD(, node_refused) refused;       /* refused.c */
     size_t refused_count;
     struct kb_map verifications; /* producer id -> struct node_verification */
-    int64_t unstable_offset;     /* of the oldest open transaction, as the last tick saw it */
+    int64_t unstable_offset;     /* of the oldest open transaction, up to a second ago */
     uint64_t unstable_since_ms;
     TAILQ_HEAD(, node_delete_op) delete_waits;
     LIST_HEAD(, follow) follows; /* replicate.c: links that follow this partition */

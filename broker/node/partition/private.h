@@ -23,6 +23,8 @@ struct node_replicas {
         path_taken; /* a former topic's log is where one assigned at this index is to be; 0: none */
     struct kb_log_rate create_rate;
     struct kb_log_rate sequence_rate;
+    bool may_report;            /* a partition may have a standing report, or wants to hand over */
+    uint64_t unstable_check_ms; /* when the ages of open transactions are next updated */
     bool creations_writing;
     uint64_t creations_retry_ms; /* more logs, or a full disk: again then; 0 = no */
     uint64_t creations_upto;     /* what is being written … */

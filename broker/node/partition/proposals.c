@@ -218,11 +218,17 @@ static void flush_reports(struct node *n, uint64_t now_ms)
     Kvorum__ElectionRequest__Item store[REPORT_ITEMS_MAX];
     struct node_partition *p = NULL;
     size_t count = 0;
+    if (!n->replicas->may_report)
+        return;
+    n->replicas->may_report = false;
     for (p = node_partition_first(n); p != NULL && count < REPORT_ITEMS_MAX;
          p = node_partition_next(p)) {
         int32_t report_epoch;
         p->report = rep_standing_report(p->rep, &report_epoch);
-        if ((p->report == REP_REPORT_NONE && !p->hand_over) || p->report_ms > now_ms)
+        if (p->report == REP_REPORT_NONE && !p->hand_over)
+            continue;
+        n->replicas->may_report = true;
+        if (p->report_ms > now_ms)
             continue;
         p->report_ms = now_ms + REPORT_RETRY_MS;
         Kvorum__ElectionRequest__Item *w = &store[count];
@@ -301,6 +307,7 @@ void node_hand_over(struct node_partition *p)
     if (p->hand_over || p->report_ms > node_now(p->node))
         return;
     p->hand_over = true;
+    p->node->replicas->may_report = true;
     flush_soon(p->node);
 }
 

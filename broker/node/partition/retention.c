@@ -407,7 +407,8 @@ static void compact_if_due(struct node *n, int64_t wall_ms)
     if (!n->config.cleaner_enable || n->replicas->retention->cleaner != NULL)
         return;
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-        if (p->state == NODE_PARTITION_OPEN && !p->leaving)
+        if (p->state == NODE_PARTITION_OPEN && !p->leaving &&
+            log_get_config(p->log)->cleanup_compact)
             consider(p, wall_ms, &best);
     }
     if (best.partition != NULL)
