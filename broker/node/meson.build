@@ -37,6 +37,7 @@ node_lib = static_library('node', files(
     'partition/refused.c',
     'partition/replicate.c',
     'partition/replicate_response.c',
+    'partition/replicate_stream.c',
     'partition/retention.c',
     'partition/scrub.c',
     'partition/table.c',

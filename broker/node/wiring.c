@@ -64,6 +64,8 @@ static bool on_its_link(const struct node_message *msg)
     case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
         return l->purpose == NODE_DATA && !l->dialled;
+    case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE: /* streamed, on the link of its fetch */
+        return l == msg->peer->dialled[NODE_DATA];
     case KVORUM__PEER_MESSAGE__BODY_PING:
         return true;
     default:
@@ -133,6 +135,9 @@ static void on_message(struct node *n, const struct node_message *msg)
         break;
     case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
         node_replicate_fetch(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE:
+        node_fetcher_streamed(msg);
         break;
     case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
         node_replicate_durable(n, msg);

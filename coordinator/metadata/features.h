@@ -26,7 +26,8 @@ enum meta_kvorum_version {
     META_KVORUM_V1 = 1, /* the first release, which neither announces nor records a level */
     META_KVORUM_V2 = 2,
     META_KVORUM_V3 = 3,
-    META_KVORUM_LATEST = META_KVORUM_V3,
+    META_KVORUM_V4 = 4,
+    META_KVORUM_LATEST = META_KVORUM_V4,
 };
 
 struct meta_feature_info {

@@ -11,6 +11,7 @@ struct rep_peer {
     struct rep_image_replica meta;
     uint64_t link;           /* highest link number seen of its incarnation (1.4) */
     int64_t checked;         /* this epoch: last position checked on that link; -1 = none */
+    int64_t streamed;        /* if checked >= 0: the end of what was streamed from there (2.13) */
     int32_t partition_epoch; /* this epoch: its image's when it last spoke; -1 = never */
     struct rep_ends ends;    /* this epoch: on disk there, as far as checked; -1 = unknown */
     uint64_t heard_ms;       /* in-epoch frame, or the epoch's start for members (3.6) */

@@ -370,7 +370,7 @@ enum rep_fetch_result rep_follower_fetch(struct rep *r, const struct rep_fetch *
         p->checked = fetch->offset, record_frame(r, p, fetch, now_ms, fx);
     if (result == REP_FETCH_OK) {
         p->link = fetch->link;
-        p->checked = fetch->offset;
+        p->checked = p->streamed = fetch->offset;
         record_frame(r, p, fetch, now_ms, fx);
         fill_answer(r, ret);
     } else if (result == REP_FETCH_RESET || result == REP_FETCH_DIVERGING ||
@@ -404,9 +404,24 @@ void rep_follower_durable(struct rep *r, const struct rep_fetch *report, uint64_
     struct rep_peer *p = rep_peer_find(r, report->follower);
 
     rep_fx_begin(fx);
-    if (judge_sender(r, report, p) == REP_FETCH_OK && report->link == p->link && p->checked >= 0)
+    if (judge_sender(r, report, p) == REP_FETCH_OK && report->link == p->link && p->checked >= 0) {
+        p->checked = rep_max(p->checked, rep_min(report->ends.written, p->streamed));
         record_frame(r, p, report, now_ms, fx);
+    }
     rep_fx_end(r, now_ms, fx);
+}
+
+bool rep_may_stream(const struct rep *r, const struct rep_fetch *fetch, int64_t end_offset)
+{
+    const struct rep_peer *p = rep_peer_find(r, fetch->follower);
+    return judge_sender(r, fetch, p) == REP_FETCH_OK && p->meta.in_isr && fetch->link == p->link &&
+           p->checked >= 0 && fetch->offset == p->streamed &&
+           fetch->last_epoch == fetch->leader_epoch && end_offset == r->log_end;
+}
+
+void rep_on_streamed(struct rep *r, int32_t follower, int64_t end_offset)
+{
+    rep_peer_find(r, follower)->streamed = end_offset;
 }
 
 /* ---- DeleteRecords --------------------------------------------------------------------------- */

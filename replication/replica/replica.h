@@ -304,9 +304,13 @@ enum rep_fetch_result rep_follower_again(const struct rep *r, const struct rep_f
                                          struct rep_fetch_answer *ret);
 /* A durable report of a follower (2.3): a frame with the fields of a request, of which offset,
  * last_epoch and high_watermark are not looked at. Counted as far as positions on that link and
- * epoch were checked; silently dropped if stale. */
+ * epoch were checked or streamed; silently dropped if stale. */
 void rep_follower_durable(struct rep *r, const struct rep_fetch *report, uint64_t now_ms,
                           struct rep_effects *fx);
+/* Whether the records from fetch->offset up to end_offset may be streamed (2.13). */
+bool rep_may_stream(const struct rep *r, const struct rep_fetch *fetch, int64_t end_offset);
+/* Only after rep_may_stream agreed. The follower's reports now count up to end_offset. */
+void rep_on_streamed(struct rep *r, int32_t follower, int64_t end_offset);
 
 /* ---- leader: ISR proposals --------------------------------------------------------------------
  * One in flight. The reply changes no ISR: only replayed images do (3.3). The request must carry

@@ -122,6 +122,8 @@ mutant("join-below-hw", "P13", "a replica joins the ISR before it has all that i
 mutant("join-below-epoch-start", "P13", "a replica joins the ISR before it has reached the epoch's start")
 mutant("join-by-old-report", "P13", "a replica joins the ISR by what it held before the last change")
 mutant("report-written-as-durable", "P14", "followers report what they have written as durable")
+mutant("stream-gap-not-fetched", "P21", "a follower does not fetch again after it waited for space (rule 2.13)")
+mutant("stream-taken-after-rewind", "P21", "a follower takes streamed records that its own request will bring again")
 mutant("written-is-durable", "P14 P9", "the log calls durable what is only written")
 mutant("follower-of-old-epoch-served", "P15", "followers of an older epoch are served")
 mutant("follower-of-newer-epoch-served", "P15", "a leader serves followers that know of its successor")

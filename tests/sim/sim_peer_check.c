@@ -109,7 +109,7 @@ static inline bool take_field(struct kb_view *v, struct field *ret)
 struct item {
     int32_t partition; /* of the run; -1 */
     uint64_t has;      /* bit n: field n is there */
-    uint64_t value[16];
+    uint64_t value[18];
 };
 
 /* Partition and leader epoch have other numbers in each message. */
@@ -121,7 +121,7 @@ static struct item read_item(const struct sim_peer_check *c, struct kb_view v)
     while (take_field(&v, &f)) {
         if (f.number == 1)
             topic_id = f.bytes;
-        if (f.number >= 16)
+        if (f.number >= 18)
             continue;
         item.has |= UINT64_C(1) << f.number;
         item.value[f.number] = f.value;
@@ -156,7 +156,7 @@ enum {
     REPORT_PARTITION_EPOCH = 7
 };
 enum { ALTER_ITEM = 3, ALTER_PARTITION_EPOCH = 4, ALTER_ISR = 5 };
-enum { FETCHED_ERROR = 3, FETCHED_EPOCH = 4, FETCHED_OFFSET = 10 };
+enum { FETCHED_ERROR = 3, FETCHED_EPOCH = 4, FETCHED_OFFSET = 10, FETCHED_NEXT = 17 };
 enum { REQUEST_ITEM = 1, REQUEST_BROKER_EPOCH = 4 };
 enum { HELLO_PURPOSE = 7, HELLO_REFUSAL = 11 };
 
@@ -337,6 +337,20 @@ static void check_served(struct sim_peer_check *c, uint32_t from, uint32_t to, s
               from + 1, to + 1, epoch);
 }
 
+/* A stream continues from the latest request without a gap (2.13). */
+static void check_streamed(struct sim_peer_check *c, uint32_t from, struct link *l,
+                           const struct item *item)
+{
+    struct asked *a = &l->asked[item->partition];
+    if (a->count == 0) /* the request came before the run knew the topic's id */
+        return;
+    int64_t *position = &a->requests[a->count - 1].offset;
+    sim_check(c->options.checks, SIM_CHECK_P15, *position == (int64_t)item->value[FETCHED_OFFSET],
+              "partition %d: node %u streams from offset %lld instead of %lld", item->partition,
+              from + 1, (long long)item->value[FETCHED_OFFSET], (long long)*position);
+    *position = (int64_t)item->value[FETCHED_NEXT];
+}
+
 /* A leader answers: what it says without an error is an answer to something that was asked. */
 static void served(struct sim_peer_check *c, uint32_t from, uint32_t to, uint64_t conn,
                    struct kb_view body)
@@ -351,6 +365,8 @@ static void served(struct sim_peer_check *c, uint32_t from, uint32_t to, uint64_
         struct item item = read_item(c, f.bytes);
         if (item.partition >= 0 && (int32_t)item.value[FETCHED_ERROR] == 0)
             check_served(c, from, to, l, &item);
+        if (item.partition >= 0 && has(&item, FETCHED_NEXT))
+            check_streamed(c, from, l, &item);
     }
     for (uint32_t p = 0; p < c->options.partitions; p++) {
         struct asked *a = &l->asked[p];

@@ -16,7 +16,7 @@ from bench import Bench
 from contents import Admin
 from load import Failure, expect, wait_until
 
-NEWEST_LEVEL = 3
+NEWEST_LEVEL = 4
 
 
 def stop(broker):

@@ -27,7 +27,8 @@ struct node_fetcher_entry {
     bool report;       /* durable ends to be reported; in the fetcher's list of those */
     uint64_t retry_ms; /* not before; 0 = now */
     uint32_t backoff_ms;
-    int64_t asked_offset; /* in the latest request that named it */
+    int64_t asked_offset; /* where the leader continues, once it has all requests */
+    uint64_t asked_in;    /* the number of the latest request that named it */
     struct node_throttle_ticket ticket;
     /* Records that wait for space in the log. */
     struct kb_block *block;
@@ -51,6 +52,7 @@ struct fetcher {
     TAILQ_HEAD(entry_list, node_fetcher_entry) entries, due, reports;
     TAILQ_HEAD(, forgotten) forgotten;
     int calls;
+    uint64_t requests;           /* sent so far */
     uint64_t answered_ms;        /* the last answer came; 0 none */
     struct kb_timer *send_timer; /* soon, or at the next retry */
     uint64_t send_ms;            /* when it fires, if armed */
@@ -109,6 +111,7 @@ static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct nod
     q->leader_epoch = t.fetch.leader_epoch;
     q->has_fetch_offset = 1;
     q->fetch_offset = e->asked_offset = t.fetch.offset;
+    e->asked_in = e->fetcher->requests + 1;
     q->has_last_fetched_epoch = 1;
     q->last_fetched_epoch = t.fetch.last_epoch;
     q->has_high_watermark = 1;
@@ -203,6 +206,7 @@ static void fetcher_send(struct fetcher *f)
         q.max_bytes = NODE_FETCH_BYTES;
         q.has_broker_epoch = 1;
         q.broker_epoch = n->broker_epoch;
+        f->requests++;
         if (node_link_call(l, &m, NULL, on_answer, f) == 0)
             f->calls++;
     }
@@ -389,13 +393,18 @@ static void entry_drop_records(struct node_fetcher_entry *e)
     log_epochs_release(&e->told);
 }
 
-static void entry_finish(struct node_fetcher_entry *e)
+/* streamed_to: where the leader continues without a request, or -1. */
+static void entry_finish(struct node_fetcher_entry *e, int64_t streamed_to)
 {
     struct node_partition *p = e->partition;
     struct rep_effects fx;
     struct rep_answer answer = e->answer;
     entry_drop_records(e);
     rep_answer_end(p->rep, &answer, node_now(p->node), &fx);
+    if (streamed_to == rep_log_end(p->rep)) {
+        e->asked_offset = streamed_to;
+        fx.flags &= ~(uint32_t)REP_FX_FETCH;
+    }
     int64_t purged = rep_purged_below(p->rep);
     if (p->dir_log != NULL)
         log_dir_mark_set(p->node->dir, p->dir_log, LOG_DIR_PURGED, purged > 0 ? purged : -1);
@@ -407,8 +416,8 @@ void node_fetcher_space(struct node_partition *p)
     struct node_fetcher_entry *e = p->fetch_entry;
     if (e == NULL || e->block == NULL)
         return;
-    if (entry_append(e) && p->fetch_entry == e)
-        entry_finish(e);
+    if (entry_append(e) && p->fetch_entry == e) /* what was streamed meanwhile is discarded */
+        entry_finish(e, KB_MUTANT("stream-gap-not-fetched") ? rep_log_end(p->rep) : -1);
 }
 
 /* A log that begins inside of a batch begins again at the batch's base, where no other producers
@@ -445,6 +454,10 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
     e->backoff_ms = 0;
     /* A newer request is on its way. Repeating it would bring every later batch twice. */
     if (item->fetch_offset != e->asked_offset)
+        return;
+    /* Streamed before the leader saw the overtaking request, which will take it back here. */
+    if (item->has_next_offset && f->calls > 1 && e->asked_in == f->requests &&
+        !KB_MUTANT("stream-taken-after-rewind"))
         return;
     e->answer = (struct rep_answer){
         .kind = item->has_diverging_end  ? REP_ANSWER_DIVERGING
@@ -485,20 +498,13 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
         if (!entry_append(e) || p->fetch_entry != e)
             return; /* the rest waits for space */
     }
-    entry_finish(e);
+    entry_finish(e, item->has_next_offset ? item->next_offset : -1);
 }
 
-static void on_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
-                      struct kb_view payload)
+static void take_response(struct fetcher *f, const Kvorum__FetchResponse *body,
+                          struct kb_block *frame, struct kb_view payload)
 {
-    struct fetcher *f = arg;
     size_t at = 0;
-    f->calls--;
-    if (answer == NULL)
-        return; /* the link closed; everything is asked for again when it opens */
-    if (answer->body_case != KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE)
-        return;
-    const Kvorum__FetchResponse *body = answer->fetch_response;
     f->answered_ms = node_now(f->node);
     for (size_t i = 0; i < body->n_items; i++) {
         size_t size = body->items[i]->records_size;
@@ -507,7 +513,25 @@ static void on_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_bl
         take_item(f, body->items[i], frame, kb_view_of(payload.data + at, size));
         at += size;
     }
+}
+
+static void on_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
+                      struct kb_view payload)
+{
+    struct fetcher *f = arg;
+    f->calls--;
+    if (answer == NULL)
+        return; /* the link closed; everything is asked for again when it opens */
+    if (answer->body_case != KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE)
+        return;
+    take_response(f, answer->fetch_response, frame, payload);
     fetcher_send(f);
+}
+
+void node_fetcher_streamed(const struct node_message *msg)
+{
+    if (msg->peer->fetcher != NULL)
+        take_response(msg->peer->fetcher, msg->m->fetch_response, msg->frame, msg->payload);
 }
 
 /* ---- who is followed where

@@ -298,6 +298,7 @@ void node_replicate_fetch(struct node *n, const struct node_message *msg);   /* 
 void node_replicate_durable(struct node *n, const struct node_message *msg); /* DurableReport */
 void node_replicate_link_closed(struct node *n, struct node_link *l);
 void node_replicate_link_free(struct node_link *l);
+void node_fetcher_streamed(const struct node_message *msg); /* FetchResponse (rule 2.13) */
 void node_fetcher_link_open(struct node *n, struct node_peer *peer);
 void node_fetcher_link_closed(struct node *n, struct node_peer *peer);
 void node_fetcher_disk(struct node *n); /* n->disk_stalled changed: tell the leaders */

@@ -72,7 +72,8 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
             LIST_INSERT_HEAD(&f->partition->follows, f, of_partition);
     }
     node_follow_cancel_read(f);
-    f->refused = f->position > q->fetch_offset && f->fetch.offset == q->fetch_offset &&
+    f->rewound = f->position > q->fetch_offset;
+    f->refused = f->rewound && f->fetch.offset == q->fetch_offset &&
                  f->fetch.leader_epoch == q->leader_epoch;
     f->fetch = (struct rep_fetch){
         .follower = s->link->peer_id,

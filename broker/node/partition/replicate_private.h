@@ -1,8 +1,8 @@
 #ifndef NODE_REPLICATE_PRIVATE_H
 #define NODE_REPLICATE_PRIVATE_H
 
-/* What a leader keeps per follower link. replicate.c updates it from requests, and
- * replicate_response.c responds from it. */
+/* What a leader keeps per follower link. replicate.c updates it from requests,
+ * replicate_response.c responds from it, and replicate_stream.c decides what is streamed. */
 
 #include "broker/node/partition/catch_up.h"
 #include "broker/node/partition/private.h"
@@ -21,6 +21,7 @@ struct follow {
     uint32_t put_off; /* answers that had no room for it, since it was last the first of one */
     bool fresh;       /* a request that was not judged yet */
     bool refused;     /* it asks again for what was sent */
+    bool rewound;     /* its last request named an offset below what had been sent */
     bool ready;       /* in the ready list */
     bool reading;
     bool in_flight; /* records were sent, and the follower has not named its next position */
@@ -31,6 +32,8 @@ struct follow {
     size_t max_bytes; /* per read, if the follower throttles itself; otherwise SIZE_MAX */
     bool paused;      /* in the paused list */
     TAILQ_ENTRY(follow) ready_entries, delayed_entries, paused_entries;
+    struct follow *next_served;
+    Kvorum__FetchResponse__Item *item; /* valid while it is in the served list */
     LIST_ENTRY(follow) of_partition;
     UT_hash_handle hh;
     uint8_t key[20];
@@ -50,6 +53,7 @@ struct session {
     uint64_t deadline_ms;
     uint32_t next_wait_ms;
     size_t max_bytes;
+    size_t streamed_bytes;  /* of records, since the poll arrived */
     struct kb_timer *timer; /* time is up, or answer soon */
     size_t reads;           /* under way for the answer being built … */
     size_t reads_bytes;     /* … and what they may bring at most */
@@ -57,6 +61,8 @@ struct session {
     Kvorum__FetchResponse__Item **items;
     size_t items_count;
     size_t items_capacity;
+    struct follow
+        *served; /* items with records or offsets; valid only in the event that built them */
     size_t epochs_told;
     struct kb_arena arena;
     struct kb_chain payload;
@@ -72,5 +78,10 @@ void node_follow_ready(struct follow *f);
 void node_follow_stored(struct follow *f);
 void node_follow_cancel_read(struct follow *f);
 void node_follow_free(struct follow *f);
+
+bool node_stream_enabled(const struct node *n);
+/* If all of the response just built may be streamed, move its partitions' positions past it and
+ * return true. The caller must then send it without ending the poll. Otherwise nothing changes. */
+bool node_stream_advance(struct session *s);
 
 #endif

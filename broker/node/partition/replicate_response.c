@@ -311,8 +311,11 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
         node_throttle_charge(&f->ticket, (size_t)f->read.records.size,
                              f->position >= a->high_watermark);
         node_catch_up_sent(&s->pace, &f->catch_up, f->fetch.offset, f->position, a->high_watermark,
-                           s->link->polled_ms);
+                           node_now(s->link->node));
     }
+    f->item = item;
+    f->next_served = s->served;
+    s->served = f;
     hw_clear(f);
     kb_chain_move(&s->payload, &f->read.records);
 }
@@ -459,7 +462,8 @@ static void judge(struct follow *f)
         node_partition_run(p, &fx);
 }
 
-static void send_answer(struct session *s)
+/* With id 0 the response is streamed. */
+static void send_items(struct session *s, uint64_t id)
 {
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__FetchResponse body = KVORUM__FETCH_RESPONSE__INIT;
@@ -467,12 +471,22 @@ static void send_answer(struct session *s)
     m.fetch_response = &body;
     body.items = s->items;
     body.n_items = s->items_count;
-    uint64_t id = s->request_id;
-    s->request_id = 0;
-    node_link_answer(s->link, id, &m, &s->payload);
+    if (id != 0)
+        node_link_answer(s->link, id, &m, &s->payload);
+    else
+        node_link_send(s->link, &m, &s->payload);
     s->payload = (struct kb_chain){0};
     s->items_count = s->epochs_told = 0;
     kb_arena_reset(&s->arena);
+}
+
+static void send_answer(struct session *s)
+{
+    uint64_t id = s->request_id;
+    s->request_id = 0;
+    s->streamed_bytes = 0;
+    kb_timer_cancel(s->timer);
+    send_items(s, id);
     if (s->next_id != 0) {
         s->request_id = s->next_id;
         s->next_id = 0;
@@ -490,11 +504,16 @@ void node_replicate_respond(struct session *s)
     if (s->request_id == 0 || s->reads > 0 || s->building)
         return;
     if (s->items_count > 0) { /* the reads are in; what became ready meanwhile comes next */
-        kb_timer_cancel(s->timer);
+        send_answer(s);
+        return;
+    }
+    /* Records in an overtaken poll would cause another overtaking request, and so on. */
+    if (s->next_id != 0 && node_stream_enabled(s->link->node)) {
         send_answer(s);
         return;
     }
     s->building = true;
+    s->served = NULL;
     longest_waiting_first(s);
     struct ready_head batch = TAILQ_HEAD_INITIALIZER(batch);
     TAILQ_CONCAT(&batch, &s->ready, ready_entries);
@@ -509,8 +528,10 @@ void node_replicate_respond(struct session *s)
     s->building = false;
     if (s->reads > 0)
         return;
-    if (s->items_count > 0 || now_ms >= s->deadline_ms) {
-        kb_timer_cancel(s->timer);
+    if (now_ms < s->deadline_ms && node_stream_advance(s)) {
+        send_items(s, 0);
+        kb_timer_arm(s->timer, TAILQ_EMPTY(&s->ready) ? s->deadline_ms - now_ms : 0);
+    } else if (s->items_count > 0 || now_ms >= s->deadline_ms) {
         send_answer(s);
     } else {
         kb_timer_arm(s->timer, s->deadline_ms - now_ms);

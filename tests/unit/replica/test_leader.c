@@ -89,6 +89,29 @@ START_TEST(hw__counts_the_leaders_own_durable_end)
 }
 END_TEST
 
+START_TEST(stream__counts_only_what_was_sent_and_reported)
+{ /* 2.13 */
+    lead(0);
+    toy_node_append(&t, 3, false, 1001);
+    struct rep_fetch f = request(2, 11, 5);
+    ck_assert(!rep_may_stream(t.rep, &f, 13)); /* the position is not checked yet */
+    ask(&f, 1002);
+    ck_assert(!rep_may_stream(t.rep, &f, 12));
+    ck_assert(rep_may_stream(t.rep, &f, 13));
+    rep_on_streamed(t.rep, 2, 13);
+    ck_assert(!rep_may_stream(t.rep, &f, 13));
+    toy_node_append(&t, 2, false, 1003);
+    at(3, 15, 1004);
+    report(2, 2, 5, 13, 1005); /* on another link */
+    ck_assert_int_eq(rep_hw(t.rep), 11);
+    ck_assert_int_eq(peer(1).log_end, 11);
+    report(2, 1, 5, 12, 1006);
+    ck_assert_int_eq(rep_hw(t.rep), 12);
+    report(2, 1, 5, 15, 1007);
+    ck_assert_int_eq(rep_hw(t.rep), 13);
+}
+END_TEST
+
 START_TEST(hw__weak_topic_counts_written_bytes)
 { /* "durable" reads "written" */
     struct rep_fetch f;
@@ -615,7 +638,7 @@ START_TEST(purge__never_overtakes_a_follower)
 END_TEST
 
 UNIT_MAIN("replica leader", cut_off__a_request_judged_late_is_no_younger,
-          hw__is_the_smallest_durable_end_of_the_isr, hw__counts_the_leaders_own_durable_end,
+          hw__is_the_smallest_durable_end_of_the_isr, hw__counts_the_leaders_own_durable_end, stream__counts_only_what_was_sent_and_reported,
           hw__weak_topic_counts_written_bytes, hw__stands_still_below_the_minimum,
           hw__shrunk_isr_lets_it_move, hw__waits_for_caught_up_joiners,
           hw__joiner_counts_until_the_lag_time, fetch__checks_come_in_order,
