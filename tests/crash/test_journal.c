@@ -124,27 +124,38 @@ static void on_other_created(struct log *log, void *user, int result, const stru
     ck_assert_int_eq(result, 0);
 }
 
-START_TEST(append__many_logs_share_one_sync)
+enum { LOGS = 8 };
+
+static void create_others(struct store *s, struct log *logs[LOGS])
 {
-    enum { LOGS = 8 };
     static const struct log_handler silent = {0};
-    struct store s;
-    struct log *logs[LOGS];
-    begin(&s, LARGE_FILE);
     for (int i = 0; i < LOGS; i++) {
-        struct log_options options = s.lw.options;
-        options.dir = log_dir_log_path(log_dir_log_add(s.dir, "other", i));
+        struct log_options options = s->lw.options;
+        options.dir = log_dir_log_path(log_dir_log_add(s->dir, "other", i));
         options.handler = &silent;
-        logs[i] = log_create(sim_env_kb(s.lw.env), &options, on_other_created, NULL);
+        logs[i] = log_create(sim_env_kb(s->lw.env), &options, on_other_created, NULL);
     }
-    lw_run(&s.lw, 500);
-    uint64_t syncs = sim_disk_sync_count(disk(&s));
+    lw_run(&s->lw, 500);
+}
+
+static void append_to_others(struct log *logs[LOGS], size_t value_size)
+{
     for (int i = 0; i < LOGS; i++) {
-        struct kb_block *b = lw_make_batch(1, VALUE, 1000);
+        struct kb_block *b = lw_make_batch(1, value_size, 1000);
         struct log_appended appended;
         ck_assert_int_eq(log_append_leader(logs[i], b, 0, b->size, 1, &appended), 0);
         (void)kb_block_unref(b);
     }
+}
+
+START_TEST(append__many_logs_share_one_sync)
+{
+    struct store s;
+    struct log *logs[LOGS];
+    begin(&s, LARGE_FILE);
+    create_others(&s, logs);
+    uint64_t syncs = sim_disk_sync_count(disk(&s));
+    append_to_others(logs, VALUE);
     lw_run(&s.lw, 40);
     ck_assert_uint_eq(sim_disk_sync_count(disk(&s)), syncs + 1);
     for (int i = 0; i < LOGS; i++) {
@@ -152,6 +163,32 @@ START_TEST(append__many_logs_share_one_sync)
         (void)log_free(logs[i]);
     }
     store_release(&s);
+}
+END_TEST
+
+static uint64_t start_sequence(struct store *s)
+{
+    return kb_get_be64(file(s, START_POINT).data + 8);
+}
+
+START_TEST(checkpoint__pauses_unless_the_journal_fills_quickly)
+{
+    for (int busy = 0; busy < 2; busy++) {
+        struct store s;
+        struct log *logs[LOGS];
+        begin(&s, LARGE_FILE);
+        create_others(&s, logs);
+        append_to_others(logs, VALUE);
+        lw_run(&s.lw, INTERVAL_MS + 1);
+        append_to_others(logs, busy ? LARGE_FILE / 2 / LOGS : VALUE);
+        lw_run(&s.lw, 100);
+        ck_assert_uint_eq(start_sequence(&s), busy ? LOGS : 0);
+        lw_run(&s.lw, 300);
+        ck_assert_uint_eq(start_sequence(&s), LOGS);
+        for (int i = 0; i < LOGS; i++)
+            (void)log_free(logs[i]);
+        store_release(&s);
+    }
 }
 END_TEST
 
@@ -322,7 +359,7 @@ START_TEST(replay__survives_a_power_loss_at_each_of_its_calls)
 END_TEST
 
 CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
-           truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync,
+           truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync, checkpoint__pauses_unless_the_journal_fills_quickly,
            append__large_batch_is_written_once, append__covers_earlier_unsynced_appends,
            append__small_volume_gets_no_journal, enable__raises_both_versions,
            replay__skips_entries_of_a_deleted_log_with_the_same_name,

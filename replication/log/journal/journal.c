@@ -14,6 +14,7 @@ enum {
     ENTRY_BYTES_MAX = 128 << 10, /* above it, a second copy costs more than a sync */
     LOGS_PER_FILE = 16, /* each log costs a checkpoint one sync, so more logs wait longer */
     SYNCS_PER_JOB = 16, /* rolls and truncations get their turn in between */
+    SPREAD_MS = 300,    /* a checkpoint pauses for at most this time in all */
     NO_SPACE_MS = 2000,
 };
 
@@ -42,6 +43,10 @@ struct checkpoint {
     bool last;
     char **segments; /* still to be synced */
     size_t count;
+    size_t step_syncs;    /* the most that the running job does */
+    uint64_t pause_ms;    /* between two syncs */
+    uint64_t added_bytes; /* to the journal, since it began */
+    struct kb_timer *pause;
 };
 
 struct log_journal {
@@ -160,7 +165,7 @@ static int sync_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_journal *j = journal_of(job);
     struct checkpoint *c = &j->checkpoint;
-    for (int i = 0; i < SYNCS_PER_JOB && c->count > 0; i++) {
+    for (size_t i = 0; i < c->step_syncs && c->count > 0; i++) {
         char *path = c->segments[--c->count];
         if (!KB_MUTANT("journal-checkpoint-not-synced"))
             (void)sync_segment(fs, path, &j->sync_error);
@@ -169,11 +174,32 @@ static int sync_run(struct kb_job *job, struct kb_fs *fs)
     return j->sync_error;
 }
 
+/* Acknowledgements wait behind a burst of segment syncs, so a checkpoint pauses between them unless
+ * the journal fills quickly. */
+static bool is_spread(const struct log_journal *j)
+{
+    const struct checkpoint *c = &j->checkpoint;
+    return !j->closing && c->pause_ms > 0 && c->added_bytes < j->options.file_bytes / 2 &&
+           j->position < j->options.file_bytes;
+}
+
+static void sync_done(struct kb_job *job, int result);
+
+static void sync_next(void *arg)
+{
+    struct log_journal *j = arg;
+    j->checkpoint.step_syncs = is_spread(j) ? 1 : SYNCS_PER_JOB;
+    checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
+}
+
 static void sync_done(struct kb_job *job, int result)
 {
     struct log_journal *j = journal_of(job);
     if (result == 0 && j->checkpoint.count > 0) {
-        checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
+        if (is_spread(j))
+            kb_timer_arm(j->checkpoint.pause, j->checkpoint.pause_ms);
+        else
+            sync_next(j);
         return;
     }
     checkpoint_release(&j->checkpoint);
@@ -193,7 +219,9 @@ static void checkpoint_start(struct log_journal *j)
     for (const struct member *m = j->members; m != NULL; m = m->hh.next)
         c->segments[c->count++] = log_segment_path(m->dir, m->base_offset, ".log");
     kb_timer_cancel(j->interval);
-    checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
+    c->pause_ms = SPREAD_MS / (c->count > SYNCS_PER_JOB ? c->count : SYNCS_PER_JOB);
+    c->added_bytes = 0;
+    sync_next(j);
 }
 
 static bool may_checkpoint(const struct log_journal *j)
@@ -322,6 +350,7 @@ bool log_journal_add(struct log_journal *j, const char *dir, int64_t base_offset
     kb_chain_add_block(&ret->chain, frame, header, header);
     (void)kb_block_unref(frame);
     j->position += size;
+    j->checkpoint.added_bytes += size;
     j->files[j->current].end = ++j->next;
     note_member(j, dir, base_offset);
     return true;
@@ -384,6 +413,7 @@ struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal
     j->position = options->file_bytes; /* the first append asks for the first file */
     j->grow.journal = j->checkpoint.task.journal = j;
     j->interval = kb_timer_new(env, interval_due, j);
+    j->checkpoint.pause = kb_timer_new(env, sync_next, j);
     j->no_growth = kb_timer_new(env, expire, NULL);
     j->paused = kb_timer_new(env, expire, NULL);
     return j;
@@ -415,6 +445,7 @@ struct log_journal *log_journal_free(struct log_journal *j)
     for (size_t i = 0; i < j->file_count; i++)
         (void)kb_file_unref(j->files[i].file);
     (void)kb_timer_free(j->interval);
+    (void)kb_timer_free(j->checkpoint.pause);
     (void)kb_timer_free(j->no_growth);
     (void)kb_timer_free(j->paused);
     return kb_free(j);
