@@ -359,10 +359,10 @@ START_TEST(replay__survives_a_power_loss_at_each_of_its_calls)
 END_TEST
 
 CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
-           truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync, checkpoint__pauses_unless_the_journal_fills_quickly,
-           append__large_batch_is_written_once, append__covers_earlier_unsynced_appends,
-           append__small_volume_gets_no_journal, enable__raises_both_versions,
-           replay__skips_entries_of_a_deleted_log_with_the_same_name,
+           truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync,
+           checkpoint__pauses_unless_the_journal_fills_quickly, append__large_batch_is_written_once,
+           append__covers_earlier_unsynced_appends, append__small_volume_gets_no_journal,
+           enable__raises_both_versions, replay__skips_entries_of_a_deleted_log_with_the_same_name,
            replay__skips_entries_from_before_a_reset,
            replay__restores_what_a_failed_segment_sync_dropped,
            replay__a_bit_flip_is_repaired_or_reported, replay__a_missing_entry_marks_every_log,

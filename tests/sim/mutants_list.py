@@ -85,6 +85,7 @@ mutant("move-resets-assigned-index", "R16", "after a change of the partition, a 
        "metadata_reassign", "no simulated fault removes a single log")
 mutant("added-replica-counts-as-new", "R16", "the lost log of an added replica counts as not yet created",
        "metadata_reassign", "no simulated fault removes a single log")
+mutant("stream-before-finalized", "R19", "a leader streams to followers that may run an older build")
 mutant("finalize-despite-old-broker", "R19", "a feature level is finalized although a broker does not support it")
 
 # ---- replicas

@@ -303,6 +303,11 @@ static uint64_t heard_us(void *arg, uint32_t from, uint32_t to, uint64_t *ret_st
     return sim_net_heard_us(a, b);
 }
 
+static int32_t committed_level(void *arg)
+{
+    return sim_metadata_check_level(sim_cluster_metadata(arg));
+}
+
 struct sim_cluster *sim_cluster_new(struct sim_world *w, const struct sim_cluster_options *options)
 {
     struct sim_cluster *c = kb_new(struct sim_cluster);
@@ -352,6 +357,7 @@ struct sim_cluster *sim_cluster_new(struct sim_world *w, const struct sim_cluste
                                   .broker_epoch = sim_cluster_epoch_of,
                                   .leader_epoch = sim_cluster_leader_epoch,
                                   .isr_of = sim_cluster_isr_of,
+.level = committed_level,
                                   .arg = c};
     c->peers = sim_peer_check_new(&eo);
     sim_net_on_frame(w, sim_cluster_on_frame, c);

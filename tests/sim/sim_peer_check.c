@@ -342,6 +342,8 @@ static void check_streamed(struct sim_peer_check *c, uint32_t from, struct link 
                            const struct item *item)
 {
     struct asked *a = &l->asked[item->partition];
+    sim_check(c->options.checks, SIM_CHECK_R19, c->options.level(c->options.arg) >= 4,
+              "node %u streams before kvorum.version 4 is finalized", from + 1);
     if (a->count == 0) /* the request came before the run knew the topic's id */
         return;
     int64_t *position = &a->requests[a->count - 1].offset;

@@ -25,6 +25,7 @@ struct sim_peer_options {
     int32_t (*leader_epoch)(void *arg, uint32_t at, uint32_t partition);
     /* The ISR (bit n: node id n) of this partition epoch; false when that is not the newest. */
     bool (*isr_of)(void *arg, uint32_t partition, int32_t partition_epoch, uint32_t *ret);
+    int32_t (*level)(void *arg); /* the committed kvorum.version */
     void *arg;
 };
 struct sim_peer_check *sim_peer_check_new(const struct sim_peer_options *options);

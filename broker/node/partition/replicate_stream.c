@@ -1,5 +1,6 @@
 /* Decides whether a response is streamed (rule 2.13), which saves the follower's next request. */
 #include "broker/node/partition/replicate_private.h"
+#include "proto/base/mutant.h"
 
 /* Per poll. It bounds what queues up for a stalled follower, and what one without space discards.
  * Larger transfers gain nothing from saving a request. */
@@ -7,7 +8,7 @@ enum { WINDOW_BYTES = 512 << 10 };
 
 bool node_stream_enabled(const struct node *n)
 {
-    return n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V4);
+    return (n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V4)) || KB_MUTANT("stream-before-finalized");
 }
 
 /* A follower that rewound may have rejected a corrupt batch. The leader detects that only when a
