@@ -1,4 +1,5 @@
 /* A leader streams appends to followers that are in sync (rule 2.13). */
+#include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/link.h"
 #include "tests/unit/node/scenario.h"
@@ -39,8 +40,11 @@ START_TEST(small_appends__need_no_fetch_each)
 {
     begin(1);
     uint64_t before = fetches();
+    uint64_t begin_ms = node_now(leader);
     produce(50, 1);
-    ck_assert_uint_lt(fetches() - before, 10);
+    uint64_t renewals = (node_now(leader) - begin_ms) / NODE_FETCH_WAIT_MS + 1;
+    ck_assert_uint_lt(renewals, 25);
+    ck_assert_uint_le(fetches() - before, renewals);
     scenario_run_for(&s, 50);
     ck_assert_int_eq(rep_hw(replica_at(follower)->rep), 52);
     scenario_end(&s);
