@@ -357,7 +357,7 @@ struct sim_cluster *sim_cluster_new(struct sim_world *w, const struct sim_cluste
                                   .broker_epoch = sim_cluster_epoch_of,
                                   .leader_epoch = sim_cluster_leader_epoch,
                                   .isr_of = sim_cluster_isr_of,
-.level = committed_level,
+                                  .level = committed_level,
                                   .arg = c};
     c->peers = sim_peer_check_new(&eo);
     sim_net_on_frame(w, sim_cluster_on_frame, c);

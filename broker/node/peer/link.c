@@ -174,6 +174,8 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     p->blank = h->cluster_id == NULL;
     if (former != 0 && former != h->incarnation && !p->dead && p->closed_ms != 0)
         peer_judge_dead(p, "new_incarnation");
+    if (former != h->incarnation) /* it was waiting for the former process */
+        kb_timer_cancel(p->grace);
     p->incarnation = h->incarnation;
     p->dead = false;
     node_discovery_hello(p->node, h);
@@ -380,7 +382,10 @@ static void control_evidence(struct node_peer *p, enum kb_close_reason reason, b
 void node_peer_drop_voter(struct node_peer *p)
 {
     p->voter = false;
-    /* Without another dial, this evidence would never be corrected (rule 7.2). */
+    /* Without another dial, this evidence would never be corrected (rule 7.2). Raft may
+     * already take the peer for dead, and only a new control link changes that. */
+    if (p->closed_ms != 0 && p->accepted[NODE_CONTROL] != NULL)
+        link_close(p->accepted[NODE_CONTROL]);
     p->closed_ms = 0;
     p->accepting = false;
     kb_timer_cancel(p->grace);

@@ -359,8 +359,31 @@ START_TEST(level_2__allows_no_membership_change)
 }
 END_TEST
 
-UNIT_MAIN("node_membership", cluster__grows_and_outlives_its_first_nodes,
-          broker__finds_voters_that_it_never_knew, wiped_founder__joins_instead_of_bootstrapping,
-          voter_change__is_refused_with_the_reason, removal__lost_by_the_leader_leaves_a_quorum,
+/* The others stop dialling it while they still wait for its previous process (rule 7.2). */
+START_TEST(voter__restarted_while_it_is_removed_rejoins)
+{
+    for (uint64_t phase_ms = 0; phase_ms < NODE_TICK_MS; phase_ms += 5) {
+        begin(true);
+        start("123");
+        ck_assert_int_eq(add(2), KW_NONE);
+        ck_assert_int_eq(add(3), KW_NONE);
+        fleet_run_for(1000 + phase_ms);
+        fleet_kill("3");
+        fleet_run_for(fleet_node(1)->config.times.link_grace - 7); /* just after a dial */
+        fleet_start("3");
+        ck_assert_int_eq(demote(3), KW_NONE);
+        fleet_run_for(1000);
+        ck_assert_int_eq(create("later", 1), KW_NONE);
+        fleet_run_for(1000);
+        ck_assert_ptr_nonnull(meta_image_topic(fleet_node(3)->image, "later"));
+        fleet_end();
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_membership", voter__restarted_while_it_is_removed_rejoins,
+          cluster__grows_and_outlives_its_first_nodes, broker__finds_voters_that_it_never_knew,
+          wiped_founder__joins_instead_of_bootstrapping, voter_change__is_refused_with_the_reason,
+          removal__lost_by_the_leader_leaves_a_quorum,
           unregister__needs_a_stopped_node_without_vote_or_replicas,
           controller_only__votes_and_holds_no_replicas, level_2__allows_no_membership_change)
