@@ -8,6 +8,7 @@ import time
 import light
 import machine
 from load import Failure
+from throughput import limit_run
 from topics import Topic
 
 
@@ -61,6 +62,10 @@ def beside_dd(who, sizes):
 
 
 def create_and_delete(who, sizes):
+    if who.kind == "limit":
+        for _ in range(sizes.rounds):
+            yield limit_run(sizes.bytes, create=1, partitions=sizes.count, size=1000)
+        return
     created = []
 
     def create():

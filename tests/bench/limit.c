@@ -5,6 +5,7 @@
  * Each replica checksums and appends every frame, syncs, and tells the leader how many frames are
  * durable. The leader acknowledges a frame, with one byte, when it is durable on all three.
  * With read=1, one process sends a cached file by sendfile to another that only counts.
+ * With create=1, each replica creates a directory and a log for every partition, and syncs once.
  *
  * Usage: limit DIRECTORY KEY=VALUE...; the keys are in main(). Prints one JSON object. */
 #include <arpa/inet.h>
@@ -22,6 +23,7 @@
 #include <sys/prctl.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -398,6 +400,45 @@ static void measure(bool reading)
     }
 }
 
+static void create_logs(int id)
+{
+    char name[48];
+
+    snprintf(name, sizeof(name), "%d", id);
+    MUST(mkdir(name, 0700));
+    MUST(chdir(name));
+    for (long p = 0; p < opt.partitions; p++) {
+        int fd;
+
+        snprintf(name, sizeof(name), "%ld", p);
+        MUST(mkdir(name, 0700));
+        snprintf(name, sizeof(name), "%ld/log", p);
+        fd = (int)MUST(open(name, O_WRONLY | O_CREAT | O_EXCL, 0600));
+        write_all(fd, chunk, opt.frame);
+        if (p == opt.partitions - 1)
+            MUST(syncfs(fd));
+        close(fd);
+    }
+}
+
+static void measure_creation(void)
+{
+    double start = seconds(CLOCK_MONOTONIC);
+    int status;
+
+    for (int i = 0; i < REPLICAS; i++) {
+        if (MUST(fork()) == 0) {
+            MUST(prctl(PR_SET_PDEATHSIG, SIGKILL));
+            create_logs(i);
+            _exit(0);
+        }
+    }
+    while (wait(&status) > 0)
+        if (status != 0)
+            errx(1, "a replica failed");
+    printf("{\"seconds\": %f}\n", seconds(CLOCK_MONOTONIC) - start);
+}
+
 static const char *option(char **argv, const char *prefix)
 {
     for (argv += 2; *argv != NULL; argv++)
@@ -434,6 +475,10 @@ int main(int argc, char **argv)
     opt.journal = option(argv, "sync=journal") != NULL;
     opt.syncfs = option(argv, "sync=syncfs") != NULL;
     opt.frame = BATCH_HEADER + opt.burst * (opt.size + RECORD_HEADER);
+    if (number(argv, "create=", 0, 1)) {
+        measure_creation();
+        return 0;
+    }
     for (int i = 0; i < opt.clients; i++)
         connect_pair(clients[i]);
     for (int i = 0; i < REPLICAS; i++)

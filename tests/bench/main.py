@@ -85,7 +85,8 @@ def play(scenario, players, args, context):
     def step(who):
         if sample := next(runs[who.name], None):
             samples[who.name].append(sample | ({"rss_mb": who.system.peak_rss_mb()} if who.system else {}))
-            figures = "; ".join(f"{report.number(sample[row.metric])} {row.unit}" for row in scenario.rows)
+            figures = "; ".join(f"{report.number(sample[row.metric])} {row.unit}" for row in scenario.rows
+                                if who.kind != "limit" or row.metric in sample)
             print(f"{scenario.name:17}{who.name:12}{figures}", flush=True)
 
     # The step after the last round lets each generator check and delete its topics.

@@ -125,6 +125,6 @@ SCENARIOS = [
               Row("share", "share of the calm rate, creation", must={None: 0.5}), STALL,
               Row("delete_seconds", "s until deleted", True),
               Row("delete_share", "share of the calm rate, deletion", must={None: 0.5}),
-              Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release")),
+              Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release", "limit")),
 ]
 GROUPS = {"table": "Throughput and latency", "isolation": "Isolation", "rest": "Other workloads"}
