@@ -10,7 +10,7 @@ from testbed import GROUP, TRANSACTION
 
 CLIENTS = ("confluent-kafka", "java", "franzgo", "sarama", "kafkajs")
 # Exit statuses after which a loop is started again. README.md has the reasons.
-MAY_EXIT = {"sarama": 1, "kafkajs": 1, "confluent-kafka": -signal.SIGALRM}
+MAY_EXIT = {"sarama": 1, "kafkajs": 1, "confluent-kafka": -signal.SIGALRM, "franzgo": os.EX_TEMPFAIL}
 ID = "transform"
 # With the consumer protocol, the brokers decide how long a killed member keeps its partitions.
 SHORT_SESSIONS = {f"group.consumer.{bound}{key}.ms": ms for bound in ("", "min.")

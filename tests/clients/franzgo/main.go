@@ -179,7 +179,11 @@ func main() {
 		}
 		os.Exit(produce(ctx, args[1], args[2], count, time.Duration(interval)*time.Millisecond, args[5]))
 	case len(args) == 5 && args[0] == "transform":
-		fmt.Fprintln(os.Stderr, transform(ctx, args[1], args[2], args[3], args[4]))
+		err := transform(ctx, args[1], args[2], args[3], args[4])
+		fmt.Fprintln(os.Stderr, err)
+		if errors.Is(err, errGaveUpEarly) {
+			os.Exit(75) // EX_TEMPFAIL
+		}
 		os.Exit(1)
 	case len(args) == 4 && args[0] == "consume":
 		os.Exit(consume(ctx, args[1], args[2], args[3]))
