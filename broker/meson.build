@@ -7,7 +7,8 @@ subdir('http')
 
 kvorum_exe = executable('kvorum', 'main.c', install: true, pie: hardened or get_option('b_pie'),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
-  include_directories: root_inc, dependencies: [srv_dep, cli_dep, http_dep])
+  include_directories: root_inc, dependencies: [srv_dep, cli_dep, http_dep],
+  implicit_include_directories: false)
 
 if meson.can_run_host_binaries()
   data = get_option('datadir')

@@ -47,6 +47,7 @@ api_lib = static_library('api', files(
     'txn_offsets.c',
     'util.c',
   ),
-  include_directories: root_inc, dependencies: [node_dep])
+  include_directories: root_inc, dependencies: [node_dep],
+  implicit_include_directories: false)
 api_dep = declare_dependency(link_with: api_lib, include_directories: root_inc,
   dependencies: [node_dep])

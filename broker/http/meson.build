@@ -43,6 +43,7 @@ http_lib = static_library('http', http_assets, files(
     'query/records.c',
     'service.c',
   ),
-  include_directories: root_inc, dependencies: http_deps)
+  include_directories: root_inc, dependencies: http_deps,
+  implicit_include_directories: false)
 http_dep = declare_dependency(link_with: http_lib, include_directories: root_inc,
   dependencies: http_deps)

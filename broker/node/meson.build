@@ -90,6 +90,7 @@ node_lib = static_library('node', files(
     'watch.c',
     'wiring.c',
   ),
-  include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep])
+  include_directories: root_inc, dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep],
+  implicit_include_directories: false)
 node_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
   dependencies: [rep_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep])

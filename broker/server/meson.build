@@ -62,6 +62,7 @@ srv_lib = static_library('srv',
     'signing_keys.c',
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
-  include_directories: root_inc, dependencies: [api_dep, libevent_dep, tls_dep, jansson_dep])
+  include_directories: root_inc, dependencies: [api_dep, libevent_dep, tls_dep, jansson_dep],
+  implicit_include_directories: false)
 srv_dep = declare_dependency(link_with: srv_lib, include_directories: root_inc,
   dependencies: [api_dep, libevent_dep, tls_dep, jansson_dep])

@@ -37,6 +37,7 @@ group_lib = static_library('group', files(
     'text.c',
     'txn_offsets.c',
   ),
-  include_directories: root_inc, dependencies: [coord_common_dep])
+  include_directories: root_inc, dependencies: [coord_common_dep],
+  implicit_include_directories: false)
 group_dep = declare_dependency(link_with: group_lib, include_directories: root_inc,
   dependencies: [coord_common_dep])

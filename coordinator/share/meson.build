@@ -6,6 +6,7 @@ share_lib = static_library('share', files(
     'shard.c',
     'snapshot.c',
   ),
-  include_directories: root_inc, dependencies: [coord_common_dep])
+  include_directories: root_inc, dependencies: [coord_common_dep],
+  implicit_include_directories: false)
 share_dep = declare_dependency(link_with: share_lib, include_directories: root_inc,
   dependencies: [coord_common_dep])

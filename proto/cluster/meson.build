@@ -10,9 +10,11 @@ foreach name : ['metadata', 'peer', 'status']
 endforeach
 # Generated code is kept apart: it is not ours to keep free of warnings.
 kc_proto_lib = static_library('kc_proto', kc_proto_sources,
-  c_args: ['-w'], include_directories: root_inc, dependencies: [protobuf_c_dep])
+  c_args: ['-w'], include_directories: root_inc, dependencies: [protobuf_c_dep],
+  implicit_include_directories: false)
 kc_lib = static_library('kc', files('unpack.c'),
-  include_directories: root_inc, dependencies: [kb_dep, protobuf_c_dep])
+  include_directories: root_inc, dependencies: [kb_dep, protobuf_c_dep],
+  implicit_include_directories: false)
 kc_header_files = []
 foreach target : kc_proto_sources
   kc_header_files += target[1]

@@ -43,6 +43,7 @@ log_lib = static_library('log', files(
     'time.c',
     'transactions.c',
   ),
-  include_directories: root_inc, dependencies: [kw_dep, kc_dep])
+  include_directories: root_inc, dependencies: [kw_dep, kc_dep],
+  implicit_include_directories: false)
 log_dep = declare_dependency(link_with: log_lib, include_directories: root_inc,
   dependencies: [kw_dep, kc_dep])
