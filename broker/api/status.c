@@ -4,6 +4,7 @@
 #include "broker/api/status_metrics.h"
 #include "broker/api/txn_status.h"
 #include "broker/node/base/image.h"
+#include "broker/node/base/notices.h"
 #include "broker/node/peer/discovery.h"
 
 #include "proto/cluster/status.pb-c.h"
@@ -498,6 +499,24 @@ static void fill_limits(struct status_build *b)
     }
 }
 
+static void fill_notices(struct status_build *b)
+{
+    size_t count = 0;
+    for (const struct node_notice *notice = b->n->notices; notice != NULL; notice = notice->next)
+        count++;
+    b->resp.notices = pointers(b, count);
+    for (const struct node_notice *notice = b->n->notices; notice != NULL; notice = notice->next) {
+        Kvorum__StatusNotice *w = array(b, 1, sizeof(*w));
+        if (b->refused)
+            return;
+        kvorum__status_notice__init(w);
+        w->key = notice->key;
+        w->text = notice->text;
+        SET(w, problem, notice->severity == NODE_NOTICE_PROBLEM);
+        b->resp.notices[b->resp.n_notices++] = w;
+    }
+}
+
 static void fill_settings(struct status_build *b)
 {
     const struct node_config *config = &b->n->config;
@@ -583,6 +602,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_settings(&b);
     fill_cleanup_defaults(&b);
     fill_limits(&b);
+    fill_notices(&b);
     fill_storage(&b);
     fill_raft(&b);
     fill_voters(&b);

@@ -5,6 +5,7 @@ node_lib = static_library('node', files(
     'base/image.c',
     'base/limits.c',
     'base/load.c',
+    'base/notices.c',
     'base/sasl.c',
     'base/shares.c',
     'base/state.c',

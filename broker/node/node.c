@@ -1,4 +1,5 @@
 /* The life of a node: start, clock, stop. */
+#include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/base/storage.h"
 #include "broker/node/peer/discovery.h"
@@ -121,6 +122,7 @@ struct node *node_free(struct node *n)
     (void)log_dir_free(n->dir);
     (void)log_cache_free(n->cache);
     (void)kb_pool_free(n->read_pool);
+    node_notices_free(n);
     (void)kb_free(n->cluster_id);
     (void)kb_free(n->process->fail_reason);
     (void)kb_free(n->process);

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "broker/api/initial_topics.h"
+#include "broker/node/base/notices.h"
 #include "broker/node/node.h"
 #include "broker/server/config/config_text.h"
 #include "broker/server/env.h"
@@ -327,6 +328,11 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
     struct broker *b = kb_new(struct broker);
     b->node = node_new(env, &n);
     node_config_release(&n);
+    for (size_t i = 0; i < config->notices_count; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof(key), "config:%zu", i);
+        (void)node_notice_set(b->node, key, NODE_NOTICE_WARNING, "%s", config->notices[i]);
+    }
     b->signing_keys = srv_signing_keys_new(env, config->sasl);
     b->probes = srv_probes_new(srv_env_loop((struct srv_env *)env), b->node);
     b->topics = api_initial_topics_new(env, b->node);

@@ -354,7 +354,7 @@ static void count_unlisted(struct cli_cluster *c)
 static void judge(struct cli_cluster *c)
 {
     bool all_up = true;
-    bool at_limit = false;
+    bool has_problem = false;
     bool split = c->conflicts > 0;
     for (size_t i = 0; i < c->best->n_brokers; i++) {
         struct cli_node *n = get_node(c, c->best->brokers[i]->node_id);
@@ -369,7 +369,7 @@ static void judge(struct cli_cluster *c)
     count_unlisted(c);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
-        at_limit = at_limit || (n->status != NULL && cli_node_at_limit(n->status));
+        has_problem = has_problem || (n->status != NULL && cli_node_has_problem(n->status));
         split = split || (n->status != NULL && cli_node_refuses_server(n->status));
         c->voters += n->voter;
         c->voters_up += cli_node_votes(n);
@@ -379,7 +379,7 @@ static void judge(struct cli_cluster *c)
     c->changes = c->controller_id >= 0 && c->voters_up > c->voters / 2;
     if (c->leaderless > 0 || c->under_min_isr > 0 || !c->changes)
         c->verdict = CLI_UNAVAILABLE;
-    else if (!all_up || at_limit || c->under_replicated > 0 || split)
+    else if (!all_up || has_problem || c->under_replicated > 0 || split)
         c->verdict = CLI_DEGRADED;
     else
         c->verdict = CLI_HEALTHY;
@@ -556,8 +556,8 @@ void cli_cluster_key(const struct cli_cluster *c, FILE *key)
                       cli_node_role(c, n), n->leaders, n->in_isr, n->assigned,
                       n->status != NULL ? n->status->term : 0);
         if (n->status != NULL)
-            (void)fprintf(key, "%zu %u %d\n", n->status->n_limits, n->status->stray_logs,
-                          n->status->disk_full);
+            (void)fprintf(key, "%zu %zu %u %d\n", n->status->n_limits, n->status->n_notices,
+                          n->status->stray_logs, n->status->disk_full);
     }
 }
 

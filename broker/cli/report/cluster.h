@@ -117,11 +117,11 @@ json_t *cli_identity_json(const struct cli_cluster *c);
 
 /* Append text, unless it is empty, with control characters replaced. Leaves text released. */
 void cli_sentence_add(json_t *list, struct kb_buf *text);
-/* It has recently refused ordinary requests at a limit. */
-bool cli_node_at_limit(const Kvorum__StatusResponse *s);
+/* It reports a problem, or has recently refused ordinary requests at a limit. */
+bool cli_node_has_problem(const Kvorum__StatusResponse *s);
 /* One of its bootstrap servers responds but cannot be part of its cluster. */
 bool cli_node_refuses_server(const Kvorum__StatusResponse *s);
-/* Append a sentence for a full disk and for each such limit or server. */
+/* Append a sentence for a full disk and for each such problem, limit or server. */
 void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list);
 /* A new array of sentences that do not affect the verdict. */
 json_t *cli_cluster_warnings(const struct cli_cluster *c);

@@ -26,8 +26,12 @@ static bool is_problem(const Kvorum__StatusLimit *l)
     return l->outage && l->age_ms < LIMIT_PROBLEM_MS;
 }
 
-bool cli_node_at_limit(const Kvorum__StatusResponse *s)
+bool cli_node_has_problem(const Kvorum__StatusResponse *s)
 {
+    for (size_t i = 0; i < s->n_notices; i++) {
+        if (s->notices[i]->problem)
+            return true;
+    }
     for (size_t i = 0; i < s->n_limits; i++) {
         if (is_problem(s->limits[i]))
             return true;
@@ -51,6 +55,16 @@ static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t
             kb_buf_printf(&text, "It is set by %s.", l->key);
         else
             kb_buf_append_str(&text, "This limit is fixed.");
+        cli_sentence_add(list, &text);
+    }
+}
+
+static void report_notices(const Kvorum__StatusResponse *s, bool problems, json_t *list)
+{
+    for (size_t i = 0; i < s->n_notices; i++) {
+        struct kb_buf text = {0};
+        if (s->notices[i]->text != NULL && (s->notices[i]->problem != 0) == problems)
+            kb_buf_printf(&text, "node %d: %s", s->node_id, s->notices[i]->text);
         cli_sentence_add(list, &text);
     }
 }
@@ -94,6 +108,7 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
                       s->log_dir != NULL ? s->log_dir : "its data directory");
     cli_sentence_add(list, &text);
     report_limits(s, true, list);
+    report_notices(s, true, list);
     report_servers(s, list);
 }
 
@@ -249,6 +264,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
         if (c->nodes[i].status == NULL)
             continue;
         report_limits(c->nodes[i].status, false, list);
+        report_notices(c->nodes[i].status, false, list);
         warn_of_strays(c->nodes[i].status, list);
         warn_of_transactions(c->nodes[i].status, list);
         for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)

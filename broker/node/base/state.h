@@ -92,6 +92,7 @@ struct node {
     uint64_t tick_ms;         /* last tick, to see standstills (rule 7.3) */
     uint64_t still_ms;        /* when the last one was seen; 0 none */
     struct node_limit_hits limits[NODE_LIMIT_COUNT_];
+    struct node_notice *notices; /* oldest first */
 
     /* Written by quorum/. */
     struct meta_image *image; /* committed */

@@ -81,6 +81,7 @@ void srv_config_release(struct srv_config *c)
     (void)kb_free(c->topics);
     strings_free(c->errors, c->errors_count);
     strings_free(c->warnings, c->warnings_count);
+    strings_free(c->notices, c->notices_count);
     for (size_t i = 0; i < c->listeners_count; i++) {
         (void)kb_free(c->listeners[i].name);
         (void)kb_free(c->listeners[i].host);
@@ -136,6 +137,17 @@ void srv_config_warn(struct srv_config *c, const char *format, ...)
     kb_array_reserve(c->warnings, c->warnings_count, c->warnings_capacity);
     c->warnings[c->warnings_count++] = sentence('\'', format, args); /* a quoted log field */
     va_end(args);
+}
+
+void srv_config_notice(struct srv_config *c, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    char *text = sentence('\'', format, args);
+    va_end(args);
+    srv_config_warn(c, "%s", text);
+    kb_array_reserve(c->notices, c->notices_count, c->notices_capacity);
+    c->notices[c->notices_count++] = text;
 }
 
 /* ---- values ---- */

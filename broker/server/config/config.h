@@ -130,6 +130,9 @@ struct srv_config {
     char **warnings;
     size_t warnings_count;
     size_t warnings_capacity;
+    char **notices; /* the warnings that `status` shows too */
+    size_t notices_count;
+    size_t notices_capacity;
 };
 
 void srv_config_init(struct srv_config *c);

@@ -11,6 +11,10 @@ void srv_config_error(struct srv_config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void srv_config_warn(struct srv_config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* A warning that also stays in `status`, for a setup that starts although it is unsafe or Kafka
+ * would refuse it. */
+void srv_config_notice(struct srv_config *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* The value of a variable, borrowed from environment, or NULL. */
 const char *srv_config_variable(char *const *environment, const char *name);

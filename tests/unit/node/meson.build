@@ -20,5 +20,7 @@ foreach name : ['replicas', 'producers', 'disks', 'quorum', 'groups']
 endforeach
 test('node_events', executable('test_node_events', 'test_events.c',
   dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+test('node_notices', executable('test_node_notices', 'test_notices.c',
+  dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('node_frame', executable('test_node_frame', 'test_frame.c',
   dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
