@@ -2,6 +2,14 @@
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 BUILD=${BUILD:-$root/build}
+# The harness, and the parser of the protocol's schemas that its codec uses.
+export PYTHONPATH=$root/tests/harness:$root/proto/kafka
+
+# import_from FOLDER…: let Python also import from these folders of tests/.
+import_from() {
+    local folder
+    for folder in "$@"; do PYTHONPATH+=:$root/tests/$folder; done
+}
 
 # Install what is missing of these Debian packages.
 need_packages() {

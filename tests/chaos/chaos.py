@@ -14,12 +14,11 @@ import threading
 import time
 import traceback
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import stage  # noqa: E402
-import rows_disk  # noqa: E402
-import rows_network  # noqa: E402
-import rows_process  # noqa: E402
-import rows_state  # noqa: E402
+import stage
+import rows_disk
+import rows_network
+import rows_process
+import rows_state
 
 SHARE = {6: 1, 20: 1, 25: 1, 39: 2}  # what continuous integration runs, and how often: under two minutes
 TIMED = [1, 12, 16, 2, 3, 20]  # rows that judge milliseconds have the machine for themselves, before others go side by side

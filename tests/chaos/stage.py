@@ -4,19 +4,17 @@ import os
 import random
 import signal
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-import disk  # noqa: E402
-import logs  # noqa: E402
-import network  # noqa: E402
-import proxy  # noqa: E402
-import wire  # noqa: E402
-from bench import Bench  # noqa: E402
-from faults_crash import status  # noqa: E402
-from load import Failure, expect, wait_until  # noqa: E402
-from wire import Connection  # noqa: E402
+import disk
+import logs
+import network
+import proxy
+import wire
+from bench import Bench
+from faults_crash import status
+from load import Failure, expect, wait_until
+from wire import Connection
 
 GROUPS = (3, 2)  # consumer groups and members of each; the third is cooperative
 INTERVAL_MS = 20

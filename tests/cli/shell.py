@@ -3,9 +3,7 @@ import json
 import os
 import shlex
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
 from brokers import Cluster
 
 WAIT_S = 60

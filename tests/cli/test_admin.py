@@ -12,9 +12,7 @@ import sys
 import tempfile
 import time
 
-root = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(root, "tests", "cluster"))
-from brokers import Cluster  # noqa: E402
+from brokers import Cluster
 
 WAIT_S = 40
 STATUS_S_MAX = 2.5  # 1.2 s is the promise; machines are busy

@@ -9,7 +9,6 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 from brokers import free_ports
 
 BINARY = str(Path(sys.argv[1], "broker", "kvorum").resolve())

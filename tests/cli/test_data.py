@@ -15,12 +15,9 @@ import tempfile
 import threading
 import time
 
-root = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(root, "tests", "cluster"))
-sys.path.insert(0, os.path.join(root, "tests", "cli"))
-from brokers import Cluster  # noqa: E402
-from terminal import Terminal  # noqa: E402
-from wire import Connection, array, string  # noqa: E402
+from brokers import Cluster
+from terminal import Terminal
+from wire import Connection, array, string
 
 WAIT_S = 60
 failed = 0

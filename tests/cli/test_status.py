@@ -11,7 +11,6 @@ import time
 import traceback
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 import wire
 from brokers import Cluster
 

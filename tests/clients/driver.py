@@ -11,20 +11,18 @@ import threading
 import time
 import traceback
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "lib"), os.path.join(HERE, "..", "cluster")]
-import codecs_cross  # noqa: E402
-import compacted  # noqa: E402
-import contract  # noqa: E402
-import dump  # noqa: E402
-import kill  # noqa: E402
-import nestjs_test  # noqa: E402
-import plain  # noqa: E402
-import protocols  # noqa: E402
-import selftest  # noqa: E402
-import tools  # noqa: E402
-import view  # noqa: E402
-from brokers import Cluster  # noqa: E402
+import codecs_cross
+import compacted
+import contract
+import dump
+import kill
+import nestjs_test
+import plain
+import protocols
+import selftest
+import tools
+import view
+from brokers import Cluster
 
 # Needed by the driver itself, whichever clients are asked for: readers, the creator of topics, Kafka's tools.
 NEEDED = ("kcat", "librdkafka", "aiokafka", "java")

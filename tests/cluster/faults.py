@@ -3,25 +3,23 @@
 
 Each prints one line, and the last line counts: N passed, N failed."""
 import argparse
-import os
 import random
 import sys
 import time
 import traceback
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import faults_batches  # noqa: E402
-import faults_crash  # noqa: E402
-import faults_defaults  # noqa: E402
-import faults_disk  # noqa: E402
-import faults_groups  # noqa: E402
-import faults_input  # noqa: E402
-import faults_memory  # noqa: E402
-import faults_new_topic  # noqa: E402
-import faults_scaling  # noqa: E402
-import faults_start  # noqa: E402
-from bench import Bench  # noqa: E402
-from load import Failure  # noqa: E402
+import faults_batches
+import faults_crash
+import faults_defaults
+import faults_disk
+import faults_groups
+import faults_input
+import faults_memory
+import faults_new_topic
+import faults_scaling
+import faults_start
+from bench import Bench
+from load import Failure
 
 TESTS = faults_crash.TESTS + faults_disk.TESTS + faults_groups.TESTS + faults_input.TESTS + faults_memory.TESTS + faults_start.TESTS
 TESTS += faults_defaults.TESTS

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Sourced from the repository's root: builds the broker, and installs Chromium and a Python environment in $python.
 . tests/lib.sh
+import_from security
 . tests/clients/lib/venv.sh
 need_build_packages
 need_packages chromium fonts-inter

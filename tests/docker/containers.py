@@ -5,15 +5,13 @@ import select
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
-from brokers import free_ports  # noqa: E402
+from brokers import free_ports
 
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 IMAGE = "kvorum:test"
 COMPAT_IMAGE = "kvorum:test-compat"
 # Compose v2 first, if tests/docker/run found it.

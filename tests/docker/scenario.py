@@ -12,9 +12,8 @@ import tempfile
 import threading
 import time
 
-from containers import IMAGE, ROOT, Compose, Death, Portable, run
-sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
-from quickstart import INTERVAL_MS, PARTITIONS, Judge, percentile, wait_full, wait_ready  # noqa: E402
+from containers import IMAGE, Compose, Death, Portable, run
+from quickstart import INTERVAL_MS, PARTITIONS, Judge, percentile, wait_full, wait_ready
 
 WORDS = "/usr/share/common-licenses/GPL-3"
 IMAGE_BYTES_MAX = 60 << 20

@@ -8,12 +8,9 @@ import sys
 import time
 import traceback
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-sys.path.insert(0, HERE)
-from bench import Bench  # noqa: E402
-from load import Failure  # noqa: E402
-import rows  # noqa: E402
+from bench import Bench
+from load import Failure
+import rows
 
 
 class OverloadBench(Bench):

@@ -9,12 +9,10 @@ import crowd
 import wire
 from crowd import Crowd
 from load import expect, wait_until
+import disk
 from members import Members, coordinators
 from watch import MB, Watch
 from wire import Connection
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "chaos"))
-import disk  # noqa: E402
 
 LARGE = 4 * MB  # a batch of the topic "large"
 ROWS = {}

@@ -1,6 +1,6 @@
 """Runs acl_cases.py against a broker, and records what Apache Kafka responds:
 
-    PYTHONPATH=tests/cluster python3 tests/security/acl_table.py KAFKA_LIBS_DIRECTORY
+    tests/python tests/security/acl_table.py KAFKA_LIBS_DIRECTORY
 
 rewrites acl_table.txt, with which test_acl_table.py compares Kvorum.
 """

@@ -17,12 +17,10 @@ import sys
 import time
 import traceback
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-import kafka_bytes as wire  # noqa: E402
-from admin import Admin  # noqa: E402
-from brokers import Cluster  # noqa: E402
-from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost  # noqa: E402
+import kafka_bytes as wire
+from admin import Admin
+from brokers import Cluster
+from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost
 
 REPORT_STATUS = 66  # of a process about which the sanitizer has said something
 CONNECTIONS_MIN = 200

@@ -173,9 +173,7 @@ def run(cluster, client, test, tag="services"):
 
 
 def main():
-    """By itself: NESTJS_TEST=story[,story] python3 nestjs_test.py BINARY, on three brokers of its own."""
-    here = os.path.dirname(os.path.abspath(__file__))
-    sys.path.insert(0, os.path.join(here, "..", "..", "cluster"))
+    """By itself: NESTJS_TEST=story[,story] tests/python tests/clients/lib/nestjs_test.py BINARY, on three brokers of its own."""
     from brokers import Cluster
     logs = os.path.join(os.environ["BUILD"], "clients", "logs")
     os.makedirs(logs, exist_ok=True)

@@ -4,14 +4,12 @@ Fields that a version lacks are dropped, and missing ones take their default. Ta
 """
 import json
 import struct
-import sys
+from pathlib import Path
 
 import wire
-from secured import ROOT
-
-sys.path.append(str(ROOT / "proto/kafka"))
 from kw_schema import Schema
 
+ROOT = Path(__file__).resolve().parents[2]
 APIS = {s.api["name"]: s for s in map(Schema, (ROOT / "proto/kafka/schema").glob("*.kw")) if s.api}
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q", "float64": ">d"}
 EMPTY = {"uuid": bytes(16), "string": "", "bytes": b"", "records": b""}
