@@ -6,16 +6,19 @@ import subprocess
 
 import volumes
 from brokers import Cluster
+from growth import admin
+from layouts import DEFAULT
 from load import PARTITIONS, Load, wait_until
 
-
+ANY = 1  # in a filter of ACLs
 IDLE_ROLE = re.compile(r"tp=__consumer_offsets-\d+ .*(end=0|state=follower)")  # fifty at each change
 
 
 class Bench:
     """What one test uses; everything is stopped and removed when it ends."""
 
-    def __init__(self, binary, judge, keep=False):
+    def __init__(self, binary, judge, keep=False, layout=DEFAULT):
+        self.layout = layout
         self.binary = binary
         self.judge = judge
         self.keep = keep
@@ -27,7 +30,7 @@ class Bench:
         self.volumes = []
 
     def cluster(self, nodes=3, settings=None, wrap=None, places=None):
-        cluster = Cluster(self.binary, nodes, self.settings(settings), self.keep, wrap, places)
+        cluster = Cluster(self.binary, nodes, self.settings(settings), self.keep, wrap, places, self.layout)
         self.clusters.append(cluster)
         return cluster
 
@@ -36,13 +39,15 @@ class Bench:
         return {"num.partitions": PARTITIONS, **(more or {})}
 
     def healthy(self, cluster):
-        done = subprocess.run([self.binary, "health", "--quiet", "-b", cluster.bootstrap()], timeout=30,
+        done = subprocess.run([self.binary, "health", "--quiet", *cluster.admin_flags()], timeout=30,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return done.returncode == 0
 
     def start(self, cluster):
         cluster.start()
         wait_until("the cluster is healthy", lambda: self.healthy(cluster))
+        if cluster.layout.has_acls:
+            grant_app(cluster)
 
     def tool(self, name):
         """A program built beside the judge."""
@@ -65,7 +70,8 @@ class Bench:
         return cluster, disks
 
     def load(self, cluster, **options):
-        load = Load(self.judge, cluster.bootstrap(), **{"groups": self.groups, **options})
+        settings = cluster.credentials.librdkafka() | options.pop("settings", {})
+        load = Load(self.judge, options.pop("bootstrap", cluster.bootstrap()), settings=settings, **{"groups": self.groups, **options})
         self.loads.append(load)
         return load
 
@@ -74,7 +80,7 @@ class Bench:
         if self.logs_kept:
             place = os.path.join(self.logs_kept, folder)
             os.makedirs(place, exist_ok=True)
-            for b in cluster.brokers:
+            for b in cluster.nodes:
                 if os.path.exists(b.log):
                     shutil.copy(b.log, place)
             for number, load in enumerate(self.loads):
@@ -102,8 +108,19 @@ class Bench:
             other.remove()
 
 
-def show_logs(cluster):
+def grant_app(cluster):
+    """Gives the user `app` access to all data, and waits until every broker enforces that."""
+    resources = ["topic:*", "group:*", "transactional-id:*"]
+    admin(cluster, "acl allow User:app all " + " ".join(resources))
     for broker in cluster.brokers:
+        with broker.connect(user="admin") as client:
+            wait_until(f"node {broker.id} has the ACLs", lambda c=client: len(resources) <= len(c.request(
+                "DescribeAcls", resource_type_filter=ANY, resource_name_filter=None, pattern_type_filter=ANY,
+                principal_filter="User:app", host_filter=None, operation=ANY, permission_type=ANY)["resources"]))
+
+
+def show_logs(cluster):
+    for broker in cluster.nodes:
         if os.path.exists(broker.log):
             with open(broker.log, errors="replace") as f:
                 lines = [line for line in f if not IDLE_ROLE.search(line)]

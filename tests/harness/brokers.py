@@ -8,6 +8,10 @@ import subprocess
 import tempfile
 import time
 
+from layouts import DEFAULT, Credentials
+
+CONTROLLER_IDS = (101, 102, 103)  # of separate controllers
+
 
 def free_ports(count):
     """Ports nobody listens on, outside the range the kernel gives to outgoing connections."""
@@ -25,7 +29,10 @@ def free_ports(count):
 
 
 class Broker:
-    def __init__(self, cluster, node_id, place, port, controller_port):
+    """A node of any role."""
+
+    def __init__(self, cluster, node_id, place, port, controller_port, roles="broker,controller"):
+        self.roles = roles
         self.cluster = cluster
         self.host, self.enter = place
         self.id = node_id
@@ -40,9 +47,8 @@ class Broker:
     def write_config(self, extra):
         settings = {
             "node.id": self.id,
-            "process.roles": "broker,controller",
-            "listeners": "PLAINTEXT://%s:%d,CONTROLLER://%s:%d"
-            % (self.host, self.port, self.host, self.controller_port),
+            "process.roles": self.roles,
+            **self.cluster.credentials.node_settings(self),
             "controller.quorum.voters": self.cluster.voters(),
             "log.dirs": self.dir,
         }
@@ -56,6 +62,11 @@ class Broker:
             self.process = subprocess.Popen(
                 self.enter + self.cluster.wrap(self) + [self.binary, "server", "--config", self.config],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def connect(self, timeout=15, user="app"):
+        """A schema_client.Client that is logged in as the layout requires."""
+        from schema_client import Client  # parses every schema, which most scripts do not need
+        return Client(self.port, host=self.host, timeout=timeout, **self.cluster.credentials.codec(user))
 
     def alive(self):
         return self.process is not None and self.process.poll() is None
@@ -74,35 +85,64 @@ class Broker:
 
 
 class Cluster:
-    """places gives for each node its address and a command that enters the network where it lives."""
+    """Brokers 1 to `nodes`, in one of the layouts of layouts.py. In a combined layout they are also the controllers.
 
-    def __init__(self, binary, nodes=3, settings=None, keep=False, wrap=None, places=None):
+    places gives for each broker its address and a command that enters the network where it lives."""
+
+    def __init__(self, binary, nodes=3, settings=None, keep=False, wrap=None, places=None, layout=DEFAULT):
         self.binary = binary
         self.keep = keep
         self.dir = tempfile.mkdtemp(prefix="kvorum-")
         self.wrap = wrap or (lambda broker: [])
-        ports = free_ports(nodes * 2)
-        places = places or [("127.0.0.1", [])] * nodes
-        self.brokers = [Broker(self, i + 1, places[i], ports[2 * i], ports[2 * i + 1]) for i in range(nodes)]
-        for b in self.brokers:
+        self.layout = layout
+        self.credentials = Credentials(layout, self.dir)
+        ports = free_ports(2 * (nodes + len(CONTROLLER_IDS)))
+
+        def node(node_id, roles, place=None):
+            return Broker(self, node_id, place or (layout.host(node_id), []), ports.pop(), ports.pop(), roles)
+        self.brokers = [node(i + 1, "broker" if layout.separate else "broker,controller", places and places[i])
+                        for i in range(nodes)]
+        self.separate_controllers = [node(i, "controller") for i in CONTROLLER_IDS if layout.separate]
+        for b in self.nodes:
             b.write_config(settings or {})
 
+    @property
+    def controllers(self):
+        return self.separate_controllers or self.brokers
+
+    @property
+    def nodes(self):
+        return self.brokers + self.separate_controllers
+
     def voters(self):
-        return ",".join("%d@%s:%d" % (b.id, b.host, b.controller_port) for b in self.brokers)
+        return ",".join("%d@%s:%d" % (b.id, b.host, b.controller_port) for b in self.controllers)
 
     def bootstrap(self):
         return ",".join("%s:%d" % (b.host, b.port) for b in self.brokers)
 
+    def admin_flags(self, brokers=None, user="admin"):
+        """What the admin command needs to reach these brokers, or all."""
+        bootstrap = ",".join("%s:%d" % (b.host, b.port) for b in brokers) if brokers else self.bootstrap()
+        return ["-b", bootstrap, *self.credentials.command_flags(user)]
+
     def broker(self, node_id):
-        return self.brokers[node_id - 1]
+        """Also finds a separate controller."""
+        return next(b for b in self.nodes if b.id == node_id)
 
     def start(self):
-        for b in self.brokers:
-            b.start()
+        """Starts the nodes that do not run."""
+        for b in self.separate_controllers + self.brokers:
+            if not b.alive():
+                b.start()
 
     def stop(self, timeout=15):
         """A controlled stop; what does not end in time is killed. Returns whether all ended with status 0."""
-        alive = [b for b in self.brokers if b.alive()]
+        # Brokers need the controllers to hand over their leaderships.
+        return all([self.stop_nodes(self.brokers, timeout), self.stop_nodes(self.separate_controllers, timeout)])
+
+    @staticmethod
+    def stop_nodes(nodes, timeout):
+        alive = [b for b in nodes if b.alive()]
         for b in alive:
             b.process.terminate()
         until = time.monotonic() + timeout
@@ -117,7 +157,7 @@ class Cluster:
         return clean
 
     def remove(self):
-        for b in self.brokers:
+        for b in self.nodes:
             if b.alive():
                 b.process.kill()
                 b.process.wait()

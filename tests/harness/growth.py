@@ -33,7 +33,7 @@ def new_node(cluster, settings):
 
 def admin(cluster, line, code=0):
     """The JSON result of an admin command. With code=None, any exit code is accepted."""
-    done = subprocess.run([cluster.binary, *line.split(), "-b", cluster.bootstrap(), "-o", "json", "--timeout", "30s"],
+    done = subprocess.run([cluster.binary, *line.split(), *cluster.admin_flags(), "-o", "json", "--timeout", "30s"],
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False)
     expect(code in (None, done.returncode), "kvorum %s: exit code %d: %s", line, done.returncode, done.stderr)
     return json.loads(done.stdout or "{}")
@@ -64,7 +64,7 @@ class Command:
         self.line = line
         self.events = queue.Queue()
         self.process = subprocess.Popen(
-            [cluster.binary, *line.split(), "--yes", "-b", cluster.bootstrap(), "-o", "jsonl", "--timeout", "30s"],
+            [cluster.binary, *line.split(), "--yes", *cluster.admin_flags(), "-o", "jsonl", "--timeout", "30s"],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         threading.Thread(target=self.read, daemon=True).start()
 

@@ -99,9 +99,9 @@ class Codec:
 
 
 class Client(wire.Connection):
-    def __init__(self, port, user=None, password=None):
+    def __init__(self, port, user=None, password=None, host="127.0.0.1", timeout=90, tls=None):
         """With a user, logs in by SASL PLAIN."""
-        super().__init__(port, timeout=90)
+        super().__init__(port, timeout, host, tls)
         if user:
             assert self.request("SaslHandshake", mechanism="PLAIN")["error_code"] == 0
             assert self.request("SaslAuthenticate", auth_bytes=f"\0{user}\0{password}")["error_code"] == 0

@@ -102,8 +102,11 @@ class Reader:
 
 
 class Connection:
-    def __init__(self, port, timeout=15, host="127.0.0.1"):
+    def __init__(self, port, timeout=15, host="127.0.0.1", tls=None):
+        """tls is an ssl.SSLContext."""
         self.socket = socket.create_connection((host, port), timeout)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.number = 0
 
     def close(self):
