@@ -2,8 +2,8 @@
 #include "broker/api/access.h"
 #include "broker/api/configs.h"
 #include "broker/node/base/image.h"
-#include "coordinator/metadata/config_keys.h"
 #include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/settings.h"
 #include "proto/base/loggers.h"
 
 API_WRITER(write_response, kw_describe_configs_response_write, kw_describe_configs_response)
@@ -75,7 +75,7 @@ static const struct meta_configs *cluster_defaults(const struct node *n)
 
 /* setting is NULL for a key that server.properties does not have. */
 static void add_broker_synonyms(const struct node *n, struct meta_config_line *line,
-                                const char *name, const struct node_config_line *setting,
+                                const char *name, const struct node_setting *setting,
                                 const char *default_value)
 {
     add_synonym(line, name,
@@ -120,7 +120,7 @@ static void add_topic_defaults(const struct description *d)
 }
 
 /* As many replicas as a topic really gets: there are clients that read this and ask for so many. */
-static const char *default_of(struct node_request *rq, const struct node_config_line *setting)
+static const char *default_of(struct node_request *rq, const struct meta_topic_key_info *setting)
 {
     if (strcmp(setting->name, "default.replication.factor") != 0)
         return setting->default_value;
@@ -131,16 +131,17 @@ static void describe_broker(const struct description *d)
 {
     const struct node *n = d->rq->node;
     size_t count = 0;
-    const struct meta_key *dynamic = meta_broker_keys(&count);
-    reserve(d, META_TOPIC_KEY_COUNT_ + n->config.lines_count + count);
+    const struct meta_key *dynamic = meta_runtime_keys(&count);
+    reserve(d, META_TOPIC_KEY_COUNT_ + meta_settings_count() + count);
     add_topic_defaults(d);
-    for (size_t i = 0; i < n->config.lines_count; i++) {
-        const struct node_config_line *s = &n->config.lines[i];
-        if (!wanted(d, s->name) || meta_topic_key_find_broker(s->name) >= 0)
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        struct meta_key k = meta_setting_at(i);
+        if (k.topic_default || !wanted(d, k.info.name))
             continue;
-        struct meta_config_line line = new_line(s->name, (enum meta_config_type)s->type, s->doc);
-        add_broker_synonyms(n, &line, s->name, s, default_of(d->rq, s));
-        add_line(d, &line, meta_key_find(META_RESOURCE_BROKER, s->name) == NULL);
+        struct meta_config_line line = new_line(k.info.name, k.info.type, k.info.doc);
+        add_broker_synonyms(n, &line, k.info.name, &n->config.settings[i],
+                            default_of(d->rq, &k.info));
+        add_line(d, &line, meta_key_find(META_RESOURCE_BROKER, k.info.name) == NULL);
     }
     for (size_t i = 0; i < count; i++) {
         const struct meta_topic_key_info *k = &dynamic[i].info;

@@ -55,7 +55,7 @@ static void add_default(struct node_config *n, const char *name, char *value)
 /* Whether the data directory has run without this setting, because version 1 did not see it. */
 static bool unset_in_v1(const struct srv_config *c, const char *key)
 {
-    return c->v1_directory && (key == NULL || c->v1_values[srv_key_find(key)].text == NULL);
+    return c->v1_directory && (key == NULL || c->v1_values[meta_setting_index(key)].text == NULL);
 }
 
 /* A time that Kafka takes under several names; the finest unit wins. A negative one is no limit. */
@@ -79,18 +79,17 @@ static void add_time(const struct srv_config *c, struct node_config *n, const ch
 
 static void copy_topic_defaults(const struct srv_config *c, struct node_config *n)
 {
-    size_t count = 0;
-    const struct srv_key *keys = srv_keys(&count);
-    for (size_t i = 0; i < count; i++) {
-        int topic_key = meta_topic_key_find_broker(keys[i].name);
-        if (topic_key < 0 || !srv_config_is_set(c, keys[i].name))
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        const char *key = meta_setting_at(i).info.name;
+        int topic_key = meta_topic_key_find_broker(key);
+        if (topic_key < 0 || !srv_config_is_set(c, key))
             continue;
         const char *name = meta_topic_key_info((enum meta_topic_key)topic_key)->name;
         if (strcmp(name, "retention.ms") == 0 || strcmp(name, "segment.ms") == 0 ||
             strcmp(name, "segment.jitter.ms") == 0)
             continue;
-        add_default(n, name, kb_strdup(srv_config_text(c, keys[i].name)));
-        if (unset_in_v1(c, keys[i].name))
+        add_default(n, name, kb_strdup(srv_config_text(c, key)));
+        if (unset_in_v1(c, key))
             add_default(n, META_STATIC_V1_IGNORED, kb_strdup(name));
     }
     add_time(c, n, "retention.ms", "log.retention.ms", "log.retention.minutes",
@@ -99,92 +98,28 @@ static void copy_topic_defaults(const struct srv_config *c, struct node_config *
     add_time(c, n, "segment.jitter.ms", "log.roll.jitter.ms", NULL, "log.roll.jitter.hours");
 }
 
-/* ---- what DescribeConfigs shows ---- */
+/* ---- other settings ---- */
 
-static void copy_lines(const struct srv_config *c, struct node_config *n)
+static void copy_settings(const struct srv_config *c, struct node_config *n)
 {
-    static const int8_t types[] = {
-        [SRV_KEY_INT] = META_TYPE_INT,           [SRV_KEY_LONG] = META_TYPE_LONG,
-        [SRV_KEY_BOOL] = META_TYPE_BOOLEAN,      [SRV_KEY_DOUBLE] = META_TYPE_DOUBLE,
-        [SRV_KEY_STRING] = META_TYPE_STRING,     [SRV_KEY_LIST] = META_TYPE_LIST,
-        [SRV_KEY_PASSWORD] = META_TYPE_PASSWORD,
-    };
-    size_t count = 0;
-    const struct srv_key *keys = srv_keys(&count);
-    n->lines = kb_new_array(struct node_config_line, count);
-    n->lines_count = count;
-    for (size_t i = 0; i < count; i++) {
-        n->lines[i] = (struct node_config_line){.name = keys[i].name,
-                                                .default_value = keys[i].default_value,
-                                                .doc = keys[i].doc,
-                                                .type = types[keys[i].type]};
-        if (keys[i].type == SRV_KEY_PASSWORD)
-            continue;
-        if (strcmp(keys[i].name, "log.cleaner.dedupe.buffer.size") == 0) /* the size in effect */
-            n->lines[i].value = kb_asprintf("%llu",
-                                            (unsigned long long)node_config_cleaner_bytes(n));
-        else if (c->values[i].text != NULL) /* set, or derived from other settings */
-            n->lines[i].value = kb_strdup(srv_config_text(c, keys[i].name));
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        if (c->values[i].text != NULL) /* set, or derived from other settings */
+            node_config_set(n, meta_setting_at(i).info.name, c->values[i].text);
     }
+    /* DescribeConfigs shows the size in effect. */
+    struct node_setting *dedupe =
+        &n->settings[meta_setting_index("log.cleaner.dedupe.buffer.size")];
+    (void)kb_free(dedupe->value);
+    dedupe->value = kb_asprintf("%llu", (unsigned long long)node_config_cleaner_bytes(n));
 }
 
-/* ---- numbers ---- */
-
-static uint32_t u32(const struct srv_config *c, const char *key)
-{
-    int64_t v = srv_config_int(c, key);
-    return v < 0 ? 0 : v > UINT32_MAX ? UINT32_MAX : (uint32_t)v;
-}
-
-/* 0 = the node's own rule, where nothing was set. */
-static int32_t i32_if_set(const struct srv_config *c, const char *key)
-{
-    return srv_config_is_set(c, key) ? (int32_t)srv_config_int(c, key) : 0;
-}
-
-static void copy_share_state(const struct srv_config *c, struct node_config *n)
-{
-    const char *prefix = srv_config_text(c, "errors.deadletterqueue.topic.name.prefix");
-    uint32_t segment_bytes = u32(c, "share.coordinator.state.topic.segment.bytes");
-    n->share_state_partitions = (int32_t)u32(c, "share.coordinator.state.topic.num.partitions");
-    n->share_state_replication = i32_if_set(c, "share.coordinator.state.topic.replication.factor");
-    n->share_state_min_isr = i32_if_set(c, "share.coordinator.state.topic.min.isr");
-    n->share_state_segment_bytes = segment_bytes > 1U << 20 ? segment_bytes : 1U << 20;
-    n->share_write_timeout_ms = u32(c, "share.coordinator.write.timeout.ms");
-    n->share_session_ms = u32(c, "group.share.session.timeout.ms");
-    n->share_heartbeat_ms = u32(c, "group.share.heartbeat.interval.ms");
-    n->share_members_max = u32(c, "group.share.max.size");
-    n->share_delivery_limit = u32(c, "group.share.delivery.count.limit");
-    n->share_lock_ms = u32(c, "group.share.record.lock.duration.ms");
-    n->share_locks_max = u32(c, "group.share.partition.max.record.locks");
-    n->share_sessions_max = u32(c, "group.share.max.share.sessions");
-    n->dead_letter_auto_create =
-        srv_config_bool(c, "errors.deadletterqueue.auto.create.topics.enable");
-    (void)snprintf(n->dead_letter_prefix, sizeof(n->dead_letter_prefix), "%s",
-                   prefix != NULL ? prefix : "");
-}
-
-static void copy_times(const struct srv_config *c, struct node_times *t)
-{
-    t->broker_heartbeat = u32(c, "broker.heartbeat.interval.ms");
-    t->broker_session = u32(c, "broker.session.timeout.ms");
-    t->raft_silence = u32(c, "controller.quorum.fetch.timeout.ms");
-    t->replica_lag_max = u32(c, "replica.lag.time.max.ms");
-}
-
-static struct consumer_options consumer_options(const struct srv_config *c)
+static void copy_consumer_choices(const struct srv_config *c, struct consumer_options *o)
 {
     const char *policy = srv_config_text(c, "group.consumer.migration.policy");
     const char *list = srv_config_text(c, "group.consumer.assignors");
     bool both = strcasecmp(policy, "bidirectional") == 0;
-    struct consumer_options o = {
-        .session_ms = u32(c, "group.consumer.session.timeout.ms"),
-        .heartbeat_ms = u32(c, "group.consumer.heartbeat.interval.ms"),
-        .assignment_interval_ms = u32(c, "group.consumer.assignment.interval.ms"),
-        .members_max = u32(c, "group.consumer.max.size"),
-        .upgrade = both || strcasecmp(policy, "upgrade") == 0,
-        .downgrade = both || strcasecmp(policy, "downgrade") == 0,
-    };
+    o->upgrade = both || strcasecmp(policy, "upgrade") == 0;
+    o->downgrade = both || strcasecmp(policy, "downgrade") == 0;
     const char *item = NULL;
     size_t size = 0;
     unsigned listed = 0;
@@ -201,69 +136,10 @@ static struct consumer_options consumer_options(const struct srv_config *c)
             continue;
         }
         if (listed == 0)
-            o.default_assignor = assignor;
+            o->default_assignor = assignor;
         listed |= 1U << assignor;
     }
-    o.default_assignor_only = listed == 1U << o.default_assignor;
-    return o;
-}
-
-static void copy_numbers(const struct srv_config *c, struct node_config *n)
-{
-    n->memory_max_bytes = (uint64_t)srv_config_int(c, "kvorum.memory.max.bytes");
-    n->request_bytes_max = u32(c, "socket.request.max.bytes");
-    n->fetch_sessions_max = u32(c, "max.incremental.fetch.session.cache.slots");
-    n->fetch_bytes_max = u32(c, "fetch.max.bytes");
-    n->connections_max = u32(c, "max.connections");
-    int64_t idle_ms = srv_config_int(c, "connections.max.idle.ms");
-    n->connections_idle_ms = idle_ms > 0 ? (uint64_t)idle_ms : 0;
-    n->reserve_bytes = u32(c, "kvorum.reserve.bytes");
-    n->snapshot_bytes = (uint64_t)srv_config_int(c,
-                                                 "metadata.log.max.record.bytes.between.snapshots");
-    n->num_partitions = (int32_t)srv_config_int(c, "num.partitions");
-    n->default_replication_factor = i32_if_set(c, "default.replication.factor");
-    n->min_insync_replicas = i32_if_set(c, "min.insync.replicas");
-    n->auto_create_topics = srv_config_bool(c, "auto.create.topics.enable");
-    n->delete_topic_enable = srv_config_bool(c, "delete.topic.enable");
-    n->auto_leader_rebalance = srv_config_bool(c, "auto.leader.rebalance.enable");
-    n->offsets_topic_partitions = (int32_t)srv_config_int(c, "offsets.topic.num.partitions");
-    n->offsets_topic_replication_factor = i32_if_set(c, "offsets.topic.replication.factor");
-    n->offsets_retention_ms = (uint64_t)u32(c, "offsets.retention.minutes") * 60000;
-    n->offsets_retention_check_ms = u32(c, "offsets.retention.check.interval.ms");
-    n->group_commit_timeout_ms = u32(c, "offsets.commit.timeout.ms");
-    n->offset_metadata_bytes_max = u32(c, "offset.metadata.max.bytes");
-    n->group_initial_delay_ms = u32(c, "group.initial.rebalance.delay.ms");
-    n->group_session_min_ms = u32(c, "group.min.session.timeout.ms");
-    n->group_session_max_ms = u32(c, "group.max.session.timeout.ms");
-    n->group_members_max = u32(c, "group.max.size");
-    n->consumer_groups = consumer_options(c);
-    copy_share_state(c, n);
-    n->transaction_topic_partitions =
-        (int32_t)srv_config_int(c, "transaction.state.log.num.partitions");
-    n->transaction_topic_replication_factor =
-        i32_if_set(c, "transaction.state.log.replication.factor");
-    n->transaction_topic_min_isr = i32_if_set(c, "transaction.state.log.min.isr");
-    n->transaction_timeout_max_ms = u32(c, "transaction.max.timeout.ms");
-    n->transactional_id_expiration_ms = u32(c, "transactional.id.expiration.ms");
-    n->transactional_id_check_ms =
-        u32(c, "transaction.remove.expired.transaction.cleanup.interval.ms");
-    n->producer_id_expiration_ms = (uint64_t)srv_config_int(c, "producer.id.expiration.ms");
-    n->retention_check_ms = u32(c, "log.retention.check.interval.ms");
-    n->cleaner_dedupe_bytes = (uint64_t)srv_config_int(c, "log.cleaner.dedupe.buffer.size");
-    n->cleaner_backoff_ms = u32(c, "log.cleaner.backoff.ms");
-    n->scrub_interval_ms = (uint64_t)srv_config_int(c, "kvorum.scrub.interval.ms");
-    n->cleaner_enable = srv_config_bool(c, "log.cleaner.enable");
-}
-
-static char *copy_or_null(const char *text)
-{
-    return text != NULL && *text != '\0' ? kb_strdup(text) : NULL;
-}
-
-static void replace(char **to, char *text)
-{
-    (void)kb_free(*to);
-    *to = text;
+    o->default_assignor_only = listed == 1U << o->default_assignor;
 }
 
 /* No peer can know a port that is chosen at each start. */
@@ -283,12 +159,8 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
     ret->observer = c->observer;
     ret->controller_only = c->controller_only;
     ret->solo_bootstrap_delay_ms = solo_bootstrap_delay_ms(c);
-    ret->found_without_absent_voters = srv_config_bool(c, "kvorum.found.without.absent.voters");
-    replace(&ret->rack, copy_or_null(srv_config_text(c, "broker.rack")));
     ret->rack_aware_fetch = srv_config_rack_aware_fetch(c);
-    replace(&ret->log_dir, kb_strdup(c->log_dir));
-    replace(&ret->cluster_id, copy_or_null(srv_config_text(c, "cluster.id")));
-    replace(&ret->super_users, copy_or_null(srv_config_text(c, "super.users")));
+    ret->log_dir = kb_strdup(c->log_dir);
     if (srv_config_text(c, "authorizer.class.name")[0] != '\0')
         ret->acl_mode = srv_config_bool(c, "allow.everyone.if.no.acl.found")
                             ? NODE_ACL_ALLOW_BY_DEFAULT
@@ -300,10 +172,9 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
         (void)snprintf(ret->console_url, sizeof(ret->console_url), "%s", url);
         (void)kb_free(url);
     }
-    copy_times(c, &ret->times);
-    copy_numbers(c, ret);
+    copy_settings(c, ret);
+    copy_consumer_choices(c, &ret->consumer_groups);
     copy_topic_defaults(c, ret);
-    copy_lines(c, ret);
 }
 
 /* ---- the service ---- */
@@ -320,7 +191,7 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
     const struct srv_node_apis *apis = arg;
     struct node_config n;
     srv_node_config(config, &n);
-    replace(&n.version, kb_strdup(KVORUM_VERSION));
+    n.version = kb_strdup(KVORUM_VERSION);
     if (apis != NULL) {
         n.apis = apis->apis;
         n.apis_count = apis->count;

@@ -152,7 +152,8 @@ static void on_advertised(void *arg, int result)
 {
     struct advertised *a = arg;
     const struct srv_listener_setting *l = a->listener;
-    const struct srv_config_value *v = &a->config->values[srv_key_find("advertised.listeners")];
+    const struct srv_config_value *v =
+        &a->config->values[meta_setting_index("advertised.listeners")];
     bool from_environment = v->text != NULL && v->source == SRV_FROM_ENVIRONMENT;
     if (result == -KB_EUNREACHABLE)
         kb_log_warn("server",

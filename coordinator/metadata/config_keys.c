@@ -1,19 +1,15 @@
-/* The tables of dynamic broker configs and of group configs. */
+/* The tables of broker configs that exist only at run time, and of group configs. */
 #include "coordinator/metadata/config_keys.h"
 
 #include <string.h>
 
 #include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/settings.h"
 
 #define THROTTLE(name, doc)                                                                        \
     {                                                                                              \
         .info = {(name), META_TYPE_LONG, "9223372036854775807", NULL, (doc)}, .max = INT64_MAX,    \
         .dynamic_only = true                                                                       \
-    }
-#define NUMBER(name, type, default_value, low, high, doc)                                          \
-    {                                                                                              \
-        .info = {(name), META_TYPE_##type, (default_value), NULL, (doc)}, .min = (low),            \
-        .max = (high)                                                                              \
     }
 #define IGNORED(name, type, default_value, low, high)                                              \
     {                                                                                              \
@@ -32,7 +28,6 @@ static const char NO_EFFECT[] = "Accepted for compatibility with Apache Kafka. N
 static const char SESSION[] = "A member that sends no heartbeat for this long is removed.";
 static const char ASSIGNMENT[] = "The least time between two assignments of a consumer group.";
 static const char HEARTBEAT[] = "Time between a member's heartbeats.";
-static const char *const ISOLATION[] = {"read_committed", "read_uncommitted", NULL};
 
 static const char *check_cordon(const char *value)
 {
@@ -54,7 +49,7 @@ static const char *check_dead_letter_topic(const char *value)
     return valid || value[0] == '\0' ? NULL : "a topic name that does not start with __";
 }
 
-static const struct meta_key broker_keys[] = {
+static const struct meta_key runtime_keys[] = {
     {.info = {META_CORDONED_LOG_DIRS, META_TYPE_LIST, "", NULL,
               "With * or its log directory, the broker gets no new replicas."},
      .check = check_cordon},
@@ -62,15 +57,6 @@ static const struct meta_key broker_keys[] = {
              "Bytes per second that the broker fetches for throttled replicas."),
     THROTTLE(META_LEADER_THROTTLED_RATE,
              "Bytes per second that the broker sends for throttled replicas."),
-    NUMBER("group.consumer.assignment.interval.ms", INT, "0", 0, INT32_MAX, ASSIGNMENT),
-    NUMBER("log.cleaner.backoff.ms", LONG, "15000", 0, INT64_MAX,
-           "Time that compaction pauses when it finds no work."),
-    NUMBER("log.cleaner.dedupe.buffer.size", LONG, "134217728", 1048576, INT64_MAX,
-           "Bytes for the key map of compaction, capped at a share of kvorum.memory.max.bytes."),
-    NUMBER("max.connections", INT, "2147483647", 1, INT32_MAX,
-           "The most client connections that this broker accepts."),
-    NUMBER("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX,
-           "A partition forgets an idempotent producer that has not written for this long."),
     IGNORED("background.threads", INT, "10", 1, INT32_MAX),
     IGNORED("group.consumer.assignor.offload.enable", BOOLEAN, "true", 0, 0),
     IGNORED("group.share.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
@@ -109,7 +95,7 @@ static const struct meta_key group_keys[] = {
     BOUNDED("share", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
     {.info = {"share.isolation.level", META_TYPE_STRING, "read_uncommitted", NULL,
               "With read_committed, records of open and aborted transactions are not delivered."},
-     .allowed = ISOLATION},
+     .choices = "read_committed|read_uncommitted"},
     BOUNDED("share", "partition.max.record.locks", "2000", 100, 4000,
             "The most records of one partition that are in flight."),
     BOUNDED("share", "record.lock.duration.ms", "30000", 15000, 60000,
@@ -119,10 +105,10 @@ static const struct meta_key group_keys[] = {
     BOUNDED("share", "session.timeout.ms", "45000", 45000, 60000, SESSION),
 };
 
-const struct meta_key *meta_broker_keys(size_t *ret_count)
+const struct meta_key *meta_runtime_keys(size_t *ret_count)
 {
-    *ret_count = sizeof(broker_keys) / sizeof(broker_keys[0]);
-    return broker_keys;
+    *ret_count = sizeof(runtime_keys) / sizeof(runtime_keys[0]);
+    return runtime_keys;
 }
 
 const struct meta_key *meta_group_keys(size_t *ret_count)
@@ -140,7 +126,7 @@ const struct meta_key *meta_key_find(enum meta_resource type, const char *name)
         topic_key = meta_topic_key_find(name);
     } else if (type == META_RESOURCE_BROKER) {
         topic_key = meta_topic_key_find_broker(name);
-        keys = meta_broker_keys(&count);
+        keys = meta_runtime_keys(&count);
     } else if (type == META_RESOURCE_GROUP) {
         keys = meta_group_keys(&count);
     }
@@ -148,7 +134,9 @@ const struct meta_key *meta_key_find(enum meta_resource type, const char *name)
         if (strcmp(keys[i].info.name, name) == 0)
             return &keys[i];
     }
-    return topic_key >= 0 ? meta_topic_key_def((enum meta_topic_key)topic_key) : NULL;
+    if (topic_key >= 0)
+        return meta_topic_key_def((enum meta_topic_key)topic_key);
+    return type == META_RESOURCE_BROKER ? meta_dynamic_setting(name) : NULL;
 }
 
 bool meta_key_has_effect(const struct meta_key *k)

@@ -10,10 +10,9 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 
-static const char *const CLEANUP[] = {"compact", "delete", NULL};
-static const char *const COMPRESSION[] = {"uncompressed", "zstd",     "lz4", "snappy",
-                                          "gzip",         "producer", NULL};
-static const char *const TIMESTAMP[] = {"CreateTime", "LogAppendTime", NULL};
+static const char CLEANUP[] = "compact|delete";
+static const char COMPRESSION[] = "uncompressed|zstd|lz4|snappy|gzip|producer";
+static const char TIMESTAMP[] = "CreateTime|LogAppendTime";
 
 #define LONG_KEY(name_, default_, low_, broker_, doc_)                                             \
     {                                                                                              \
@@ -50,7 +49,7 @@ static const char *const TIMESTAMP[] = {"CreateTime", "LogAppendTime", NULL};
                  .default_value = (default_),                                                      \
                  .broker_name = (broker_),                                                         \
                  .doc = (doc_)},                                                                   \
-        .allowed = (words_)                                                                        \
+        .choices = (words_)                                                                        \
     }
 #define NO_TIERS " No effect: Kvorum has no tiered storage."
 #define FOREVER "9223372036854775807"
@@ -325,11 +324,14 @@ static int check_number(const struct meta_key *k, const char *value, struct kb_a
     return 0;
 }
 
-static bool word_allowed(const char *const *words, const char *word, size_t size)
+bool meta_is_choice(const char *choices, const char *item, size_t size)
 {
-    for (size_t i = 0; words[i] != NULL; i++) {
-        if (strlen(words[i]) == size && memcmp(words[i], word, size) == 0)
+    for (const char *at = choices; at != NULL && *at != '\0';) {
+        size_t n = strcspn(at, "|");
+        if (n == size && strncmp(at, item, n) == 0)
             return true;
+        at += n;
+        at += *at == '|';
     }
     return false;
 }
@@ -366,10 +368,10 @@ static int check_words(const struct meta_key *k, const char *value, struct kb_ar
         if (expected != NULL)
             return refuse(arena, ret_why,
                           kb_arena_printf(arena, "%s must be %s", k->info.name, expected));
-    } else if (k->allowed == NULL) {
+    } else if (k->choices == NULL) {
         ok = throttle_list_ok(value);
     } else if (k->info.type == META_TYPE_STRING) {
-        ok = word_allowed(k->allowed, value, strlen(value));
+        ok = meta_is_choice(k->choices, value, strlen(value));
     } else {
         const char *at = value;
         while (ok && *at != '\0') {
@@ -378,7 +380,7 @@ static int check_words(const struct meta_key *k, const char *value, struct kb_ar
             size_t word = size;
             while (word > 0 && at[word - 1] == ' ')
                 word--;
-            ok = word_allowed(k->allowed, at, word);
+            ok = meta_is_choice(k->choices, at, word);
             at += size;
             if (*at == ',')
                 ok = ok && *++at != '\0';

@@ -1,83 +1,177 @@
-/* The node's configuration: defaults, deep copies. */
+/* The node's configuration: which key sets which member, and deep copies. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "broker/node/base/sasl.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/base/state.h"
+#include "coordinator/metadata/settings.h"
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "replication/log/journal/entry.h"
 
-/* Replication rule 12. */
-void node_times_default(struct node_times *t)
+enum member_type { MEMBER_BOOL, MEMBER_I32, MEMBER_U32, MEMBER_U64, MEMBER_TEXT };
+
+/* Connects a key with the member of node_config that holds its value. */
+struct binding {
+    const char *name;
+    size_t offset;
+    enum member_type type;
+    bool zero_if_unset; /* the node then chooses a value that suits the cluster */
+    uint32_t factor;    /* from the key's unit to the member's; 0 = 1 */
+    uint32_t at_least;
+};
+/* clang-format off */
+#define BIND(key, member)                                                                          \
+    .name = (key), .offset = offsetof(struct node_config, member),                                 \
+    .type = _Generic(((struct node_config *)NULL)->member, bool: MEMBER_BOOL, int32_t: MEMBER_I32, \
+                     uint32_t: MEMBER_U32, uint64_t: MEMBER_U64, char *: MEMBER_TEXT)
+/* clang-format on */
+
+static const struct binding bindings[] = {
+    {BIND("broker.rack", rack)},
+    {BIND("cluster.id", cluster_id)},
+    {BIND("super.users", super_users)},
+    {BIND("kvorum.found.without.absent.voters", found_without_absent_voters)},
+    {BIND("controller.quorum.fetch.timeout.ms", times.raft_silence)},
+    {BIND("broker.heartbeat.interval.ms", times.broker_heartbeat)},
+    {BIND("broker.session.timeout.ms", times.broker_session)},
+    {BIND("replica.lag.time.max.ms", times.replica_lag_max)},
+    {BIND("kvorum.memory.max.bytes", memory_max_bytes)},
+    {BIND("socket.request.max.bytes", request_bytes_max)},
+    {BIND("max.incremental.fetch.session.cache.slots", fetch_sessions_max)},
+    {BIND("fetch.max.bytes", fetch_bytes_max)},
+    {BIND("max.connections", connections_max)},
+    {BIND("connections.max.idle.ms", connections_idle_ms)},
+    {BIND("kvorum.reserve.bytes", reserve_bytes)},
+    {BIND("metadata.log.max.record.bytes.between.snapshots", snapshot_bytes)},
+    {BIND("num.partitions", num_partitions)},
+    {BIND("default.replication.factor", default_replication_factor), .zero_if_unset = true},
+    {BIND("min.insync.replicas", min_insync_replicas), .zero_if_unset = true},
+    {BIND("auto.create.topics.enable", auto_create_topics)},
+    {BIND("delete.topic.enable", delete_topic_enable)},
+    {BIND("auto.leader.rebalance.enable", auto_leader_rebalance)},
+    {BIND("offsets.topic.num.partitions", offsets_topic_partitions)},
+    {BIND("offsets.topic.replication.factor", offsets_topic_replication_factor),
+     .zero_if_unset = true},
+    {BIND("offsets.retention.minutes", offsets_retention_ms), .factor = 60000},
+    {BIND("offsets.retention.check.interval.ms", offsets_retention_check_ms)},
+    {BIND("offsets.commit.timeout.ms", group_commit_timeout_ms)},
+    {BIND("offset.metadata.max.bytes", offset_metadata_bytes_max)},
+    {BIND("group.initial.rebalance.delay.ms", group_initial_delay_ms)},
+    {BIND("group.min.session.timeout.ms", group_session_min_ms)},
+    {BIND("group.max.session.timeout.ms", group_session_max_ms)},
+    {BIND("group.max.size", group_members_max)},
+    {BIND("group.consumer.session.timeout.ms", consumer_groups.session_ms)},
+    {BIND("group.consumer.heartbeat.interval.ms", consumer_groups.heartbeat_ms)},
+    {BIND("group.consumer.assignment.interval.ms", consumer_groups.assignment_interval_ms)},
+    {BIND("group.consumer.max.size", consumer_groups.members_max)},
+    {BIND("producer.id.expiration.ms", producer_id_expiration_ms)},
+    {BIND("transaction.state.log.num.partitions", transaction_topic_partitions)},
+    {BIND("transaction.state.log.replication.factor", transaction_topic_replication_factor),
+     .zero_if_unset = true},
+    {BIND("transaction.state.log.min.isr", transaction_topic_min_isr), .zero_if_unset = true},
+    {BIND("transaction.max.timeout.ms", transaction_timeout_max_ms)},
+    {BIND("transactional.id.expiration.ms", transactional_id_expiration_ms)},
+    {BIND("transaction.remove.expired.transaction.cleanup.interval.ms", transactional_id_check_ms)},
+    {BIND("group.share.session.timeout.ms", share_session_ms)},
+    {BIND("group.share.heartbeat.interval.ms", share_heartbeat_ms)},
+    {BIND("group.share.max.size", share_members_max)},
+    {BIND("group.share.delivery.count.limit", share_delivery_limit)},
+    {BIND("group.share.record.lock.duration.ms", share_lock_ms)},
+    {BIND("group.share.partition.max.record.locks", share_locks_max)},
+    {BIND("group.share.max.share.sessions", share_sessions_max)},
+    {BIND("share.coordinator.state.topic.num.partitions", share_state_partitions)},
+    {BIND("share.coordinator.state.topic.replication.factor", share_state_replication),
+     .zero_if_unset = true},
+    {BIND("share.coordinator.state.topic.min.isr", share_state_min_isr), .zero_if_unset = true},
+    {BIND("share.coordinator.state.topic.segment.bytes", share_state_segment_bytes),
+     .at_least = 1 << 20},
+    {BIND("share.coordinator.write.timeout.ms", share_write_timeout_ms)},
+    {BIND("errors.deadletterqueue.auto.create.topics.enable", dead_letter_auto_create)},
+    {BIND("errors.deadletterqueue.topic.name.prefix", dead_letter_prefix)},
+    {BIND("log.retention.check.interval.ms", retention_check_ms)},
+    {BIND("log.cleaner.dedupe.buffer.size", cleaner_dedupe_bytes)},
+    {BIND("log.cleaner.backoff.ms", cleaner_backoff_ms)},
+    {BIND("log.cleaner.enable", cleaner_enable)},
+    {BIND("kvorum.scrub.interval.ms", scrub_interval_ms)},
+};
+enum { BINDINGS_COUNT = sizeof(bindings) / sizeof(bindings[0]) };
+
+static void *member_of(struct node_config *c, const struct binding *b)
 {
-    *t = (struct node_times){
-        .raft_heartbeat = 150,
-        .raft_silence = 1000,
-        .raft_silence_spread = 300,
-        .check_quorum = 1500,
-        .broker_heartbeat = 300,
-        .broker_session = 1500,
-        .link_grace = 150,
-        .takeover_scan = 300,
-        .disk_stall_raft = 1000,
-        .disk_stall_data = 3000,
-        .disk_stall_exit = 30000,
-        .replica_lag_max = 30000,
-    };
+    return (char *)c + b->offset;
+}
+
+static char *copy_text(const char *s)
+{
+    return s != NULL ? kb_strdup(s) : NULL;
+}
+
+/* An empty text becomes NULL. A negative number becomes 0, and a large one saturates. */
+static void assign(struct node_config *c, const struct binding *b, const char *value)
+{
+    void *member = member_of(c, b);
+    int64_t parsed = strtoll(value, NULL, 10);
+    uint64_t number = parsed > b->at_least ? (uint64_t)parsed : b->at_least;
+    number *= b->factor != 0 ? b->factor : 1;
+    switch (b->type) {
+    case MEMBER_BOOL:
+        *(bool *)member = strcasecmp(value, "true") == 0;
+        break;
+    case MEMBER_I32:
+        *(int32_t *)member = number < INT32_MAX ? (int32_t)number : INT32_MAX;
+        break;
+    case MEMBER_U32:
+        *(uint32_t *)member = number < UINT32_MAX ? (uint32_t)number : UINT32_MAX;
+        break;
+    case MEMBER_U64:
+        *(uint64_t *)member = number;
+        break;
+    case MEMBER_TEXT:
+        free(*(char **)member);
+        *(char **)member = value[0] != '\0' ? kb_strdup(value) : NULL;
+        break;
+    }
+}
+
+void node_config_set(struct node_config *c, const char *name, const char *value)
+{
+    int index = meta_setting_index(name);
+    KB_ASSERT(index >= 0);
+    for (size_t i = 0; i < BINDINGS_COUNT; i++) {
+        if (strcmp(bindings[i].name, name) == 0)
+            assign(c, &bindings[i], value);
+    }
+    if (meta_setting_at((size_t)index).info.type == META_TYPE_PASSWORD)
+        return;
+    free(c->settings[index].value);
+    c->settings[index].value = kb_strdup(value);
 }
 
 void node_config_init(struct node_config *c)
 {
     *c = (struct node_config){
         .node_id = 1,
-        .memory_max_bytes = 256U << 20,
-        .request_bytes_max = 100U << 20,
-        .fetch_sessions_max = 1000,
-        .fetch_bytes_max = 55U << 20,
-        .connections_max = 10000,
-        .connections_idle_ms = 600000,
+        .times = {.raft_heartbeat = 150, /* replication rule 12 */
+                  .raft_silence_spread = 300,
+                  .check_quorum = 1500,
+                  .link_grace = 150,
+                  .takeover_scan = 300,
+                  .disk_stall_raft = 1000,
+                  .disk_stall_data = 3000,
+                  .disk_stall_exit = 30000},
         .journal_file_bytes = LOG_JOURNAL_FILE_BYTES,
         .journal_interval_ms = 30000,
-        .reserve_bytes = 64U << 20,
-        .snapshot_bytes = 20U << 20,
         .snapshot_bytes_max = 256U << 20,
-        .num_partitions = 1,
-        .auto_create_topics = true,
-        .delete_topic_enable = true,
-        .auto_leader_rebalance = true,
-        .offsets_topic_partitions = 50,
-        .offsets_retention_ms = UINT64_C(7) * 24 * 60 * 60000,
-        .offsets_retention_check_ms = 600000,
-        .offset_metadata_bytes_max = 4096,
-        .group_commit_timeout_ms = 5000,
-        .group_initial_delay_ms = 100,
-        .group_session_min_ms = 6000,
-        .group_session_max_ms = 1800000,
-        .group_members_max = INT32_MAX,
         .consumer_groups = consumer_options_default(),
-        .producer_id_expiration_ms = 86400000,
-        .transaction_topic_partitions = 50,
-        .transaction_timeout_max_ms = 900000,
-        .transactional_id_expiration_ms = 604800000,
-        .transactional_id_check_ms = 3600000,
-        .share_session_ms = 45000,
-        .share_heartbeat_ms = 5000,
-        .share_members_max = 200,
-        .share_state_partitions = 50,
-        .share_state_segment_bytes = 16U << 20,
-        .share_write_timeout_ms = 5000,
-        .share_delivery_limit = 5,
-        .share_lock_ms = 30000,
-        .share_locks_max = 2000,
-        .share_sessions_max = 2000,
-        .dead_letter_prefix = "dlq.",
-        .retention_check_ms = 300000,
-        .cleaner_dedupe_bytes = 16U << 20,
-        .cleaner_backoff_ms = 15000,
-        .cleaner_enable = true,
-        .scrub_interval_ms = UINT64_C(7) * 24 * 60 * 60000,
+        .settings = kb_new_array(struct node_setting, meta_settings_count()),
     };
-    node_times_default(&c->times);
+    for (size_t i = 0; i < BINDINGS_COUNT; i++) {
+        const char *value = meta_setting(bindings[i].name).info.default_value;
+        if (value != NULL && !bindings[i].zero_if_unset)
+            assign(c, &bindings[i], value);
+    }
 }
 
 void node_config_release(struct node_config *c)
@@ -97,13 +191,14 @@ void node_config_release(struct node_config *c)
     (void)node_sasl_unref(c->sasl);
     free(c->voters);
     free(c->topic_defaults);
-    for (size_t i = 0; i < c->lines_count; i++)
-        free(c->lines[i].value);
-    free(c->lines);
-    free(c->rack);
-    free(c->super_users);
+    for (size_t i = 0; c->settings != NULL && i < meta_settings_count(); i++)
+        free(c->settings[i].value);
+    free(c->settings);
+    for (size_t i = 0; i < BINDINGS_COUNT; i++) {
+        if (bindings[i].type == MEMBER_TEXT)
+            free(*(char **)member_of(c, &bindings[i]));
+    }
     free(c->log_dir);
-    free(c->cluster_id);
     free(c->version);
     free(c->boot_id);
     *c = (struct node_config){0};
@@ -115,19 +210,16 @@ uint64_t node_config_cleaner_bytes(const struct node_config *c)
     return c->cleaner_dedupe_bytes < share ? c->cleaner_dedupe_bytes : share;
 }
 
-static char *copy_text(const char *s)
-{
-    return s != NULL ? kb_strdup(s) : NULL;
-}
-
 void node_config_copy(struct node_config *to, const struct node_config *from)
 {
     *to = *from;
     to->sasl = node_sasl_ref(from->sasl);
-    to->rack = copy_text(from->rack);
-    to->super_users = copy_text(from->super_users);
+    for (size_t i = 0; i < BINDINGS_COUNT; i++) {
+        char **text = member_of(to, &bindings[i]);
+        if (bindings[i].type == MEMBER_TEXT)
+            *text = copy_text(*text);
+    }
     to->log_dir = copy_text(from->log_dir);
-    to->cluster_id = copy_text(from->cluster_id);
     to->version = copy_text(from->version);
     to->boot_id = copy_text(from->boot_id);
     to->listeners = kb_memdup(from->listeners, from->listeners_count * sizeof(*from->listeners));
@@ -145,9 +237,9 @@ void node_config_copy(struct node_config *to, const struct node_config *from)
         to->topic_defaults[i].name = copy_text(from->topic_defaults[i].name);
         to->topic_defaults[i].value = copy_text(from->topic_defaults[i].value);
     }
-    to->lines = kb_memdup(from->lines, from->lines_count * sizeof(*from->lines));
-    for (size_t i = 0; i < to->lines_count; i++)
-        to->lines[i].value = copy_text(from->lines[i].value);
+    to->settings = kb_memdup(from->settings, meta_settings_count() * sizeof(*from->settings));
+    for (size_t i = 0; i < meta_settings_count(); i++)
+        to->settings[i].value = copy_text(from->settings[i].value);
 }
 
 struct meta_supported node_config_supported(const struct node_config *c)

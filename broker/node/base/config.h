@@ -56,16 +56,13 @@ struct node_topic_default {
     char *value;
 };
 
-/* One key of this broker's own file, environment and flags, as DescribeConfigs shows it. */
-struct node_config_line {
-    const char *name;          /* static, as default_value and doc */
-    const char *default_value; /* NULL = none */
-    const char *doc;
-    int8_t type; /* enum meta_config_type */
-    char *value; /* NULL = not set: the default */
+/* The value of one key in this broker's own file, environment and flags. */
+struct node_setting {
+    char *value; /* NULL = not set, or a password */
+    bool secret; /* clients must not see the value */
 };
 
-/* Times of replication rule 12, in ms. node_times_default fills it. */
+/* Times of replication rule 12, in ms. */
 struct node_times {
     uint32_t raft_heartbeat;
     uint32_t raft_silence; /* before a pre-vote; plus 0..raft_silence_spread */
@@ -80,7 +77,6 @@ struct node_times {
     uint32_t disk_stall_exit;
     uint32_t replica_lag_max;
 };
-void node_times_default(struct node_times *t);
 
 /* How ACLs apply, from lenient to strict. The values are sent between nodes. */
 enum node_acl_mode {
@@ -196,7 +192,7 @@ struct node_config {
     uint32_t share_locks_max;
     uint32_t share_sessions_max;
     bool dead_letter_auto_create;
-    char dead_letter_prefix[256];
+    char *dead_letter_prefix;    /* may be NULL */
     uint32_t retention_check_ms; /* log.retention.check.interval.ms */
     uint64_t cleaner_dedupe_bytes;
     uint32_t cleaner_backoff_ms; /* log.cleaner.backoff.ms */
@@ -204,8 +200,7 @@ struct node_config {
     uint64_t scrub_interval_ms; /* kvorum.scrub.interval.ms; 0 = never */
     struct node_topic_default *topic_defaults;
     size_t topic_defaults_count;
-    struct node_config_line *lines; /* only to be shown; what counts stands in the other members */
-    size_t lines_count;
+    struct node_setting *settings; /* by meta_setting_index; see node_config_set */
 
     /* The APIs, from broker/api; the node keeps the pointer. */
     const struct node_api *apis;
@@ -215,6 +210,9 @@ struct node_config {
  * frees. */
 void node_config_init(struct node_config *c);
 void node_config_release(struct node_config *c);
+/* Records a valid value of a key in coordinator/metadata/settings.c, and sets the member that is
+ * bound to the key, if there is one. value is copied. */
+void node_config_set(struct node_config *c, const char *name, const char *value);
 /* Bytes that a compaction may use: cleaner_dedupe_bytes, capped at its share of the memory limit.
  */
 uint64_t node_config_cleaner_bytes(const struct node_config *c);

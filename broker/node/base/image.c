@@ -2,6 +2,7 @@
 #include "broker/node/base/image.h"
 
 #include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/settings.h"
 
 struct meta_static_configs node_static_configs(const struct node *n)
 {
@@ -11,13 +12,10 @@ struct meta_static_configs node_static_configs(const struct node *n)
         .dynamic = n->image != NULL ? meta_broker_configs(n->image, n->config.node_id) : NULL};
 }
 
-const struct node_config_line *node_setting(const struct node *n, const char *name)
+const struct node_setting *node_setting(const struct node *n, const char *name)
 {
-    for (size_t i = 0; i < n->config.lines_count; i++) {
-        if (strcmp(n->config.lines[i].name, name) == 0)
-            return &n->config.lines[i];
-    }
-    return NULL;
+    int index = meta_setting_index(name);
+    return index >= 0 ? &n->config.settings[index] : NULL;
 }
 
 uint64_t node_dynamic_config(const struct node *n, const char *name, uint64_t static_value)

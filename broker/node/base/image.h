@@ -9,7 +9,7 @@
 struct meta_static_configs node_static_configs(const struct node *n);
 void node_static_configs_init(struct node *n);
 /* A key of server.properties, or NULL if there is no such key. */
-const struct node_config_line *node_setting(const struct node *n, const char *name);
+const struct node_setting *node_setting(const struct node *n, const char *name);
 /* The dynamic value of a broker config that cannot be negative, or else static_value. */
 uint64_t node_dynamic_config(const struct node *n, const char *name, uint64_t static_value);
 void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,

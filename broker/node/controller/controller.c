@@ -131,7 +131,7 @@ static enum meta_link link_of(const struct node_peer *p, uint64_t *ret_since_ms)
 
 static const char *static_setting(const void *n, const char *name)
 {
-    const struct node_config_line *line = node_setting(n, name);
+    const struct node_setting *line = node_setting(n, name);
     return line != NULL ? line->value : NULL;
 }
 

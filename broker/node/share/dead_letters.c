@@ -129,7 +129,7 @@ static void on_read(struct node_read_op *read)
 
 bool node_share_is_dead_letter_name(const struct node *n, const char *topic)
 {
-    const char *prefix = n->config.dead_letter_prefix;
+    const char *prefix = n->config.dead_letter_prefix != NULL ? n->config.dead_letter_prefix : "";
     return strncmp(topic, "__", 2) != 0 && strncmp(topic, prefix, strlen(prefix)) == 0;
 }
 

@@ -1,43 +1,48 @@
 #include "broker/server/config/catalog.h"
 
-#include <string.h>
-
 #include "broker/server/config/config_keys.h"
 #include "coordinator/metadata/config_keys.h"
 
-static json_t *valid_values(const struct srv_key *key)
+static json_t *valid_values(const struct meta_key *key)
 {
     if (key->choices != NULL)
         return json_string(key->choices);
-    if (key->type == SRV_KEY_DOUBLE)
+    if (key->info.type == META_TYPE_DOUBLE)
         return json_string("0 to 1");
-    if ((key->type != SRV_KEY_INT && key->type != SRV_KEY_LONG) || key->min <= INT32_MIN)
+    if ((key->info.type != META_TYPE_INT && key->info.type != META_TYPE_LONG) ||
+        key->min <= INT32_MIN)
         return json_null();
-    if (key->max == (key->type == SRV_KEY_INT ? INT32_MAX : INT64_MAX))
+    if (key->max == (key->info.type == META_TYPE_INT ? INT32_MAX : INT64_MAX))
         return json_sprintf("at least %lld", (long long)key->min);
     return json_sprintf("%lld to %lld", (long long)key->min, (long long)key->max);
 }
 
-static json_t *broker_entry(const struct srv_key *key)
+static const char *const types[] = {
+    [META_TYPE_BOOLEAN] = "boolean",   [META_TYPE_STRING] = "string", [META_TYPE_INT] = "int",
+    [META_TYPE_LONG] = "long",         [META_TYPE_DOUBLE] = "double", [META_TYPE_LIST] = "list",
+    [META_TYPE_PASSWORD] = "password",
+};
+
+static json_t *description(const struct meta_key *key)
 {
-    const char *ours = key->default_value;
-    int topic_key = meta_topic_key_find_broker(key->name);
-    if (ours == NULL && topic_key >= 0)
-        ours = meta_topic_key_info((enum meta_topic_key)topic_key)->default_value;
-    bool differs = ours != NULL && key->kafka_default != NULL &&
-                   strcmp(ours, key->kafka_default) != 0;
-    return json_pack("{s:s, s:s, s:s, s:s, s:o, s:s?, s:s?}", "kind", "broker", "name", key->name,
-                     "documentation", key->doc, "type", srv_key_type_name(key->type), "values",
-                     valid_values(key), "default", ours, "kafka_default",
-                     differs ? key->kafka_default : NULL);
+    const char *doc = key->info.doc;
+    if (!key->topic_default)
+        return json_string(doc);
+    enum meta_topic_key topic_key = (enum meta_topic_key)meta_topic_key_find_broker(key->info.name);
+    return json_sprintf("Default of the topic key %s.%s%s", meta_topic_key_info(topic_key)->name,
+                        doc != NULL ? " " : "", doc != NULL ? doc : "");
+}
+
+static json_t *broker_entry(struct meta_key key)
+{
+    return json_pack("{s:s, s:s, s:o, s:s, s:o, s:s?, s:s?}", "kind", "broker", "name",
+                     key.info.name, "documentation", description(&key), "type",
+                     types[key.info.type], "values", valid_values(&key), "default",
+                     key.info.default_value, "kafka_default", key.kafka_default);
 }
 
 static json_t *dynamic_entry(const char *kind, const struct meta_topic_key_info *key)
 {
-    static const char *const types[] = {
-        [META_TYPE_BOOLEAN] = "boolean", [META_TYPE_STRING] = "string", [META_TYPE_INT] = "int",
-        [META_TYPE_LONG] = "long",       [META_TYPE_DOUBLE] = "double", [META_TYPE_LIST] = "list",
-    };
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?}", "kind", kind, "name", key->name,
                      "documentation", key->doc, "type", types[key->type], "default",
                      key->default_value, "broker_key", key->broker_name);
@@ -64,9 +69,8 @@ json_t *srv_key_catalog(void)
 {
     json_t *list = json_array();
     size_t count = 0;
-    const struct srv_key *keys = srv_keys(&count);
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, broker_entry(&keys[i]));
+    for (size_t i = 0; i < meta_settings_count(); i++)
+        (void)json_array_append_new(list, broker_entry(meta_setting_at(i)));
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++)
         (void)json_array_append_new(
             list, dynamic_entry("topic", meta_topic_key_info((enum meta_topic_key)i)));

@@ -29,9 +29,8 @@ const char *srv_config_source_name(enum srv_config_source source)
 
 void srv_config_init(struct srv_config *c)
 {
-    size_t n = 0;
+    size_t n = meta_settings_count();
     *c = (struct srv_config){0};
-    (void)srv_keys(&n);
     c->values = kb_new_array(struct srv_config_value, n);
     c->v1_values = kb_new_array(struct srv_config_value, n);
 }
@@ -58,9 +57,7 @@ static void strings_free(char **list, size_t count)
 
 void srv_config_release(struct srv_config *c)
 {
-    size_t n = 0;
-    (void)srv_keys(&n);
-    for (size_t i = 0; i < n && c->values != NULL; i++) {
+    for (size_t i = 0; i < meta_settings_count() && c->values != NULL; i++) {
         value_release(&c->values[i]);
         value_release(&c->v1_values[i]);
     }
@@ -236,7 +233,7 @@ static void store(struct srv_config *c, const char *key, const char *value,
                   enum srv_config_source source, const char *where, bool v2)
 {
     struct srv_config_value *v = NULL;
-    int index = srv_key_find(key);
+    int index = meta_setting_index(key);
     if (index >= 0)
         v = &c->values[index];
     else if (srv_refused_key_find(key) != NULL || srv_ignored_key_find(key) != NULL)
@@ -259,7 +256,7 @@ static void store(struct srv_config *c, const char *key, const char *value,
 void srv_config_set(struct srv_config *c, const char *key, const char *value,
                     enum srv_config_source source, const char *where)
 {
-    int index = srv_key_find(key);
+    int index = meta_setting_index(key);
     if (index >= 0 && source >= c->v1_values[index].source)
         value_replace(&c->v1_values[index],
                       (struct srv_config_value){kb_strdup(value), source, kb_strdup(where), false});
@@ -274,7 +271,7 @@ void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
 
 static int index_of(const char *key)
 {
-    int index = srv_key_find(key);
+    int index = meta_setting_index(key);
     KB_ASSERT(index >= 0);
     return index;
 }
@@ -304,10 +301,9 @@ bool srv_config_has(const struct srv_config *c, const char *key)
 
 const char *srv_config_text(const struct srv_config *c, const char *key)
 {
-    size_t n = 0;
     int index = index_of(key);
     const char *text = c->values[index].text;
-    return text != NULL ? text : srv_keys(&n)[index].default_value;
+    return text != NULL ? text : meta_setting_at((size_t)index).info.default_value;
 }
 
 bool srv_config_is_set(const struct srv_config *c, const char *key)

@@ -37,7 +37,7 @@ struct srv_config_value {
     char *where; /* "server.properties:12", "KAFKA_NODE_ID", "--set"; NULL for the default */
     bool v2;     /* from a source that version 1 did not read, see config_upgrade.c */
 };
-/* A key outside srv_keys that is set: ignored, refused or specific to a listener. */
+/* A key that is set but is no setting: it is ignored, refused or specific to a listener. */
 struct srv_other_setting {
     char *key;
     struct srv_config_value value;
@@ -98,7 +98,7 @@ struct srv_config {
     const struct srv_host *host; /* borrowed; may be NULL */
     bool container;              /* KVORUM_CONTAINER=1 */
 
-    struct srv_config_value *values;    /* by index of srv_keys */
+    struct srv_config_value *values;    /* by meta_setting_index */
     struct srv_config_value *v1_values; /* the same as version 1 read them: not trimmed */
     struct srv_other_setting *others;
     size_t others_count;
@@ -154,7 +154,7 @@ void srv_config_mark_directory(const struct srv_config *c);
 /* The text of `kvorum server --help`. */
 void srv_config_usage(struct kb_buf *to);
 
-/* The value that counts, as text; NULL when there is none. key must be in srv_keys. */
+/* The value that counts, as text; NULL when there is none. key must be a setting. */
 const char *srv_config_text(const struct srv_config *c, const char *key);
 bool srv_config_is_set(const struct srv_config *c, const char *key);
 /* Only after srv_config_finish without errors. A key without value gives 0 or false. */
@@ -168,7 +168,7 @@ void srv_config_explain_source(const struct srv_config *c, const char *key, stru
 /* The setting listener.name.LISTENER.KEY, or NULL. Its type has not been checked. */
 const struct srv_config_value *srv_config_listener_value(const struct srv_config *c,
                                                          const char *listener, const char *key);
-/* The text of that setting, else that of the plain key, else NULL. key need not be in srv_keys. */
+/* The text of that setting, else that of the plain key, else NULL. key need not be a setting. */
 const char *srv_config_listener_text(const struct srv_config *c, const char *listener,
                                      const char *key);
 

@@ -9,11 +9,11 @@
 
 /* ---- checks of single values ---- */
 
-static bool items_fit(const struct srv_key *key, const char *text)
+static bool items_fit(const struct meta_key *key, const char *text)
 {
     if (key->choices == NULL)
         return true;
-    if (key->type == SRV_KEY_STRING)
+    if (key->info.type == META_TYPE_STRING)
         return srv_is_choice(key->choices, text, strlen(text));
     const char *item = NULL;
     size_t size = 0;
@@ -24,45 +24,45 @@ static bool items_fit(const struct srv_key *key, const char *text)
     return true;
 }
 
-static void check_number(struct srv_config *c, const struct srv_key *key, const char *text,
+static void check_number(struct srv_config *c, const struct meta_key *key, const char *text,
                          const char *where)
 {
     int64_t v = 0;
     if (!srv_parse_int(text, &v))
-        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"%s", where, key->name, text,
-                         srv_template_hint(text));
+        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"%s", where, key->info.name,
+                         text, srv_template_hint(text));
     else if (v < key->min || v > key->max)
-        srv_config_error(c, "%s: %s is %lld but must be from %lld to %lld", where, key->name,
+        srv_config_error(c, "%s: %s is %lld but must be from %lld to %lld", where, key->info.name,
                          (long long)v, (long long)key->min, (long long)key->max);
 }
 
-static void check_value(struct srv_config *c, const struct srv_key *key,
+static void check_value(struct srv_config *c, const struct meta_key *key,
                         const struct srv_config_value *v)
 {
     char *end = NULL;
-    switch (key->type) {
-    case SRV_KEY_INT:
-    case SRV_KEY_LONG:
+    switch (key->info.type) {
+    case META_TYPE_INT:
+    case META_TYPE_LONG:
         check_number(c, key, v->text, v->where);
         break;
-    case SRV_KEY_BOOL:
+    case META_TYPE_BOOLEAN:
         if (strcasecmp(v->text, "true") != 0 && strcasecmp(v->text, "false") != 0)
-            srv_config_error(c, "%s: %s must be true or false, not \"%s\"", v->where, key->name,
-                             v->text);
+            srv_config_error(c, "%s: %s must be true or false, not \"%s\"", v->where,
+                             key->info.name, v->text);
         break;
-    case SRV_KEY_DOUBLE: {
+    case META_TYPE_DOUBLE: {
         double d = strtod(v->text, &end);
         if (end == v->text || *end != '\0' || !(d >= 0 && d <= 1))
             srv_config_error(c, "%s: %s must be a number from 0 to 1, not \"%s\"", v->where,
-                             key->name, v->text);
+                             key->info.name, v->text);
         break;
     }
-    case SRV_KEY_PASSWORD:
+    case META_TYPE_PASSWORD:
         break;
-    case SRV_KEY_STRING:
-    case SRV_KEY_LIST:
+    case META_TYPE_STRING:
+    case META_TYPE_LIST:
         if (!items_fit(key, v->text))
-            srv_config_error(c, "%s: %s is \"%s\" but must be of: %s%s", v->where, key->name,
+            srv_config_error(c, "%s: %s is \"%s\" but must be of: %s%s", v->where, key->info.name,
                              v->text, key->choices, srv_template_hint(v->text));
         break;
     }
@@ -86,15 +86,14 @@ static void check_topic_default(struct srv_config *c, const char *name,
 
 void srv_config_check_values(struct srv_config *c)
 {
-    size_t count = 0;
-    const struct srv_key *keys = srv_keys(&count);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < meta_settings_count(); i++) {
         size_t errors = c->errors_count;
         if (c->values[i].text == NULL)
             continue;
-        check_value(c, &keys[i], &c->values[i]);
+        struct meta_key key = meta_setting_at(i);
+        check_value(c, &key, &c->values[i]);
         if (c->errors_count == errors)
-            check_topic_default(c, keys[i].name, &c->values[i]);
+            check_topic_default(c, key.info.name, &c->values[i]);
     }
 }
 
@@ -109,10 +108,11 @@ int64_t srv_config_retention_ms(const struct srv_config_value *values, const cha
                  {"log.retention.minutes", 60000},
                  {"log.retention.hours", 3600000}};
     size_t i = 0;
-    while (i < 2 && values[srv_key_find(units[i].key)].text == NULL)
+    while (i < 2 && values[meta_setting_index(units[i].key)].text == NULL)
         i++;
-    const char *text = values[srv_key_find(units[i].key)].text;
-    int64_t value = strtoll(text != NULL ? text : srv_key_default(units[i].key), NULL, 10);
+    const char *text = values[meta_setting_index(units[i].key)].text;
+    int64_t value = strtoll(text != NULL ? text : meta_setting(units[i].key).info.default_value,
+                            NULL, 10);
     *ret_key = units[i].key;
     return value < 0 || value > INT64_MAX / units[i].ms ? -1 : value * units[i].ms;
 }
@@ -204,8 +204,9 @@ void srv_config_check_refused(struct srv_config *c)
     const struct srv_refused_key *keys = srv_refused_keys(&count);
     for (size_t i = 0; i < count; i++) {
         const char *name = keys[i].name;
-        const struct srv_config_value *v = srv_key_find(name) >= 0 ? srv_config_value(c, name)
-                                                                   : srv_config_other(c, name);
+        const struct srv_config_value *v = meta_setting_index(name) >= 0
+                                               ? srv_config_value(c, name)
+                                               : srv_config_other(c, name);
         if (v == NULL || v->text == NULL || v->text[0] == '\0' || !is_refused(c, &keys[i], v->text))
             continue;
         if (strcmp(v->where, name) == 0) /* a shell command may contain a secret */

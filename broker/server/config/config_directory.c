@@ -60,8 +60,8 @@ static const char *find_volume(const struct srv_config *c, const char **ret_riva
 
 static const char *configured(const struct srv_config_value *values)
 {
-    const char *dirs = values[srv_key_find("log.dirs")].text;
-    return dirs != NULL ? dirs : values[srv_key_find("log.dir")].text;
+    const char *dirs = values[meta_setting_index("log.dirs")].text;
+    return dirs != NULL ? dirs : values[meta_setting_index("log.dir")].text;
 }
 
 /* The directory that version 1 chose for these settings, if it holds data. That version's image
@@ -69,12 +69,13 @@ static const char *configured(const struct srv_config_value *values)
 static const char *existing_data(const struct srv_config *c)
 {
     const char *path = configured(c->v1_values);
-    if (c->container && c->v1_values[srv_key_find("log.dirs")].source < SRV_FROM_ENVIRONMENT) {
+    if (c->container &&
+        c->v1_values[meta_setting_index("log.dirs")].source < SRV_FROM_ENVIRONMENT) {
         struct stat st;
         bool hidden = srv_host_stat(c->host, IMAGE_DIRECTORY "/meta.properties", &st) == EACCES;
         return hidden || srv_directory_has_data(c->host, IMAGE_DIRECTORY) ? IMAGE_DIRECTORY : NULL;
     }
-    path = path != NULL ? path : srv_key_default("log.dirs");
+    path = path != NULL ? path : meta_setting("log.dirs").info.default_value;
     return srv_directory_is_v1(c->host, path) ? path : NULL;
 }
 
@@ -143,7 +144,7 @@ void srv_config_finish_directory(struct srv_config *c)
     if (path == NULL && c->container)
         path = volume != NULL ? volume : IMAGE_DIRECTORY;
     if (path == NULL)
-        path = srv_key_default("log.dirs");
+        path = meta_setting("log.dirs").info.default_value;
     if (existing != NULL && !srv_host_same_file(c->host, existing, path)) {
         stay_in(c, existing, path);
         path = existing;

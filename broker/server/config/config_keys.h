@@ -4,28 +4,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Every configuration key there is: Kafka's that act here, our own (kvorum.*), and Kafka's that are
- * accepted without effect. The table behind server.properties, `kvorum config explain` and the
- * documentation. Static storage; any thread. */
-enum srv_key_type {
-    SRV_KEY_INT,
-    SRV_KEY_LONG,
-    SRV_KEY_BOOL,
-    SRV_KEY_DOUBLE,
-    SRV_KEY_STRING,
-    SRV_KEY_PASSWORD, /* a string that is never shown */
-    SRV_KEY_LIST,     /* separated by commas */
-};
-struct srv_key {
-    const char *name;
-    enum srv_key_type type;
-    const char *default_value; /* ours; NULL = none, see doc */
-    const char *kafka_default; /* NULL = none */
-    int64_t min;               /* of numbers */
-    int64_t max;
-    const char *choices; /* "a|b|c" for strings and list items; NULL = anything */
-    const char *doc;
-};
+#include "coordinator/metadata/settings.h"
+
+/* The keys that are accepted without effect or refused. The keys that have an effect are in
+ * coordinator/metadata/settings.c. Static storage; any thread. */
+
 /* A Kafka key without effect. */
 struct srv_ignored_key {
     const char *name;
@@ -48,11 +31,6 @@ struct srv_refused_key {
     const char *remedy;
 };
 
-const struct srv_key *srv_keys(size_t *ret_count);
-/* Index into srv_keys, or -1. */
-int srv_key_find(const char *name);
-/* NULL = none. name must be in srv_keys. */
-const char *srv_key_default(const char *name);
 const struct srv_refused_key *srv_refused_keys(size_t *ret_count);
 /* NULL when name is not one of them. */
 const struct srv_refused_key *srv_refused_key_find(const char *name);
@@ -61,7 +39,5 @@ const struct srv_ignored_key *srv_ignored_keys(size_t *ret_count);
 const struct srv_ignored_key *srv_ignored_key_find(const char *name);
 /* The most similar known name, or NULL when none is near. */
 const char *srv_key_nearest(const char *name);
-/* "int", "long", "boolean", "double", "string", "password", "list". */
-const char *srv_key_type_name(enum srv_key_type type);
 
 #endif

@@ -3,7 +3,7 @@
 #include "broker/server/config/config_keys.h"
 
 /* Keys that are accepted without effect, grouped by the reason. None may bear on safety, topology
- * or data location: such a key belongs in config_keys.c or config_keys_refused.c. */
+ * or data location: such a key belongs in the table of settings or in config_keys_refused.c. */
 static const char peer_listener[] =
     "All traffic between nodes, including replication, uses the controller listener.";
 static const char peer_login[] = "Nodes authenticate each other by mutual TLS, not by SASL.";
@@ -172,7 +172,7 @@ const struct srv_ignored_key *srv_ignored_keys(size_t *ret_count)
 
 const struct srv_ignored_key *srv_ignored_key_find(const char *name)
 {
-    if (srv_key_find(name) >= 0 || srv_refused_key_find(name) != NULL) /* despite a prefix */
+    if (meta_setting_index(name) >= 0 || srv_refused_key_find(name) != NULL) /* despite a prefix */
         return NULL;
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         size_t size = strcspn(keys[i].name, "*");

@@ -45,7 +45,7 @@ const char *srv_config_listener_text(const struct srv_config *c, const char *lis
                                      const char *key)
 {
     const struct srv_config_value *v = srv_config_listener_value(c, listener, key);
-    if (v == NULL && srv_key_find(key) >= 0)
+    if (v == NULL && meta_setting_index(key) >= 0)
         return srv_config_text(c, key);
     if (v == NULL)
         v = use_other(c, key);

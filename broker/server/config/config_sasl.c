@@ -31,15 +31,14 @@ static char *copy_of(const struct srv_sasl_scope *s, const char *key)
 
 static int64_t number_of(const struct srv_sasl_scope *s, const char *key)
 {
-    size_t count = 0;
-    const struct srv_key *info = &srv_keys(&count)[srv_key_find(key)];
+    struct meta_key info = meta_setting(key);
     const char *text = srv_sasl_text(s, key);
     int64_t value = 0;
-    if (text != NULL && srv_parse_int(text, &value) && value >= info->min && value <= info->max)
+    if (text != NULL && srv_parse_int(text, &value) && value >= info.min && value <= info.max)
         return value;
     srv_config_error(s->config, "listener %s: %s must be a whole number from %lld to %lld",
-                     s->listener->name, key, (long long)info->min, (long long)info->max);
-    return info->min;
+                     s->listener->name, key, (long long)info.min, (long long)info.max);
+    return info.min;
 }
 
 /* Ignoring a plug-in could admit users that it would refuse. */

@@ -28,11 +28,11 @@ void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
 /* Replace the value regardless of precedence, as a default. NULL restores the table's default. */
 void srv_config_derive(struct srv_config *c, const char *key, const char *value);
 void srv_config_derive_int(struct srv_config *c, const char *key, int64_t value);
-/* The key must be in srv_keys. */
+/* The key must be a setting. */
 const struct srv_config_value *srv_config_value(const struct srv_config *c, const char *key);
 /* Whether the key is set and not empty. */
 bool srv_config_has(const struct srv_config *c, const char *key);
-/* The value of a key outside srv_keys, or NULL if it is not set. */
+/* The value of a key that is no setting, or NULL if it is not set. */
 const struct srv_config_value *srv_config_other(const struct srv_config *c, const char *key);
 /* Retention by time in ms according to values (c->values or c->v1_values); -1 = unlimited.
  * *ret_key is the key that decides. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "coordinator/metadata/config_keys.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -22,14 +23,7 @@ char *srv_trimmed(const char *text, size_t size)
 
 bool srv_is_choice(const char *choices, const char *item, size_t size)
 {
-    for (const char *at = choices; at != NULL && *at != '\0';) {
-        size_t n = strcspn(at, "|");
-        if (n == size && strncmp(at, item, n) == 0)
-            return true;
-        at += n;
-        at += *at == '|';
-    }
-    return false;
+    return meta_is_choice(choices, item, size);
 }
 
 bool srv_parse_int(const char *text, int64_t *ret)

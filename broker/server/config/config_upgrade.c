@@ -49,8 +49,8 @@ void srv_config_mark_directory(const struct srv_config *c)
 
 static const char *v1_text(const struct srv_config *c, const char *key)
 {
-    const char *text = c->v1_values[srv_key_find(key)].text;
-    return text != NULL ? text : srv_key_default(key);
+    const char *text = c->v1_values[meta_setting_index(key)].text;
+    return text != NULL ? text : meta_setting(key).info.default_value;
 }
 
 static void hold_back(struct srv_config *c, const char *key)
@@ -63,7 +63,7 @@ static void hold_back(struct srv_config *c, const char *key)
                     "would delete data sooner. To apply it, set it as a KAFKA_ variable without "
                     "CFG_, or create the file %s/" MARKER,
                     v->where, key, v->text, c->log_dir, c->log_dir);
-    const struct srv_config_value *before = &c->v1_values[srv_key_find(key)];
+    const struct srv_config_value *before = &c->v1_values[meta_setting_index(key)];
     srv_config_derive(c, key, NULL);
     if (before->text != NULL)
         srv_config_set_v2(c, key, before->text, before->source, before->where);

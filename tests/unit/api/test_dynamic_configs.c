@@ -172,10 +172,7 @@ START_TEST(group__is_bounded_by_broker_settings_and_listed)
     struct scenario s;
     scenario_start_nodes(&s, 1, 1);
     struct node *n = call_node(&s, 1);
-    n->config.lines = kb_realloc(n->config.lines,
-                                 ++n->config.lines_count * sizeof(*n->config.lines));
-    n->config.lines[n->config.lines_count - 1] = (struct node_config_line){
-        .name = "group.share.min.session.timeout.ms", .value = kb_strdup("1000")};
+    node_config_set(&n->config, "group.share.min.session.timeout.ms", "1000");
     /* Not above the heartbeat interval. */
     ck_assert_int_eq(alter(&s, GROUP, "g", "share.session.timeout.ms", "5000"), KW_INVALID_CONFIG);
     SET(&s, GROUP, "g", "share.session.timeout.ms", "6000");

@@ -204,14 +204,6 @@ START_TEST(describe_configs__default_replication_is_what_topics_get)
     struct kw_describe_configs_request_resource resource;
     struct kw_str key = KW_STR("default.replication.factor");
     scenario_start_nodes(&s, 25, 1);
-    struct node_config *config = &sim_cluster_node(s.cluster, 0)->config;
-    ck_assert_uint_eq(config->lines_count, 0);
-    config->lines = kb_realloc(config->lines, sizeof(config->lines[0]));
-    config->lines[config->lines_count++] =
-        (struct node_config_line){.name = "default.replication.factor",
-                                  .default_value = "3",
-                                  .doc = "",
-                                  .type = META_TYPE_INT};
     kw_describe_configs_request_init(&rq);
     kw_describe_configs_request_resource_init(&resource);
     resource.resource_type = META_RESOURCE_BROKER;

@@ -101,8 +101,6 @@ static inline void setup_remove(const char *root)
 /* Only the errors, if there are any. */
 static inline void setup_summary(const struct srv_config *c, struct kb_buf *to)
 {
-    size_t count = 0;
-    const struct srv_key *keys = srv_keys(&count);
     for (size_t i = 0; i < c->errors_count; i++)
         kb_buf_printf(to, "error: %s;", c->errors[i]);
     if (c->errors_count > 0)
@@ -121,9 +119,9 @@ static inline void setup_summary(const struct srv_config *c, struct kb_buf *to)
         kb_buf_printf(to, " topic %s %d %d %s;", t->name, t->partitions, t->replicas,
                       t->cleanup_policy != NULL ? t->cleanup_policy : "-");
     }
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < meta_settings_count(); i++) {
         if (c->values[i].text != NULL)
-            kb_buf_printf(to, " [%s=%s]", keys[i].name, c->values[i].text);
+            kb_buf_printf(to, " [%s=%s]", meta_setting_at(i).info.name, c->values[i].text);
     }
     for (size_t i = 0; i < c->warnings_count; i++)
         kb_buf_printf(to, " warning: %s;", c->warnings[i]);

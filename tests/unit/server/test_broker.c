@@ -203,13 +203,11 @@ START_TEST(config__reports_the_dedupe_buffer_size_in_effect)
 {
     struct srv_config config;
     struct node_config node;
-    const char *reported = NULL;
     srv_config_init(&config);
     srv_config_finish(&config);
     srv_node_config(&config, &node);
-    for (size_t i = 0; i < node.lines_count; i++)
-        if (strcmp(node.lines[i].name, "log.cleaner.dedupe.buffer.size") == 0)
-            reported = node.lines[i].value;
+    const char *reported =
+        node.settings[meta_setting_index("log.cleaner.dedupe.buffer.size")].value;
     ck_assert_pstr_eq(reported, "8053062"); /* 3 % of 256 MiB */
     node_config_release(&node);
     srv_config_release(&config);

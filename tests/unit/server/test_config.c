@@ -370,18 +370,18 @@ END_TEST
 
 START_TEST(keys__table_is_sound)
 {
-    size_t n = 0;
     size_t n_ignored = 0;
-    const struct srv_key *keys = srv_keys(&n);
     const struct srv_ignored_key *ignored = srv_ignored_keys(&n_ignored);
     struct srv_config c;
     srv_config_init(&c);
-    for (size_t i = 0; i < n; i++) {
-        ck_assert_int_eq(srv_key_find(keys[i].name), (int)i); /* no name twice */
-        ck_assert_ptr_null(srv_ignored_key_find(keys[i].name));
-        ck_assert(keys[i].doc[0] != '\0');
-        if (keys[i].default_value != NULL) /* every default passes its own check */
-            srv_config_set(&c, keys[i].name, keys[i].default_value, SRV_FROM_FILE, "default");
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        struct meta_key key = meta_setting_at(i);
+        ck_assert_int_eq(meta_setting_index(key.info.name), (int)i); /* no name twice */
+        ck_assert_ptr_null(srv_ignored_key_find(key.info.name));
+        ck_assert(key.topic_default == (meta_topic_key_find_broker(key.info.name) >= 0));
+        ck_assert(key.topic_default || key.info.doc[0] != '\0');
+        if (key.info.default_value != NULL) /* every default passes its own check */
+            srv_config_set(&c, key.info.name, key.info.default_value, SRV_FROM_FILE, "default");
     }
     srv_config_finish(&c);
     ck_assert_msg(c.errors_count == 0, "%s", c.errors_count > 0 ? c.errors[0] : "");
@@ -389,7 +389,8 @@ START_TEST(keys__table_is_sound)
         ck_assert_ptr_eq(srv_ignored_key_find(ignored[i].name), &ignored[i]);
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
         const char *name = meta_topic_key_info((enum meta_topic_key)i)->broker_name;
-        ck_assert_msg(name == NULL || srv_key_find(name) >= 0 || srv_ignored_key_find(name) != NULL,
+        ck_assert_msg(name == NULL || meta_setting_index(name) >= 0 ||
+                          srv_ignored_key_find(name) != NULL,
                       "%s is not a broker key", name);
     }
     srv_config_release(&c);

@@ -1,0 +1,495 @@
+/* The table of the keys of server.properties. */
+#include "coordinator/metadata/settings.h"
+
+#include <string.h>
+
+#include "proto/base/assert.h"
+
+#define KEY(name, type, default_value, doc)                                                        \
+    .info = {(name), META_TYPE_##type, (default_value), NULL, (doc)}
+#define NUMBER(name, type, default_value, low, high, doc)                                          \
+    KEY(name, type, default_value, doc), .min = (low), .max = (high)
+/* The type, range and default are those of the topic key that has this broker_name. */
+#define TOPIC_DEFAULT(name_) .info.name = (name_), .topic_default = true
+
+static const struct meta_key settings[] = {
+    {KEY("process.roles", LIST, NULL,
+         "A broker holds partitions, and a controller may be a voter. If unset, the node is a "
+         "broker, and also a controller unless the list of voters omits it."),
+     .choices = "broker|controller"},
+    {NUMBER("node.id", INT, NULL, 0, INT32_MAX,
+            "The id of this node, unique in the cluster. A single broker defaults to 1.")},
+    {NUMBER("broker.id", INT, NULL, -1, INT32_MAX, "Older name of node.id.")},
+    {KEY("broker.rack", STRING, NULL,
+         "The rack of this broker. Replicas of new partitions are spread over racks.")},
+    {KEY("replica.selector.class", STRING, NULL,
+         "org.apache.kafka.common.replica.RackAwareReplicaSelector sends consumers to an in-sync "
+         "replica in their client.rack. With any other value they fetch from the leader.")},
+    {KEY("controller.quorum.voters", LIST, NULL,
+         "The voters of a new cluster as id@host:port, an odd number up to 15. A node that is not "
+         "listed joins through them. Without voters or bootstrap servers, the node is a cluster of "
+         "its own.")},
+    {KEY("controller.quorum.bootstrap.servers", LIST, NULL,
+         "The controllers as host:port, used if no voters are listed. They become the voters of a "
+         "new cluster, so its controllers must list all of them. A node that joins later needs "
+         "one.")},
+    {KEY("kvorum.initial.controllers", LIST, NULL,
+         "The voters as id@host:port:directory-id (KAFKA_INITIAL_CONTROLLERS), used if "
+         "controller.quorum.voters is not set. The directory ids are not used.")},
+    {NUMBER("kvorum.bootstrap.delay.ms", INT, "500", 0, INT32_MAX,
+            "An empty node that lists no other node and has a fixed controller port waits this "
+            "long for an existing cluster to contact it, before it forms a new one.")},
+    {NUMBER("controller.quorum.fetch.timeout.ms", INT, "1000", 300, INT32_MAX,
+            "A voter starts an election after this time without a message from the Raft leader."),
+     .kafka_default = "2000"},
+    {KEY("controller.listener.names", LIST, "CONTROLLER",
+         "The listener for all traffic between nodes: Raft, heartbeats and replication. Only the "
+         "first name is used.")},
+    {NUMBER("broker.heartbeat.interval.ms", INT, "300", 50, INT32_MAX,
+            "Time between a broker's heartbeats to the controller. If unset and too long for "
+            "broker.session.timeout.ms, it is a fifth of that."),
+     .kafka_default = "2000"},
+    {NUMBER("broker.session.timeout.ms", INT, "1500", 300, INT32_MAX,
+            "The controller fences a broker after this time without a heartbeat. It must cover two "
+            "heartbeat intervals; if unset and too short, it is 4.5 intervals."),
+     .kafka_default = "9000"},
+    {NUMBER("metadata.log.max.record.bytes.between.snapshots", LONG, "20971520", 1, INT64_MAX,
+            "Bytes of new metadata records that trigger a snapshot.")},
+    {KEY("listeners", LIST, "PLAINTEXT://:9092",
+         "The addresses to bind, as NAME://host:port, up to 16. If unset, the ports of "
+         "advertised.listeners are bound on all addresses. Outside a container, a broker with no "
+         "settings binds only localhost.")},
+    {KEY("advertised.listeners", LIST, NULL,
+         "The addresses given to clients, as NAME://host:port. Defaults to listeners. An empty "
+         "host means this machine's fully qualified name.")},
+    {KEY("host.name", STRING, NULL,
+         "The host to bind if neither listeners nor advertised.listeners is set, as before Kafka "
+         "3.0.")},
+    {NUMBER("port", INT, NULL, 0, 65535,
+            "The port to bind if neither listeners nor advertised.listeners is set, as before "
+            "Kafka 3.0.")},
+    {KEY("advertised.host.name", STRING, NULL,
+         "The advertised host of the first client listener if advertised.listeners is not set.")},
+    {NUMBER(
+        "advertised.port", INT, NULL, 0, 65535,
+        "The advertised port of the first client listener if advertised.listeners is not set.")},
+    {KEY("listener.security.protocol.map", STRING,
+         "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
+         "The protocol of each listener, as NAME:PROTOCOL. Plaintext listeners may be left out if "
+         "no listener is secured and the map has no secured entries beyond the default ones.")},
+    {NUMBER("socket.request.max.bytes", INT, "104857600", 1, INT32_MAX,
+            "The largest request accepted. If unset, it shrinks to fit a smaller "
+            "kvorum.memory.max.bytes.")},
+    {NUMBER("max.connections", INT, "2147483647", 1, INT32_MAX,
+            "The most client connections that this broker accepts."),
+     .dynamic = true},
+    {NUMBER("connections.max.idle.ms", LONG, "600000", -1, INT64_MAX,
+            "Client connections are closed after this idle time. -1 keeps them open.")},
+    {KEY("sasl.enabled.mechanisms", LIST, NULL,
+         "The mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER. With "
+         "kvorum.initial.user, the default is both SCRAM mechanisms.")},
+    {KEY("sasl.jaas.config", PASSWORD, NULL,
+         "A JAAS entry with the users of PLAIN, usually set with the prefix "
+         "listener.name.NAME.plain.")},
+    {KEY("kvorum.sasl.jaas.file", STRING, NULL,
+         "A JAAS file with the section KafkaServer. KAFKA_OPTS sets it by "
+         "-Djava.security.auth.login.config.")},
+    {KEY("kvorum.initial.user", STRING, NULL,
+         "A SCRAM user to create if the cluster has never had one. Set it on every node.")},
+    {KEY("kvorum.initial.password.file", STRING, NULL,
+         "A file whose only line is the first password of kvorum.initial.user.")},
+    {KEY("client.users", LIST, NULL,
+         "The Bitnami image's users (KAFKA_CLIENT_USERS). They become the first SCRAM users, and "
+         "the users of PLAIN unless JAAS names any.")},
+    {KEY("client.passwords", PASSWORD, NULL,
+         "The passwords of client.users, separated by commas.")},
+    {KEY("sasl.oauthbearer.jwks.endpoint.url", STRING, NULL,
+         "The https, http or file URL of the keys that sign OAUTHBEARER tokens.")},
+    {NUMBER(
+        "sasl.oauthbearer.jwks.endpoint.refresh.ms", LONG, "3600000", 1, INT64_MAX,
+        "How often the signing keys are reloaded. A token with an unknown key also reloads them.")},
+    {KEY("sasl.oauthbearer.expected.issuer", STRING, NULL,
+         "If set, the issuer that a token must name.")},
+    {KEY("sasl.oauthbearer.expected.audience", LIST, NULL,
+         "A token must name one of these audiences. If unset, it must name none.")},
+    {KEY("sasl.oauthbearer.sub.claim.name", STRING, "sub", "The claim that holds the user name.")},
+    {NUMBER("sasl.oauthbearer.clock.skew.seconds", INT, "30", 0, INT32_MAX,
+            "The tolerance for a token's start and expiry.")},
+    {KEY("kvorum.sasl.oauthbearer.allow.unsigned", BOOLEAN, "false",
+         "Accept unsigned tokens if there are no signing keys. Anyone can then log in as any "
+         "user.")},
+    {NUMBER("sasl.server.max.receive.size", INT, "65536", 0, INT32_MAX,
+            "The largest request with an OAUTHBEARER token. Other requests before login may have 8 "
+            "KiB."),
+     .kafka_default = "524288"},
+    {NUMBER("connections.max.reauth.ms", LONG, "0", 0, INT64_MAX,
+            "Clients must log in again within this time. With 0, only a token's expiry ends a "
+            "session.")},
+    {NUMBER("connection.failed.authentication.delay.ms", INT, "100", 0, INT32_MAX,
+            "The delay before a failed SASL login is reported.")},
+    {NUMBER("kvorum.sasl.login.timeout.ms", INT, "10000", 1, INT32_MAX,
+            "A connection that has not logged in after this time is closed.")},
+    {NUMBER("kvorum.sasl.max.logins.per.address", INT, "1000", 1, INT32_MAX,
+            "How many connections from one address may be logging in at once.")},
+    {NUMBER("num.partitions", INT, "1", 1, INT32_MAX,
+            "Partitions of a topic that is created without a partition count.")},
+    {NUMBER("default.replication.factor", INT, "3", 1, INT16_MAX,
+            "Replicas of a topic that is created without a replication factor. If unset, a cluster "
+            "of fewer than three brokers uses fewer."),
+     .kafka_default = "1"},
+    {KEY("auto.create.topics.enable", BOOLEAN, "true",
+         "Create a missing topic when a client asks for its metadata.")},
+    {KEY("delete.topic.enable", BOOLEAN, "true", "Allow topics to be deleted.")},
+    {KEY("log.dir", LIST, NULL, "The data directory, if log.dirs is not set.")},
+    {KEY("log.dirs", LIST, "kvorum-data",
+         "The data directory. Only one is supported. In a container, the default is a mounted "
+         "Kafka volume or /var/lib/kvorum.")},
+    {TOPIC_DEFAULT("log.segment.bytes")},
+    {TOPIC_DEFAULT("log.roll.ms")},
+    {NUMBER("log.roll.hours", INT, "168", 1, INT32_MAX,
+            "log.roll.ms in hours, used if that key is not set.")},
+    {TOPIC_DEFAULT("log.roll.jitter.ms")},
+    {NUMBER("log.roll.jitter.hours", INT, "0", 0, INT32_MAX,
+            "log.roll.jitter.ms in hours, used if that key is not set.")},
+    {TOPIC_DEFAULT("log.retention.ms"), .info.doc = "-1 means no limit; 0 is refused."},
+    {NUMBER("log.retention.minutes", INT, NULL, INT32_MIN, INT32_MAX,
+            "log.retention.ms in minutes, used if that key is not set.")},
+    {NUMBER(
+        "log.retention.hours", INT, "168", INT32_MIN, INT32_MAX,
+        "log.retention.ms in hours, used if neither that key nor log.retention.minutes is set.")},
+    {TOPIC_DEFAULT("log.retention.bytes")},
+    {NUMBER("log.retention.check.interval.ms", LONG, "300000", 1, INT64_MAX,
+            "Time between checks for segments to delete.")},
+    {TOPIC_DEFAULT("log.cleanup.policy")},
+    {TOPIC_DEFAULT("log.index.size.max.bytes")},
+    {TOPIC_DEFAULT("log.index.interval.bytes")},
+    {TOPIC_DEFAULT("log.flush.interval.messages"),
+     .info.doc = "With 1, a record is on disk before it is acknowledged.",
+     .kafka_default = "9223372036854775807"},
+    {TOPIC_DEFAULT("log.flush.interval.ms")},
+    {NUMBER("log.flush.scheduler.interval.ms", LONG, NULL, 0, INT64_MAX,
+            "Used as log.flush.interval.ms if that key is not set.")},
+    {TOPIC_DEFAULT("log.segment.delete.delay.ms")},
+    {TOPIC_DEFAULT("log.preallocate")},
+    {TOPIC_DEFAULT("log.message.timestamp.type")},
+    {TOPIC_DEFAULT("log.message.timestamp.before.max.ms")},
+    {TOPIC_DEFAULT("log.message.timestamp.after.max.ms")},
+    {NUMBER("log.message.timestamp.difference.max.ms", LONG, NULL, 0, INT64_MAX,
+            "Used as log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms if "
+            "they are not set, as before Kafka 4.0.")},
+    {TOPIC_DEFAULT("message.max.bytes")},
+    {TOPIC_DEFAULT("max.decompressed.message.bytes")},
+    {TOPIC_DEFAULT("compression.type")},
+    {TOPIC_DEFAULT("compression.gzip.level")},
+    {TOPIC_DEFAULT("compression.lz4.level")},
+    {TOPIC_DEFAULT("compression.zstd.level")},
+    {KEY("log.cleaner.enable", BOOLEAN, "true", "Run log compaction.")},
+    {NUMBER("log.cleaner.threads", INT, "1", 0, INT32_MAX,
+            "0 turns compaction off. Other values make no difference: compaction runs on "
+            "kvorum.job.threads.")},
+    {NUMBER("log.cleaner.backoff.ms", LONG, "15000", 0, INT64_MAX,
+            "Time that compaction pauses when it finds no work."),
+     .dynamic = true},
+    {NUMBER("log.cleaner.dedupe.buffer.size", LONG, "134217728", 1048576, INT64_MAX,
+            "Bytes for the key map of compaction, capped at a share of kvorum.memory.max.bytes."),
+     .dynamic = true},
+    {TOPIC_DEFAULT("log.cleaner.min.cleanable.ratio")},
+    {TOPIC_DEFAULT("log.cleaner.delete.retention.ms")},
+    {TOPIC_DEFAULT("log.cleaner.min.compaction.lag.ms")},
+    {TOPIC_DEFAULT("log.cleaner.max.compaction.lag.ms")},
+    {TOPIC_DEFAULT("min.insync.replicas"),
+     .info.doc = "If set nowhere, it is 1 for topics with fewer than three replicas.",
+     .kafka_default = "1"},
+    {TOPIC_DEFAULT("unclean.leader.election.enable")},
+    {NUMBER("replica.lag.time.max.ms", LONG, "30000", 1, INT64_MAX,
+            "A follower leaves the ISR when it has not caught up for this long.")},
+    {KEY("auto.leader.rebalance.enable", BOOLEAN, "true",
+         "Move leadership back to preferred replicas automatically.")},
+    {KEY("controlled.shutdown.enable", BOOLEAN, "true",
+         "Move leadership to other brokers before stopping.")},
+    {NUMBER(
+        "max.incremental.fetch.session.cache.slots", INT, "1000", 0, INT32_MAX,
+        "The most fetch sessions kept. Together they take at most 4% of kvorum.memory.max.bytes.")},
+    {NUMBER(
+        "fetch.max.bytes", INT, "57671680", 1024, INT32_MAX,
+        "The most record bytes in one fetch response. A larger first batch is still returned.")},
+    {NUMBER("group.min.session.timeout.ms", INT, "6000", 0, INT32_MAX,
+            "The shortest session timeout that a consumer may request.")},
+    {NUMBER("group.max.session.timeout.ms", INT, "1800000", 1, INT32_MAX,
+            "The longest session timeout that a consumer may request.")},
+    {NUMBER("group.initial.rebalance.delay.ms", INT, "100", 0, INT32_MAX,
+            "Time that an empty group waits for more members before its first rebalance."),
+     .kafka_default = "3000"},
+    {NUMBER("group.max.size", INT, "2147483647", 1, INT32_MAX,
+            "The most members in a classic group.")},
+    {NUMBER(
+        "group.consumer.session.timeout.ms", INT, "45000", 1, INT32_MAX,
+        "A member with group.protocol=consumer is removed after this long without a heartbeat.")},
+    {NUMBER("group.consumer.min.session.timeout.ms", INT, "45000", 1, INT32_MAX,
+            "The lowest consumer.session.timeout.ms that a group may set.")},
+    {NUMBER("group.consumer.max.session.timeout.ms", INT, "60000", 1, INT32_MAX,
+            "The highest consumer.session.timeout.ms that a group may set.")},
+    {NUMBER(
+        "group.consumer.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
+        "Time between heartbeats in a stable consumer group. It is shorter during a rebalance.")},
+    {NUMBER("group.consumer.min.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
+            "The lowest consumer.heartbeat.interval.ms that a group may set.")},
+    {NUMBER("group.consumer.max.heartbeat.interval.ms", INT, "15000", 1, INT32_MAX,
+            "The highest consumer.heartbeat.interval.ms that a group may set.")},
+    {NUMBER("group.consumer.assignment.interval.ms", INT, "0", 0, INT32_MAX,
+            "The least time between two assignments of a consumer group."),
+     .kafka_default = "1000", .dynamic = true},
+    {NUMBER("group.consumer.min.assignment.interval.ms", INT, "0", 0, INT32_MAX,
+            "The lowest consumer.assignment.interval.ms that a group may set.")},
+    {NUMBER("group.consumer.max.assignment.interval.ms", INT, "15000", 0, INT32_MAX,
+            "The highest consumer.assignment.interval.ms that a group may set.")},
+    {NUMBER("group.consumer.max.size", INT, "2147483647", 1, INT32_MAX,
+            "The most members in a group that uses the consumer protocol.")},
+    {KEY("group.consumer.assignors", LIST, "uniform,range",
+         "The assignors that consumers may choose; the first is the default. Kafka's class names "
+         "for these two also work. Other entries are skipped with a warning.")},
+    {KEY("group.consumer.migration.policy", STRING, "bidirectional",
+         "Whether a group with members may change from the classic protocol, and back to it."),
+     .choices =
+         "bidirectional|upgrade|downgrade|disabled|BIDIRECTIONAL|UPGRADE|DOWNGRADE|DISABLED"},
+    {NUMBER("offsets.topic.num.partitions", INT, "50", 1, INT32_MAX,
+            "Partitions of __consumer_offsets, used when that topic is created.")},
+    {NUMBER("offsets.topic.replication.factor", INT, "3", 1, INT16_MAX,
+            "Replicas of __consumer_offsets. If set, groups are unavailable until that many "
+            "brokers run. If unset, a cluster with one voter uses 1.")},
+    {NUMBER("offsets.retention.minutes", INT, "10080", 1, INT32_MAX,
+            "Committed offsets expire after their group has been empty for this long.")},
+    {NUMBER("offsets.retention.check.interval.ms", LONG, "600000", 1, INT64_MAX,
+            "Time between checks for expired offsets.")},
+    {NUMBER("offsets.commit.timeout.ms", INT, "5000", 1, INT32_MAX,
+            "The longest wait for an offset commit or a group change to be replicated.")},
+    {NUMBER("offset.metadata.max.bytes", INT, "4096", 0, INT32_MAX,
+            "The largest metadata string in an offset commit.")},
+    {NUMBER("group.share.session.timeout.ms", INT, "45000", 1, INT32_MAX,
+            "A member of a share group is removed after this long without a heartbeat.")},
+    {NUMBER("group.share.min.session.timeout.ms", INT, "45000", 1, INT32_MAX,
+            "The lowest share.session.timeout.ms that a group may set.")},
+    {NUMBER("group.share.max.session.timeout.ms", INT, "60000", 1, INT32_MAX,
+            "The highest share.session.timeout.ms that a group may set.")},
+    {NUMBER("group.share.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
+            "Time between the heartbeats of a share consumer.")},
+    {NUMBER("group.share.min.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
+            "The lowest share.heartbeat.interval.ms that a group may set.")},
+    {NUMBER("group.share.max.heartbeat.interval.ms", INT, "15000", 1, INT32_MAX,
+            "The highest share.heartbeat.interval.ms that a group may set.")},
+    {NUMBER("group.share.max.size", INT, "200", 1, 1000, "The most members in a share group.")},
+    {NUMBER("group.share.delivery.count.limit", INT, "5", 2, 25,
+            "Delivery attempts before a share group archives a record.")},
+    {NUMBER("group.share.min.delivery.count.limit", INT, "2", 2, 25,
+            "The lowest share.delivery.count.limit that a group may set.")},
+    {NUMBER("group.share.max.delivery.count.limit", INT, "10", 2, 25,
+            "The highest share.delivery.count.limit that a group may set.")},
+    {NUMBER("group.share.record.lock.duration.ms", INT, "30000", 1000, 3600000,
+            "How long a share consumer holds a record unless it renews the lock.")},
+    {NUMBER("group.share.min.record.lock.duration.ms", INT, "15000", 1000, 3600000,
+            "The lowest share.record.lock.duration.ms that a group may set.")},
+    {NUMBER("group.share.max.record.lock.duration.ms", INT, "60000", 1000, 3600000,
+            "The highest share.record.lock.duration.ms that a group may set.")},
+    {NUMBER("group.share.partition.max.record.locks", INT, "2000", 100, 10000,
+            "The most delivered but unfinished records per partition and share group.")},
+    {NUMBER("group.share.min.partition.max.record.locks", INT, "100", 100, 10000,
+            "The lowest share.partition.max.record.locks that a group may set.")},
+    {NUMBER("group.share.max.partition.max.record.locks", INT, "4000", 100, 10000,
+            "The highest share.partition.max.record.locks that a group may set.")},
+    {NUMBER("group.share.max.share.sessions", INT, "2000", 1, INT32_MAX,
+            "The most share consumers that fetch from this broker.")},
+    {NUMBER("share.coordinator.state.topic.num.partitions", INT, "50", 1, INT32_MAX,
+            "Partitions of __share_group_state, used when that topic is created.")},
+    {NUMBER("share.coordinator.state.topic.replication.factor", INT, "3", 1, INT16_MAX,
+            "Replicas of __share_group_state. If set, share groups get no records until that many "
+            "brokers run. If unset, as for __consumer_offsets.")},
+    {NUMBER("share.coordinator.state.topic.min.isr", INT, "2", 1, INT32_MAX,
+            "min.insync.replicas of __share_group_state, used when that topic is created. If "
+            "unset, as for other topics.")},
+    {NUMBER("share.coordinator.state.topic.segment.bytes", INT, "16777216", 1, INT32_MAX,
+            "segment.bytes of __share_group_state, used when that topic is created. Values below 1 "
+            "MiB count as 1 MiB."),
+     .kafka_default = "104857600"},
+    {NUMBER(
+        "share.coordinator.write.timeout.ms", INT, "5000", 1, INT32_MAX,
+        "The longest wait for a share group's acknowledgements and deliveries to be replicated.")},
+    {KEY("errors.deadletterqueue.auto.create.topics.enable", BOOLEAN, "false",
+         "Create the dead-letter topic of a share group if it does not exist.")},
+    {KEY("errors.deadletterqueue.topic.name.prefix", STRING, "dlq.",
+         "Names of dead-letter topics must start with this. Empty allows any name.")},
+    {NUMBER("transaction.state.log.num.partitions", INT, "50", 1, INT32_MAX,
+            "Partitions of __transaction_state, used when that topic is created.")},
+    {NUMBER("transaction.state.log.replication.factor", INT, "3", 1, INT16_MAX,
+            "Replicas of __transaction_state. If set, transactions are unavailable until that many "
+            "brokers run. If unset, as for __consumer_offsets.")},
+    {NUMBER("transaction.state.log.min.isr", INT, "2", 1, INT32_MAX,
+            "min.insync.replicas of __transaction_state, used when that topic is created. If "
+            "unset, as for other topics.")},
+    {NUMBER("transaction.max.timeout.ms", INT, "900000", 1, INT32_MAX,
+            "The longest transaction.timeout.ms that a producer may ask for.")},
+    {NUMBER("transactional.id.expiration.ms", INT, "604800000", 1, INT32_MAX,
+            "A transactional id expires after this time without a transaction.")},
+    {NUMBER("transaction.remove.expired.transaction.cleanup.interval.ms", INT, "3600000", 1,
+            INT32_MAX, "Time between checks for expired transactional ids.")},
+    {NUMBER("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX,
+            "A partition forgets an idempotent producer that has not written for this long."),
+     .dynamic = true},
+    {KEY("authorizer.class.name", STRING, "",
+         "org.apache.kafka.metadata.authorizer.StandardAuthorizer turns on access control lists. "
+         "So does the name of Kafka's older AclAuthorizer. Empty allows everything.")},
+    {KEY("super.users", STRING, NULL,
+         "Principals to which no ACL applies, separated by semicolons: User:admin;User:ops.")},
+    {KEY("allow.everyone.if.no.acl.found", BOOLEAN, "false",
+         "Whether the authorizer allows everything on a resource that no ACL covers.")},
+    {KEY("security.inter.broker.protocol", STRING, "PLAINTEXT",
+         "With SSL or SASL_SSL, the controller listener uses mutual TLS, if need be with the "
+         "stores of the listener that has this protocol.")},
+    {KEY("inter.broker.listener.name", STRING, NULL,
+         "If this listener has TLS, the controller listener uses mutual TLS too. Replication "
+         "always uses the controller listener.")},
+    {KEY("ssl.keystore.location", STRING, NULL,
+         "A PEM, PKCS12 or JKS file with the certificate chain and the private key, up to 4 MiB. "
+         "It is reloaded when it changes.")},
+    {KEY("ssl.keystore.password", PASSWORD, NULL, "The password of a PKCS12 or JKS key store.")},
+    {KEY("ssl.key.password", PASSWORD, NULL,
+         "The password of a PEM or JKS private key. Defaults to ssl.keystore.password.")},
+    {KEY("ssl.key.location", STRING, NULL,
+         "A PEM file with the private key, if ssl.keystore.location holds only certificates. Not a "
+         "Kafka key.")},
+    {KEY("ssl.keystore.key", PASSWORD, NULL, "The private key as PEM text.")},
+    {KEY("ssl.keystore.certificate.chain", PASSWORD, NULL,
+         "The certificate chain as PEM text, in place of ssl.keystore.location.")},
+    {KEY("ssl.truststore.location", STRING, NULL,
+         "A PEM, PKCS12 or JKS file with the CAs of clients and other nodes. It is reloaded when "
+         "it changes.")},
+    {KEY("ssl.truststore.password", PASSWORD, NULL,
+         "The password of a PKCS12 or JKS trust store.")},
+    {KEY("ssl.truststore.certificates", PASSWORD, NULL,
+         "The trusted CAs as PEM text, in place of ssl.truststore.location.")},
+    {KEY("ssl.keystore.filename", STRING, NULL,
+         "ssl.keystore.location as a file in /etc/kafka/secrets, as in the Apache and Confluent "
+         "images.")},
+    {KEY("ssl.truststore.filename", STRING, NULL,
+         "ssl.truststore.location as a file in /etc/kafka/secrets.")},
+    {KEY("ssl.keystore.credentials", STRING, NULL,
+         "A file that holds ssl.keystore.password: an absolute path, or a name in "
+         "/etc/kafka/secrets.")},
+    {KEY("ssl.key.credentials", STRING, NULL,
+         "A file that holds ssl.key.password: an absolute path, or a name in /etc/kafka/secrets.")},
+    {KEY("ssl.truststore.credentials", STRING, NULL,
+         "A file that holds ssl.truststore.password: an absolute path, or a name in "
+         "/etc/kafka/secrets.")},
+    {KEY("certificate.password", PASSWORD, NULL,
+         "The default password of both stores, as in the Bitnami image.")},
+    {KEY("ssl.client.auth", STRING, "none",
+         "Whether clients show a certificate: none, requested or required. A SASL_SSL listener "
+         "uses only listener.name.NAME.ssl.client.auth. Nodes always show one.")},
+    {KEY("ssl.principal.mapping.rules", STRING, "DEFAULT",
+         "Rules that turn a client certificate's subject into a user name: "
+         "RULE:pattern/replacement/[LU] or DEFAULT. The first match applies.")},
+    {KEY("ssl.enabled.protocols", LIST, "TLSv1.2,TLSv1.3",
+         "The TLS versions to accept. Versions before 1.2 are never accepted.")},
+    {KEY("ssl.cipher.suites", LIST, NULL,
+         "The cipher suites to accept, by their IANA names. The default is AES-GCM and "
+         "ChaCha20-Poly1305 with forward secrecy.")},
+    {KEY("kvorum.peer.certificate.names", LIST, NULL,
+         "The name that each node's certificate must have, as id@name or *@name. The default is a "
+         "voter's host. Not used for certificates with a kvorum:node:ID URI.")},
+    {KEY("kvorum.peer.tls.mode", STRING, NULL,
+         "The step of a rolling move to TLS between nodes. accept admits both and connects in "
+         "plaintext; connect admits both and connects with TLS; require, the default with TLS, "
+         "admits only TLS."),
+     .choices = "accept|connect|require"},
+    {NUMBER("kvorum.ssl.reload.interval.ms", INT, "5000", 50, INT32_MAX,
+            "Time between checks for changed key stores and trust stores.")},
+    {NUMBER("kvorum.ssl.handshake.timeout.ms", INT, "10000", 100, INT32_MAX,
+            "A connection is closed if its TLS handshake takes longer.")},
+    {NUMBER("kvorum.ssl.handshakes.per.ip.max", INT, "1024", 1, INT32_MAX,
+            "The most unfinished TLS handshakes of one client address. Further connections are "
+            "closed.")},
+    {KEY("cluster.id", STRING, NULL,
+         "The id of the cluster to create or join, up to 63 characters (CLUSTER_ID). If unset, a "
+         "new cluster generates one.")},
+    {KEY("kvorum.create.topics", STRING, NULL,
+         "Topics to create at start if they are missing, each as "
+         "name:partitions:replicas[:cleanup.policy] (KAFKA_CREATE_TOPICS).")},
+    {KEY("kvorum.create.topics.separator", STRING, ",",
+         "Characters that separate the entries of kvorum.create.topics, in addition to white space "
+         "(KAFKA_CREATE_TOPICS_SEPARATOR).")},
+    {NUMBER("kvorum.memory.max.bytes", LONG, "268435456", 16777216, INT64_MAX,
+            "Memory budget for requests, responses, caches and groups. When it is used up, the "
+            "broker pauses reading from clients. If unset, it grows with socket.request.max.bytes "
+            "and shrinks to fit the container's memory limit.")},
+    {KEY("kvorum.found.without.absent.voters", BOOLEAN, "false",
+         "Create a new cluster once a majority of the voters has met, without waiting for all. Use "
+         "it for the first start only.")},
+    {NUMBER("kvorum.stop.timeout.ms", LONG, "30000", 0, 3600000,
+            "The longest time that a controlled shutdown may take.")},
+    {NUMBER("kvorum.reserve.bytes", LONG, "67108864", 0, 4294967295,
+            "Disk space reserved so that the metadata log can still be written on a full disk.")},
+    {NUMBER("kvorum.scrub.interval.ms", LONG, "604800000", 0, INT64_MAX,
+            "Time between scans of all closed segments for corruption. 0 turns them off.")},
+    {KEY("kvorum.http.listener", STRING, NULL,
+         "Serve the web console, metrics and probes at HOST:PORT or https://HOST:PORT. Off if "
+         "unset.")},
+    {KEY("kvorum.http.advertised.urls", LIST, NULL,
+         "The URLs at which browsers and Prometheus reach this node, if they differ from the "
+         "listener. An open page moves to the first when its own node fails.")},
+    {KEY("kvorum.http.client.listener", STRING, NULL,
+         "The listener through which the console reads the cluster. If unset, a secured cluster "
+         "uses one with SASL. Without SASL, every visitor is User:ANONYMOUS.")},
+    {KEY("kvorum.log.level", STRING, "info", "The lowest level that is logged."),
+     .choices = "debug|info|warn|error"},
+    {KEY("kvorum.log.format", STRING, "text", "The format of log lines on standard error."),
+     .choices = "text|json"},
+    {NUMBER("kvorum.job.threads", INT, "4", 1, 16,
+            "Threads for recovery, compaction, snapshots, and validating or recompressing large "
+            "batches.")},
+    {NUMBER("kvorum.reader.threads", INT, "2", 1, 16,
+            "Threads that read records that are not in the page cache.")},
+};
+
+size_t meta_settings_count(void)
+{
+    return sizeof(settings) / sizeof(settings[0]);
+}
+
+struct meta_key meta_setting_at(size_t index)
+{
+    KB_ASSERT(index < meta_settings_count());
+    struct meta_key k = settings[index];
+    if (!k.topic_default)
+        return k;
+    int topic_key = meta_topic_key_find_broker(k.info.name);
+    KB_ASSERT(topic_key >= 0);
+    const struct meta_key *topic = meta_topic_key_def((enum meta_topic_key)topic_key);
+    k.info.type = topic->info.type;
+    k.info.default_value = topic->info.default_value;
+    k.choices = topic->choices;
+    /* In server.properties, every negative retention time means "no limit". */
+    k.min = topic_key == META_RETENTION_MS ? INT64_MIN : topic->min;
+    k.max = topic->max;
+    return k;
+}
+
+int meta_setting_index(const char *name)
+{
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        if (strcmp(settings[i].info.name, name) == 0)
+            return (int)i;
+    }
+    return -1;
+}
+
+struct meta_key meta_setting(const char *name)
+{
+    int index = meta_setting_index(name);
+    KB_ASSERT(index >= 0);
+    return meta_setting_at((size_t)index);
+}
+
+const struct meta_key *meta_dynamic_setting(const char *name)
+{
+    int index = meta_setting_index(name);
+    return index >= 0 && settings[index].dynamic ? &settings[index] : NULL;
+}
