@@ -197,6 +197,7 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     for (size_t i = 0; i < json_array_size(warnings); i++)
         (void)fprintf(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
     json_decref(warnings);
+    cli_versions_print(c, args->out);
     if (c->changes)
         cli_features_print_pending(c, args->out);
 }

@@ -58,6 +58,67 @@ json_t *cli_features_json(const struct cli_cluster *c)
     return list;
 }
 
+static const char *version_of(const struct cli_node *n)
+{
+    return n->status != NULL ? n->status->version : NULL;
+}
+
+static bool runs(const struct cli_node *n, const char *version)
+{
+    return version_of(n) != NULL && strcmp(version_of(n), version) == 0;
+}
+
+/* "node 1" or "nodes 1, 3". */
+static void append_nodes(const struct cli_cluster *c, const char *version, struct kb_buf *to)
+{
+    size_t count = 0;
+    size_t shown = 0;
+    for (size_t i = 0; i < c->nodes_count; i++)
+        count += runs(&c->nodes[i], version);
+    kb_buf_append_str(to, count == 1 ? "node " : "nodes ");
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (runs(&c->nodes[i], version))
+            kb_buf_printf(to, "%s%d", shown++ > 0 ? ", " : "", c->nodes[i].id);
+    }
+}
+
+void cli_versions_print(const struct cli_cluster *c, FILE *out)
+{
+    struct kb_buf text = {0};
+    struct kb_buf safe = {0};
+    size_t versions = 0;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const char *version = version_of(&c->nodes[i]);
+        size_t first = 0;
+        if (version == NULL)
+            continue;
+        while (!runs(&c->nodes[first], version))
+            first++;
+        if (first < i)
+            continue;
+        kb_buf_printf(&text, "%s%s on ", versions++ > 0 ? "; " : "", version);
+        append_nodes(c, version, &text);
+    }
+    if (versions > 1) {
+        cli_escape_controls((struct kw_str){(const char *)text.data, (int32_t)text.size}, &safe);
+        (void)fprintf(out, "versions: %.*s\n", (int)safe.size, (const char *)safe.data);
+    }
+    kb_buf_release(&text);
+    kb_buf_release(&safe);
+}
+
+/* The blocker, and every other responding node that lacks the level. */
+static void print_blockers(const struct cli_cluster *c, const struct cli_feature *f, FILE *out)
+{
+    (void)fprintf(out, "Level %d waits for node %d", f->level_max, f->blocker);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        if (c->nodes[i].id != f->blocker && s != NULL && s->cluster_id != NULL && !supports(s, f))
+            (void)fprintf(out, " and node %d", c->nodes[i].id);
+    }
+    (void)fputs(" to run the new release.\n", out);
+}
+
 void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
 {
     struct cli_feature f;
@@ -66,8 +127,7 @@ void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
             continue;
         (void)fprintf(out, "upgrade: %s is %d. ", f.name, f.finalized);
         if (f.blocker >= 0)
-            (void)fprintf(out, "Level %d waits for node %d to run the new release.\n", f.level_max,
-                          f.blocker);
+            print_blockers(c, &f, out);
         else
             (void)fprintf(
                 out,

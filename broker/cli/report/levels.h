@@ -16,6 +16,8 @@ struct cli_feature {
 bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_feature *ret);
 /* A new array. */
 json_t *cli_features_json(const struct cli_cluster *c);
+/* One line with each version and its nodes, if the responding nodes run several. */
+void cli_versions_print(const struct cli_cluster *c, FILE *out);
 /* One line for each feature with an unfinished upgrade. */
 void cli_features_print_pending(const struct cli_cluster *c, FILE *out);
 
