@@ -8,6 +8,7 @@
 #include "broker/cli/compat/compat.h"
 #include "broker/cli/manual.h"
 #include "broker/cli/util/local.h"
+#include "broker/commit.h"
 #include "broker/http/query/query.h"
 #include "broker/http/service.h"
 #include "broker/server/config/catalog.h"
@@ -34,7 +35,7 @@ static int run_version(int argc, char *const *argv)
 {
     (void)argc;
     (void)argv;
-    (void)printf("kvorum %s\n", KVORUM_VERSION);
+    (void)printf("kvorum %s (commit %s)\n", KVORUM_VERSION, KVORUM_COMMIT);
     return 0;
 }
 
@@ -85,6 +86,8 @@ int main(int argc, char **argv)
     if ((bare && !isatty(STDOUT_FILENO)) ||
         (!bare && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)))
         return run_help(argc, argv);
+    if (!bare && strcmp(argv[1], "--version") == 0)
+        return run_version(argc, argv);
     if (bare || argv[1][0] == '-') {
         argv[0] = status;
         return cli_main(argc, argv);

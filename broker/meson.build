@@ -5,7 +5,13 @@ subdir('server')
 subdir('cli')
 subdir('http')
 
-kvorum_exe = executable('kvorum', 'main.c', install: true, pie: hardened or get_option('b_pie'),
+# Only main.c knows the commit, so that a new one recompiles one file. A build outside a clone takes
+# it from the variable KVORUM_COMMIT.
+commit_header = vcs_tag(input: 'commit.h.in', output: 'commit.h', fallback: 'unknown',
+  command: ['sh', '-c', 'printenv KVORUM_COMMIT | grep . || git rev-parse --short=8 HEAD 2>/dev/null'])
+
+kvorum_exe = executable('kvorum', 'main.c', commit_header,
+  install: true, pie: hardened or get_option('b_pie'),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
   include_directories: root_inc, dependencies: [srv_dep, cli_dep, http_dep],
   implicit_include_directories: false)

@@ -37,6 +37,10 @@ def main(build):
             sh.equal(f"bash completes '{line}'", run("bash", "-c", BASH, "-", *line.split(" ")).stdout.strip(), expected)
         sh.expect("kvorum completion csh", code=2, err="bash|zsh|fish")
 
+        commit = subprocess.run(["git", "rev-parse", "--short=8", "HEAD"], capture_output=True, text=True, check=False).stdout
+        for line in ("kvorum --version", "kvorum version"):
+            sh.expect(line, f"kvorum 0.3.0 (commit {commit.strip() or 'unknown'})\n")
+
         source = sh.out("kvorum man")
         page = run("groff", "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=200n", stdin=source)
         sh.check("the man page has no warnings", source.isascii() and not page.stderr, page.stderr)
