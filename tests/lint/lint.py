@@ -155,6 +155,17 @@ def headers(build):
         yield from filter(None, pool.map(check, files(".h")))
 
 
+def system_headers(build):
+    """No folder on the include path has a file that hides a header of the system."""
+    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
+        folders = {os.path.relpath(os.path.join(c["directory"], word[2:]))
+                   for c in json.load(f) for word in c["command"].split() if word.startswith("-I")}
+    for path in files(".h"):
+        folder, name = os.path.split(path)
+        if (folder or ".") in folders and os.path.exists("/usr/include/" + name):
+            yield "%s hides <%s>: set implicit_include_directories: false in its meson.build" % (path, name)
+
+
 def sizes():
     """Functions and files stay readable."""
     for path in files(".c", ".cc", ".h"):
@@ -239,6 +250,7 @@ def main():
     build = sys.argv[1] if len(sys.argv) > 1 else "build"
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
+             ("system", system_headers(build)),
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
