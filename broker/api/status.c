@@ -568,7 +568,7 @@ static void fill_self(struct status_build *b)
     r->cluster_id = n->cluster_id;
     SET(r, bootstrap_id, node_quorum_founding_id(n));
     r->directory_id = directory;
-    SET(r, incarnation, n->incarnation);
+    SET(r, incarnation, n->process_id);
     SET(r, wall_ms, kb_env_wall_ms(n->env));
     SET(r, disk_full, node_lifecycle_disk_is_full(n));
 }

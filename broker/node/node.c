@@ -48,6 +48,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     n->env = env;
     node_config_copy(&n->config, config);
     n->incarnation = kb_env_random_u64(env) | 1;
+    n->process_id = kb_env_random_u64(env) | 1;
     n->client_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_REQUESTS, 0);
     n->data_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_REPLICATION, 0);
     n->read_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_READS, 0);

@@ -110,6 +110,12 @@ static struct kb_conn *env_connect(struct kb_env *ke, const char *host, uint16_t
                            handler, user);
 }
 
+static struct kb_lookup *env_lookup(struct kb_env *ke, const char *host, kb_lookup_fn *fn,
+                                    void *arg)
+{
+    return srv_net_lookup(env_of(ke)->net, host, fn, arg);
+}
+
 /* ---- disk ---- */
 
 static struct kb_file *file_new(struct kb_env *ke, const char *path)
@@ -197,7 +203,10 @@ static const struct kb_env_ops ops = {
     .conn_pause = srv_conn_pause,
     .conn_resume = srv_conn_resume,
     .conn_set_limits = srv_conn_set_limits,
+    .conn_make_link = srv_conn_make_link,
     .conn_close = srv_conn_close,
+    .lookup = env_lookup,
+    .lookup_cancel = srv_net_lookup_cancel,
     .conn_may_be_node = conn_may_be_node,
     .certificate_expiry_ms = certificate_expiry_ms,
     .file_release = file_release,

@@ -33,6 +33,9 @@ static void copy_listeners(const struct srv_config *c, struct node_config *n)
             .controller = l->controller,
             .protocol = l->protocol,
             .exposed = l->exposed,
+            .inter_broker = l->inter_broker,
+            .unbound = l->unbound,
+            .advertises_default = l->advertises_default,
         };
     }
     n->voters = kb_new_array(struct node_voter_config, c->voters_count);

@@ -33,7 +33,7 @@ enum {
 };
 
 struct meta_endpoint {
-    char *listener; /* "" for peer endpoints */
+    char *listener; /* "" in the peer endpoints of releases before 0.3 */
     char *host;
     uint16_t port;
     int16_t security_protocol; /* Kafka's: 0 PLAINTEXT … */

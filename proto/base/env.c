@@ -18,6 +18,7 @@ static const char *const close_reason_names[KB_CLOSE_REASON_MAX_] = {
     [KB_CLOSE_STALE_RANGE] = "stale_range",
     [KB_CLOSE_ERROR] = "error",
     [KB_CLOSE_HANDSHAKE] = "handshake",
+    [KB_CLOSE_UNRESOLVED] = "unresolved",
 };
 
 const char *kb_close_reason_name(enum kb_close_reason reason)
@@ -158,6 +159,23 @@ void kb_conn_resume(struct kb_conn *conn)
 void kb_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget)
 {
     conn->env->ops->conn_set_limits(conn, frame_bytes_max, budget);
+}
+
+void kb_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t send_high_bytes)
+{
+    conn->env->ops->conn_make_link(conn, frame_bytes_max, send_high_bytes);
+}
+
+struct kb_lookup *kb_env_lookup(struct kb_env *env, const char *host, kb_lookup_fn *fn, void *arg)
+{
+    return env->ops->lookup(env, host, fn, arg);
+}
+
+struct kb_lookup *kb_lookup_cancel(struct kb_lookup *l)
+{
+    if (l != NULL)
+        l->env->ops->lookup_cancel(l);
+    return NULL;
 }
 
 void kb_conn_close(struct kb_conn *conn)

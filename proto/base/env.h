@@ -21,6 +21,7 @@ struct kb_histogram;
 struct kb_timer;
 struct kb_listener;
 struct kb_conn;
+struct kb_lookup;
 struct kb_fs;
 struct kb_fd;
 
@@ -55,13 +56,14 @@ enum kb_close_reason {
     KB_CLOSE_LOCAL,       /* kb_conn_close was called */
     KB_CLOSE_PEER,        /* the other side ended it (FIN) or reset it */
     KB_CLOSE_REFUSED,     /* connect: nobody listens there: that process is not running */
-    KB_CLOSE_UNREACHABLE, /* connect: no route, or no such host */
+    KB_CLOSE_UNREACHABLE, /* connect: no route */
     KB_CLOSE_TIMEOUT,     /* connect took longer than its limit */
     KB_CLOSE_BAD_FRAME,   /* size out of bounds */
     KB_CLOSE_STALE_RANGE, /* a file range in the output queue was truncated (replication rule 2.10)
                            */
     KB_CLOSE_ERROR,       /* any other failure */
     KB_CLOSE_HANDSHAKE,   /* the TLS handshake failed; the cause has been logged */
+    KB_CLOSE_UNRESOLVED,  /* connect: the host name has no address */
     KB_CLOSE_REASON_MAX_
 };
 const char *kb_close_reason_name(enum kb_close_reason reason);
@@ -141,10 +143,20 @@ void kb_conn_resume(struct kb_conn *conn);
 /* Replace these two options. Only between frames: in the accept callback, in on_frame, or during a
  * pause that began there. */
 void kb_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget);
+/* An accepted connection has turned out to come from another node: no budget holds it back any
+ * more. Only in on_frame, before anything has been sent. */
+void kb_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t send_high_bytes);
 /* Drop queued output and close; on_close(KB_CLOSE_LOCAL) follows as an event. */
 void kb_conn_close(struct kb_conn *conn);
 /* Send what is queued, then close. */
 void kb_conn_close_after_send(struct kb_conn *conn);
+
+/* Look up the addresses of a host. fn gets them as numeric hosts, valid during the call; none if
+ * the name does not resolve. The handle is valid until fn is called or the lookup is cancelled. */
+typedef void kb_lookup_fn(void *arg, const char *const *addresses, size_t count);
+struct kb_lookup *kb_env_lookup(struct kb_env *env, const char *host, kb_lookup_fn *fn, void *arg);
+/* NULL accepted; returns NULL. */
+struct kb_lookup *kb_lookup_cancel(struct kb_lookup *l);
 
 /* The name in the client's certificate after ssl.principal.mapping.rules, without "User:" and
  * without control characters. NULL if there is none. Valid until on_close returns. */
@@ -393,7 +405,10 @@ struct kb_env_ops {
     void (*conn_pause)(struct kb_conn *);
     void (*conn_resume)(struct kb_conn *);
     void (*conn_set_limits)(struct kb_conn *, uint32_t frame_bytes_max, struct kb_budget *);
+    void (*conn_make_link)(struct kb_conn *, uint32_t frame_bytes_max, uint32_t send_high_bytes);
     void (*conn_close)(struct kb_conn *, bool after_send);
+    struct kb_lookup *(*lookup)(struct kb_env *, const char *host, kb_lookup_fn *fn, void *arg);
+    void (*lookup_cancel)(struct kb_lookup *);
     /* These two are NULL in an environment without TLS. */
     bool (*conn_may_be_node)(const struct kb_conn *, int32_t node_id, const char *host);
     int64_t (*certificate_expiry_ms)(struct kb_env *, const char *listener);
@@ -416,6 +431,9 @@ struct kb_timer {
     struct kb_env *env;
 };
 struct kb_listener {
+    struct kb_env *env;
+};
+struct kb_lookup {
     struct kb_env *env;
 };
 struct kb_conn {

@@ -570,6 +570,15 @@ void sim_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct 
     conn_from(conn)->options.budget = budget;
 }
 
+void sim_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t send_high_bytes)
+{
+    struct sim_conn *c = conn_from(conn);
+    c->options.frame_bytes_max = frame_bytes_max;
+    c->options.send_high_bytes = send_high_bytes;
+    c->options.budget = NULL;
+    c->options.answers = NULL;
+}
+
 void sim_conn_close(struct kb_conn *conn, bool after_send)
 {
     struct sim_conn *c = conn_from(conn);

@@ -125,6 +125,7 @@ static const struct kb_env_ops env_ops = {
     .conn_pause = sim_conn_pause,
     .conn_resume = sim_conn_resume,
     .conn_set_limits = sim_conn_set_limits,
+    .conn_make_link = sim_conn_make_link,
     .conn_close = sim_conn_close,
     .file_release = sim_file_release,
     .file_new = sim_file_new,

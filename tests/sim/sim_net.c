@@ -313,9 +313,9 @@ static void on_refused(void *arg)
     sim_conn_end(arg, KB_CLOSE_REFUSED);
 }
 
-static void on_unreachable(void *arg)
+static void on_unresolved(void *arg)
 {
-    sim_conn_end(arg, KB_CLOSE_UNREACHABLE);
+    sim_conn_end(arg, KB_CLOSE_UNRESOLVED);
 }
 
 static void on_timeout(void *arg)
@@ -374,7 +374,7 @@ struct kb_conn *sim_connect(struct kb_env *env, const char *host, uint16_t port,
     sim_event_init(&c->timeout, e, SIM_EV_CONNECT, on_timeout, c);
     sim_event_in(e->world, &c->timeout, timeout_ms * 1000);
     if (remote == NULL) {
-        sim_event_init(&c->wire, e, SIM_EV_CONNECT, on_unreachable, c);
+        sim_event_init(&c->wire, e, SIM_EV_CONNECT, on_unresolved, c);
         sim_event_in(e->world, &c->wire, 1000);
     } else { /* the network's event: a frozen process's SYN travels all the same */
         sim_event_init(&c->wire, NULL, SIM_EV_CONNECT, on_syn, c);

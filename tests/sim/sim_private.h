@@ -233,6 +233,7 @@ struct kb_view sim_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_
 bool sim_conn_congested(const struct kb_conn *conn);
 void sim_conn_pause(struct kb_conn *conn);
 void sim_conn_resume(struct kb_conn *conn);
+void sim_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t send_high_bytes);
 void sim_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget);
 void sim_conn_close(struct kb_conn *conn, bool after_send);
 /* The process ends: tell the other ends (kill) or not (power). */

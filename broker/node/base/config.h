@@ -40,7 +40,12 @@ struct node_listener_config {
     uint16_t advertised_port;
     bool controller; /* speaks the peer protocol instead of Kafka's; exactly one */
     enum node_protocol protocol;
-    bool exposed; /* a controller listener that admits anyone, although clients are secured */
+    bool exposed;      /* a controller listener that admits anyone, although clients are secured */
+    bool inter_broker; /* the client listener that Kafka would replicate through; at most one */
+    /* A controller listener that only says how to connect to the controllers. Other brokers reach
+     * this one through the inter-broker listener (peer/shared_port.h). */
+    bool unbound;
+    bool advertises_default; /* advertised_host is the machine's name, for want of a setting */
 };
 
 struct node_voter_config {

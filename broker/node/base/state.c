@@ -63,3 +63,11 @@ uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
     n->tick_ms = now_ms;
     return gap_ms;
 }
+
+void node_listener_bound(struct node *n, const struct node_listener_config *config,
+                         const struct kb_listener *bound)
+{
+    struct node_listener_config *own = &n->config.listeners[config - n->config.listeners];
+    if (own->advertised_port == 0)
+        own->advertised_port = kb_listener_port(bound);
+}

@@ -73,7 +73,8 @@ struct node {
     const struct node_listener_config *controller_listener;
     struct meta_config_entry *static_configs; /* borrows from config */
     size_t static_configs_count;
-    uint64_t incarnation;
+    uint64_t incarnation; /* known only to nodes, which identify each other by it */
+    uint64_t process_id;  /* identifies this incarnation to anybody else */
     uint64_t started_ms;
     struct log_dir *dir; /* identity, lock, checkpoints */
     struct kb_uuid directory_id;
@@ -140,6 +141,9 @@ struct node {
 
 /* Call every NODE_TICK_MS. Returns for how many ms the loop was paused, or 0 (rule 7.3). */
 uint64_t node_clock_tick(struct node *n, uint64_t now_ms);
+/* A listener is open. If it was to take any free port, that port is advertised from now on. */
+void node_listener_bound(struct node *n, const struct node_listener_config *config,
+                         const struct kb_listener *bound);
 void node_set_state(struct node *n, enum node_state state);
 /* Cannot go on: log, then leave the process (rule 9.3). */
 void node_panic_disk(struct node *n, const char *what, int err);

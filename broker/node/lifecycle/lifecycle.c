@@ -4,6 +4,7 @@
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/peer/shared_port.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 
@@ -72,7 +73,7 @@ static Kvorum__PeerEndpoint *endpoint_new(struct kb_arena *a, const struct node_
     Kvorum__PeerEndpoint *e = kb_arena_new(a, Kvorum__PeerEndpoint);
     KB_ASSERT(e != NULL);
     kvorum__peer_endpoint__init(e);
-    e->listener = l->controller ? (char *)(uintptr_t) "" : l->name;
+    e->listener = l->name;
     e->host = l->advertised_host;
     e->has_port = 1;
     e->port = l->advertised_port;
@@ -81,18 +82,31 @@ static Kvorum__PeerEndpoint *endpoint_new(struct kb_arena *a, const struct node_
     return e;
 }
 
+/* Peers may be unable to resolve the machine's name, so the host that Kafka's brokers would use
+ * follows it. Older releases try only the first. */
+static void fill_peer_endpoints(struct node *n, struct kb_arena *a, Kvorum__RegisterRequest *q)
+{
+    const struct node_listener_config *inter = node_inter_broker_listener(n);
+    const struct node_listener_config *shared = node_shared_port_listener(n);
+    const struct node_listener_config *own = n->controller_listener;
+    q->peer_endpoints = kb_arena_new_array(a, Kvorum__PeerEndpoint *, 2);
+    q->peer_endpoints[q->n_peer_endpoints++] = endpoint_new(a, shared != NULL ? shared : own);
+    if (shared == NULL && inter != NULL && own->advertises_default &&
+        strcmp(inter->advertised_host, own->advertised_host) != 0) {
+        Kvorum__PeerEndpoint *fallback = endpoint_new(a, own);
+        fallback->host = inter->advertised_host;
+        q->peer_endpoints[q->n_peer_endpoints++] = fallback;
+    }
+}
+
 static void fill_endpoints(struct node *n, struct kb_arena *a, Kvorum__RegisterRequest *q)
 {
-    size_t count = n->config.listeners_count;
-    q->endpoints = kb_arena_new_array(a, Kvorum__PeerEndpoint *, count);
-    q->peer_endpoints = kb_arena_new_array(a, Kvorum__PeerEndpoint *, count);
-    for (size_t i = 0; i < count; i++) {
-        const struct node_listener_config *l = &n->config.listeners[i];
-        if (l->controller)
-            q->peer_endpoints[q->n_peer_endpoints++] = endpoint_new(a, l);
-        else
-            q->endpoints[q->n_endpoints++] = endpoint_new(a, l);
+    q->endpoints = kb_arena_new_array(a, Kvorum__PeerEndpoint *, n->config.listeners_count);
+    for (size_t i = 0; i < n->config.listeners_count; i++) {
+        if (!n->config.listeners[i].controller)
+            q->endpoints[q->n_endpoints++] = endpoint_new(a, &n->config.listeners[i]);
     }
+    fill_peer_endpoints(n, a, q);
 }
 
 /* While the controller did not hear from this process, the node was unregistered, or an earlier

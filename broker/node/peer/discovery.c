@@ -83,6 +83,7 @@ static void advertise(struct node *n, const struct node_voter_config *own)
         (void)kb_free(l->advertised_host);
         l->advertised_host = kb_strdup(own->host);
         l->advertised_port = own->port;
+        l->advertises_default = false;
     }
 }
 
@@ -117,7 +118,7 @@ static void take_hello(struct probe *p, const Kvorum__PeerHello *h)
     struct node_discovery *d = p->discovery;
     struct node *n = d->node;
     char text[NODE_HELLO_REFUSAL_SIZE];
-    bool self = h->node_id == n->config.node_id && h->incarnation == n->incarnation;
+    bool self = h->node_id == n->config.node_id && h->incarnation == n->process_id;
     const char *why = self ? NULL : node_hello_refusal(n, h, text);
     if (why == NULL)
         why = node_hello_impostor(n, p->conn, h, text);
@@ -156,6 +157,7 @@ static void on_open(struct kb_conn *conn, void *user)
     struct node_hello h;
     struct kb_chain chain = {0};
     node_hello_fill(p->discovery->node, NODE_CONTROL, &h);
+    h.body.incarnation = p->discovery->node->process_id;
     h.body.has_to_node_id = 1;
     h.body.to_node_id = NODE_HELLO_PROBE;
     node_frame_write(&chain, &h.message, NULL);

@@ -6,6 +6,7 @@
 #include "broker/node/peer/hello.h"
 #include "proto/base/mutant.h"
 #include "broker/node/peer/private.h"
+#include "broker/node/peer/shared_port.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 1000,
@@ -102,6 +103,18 @@ struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, ui
     return p;
 }
 
+void node_peer_registered(struct node *n, const struct meta_broker *b)
+{
+    KB_ASSERT(b->peer_endpoints_count > 0);
+    struct node_peer *p = node_peer_get(n, b->id, b->peer_endpoints[0].host,
+                                        b->peer_endpoints[0].port);
+    (void)kb_free(p->fallback_host);
+    p->fallback_host = b->peer_endpoints_count > 1 ? kb_strdup(b->peer_endpoints[1].host) : NULL;
+    /* A shared port is dialled only once this node is registered too. */
+    if (p->dialled[NODE_DATA] == NULL && node_shared_port_of(n, b->id) != NULL)
+        kb_timer_arm(p->redial[NODE_DATA], 0);
+}
+
 void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t port)
 {
     struct node_peer *p = node_peer_find(n, id);
@@ -147,6 +160,10 @@ static void send_hello(struct node_link *l, const char *refusal)
     h.body.has_to_node_id = l->dialled;
     h.body.to_node_id = l->peer_id;
     h.body.refusal = kc_str(refusal);
+    if (refusal != NULL)
+        h.body.incarnation = l->node->process_id;
+    else if (l->shared_port)
+        node_shared_port_sign(l->node, l->peer_id, &h.body);
     node_link_send(l, &h.message, NULL);
 }
 
@@ -225,7 +242,7 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         return;
     }
     const char *why = node_hello_refusal(n, h, text);
-    if (why == NULL)
+    if (why == NULL && !l->shared_port)
         why = node_hello_impostor(n, l->conn, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
     if (why == NULL && node_peers_count(n) >= NODE_BROKERS_MAX &&
@@ -266,7 +283,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     const char *why = node_hello_refusal(l->node, h, text);
     if (why == NULL && h->node_id != l->peer_id)
         why = "another node id answers at this address";
-    if (why == NULL)
+    if (why == NULL && !l->shared_port)
         why = node_hello_impostor(l->node, l->conn, h, text);
     p->refusal_ms = 0;
     if (h->refusal != NULL || why != NULL) {
@@ -279,6 +296,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
         return;
     }
     p->redial_ms[l->purpose] = 0;
+    node_route_opened(p, l->purpose);
     peer_learn(p, l, h);
     if (l->purpose == NODE_CONTROL) {
         p->closed_ms = 0;
@@ -289,17 +307,24 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     l->node->network->handler->opened(l->node, p, l);
 }
 
+static void take_hello(struct node_link *l, Kvorum__PeerHello h)
+{
+    bool refusal = l->dialled && h.refusal != NULL;
+    if (l->state == NODE_LINK_OPEN ||
+        (l->shared_port && !refusal && !node_shared_port_verify(l->node, &h)))
+        link_close(l);
+    else if (l->dialled)
+        dialled_hello(l, &h);
+    else
+        accept_hello(l, &h);
+}
+
 static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, struct kb_block *frame,
                          struct kb_view payload)
 {
     struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
     if (m->body_case == KVORUM__PEER_MESSAGE__BODY_HELLO) {
-        if (l->state == NODE_LINK_OPEN)
-            link_close(l);
-        else if (l->dialled)
-            dialled_hello(l, m->hello);
-        else
-            accept_hello(l, m->hello);
+        take_hello(l, *m->hello);
         return;
     }
     if (l->state != NODE_LINK_OPEN || p == NULL) {
@@ -382,6 +407,7 @@ static void control_evidence(struct node_peer *p, enum kb_close_reason reason, b
 void node_peer_drop_voter(struct node_peer *p)
 {
     p->voter = false;
+    node_route_forget(p, NODE_CONTROL);
     /* Without another dial, this evidence would never be corrected (rule 7.2). Raft may
      * already take the peer for dead, and only a new control link changes that. */
     if (p->closed_ms != 0 && p->accepted[NODE_CONTROL] != NULL)
@@ -396,7 +422,9 @@ void node_peer_drop_voter(struct node_peer *p)
 void node_peer_drop_address(struct node_peer *p)
 {
     p->host = kb_free(p->host);
+    p->fallback_host = kb_free(p->fallback_host);
     p->data_open_ms = 0;
+    node_route_forget(p, NODE_DATA);
     if (node_peer_link(p, NODE_CONTROL) == NULL) /* otherwise it is about to register */
         p->console_url[0] = '\0';
     if (p->dialled[NODE_DATA] != NULL)
@@ -436,14 +464,14 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
     if (l->dialled) {
         KB_ASSERT(p != NULL);
         KB_ASSERT(p->dialled[l->purpose] == l);
+        if (!was_open)
+            node_route_failed(p, l->purpose, reason);
         p->dialled[l->purpose] = NULL;
         if (reason == KB_CLOSE_HANDSHAKE) {
             (void)snprintf(p->refusal, sizeof(p->refusal),
                            "TLS failed; see tls_handshake_failed in the logs of both");
             p->refusal_ms = node_now(n);
         }
-        if (!was_open) /* all may have moved at once, and nobody could tell the log */
-            p->by_config[l->purpose] = !p->by_config[l->purpose];
         if (!n->network->links_stopped) {
             uint32_t delay = was_open ? 0 : p->redial_ms[l->purpose];
             p->redial_ms[l->purpose] = delay == 0 ? REDIAL_FIRST_MS
@@ -519,17 +547,36 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose)
         return;
     if (purpose == NODE_CONTROL && !p->voter)
         return;
+    const struct meta_endpoint *shared = purpose == NODE_DATA ? node_shared_port_of(n, p->id)
+                                                              : NULL;
+    if (shared != NULL && !node_shared_port_may_dial(n)) {
+        node_route_forget(p, purpose);
+        p->data_open_ms = 0;
+        return;
+    }
     struct node_link *l = link_new(n, purpose, true);
     struct kb_conn_options options = link_options(n, purpose);
+    struct node_dial_address to = node_route_address(p, purpose);
+    if (shared != NULL)
+        options.listener = node_shared_port_dial_listener(n, shared);
     l->peer_id = p->id;
     l->number = ++p->link_number[purpose];
     l->state = NODE_LINK_CONNECTING;
+    l->shared_port = shared != NULL;
+    l->elsewhere = to.host != p->host;
     p->dialled[purpose] = l;
-    const struct node_voter_config *v = p->by_config[purpose] ? node_configured_voter(n, p->id)
-                                                              : NULL;
-    l->elsewhere = v != NULL && (strcmp(v->host, p->host) != 0 || v->port != p->port);
-    l->conn = kb_env_connect(n->env, v != NULL ? v->host : p->host, v != NULL ? v->port : p->port,
-                             CONNECT_TIMEOUT_MS, &options, &link_handler, l);
+    l->conn = kb_env_connect(n->env, to.host, to.port, CONNECT_TIMEOUT_MS, &options, &link_handler,
+                             l);
+}
+
+static struct node_link *link_accept(struct node *n, struct kb_conn *conn)
+{
+    struct node_link *l = link_new(n, NODE_CONTROL, false);
+    l->state = NODE_LINK_HELLO;
+    l->conn = conn;
+    LIST_INSERT_HEAD(&n->network->accepted_links, l, accepted_links);
+    kb_conn_set_handler(conn, &link_handler, l);
+    return l;
 }
 
 static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer_port, void *arg)
@@ -537,15 +584,18 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     struct node *n = arg;
     (void)peer_host;
     (void)peer_port;
-    if (n->network->links_stopped) {
+    if (n->network->links_stopped)
         kb_conn_close(conn);
-        return;
-    }
-    struct node_link *l = link_new(n, NODE_CONTROL, false);
-    l->state = NODE_LINK_HELLO;
-    l->conn = conn;
-    LIST_INSERT_HEAD(&n->network->accepted_links, l, accepted_links);
-    kb_conn_set_handler(conn, &link_handler, l);
+    else
+        (void)link_accept(n, conn);
+}
+
+void node_links_adopt(struct node *n, struct kb_conn *conn, struct kb_block *frame)
+{
+    struct node_link *l = link_accept(n, conn);
+    l->shared_port = true;
+    kb_conn_make_link(conn, NODE_PEER_FRAME_BYTES_MAX, SEND_HIGH_BYTES);
+    on_frame(conn, l, frame);
 }
 
 /* ---- the clock
@@ -655,13 +705,16 @@ int node_links_start(struct node *n, char **ret_reason)
     const struct node_listener_config *c = n->controller_listener;
     struct kb_conn_options options = link_options(n, NODE_CONTROL);
     options.on_full = on_full;
-    int r = kb_env_listen(n->env, c->host, c->port, &options, on_accept, n,
-                          &n->network->peer_listener);
+    int r = c->unbound ? 0
+                       : kb_env_listen(n->env, c->host, c->port, &options, on_accept, n,
+                                       &n->network->peer_listener);
     if (r < 0) {
         *ret_reason = kb_asprintf("cannot listen on %s:%u for %s: %s", c->host, c->port, c->name,
                                   kb_err_text(r));
         return r;
     }
+    if (!c->unbound)
+        node_listener_bound(n, c, n->network->peer_listener);
     for (size_t i = 0; i < n->config.voters_count; i++) {
         const struct node_voter_config *v = &n->config.voters[i];
         if (v->id >= 0 && v->id != n->config.node_id)
@@ -768,6 +821,7 @@ void node_links_free(struct node *n)
         }
         (void)kb_timer_free(p->grace);
         (void)kb_free(p->host);
+        (void)kb_free(p->fallback_host);
         (void)kb_free(p);
     }
     kb_map_release(&n->network->peers);

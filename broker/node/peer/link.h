@@ -12,6 +12,7 @@
 #include "proto/base/uuid.h"
 #include "proto/cluster/peer.pb-c.h"
 
+struct meta_broker;
 struct node;
 
 enum node_purpose { NODE_CONTROL, NODE_DATA, NODE_PURPOSE_COUNT_ };
@@ -37,9 +38,10 @@ struct node_link {
     struct kb_uuid peer_directory;
     struct meta_supported peer_supported;
     uint64_t number;
-    uint64_t serial; /* never used twice in this process life */
-    bool checks;     /* its frames have a check */
-    bool elsewhere;  /* dialled by the configuration alone: who answers there may be anybody */
+    uint64_t serial;  /* never used twice in this process life */
+    bool checks;      /* its frames have a check */
+    bool elsewhere;   /* not dialled at the peer's first address: anybody may answer there */
+    bool shared_port; /* through a broker's inter-broker listener (shared_port.h) */
     uint64_t opened_ms;
     uint64_t heard_ms;      /* last frame */
     uint64_t partial_bytes; /* of the next one, at the last look ... */
@@ -54,20 +56,28 @@ struct node_link {
     LIST_ENTRY(node_link) accepted_links;
 };
 
+/* How this node's attempts to connect to a peer are going. Private to route.c. */
+struct node_route {
+    unsigned address;          /* which of the peer's addresses is tried */
+    uint64_t failing_since_ms; /* 0 = the last attempt succeeded */
+    uint64_t logged_ms;        /* 0 = this failure has not been logged */
+    char failure[384];         /* "host:port: reason" */
+};
+
 /* Another broker, known from the configuration or from the image. */
 struct node_peer {
     struct node *node;
     int32_t id;
-    char *host; /* of its controller listener; may be NULL while unknown */
+    char *host; /* where it accepts links; may be NULL while unknown */
     uint16_t port;
-    bool voter; /* configured or by the log */
+    char *fallback_host; /* another host for that port, by its registration; may be NULL */
+    bool voter;          /* configured or by the log */
     struct node_link *dialled[NODE_PURPOSE_COUNT_];
     struct node_link *accepted[NODE_PURPOSE_COUNT_]; /* the served one: highest number */
     uint64_t link_number[NODE_PURPOSE_COUNT_];       /* last number we dialled with */
     struct kb_timer *redial[NODE_PURPOSE_COUNT_];
     uint32_t redial_ms[NODE_PURPOSE_COUNT_];
-    bool by_config[NODE_PURPOSE_COUNT_]; /* the next dial goes where controller.quorum.voters says,
-                                            not where the log does (11.2) */
+    struct node_route routes[NODE_PURPOSE_COUNT_];
     /* Failure detection of our own control link (rules 7.2, 7.3). */
     uint64_t incarnation; /* as last seen in a hello, 0 = never */
     uint64_t heard_ms;    /* last control frame, either direction of dialling */
@@ -96,6 +106,8 @@ struct node_peer {
 
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */
 int node_links_start(struct node *n, char **ret_reason);
+/* Take over a connection of the inter-broker listener whose first frame node_shared_port_admits. */
+void node_links_adopt(struct node *n, struct kb_conn *conn, struct kb_block *frame);
 void node_links_stop(struct node *n); /* closes all */
 /* Close the links to peers of another bootstrap or without a required feature level. */
 void node_links_recheck(struct node *n);
@@ -107,6 +119,8 @@ void node_links_fail_calls(struct node *n);
 /* The peer with this id, made when host is given and it is new; NULL otherwise. Addresses are
  * updated. */
 struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, uint16_t port);
+/* Take the addresses in a broker's registration. */
+void node_peer_registered(struct node *n, const struct meta_broker *b);
 struct node_peer *node_peer_find(struct node *n, int32_t id);
 /* Keep a control link to this node. The address counts only if none is known yet. Ignores this
  * node's own id, a negative id and a NULL host. */

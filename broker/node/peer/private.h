@@ -16,6 +16,7 @@ struct node_network {
     uint64_t ping_heard_ms; /* of any peer; 0 = never */
     uint64_t peers_index;   /* the furthest that the image of any has got, by their pings */
     uint64_t link_serial;
+    struct kb_log_rate stranger_rate;   /* of refusals on the shared port */
     uint64_t proof_sequence;            /* of the last ping that asked for a sign of life */
     struct meta_levels required_levels; /* of every peer */
     struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
@@ -26,6 +27,19 @@ void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 void node_link_ping(struct node_link *l, uint64_t sequence);
 /* If this node leads, tell a broker that has not connected to it: it may not know of this voter. */
 void node_peer_announce_leader(struct node_peer *p);
+
+/* route.c */
+struct node_dial_address {
+    const char *host; /* borrowed from the peer or the configuration */
+    uint16_t port;
+};
+/* Where the next connection of this purpose goes. p->host must be known. */
+struct node_dial_address node_route_address(const struct node_peer *p, enum node_purpose purpose);
+/* The connection closed before its hello was accepted: note why, and try the next address. */
+void node_route_failed(struct node_peer *p, enum node_purpose purpose, enum kb_close_reason reason);
+void node_route_opened(struct node_peer *p, enum node_purpose purpose);
+/* This node no longer tries to connect. */
+void node_route_forget(struct node_peer *p, enum node_purpose purpose);
 
 /* rpc.c: complete the call that m responds to; complete all calls without a response. */
 void node_link_take_answer(struct node_link *l, const Kvorum__PeerMessage *m,

@@ -365,7 +365,7 @@ void node_founding_records(struct node *n, struct meta_records *ret)
     const char *agreed = node_identity_agreed_id(n);
     struct meta_founding f = {
         .cluster_id = agreed != NULL ? agreed : made,
-        .founding_id = n->incarnation,
+        .founding_id = n->process_id,
         .voters = voters,
         .voters_count = count,
         .topic_configs = n->static_configs,

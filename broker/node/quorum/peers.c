@@ -17,7 +17,7 @@ void node_peers_update(struct node *n)
         const struct meta_broker *b = meta_image_broker_at(n->image, i);
         if (b->id == n->config.node_id || b->peer_endpoints_count == 0)
             continue;
-        (void)node_peer_get(n, b->id, b->peer_endpoints[0].host, b->peer_endpoints[0].port);
+        node_peer_registered(n, b);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/peer/shared_port.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/quota.h"
 #include "broker/node/request/session_private.h"
@@ -73,10 +74,34 @@ void node_client_set_user(struct node_client *c, const char *name)
     (void)kb_free(principal);
 }
 
+static void client_free(struct node_client *c);
+
+/* The first frame on a shared port says whether a client or a broker has connected. Returns whether
+ * it was meant for the peer layer; c may then be freed. */
+static bool hand_to_peer_layer(struct node_client *c, struct kb_block *frame)
+{
+    struct node *n = c->node;
+    struct kb_conn *conn = c->conn;
+    struct kb_view bytes = kb_view_of(frame->data, frame->size);
+    c->may_be_broker = false;
+    if (!node_shared_port_is_hello(bytes))
+        return false;
+    if (node_shared_port_admits(n, bytes, c->host)) {
+        client_free(c);
+        node_links_adopt(n, conn, frame);
+    } else {
+        c->closing = true;
+        kb_conn_close(conn);
+    }
+    return true;
+}
+
 static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 {
     struct node_client *c = user;
     (void)conn;
+    if (c->may_be_broker && hand_to_peer_layer(c, frame))
+        return;
     node_client_touch(c);
     struct node_request *rq = node_request_new(c->node, frame, kb_view_of(frame->data, frame->size),
                                                c->host, c->listener->config->name);
@@ -198,6 +223,7 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     c->node = l->node;
     c->listener = l;
     c->conn = conn;
+    c->may_be_broker = l->config == node_shared_port_listener(l->node);
     TAILQ_INIT(&c->requests);
     c->number = ++t->accepted;
     (void)snprintf(c->host, sizeof(c->host), "%s", peer_host);
@@ -259,6 +285,7 @@ int node_clients_start(struct node *n, char **ret_reason)
                                       config->port, config->name, kb_err_text(r));
             return r;
         }
+        node_listener_bound(n, config, l->listener);
     }
     return 0;
 }

@@ -12,6 +12,7 @@ struct node_client {
     TAILQ_HEAD(node_pipeline, node_request) requests; /* in progress, oldest first */
     size_t requests_count;
     bool closing;
+    bool may_be_broker;     /* on a shared port, until its first frame */
     bool muted;             /* by a quota: no further request is read */
     struct node_mute *mute; /* NULL until it is throttled */
     char host[64];

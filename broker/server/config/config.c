@@ -392,6 +392,7 @@ void srv_config_finish(struct srv_config *c)
     if (c->errors_count > errors)
         return;
     srv_config_check_protocols(c);
+    srv_config_choose_inter_broker(c);
     if (c->errors_count == errors)
         srv_config_finish_tls(c);
     srv_config_finish_sasl(c);

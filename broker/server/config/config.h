@@ -49,7 +49,10 @@ struct srv_listener_setting {
     char *host; /* to bind; "" = all addresses */
     uint16_t port;
     bool controller;
-    bool implicit; /* a controller listener that `listeners` does not name */
+    bool implicit;     /* a controller listener that `listeners` does not name */
+    bool inter_broker; /* these three as in node_listener_config */
+    bool unbound;
+    bool advertises_default;
     char *advertised_host;
     uint16_t advertised_port; /* 0 = the port that was bound */
     enum node_protocol protocol;

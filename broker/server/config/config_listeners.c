@@ -98,7 +98,11 @@ static void parse_advertised(struct srv_config *c)
             return;
         }
         struct srv_listener_setting *l = find_listener(c, a.name);
-        if (l == NULL || l->implicit)
+        if (l != NULL && l->unbound)
+            srv_config_warn(
+                c, "advertised.listeners: %s is ignored, because this broker has no such listener",
+                a.name);
+        else if (l == NULL || l->implicit)
             srv_config_error(c,
                              "advertised.listeners has %s, which is not in listeners. Add "
                              "%s://:%u there",
@@ -155,7 +159,8 @@ static const char *implicit_host(struct srv_config *c, const struct srv_voter_se
     return "";
 }
 
-/* A voter binds the port that the other voters dial. An observer registers any free port. */
+/* A voter binds the port that the other voters dial. A broker without the controller role binds
+ * none: as in Kafka, other brokers reach it through its inter-broker listener. */
 static struct srv_listener_setting *add_implicit(struct srv_config *c, const char *name)
 {
     const struct srv_voter_setting *self = srv_config_voter(c, c->node_id);
@@ -176,10 +181,12 @@ static struct srv_listener_setting *add_implicit(struct srv_config *c, const cha
     }
     if (self == NULL && !c->observer && c->voters_count == 1)
         self = &c->voters[0];
-    struct srv_listener_setting made = {.name = kb_strdup(name),
-                                        .host = kb_strdup(implicit_host(c, self)),
-                                        .port = self != NULL ? self->port : 0,
-                                        .implicit = true};
+    struct srv_listener_setting made = {
+        .name = kb_strdup(name),
+        .host = kb_strdup(c->observer ? "localhost" : implicit_host(c, self)),
+        .port = self != NULL ? self->port : 0,
+        .implicit = true,
+        .unbound = c->observer};
     return add_listener(c, &made) ? &c->listeners[c->listeners_count - 1] : NULL;
 }
 
@@ -291,8 +298,41 @@ static void finish_advertised(struct srv_config *c)
         if (own_name == NULL)
             own_name = default_advertised_host(c);
         advertise(l, own_name, l->advertised_port);
+        l->advertises_default = true;
     }
     (void)kb_free(own_name);
+}
+
+/* Kafka takes the listener that is named by either key. Where it would refuse to start, the first
+ * listener of that protocol is a better guess than the first of all, and a local address is the
+ * worst. */
+static int inter_broker_rank(const struct srv_config *c, const struct srv_listener_setting *l)
+{
+    const char *protocol = srv_config_text(c, "security.inter.broker.protocol");
+    if (l->controller)
+        return 0;
+    if (srv_config_has(c, "inter.broker.listener.name") &&
+        strcasecmp(l->name, srv_config_text(c, "inter.broker.listener.name")) == 0)
+        return 6;
+    if (strcasecmp(l->name, protocol) == 0)
+        return 5;
+    return 1 + 2 * (strcasecmp(node_protocol_name(l->protocol), protocol) == 0) +
+           !srv_is_loopback(l->advertised_host);
+}
+
+void srv_config_choose_inter_broker(struct srv_config *c)
+{
+    struct srv_listener_setting *chosen = NULL;
+    int best = 0;
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        int rank = inter_broker_rank(c, &c->listeners[i]);
+        if (rank > best) {
+            chosen = &c->listeners[i];
+            best = rank;
+        }
+    }
+    if (chosen != NULL)
+        chosen->inter_broker = true;
 }
 
 void srv_config_finish_listeners(struct srv_config *c)

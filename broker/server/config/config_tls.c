@@ -134,7 +134,7 @@ static void check_exposure(struct srv_config *c, struct srv_listener_setting *l,
                          "%s is set, but listener %s has no TLS. Map it to SSL in "
                          "listener.security.protocol.map",
                          c->peer_names_count > 0 ? PEER_NAMES : PEER_MODE, l->name);
-    l->exposed = has_tls ? strcmp(mode, "require") != 0 : secured;
+    l->exposed = !l->unbound && (has_tls ? strcmp(mode, "require") != 0 : secured);
     if (l->exposed)
         srv_config_warn(
             c,

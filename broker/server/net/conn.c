@@ -131,7 +131,10 @@ static void on_deadline(void *arg)
     }
     if (dialling)
         srv_resolver_doubt(c->net->resolver, c->host);
-    srv_conn_fail(c, dialling ? KB_CLOSE_TIMEOUT : KB_CLOSE_LOCAL);
+    if (c->state == SRV_CONN_RESOLVING)
+        srv_conn_fail(c, KB_CLOSE_UNRESOLVED);
+    else
+        srv_conn_fail(c, dialling ? KB_CLOSE_TIMEOUT : KB_CLOSE_LOCAL);
 }
 
 void srv_conn_set_timeout(struct srv_conn *c, uint64_t delay_ms)
@@ -334,6 +337,17 @@ void srv_conn_set_limits(struct kb_conn *kc, uint32_t frame_bytes_max, struct kb
 {
     conn_of(kc)->options.frame_bytes_max = frame_bytes_max;
     conn_of(kc)->options.budget = budget;
+}
+
+void srv_conn_make_link(struct kb_conn *kc, uint32_t frame_bytes_max, uint32_t send_high_bytes)
+{
+    struct srv_conn *c = conn_of(kc);
+    KB_ASSERT(c->incoming);
+    KB_ASSERT(c->charged_bytes == 0);
+    c->options.frame_bytes_max = frame_bytes_max;
+    c->options.send_high_bytes = send_high_bytes;
+    c->options.budget = NULL;
+    c->options.answers = NULL;
 }
 
 void srv_conn_close(struct kb_conn *kc, bool after_send)

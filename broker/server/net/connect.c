@@ -133,7 +133,7 @@ static void on_resolved(void *arg, int result, const struct srv_addresses *addre
     struct srv_conn *c = arg;
     c->lookup = NULL;
     if (result < 0) {
-        srv_conn_fail(c, KB_CLOSE_UNREACHABLE);
+        srv_conn_fail(c, KB_CLOSE_UNRESOLVED);
         return;
     }
     c->addresses = *addresses;

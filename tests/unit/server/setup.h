@@ -113,6 +113,8 @@ static inline void setup_summary(const struct srv_config *c, struct kb_buf *to)
         const struct srv_listener_setting *l = &c->listeners[i];
         kb_buf_printf(to, " %s %s:%u as %s:%u;", l->name, l->host, l->port, l->advertised_host,
                       l->advertised_port);
+        if (l->inter_broker || l->unbound)
+            kb_buf_printf(to, " %s %s;", l->unbound ? "unbound" : "inter-broker", l->name);
     }
     for (size_t i = 0; i < c->topics_count; i++) {
         const struct srv_topic_setting *t = &c->topics[i];

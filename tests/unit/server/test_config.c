@@ -289,10 +289,10 @@ START_TEST(config__listeners_left_out_are_made_up)
     ck_assert_str_eq(c.listeners[1].advertised_host, "b");
     ck_assert_str_eq(c.listeners[0].advertised_host, "10.0.0.5");
     srv_config_release(&c);
-    /* An observer's: any free port. */
+    /* An observer binds none. */
     finish(&c, THREE "node.id=9\n");
     ck_assert_uint_eq(c.listeners_count, 2);
-    ck_assert_uint_eq(c.listeners[1].port, 0);
+    ck_assert(c.listeners[1].unbound);
     (void)gethostname(host, sizeof(host) - 1);
     ck_assert_str_eq(c.listeners[0].advertised_host, host);
     srv_config_release(&c);

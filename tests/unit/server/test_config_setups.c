@@ -131,13 +131,28 @@ START_TEST(controller__implicit_listener_is_not_exposed_further)
 {
     check_file("listeners=A://127.0.0.1:1\ncontroller.quorum.voters=1@127.0.0.1:2",
                "CONTROLLER 127.0.0.1:2 as");
-    check_file("listeners=A://127.0.0.1:1\ncontroller.quorum.voters=1@127.0.0.1:2\nnode.id=4",
-               "observer 4;|CONTROLLER 127.0.0.1:0 as 127.0.0.1:0");
     check_file("listeners=A://b1:1\ncontroller.quorum.voters=1@b1:2", "CONTROLLER b1:2 as");
     check_file("listeners=A://:1\ncontroller.quorum.voters=1@b1:2",
                "CONTROLLER :2 as b1:2|!warning");
     check_file("listeners=A://b1:1\ncontroller.quorum.voters=1@nat:2",
                "CONTROLLER :2 as|open on all addresses");
+}
+END_TEST
+
+#define BROKER "node.id=4\nprocess.roles=broker\ncontroller.quorum.voters=1@c:9093\n"
+
+START_TEST(broker__is_reached_through_its_inter_broker_listener)
+{
+    check_file(BROKER "listeners=A://b:1", "inter-broker A;|unbound CONTROLLER;|!warning");
+    check_file(BROKER "listeners=A://b:1,B://b:2\ninter.broker.listener.name=b", "inter-broker B;");
+    check_file(BROKER "listeners=A://b:1,PLAINTEXT://b:2", "inter-broker PLAINTEXT;");
+    check_file(BROKER "listeners=A://localhost:1,B://b:2", "inter-broker B;");
+    check_file(BROKER "listeners=A://b:1,CONTROLLER://:2", "inter-broker A;|!unbound");
+    check_file(BROKER "listeners=A://:1\nadvertised.listeners=A://b:1,CONTROLLER://b:2",
+               "unbound CONTROLLER;|CONTROLLER is ignored");
+    check_file(BROKER "advertised.listeners=A://b:1\nauthorizer.class.name="
+                      "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+               "unbound CONTROLLER;|!admits nodes without authentication");
 }
 END_TEST
 
@@ -217,5 +232,6 @@ UNIT_MAIN("config_setups", environment__bitnami_names_are_read,
           protocols__plaintext_needs_no_complete_map, ranges__are_kafkas,
           defaults__follow_what_is_set, advertised__addresses,
           controller__implicit_listener_is_not_exposed_further,
+          broker__is_reached_through_its_inter_broker_listener,
           quorum__bootstrap_servers_are_voters_without_ids, quorum__zookeeper_means_alone,
           refused__keys_stop_the_start_unless_harmless, topics__wurstmeister_syntax)

@@ -151,7 +151,7 @@ START_TEST(dial__failures_are_told_apart)
     world_open(&w, NULL);
     ck_assert_int_eq(dial_fails(&w, "127.0.0.1", free_port(), 5000), KB_CLOSE_REFUSED);
     ck_assert_int_eq(dial_fails(&w, "localhost", free_port(), 5000), KB_CLOSE_REFUSED);
-    ck_assert_int_eq(dial_fails(&w, "no-such-host.invalid", 9092, 8000), KB_CLOSE_UNREACHABLE);
+    ck_assert_int_eq(dial_fails(&w, "no-such-host.invalid", 9092, 8000), KB_CLOSE_UNRESOLVED);
     /* A listener whose queue is full accepts no more: the dial runs into its limit. */
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof(a);

@@ -160,7 +160,7 @@ START_TEST(connect__tells_refused_unreachable_and_timeout_apart)
     (void)kb_env_connect(env, "nowhere", 1234, 1000, &options, &handler, &ends[1]);
     sim_world_run_for(p.world, 100);
     ck_assert(ends[0].closed && ends[0].reason == KB_CLOSE_REFUSED);
-    ck_assert(ends[1].closed && ends[1].reason == KB_CLOSE_UNREACHABLE);
+    ck_assert(ends[1].closed && ends[1].reason == KB_CLOSE_UNRESOLVED);
     sim_net_cut(p.b, p.a);
     (void)kb_env_connect(env, "b", 9092, 1000, &options, &handler, &ends[2]);
     sim_world_run_for(p.world, 990);
