@@ -39,6 +39,9 @@ commit_number() {
     echo $((16#${id:0:6} % 2000))
 }
 
+# Scenarios take their layouts in turn by this number, unless LAYOUT names one (tests/harness/README.md).
+export LAYOUT_TURN=${LAYOUT_TURN:-$(commit_number)}
+
 # For builds that only tests use: quick to compile, with line numbers for sanitizer reports.
 QUICK_BUILD=(-Doptimization=1 -Ddebug=false -Dc_args=-g1)
 

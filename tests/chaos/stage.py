@@ -14,7 +14,6 @@ import wire
 from bench import Bench
 from faults_crash import status
 from load import Failure, expect, wait_until
-from wire import Connection
 
 GROUPS = (3, 2)  # consumer groups and members of each; the third is cooperative
 INTERVAL_MS = 20
@@ -53,15 +52,14 @@ class Rows:
 class ChaosBench(Bench):
     """The bench of one row: figures for the report, and a last look at the disks."""
 
-    def __init__(self, args):
-        super().__init__(args.binary, args.judge, args.keep)
+    def __init__(self, args, layout):
+        super().__init__(args.binary, args.judge, args.keep, layout)
         self.groups = GROUPS
         self.shim_library = os.path.join(os.path.dirname(args.judge), "..", "chaos", "libshim.so")
         self.long = args.long
         self.old_commit = args.old
         self.build_dir = args.build
         self.hours = args.soak
-        self.figures = {}
         self.settings_used = []  # of each load
         self.library = None  # a librdkafka instead of Debian's
 
@@ -90,7 +88,7 @@ class ChaosBench(Bench):
         for cluster in self.clusters:
             if not any(b.alive() for b in cluster.brokers):
                 continue
-            ends = [(b.id, b.process.poll()) for b in cluster.brokers if not b.alive()]
+            ends = [(b.id, b.process.poll()) for b in cluster.nodes if not b.alive()]
             expect(not ends, "ended before the end: %s", ends)
             expect(cluster.stop(40), "a broker did not stop cleanly")
             looked += logs.check(cluster, "load", 256)
@@ -106,7 +104,7 @@ class ChaosBench(Bench):
 
     def close(self, failed):
         for cluster in self.clusters:
-            for b in cluster.brokers:
+            for b in cluster.nodes:
                 if b.alive():
                     b.process.send_signal(signal.SIGCONT)
         super().close(failed)
@@ -149,8 +147,7 @@ class Stage:
             self.start(assignments, configs, partitions)
 
     def start(self, assignments=None, configs=None, partitions=6):
-        self.cluster.start()
-        self.wait_healthy()
+        self.bench.start(self.cluster)
         if assignments or configs:
             with self.connect(self.cluster.brokers[0]) as c:
                 error, message = c.create_topic("load", partitions, 3, configs, assignments)
@@ -193,7 +190,7 @@ class Stage:
     # ---- looking
 
     def connect(self, broker, timeout=15):
-        return Connection(broker.port, timeout, broker.host)
+        return broker.connect(timeout)
 
     def metadata(self, topic, broker=None, create=False):
         """What some broker, or this one, says; None when nobody answers."""
@@ -238,7 +235,7 @@ class Stage:
             return sum(all(w in line for w in words) for line in f)
 
     def all_alive(self):
-        for b in self.cluster.brokers:
+        for b in self.cluster.nodes:
             expect(b.alive(), "node %d ended with %s", b.id, b.process.poll())
 
     def others(self, broker):

@@ -26,7 +26,7 @@ def broker_defaults(bench):
                                 "max.decompressed.message.bytes": 1000, "max.incremental.fetch.session.cache.slots": 2})
     bench.start(cluster)
     batch = wire.batch([b"value " * 50000])
-    with wire.Connection(cluster.broker(1).port) as c:
+    with cluster.broker(1).connect() as c:
         c.create_topic("t", 1, 1)
         expect(c.produce("t", 0, batch) == (wire.NONE, 0), "the batch was refused")
         stored = c.fetch("t", 0, 0)[2][HEAD_BYTES:]

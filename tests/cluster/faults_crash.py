@@ -9,8 +9,7 @@ import subprocess
 import time
 
 import wire
-from load import PARTITIONS, Load, expect, wait_until
-from wire import Connection
+from load import PARTITIONS, expect, wait_until
 
 
 def busiest(leaders):
@@ -18,7 +17,7 @@ def busiest(leaders):
 
 
 def status(bench, cluster):
-    done = subprocess.run([bench.binary, "status", "-o", "json", "-b", cluster.bootstrap()], stdout=subprocess.PIPE,
+    done = subprocess.run([bench.binary, "status", "-o", "json", *cluster.admin_flags()], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, timeout=30)
     try:
         return json.loads(done.stdout)
@@ -31,7 +30,7 @@ def wait_served(cluster, topic, partition, timeout=30):
     def probe():
         for b in cluster.brokers:
             try:
-                with Connection(b.port) as c:
+                with b.connect() as c:
                     if b.alive() and c.end_offset(topic, partition)[0] == wire.NONE:
                         return b.id
             except (OSError, wire.Closed):
@@ -51,14 +50,15 @@ def kill_all(bench):
     for number in range(2):
         time.sleep(1.5)
         began = time.monotonic()
-        for b in random.sample(cluster.brokers, 3):
+        for b in random.sample(cluster.nodes, len(cluster.nodes)):
             b.process.send_signal(signal.SIGKILL)
-        expect(time.monotonic() - began < 0.1, "the three kills took more than 100 ms")
-        for b in cluster.brokers:
+        expect(time.monotonic() - began < 0.1, "the kills took more than 100 ms")
+        for b in cluster.nodes:
             b.process.wait()
+        for b in cluster.brokers:
             os.mkdir(os.path.join(b.dir, "ghost-%d" % number))  # all that a kill left of a log that was being made
         began = time.monotonic()
-        for b in random.sample(cluster.brokers, 3):
+        for b in random.sample(cluster.nodes, len(cluster.nodes)):
             time.sleep(random.uniform(0, 0.5))
             b.start()
         load.wait_full()
@@ -77,7 +77,7 @@ def check_frozen(cluster, connection, topic):
     error, offset = connection.receive_produce()
     if error != wire.NONE:
         return "refused (%d)" % error
-    with Connection(cluster.broker(wait_served(cluster, topic, 0)).port) as c:
+    with cluster.broker(wait_served(cluster, topic, 0)).connect() as c:
         records = c.fetch(topic, 0, offset)[2]
     expect(b"sent to a frozen leader" in records, "a frozen leader acknowledged offset %d, and it is gone", offset)
     return "kept"
@@ -98,7 +98,7 @@ def freeze(cluster, load, seconds):
     victim = cluster.broker(busiest(load.wait_full()["leaders"]))
     others = [b for b in cluster.brokers if b is not victim]
     topic = "frozen-%s" % seconds
-    with Connection(victim.port) as zombie, Connection(others[0].port) as observer:
+    with victim.connect() as zombie, others[0].connect() as observer:
         error, message = zombie.create_topic(topic, assignments=[[victim.id, others[0].id, others[1].id]])
         expect(error == wire.NONE, "CreateTopics: %d %s", error, message)
         expect(wait_served(cluster, topic, 0) == victim.id, "%s is not led by its preferred leader", topic)
@@ -136,12 +136,11 @@ def read_back_moved(bench):
     cluster = bench.cluster(settings={"auto.leader.rebalance.enable": "false"})
     bench.start(cluster)
     victim, other, _ = cluster.brokers
-    load = Load(bench.judge, "127.0.0.1:%d" % other.port)  # so that it does not wait for the victim's Metadata
-    bench.loads.append(load)
+    load = bench.load(cluster, bootstrap="%s:%d" % (other.host, other.port))  # so that it does not wait for the victim's Metadata
     load.start()
     expect(victim.id in load.wait_full()["leaders"], "node %d leads nothing", victim.id)
     acked = load.ask("stop", "stopped")["acked"]
-    with Connection(other.port) as observer:
+    with other.connect() as observer:
         victim.process.send_signal(signal.SIGSTOP)
         try:
             load.say("verify")
@@ -237,7 +236,7 @@ def power_cut_control(bench):
     """Acknowledged from page caches, as Kafka's default does it: this must lose records, or power-cut proves nothing."""
     cluster, disks = bench.cluster_on_volumes((1, 2, 3), 128, {"kvorum.reserve.bytes": 8 << 20})
     bench.start(cluster)
-    with Connection(cluster.brokers[0].port) as c:
+    with cluster.brokers[0].connect() as c:
         error, message = c.create_topic("load", PARTITIONS, 3, {"flush.messages": "9223372036854775807"})
     expect(error == wire.NONE, "CreateTopics: %s %s", error, message)
     load = bench.load(cluster, interval_ms=5)
@@ -299,11 +298,11 @@ def no_quorum(bench):
     bench.start(cluster)
     load = bench.load(cluster)
     load.start()
-    with Connection(cluster.brokers[0].port) as c:
+    with cluster.brokers[0].connect() as c:
         expect(c.create_topic("left", assignments=[[1, 2, 3]])[0] == wire.NONE, "the topic 'left' cannot be made")
     wait_served(cluster, "left", 0)
     left = cluster.brokers[0]
-    with Connection(left.port) as c:
+    with left.connect() as c:
         error, offset = wait_until("a first record", lambda: (lambda r: r if r[0] == 0 else None)(
             c.produce("left", 0, wire.batch([b"before"]))), 20)
     for b in cluster.brokers[1:]:
@@ -311,7 +310,7 @@ def no_quorum(bench):
     for b in cluster.brokers[1:]:
         b.process.wait()
     time.sleep(0.3)
-    with Connection(left.port) as c:
+    with left.connect() as c:
         error, _, records = c.fetch("left", 0, offset)
         expect(error == wire.NONE and b"before" in records, "the one node left does not serve reads (error %d)", error)
         first, _ = c.produce("left", 0, wire.batch([b"during"]), timeout_ms=2000)
@@ -326,9 +325,9 @@ def no_quorum(bench):
         expect(refused != wire.NONE, "a topic was made without a majority")
     state = status(bench, cluster)
     expect(state.get("metadata_changes") is False and state.get("nodes_up") == 1, "status without a majority: %s", state)
-    shown = subprocess.run([bench.binary, "status", "-b", cluster.bootstrap()], stdout=subprocess.PIPE, text=True, timeout=30).stdout
+    shown = subprocess.run([bench.binary, "status", *cluster.admin_flags()], stdout=subprocess.PIPE, text=True, timeout=30).stdout
     expect("STOPPED (1 of 3 controllers" in shown, "kvorum status does not say that changes are stopped: %s", shown)
-    health = subprocess.run([bench.binary, "health", "-b", cluster.bootstrap()], stdout=subprocess.PIPE, text=True, timeout=30)
+    health = subprocess.run([bench.binary, "health", *cluster.admin_flags()], stdout=subprocess.PIPE, text=True, timeout=30)
     expect(health.returncode == 10, "kvorum health: exit %d without a majority", health.returncode)
     cluster.brokers[1].start()
     wait_until("one node back heals it", lambda: load.cluster()["steady"], 60, 0.2)

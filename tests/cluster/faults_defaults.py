@@ -13,18 +13,18 @@ def expect(what, got, wanted):
 
 
 def create(broker, **options):
-    with wire.Connection(broker.port) as connection:
+    with broker.connect() as connection:
         expect("CreateTopics", connection.create_topic("t", **options)[0], wire.NONE)
 
 
 def describe(broker):
-    with wire.Connection(broker.port) as connection:
+    with broker.connect() as connection:
         return connection.metadata("t", create=False)
 
 
 def restart(bench, cluster, settings):
     cluster.stop()
-    for broker in cluster.brokers:
+    for broker in cluster.nodes:
         broker.write_config(settings)
     bench.start(cluster)
 
@@ -32,7 +32,7 @@ def restart(bench, cluster, settings):
 def default_removed(bench):
     def retention():
         command = [bench.binary, "config", "explain", "retention.ms", "topic", "t", "-o", "json"]
-        return json.loads(subprocess.check_output([*command, "-b", cluster.bootstrap()], timeout=30))["value"]
+        return json.loads(subprocess.check_output([*command, *cluster.admin_flags()], timeout=30))["value"]
 
     cluster = bench.cluster(1, {"log.retention.ms": 3000})
     bench.start(cluster)
@@ -76,7 +76,7 @@ def recreated_epochs(bench):
     create(broker, partitions=1)
     restart(bench, cluster, {})
     epoch = describe(broker)["epochs"][0]
-    with wire.Connection(broker.port) as connection:
+    with broker.connect() as connection:
         connection.delete_topic("t")
         create(broker, partitions=1)
         expect("leader epoch", describe(broker)["epochs"][0], epoch + 1)

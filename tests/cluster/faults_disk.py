@@ -8,7 +8,6 @@ import time
 
 import wire
 from load import Failure, expect, wait_until
-from wire import Connection
 
 VOLUME_MB = 128
 SETTINGS = {"kvorum.reserve.bytes": 4 << 20, "log.segment.bytes": 4 << 20}
@@ -30,7 +29,7 @@ def write_until(cluster, node, topic, wanted, timeout=60):
     """Write to a partition at this node until it answers with one of the wanted errors; what was acknowledged meanwhile."""
     acked = []
     until = time.monotonic() + timeout
-    with Connection(cluster.broker(node).port) as c:
+    with cluster.broker(node).connect() as c:
         while time.monotonic() < until:
             value = b"%06d " % len(acked) + LINE.encode() * 8
             error, offset = c.produce(topic, 0, wire.batch([value]), timeout_ms=3000)
@@ -43,7 +42,7 @@ def write_until(cluster, node, topic, wanted, timeout=60):
 
 def check_reads(cluster, node, topic, acked):
     """Everything acknowledged is served by the node, full or not."""
-    with Connection(cluster.broker(node).port) as c:
+    with cluster.broker(node).connect() as c:
         for offset, value in acked[::max(1, len(acked) // 20)]:
             error, high, records = c.fetch(topic, 0, offset)
             expect(error == wire.NONE and value in records, "%s-0 at %d: error %d, high watermark %d, %d bytes",
@@ -73,7 +72,7 @@ def disk_full_one(bench):
         load.start()
     full = load.cluster()["controller"]
     others = [n for n in (1, 2, 3) if n != full]
-    with Connection(cluster.broker(others[0]).port, 30) as c:
+    with cluster.broker(others[0]).connect(30) as c:
         error, message = c.create_topic("full", assignments=[[full] + others])
         expect(error == wire.NONE, "CreateTopics: %d %s", error, message)
         wait_until("node %d leads full-0" % full, lambda: led_by(c, "full", full), 20)
@@ -120,7 +119,7 @@ def stays_away(cluster, load, c, full):
 def disk_full_all(bench):
     cluster, disks = bench.cluster_on_volumes((1, 2, 3), VOLUME_MB, SETTINGS)
     bench.start(cluster)
-    with Connection(cluster.brokers[1].port) as c:
+    with cluster.brokers[1].connect() as c:
         error, message = c.create_topic("full", assignments=[[1, 2, 3]])
         expect(error == wire.NONE, "CreateTopics: %d %s", error, message)
         wait_until("node 1 leads full-0", lambda: led_by(c, "full", 1), 20)
@@ -131,7 +130,7 @@ def disk_full_all(bench):
         acked = fill_and_refill(cluster, disks, load)
     for b in cluster.brokers:
         expect(count_starts(b) == 1, "node %d was started %d times", b.id, count_starts(b))
-    with Connection(cluster.brokers[0].port) as c:
+    with cluster.brokers[0].connect() as c:
         state = c.metadata("full")
     check_reads(cluster, state["partitions"][0]["leader"], "full", acked)
     return "twice; refused, read from, and whole again without a restart; " + load.verdict()
@@ -140,7 +139,7 @@ def disk_full_all(bench):
 def fill_and_refill(cluster, disks, load):
     for d in disks.values():
         d.fill()
-    with Connection(cluster.brokers[0].port) as c:
+    with cluster.brokers[0].connect() as c:
         leader = c.metadata("full")["partitions"][0]["leader"]
     wanted = (wire.KAFKA_STORAGE_ERROR, wire.NOT_LEADER_OR_FOLLOWER, wire.REQUEST_TIMED_OUT, wire.NOT_ENOUGH_REPLICAS)
     _, acked = write_until(cluster, leader, "full", wanted)
@@ -149,7 +148,7 @@ def fill_and_refill(cluster, disks, load):
     expect(all(b.alive() for b in cluster.brokers), "a broker ended on a full disk")
 
     def readable():
-        with Connection(cluster.brokers[0].port) as c:
+        with cluster.brokers[0].connect() as c:
             now = c.metadata("full")["partitions"][0]["leader"]
         if now < 1:
             return False

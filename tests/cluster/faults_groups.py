@@ -5,7 +5,7 @@ import time
 
 import wire
 from load import expect, wait_until
-from wire import Connection, array, string
+from wire import array, string
 
 GROUP = TOPIC = "left"
 
@@ -50,7 +50,7 @@ def start_with_coordinator(bench):
     """(cluster, the broker that coordinates the group)"""
     cluster = bench.cluster()
     bench.start(cluster)
-    with Connection(cluster.brokers[0].port) as c:
+    with cluster.brokers[0].connect() as c:
         expect(c.create_topic(TOPIC, 1, 3)[0] == wire.NONE, "the topic cannot be made")
         return cluster, cluster.broker(wait_until("a coordinator", lambda: max(0, c.find_coordinator(GROUP)[1])))
 
@@ -76,8 +76,8 @@ def expect_overtaken(old, new, who):
 
 def commit_delivered_late(bench):
     """As TCP does after a cut that was too short to move the group (row 54 of tests/chaos)."""
-    port = start_with_coordinator(bench)[1].port
-    with Connection(port) as old, Connection(port) as new:
+    coordinator = start_with_coordinator(bench)[1]
+    with coordinator.connect() as old, coordinator.connect() as new:
         who = join_alone(old)
         expect(commit(old, *who, 3) and commit(old, *who, 1), "a member cannot go back on its only connection")
         expect(commit(new, *who, 7), "the commit on a new connection is refused")
@@ -89,20 +89,20 @@ def commit_late_at_successor(bench):
     """The member has not spoken to the coordinator that the late commit reaches."""
     cluster, first = start_with_coordinator(bench)
     others = [b for b in cluster.brokers if b is not first]
-    with Connection(others[0].port) as a, Connection(others[1].port) as b, Connection(first.port) as c:
+    with others[0].connect() as a, others[1].connect() as b, first.connect() as c:
         who = join_alone(c)
         expect(commit(c, *who, 7), "the commit is refused")
         first.kill()
         old, successor = wait_until("a successor", lambda: next(
             (pair for pair in zip((a, b), others) if committed(pair[0])[1] == wire.NONE), None))
-        with Connection(successor.port) as new:
+        with successor.connect() as new:
             expect_overtaken(old, new, who)
     return "the newer offset stays"
 
 
 def commit_behind_join(bench):
-    port = start_with_coordinator(bench)[1].port
-    with Connection(port) as old, Connection(port) as new, Connection(port) as silent, Connection(port) as third:
+    coordinator = start_with_coordinator(bench)[1]
+    with coordinator.connect() as old, coordinator.connect() as new, coordinator.connect() as silent, coordinator.connect() as third:
         wait_until("the coordinator serves", lambda: committed(new)[1] == wire.NONE)
         send_join(old, "")
         send_join(silent, "")

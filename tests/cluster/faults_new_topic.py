@@ -19,7 +19,7 @@ def fetch(connection, topic, partition):
 
 def refusals(cluster, name, request, partitions, factor):
     """The results other than (no error, offset 0). With partitions=None, Metadata creates the topic."""
-    connections = {b.id: wire.Connection(b.port) for b in cluster.brokers}
+    connections = {b.id: b.connect() for b in cluster.brokers}
     results = []
     for number in range(ROUNDS):
         topic = f"{name}-{number}"

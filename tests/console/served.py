@@ -32,7 +32,7 @@ class ServedCluster(Cluster):
 
     def __init__(self, nodes=3, settings=None, tls=None, admin=()):
         super().__init__(KVORUM, nodes)
-        self.tls, self.admin_flags = tls, admin
+        self.tls, self.security_flags = tls, admin
         ports = free_ports(3 * nodes)
         for b in self.brokers:
             b.port, b.controller_port, b.http_port = ports.pop(), ports.pop(), ports.pop()
@@ -63,14 +63,14 @@ class ServedCluster(Cluster):
         return Path(self.broker(node).log).read_text(errors="replace")
 
     def admin(self, *words, **options):
-        result = kvorum(*words, "-b", self.bootstrap(), "--timeout", PATIENCE, *self.admin_flags, **options)
+        result = kvorum(*words, "-b", self.bootstrap(), "--timeout", PATIENCE, *self.security_flags, **options)
         assert result.returncode == 0, result.stdout + result.stderr + self.log()[-2000:]
         return result.stdout
 
     def wait_healthy(self):
         def healthy():
             assert all(b.alive() for b in self.brokers), [self.log(b.id)[-2000:] for b in self.brokers]
-            return kvorum("health", "-b", self.bootstrap(), *self.admin_flags).returncode == 0
+            return kvorum("health", "-b", self.bootstrap(), *self.security_flags).returncode == 0
         wait_for(healthy, "a healthy cluster")
 
     def request(self, path, node=1, method="GET", headers=None, **params):

@@ -5,8 +5,8 @@ import shutil
 import subprocess
 
 import volumes
+from admin_command import Admin
 from brokers import Cluster
-from growth import admin
 from layouts import DEFAULT
 from load import PARTITIONS, Load, wait_until
 
@@ -22,6 +22,7 @@ class Bench:
         self.binary = binary
         self.judge = judge
         self.keep = keep
+        self.figures = {}  # for the JSON report
         self.logs_kept = None  # a directory
         self.groups = None  # (groups, members of each) that every load has
         self.others = []  # what else is to be removed at the end: remove()
@@ -111,7 +112,7 @@ class Bench:
 def grant_app(cluster):
     """Gives the user `app` access to all data, and waits until every broker enforces that."""
     resources = ["topic:*", "group:*", "transactional-id:*"]
-    admin(cluster, "acl allow User:app all " + " ".join(resources))
+    Admin(cluster.binary, cluster.brokers)("acl", "allow", "User:app", "all", *resources)
     for broker in cluster.brokers:
         with broker.connect(user="admin") as client:
             wait_until(f"node {broker.id} has the ACLs", lambda c=client: len(resources) <= len(c.request(

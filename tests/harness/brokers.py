@@ -130,10 +130,9 @@ class Cluster:
         return next(b for b in self.nodes if b.id == node_id)
 
     def start(self):
-        """Starts the nodes that do not run."""
-        for b in self.separate_controllers + self.brokers:
-            if not b.alive():
-                b.start()
+        """Starts the brokers, and the separate controllers that do not run."""
+        for b in [c for c in self.separate_controllers if not c.alive()] + self.brokers:
+            b.start()
 
     def stop(self, timeout=15):
         """A controlled stop; what does not end in time is killed. Returns whether all ended with status 0."""

@@ -5,6 +5,7 @@ import socket
 import subprocess
 import threading
 
+from admin_command import Admin
 from brokers import Broker, free_ports
 from load import Failure, expect
 
@@ -33,10 +34,7 @@ def new_node(cluster, settings):
 
 def admin(cluster, line, code=0):
     """The JSON result of an admin command. With code=None, any exit code is accepted."""
-    done = subprocess.run([cluster.binary, *line.split(), *cluster.admin_flags(), "-o", "json", "--timeout", "30s"],
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    expect(code in (None, done.returncode), "kvorum %s: exit code %d: %s", line, done.returncode, done.stderr)
-    return json.loads(done.stdout or "{}")
+    return Admin(cluster.binary, cluster.brokers).json(*line.split(), code=code)
 
 
 def partitions(cluster, topic):

@@ -20,14 +20,14 @@ def expect(condition, sentence, *values):
 
 
 def wait_until(what, probe, timeout=60, pause=0.05):
-    """Poll until probe() is true and return it."""
+    """Poll until probe() is true and return it. `what` may be a function, to describe the last state in a failure."""
     until = time.monotonic() + timeout
     while True:
         value = probe()
         if value:
             return value
         if time.monotonic() > until:
-            raise Failure("%s: not within %d s" % (what, timeout))
+            raise Failure("%s: not within %d s" % (what() if callable(what) else what, timeout))
         time.sleep(pause)
 
 

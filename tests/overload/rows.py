@@ -11,17 +11,18 @@ from crowd import Crowd
 from load import expect, wait_until
 import disk
 from members import Members, coordinators
+from runner import Scenario
 from watch import MB, Watch
 from wire import Connection
 
 LARGE = 4 * MB  # a batch of the topic "large"
-ROWS = {}
+ROWS = []
 
 
 def row(name, share, title):
     """share: continuous integration plays it."""
     def add(play):
-        ROWS[name] = {"name": name, "share": share, "title": title, "play": play}
+        ROWS.append(Scenario(name, play, title, share))
         return play
     return add
 

@@ -88,7 +88,7 @@ class Watch:
             events = [e for e in self.events(b)[1]
                       if e["wall_ms"] > self.events_seen[b.id] and e["kind"] in TROUBLE and e["kind"] not in allow]
             wrong += ["node %d tells: %s" % (b.id, "; ".join(words(e) for e in events[:4]))] if events else []
-        terms = {n["term"] for n in state["node_list"]}
+        terms = {n["term"] for n in state["node_list"] if n["node_id"] in self.before}
         if "controller" not in allow and terms != {self.term}:
             wrong.append("the term was %d, is %s" % (self.term, terms))
         peaks = {b.id: self.peak(b) for b in self.cluster.brokers}
