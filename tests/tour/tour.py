@@ -109,7 +109,7 @@ def tour(bench):
     yield move(cluster, admin)
     if cluster.layout.security != "plaintext":
         yield refuse_outsiders(cluster)
-    verdict = load.verdict()
+    verdict = load.verdict(at_least=30)
     expect(cluster.stop(60), "a node did not stop cleanly")
     yield verdict
 
