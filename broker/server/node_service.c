@@ -106,8 +106,13 @@ static void copy_topic_defaults(const struct srv_config *c, struct node_config *
 static void copy_settings(const struct srv_config *c, struct node_config *n)
 {
     for (size_t i = 0; i < meta_settings_count(); i++) {
+        struct meta_key key = meta_setting_at(i);
         if (c->values[i].text != NULL) /* set, or derived from other settings */
-            node_config_set(n, meta_setting_at(i).info.name, c->values[i].text);
+            node_config_set(n, key.info.name, c->values[i].text);
+        /* Tools compute with numbers and choices, and a valid one cannot be a password. */
+        n->settings[i].secret = c->values[i].written != NULL && key.choices == NULL &&
+                                (key.info.type == META_TYPE_STRING ||
+                                 key.info.type == META_TYPE_LIST);
     }
     /* DescribeConfigs shows the size in effect. */
     struct node_setting *dedupe =

@@ -199,18 +199,24 @@ static void explain_port(const struct process *p, const char *reason)
     (void)fprintf(stderr, "kvorum server: %s. Stop what uses it, or change listeners=.\n", reason);
 }
 
-/* Is it for the user to put right, rather than something that broke? */
+/* Is it for the user to put right, rather than something that broke? A listener's name or address
+ * may only be missing because the machine is still booting, so a service manager should retry. */
 static bool is_refusal(int result)
 {
     return result == -KB_EADDRINUSE || result == -KB_EINVAL || result == -KB_EBUSY ||
            result == -KB_EPERM || result == -KB_ENOENT || result == -KB_EEXIST ||
-           result == -KB_EUNREACHABLE || result == -KB_EUNSUPPORTED;
+           result == -KB_EUNSUPPORTED;
 }
 
 static void explain(const struct process *p, int result, const char *reason)
 {
     if (result == -KB_EADDRINUSE)
         explain_port(p, reason);
+    else if (result == -KB_EUNREACHABLE)
+        (void)fprintf(stderr,
+                      "kvorum server: %s. The name does not resolve, or this machine does not have "
+                      "the address. Start again when the network is up, or change listeners=.\n",
+                      reason);
     else if (result == -KB_EPERM)
         (void)fprintf(stderr,
                       "kvorum server: %s. This process is user %d, group %d: give them the right "

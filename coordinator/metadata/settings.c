@@ -410,6 +410,9 @@ static const struct meta_key settings[] = {
     {KEY("cluster.id", STRING, NULL,
          "The id of the cluster to create or join, up to 63 characters (CLUSTER_ID). If unset, a "
          "new cluster generates one.")},
+    {KEY("config.providers", LIST, NULL,
+         "The names of the providers that expand ${NAME:...} in this node's settings. Each needs "
+         "config.providers.NAME.class.")},
     {KEY("kvorum.create.topics", STRING, NULL,
          "Topics to create at start if they are missing, each as "
          "name:partitions:replicas[:cleanup.policy] (KAFKA_CREATE_TOPICS).")},

@@ -202,3 +202,20 @@ int kb_properties_parse(const char *text, size_t size, kb_property_fn *fn, void 
     kb_buf_release(&value);
     return e;
 }
+
+char *kb_properties_unescape(const char *text)
+{
+    struct reader r = {.text = text, .size = strlen(text)};
+    struct kb_buf value = {0};
+    while (r.position < r.size) {
+        char c = text[r.position++];
+        if (c != '\\') {
+            kb_buf_append(&value, &c, 1);
+        } else if (read_escape(&r, &value) < 0) {
+            kb_buf_release(&value);
+            return NULL;
+        }
+    }
+    kb_buf_append(&value, "", 1);
+    return (char *)value.data;
+}

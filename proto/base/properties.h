@@ -14,5 +14,8 @@ typedef int kb_property_fn(void *arg, const char *key, const char *value, unsign
  * where. */
 int kb_properties_parse(const char *text, size_t size, kb_property_fn *fn, void *arg,
                         unsigned *ret_line);
+/* A value after its escapes, in a new string; line breaks that are not escaped stay. NULL if an
+ * escape is malformed. */
+char *kb_properties_unescape(const char *text);
 
 #endif

@@ -1,5 +1,6 @@
 /* Any bytes as server.properties, and as a container's environment with one variable per line.
- * The verdict must be repeatable, messages printable, and an accepted configuration usable. */
+ * The verdict must be repeatable, messages printable, and an accepted configuration usable.
+ * The file may use the provider env, whose secret no message may show. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -8,6 +9,25 @@
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "tests/fuzz/input.h"
+
+#define SECRET "8675309112358132134"
+
+static void load_file(struct srv_config *c, const uint8_t *data, size_t size)
+{
+    char list[] = "KAFKA_CONFIG_PROVIDERS=env";
+    char class[] = "KAFKA_CONFIG_PROVIDERS_ENV_CLASS=org.apache.kafka.common.config.provider."
+                   "EnvVarConfigProvider";
+    char secret[] = "SECRET=" SECRET;
+    char one[] = "ONE=1";
+    srv_config_load_env(c, (char *[]){list, class, secret, one, NULL});
+    srv_config_load_text(c, "fuzz", (const char *)data, size);
+}
+
+static void check_no_secret(char *const *messages, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        KB_ASSERT(strstr(messages[i], SECRET) == NULL);
+}
 
 static void load_environment(struct srv_config *c, const uint8_t *data, size_t size)
 {
@@ -55,12 +75,17 @@ static size_t verdict(const uint8_t *data, size_t size, bool environment, size_t
     if (environment)
         load_environment(&c, data, size);
     else
-        srv_config_load_text(&c, "fuzz", (const char *)data, size);
+        load_file(&c, data, size);
     srv_config_finish(&c);
     size_t errors = c.errors_count;
     *ret_warnings = c.warnings_count;
     check_printable(c.errors, c.errors_count);
     check_printable(c.warnings, c.warnings_count);
+    /* An input that spells out a part of the secret could have it quoted. */
+    if (memmem(data, size, "867", 3) == NULL && memmem(data, size, "\\", 1) == NULL) {
+        check_no_secret(c.errors, c.errors_count);
+        check_no_secret(c.warnings, c.warnings_count);
+    }
     if (errors == 0)
         check_usable(&c);
     srv_config_release(&c);

@@ -40,6 +40,8 @@ static void value_replace(struct srv_config_value *v, struct srv_config_value ne
 {
     (void)kb_free(v->text);
     (void)kb_free(v->where);
+    (void)kb_free(v->written);
+    (void)kb_free(v->provider_error);
     *v = next;
 }
 
@@ -66,6 +68,10 @@ void srv_config_release(struct srv_config *c)
     (void)kb_free(c->v1_values);
     (void)kb_free(c->values);
     (void)kb_free(c->file);
+    for (size_t i = 0; c->environment != NULL && c->environment[i] != NULL; i++)
+        (void)kb_free(c->environment[i]);
+    (void)kb_free(c->environment);
+    srv_config_release_hidden(c);
     for (size_t i = 0; i < c->others_count; i++) {
         (void)kb_free(c->others[i].key);
         value_release(&c->others[i].value);
@@ -95,15 +101,17 @@ void srv_config_release(struct srv_config *c)
 
 /* Bytes outside printable ASCII are escaped: they could control the terminal, and an invisible
  * character is often the cause of the problem. Double quotes are replaced by `quote`. */
-static char *sentence(char quote, const char *format, va_list args)
+static char *sentence(const struct srv_config *c, char quote, const char *format, va_list args)
 {
     va_list copy;
     va_copy(copy, args);
     int size = vsnprintf(NULL, 0, format, copy);
     va_end(copy);
     KB_ASSERT(size >= 0);
-    char *text = kb_alloc((size_t)size + 1);
-    (void)vsnprintf(text, (size_t)size + 1, format, args);
+    char *raw = kb_alloc((size_t)size + 1);
+    (void)vsnprintf(raw, (size_t)size + 1, format, args);
+    char *text = srv_config_redact(c, format, raw);
+    (void)kb_free(raw);
     struct kb_buf safe = {0};
     for (const char *at = text; *at != '\0'; at++) {
         unsigned char byte = (unsigned char)*at;
@@ -123,7 +131,7 @@ void srv_config_error(struct srv_config *c, const char *format, ...)
     va_list args;
     va_start(args, format);
     kb_array_reserve(c->errors, c->errors_count, c->errors_capacity);
-    c->errors[c->errors_count++] = sentence('"', format, args);
+    c->errors[c->errors_count++] = sentence(c, '"', format, args);
     va_end(args);
 }
 
@@ -132,7 +140,7 @@ void srv_config_warn(struct srv_config *c, const char *format, ...)
     va_list args;
     va_start(args, format);
     kb_array_reserve(c->warnings, c->warnings_count, c->warnings_capacity);
-    c->warnings[c->warnings_count++] = sentence('\'', format, args); /* a quoted log field */
+    c->warnings[c->warnings_count++] = sentence(c, '\'', format, args); /* a quoted log field */
     va_end(args);
 }
 
@@ -140,9 +148,10 @@ void srv_config_notice(struct srv_config *c, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    char *text = sentence('\'', format, args);
+    char *text = sentence(c, '\'', format, args);
     va_end(args);
-    srv_config_warn(c, "%s", text);
+    kb_array_reserve(c->warnings, c->warnings_count, c->warnings_capacity);
+    c->warnings[c->warnings_count++] = kb_strdup(text);
     kb_array_reserve(c->notices, c->notices_count, c->notices_capacity);
     c->notices[c->notices_count++] = text;
 }
@@ -194,21 +203,40 @@ static bool is_harmful_typo(const char *nearest, const char *value)
            asks_for_security(value);
 }
 
-static void note_unknown(struct srv_config *c, const char *key, const char *value,
-                         const char *where)
+bool srv_key_is_known(const char *key)
+{
+    return meta_setting_index(key) >= 0 || srv_refused_key_find(key) != NULL ||
+           srv_ignored_key_find(key) != NULL;
+}
+
+void srv_config_note_unknown(struct srv_config *c, const char *key, const char *value,
+                             const char *where, bool may_be_secret)
 {
     if (++c->unknown_count > UNKNOWN_KEYS_COMPARED) /* the search for similar names is slow */
         return;
     const char *nearest = srv_key_nearest(key);
-    bool named = c->unknown_count <= UNKNOWN_KEYS_NAMED;
-    if (nearest != NULL && is_harmful_typo(nearest, value))
+    const char *suggestion = nearest != NULL ? nearest : srv_key_with_one_more_word(key);
+    bool harmful = suggestion != NULL && is_harmful_typo(suggestion, value);
+    if (harmful && nearest != NULL)
         srv_config_error(
             c,
             "%s: unknown key %s looks like %s, which is not safe to ignore. Correct or remove it",
             where, key, nearest);
-    else if (named && nearest != NULL)
-        srv_config_warn(c, "%s: unknown key %s is ignored. Did you mean %s?", where, key, nearest);
-    else if (named)
+    else if (harmful) /* earlier releases started with it */
+        srv_config_notice(c, "%s: unknown key %s is ignored. Did you mean %s?", where, key,
+                          suggestion);
+    else if (c->unknown_count > UNKNOWN_KEYS_NAMED)
+        return;
+    else if (suggestion != NULL)
+        srv_config_warn(c, "%s: unknown key %s is ignored. Did you mean %s?", where, key,
+                        suggestion);
+    else if (may_be_secret)
+        srv_config_warn(
+            c,
+            "%s: this line has no known key and is ignored. It is not shown, in case it "
+            "is part of a secret. To continue a value, end its line with a backslash",
+            where);
+    else
         srv_config_warn(c, "%s: unknown key %s is ignored", where, key);
 }
 
@@ -236,12 +264,14 @@ static void store(struct srv_config *c, const char *key, const char *value,
     int index = meta_setting_index(key);
     if (index >= 0)
         v = &c->values[index];
-    else if (srv_refused_key_find(key) != NULL || srv_ignored_key_find(key) != NULL)
+    else if (srv_key_is_known(key))
         v = add_other(c, key);
     else
-        note_unknown(c, key, value, where);
+        srv_config_note_unknown(c, key, value, where, false);
     if (v == NULL)
         return;
+    if (!srv_key_is_secret(key))
+        srv_config_hide_joined_secret(c, value);
     c->anything_set = c->anything_set || index >= 0;
     struct srv_config_value next = {srv_trimmed(value, strlen(value)), source, kb_strdup(where),
                                     v2};
@@ -372,12 +402,13 @@ static void check_replica_selector(struct srv_config *c)
 }
 
 /* Each group of steps needs valid results from the groups before it. */
-void srv_config_finish(struct srv_config *c)
+static void check_and_derive(struct srv_config *c)
 {
     srv_config_check_values(c);
     if (c->errors_count > 0)
         return;
     srv_config_finish_directory(c);
+    srv_config_keep_literal_cluster_id(c);
     srv_config_keep_v1_retention(c);
     srv_config_finish_limits(c);
     srv_config_check_combinations(c);
@@ -400,4 +431,17 @@ void srv_config_finish(struct srv_config *c)
     srv_config_check_topology(c);
     srv_config_keep_v1_identity(c);
     warn_of_unused_keys(c);
+}
+
+void srv_config_run_steps(struct srv_config *c)
+{
+    srv_config_expand(c);
+    check_and_derive(c);
+    srv_config_report_placeholders(c);
+}
+
+void srv_config_finish(struct srv_config *c)
+{
+    srv_config_choose_escapes(c);
+    srv_config_run_steps(c);
 }

@@ -34,8 +34,11 @@ const char *srv_config_source_name(enum srv_config_source source);
 struct srv_config_value {
     char *text; /* NULL = the default */
     enum srv_config_source source;
-    char *where; /* "server.properties:12", "KAFKA_NODE_ID", "--set"; NULL for the default */
-    bool v2;     /* from a source that version 1 did not read, see config_upgrade.c */
+    char *where;   /* "server.properties:12", "KAFKA_NODE_ID", "--set"; NULL for the default */
+    bool v2;       /* from a source that version 1 did not read, see config_upgrade.c */
+    char *written; /* the text with its placeholders, if a config provider replaced one; or NULL */
+    bool has_placeholder; /* text still has a ${...} that the user wrote */
+    char *provider_error; /* why a listed provider did not replace it; or NULL */
 };
 /* A key that is set but is no setting: it is ignored, refused or specific to a listener. */
 struct srv_other_setting {
@@ -100,6 +103,7 @@ struct srv_config {
 
     const struct srv_host *host; /* borrowed; may be NULL */
     bool container;              /* KVORUM_CONTAINER=1 */
+    char **environment;          /* a copy for the config providers; NULL if none was loaded */
 
     struct srv_config_value *values;    /* by meta_setting_index */
     struct srv_config_value *v1_values; /* the same as version 1 read them: not trimmed */
@@ -136,6 +140,9 @@ struct srv_config {
     char **notices; /* the warnings that `status` shows too */
     size_t notices_count;
     size_t notices_capacity;
+    struct srv_hidden *hidden; /* secrets that these messages must not contain */
+    size_t hidden_count;
+    size_t hidden_capacity;
 };
 
 void srv_config_init(struct srv_config *c);

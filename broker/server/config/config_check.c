@@ -24,16 +24,22 @@ static bool items_fit(const struct meta_key *key, const char *text)
     return true;
 }
 
-static void check_number(struct srv_config *c, const struct meta_key *key, const char *text,
-                         const char *where)
+/* What a config provider supplied may be a secret, so its placeholder is shown instead. */
+static const char *shown(const struct srv_config_value *v)
 {
-    int64_t v = 0;
-    if (!srv_parse_int(text, &v))
-        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"%s", where, key->info.name,
-                         text, srv_template_hint(text));
-    else if (v < key->min || v > key->max)
-        srv_config_error(c, "%s: %s is %lld but must be from %lld to %lld", where, key->info.name,
-                         (long long)v, (long long)key->min, (long long)key->max);
+    return v->written != NULL ? v->written : v->text;
+}
+
+static void check_number(struct srv_config *c, const struct meta_key *key,
+                         const struct srv_config_value *v)
+{
+    int64_t number = 0;
+    if (!srv_parse_int(v->text, &number))
+        srv_config_error(c, "%s: %s must be a whole number, not \"%s\"%s", v->where, key->info.name,
+                         shown(v), srv_template_hint(v->text));
+    else if (number < key->min || number > key->max)
+        srv_config_error(c, "%s: %s is %s but must be from %lld to %lld", v->where, key->info.name,
+                         shown(v), (long long)key->min, (long long)key->max);
 }
 
 static void check_value(struct srv_config *c, const struct meta_key *key,
@@ -43,18 +49,18 @@ static void check_value(struct srv_config *c, const struct meta_key *key,
     switch (key->info.type) {
     case META_TYPE_INT:
     case META_TYPE_LONG:
-        check_number(c, key, v->text, v->where);
+        check_number(c, key, v);
         break;
     case META_TYPE_BOOLEAN:
         if (strcasecmp(v->text, "true") != 0 && strcasecmp(v->text, "false") != 0)
             srv_config_error(c, "%s: %s must be true or false, not \"%s\"", v->where,
-                             key->info.name, v->text);
+                             key->info.name, shown(v));
         break;
     case META_TYPE_DOUBLE: {
         double d = strtod(v->text, &end);
         if (end == v->text || *end != '\0' || !(d >= 0 && d <= 1))
             srv_config_error(c, "%s: %s must be a number from 0 to 1, not \"%s\"", v->where,
-                             key->info.name, v->text);
+                             key->info.name, shown(v));
         break;
     }
     case META_TYPE_PASSWORD:
@@ -63,7 +69,7 @@ static void check_value(struct srv_config *c, const struct meta_key *key,
     case META_TYPE_LIST:
         if (!items_fit(key, v->text))
             srv_config_error(c, "%s: %s is \"%s\" but must be of: %s%s", v->where, key->info.name,
-                             v->text, key->choices, srv_template_hint(v->text));
+                             shown(v), key->choices, srv_template_hint(v->text));
         break;
     }
 }
@@ -212,6 +218,6 @@ void srv_config_check_refused(struct srv_config *c)
         if (strcmp(v->where, name) == 0) /* a shell command may contain a secret */
             srv_config_error(c, "%s is set. %s", name, keys[i].remedy);
         else
-            srv_config_error(c, "%s: %s is %s. %s", v->where, name, v->text, keys[i].remedy);
+            srv_config_error(c, "%s: %s is %s. %s", v->where, name, shown(v), keys[i].remedy);
     }
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/server/config/config_steps.h"
+#include "proto/base/mem.h"
 
 #define IMAGE_DIRECTORY "/var/lib/kvorum"
 
@@ -21,14 +22,6 @@ static const struct {
     {"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
     {"/tmp/kafka-logs", "/tmp/kafka-logs"},
 };
-
-static bool is_within(const char *path, const char *directory)
-{
-    size_t size = strlen(directory);
-    while (size > 0 && directory[size - 1] == '/')
-        size--;
-    return strncmp(path, directory, size) == 0 && (path[size] == '\0' || path[size] == '/');
-}
 
 /* Kafka's data counts too: the node then refuses it, instead of starting empty next to it. */
 static bool is_formatted(const struct srv_config *c, const char *path)
@@ -106,7 +99,8 @@ static void check_path(struct srv_config *c, const char *path)
         srv_config_error(c, "log.dirs is empty. Name the data directory");
     else if (*hint != '\0' && !srv_directory_has_data(c->host, path))
         srv_config_error(c, "log.dirs is %s, which is not a plain path%s", path, hint);
-    else if (metadata != NULL && metadata->text[0] != '\0' && !is_within(metadata->text, path))
+    else if (metadata != NULL && metadata->text[0] != '\0' &&
+             !srv_path_is_within(metadata->text, path))
         srv_config_error(c, "%s: metadata.log.dir is %s, but the data directory is %s. %s",
                          metadata->where, metadata->text, path,
                          srv_refused_key_find("metadata.log.dir")->remedy);
@@ -114,9 +108,9 @@ static void check_path(struct srv_config *c, const char *path)
 
 static void warn_of_unused(struct srv_config *c, const char *path, const char *volume)
 {
-    bool in_volume = is_within(path, IMAGE_DIRECTORY);
+    bool in_volume = srv_path_is_within(path, IMAGE_DIRECTORY);
     for (size_t i = 0; volume != NULL && i < sizeof(volumes) / sizeof(volumes[0]); i++)
-        in_volume = in_volume || (is_within(path, volumes[i].mount) &&
+        in_volume = in_volume || (srv_path_is_within(path, volumes[i].mount) &&
                                   srv_host_is_mount_point(c->host, volumes[i].mount));
     if (volume != NULL && !in_volume)
         srv_config_warn(
@@ -130,8 +124,26 @@ static void warn_of_unused(struct srv_config *c, const char *path, const char *v
                         path);
 }
 
+/* Kafka skips the empty entries of a list, such as the one after a final comma. */
+static void drop_empty_entries(struct srv_config_value *v)
+{
+    const char *list = v->text;
+    const char *item = NULL;
+    size_t size = 0;
+    struct kb_buf kept = {0};
+    if (list == NULL || strchr(list, ',') == NULL)
+        return;
+    while (srv_next_item(&list, &item, &size))
+        kb_buf_printf(&kept, "%s%.*s", kept.size > 0 ? "," : "", (int)size, item);
+    kb_buf_append(&kept, "", 1);
+    (void)kb_free(v->text);
+    v->text = (char *)kept.data;
+}
+
 void srv_config_finish_directory(struct srv_config *c)
 {
+    drop_empty_entries(&c->values[meta_setting_index("log.dirs")]);
+    drop_empty_entries(&c->values[meta_setting_index("log.dir")]);
     const char *rival = NULL;
     const char *volume = find_volume(c, &rival);
     const char *existing = existing_data(c);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/server/config/config_steps.h"
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 
 /* Variables of Kafka's start scripts and image that are no configuration keys. */
@@ -47,11 +48,6 @@ static const struct {
     {"KAFKA_CREATE_TOPICS_SEPARATOR", "kvorum.create.topics.separator"},
 };
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 static const char *alias_of(const char *variable)
 {
     for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
@@ -63,13 +59,13 @@ static const char *alias_of(const char *variable)
 
 char *srv_config_env_key(const char *variable)
 {
-    const char *prefix = starts_with(variable, "KAFKA_CFG_") ? "KAFKA_CFG_" : "KAFKA_";
+    const char *prefix = srv_starts_with(variable, "KAFKA_CFG_") ? "KAFKA_CFG_" : "KAFKA_";
     const char *alias = strcmp(variable, "CLUSTER_ID") == 0 ? "cluster.id" : alias_of(variable);
     if (alias != NULL)
         return kb_strdup(alias);
     if (isupper((unsigned char)variable[0]) && srv_refused_key_find(variable) != NULL)
         return kb_strdup(variable);
-    if (!starts_with(variable, prefix) || variable[strlen(prefix)] == '\0')
+    if (!srv_starts_with(variable, prefix) || variable[strlen(prefix)] == '\0')
         return NULL;
     for (size_t i = 0; i < sizeof(not_keys) / sizeof(not_keys[0]); i++) {
         if (fnmatch(not_keys[i], variable, 0) == 0)
@@ -97,7 +93,7 @@ char *srv_config_env_key(const char *variable)
 const char *srv_config_variable(char *const *environment, const char *name)
 {
     for (; *environment != NULL; environment++) {
-        if (starts_with(*environment, name) && (*environment)[strlen(name)] == '=')
+        if (srv_starts_with(*environment, name) && (*environment)[strlen(name)] == '=')
             return *environment + strlen(name) + 1;
     }
     return NULL;
@@ -124,19 +120,33 @@ static bool is_unset(const char *key, const char *value)
 static void set_variable(struct srv_config *c, const char *variable, const char *key,
                          const char *value)
 {
-    bool service_link = fnmatch("*_PORT", variable, 0) == 0 && starts_with(value, "tcp://");
+    bool service_link = fnmatch("*_PORT", variable, 0) == 0 && srv_starts_with(value, "tcp://");
     /* Outside a container, a name such as PORT_COMMAND may belong to any program. */
-    bool foreign = !c->container && !starts_with(variable, "KAFKA_") && strcmp(variable, key) == 0;
+    bool foreign = !c->container && !srv_starts_with(variable, "KAFKA_") &&
+                   strcmp(variable, key) == 0;
     if (service_link || foreign || is_unset(key, value))
         return;
-    if (starts_with(variable, "KAFKA_CFG_") || alias_of(variable) != NULL)
+    if (srv_starts_with(variable, "KAFKA_CFG_") || alias_of(variable) != NULL)
         srv_config_set_v2(c, key, value, SRV_FROM_ENVIRONMENT, variable);
     else
         srv_config_set(c, key, value, SRV_FROM_ENVIRONMENT, variable);
 }
 
+static char **copy_environment(char *const *environment)
+{
+    size_t count = 0;
+    while (environment[count] != NULL)
+        count++;
+    char **copy = kb_new_array(char *, count + 1);
+    for (size_t i = 0; i < count; i++)
+        copy[i] = kb_strdup(environment[i]);
+    return copy;
+}
+
 void srv_config_load_env(struct srv_config *c, char *const *environment)
 {
+    KB_ASSERT(c->environment == NULL);
+    c->environment = copy_environment(environment);
     c->container = srv_config_in_container(environment);
     srv_config_load_jaas_path(c, environment);
     for (; *environment != NULL; environment++) {

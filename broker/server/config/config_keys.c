@@ -79,3 +79,27 @@ const char *srv_key_nearest(const char *name)
         keep_if_nearer(name, refused[i].name, &best, &best_size);
     return best;
 }
+
+/* Whether removing one word and its dot from key leaves name. */
+static bool has_one_more_word(const char *key, const char *name)
+{
+    for (const char *word = key;;) {
+        size_t before = (size_t)(word - key);
+        const char *dot = strchr(word, '.');
+        if (dot == NULL)
+            return before == strlen(name) + 1 && strncmp(key, name, before - 1) == 0;
+        if (strncmp(key, name, before) == 0 && strcmp(dot + 1, name + before) == 0)
+            return true;
+        word = dot + 1;
+    }
+}
+
+const char *srv_key_with_one_more_word(const char *name)
+{
+    for (size_t i = 0; strchr(name, '.') != NULL && i < meta_settings_count(); i++) {
+        const char *key = meta_setting_at(i).info.name;
+        if (has_one_more_word(key, name))
+            return key;
+    }
+    return NULL;
+}

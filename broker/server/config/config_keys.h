@@ -39,5 +39,7 @@ const struct srv_ignored_key *srv_ignored_keys(size_t *ret_count);
 const struct srv_ignored_key *srv_ignored_key_find(const char *name);
 /* The most similar known name, or NULL when none is near. */
 const char *srv_key_nearest(const char *name);
+/* A setting whose name is this one with another word in it, or NULL. */
+const char *srv_key_with_one_more_word(const char *name);
 
 #endif

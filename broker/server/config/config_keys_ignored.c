@@ -35,7 +35,8 @@ static const char share_state[] = "Share state is written without delay, as whol
                                   "with this prefix that are not listed above have no effect.";
 static const char metrics[] = "Metrics are served at kvorum.http.listener.";
 static const char tiers[] = "Applies only to tiered storage. A setup that turns it on is refused.";
-static const char providers[] = "Placeholders in values are not expanded.";
+static const char providers[] = "The class, param.allowed.paths and param.allowlist.pattern of a "
+                                "listed provider apply. Other keys do not.";
 static const char confluent[] = "Extensions of Confluent Platform are not supported.";
 static const char zookeeper[] = "ZooKeeper is not used.";
 static const char removed[] = "Removed in Apache Kafka 4.0.";
@@ -147,7 +148,7 @@ static const struct srv_ignored_key keys[] = {
     {"log.local.retention.bytes", tiers},
     {"log.remote.*", tiers},
     {"remote.*", tiers},
-    {"config.providers*", providers},
+    {"config.providers.*", providers},
     {"confluent.*", confluent},
     {"zookeeper.connection.timeout.ms", zookeeper},
     {"zookeeper.session.timeout.ms", zookeeper},

@@ -20,6 +20,7 @@ struct file_arg {
     const char *name;
     unsigned v2_lines; /* version 1 did not read this many leading lines */
     size_t count;
+    bool after_secret; /* the last key was that of a secret, whose value may go on */
 };
 
 static int on_property(void *arg, const char *key, const char *value, unsigned line)
@@ -27,10 +28,15 @@ static int on_property(void *arg, const char *key, const char *value, unsigned l
     struct file_arg *f = arg;
     char *where = kb_asprintf("%s:%u", f->name, line);
     f->count++;
-    if (line <= f->v2_lines)
+    bool known = srv_key_is_known(key);
+    if (!known)
+        srv_config_note_unknown(f->config, key, value, where,
+                                f->after_secret || !srv_looks_like_key(key));
+    else if (line <= f->v2_lines)
         srv_config_set_v2(f->config, key, value, SRV_FROM_FILE, where);
     else
         srv_config_set(f->config, key, value, SRV_FROM_FILE, where);
+    f->after_secret = srv_key_is_secret(key) || (f->after_secret && !known);
     (void)kb_free(where);
     return 0;
 }
@@ -143,7 +149,7 @@ static void set_pair(struct srv_config *c, const char *pair)
 {
     const char *equals = strchr(pair, '=');
     if (equals == NULL || equals == pair) {
-        srv_config_error(c, "--set %s: write it as key=value", pair);
+        srv_config_error(c, "--set %.*s: write it as key=value", (int)strcspn(pair, ": "), pair);
         return;
     }
     char *key = kb_strndup(pair, (size_t)(equals - pair));
@@ -183,7 +189,8 @@ static void on_flag(struct srv_config *c, int flag, char *const *argv)
         srv_config_error(c, "%s needs a value", argv[optind - 1]);
         break;
     case '?':
-        srv_config_error(c, "unknown flag %s. See: kvorum server --help", argv[optind - 1]);
+        srv_config_error(c, "unknown flag %.*s. See: kvorum server --help",
+                         (int)strcspn(argv[optind - 1], "="), argv[optind - 1]);
         break;
     default: {
         size_t i = (size_t)flag - FLAG_KEY;

@@ -18,7 +18,7 @@ static bool is_same_key(const char *a, const char *b)
     return *a == *b;
 }
 
-static const struct srv_config_value *use_other(const struct srv_config *c, const char *key)
+const struct srv_config_value *srv_config_use_other(const struct srv_config *c, const char *key)
 {
     const struct srv_config_value *found = NULL;
     for (size_t i = 0; i < c->others_count; i++) {
@@ -36,7 +36,7 @@ const struct srv_config_value *srv_config_listener_value(const struct srv_config
                                                          const char *listener, const char *key)
 {
     char *prefixed = kb_asprintf("listener.name.%s.%s", listener, key);
-    const struct srv_config_value *v = use_other(c, prefixed);
+    const struct srv_config_value *v = srv_config_use_other(c, prefixed);
     (void)kb_free(prefixed);
     return v;
 }
@@ -48,6 +48,6 @@ const char *srv_config_listener_text(const struct srv_config *c, const char *lis
     if (v == NULL && meta_setting_index(key) >= 0)
         return srv_config_text(c, key);
     if (v == NULL)
-        v = use_other(c, key);
+        v = srv_config_use_other(c, key);
     return v != NULL ? v->text : NULL;
 }

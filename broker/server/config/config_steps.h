@@ -16,6 +16,18 @@ void srv_config_warn(struct srv_config *c, const char *format, ...)
 void srv_config_notice(struct srv_config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Whether the key's value is never shown. It need not be a known key. */
+bool srv_key_is_secret(const char *key);
+/* Whether an unknown word at the start of a line is safe to print. */
+bool srv_looks_like_key(const char *text);
+/* Later messages show mask in place of text. Texts of fewer than 6 bytes are not replaced. */
+void srv_config_hide(struct srv_config *c, const char *text, const char *mask);
+/* Hides a password's setting that a stray backslash or a missing line break joined to value. */
+void srv_config_hide_joined_secret(struct srv_config *c, const char *value);
+/* The message that was made from format, without hidden texts, in a new string. */
+char *srv_config_redact(const struct srv_config *c, const char *format, const char *message);
+void srv_config_release_hidden(struct srv_config *c);
+
 /* The value of a variable, borrowed from environment, or NULL. */
 const char *srv_config_variable(char *const *environment, const char *name);
 bool srv_config_in_container(char *const *environment);
@@ -25,6 +37,11 @@ void srv_config_load_jaas_path(struct srv_config *c, char *const *environment);
 /* srv_config_set for a source that version 1 did not read (see config_upgrade.c). */
 void srv_config_set_v2(struct srv_config *c, const char *key, const char *value,
                        enum srv_config_source source, const char *where);
+/* Whether the key is a setting, or is ignored or refused. */
+bool srv_key_is_known(const char *key);
+/* Warns of an unknown key. With may_be_secret, it is named only if it resembles a known key. */
+void srv_config_note_unknown(struct srv_config *c, const char *key, const char *value,
+                             const char *where, bool may_be_secret);
 /* Replace the value regardless of precedence, as a default. NULL restores the table's default. */
 void srv_config_derive(struct srv_config *c, const char *key, const char *value);
 void srv_config_derive_int(struct srv_config *c, const char *key, int64_t value);
@@ -34,6 +51,8 @@ const struct srv_config_value *srv_config_value(const struct srv_config *c, cons
 bool srv_config_has(const struct srv_config *c, const char *key);
 /* The value of a key that is no setting, or NULL if it is not set. */
 const struct srv_config_value *srv_config_other(const struct srv_config *c, const char *key);
+/* The same, but case and the separators . _ - do not matter, and the key counts as used. */
+const struct srv_config_value *srv_config_use_other(const struct srv_config *c, const char *key);
 /* Retention by time in ms according to values (c->values or c->v1_values); -1 = unlimited.
  * *ret_key is the key that decides. */
 int64_t srv_config_retention_ms(const struct srv_config_value *values, const char **ret_key);
@@ -46,9 +65,16 @@ const char *srv_config_mechanisms(const struct srv_config *c, const char *listen
 /* The password in the file that key names, as a new string. NULL after reporting an error. */
 char *srv_config_read_secret(struct srv_config *c, const char *key, const char *path);
 
-/* In the order in which srv_config_finish runs them. */
+/* Decides how to read backslashes in variables, by running the steps on copies of c. */
+void srv_config_choose_escapes(struct srv_config *c);
+/* Reads them as escapes. */
+void srv_config_apply_escapes(struct srv_config *c);
+/* Runs the steps below, in their order. */
+void srv_config_run_steps(struct srv_config *c);
+void srv_config_expand(struct srv_config *c);
 void srv_config_check_values(struct srv_config *c);
 void srv_config_finish_directory(struct srv_config *c);
+void srv_config_keep_literal_cluster_id(struct srv_config *c);
 void srv_config_keep_v1_retention(struct srv_config *c);
 void srv_config_finish_limits(struct srv_config *c);
 void srv_config_check_combinations(struct srv_config *c);
@@ -65,6 +91,7 @@ void srv_config_finish_sasl(struct srv_config *c);
 void srv_config_finish_http(struct srv_config *c);
 void srv_config_check_topology(struct srv_config *c);
 void srv_config_keep_v1_identity(struct srv_config *c);
+void srv_config_report_placeholders(struct srv_config *c);
 
 /* Derives the locations and passwords of stores from the conventions of Kafka's images. */
 void srv_config_find_stores(struct srv_config *c);

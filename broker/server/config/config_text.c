@@ -26,6 +26,19 @@ bool srv_is_choice(const char *choices, const char *item, size_t size)
     return meta_is_choice(choices, item, size);
 }
 
+bool srv_starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+bool srv_path_is_within(const char *path, const char *directory)
+{
+    size_t size = strlen(directory);
+    while (size > 0 && directory[size - 1] == '/')
+        size--;
+    return strncmp(path, directory, size) == 0 && (path[size] == '\0' || path[size] == '/');
+}
+
 bool srv_parse_int(const char *text, int64_t *ret)
 {
     char *end = NULL;

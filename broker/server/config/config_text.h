@@ -13,6 +13,9 @@ char *srv_trimmed(const char *text, size_t size);
 bool srv_next_item(const char **at, const char **ret, size_t *ret_size);
 /* Whether item is one of "a|b|c". NULL choices contain nothing. */
 bool srv_is_choice(const char *choices, const char *item, size_t size);
+bool srv_starts_with(const char *text, const char *prefix);
+/* Whether path is the directory or lies below it, judged by the text alone. */
+bool srv_path_is_within(const char *path, const char *directory);
 bool srv_parse_int(const char *text, int64_t *ret);
 /* "host:port", "[v6]:port", ":port"; host in a new string. 0 or -KB_EINVAL. */
 int srv_parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port);

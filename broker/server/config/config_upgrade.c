@@ -183,3 +183,25 @@ void srv_config_keep_v1_identity(struct srv_config *c)
     }
     read_properties(c, "meta.properties", on_stored, c);
 }
+
+/* ---- releases without config providers ---- */
+
+static int keep_if_literal(void *arg, const char *key, const char *value, unsigned line)
+{
+    struct srv_config *c = arg;
+    const struct srv_config_value *v = srv_config_value(c, "cluster.id");
+    if (strcmp(key, "cluster.id") != 0 || strcmp(value, v->written) != 0)
+        return 0;
+    srv_config_notice(c,
+                      "%s: the placeholder in cluster.id is not expanded, because the cluster was "
+                      "created with the placeholder itself as its id",
+                      v->where);
+    srv_config_derive(c, "cluster.id", value);
+    return 1;
+}
+
+void srv_config_keep_literal_cluster_id(struct srv_config *c)
+{
+    if (srv_config_value(c, "cluster.id")->written != NULL)
+        read_properties(c, "meta.properties", keep_if_literal, c);
+}

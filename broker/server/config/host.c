@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
+#include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,6 +51,17 @@ int srv_host_stat(const struct srv_host *h, const char *path, struct stat *ret)
     return error;
 }
 
+char *srv_host_real_path(const struct srv_host *h, const char *path)
+{
+    char real[PATH_MAX];
+    if (h == NULL)
+        return NULL;
+    char *full = full_path(h, path);
+    bool found = realpath(full, real) != NULL;
+    (void)kb_free(full);
+    return found ? kb_strdup(real) : NULL;
+}
+
 bool srv_host_has_file(const struct srv_host *h, const char *directory, const char *name)
 {
     struct stat st;
@@ -96,12 +108,12 @@ static void lower_limit(const struct srv_host *h, const char *path, int64_t unit
 }
 
 /* The limits of all ancestors apply. In a container often only the root is visible. */
-static void lower_to_cgroup(const struct srv_host *h, const char *mount, char *group,
+static void lower_to_cgroup(const struct srv_host *h, const char *mount, const char *group,
                             const char *file, int64_t *limit)
 {
-    for (char *end = group + strlen(group); end != NULL; end = strrchr(group, '/')) {
-        *end = '\0';
-        char *path = kb_asprintf("%s%s/%s", mount, group, file);
+    for (const char *end = group + strlen(group); end != NULL;
+         end = memrchr(group, '/', (size_t)(end - group))) {
+        char *path = kb_asprintf("%s%.*s/%s", mount, (int)(end - group), group, file);
         lower_limit(h, path, 1, limit);
         (void)kb_free(path);
     }
@@ -119,10 +131,13 @@ int64_t srv_host_memory_limit(const struct srv_host *h)
         const char *controllers = strsep(&group, ":");
         if (group == NULL)
             continue;
-        if (controllers[0] == '\0')
+        if (controllers[0] == '\0') {
             lower_to_cgroup(h, "/sys/fs/cgroup", group, "memory.max", &limit);
-        else if (strstr(controllers, "memory") != NULL)
+            /* Above this one the kernel slows the process down until it is of no use. */
+            lower_to_cgroup(h, "/sys/fs/cgroup", group, "memory.high", &limit);
+        } else if (strstr(controllers, "memory") != NULL) {
             lower_to_cgroup(h, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", &limit);
+        }
     }
     kb_buf_release(&text);
     return limit;

@@ -20,6 +20,9 @@ struct srv_host {
 int srv_host_read(const struct srv_host *h, const char *path, size_t size_max, struct kb_buf *to);
 /* Returns 0 or an errno value. */
 int srv_host_stat(const struct srv_host *h, const char *path, struct stat *ret);
+/* The path without symbolic links and "..", in a new string that includes h->root. NULL if it does
+ * not exist. */
+char *srv_host_real_path(const struct srv_host *h, const char *path);
 bool srv_host_has_file(const struct srv_host *h, const char *directory, const char *name);
 bool srv_host_same_file(const struct srv_host *h, const char *a, const char *b);
 /* path must be absolute and contain no white space. */

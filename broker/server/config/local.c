@@ -95,6 +95,8 @@ char *srv_local_address(const char *root, char *const *environment)
     srv_config_init(&c);
     if (!srv_config_in_container(environment) || !load_running_server(&c, &host, environment))
         srv_config_load(&c, &host, 1, argv, environment);
+    srv_config_apply_escapes(&c); /* no listener has a backslash of its own */
+    srv_config_expand(&c);
     /* Only this step, and despite errors: flags that are not visible here may correct them. */
     srv_config_finish_listeners(&c);
     char *address = client_address(&c);

@@ -1,5 +1,5 @@
 # Unit tests of this room: one executable per module.
-foreach name : ['broker', 'config', 'config_container', 'config_local', 'config_setups',
+foreach name : ['broker', 'config', 'config_container', 'config_local', 'config_setups', 'config_values',
                 'env_dial', 'env_frames', 'env_lanes', 'env_memory', 'env_ranges', 'pace', 'process', 'tls']
   test(name, executable('test_server_' + name, 'test_' + name + '.c',
     dependencies: [srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')

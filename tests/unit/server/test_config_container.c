@@ -92,6 +92,9 @@ START_TEST(memory__fits_the_cgroup)
     CHECK_SETUP("KAFKA_SOCKET_REQUEST_MAX_BYTES=104857600", .files = v2, .expect = "=100663296]");
     CHECK_SETUP("KAFKA_KVORUM_MEMORY_MAX_BYTES=268435456", .files = v2,
                 .expect = "=268435456]|can be killed");
+    CHECK_SETUP(.files = "proc/self/cgroup=0::/pod/app\n|sys/fs/cgroup/pod/memory.max=900000000\n|"
+                         "sys/fs/cgroup/pod/app/memory.high=150994944\n",
+                .expect = "=100663296]");
     CHECK_SETUP(.files = "proc/self/cgroup=4:memory:/docker/1\n|sys/fs/cgroup/memory/"
                          "memory.limit_in_bytes=150994944\n",
                 .expect = "=100663296]");

@@ -45,7 +45,7 @@ END_TEST
 START_TEST(messages__contain_no_control_characters)
 {
     check_env("KAFKA_NUM_PARTITIONS=\033[2J\n1", "error|\\x1b[2J\\x0a1");
-    check_file("x\"y=1", "unknown key x'y");
+    check_file("x\"y.key=1", "unknown key x'y.key");
 }
 END_TEST
 

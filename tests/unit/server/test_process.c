@@ -47,6 +47,8 @@ static void on_timer(void *arg)
         s->stopped(s->arg);
     else if (strcmp(s->mode, "fail") == 0)
         s->started(s->arg, -KB_EADDRINUSE, "cannot listen on :9: address in use");
+    else if (strcmp(s->mode, "unresolved") == 0)
+        s->started(s->arg, -KB_EUNREACHABLE, "cannot listen on h:9");
     else if (strcmp(s->mode, "foreign") == 0)
         s->started(s->arg, -KB_EINVAL, "d belongs to cluster x.");
     else if (strcmp(s->mode, "forbidden") == 0)
@@ -219,6 +221,7 @@ START_TEST(process__failures_have_a_status_and_a_sentence)
         {"fail", 2,
          "kvorum server: cannot listen on :9: address in use. Stop what uses it, or change "
          "listeners=.\n"},
+        {"unresolved", 1, "kvorum server: cannot listen on h:9. The name does not resolve"},
         {"foreign", 2, "kvorum server: d belongs to cluster x.\n"},
         {"forbidden", 2, "kvorum server: d: not permitted. This process is user "},
         {"broken", 1,
