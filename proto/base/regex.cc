@@ -5,9 +5,11 @@ extern "C" {
 #include "proto/base/err.h"
 }
 
+#include <algorithm>
 #include <re2/re2.h>
 #include <stdio.h>
 #include <string.h>
+#include <string>
 
 struct kb_regex : RE2 {
     using RE2::RE2;
@@ -36,6 +38,48 @@ static int refuse(const char *reason, struct kb_regex_error *ret)
     return -KB_EINVAL;
 }
 
+/* Rewrites (?<name>...) as (?P<name>...). RE2/J reads both, but RE2 before 2023 only the second. */
+static std::string respell_named_groups(const char *pattern, size_t size)
+{
+    std::string text(pattern, size);
+    size_t class_items = std::string::npos; /* where the items of the open [...] begin */
+    auto has = [&text](size_t at, const char *part) {
+        return at <= text.size() && text.compare(at, strlen(part), part) == 0;
+    };
+    for (size_t i = 0; i < text.size(); i++) {
+        if (has(i, "\\Q")) {
+            i = std::min(text.find("\\E", i + 2), text.size()) + 1;
+        } else if (text[i] == '\\') {
+            i++;
+        } else if (class_items == std::string::npos) {
+            if (text[i] == '[')
+                class_items = i + (has(i + 1, "^") ? 2 : 1);
+            else if (has(i, "(?<") && !has(i + 3, "=") && !has(i + 3, "!"))
+                text.insert(i + 2, "P");
+        } else if (has(i, "[:") && text.find(":]", i + 2) != std::string::npos) {
+            i = text.find(":]", i + 2) + 1;
+        } else if (text[i] == ']' && i > class_items) {
+            class_items = std::string::npos;
+        }
+    }
+    return text;
+}
+
+static bool is_ascii(const char *text, size_t size)
+{
+    return std::all_of(text, text + size, [](unsigned char c) { return c < 0x80; });
+}
+
+static struct kb_regex *compile(const std::string &pattern, RE2::Options::Encoding encoding)
+{
+    RE2::Options options;
+    options.set_log_errors(false);
+    options.set_never_capture(true);
+    options.set_max_mem(KB_REGEX_MEMORY_BYTES_MAX);
+    options.set_encoding(encoding);
+    return new kb_regex(pattern, options);
+}
+
 int kb_regex_compile(const char *pattern, size_t size, struct kb_regex **ret,
                      struct kb_regex_error *ret_error)
 {
@@ -44,11 +88,16 @@ int kb_regex_compile(const char *pattern, size_t size, struct kb_regex **ret,
         return refuse("pattern longer than 8192 bytes", ret_error);
     if (expands_too_much(pattern, size))
         return refuse("more than 100 counted repetitions and Unicode classes", ret_error);
-    RE2::Options options;
-    options.set_log_errors(false);
-    options.set_never_capture(true);
-    options.set_max_mem(KB_REGEX_MEMORY_BYTES_MAX);
-    auto *re = new kb_regex(re2::StringPiece(pattern, size), options);
+    std::string text = respell_named_groups(pattern, size);
+    struct kb_regex *re = compile(text, RE2::Options::EncodingUTF8);
+    /* \p{L} takes over a thousand instructions in UTF-8 and a handful in Latin-1. Both programs
+     * agree on ASCII texts, and topic names are ASCII. */
+    if (re->error_code() == RE2::ErrorPatternTooLarge && is_ascii(pattern, size)) {
+        struct kb_regex *narrow = compile(text, RE2::Options::EncodingLatin1);
+        if (narrow->ok())
+            std::swap(re, narrow);
+        delete narrow;
+    }
     if (!re->ok()) {
         int r = refuse(re->error().c_str(), ret_error);
         delete re;
@@ -66,6 +115,8 @@ struct kb_regex *kb_regex_free(struct kb_regex *re)
 
 int kb_regex_match(const struct kb_regex *re, const char *text, size_t size, uint64_t *steps_left)
 {
+    if (re->options().encoding() == RE2::Options::EncodingLatin1 && !is_ascii(text, size))
+        return -KB_ELIMIT;
     if (steps_left != nullptr) {
         uint64_t steps = (uint64_t)re->ProgramSize() * (size + 1);
         if (steps > *steps_left)

@@ -30,7 +30,8 @@ struct kb_regex *kb_regex_free(struct kb_regex *re);
 /* 1 if the whole text matches, otherwise 0. Unless steps_left is NULL, the worst-case work is
  * subtracted from it first, and the result is -KB_ELIMIT if too little is left. That work is one
  * step per byte of text and instruction; a pattern has about one instruction per character, with
- * counted repetitions written out. */
+ * counted repetitions written out. A pattern whose Unicode classes are too large, such as
+ * \p{L}{1,30}, is compiled for ASCII only and gives -KB_ELIMIT for any other text. */
 int kb_regex_match(const struct kb_regex *re, const char *text, size_t size, uint64_t *steps_left);
 
 #endif

@@ -33,6 +33,14 @@ START_TEST(match__covers_the_whole_text)
         {"(?i)[é]\\pL", "Éß", "É1"},
         {"\\Qa.\\E[[:alpha:]]", "a.b", "axb"},
         {"", "", "a"},
+        {"(?<n>op)(?P<m>en)", "open", "nopen"},
+        {"[](?<]+(?<n>x)", "](?<x", "Px"},
+        {"[^](?<]", "P", "<"},
+        {"[[:digit:](?<]+", "1(<", "P"},
+        {"\\(?<n>", "<n>", "P<n>"},
+        {"\\Q(?<n>\\E(?<n>x)", "(?<n>x", "(?P<n>x"},
+        {"\\p{L}{1,30}", "orders", "orders1"},
+        {"(?i)\\P{Ll}{1,30}", "1-", "a"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         ck_assert_msg(match(cases[i][0], cases[i][1]) == 1 && match(cases[i][0], cases[i][2]) == 0,
@@ -67,7 +75,8 @@ START_TEST(compile__limits_size_and_memory)
     ck_assert_int_eq(match_repeated("a", KB_REGEX_PATTERN_BYTES_MAX + 1), -KB_EINVAL);
     ck_assert_int_eq(match_repeated("a{2}", 100), 0);
     ck_assert_int_eq(match_repeated("a{2}", 101), -KB_EINVAL);
-    ck_assert_int_eq(match("\\pL{1000}", ""), -KB_EINVAL);
+    ck_assert_int_eq(match("é\\pL{1000}", ""), -KB_EINVAL);
+    ck_assert_int_eq(match("\\pL{1,30}", "é"), -KB_ELIMIT);
     ck_assert_int_eq(match_repeated("a{0,1000}", 40), -KB_EINVAL);
     ck_assert_ptr_nonnull(strstr(error.text, "too large"));
 }
