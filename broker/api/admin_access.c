@@ -76,7 +76,7 @@ static enum kw_error check_deletion(struct node_request *rq, void *item)
         node_authorize(rq, KW_ACL_DELETE, KW_ACL_TOPIC, kw_str_of(t->name)))
         return KW_NONE;
     if (node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name)))
-        q->name = kw_str_of(api_text(rq, kw_str_of(t->name))); /* for the response */
+        q->name = api_copy(rq, kw_str_of(t->name)); /* for the response */
     return KW_TOPIC_AUTHORIZATION_FAILED;
 }
 

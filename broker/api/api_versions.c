@@ -57,32 +57,40 @@ static enum kw_error check_request(const struct node_request *rq,
     return other_cluster || req->node_id != n->config.node_id ? KW_REBOOTSTRAP_REQUIRED : KW_NONE;
 }
 
+static void add_feature(const struct node_request *rq, struct kw_api_versions_response *resp,
+                        const char *name, struct meta_level_range supported, int16_t level)
+{
+    /* Clients before v4 fail on a minimum of 0 (KAFKA-17011). */
+    if (supported.min > 0 || rq->header.api_version >= 4)
+        resp->supported_features[resp->supported_features_count++] =
+            (struct kw_api_versions_response_supported_feature){.name = kw_str_of(name),
+                                                                .min_version = supported.min,
+                                                                .max_version = supported.max};
+    if (resp->finalized_features_epoch >= 0 && level > 0)
+        resp->finalized_features[resp->finalized_features_count++] =
+            (struct kw_api_versions_response_finalized_feature){
+                .name = kw_str_of(name), .min_version_level = level, .max_version_level = level};
+}
+
 static void fill_features(struct node_request *rq, struct kw_api_versions_response *resp)
 {
+    enum { COUNT = META_FEATURE_COUNT + META_FIXED_FEATURE_COUNT };
     struct node *n = rq->node;
     struct meta_supported own = node_config_supported(&n->config);
     struct meta_levels finalized = meta_features_finalized(n->image);
     resp->supported_features = api_new_array(rq, struct kw_api_versions_response_supported_feature,
-                                             META_FEATURE_COUNT);
+                                             COUNT);
     resp->finalized_features = api_new_array(rq, struct kw_api_versions_response_finalized_feature,
-                                             META_FEATURE_COUNT);
+                                             COUNT);
     if (resp->supported_features == NULL || resp->finalized_features == NULL)
         return;
     bool known = meta_image_cluster_id(n->image) != NULL;
-    if (known)
-        resp->finalized_features_epoch = (int64_t)meta_image_last_index(n->image);
-    for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
-        struct kw_str name = api_str(meta_feature_table[i].name);
-        int16_t level = finalized.level[i];
-        /* Clients before v4 fail on a minimum of 0 (KAFKA-17011). */
-        if (own.range[i].min > 0 || rq->header.api_version >= 4)
-            resp->supported_features[resp->supported_features_count++] =
-                (struct kw_api_versions_response_supported_feature){
-                    .name = name, .min_version = own.range[i].min, .max_version = own.range[i].max};
-        if (known && level > 0)
-            resp->finalized_features[resp->finalized_features_count++] =
-                (struct kw_api_versions_response_finalized_feature){
-                    .name = name, .min_version_level = level, .max_version_level = level};
+    resp->finalized_features_epoch = known ? (int64_t)meta_image_last_index(n->image) : -1;
+    for (size_t i = 0; i < META_FEATURE_COUNT; i++)
+        add_feature(rq, resp, meta_feature_table[i].name, own.range[i], finalized.level[i]);
+    for (size_t i = 0; i < META_FIXED_FEATURE_COUNT; i++) {
+        const struct meta_fixed_feature *f = &meta_fixed_features[i];
+        add_feature(rq, resp, f->name, (struct meta_level_range){f->level, f->level}, f->level);
     }
 }
 

@@ -3,6 +3,7 @@
 #include "broker/api/configs.h"
 #include "broker/node/base/image.h"
 #include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/settings.h"
 #include "proto/base/loggers.h"
 
@@ -46,6 +47,17 @@ static void add_line(const struct description *d, const struct meta_config_line 
                                  d->req->include_documentation, w);
     w->read_only = read_only;
     w->is_sensitive = line->type == META_TYPE_PASSWORD;
+}
+
+/* Withholds the value of the line that was added last. */
+static void conceal(const struct description *d)
+{
+    struct kw_describe_configs_response_config *w =
+        &d->result->configs[d->result->configs_count - 1];
+    w->is_sensitive = true;
+    w->value = kw_str_null();
+    for (int32_t i = 0; i < w->synonyms_count; i++)
+        w->synonyms[i].value = kw_str_null();
 }
 
 static struct meta_config_line new_line(const char *name, enum meta_config_type type,
@@ -119,40 +131,75 @@ static void add_topic_defaults(const struct description *d)
     }
 }
 
-/* As many replicas as a topic really gets: there are clients that read this and ask for so many. */
+/* The default in effect on this node. */
 static const char *default_of(struct node_request *rq, const struct meta_topic_key_info *setting)
 {
-    if (strcmp(setting->name, "default.replication.factor") != 0)
-        return setting->default_value;
-    return kb_arena_printf(&rq->arena, "%zu", meta_query_default_replication(rq->node->image));
+    const struct node *n = rq->node;
+    /* As many replicas as a topic really gets: there are clients that read this and ask for so
+     * many. */
+    if (strcmp(setting->name, "default.replication.factor") == 0)
+        return kb_arena_printf(&rq->arena, "%zu", meta_query_default_replication(n->image));
+    if (strcmp(setting->name, "node.id") == 0 || strcmp(setting->name, "broker.id") == 0)
+        return kb_arena_printf(&rq->arena, "%d", n->config.node_id);
+    if (strcmp(setting->name, "log.cleaner.dedupe.buffer.size") == 0 &&
+        node_setting(n, setting->name)->value == NULL)
+        return kb_arena_printf(&rq->arena, "%llu",
+                               (unsigned long long)node_config_cleaner_bytes(&n->config));
+    return setting->default_value;
+}
+
+static void add_settings(const struct description *d)
+{
+    const struct node *n = d->rq->node;
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        struct meta_key k = meta_setting_at(i);
+        const struct node_setting *setting = &n->config.settings[i];
+        if (k.topic_default || !wanted(d, k.info.name))
+            continue;
+        struct meta_config_line line = new_line(k.info.name, k.info.type, k.info.doc);
+        add_broker_synonyms(n, &line, k.info.name, setting, default_of(d->rq, &k.info));
+        add_line(d, &line, meta_key_find(META_RESOURCE_BROKER, k.info.name) == NULL);
+        if (setting->secret || strcmp(k.info.name, "super.users") == 0)
+            conceal(d);
+    }
+}
+
+static void add_runtime_keys(const struct description *d, const struct meta_key *keys, size_t count)
+{
+    const struct node *n = d->rq->node;
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_topic_key_info *k = &keys[i].info;
+        if (!wanted(d, k->name) || node_setting(n, k->name) != NULL)
+            continue;
+        struct meta_config_line line = new_line(k->name, k->type, k->doc);
+        add_broker_synonyms(n, &line, k->name, NULL,
+                            keys[i].dynamic_only ? NULL : k->default_value);
+        /* Programs wait for a removed throttle to disappear. */
+        if (!keys[i].dynamic_only || line.value != NULL)
+            add_line(d, &line, false);
+    }
+}
+
+/* Kafka 4 has dropped this key, but user interfaces still take the broker's version from it. */
+static void add_protocol_version(const struct description *d)
+{
+    struct meta_config_line line =
+        new_line("inter.broker.protocol.version", META_TYPE_STRING,
+                 "The Kafka release that this broker reports to programs.");
+    add_synonym(&line, line.name, META_KAFKA_METADATA_VERSION, META_SOURCE_DEFAULT);
+    if (wanted(d, line.name))
+        add_line(d, &line, true);
 }
 
 static void describe_broker(const struct description *d)
 {
-    const struct node *n = d->rq->node;
     size_t count = 0;
-    const struct meta_key *dynamic = meta_runtime_keys(&count);
-    reserve(d, META_TOPIC_KEY_COUNT_ + meta_settings_count() + count);
+    const struct meta_key *runtime_keys = meta_runtime_keys(&count);
+    reserve(d, META_TOPIC_KEY_COUNT_ + meta_settings_count() + count + 1);
     add_topic_defaults(d);
-    for (size_t i = 0; i < meta_settings_count(); i++) {
-        struct meta_key k = meta_setting_at(i);
-        if (k.topic_default || !wanted(d, k.info.name))
-            continue;
-        struct meta_config_line line = new_line(k.info.name, k.info.type, k.info.doc);
-        add_broker_synonyms(n, &line, k.info.name, &n->config.settings[i],
-                            default_of(d->rq, &k.info));
-        add_line(d, &line, meta_key_find(META_RESOURCE_BROKER, k.info.name) == NULL);
-    }
-    for (size_t i = 0; i < count; i++) {
-        const struct meta_topic_key_info *k = &dynamic[i].info;
-        if (!wanted(d, k->name) || node_setting(n, k->name) != NULL)
-            continue;
-        struct meta_config_line line = new_line(k->name, k->type, k->doc);
-        line.value = k->default_value;
-        add_broker_synonyms(n, &line, k->name, NULL,
-                            dynamic[i].dynamic_only ? NULL : k->default_value);
-        add_line(d, &line, false);
-    }
+    add_settings(d);
+    add_runtime_keys(d, runtime_keys, count);
+    add_protocol_version(d);
 }
 
 static void describe_loggers(const struct description *d)

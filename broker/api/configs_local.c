@@ -27,7 +27,7 @@ static struct outcome change_level(struct node_request *rq,
 {
     bool set = c->config_operation == OP_SET;
     const char *name = api_text(rq, c->name);
-    const char *level = set && c->value.data != NULL ? api_text(rq, c->value) : NULL;
+    const char *level = set ? api_text(rq, c->value) : NULL;
     int logger = name != NULL ? kb_logger_find(name) : -1;
     if (level == NULL && c->config_operation != OP_DELETE)
         return (struct outcome){KW_INVALID_REQUEST, "a log level can only be set or deleted"};

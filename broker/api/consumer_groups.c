@@ -55,7 +55,7 @@ static enum kw_error check_heartbeat(struct node_request *rq,
     if (error != KW_NONE)
         return error;
     return consumer_heartbeat_check(&rq->node->config.consumer_groups, rq->header.api_version, req,
-                                    ret_why);
+                                    &rq->arena, ret_why);
 }
 
 void api_consumer_group_heartbeat(struct node_request *rq)
@@ -146,6 +146,7 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
     }
     int r = consumer_describe(coord_machine(*ret), id, &rq->arena, g);
     for (int32_t k = 0; r == 0 && k < g->members_count; k++) {
+        g->members[k].client_host = api_member_host(rq, g->members[k].client_host);
         if (!may_see(rq, &g->members[k].assignment) ||
             !may_see(rq, &g->members[k].target_assignment))
             refuse_group(g, id, KW_TOPIC_AUTHORIZATION_FAILED);

@@ -127,8 +127,8 @@ static bool is_news(const struct fetch_op *op, const struct fetch_item *it)
 
 static bool same_topic(const struct kw_fetch_response_topic *t, const struct fetch_partition *p)
 {
-    return p->topic != NULL ? kw_str_is(t->topic, p->topic)
-                            : kb_uuid_equal(&t->topic_id, &p->topic_id);
+    return p->topic.data != NULL ? kw_str_equal(t->topic, p->topic)
+                                 : kb_uuid_equal(&t->topic_id, &p->topic_id);
 }
 
 /* Neighbours of one topic share an entry. */
@@ -153,7 +153,8 @@ static bool build(struct fetch_op *op, struct kw_fetch_response *resp)
             KB_ASSERT(t != NULL);
             kw_fetch_response_topic_init(t);
             t->topic_id = it->session->topic_id;
-            t->topic = api_str(it->session->topic);
+            if (it->session->topic.data != NULL)
+                t->topic = it->session->topic;
             t->partitions = &parts[used];
         }
         fill_partition(it, &parts[used]);
@@ -293,13 +294,9 @@ static void on_read(struct node_read_op *read)
 
 static void name_leader(struct fetch_item *it)
 {
-    struct node_partition *p = it->read.partition;
     struct node *n = it->op->rq->node;
-    const struct meta_topic *t = it->session->topic != NULL
-                                     ? meta_image_topic(n->image, it->session->topic)
-                                     : meta_image_topic_by_id(n->image, &it->session->topic_id);
+    const struct meta_topic *t = api_topic(it->op->rq, it->session->topic, &it->session->topic_id);
     const struct meta_partition *m = meta_topic_partition(t, it->session->index);
-    (void)p;
     if (m == NULL || m->leader < 0 || node_leader_dead(n, m->leader))
         return;
     it->moved = true;
@@ -311,14 +308,13 @@ static enum kw_error find_partition(struct fetch_item *it)
 {
     struct node *n = it->op->rq->node;
     const struct fetch_partition *s = it->session;
-    const struct meta_topic *t = s->topic != NULL ? meta_image_topic(n->image, s->topic)
-                                                  : meta_image_topic_by_id(n->image, &s->topic_id);
-    if (t == NULL && s->topic == NULL)
+    const struct meta_topic *t = api_topic(it->op->rq, s->topic, &s->topic_id);
+    if (t == NULL && s->topic.data == NULL)
         return KW_UNKNOWN_TOPIC_ID;
     /* On every read, so that a revocation also ends sessions and waiting fetches. */
     if (node_request_is_restricted(it->op->rq) &&
         !node_authorize(it->op->rq, KW_ACL_READ, KW_ACL_TOPIC,
-                        kw_str_of(t != NULL ? t->name : s->topic)))
+                        t != NULL ? kw_str_of(t->name) : s->topic))
         return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, s->index) == NULL)
         return api_no_partition(n);
@@ -514,8 +510,10 @@ void api_fetch(struct node_request *rq)
     op->rq = rq;
     api_leader_wait_init(&op->leaders, rq);
     /* Any other consumer is here by outdated metadata, and is better off at the leader. */
-    op->leaders.from_follower = rq->header.api_version >= 11 &&
-                                (req->rack_id.size > 0 || rq->node->config.rack_aware_fetch);
+    op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID ||
+                                req->replica_state.replica_id == API_DEBUGGING_REPLICA_ID ||
+                                (rq->header.api_version >= 11 &&
+                                 (req->rack_id.size > 0 || rq->node->config.rack_aware_fetch));
     for (int32_t i = 0; i < req->topics_count; i++) {
         struct api_partition_ref ref = {
             .topic = rq->header.api_version >= 13 ? kw_str_null() : req->topics[i].topic,

@@ -15,7 +15,7 @@ enum { PARTITION_BYTES_MORE = 64 }; /* hash table, allocator */
 
 static size_t partition_bytes(const struct fetch_partition *p)
 {
-    return sizeof(*p) + PARTITION_BYTES_MORE + (p->topic != NULL ? strlen(p->topic) : 0);
+    return sizeof(*p) + PARTITION_BYTES_MORE + (size_t)p->topic.size;
 }
 
 static size_t kept_bytes_max(const struct node *n)
@@ -25,15 +25,15 @@ static size_t kept_bytes_max(const struct node *n)
 
 /* Ids are part of the key where the session speaks ids; of names a hash stands in, so long that no
  * two share it. */
-static void make_key(uint8_t key[20], const struct kb_uuid *id, const char *topic, int32_t index)
+static void make_key(uint8_t key[20], const struct kb_uuid *id, struct kw_str topic, int32_t index)
 {
     memset(key, 0, 20);
-    if (topic == NULL) {
+    if (topic.data == NULL) {
         memcpy(key, id->bytes, 16);
     } else {
         static const uint64_t seed[2] = {0}; /* no secret: the names are all of one client */
         uint64_t hash[2];
-        kb_siphash(seed, kb_view_str(topic), hash);
+        kb_siphash(seed, kw_str_view(topic), hash);
         memcpy(key, hash, 16);
     }
     memcpy(key + 16, &index, 4);
@@ -55,7 +55,7 @@ static void partition_drop(struct fetch_session *s, struct fetch_partition *p)
     TAILQ_REMOVE(&s->partitions, p, order);
     s->count--;
     s->bytes -= partition_bytes(p);
-    (void)kb_free(p->topic);
+    (void)kb_free((void *)p->topic.data);
     (void)kb_free(p);
 }
 
@@ -165,13 +165,14 @@ static bool take_partition(struct fetch_session *s, struct node_request *rq,
 {
     struct fetch_partition *p = NULL;
     uint8_t key[20];
-    char *topic = s->uses_ids ? NULL : api_text(rq, t->topic);
+    struct kw_str topic = s->uses_ids ? kw_str_null() : t->topic;
     make_key(key, &t->topic_id, topic, q->partition);
     HASH_FIND(hh, s->map, key, sizeof(key), p);
     if (p == NULL) {
         p = kb_new(struct fetch_partition);
         p->topic_id = t->topic_id;
-        p->topic = topic != NULL ? kb_strdup(topic) : NULL;
+        if (topic.data != NULL)
+            p->topic = (struct kw_str){kb_strndup(topic.data, (size_t)topic.size), topic.size};
         p->index = q->partition;
         p->sent_hw = -1;
         p->sent_log_start = -1;
@@ -201,16 +202,14 @@ static bool take_all(struct fetch_session *s, struct node_request *rq,
     return true;
 }
 
-static void forget(struct fetch_session *s, struct node_request *rq,
-                   const struct kw_fetch_request *req)
+static void forget(struct fetch_session *s, const struct kw_fetch_request *req)
 {
     for (int32_t i = 0; i < req->forgotten_topics_data_count; i++) {
         const struct kw_fetch_request_forgotten_topic *t = &req->forgotten_topics_data[i];
         for (int32_t k = 0; k < t->partitions_count; k++) {
             struct fetch_partition *p = NULL;
             uint8_t key[20];
-            make_key(key, &t->topic_id, s->uses_ids ? NULL : api_text(rq, t->topic),
-                     t->partitions[k]);
+            make_key(key, &t->topic_id, s->uses_ids ? kw_str_null() : t->topic, t->partitions[k]);
             HASH_FIND(hh, s->map, key, sizeof(key), p);
             if (p != NULL)
                 partition_drop(s, p);
@@ -233,7 +232,7 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
         return KW_INVALID_FETCH_SESSION_EPOCH;
     s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
     size_t before = s->bytes;
-    forget(s, rq, req);
+    forget(s, req);
     bool good = take_all(s, rq, req);
     t->bytes = t->bytes - before + s->bytes;
     s->in_use = true; /* and stays when room is made */

@@ -18,7 +18,7 @@ enum {
 
 struct fetch_partition {
     struct kb_uuid topic_id;
-    char *topic; /* NULL when the session speaks ids */
+    struct kw_str topic; /* owned; null when the session uses topic ids */
     int32_t index;
     int32_t current_leader_epoch;
     int32_t last_fetched_epoch;

@@ -41,6 +41,8 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
         return 0;
     int r = group_shard_describe(coord_machine(*ret), rq->header.api_version, req->groups[i],
                                  &rq->arena, w);
+    for (int32_t k = 0; r == 0 && k < w->members_count; k++)
+        w->members[k].client_host = api_member_host(rq, w->members[k].client_host);
     struct group_rebalance_info last = group_shard_last_rebalance(coord_machine(*ret),
                                                                   req->groups[i]);
     if (req->include_last_rebalance && last.reason != NULL) {

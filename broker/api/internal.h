@@ -6,6 +6,9 @@
 #include "broker/node/base/hold.h"
 #include "broker/node/request/client.h"
 
+/* The replica id with which tools read from any replica of a partition. */
+enum { API_DEBUGGING_REPLICA_ID = -2 };
+
 /* Handlers, one per API. Each owns the request until it answers, rejects or ends it. */
 void api_api_versions(struct node_request *rq);
 void api_metadata(struct node_request *rq);
@@ -60,10 +63,7 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
     do {                                                                                           \
         struct kw_reader rd_;                                                                      \
         kw_reader_init(&rd_, (rq)->body.data, (rq)->body.size);                                    \
-        int r_ = READ(&rd_, (rq)->header.api_version, &(rq)->arena, (message));                    \
-        if (r_ == 0)                                                                               \
-            r_ = kw_reader_finish(&rd_);                                                           \
-        if (r_ < 0) {                                                                              \
+        if (READ(&rd_, (rq)->header.api_version, &(rq)->arena, (message)) < 0) {                   \
             node_request_reject((rq), "malformed body");                                           \
             return;                                                                                \
         }                                                                                          \
@@ -86,8 +86,12 @@ const struct meta_topic *api_topic(struct node_request *rq, struct kw_str name,
  * only knows that it does not lead. Told that the partition is unknown, a reader of librdkafka
  * gives up the offset it asked for and goes by auto.offset.reset. */
 enum kw_error api_no_partition(const struct node *n);
-/* NUL-terminated copy in the request's arena; NULL when the arena refuses. */
-char *api_text(struct node_request *rq, struct kw_str s);
+/* A copy in the request's arena. Its data is NULL when the arena refuses. */
+struct kw_str api_copy(struct node_request *rq, struct kw_str s);
+/* The same as a C string. NULL also if s is null or contains a NUL byte. */
+const char *api_text(struct node_request *rq, struct kw_str s);
+/* A group member's address in Kafka's form, "/127.0.0.1", in the request's arena. */
+struct kw_str api_member_host(struct node_request *rq, struct kw_str address);
 struct kw_str api_str(const char *s); /* borrows; "" for NULL */
 
 /* The client endpoint of a broker on the request's listener; NULL when it has none or is unknown.

@@ -1,4 +1,5 @@
-/* ListOffsets: ends, starts and lookups by time, of partitions led here. */
+/* ListOffsets: ends, starts and lookups by time, of partitions led here. With the debugging
+ * replica id it describes the whole log of any replica, also beyond the high watermark. */
 #include "broker/api/access.h"
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
@@ -138,7 +139,11 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);
     if (p == NULL)
         return KW_NOT_LEADER_OR_FOLLOWER;
+    bool debugging = it->op->req->replica_id == API_DEBUGGING_REPLICA_ID;
     enum kw_error error = node_partition_check_leader(p, q->current_leader_epoch);
+    if (debugging && error == KW_NOT_LEADER_OR_FOLLOWER && p->state == NODE_PARTITION_OPEN &&
+        rep_check_epoch(p->rep, q->current_leader_epoch, true) == REP_READ_OK)
+        error = KW_NONE;
     if (error != KW_NONE)
         return error;
     a->leader_epoch = rep_leader_epoch(p->rep);
@@ -154,8 +159,11 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
     }
     enum rep_isolation isolation = it->op->req->isolation_level == 1 ? REP_READ_COMMITTED
                                                                      : REP_READ_UNCOMMITTED;
-    error = latest_error(rep_latest(p->rep, isolation, node_partition_last_stable(p), &latest),
-                         rq->header.api_version);
+    if (debugging)
+        latest = rep_log_end(p->rep);
+    else
+        error = latest_error(rep_latest(p->rep, isolation, node_partition_last_stable(p), &latest),
+                             rq->header.api_version);
     if (error != KW_NONE)
         return error;
     if (q->timestamp == LATEST) {
@@ -262,6 +270,7 @@ void api_list_offsets(struct node_request *rq)
     }
     op->req = req;
     api_leader_wait_init(&op->leaders, rq);
+    op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID;
     for (int32_t i = 0; i < req->topics_count; i++) {
         struct api_partition_ref ref = {.topic = req->topics[i].name};
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {

@@ -9,6 +9,7 @@ api_lib = static_library('api', files(
     'configs_list.c',
     'configs_local.c',
     'consumer_groups.c',
+    'delegation_tokens.c',
     'describe.c',
     'describe_producers.c',
     'fetch.c',

@@ -140,21 +140,16 @@ static void fill_unknown(struct metadata_op *op, const struct kw_metadata_reques
     ret->topic_id = q->topic_id;
     if (!op->wait.rq->node->caught_up) { /* asked again, and not forgotten */
         ret->error_code = KW_LEADER_NOT_AVAILABLE;
-        if (q->name.data == NULL && op->wait.rq->header.api_version < 12)
-            ret->name = KW_STR("");
         return;
     }
     if (q->name.data == NULL) {
         ret->error_code = KW_UNKNOWN_TOPIC_ID;
-        if (op->wait.rq->header.api_version < 12)
-            ret->name = KW_STR("");
         return;
     }
-    char *name = api_text(op->wait.rq, q->name);
-    ret->is_internal = name != NULL && meta_topic_name_internal(name);
-    ret->error_code = meta_topic_name_check(q->name.data, (size_t)q->name.size, NULL) == 0
-                          ? KW_UNKNOWN_TOPIC_OR_PARTITION
-                          : KW_INVALID_TOPIC_EXCEPTION;
+    char name[META_TOPIC_NAME_MAX + 1];
+    bool valid = api_topic_name(q->name, name);
+    ret->is_internal = valid && meta_topic_name_internal(name);
+    ret->error_code = valid ? KW_UNKNOWN_TOPIC_OR_PARTITION : KW_INVALID_TOPIC_EXCEPTION;
 }
 
 /* Repeats what the client sent, which gives away neither the id of a name nor the name of an id. */
@@ -282,19 +277,19 @@ static void answer(struct api_wait *w)
     node_request_reply(rq, write_response, &resp);
 }
 
-/* librdkafka asks for all topics with a null array of four zero bytes, where flexible versions have
- * one. Kafka accepts that, because it ignores the bytes that are then left over. */
-static int read_request(struct kw_reader *rd, int16_t version, struct kb_arena *arena,
-                        struct kw_metadata_request *ret)
+/* In a request with a topic id the id decides, whatever the name: the Java client sends an empty
+ * name, not a null one. False if the version has no lookup by id. */
+static bool prefer_ids(struct kw_metadata_request *req, int16_t version)
 {
-    struct kw_reader padded = *rd;
-    int r = kw_metadata_request_read(rd, version, arena, ret);
-    struct kw_reader peek = padded;
-    if (r != -KB_EINVAL || version < 9 || kw_get_int32(&peek) != 0)
-        return r;
-    *rd = padded;
-    (void)kw_get_raw(rd, 3);
-    return kw_metadata_request_read(rd, version, arena, ret);
+    for (int32_t i = 0; i < req->topics_count; i++) {
+        struct kw_metadata_request_topic *q = &req->topics[i];
+        if (q->name.data != NULL && kb_uuid_is_zero(&q->topic_id))
+            continue;
+        if (version < 12)
+            return false;
+        q->name = kw_str_null();
+    }
+    return true;
 }
 
 void api_metadata(struct node_request *rq)
@@ -304,13 +299,10 @@ void api_metadata(struct node_request *rq)
         node_request_reject(rq, "out of memory");
         return;
     }
-    API_DECODE(rq, read_request, &op->req);
-    for (int32_t i = 0; i < op->req.topics_count; i++) {
-        bool has_id = !kb_uuid_is_zero(&op->req.topics[i].topic_id);
-        if (rq->header.api_version < 12 && (op->req.topics[i].name.data == NULL || has_id)) {
-            refuse_ids(rq, &op->req);
-            return;
-        }
+    API_DECODE(rq, kw_metadata_request_read, &op->req);
+    if (!prefer_ids(&op->req, rq->header.api_version)) {
+        refuse_ids(rq, &op->req);
+        return;
     }
     op->wait.rq = rq;
     api_question_init(&op->question, rq->node);

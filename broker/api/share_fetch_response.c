@@ -61,7 +61,7 @@ static void build(struct share_fetch *f, struct kb_chain *chains,
     *resp = (struct kw_share_fetch_response){
         .error_code = (int16_t)f->error,
         .error_message = kw_str_of(f->error_text),
-        .acquisition_lock_timeout_ms = (int32_t)f->lock_ms,
+        .acquisition_lock_timeout_ms = f->error == KW_NONE ? (int32_t)f->lock_ms : 0,
         .responses = api_new_array(rq, struct kw_share_fetch_response_response, f->count),
         .node_endpoints = api_new_array(rq, struct kw_share_fetch_response_node_endpoint,
                                         meta_image_brokers_count(rq->node->image))};

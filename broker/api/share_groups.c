@@ -154,6 +154,8 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
         refuse_group(id, KW_TOPIC_AUTHORIZATION_FAILED, g);
     else if (req->include_authorized_operations && g->error_code == KW_NONE)
         g->authorized_operations = node_allowed_operations(rq, KW_ACL_GROUP, id);
+    for (int32_t k = 0; k < g->members_count; k++)
+        g->members[k].client_host = api_member_host(rq, g->members[k].client_host);
     return 0;
 }
 

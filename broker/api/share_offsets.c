@@ -158,7 +158,7 @@ static void describe_all(const struct call *c,
         const struct meta_topic *t = api_topic(rq, kw_str_null(), &c->summary[first].topic_id);
         if (t != NULL && node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name)))
             g->topics[g->topics_count++] = (struct kw_describe_share_group_offsets_response_topic){
-                .topic_name = kw_str_of(api_text(rq, kw_str_of(t->name))),
+                .topic_name = api_copy(rq, kw_str_of(t->name)),
                 .topic_id = t->id,
                 .partitions = &partitions[first],
                 .partitions_count = (int32_t)(end - first)};

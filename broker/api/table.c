@@ -3,6 +3,7 @@
 #include "broker/api/access.h"
 #include "broker/api/configs.h"
 #include "broker/api/consumer_groups.h"
+#include "broker/api/delegation_tokens.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/membership.h"
 #include "broker/api/quotas.h"
@@ -244,6 +245,18 @@ static struct node_api table[] = {
      .forward = true,
      .controller_level = META_KVORUM_V2,
      .fail = api_alter_scram_fail},
+    {.key = KW_API_CREATE_DELEGATION_TOKEN,
+     .access = OPEN(NULL),
+     .handle = api_create_delegation_token},
+    {.key = KW_API_RENEW_DELEGATION_TOKEN,
+     .access = OPEN(NULL),
+     .handle = api_renew_delegation_token},
+    {.key = KW_API_EXPIRE_DELEGATION_TOKEN,
+     .access = OPEN(NULL),
+     .handle = api_expire_delegation_token},
+    {.key = KW_API_DESCRIBE_DELEGATION_TOKEN,
+     .access = OPEN(NULL),
+     .handle = api_describe_delegation_token},
     {.key = KW_API_SHARE_GROUP_HEARTBEAT,
      .access = NEEDS(READ, GROUP, "also Describe on each subscribed Topic"),
      .handle = api_share_group_heartbeat},

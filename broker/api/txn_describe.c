@@ -11,12 +11,6 @@ API_WRITER(write_describe, kw_describe_transactions_response_write,
            kw_describe_transactions_response)
 API_WRITER(write_list, kw_list_transactions_response_write, kw_list_transactions_response)
 
-/* The shard may change before the response is written. */
-static struct kw_str copy_of(struct node_request *rq, struct kw_str s)
-{
-    return (struct kw_str){api_text(rq, s), s.size};
-}
-
 /* ---- DescribeTransactions ---- */
 
 static bool init_descriptions(struct node_request *rq,
@@ -64,7 +58,7 @@ static int describe(struct node_request *rq, const struct txn_record *r,
             continue;
         if (txn_starts_topic(r, i))
             ret->topics[ret->topics_count++] = (struct kw_describe_transactions_response_topic){
-                .topic = copy_of(rq, r->partitions[i].topic), .partitions = &indexes[i]};
+                .topic = api_copy(rq, r->partitions[i].topic), .partitions = &indexes[i]};
         ret->topics[ret->topics_count - 1].partitions_count++;
         indexes[i] = r->partitions[i].index;
     }
@@ -188,7 +182,7 @@ static void add_listing(struct node_request *rq, struct list_op *op, const struc
     }
     list[resp->transaction_states_count++] =
         (struct kw_list_transactions_response_transaction_state){
-            .transactional_id = copy_of(rq, r->id),
+            .transactional_id = api_copy(rq, r->id),
             .producer_id = r->producer.id,
             .transaction_state = kw_str_of(txn_state_name(r->state))};
 }

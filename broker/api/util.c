@@ -18,9 +18,23 @@ enum kw_error api_no_partition(const struct node *n)
     return n->broker_epoch == 0 ? KW_NOT_LEADER_OR_FOLLOWER : KW_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-char *api_text(struct node_request *rq, struct kw_str s)
+struct kw_str api_copy(struct node_request *rq, struct kw_str s)
 {
-    return kb_arena_strndup(&rq->arena, s.data != NULL ? s.data : "", (size_t)s.size);
+    return (struct kw_str){
+        kb_arena_strndup(&rq->arena, s.data != NULL ? s.data : "", (size_t)s.size), s.size};
+}
+
+const char *api_text(struct node_request *rq, struct kw_str s)
+{
+    bool is_text = s.data != NULL && memchr(s.data, '\0', (size_t)s.size) == NULL;
+    return is_text ? api_copy(rq, s).data : NULL;
+}
+
+struct kw_str api_member_host(struct node_request *rq, struct kw_str address)
+{
+    if (address.size == 0)
+        return address;
+    return kw_str_of(kb_arena_printf(&rq->arena, "/%.*s", address.size, address.data));
 }
 
 struct kw_str api_str(const char *s)
@@ -40,10 +54,9 @@ bool api_topic_name(struct kw_str name, char ret[META_TOPIC_NAME_MAX + 1])
 const struct meta_topic *api_topic(struct node_request *rq, struct kw_str name,
                                    const struct kb_uuid *id)
 {
-    char text[META_TOPIC_NAME_MAX + 1];
     if (name.data == NULL)
         return meta_image_topic_by_id(rq->node->image, id);
-    return api_topic_name(name, text) ? meta_image_topic(rq->node->image, text) : NULL;
+    return meta_find_topic(rq->node->image, name);
 }
 
 const struct meta_endpoint *api_broker_endpoint(struct node_request *rq, int32_t broker_id)

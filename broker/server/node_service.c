@@ -117,6 +117,8 @@ static void copy_settings(const struct srv_config *c, struct node_config *n)
     /* DescribeConfigs shows the size in effect. */
     struct node_setting *dedupe =
         &n->settings[meta_setting_index("log.cleaner.dedupe.buffer.size")];
+    if (dedupe->value == NULL)
+        return;
     (void)kb_free(dedupe->value);
     dedupe->value = kb_asprintf("%llu", (unsigned long long)node_config_cleaner_bytes(n));
 }

@@ -27,16 +27,6 @@ char *meta_text(struct kb_arena *arena, struct kw_str s)
     return kb_arena_strndup(arena, s.data, (size_t)s.size);
 }
 
-const struct meta_topic *meta_find_topic(const struct meta_image *image, struct kw_str name)
-{
-    char text[META_TOPIC_NAME_MAX + 1];
-    if (name.data == NULL || meta_topic_name_check(name.data, (size_t)name.size, NULL) < 0)
-        return NULL;
-    memcpy(text, name.data, (size_t)name.size);
-    text[name.size] = '\0';
-    return meta_image_topic(image, text);
-}
-
 struct meta_verdict meta_unknown_topic(struct kb_arena *arena, struct kw_str name)
 {
     return meta_refuse(arena, KW_UNKNOWN_TOPIC_OR_PARTITION, "topic \"%.*s\" does not exist",

@@ -2,6 +2,7 @@
 #define META_ADMIN_PRIVATE_H
 
 #include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/query.h"
 #include "proto/kafka/codec.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
@@ -24,13 +25,14 @@ static inline struct meta_verdict meta_fine(void)
 {
     return (struct meta_verdict){.error = KW_NONE, .message = {NULL, 0}};
 }
+/* Scripts and libraries match phrases of Kafka's messages, so use Kafka's where it has one. */
 struct meta_verdict meta_refuse(struct kb_arena *arena, int16_t error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* A NUL-terminated copy; NULL when s is null, holds a NUL or the arena refuses. */
 char *meta_text(struct kb_arena *arena, struct kw_str s);
-/* The topic of that name, NULL = none. */
-const struct meta_topic *meta_find_topic(const struct meta_image *image, struct kw_str name);
 struct meta_verdict meta_unknown_topic(struct kb_arena *arena, struct kw_str name);
+/* A partition was assigned count replicas, and the topic's other partitions another number. */
+struct meta_verdict meta_uneven_assignment(struct kb_arena *arena, int32_t count, int32_t others);
 
 /* Refuses a topic's creation, deletion or growth if the request has used up its mutation quota. */
 struct meta_verdict meta_check_mutations(const struct meta_result *result);

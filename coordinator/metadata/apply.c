@@ -446,6 +446,8 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
         .index = r->partition,
         .leader = r->has_leader && r->leader >= 0 ? r->leader : -1,
         .leader_broker_epoch = r->leader_broker_epoch,
+        .has_last_leader = r->has_last_leader && !(r->has_leader && r->leader >= 0),
+        .last_leader = r->last_leader,
         .leader_epoch = r->leader_epoch,
         .partition_epoch = r->partition_epoch,
         .last_unclean_epoch = r->has_last_unclean_epoch ? r->last_unclean_epoch : -1,

@@ -217,6 +217,10 @@ bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan)
     next.last_known_elr_count = ids_ordered(p, ch->known, ch->known_count, known);
     next.leader = ch->leader;
     next.leader_broker_epoch = leader_broker_epoch(ch, plan);
+    if (next.leader < 0 && p->leader >= 0) {
+        next.has_last_leader = true;
+        next.last_leader = p->leader;
+    }
     next.unsynced = ch->unsynced;
     next.last_known_lost = ch->known_lost;
     bool moved = next.leader != p->leader || next.leader_broker_epoch != p->leader_broker_epoch ||

@@ -19,7 +19,7 @@ struct meta_key {
     bool dynamic;              /* of a setting: it can also be changed at run time */
     bool topic_default;        /* of a setting: it is the default of a topic key */
     bool internal;             /* of a group: described only if it is set */
-    bool dynamic_only;         /* of a broker: its default is not listed as a synonym */
+    bool dynamic_only;         /* of a broker: it is described only while it is set */
 };
 
 const struct meta_key *meta_topic_key_def(enum meta_topic_key key);

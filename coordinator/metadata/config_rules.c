@@ -86,10 +86,11 @@ struct meta_verdict meta_check_config(struct kb_arena *arena, const char *name, 
 {
     const struct meta_key *k = name != NULL ? meta_key_find(META_RESOURCE_TOPIC, name) : NULL;
     if (k == NULL)
-        return meta_refuse(arena, KW_INVALID_CONFIG, "unknown topic config \"%.128s\"",
+        return meta_refuse(arena, KW_INVALID_CONFIG, "Unknown topic config name: %.128s",
                            name != NULL ? name : "");
     if (*value == NULL)
-        return meta_refuse(arena, KW_INVALID_CONFIG, "%s has no value", name);
+        return meta_refuse(arena, KW_INVALID_CONFIG,
+                           "Null value not supported for topic configs: %s", name);
     return check_value(arena, k, value);
 }
 
@@ -141,14 +142,14 @@ struct meta_verdict meta_config_check_one(const struct meta_config_target *t, co
     const struct meta_key *k = meta_key_find(t->type, name);
     if (k == NULL && t->type == META_RESOURCE_BROKER)
         return meta_refuse(t->arena, KW_INVALID_REQUEST,
-                           "broker config \"%.128s\" cannot be changed at run time: check its "
-                           "name, or set it in server.properties and restart",
+                           "Cannot update these configs dynamically: [%.128s]. Check the name, or "
+                           "set it in server.properties and restart.",
                            name);
     if (k == NULL)
-        return meta_refuse(t->arena, KW_INVALID_CONFIG, "%s config \"%.128s\" is not known",
+        return meta_refuse(t->arena, KW_INVALID_CONFIG, "Unknown %s config name: %.128s",
                            t->type == META_RESOURCE_TOPIC ? "topic" : "group", name);
     if (*value == NULL)
-        return meta_refuse(t->arena, KW_INVALID_REQUEST, "%s has no value", name);
+        return meta_refuse(t->arena, KW_INVALID_REQUEST, "Null value not supported for : %s", name);
     if (t->type == META_RESOURCE_BROKER)
         return check_for_broker(t, k, name, value);
     struct meta_key bounded = *k;

@@ -227,8 +227,8 @@ static struct meta_verdict alter(struct alteration *a, bool replace, const struc
         const char *name = meta_text(a->target.arena, items[i].name);
         const char *value = meta_text(a->target.arena, items[i].value);
         if (!meta_names_add(&seen, items[i].name))
-            v = meta_refuse(a->target.arena, KW_INVALID_REQUEST, "\"%.128s\" is given twice",
-                            name != NULL ? name : "");
+            v = meta_refuse(a->target.arena, KW_INVALID_REQUEST,
+                            "Error due to duplicate config keys");
         else
             v = apply_op(a, items[i].op, name, value);
     }

@@ -19,18 +19,22 @@ static struct meta_verdict elect_preferred(struct election *e, const struct meta
     int32_t preferred = p->replicas[0];
     struct meta_change ch;
     if (p->leader == preferred)
-        return meta_refuse(e->arena, KW_ELECTION_NOT_NEEDED, "broker %d leads already", preferred);
+        return meta_refuse(
+            e->arena, KW_ELECTION_NOT_NEEDED,
+            "Leader election not needed for topic partition. Broker %d is the leader.", preferred);
     meta_change_begin(&ch, p);
     if (!meta_plan_fit(&e->plan, preferred))
         return meta_refuse(e->arena, KW_PREFERRED_LEADER_NOT_AVAILABLE,
-                           "broker %d, the preferred leader, is not running", preferred);
+                           "The preferred leader was not available. Broker %d is not running.",
+                           preferred);
     if (meta_partition_in_isr(p, preferred)) {
         ch.leader = preferred;
     } else {
         meta_elect(&ch, &e->plan);
         if (ch.leader != preferred)
             return meta_refuse(e->arena, KW_PREFERRED_LEADER_NOT_AVAILABLE,
-                               "broker %d, the preferred leader, is not in sync", preferred);
+                               "The preferred leader was not available. Broker %d is not in sync.",
+                               preferred);
     }
     (void)meta_change_emit(&ch, &e->plan);
     return meta_fine();
@@ -40,7 +44,9 @@ static struct meta_verdict elect_unclean(struct election *e, const struct meta_p
 {
     struct meta_change ch;
     if (p->leader >= 0 && meta_plan_live(&e->plan, p->leader))
-        return meta_refuse(e->arena, KW_ELECTION_NOT_NEEDED, "broker %d leads it", p->leader);
+        return meta_refuse(
+            e->arena, KW_ELECTION_NOT_NEEDED,
+            "Leader election not needed for topic partition. Broker %d is the leader.", p->leader);
     meta_change_begin(&ch, p);
     if (!meta_elect_unclean(&ch, &e->plan))
         return meta_refuse(e->arena, KW_ELIGIBLE_LEADERS_NOT_AVAILABLE,
@@ -88,7 +94,8 @@ static void elect_named(struct election *e,
         const struct meta_partition *p = meta_topic_partition(t, req->partitions[i]);
         struct meta_verdict v;
         if (t == NULL)
-            v = meta_unknown_topic(e->arena, req->topic);
+            v = meta_refuse(e->arena, KW_UNKNOWN_TOPIC_OR_PARTITION, "No such topic as %.*s",
+                            req->topic.size, req->topic.data);
         else if (p == NULL)
             v = meta_refuse(e->arena, KW_UNKNOWN_TOPIC_OR_PARTITION,
                             "topic \"%s\" has no partition %d", t->name, req->partitions[i]);

@@ -13,6 +13,12 @@ const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT] = {
     [META_FEATURE_SHARE] = {"share.version", 0, 2, META_KVORUM_V3},
 };
 
+const struct meta_fixed_feature meta_fixed_features[META_FIXED_FEATURE_COUNT] = {
+    /* Not Kafka 4.4's level: programs show no version for a level that is newer than they are. */
+    {"metadata.version", 30},
+    {"eligible.leader.replicas.version", 1},
+};
+
 int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature_id id)
 {
     const struct meta_feature_info *info = &meta_feature_table[id];

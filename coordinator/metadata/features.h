@@ -49,6 +49,18 @@ static inline bool meta_kvorum_at_least(const struct meta_image *image,
     return meta_feature_finalized(image, META_FEATURE_KVORUM) >= (int16_t)level;
 }
 
+/* Features of Kafka that have one level in Kvorum. Brokers report them because programs infer
+ * Kafka's version and abilities from them. They are not in the metadata log, and nodes do not
+ * exchange them, so they never keep a node of another release out of the cluster. */
+struct meta_fixed_feature {
+    const char *name;
+    int16_t level;
+};
+enum { META_FIXED_FEATURE_COUNT = 2 };
+extern const struct meta_fixed_feature meta_fixed_features[META_FIXED_FEATURE_COUNT];
+/* Kafka's name for the level of metadata.version. */
+#define META_KAFKA_METADATA_VERSION "4.3-IV0"
+
 /* The feature's id, or -1 if this build does not know the name. */
 int meta_feature_find(const char *name);
 

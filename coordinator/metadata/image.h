@@ -70,6 +70,8 @@ struct meta_partition {
     int32_t index;
     int32_t leader;               /* -1 = none */
     uint64_t leader_broker_epoch; /* 0 when there is none */
+    bool has_last_leader; /* only while there is no leader; older controllers do not record it */
+    int32_t last_leader;
     int32_t leader_epoch;
     int32_t partition_epoch;
     int32_t last_unclean_epoch; /* leader epoch of the last unclean election, -1 = never */

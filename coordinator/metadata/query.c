@@ -97,6 +97,18 @@ static int32_t *offline_ids(const struct meta_query *q, const struct meta_partit
     return ids;
 }
 
+/* Removes the ids that are among the partition's offline replicas. */
+static void drop_offline(const struct kw_metadata_response_partition *p, int32_t *ids,
+                         int32_t *count)
+{
+    int32_t kept = 0;
+    for (int32_t i = 0; i < *count; i++) {
+        if (!meta_ids_contain(p->offline_replicas, (size_t)p->offline_replicas_count, ids[i]))
+            ids[kept++] = ids[i];
+    }
+    *count = kept;
+}
+
 static void fill_partition(const struct meta_query *q, const struct meta_partition *p,
                            int16_t version, struct kw_metadata_response_partition *out)
 {
@@ -109,6 +121,13 @@ static void fill_partition(const struct meta_query *q, const struct meta_partiti
     out->isr_nodes = ids_copy(q->arena, p->isr, p->isr_count);
     out->isr_nodes_count = (int32_t)p->isr_count;
     out->offline_replicas = offline_ids(q, p, &out->offline_replicas_count);
+    if (version > 0 || out->offline_replicas_count == 0 || q->arena->failed)
+        return;
+    /* Clients of version 0 expect every listed replica among the response's brokers. */
+    drop_offline(out, out->replica_nodes, &out->replica_nodes_count);
+    drop_offline(out, out->isr_nodes, &out->isr_nodes_count);
+    if (out->error_code == KW_NONE)
+        out->error_code = KW_REPLICA_NOT_AVAILABLE;
 }
 
 int meta_query_metadata_topic(const struct meta_query *q, const struct meta_topic *topic,
@@ -146,8 +165,11 @@ static void describe_partition(const struct meta_query *q, const struct meta_par
     out->isr_nodes_count = (int32_t)p->isr_count;
     out->eligible_leader_replicas = ids_copy(q->arena, p->elr, p->elr_count);
     out->eligible_leader_replicas_count = (int32_t)p->elr_count;
-    out->last_known_elr = ids_copy(q->arena, p->last_known_elr, p->last_known_elr_count);
-    out->last_known_elr_count = (int32_t)p->last_known_elr_count;
+    /* Despite its name, Kafka's field holds the last leader of an offline partition. */
+    const int32_t *known = p->has_last_leader ? &p->last_leader : p->last_known_elr;
+    size_t known_count = p->has_last_leader ? 1 : p->last_known_elr_count;
+    out->last_known_elr = ids_copy(q->arena, known, known_count);
+    out->last_known_elr_count = (int32_t)known_count;
     out->offline_replicas = offline_ids(q, p, &out->offline_replicas_count);
 }
 
@@ -264,10 +286,10 @@ static void sort_names(struct kw_str *names, size_t count)
     }
 }
 
-static const struct meta_topic *find_topic(const struct meta_image *image, struct kw_str name)
+const struct meta_topic *meta_find_topic(const struct meta_image *image, struct kw_str name)
 {
     char text[META_TOPIC_NAME_MAX + 1];
-    if (meta_topic_name_check(name.data, (size_t)name.size, NULL) < 0)
+    if (name.data == NULL || meta_topic_name_check(name.data, (size_t)name.size, NULL) < 0)
         return NULL;
     memcpy(text, name.data, (size_t)name.size);
     text[name.size] = '\0';
@@ -299,7 +321,7 @@ static int describe_named(struct describe *d,
             describe_denied(d, names[i]);
             continue;
         }
-        const struct meta_topic *t = find_topic(d->q->image, names[i]);
+        const struct meta_topic *t = meta_find_topic(d->q->image, names[i]);
         r = t != NULL ? describe_topic(d, t, first < 0 ? 0 : first) : describe_unknown(d, names[i]);
     }
     return r < 0 ? r : 0;
@@ -385,7 +407,7 @@ int meta_query_describe_topic_configs(const struct meta_query *q,
                                       bool synonyms, bool documentation,
                                       struct kw_describe_configs_response_result *ret)
 {
-    const struct meta_topic *t = find_topic(q->image, resource->resource_name);
+    const struct meta_topic *t = meta_find_topic(q->image, resource->resource_name);
     kw_describe_configs_response_result_init(ret);
     ret->resource_type = resource->resource_type;
     ret->resource_name = resource->resource_name;

@@ -23,6 +23,11 @@ struct meta_query {
     const void *client;
 };
 
+/* The topic with exactly this name, or NULL. Names from requests and stored records must be looked
+ * up here: they can contain a NUL byte, and as a C string such a name would find another topic than
+ * the one for which the ACLs were checked. */
+const struct meta_topic *meta_find_topic(const struct meta_image *image, struct kw_str name);
+
 /* Brokers with the listener, in order of id; fenced ones only if they count too. */
 int meta_query_metadata_brokers(const struct meta_query *q, bool include_fenced,
                                 struct kw_metadata_response *ret);

@@ -47,7 +47,9 @@ static struct meta_verdict read_filter(const struct kw_describe_client_quotas_re
         f->by_type[type] = c;
     }
     if (f->by_type[IP] != NULL && req->components_count > 1)
-        return meta_refuse(arena, KW_INVALID_REQUEST, "ip cannot be combined with other types");
+        return meta_refuse(
+            arena, KW_INVALID_REQUEST,
+            "Invalid entity filter component combination: ip cannot be combined with other types.");
     return meta_fine();
 }
 
@@ -109,11 +111,14 @@ int meta_describe_quotas(const struct meta_image *image,
 static struct meta_verdict read_entity(const struct kw_alter_client_quotas_request_entry *e,
                                        struct kb_arena *arena, struct meta_quota *q)
 {
-    static const char shape[] = "an entity consists of one user, one client-id, or both";
+    static const char shape[] =
+        "Invalid quota entity combination: give one user, one client-id, or both.";
     for (int32_t i = 0; i < e->entity_count; i++) {
         struct kw_str name = e->entity[i].entity_name;
         int type = entity_type_of(e->entity[i].entity_type);
         struct kw_str *to = type == USER ? &q->user : &q->client_id;
+        if (type == IP && e->entity_count > 1)
+            return meta_refuse(arena, KW_INVALID_REQUEST, "%s", shape);
         if (type == IP)
             return meta_refuse(arena, KW_INVALID_REQUEST,
                                "quotas by IP address are not supported; limit the rate of "

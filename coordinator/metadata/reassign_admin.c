@@ -65,10 +65,8 @@ alter_partition(struct request *r, const struct meta_topic *t,
     size_t count = (size_t)q->replicas_count;
     size_t factor = meta_partition_moving(p) ? p->target_count : p->replicas_count;
     if (count != factor && !r->factor_may_change)
-        return meta_refuse(
-            r->arena, KW_INVALID_REPLICATION_FACTOR,
-            "the replication factor would change from %zu to %zu, which the request does not allow",
-            factor, count);
+        return meta_refuse(r->arena, KW_INVALID_REPLICATION_FACTOR,
+                           "The replication factor is changed from %zu to %zu", factor, count);
     v = check_new_replicas(r, p, q->replicas, count);
     if (v.error == KW_NONE)
         meta_move_start(&r->plan, p, q->replicas, count);

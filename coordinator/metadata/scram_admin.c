@@ -128,15 +128,19 @@ read_upsertion(const struct kw_alter_user_scram_credentials_request_upsertion *u
     if (u->iterations < KS_ITERATIONS_MIN || u->iterations > KS_ITERATIONS_MAX)
         return meta_refuse(arena, KW_UNACCEPTABLE_CREDENTIAL, "Iterations must be from %d to %d.",
                            KS_ITERATIONS_MIN, KS_ITERATIONS_MAX);
-    if (u->salt.size <= 0 || u->salt.size > KS_SALT_BYTES_MAX ||
-        (size_t)u->salted_password.size != ks_scram_size(c->mechanism))
+    if (u->salt.size <= 0 || u->salt.size > KS_SALT_BYTES_MAX || u->salted_password.size <= 0 ||
+        (size_t)u->salted_password.size > ks_scram_size(c->mechanism))
         return meta_refuse(arena, KW_UNACCEPTABLE_CREDENTIAL,
-                           "The salt must have 1 to %d bytes, and the salted password %zu.",
+                           "The salt must have 1 to %d bytes, and the salted password 1 to %zu.",
                            KS_SALT_BYTES_MAX, ks_scram_size(c->mechanism));
+    /* Kafka stores a short value too, as a placeholder. HMAC pads its key with zeros, so the
+     * stored keys equal Kafka's. */
+    uint8_t salted_password[KS_KEY_BYTES_MAX] = {0};
+    memcpy(salted_password, u->salted_password.data, (size_t)u->salted_password.size);
     c->iterations = u->iterations;
     c->salt_size = (size_t)u->salt.size;
     memcpy(c->salt, u->salt.data, c->salt_size);
-    ks_scram_set_keys(c, u->salted_password.data);
+    ks_scram_set_keys(c, salted_password);
     return meta_fine();
 }
 

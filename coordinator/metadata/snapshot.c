@@ -50,6 +50,8 @@ void meta_partition_record_fill(struct meta_partition_record *r, const struct me
     m->leader = p->leader;
     m->has_leader_broker_epoch = p->leader >= 0;
     m->leader_broker_epoch = p->leader_broker_epoch;
+    m->has_last_leader = p->has_last_leader && p->leader < 0;
+    m->last_leader = p->last_leader;
     m->has_leader_epoch = 1;
     m->leader_epoch = p->leader_epoch;
     m->has_partition_epoch = 1;

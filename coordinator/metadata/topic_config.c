@@ -310,18 +310,55 @@ static int refuse(struct kb_arena *arena, const char **ret_why, char *sentence)
     return -KB_EINVAL;
 }
 
+/* In Kafka's words, which scripts match. expected is NULL if the arena is exhausted. */
+static int refuse_value(const struct meta_key *k, const char *value, const char *expected,
+                        struct kb_arena *arena, const char **ret_why)
+{
+    return refuse(arena, ret_why,
+                  expected == NULL
+                      ? NULL
+                      : kb_arena_printf(arena, "Invalid value %.64s for configuration %s: %s",
+                                        value, k->info.name, expected));
+}
+
+static int refuse_range(const struct meta_key *k, const char *value, bool too_small,
+                        struct kb_arena *arena, const char **ret_why)
+{
+    return refuse_value(k, value,
+                        kb_arena_printf(arena, "Value must be %s %" PRId64,
+                                        too_small ? "at least" : "no more than",
+                                        too_small ? k->min : k->max),
+                        arena, ret_why);
+}
+
 static int check_number(const struct meta_key *k, const char *value, struct kb_arena *arena,
                         const char **ret_why)
 {
     int64_t v;
     if (!meta_parse_long(value, &v))
-        return refuse(arena, ret_why,
-                      kb_arena_printf(arena, "%s=%.64s is no whole number", k->info.name, value));
-    if (v < k->min || v > k->max || (&KEYS[META_COMPRESSION_GZIP_LEVEL] == k && v == 0))
-        return refuse(arena, ret_why,
-                      kb_arena_printf(arena, "%s=%.64s is outside %" PRId64 " … %" PRId64,
-                                      k->info.name, value, k->min, k->max));
+        return refuse_value(k, value,
+                            k->info.type == META_TYPE_INT ? "Not a number of type INT"
+                                                          : "Not a number of type LONG",
+                            arena, ret_why);
+    if (v < k->min || v > k->max)
+        return refuse_range(k, value, v < k->min, arena, ret_why);
+    if (&KEYS[META_COMPRESSION_GZIP_LEVEL] == k && v == 0)
+        return refuse_value(k, value, "Value must be between 1 and 9 or equal to -1", arena,
+                            ret_why);
     return 0;
+}
+
+static const char *list_choices(const struct meta_key *k, struct kb_arena *arena)
+{
+    if (k->choices == NULL)
+        return "Value must be * or a list of partition:broker pairs";
+    const char *text = "String must be one of:";
+    for (const char *at = k->choices; text != NULL && *at != '\0'; at += *at == '|') {
+        int size = (int)strcspn(at, "|");
+        text = kb_arena_printf(arena, "%s%s %.*s", text, at > k->choices ? "," : "", size, at);
+        at += size;
+    }
+    return text;
 }
 
 bool meta_is_choice(const char *choices, const char *item, size_t size)
@@ -366,8 +403,8 @@ static int check_words(const struct meta_key *k, const char *value, struct kb_ar
     if (k->check != NULL) {
         const char *expected = k->check(value);
         if (expected != NULL)
-            return refuse(arena, ret_why,
-                          kb_arena_printf(arena, "%s must be %s", k->info.name, expected));
+            return refuse_value(k, value, kb_arena_printf(arena, "Value must be %s", expected),
+                                arena, ret_why);
     } else if (k->choices == NULL) {
         ok = throttle_list_ok(value);
     } else if (k->info.type == META_TYPE_STRING) {
@@ -386,11 +423,7 @@ static int check_words(const struct meta_key *k, const char *value, struct kb_ar
                 ok = ok && *++at != '\0';
         }
     }
-    if (ok)
-        return 0;
-    return refuse(
-        arena, ret_why,
-        kb_arena_printf(arena, "%s=%.64s is not one of the allowed values", k->info.name, value));
+    return ok ? 0 : refuse_value(k, value, list_choices(k, arena), arena, ret_why);
 }
 
 int meta_key_check(const struct meta_key *k, const char *value, struct kb_arena *arena,
@@ -406,11 +439,11 @@ int meta_key_check(const struct meta_key *k, const char *value, struct kb_arena 
     case META_TYPE_LONG:
         return check_number(k, value, arena, ret_why);
     case META_TYPE_DOUBLE:
-        if (parse_double(value, &number) && number >= (double)k->min && number <= (double)k->max)
-            return 0;
-        return refuse(
-            arena, ret_why,
-            kb_arena_printf(arena, "%s=%.64s is no number between 0 and 1", k->info.name, value));
+        if (!parse_double(value, &number))
+            return refuse_value(k, value, "Not a number of type DOUBLE", arena, ret_why);
+        if (number < (double)k->min || number > (double)k->max)
+            return refuse_range(k, value, number < (double)k->min, arena, ret_why);
+        return 0;
     case META_TYPE_BOOLEAN:
         if (k == &KEYS[META_REMOTE_STORAGE_ENABLE] && strcasecmp(value, "true") == 0)
             return refuse(arena, ret_why,
@@ -420,9 +453,7 @@ int meta_key_check(const struct meta_key *k, const char *value, struct kb_arena 
                                           k->info.name));
         if (strcasecmp(value, "true") == 0 || strcasecmp(value, "false") == 0)
             return 0;
-        return refuse(
-            arena, ret_why,
-            kb_arena_printf(arena, "%s=%.64s is neither true nor false", k->info.name, value));
+        return refuse_value(k, value, "Expected value to be either true or false", arena, ret_why);
     case META_TYPE_PASSWORD:
     case META_TYPE_STRING:
     case META_TYPE_LIST:

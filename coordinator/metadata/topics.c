@@ -32,6 +32,15 @@ struct creation {
 /* ---- partitions ---------------------------------------------------------------------------------
  */
 
+struct meta_verdict meta_uneven_assignment(struct kb_arena *arena, int32_t count, int32_t others)
+{
+    return meta_refuse(
+        arena, KW_INVALID_REPLICA_ASSIGNMENT,
+        "The manual partition assignment includes a partition with %d replica(s), but this is not "
+        "consistent with previous partitions, which have %d replica(s).",
+        count, others);
+}
+
 struct meta_verdict meta_check_assignment(const struct meta_controller *c, struct kb_arena *arena,
                                           int32_t partition, const int32_t *ids, int32_t count)
 {
@@ -44,15 +53,17 @@ struct meta_verdict meta_check_assignment(const struct meta_controller *c, struc
         const struct meta_broker *b = meta_image_broker(c->image, ids[i]);
         if (b == NULL)
             return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
-                               "partition %d names broker %d, which is not registered", partition,
+                               "The manual partition assignment includes broker %d, but no such "
+                               "broker is registered.",
                                ids[i]);
         if (b->controller_only)
             return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
                                "partition %d names node %d, which is only a controller", partition,
                                ids[i]);
         if (meta_ids_contain(ids, (size_t)i, ids[i]))
-            return meta_refuse(arena, KW_INVALID_REPLICA_ASSIGNMENT,
-                               "partition %d names broker %d twice", partition, ids[i]);
+            return meta_refuse(
+                arena, KW_INVALID_REPLICA_ASSIGNMENT,
+                "The manual partition assignment includes the broker %d more than once.", ids[i]);
         live |= meta_broker_active(b);
     }
     if (!live)
@@ -135,12 +146,12 @@ static struct meta_verdict check_name(struct creation *cr)
                            "\"%s\" is the name of the cluster's own log. Choose another one.",
                            cr->name);
     if (meta_image_topic(cr->c->image, cr->name) != NULL)
-        return meta_refuse(cr->arena, KW_TOPIC_ALREADY_EXISTS, "topic \"%s\" exists already",
+        return meta_refuse(cr->arena, KW_TOPIC_ALREADY_EXISTS, "Topic '%s' already exists.",
                            cr->name);
     if (alike_taken(cr->alike, cr->c->image, cr->name))
-        return meta_refuse(cr->arena, KW_INVALID_TOPIC_EXCEPTION,
-                           "topic \"%s\" collides with another one: '.' and '_' count as equal",
-                           cr->name);
+        return meta_refuse(
+            cr->arena, KW_INVALID_TOPIC_EXCEPTION,
+            "Topic '%s' collides with existing topic names: '.' and '_' count as equal.", cr->name);
     return meta_fine();
 }
 
@@ -199,8 +210,10 @@ static struct meta_verdict place_given(struct creation *cr)
         const struct kw_create_topics_request_assignment *a = &req->assignments[i];
         if (a->partition_index < 0 || (size_t)a->partition_index >= n ||
             cr->counts[a->partition_index] != 0)
-            return meta_refuse(cr->arena, KW_INVALID_REPLICA_ASSIGNMENT,
-                               "partitions must be numbered 0 to %zu, each once", n - 1);
+            return meta_refuse(
+                cr->arena, KW_INVALID_REPLICA_ASSIGNMENT,
+                "partitions should be a consecutive 0-based integer sequence, here 0 to %zu",
+                n - 1);
         struct meta_verdict v = meta_check_assignment(cr->c, cr->arena, a->partition_index,
                                                       a->broker_ids, a->broker_ids_count);
         if (v.error != KW_NONE)
@@ -210,8 +223,8 @@ static struct meta_verdict place_given(struct creation *cr)
         memcpy(&cr->replicas[index * META_REPLICAS_MAX], a->broker_ids,
                cr->counts[index] * sizeof(int32_t));
         if (cr->counts[index] != (size_t)req->assignments[0].broker_ids_count)
-            return meta_refuse(cr->arena, KW_INVALID_REPLICA_ASSIGNMENT,
-                               "all partitions of a topic need the same number of replicas");
+            return meta_uneven_assignment(cr->arena, a->broker_ids_count,
+                                          req->assignments[0].broker_ids_count);
     }
     cr->rf = cr->counts[0];
     return meta_fine();
@@ -246,10 +259,11 @@ static struct meta_verdict place_chosen(struct creation *cr)
     if (meta_place(cr->placer, cr->partitions, cr->rf, chosen) < 0) {
         size_t brokers = meta_image_broker_roles(cr->c->image);
         if (cr->rf > brokers)
-            return meta_refuse(cr->arena, KW_INVALID_REPLICATION_FACTOR,
-                               "cannot create \"%s\" with replication factor %zu: the cluster has "
-                               "%zu node%s. Use a replication factor of %zu.",
-                               cr->name, cr->rf, brokers, brokers == 1 ? "" : "s", brokers);
+            return meta_refuse(
+                cr->arena, KW_INVALID_REPLICATION_FACTOR,
+                "The target replication factor of %zu cannot be reached because only %zu broker(s) "
+                "are registered. Use a replication factor of %zu.",
+                cr->rf, brokers, brokers);
         return meta_refuse(cr->arena, KW_INVALID_REPLICATION_FACTOR,
                            "cannot create \"%s\": no broker is running", cr->name);
     }

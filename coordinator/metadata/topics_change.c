@@ -56,7 +56,7 @@ static struct meta_verdict find_doomed(struct deletion *d, size_t i, const struc
     if (!d->c->config.delete_topic_enable)
         return meta_refuse(d->arena,
                            d->version >= 3 ? KW_TOPIC_DELETION_DISABLED : KW_INVALID_REQUEST,
-                           "topics cannot be deleted here: delete.topic.enable is false");
+                           "Topic deletion is disabled. Set delete.topic.enable=true to allow it.");
     if (by_id == (q->name.data != NULL))
         return meta_refuse(d->arena, KW_INVALID_REQUEST, "give the name of a topic or its id, %s",
                            by_id ? "not both" : "not neither");
@@ -172,10 +172,14 @@ static struct meta_verdict check_growth(struct growth *g)
                            "topic \"%s\" cannot grow: what it holds is found by the number of its "
                            "partitions, and would be lost",
                            t->name);
-    if (g->req->count <= (int32_t)t->partitions_count)
-        return meta_refuse(g->arena, KW_INVALID_PARTITIONS,
-                           "topic \"%s\" has %zu partitions already; the number can only grow",
-                           t->name, t->partitions_count);
+    if (g->req->count == (int32_t)t->partitions_count)
+        return meta_refuse(g->arena, KW_INVALID_PARTITIONS, "Topic already has %zu partition(s).",
+                           t->partitions_count);
+    if (g->req->count < (int32_t)t->partitions_count)
+        return meta_refuse(
+            g->arena, KW_INVALID_PARTITIONS,
+            "The topic %s currently has %zu partition(s); %d would not be an increase.", t->name,
+            t->partitions_count, g->req->count);
     if (g->req->count > META_PARTITIONS_MAX)
         return meta_at_limit(META_LIMIT_PARTITIONS,
                              meta_refuse(g->arena, KW_INVALID_PARTITIONS,
@@ -185,8 +189,9 @@ static struct meta_verdict check_growth(struct growth *g)
     g->rf = meta_partition_moving(first) ? first->target_count : first->replicas_count;
     if (g->req->assignments_count >= 0 && (size_t)g->req->assignments_count != g->more)
         return meta_refuse(g->arena, KW_INVALID_REPLICA_ASSIGNMENT,
-                           "%zu partitions are new, but %d assignments are given", g->more,
-                           g->req->assignments_count);
+                           "Attempted to add %zu additional partition(s), but only %d "
+                           "assignment(s) were specified.",
+                           g->more, g->req->assignments_count);
     return meta_fine();
 }
 
@@ -200,8 +205,7 @@ static struct meta_verdict take_assignments(struct growth *g)
         if (v.error != KW_NONE)
             return v;
         if ((size_t)a->broker_ids_count != g->rf)
-            return meta_refuse(g->arena, KW_INVALID_REPLICA_ASSIGNMENT,
-                               "all partitions of \"%s\" need %zu replicas", g->topic->name, g->rf);
+            return meta_uneven_assignment(g->arena, a->broker_ids_count, (int32_t)g->rf);
         memcpy(&g->replicas[i * g->rf], a->broker_ids, g->rf * sizeof(int32_t));
     }
     return meta_fine();
@@ -227,9 +231,9 @@ static struct meta_verdict grow_one(struct growth *g, size_t made_before)
         return v;
     if (meta_place(g->placer, g->more, g->rf, g->replicas) < 0)
         return meta_refuse(g->arena, KW_INVALID_REPLICATION_FACTOR,
-                           "\"%s\" has %zu replicas per partition, and not that many nodes are "
-                           "there",
-                           g->topic->name, g->rf);
+                           "The target replication factor of %zu cannot be reached because too few "
+                           "brokers are available.",
+                           g->rf);
     return meta_fine();
 }
 
@@ -242,7 +246,8 @@ static size_t create_partitions_of(struct growth *g, enum meta_mention mention, 
     if (mention != META_MENTION_ONCE)
         v = meta_refuse(g->arena, KW_INVALID_REQUEST, "the request names this topic twice");
     else if (g->topic == NULL)
-        v = meta_unknown_topic(g->arena, g->req->name);
+        v = (struct meta_verdict){
+            .error = KW_UNKNOWN_TOPIC_OR_PARTITION}; /* clients add their text */
     else
         v = grow_one(g, made_before);
     if (v.error == KW_NONE)

@@ -44,6 +44,21 @@ static const char *level_problem(struct meta_controller *c, struct kb_arena *are
     return NULL;
 }
 
+/* The same for a name that is not in meta_feature_table. */
+static const char *other_level_problem(struct kb_arena *arena, struct kw_str name, int16_t level)
+{
+    for (size_t i = 0; i < META_FIXED_FEATURE_COUNT; i++) {
+        const struct meta_fixed_feature *f = &meta_fixed_features[i];
+        if (kw_str_is(name, f->name))
+            return level == f->level
+                       ? NULL
+                       : kb_arena_printf(arena, "It is always at level %d in Kvorum.", f->level);
+    }
+    /* An unknown feature is at level 0 already. */
+    return level == 0 ? NULL
+                      : "Kvorum has no such feature; `kvorum feature ls` lists its features.";
+}
+
 /* Raises the feature's entry in wanted if the update is valid. */
 static struct meta_verdict check_update(struct meta_controller *c, struct kb_arena *arena,
                                         const struct kw_update_features_request_update *u,
@@ -56,8 +71,8 @@ static struct meta_verdict check_update(struct meta_controller *c, struct kb_are
         problem = "The upgrade type is unknown.";
     else if (id >= 0)
         problem = level_problem(c, arena, (enum meta_feature_id)id, u->max_version_level);
-    else if (u->max_version_level != 0) /* an unknown feature is at level 0 already */
-        problem = "Kvorum has no such feature; `kvorum feature ls` lists its features.";
+    else
+        problem = other_level_problem(arena, u->feature, u->max_version_level);
     if (problem != NULL)
         return meta_refuse(arena, KW_INVALID_UPDATE_VERSION,
                            "Invalid update version %d for feature %.100s. %s", u->max_version_level,

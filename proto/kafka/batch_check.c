@@ -113,6 +113,8 @@ static void blame(struct kw_batch_verdict *v, enum kw_error error, int32_t index
     }
     if (v->error != KW_INVALID_TIMESTAMP) /* it outweighs the others, as in Kafka */
         v->error = error;
+    if (v->error == KW_INVALID_TIMESTAMP)
+        v->text = "One or more records have been rejected due to invalid timestamp";
 }
 
 static int check_records(struct kw_source *s, const struct kw_batch_rules *rules,
@@ -134,7 +136,7 @@ static int check_records(struct kw_source *s, const struct kw_batch_rules *rules
             return refuse(v, KW_INVALID_RECORD, i, "The record's key is larger than 128 MiB");
         v->renumber |= facts.offset_delta != i;
         if (rules->key_required && facts.key_size < 0)
-            blame(v, KW_INVALID_RECORD, i, "A compacted topic cannot take a record without a key");
+            blame(v, KW_INVALID_RECORD, i, "Compacted topic cannot accept message without key");
         int64_t timestamp =
             (int64_t)((uint64_t)b->base_timestamp + (uint64_t)facts.timestamp_delta);
         if (!timestamp_allowed(rules, timestamp))

@@ -378,7 +378,7 @@ def define_public(c, m):
     c.add('kw_reader_fail(rd, -KB_EUNSUPPORTED);')
     c.depth -= 1
     c.add(f'read_{m.stem}(rd, version, arena, ret);')
-    c.add('return kw_reader_finish(rd);' if m.direction else 'return rd->error;')
+    c.add('return kw_reader_finish(rd);' if m.direction == 'response' else 'return rd->error;')
     c.close()
     c.add()
     c.open(f'void {root}_write(struct kw_writer *w, int16_t version, const struct {root} *m)\n{{')

@@ -105,7 +105,7 @@ static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_wai
         ret->version = 0;
     } else {
         void *m = kb_arena_alloc(&arena, type->size);
-        ret->must_close = type->read(rd, ret->version, &arena, m) < 0 || kw_reader_finish(rd) < 0;
+        ret->must_close = type->read(rd, ret->version, &arena, m) < 0;
         if (!ret->must_close)
             judge_request(s, m, ret);
     }

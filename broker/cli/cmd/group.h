@@ -56,6 +56,14 @@ void cli_group_sort(struct cli_group *g);
 /* Fill log_start and log_end of all rows, as far as leaders answer. patient: wait for them. */
 void cli_group_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
                     bool patient);
+/* The member's host without the slash that brokers put in front of it. Borrows from m. */
+static inline struct kw_str cli_member_address(const struct kw_describe_groups_response_member *m)
+{
+    struct kw_str host = m->client_host;
+    return host.size > 0 && host.data[0] == '/' ? (struct kw_str){host.data + 1, host.size - 1}
+                                                : host;
+}
+
 /* "group does not exist", with the nearest name. CLI_NOT_FOUND. */
 int cli_group_missing(struct cli_client *c, struct kb_arena *arena, const char *name);
 /* The groups of all brokers by name, in the arena. CLI_OK; or the exit code, told on stderr, and

@@ -323,7 +323,7 @@ static int refuse_active(const struct cli_group *g)
         return CLI_OK;
     for (int32_t i = 0; i < a->members_count && i < 5; i++)
         kb_buf_printf(&who, "%s%.*s at %.*s", i > 0 ? ", " : ": ", CLI_STR(a->members[i].client_id),
-                      CLI_STR(a->members[i].client_host));
+                      CLI_STR(cli_member_address(&a->members[i])));
     cli_error("group \"%s\" is in use (NON_EMPTY_GROUP): state %.*s, %d member%s%.*s%s. They would "
               "overwrite the new offsets; stop them, then reset",
               g->name, CLI_STR(a->group_state), a->members_count, a->members_count == 1 ? "" : "s",

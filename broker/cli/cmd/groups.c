@@ -93,7 +93,7 @@ static void print_members(const struct cli_args *args, const struct cli_group *g
             t = cli_table_new(args, columns);
         }
         cli_table_row(t, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
-                      CLI_STR(m->client_host));
+                      CLI_STR(cli_member_address(m)));
     }
     if (t != NULL)
         cli_table_print(t);
@@ -134,7 +134,7 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
             kb_buf_printf(&text, "%d", row->members);
         else if (m != NULL)
             kb_buf_printf(&text, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
-                          CLI_STR(m->client_host));
+                          CLI_STR(cli_member_address(m)));
         else
             kb_buf_append_str(&text, "-\t-\t-");
         cli_table_row(t, "%.*s", (int)text.size, (const char *)text.data);
@@ -154,10 +154,11 @@ static json_t *members_json(const struct cli_group *g)
     json_t *list = json_array();
     for (int32_t i = 0; i < g->about->members_count; i++) {
         const struct kw_describe_groups_response_member *m = &g->about->members[i];
-        (void)json_array_append_new(
-            list, json_pack("{s:o, s:o, s:o, s:o}", "member_id", cli_str_json(m->member_id),
-                            "instance_id", cli_str_json(m->group_instance_id), "client_id",
-                            cli_str_json(m->client_id), "host", cli_str_json(m->client_host)));
+        (void)json_array_append_new(list, json_pack("{s:o, s:o, s:o, s:o}", "member_id",
+                                                    cli_str_json(m->member_id), "instance_id",
+                                                    cli_str_json(m->group_instance_id), "client_id",
+                                                    cli_str_json(m->client_id), "host",
+                                                    cli_str_json(cli_member_address(m))));
     }
     return list;
 }

@@ -28,15 +28,8 @@ static const enum node_limit limits[GROUP_LIMIT_COUNT_] = {
 static bool find_topic(void *arg, struct kw_str *name, struct kb_uuid *id, int32_t *ret_partitions)
 {
     struct node *n = arg;
-    char text[META_TOPIC_NAME_MAX + 1];
-    const struct meta_topic *t = NULL;
-    if (name->data == NULL) {
-        t = meta_image_topic_by_id(n->image, id);
-    } else if (name->size <= META_TOPIC_NAME_MAX) {
-        memcpy(text, name->data, (size_t)name->size);
-        text[name->size] = '\0';
-        t = meta_image_topic(n->image, text);
-    }
+    const struct meta_topic *t = name->data == NULL ? meta_image_topic_by_id(n->image, id)
+                                                    : meta_find_topic(n->image, *name);
     if (t == NULL)
         return false;
     *name = kw_str_of(t->name);

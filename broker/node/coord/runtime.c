@@ -108,7 +108,7 @@ struct coord_shard *coord_find(struct node *n, const struct coord_type *type, st
 {
     const struct meta_partition *m = coord_partition_of(n, type, key);
     if (m == NULL) {
-        *ret_error = KW_COORDINATOR_NOT_AVAILABLE;
+        *ret_error = n->broker_epoch != 0 ? KW_NOT_COORDINATOR : KW_COORDINATOR_NOT_AVAILABLE;
         return NULL;
     }
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);

@@ -93,8 +93,7 @@ void node_sasl_handshake(struct node_request *rq)
     struct kw_sasl_handshake_response resp = {.mechanisms = names};
     struct kw_reader rd;
     kw_reader_init(&rd, rq->body.data, rq->body.size);
-    if (kw_sasl_handshake_request_read(&rd, rq->header.api_version, &rq->arena, &req) < 0 ||
-        kw_reader_finish(&rd) < 0) {
+    if (kw_sasl_handshake_request_read(&rd, rq->header.api_version, &rq->arena, &req) < 0) {
         node_request_reject(rq, "malformed body");
         return;
     }
@@ -260,8 +259,7 @@ static bool read_message(struct node_request *rq, struct kb_view *ret)
     struct kw_sasl_authenticate_request req;
     struct kw_reader rd;
     kw_reader_init(&rd, rq->body.data, rq->body.size);
-    if (kw_sasl_authenticate_request_read(&rd, rq->header.api_version, &rq->arena, &req) < 0 ||
-        kw_reader_finish(&rd) < 0)
+    if (kw_sasl_authenticate_request_read(&rd, rq->header.api_version, &rq->arena, &req) < 0)
         return false;
     *ret = kw_bytes_view(req.auth_bytes);
     return true;

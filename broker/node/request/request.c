@@ -1,9 +1,12 @@
 /* One Kafka request: its header, dispatch by the API table, and its response. */
+#include <stdio.h>
+
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
+#include "proto/base/quote.h"
 
 enum { REQUEST_ARENA_BYTES = 64 << 20 }; /* and an eighth of the memory limit */
 
@@ -87,8 +90,9 @@ void node_request_reject(struct node_request *rq, const char *why)
     struct node *n = rq->node;
     n->counters.requests_rejected++;
     kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
-                     "event=request_rejected host=%s api=%d version=%d why=\"%s\"", rq->client_host,
-                     rq->header.api_key, rq->header.api_version, why);
+                     "event=request_rejected host=%s api=%d version=%d why=\"%s\" client_id=%s",
+                     rq->client_host, rq->header.api_key, rq->header.api_version, why,
+                     KB_QUOTE_BYTES(rq->header.client_id.data, rq->header.client_id.size));
     answer_forwarder(rq, NULL, true);
     node_pipeline_finish(rq, NULL, true);
 }
@@ -119,6 +123,18 @@ static bool controller_is_too_old(struct node *n, const struct node_api *api)
            p->supported.range[META_FEATURE_KVORUM].max < api->controller_level;
 }
 
+static void reject_version(struct node_request *rq, const struct node_api *api)
+{
+    const struct kw_api *known = kw_api_find(api->key);
+    char why[192];
+    (void)snprintf(why, sizeof(why), "unsupported version: %s needs version %d to %d%s",
+                   known != NULL ? known->name : "this API", api->version_min, api->version_max,
+                   rq->header.api_version < api->version_min
+                       ? "; upgrade the client, or configure it for a newer Kafka version"
+                       : "");
+    node_request_reject(rq, why);
+}
+
 void node_request_dispatch(struct node_request *rq)
 {
     struct node *n = rq->node;
@@ -132,7 +148,7 @@ void node_request_dispatch(struct node_request *rq)
     bool listed = rq->header.api_version >= api->version_min &&
                   rq->header.api_version <= api->version_max;
     if (!listed && api->key != KW_API_API_VERSIONS) {
-        node_request_reject(rq, "unsupported version");
+        reject_version(rq, api);
         return;
     }
     if (api->forward && rq->body.size > NODE_COMMAND_BYTES_MAX) {

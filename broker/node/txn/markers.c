@@ -122,12 +122,7 @@ static void send_to_leader(struct marker_sender *s, const struct meta_partition 
 
 static const struct meta_partition *look_up(const struct node *n, const struct txn_partition *p)
 {
-    char name[META_TOPIC_NAME_MAX + 1];
-    if (p->topic.size > META_TOPIC_NAME_MAX)
-        return NULL;
-    memcpy(name, p->topic.data, (size_t)p->topic.size);
-    name[p->topic.size] = '\0';
-    return meta_topic_partition(meta_image_topic(n->image, name), p->index);
+    return meta_topic_partition(meta_find_topic(n->image, p->topic), p->index);
 }
 
 static void send_due(struct marker_sender *s, uint64_t now_ms)

@@ -17,7 +17,8 @@ struct join {
     struct consumer_set owned;
 };
 
-static bool read_join(struct join *j)
+/* False if the group's members share no protocol with it. */
+static bool read_protocols(struct join *j)
 {
     const struct kw_join_group_request *req = j->req;
     j->info = (struct kw_consumer_group_member_metadata_value){
@@ -37,9 +38,7 @@ static bool read_join(struct join *j)
             (struct kw_consumer_group_member_metadata_value_protocol){req->protocols[i].name,
                                                                       req->protocols[i].metadata};
     return kw_str_is(req->protocol_type, "consumer") &&
-           consumer_common_protocol(j->cmd.c, &j->classic).data != NULL &&
-           consumer_read_subscription(j->cmd.c->shard, req->protocols[0].metadata, &j->arena,
-                                      &j->info, &j->owned);
+           consumer_common_protocol(j->cmd.c, &j->classic).data != NULL;
 }
 
 static enum kw_error check_join(struct join *j)
@@ -51,16 +50,20 @@ static enum kw_error check_join(struct join *j)
     bool has_id = j->req->member_id.size > 0;
     struct consumer_member *old = is_static ? consumer_member_find_static(c, instance_id)
                                             : consumer_member_find(c, j->member_id);
-    if (!read_join(j) ||
+    if (!read_protocols(j) ||
         (!o->upgrade && !o->downgrade && (old == NULL || !consumer_is_classic(old))))
+        return KW_INCONSISTENT_GROUP_PROTOCOL;
+    /* A request that only gets a member id needs no subscription yet. */
+    bool needs_id = !is_static && !has_id && j->caller->version >= VERSION_MEMBER_ID_REQUIRED;
+    if (!needs_id && !consumer_read_subscription(c->shard, j->req->protocols[0].metadata, &j->arena,
+                                                 &j->info, &j->owned))
         return KW_INCONSISTENT_GROUP_PROTOCOL;
     enum kw_error error = consumer_check_room(c->shard, c->group, old, &j->info, j->cmd.fx);
     if (error != KW_NONE)
         return error;
-    if (is_static)
-        return has_id ? consumer_identify(c, j->member_id, instance_id, &old) : KW_NONE;
-    return !has_id && j->caller->version >= VERSION_MEMBER_ID_REQUIRED ? KW_MEMBER_ID_REQUIRED
-                                                                       : KW_NONE;
+    if (is_static && has_id)
+        return consumer_identify(c, j->member_id, instance_id, &old);
+    return needs_id ? KW_MEMBER_ID_REQUIRED : KW_NONE;
 }
 
 static void admit(struct join *j)

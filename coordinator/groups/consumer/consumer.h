@@ -22,10 +22,10 @@ void consumer_heartbeat(struct group_shard *s, struct coord_now now,
                         const struct kw_consumer_group_heartbeat_request *req,
                         struct kb_arena *arena, struct kw_consumer_group_heartbeat_response *ret,
                         struct coord_effects *fx);
-/* The checks that need no group, which consumer_heartbeat repeats. Sets *ret_why to static text. */
+/* The checks that need no group, which consumer_heartbeat repeats. *ret_why may be in the arena. */
 enum kw_error consumer_heartbeat_check(const struct consumer_options *o, int16_t version,
                                        const struct kw_consumer_group_heartbeat_request *req,
-                                       const char **ret_why);
+                                       struct kb_arena *arena, const char **ret_why);
 /* One group of ConsumerGroupDescribe. 0 or -KB_ENOMEM. */
 int consumer_describe(struct group_shard *s, struct kw_str group_id, struct kb_arena *arena,
                       struct kw_consumer_group_describe_response_group *ret);

@@ -39,9 +39,9 @@ static const char *why_invalid(int16_t version,
     for (int32_t i = 0; i < req->topic_partitions_count; i++)
         owned += req->topic_partitions[i].partitions_count;
     if (is_blank(req->member_id) && (version >= 1 || !joins))
-        return "MemberId must not be empty.";
+        return "MemberId can't be empty.";
     if (is_blank(req->group_id))
-        return "GroupId must not be empty.";
+        return "GroupId can't be empty.";
     if (is_blank(req->instance_id) || is_blank(req->rack_id))
         return "InstanceId and RackId may be null, but not empty.";
     if (req->member_epoch < CONSUMER_EPOCH_AWAY)
@@ -70,18 +70,19 @@ static bool is_update_after_leaving(const struct kw_consumer_group_heartbeat_req
 
 enum kw_error consumer_heartbeat_check(const struct consumer_options *o, int16_t version,
                                        const struct kw_consumer_group_heartbeat_request *req,
-                                       const char **ret_why)
+                                       struct kb_arena *arena, const char **ret_why)
 {
     *ret_why = why_invalid(version, req);
     if (*ret_why != NULL)
         return is_update_after_leaving(req) ? KW_UNKNOWN_MEMBER_ID : KW_INVALID_REQUEST;
     if (req->server_assignor.data == NULL || consumer_find_assignor(o, req->server_assignor) >= 0)
         return KW_NONE;
-    *ret_why =
-        o->default_assignor_only
-            ? "group.consumer.assignors does not list this assignor. Leave group.remote.assignor "
-              "unset."
-            : "This assignor is not supported. Set group.remote.assignor to uniform or range.";
+    struct kw_str name = req->server_assignor;
+    *ret_why = kb_arena_printf(
+        arena,
+        "ServerAssignor %.*s is not supported. Supported assignors: %s (group.consumer.assignors).",
+        name.size < 100 ? name.size : 100, name.data,
+        o->default_assignor_only ? consumer_assignor_name(o->default_assignor) : "uniform, range");
     return KW_UNSUPPORTED_ASSIGNOR;
 }
 
@@ -368,7 +369,7 @@ void consumer_heartbeat(struct group_shard *s, struct coord_now now,
     group_handler_begin(s);
     kw_consumer_group_heartbeat_response_init(ret);
     enum kw_error error = consumer_heartbeat_check(&s->options.consumer, caller->version, req,
-                                                   &h.why);
+                                                   arena, &h.why);
     for (int32_t i = 0; error == KW_NONE && i < req->topic_partitions_count; i++) {
         const struct kw_consumer_group_heartbeat_request_topic_partition *t =
             &req->topic_partitions[i];

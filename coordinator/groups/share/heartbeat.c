@@ -35,9 +35,10 @@ static int32_t epoch_of(const struct group *g)
     return share != NULL ? share->epoch : 0;
 }
 
+/* As in Kafka, a new group counts as being in epoch 1. */
 static int32_t next_epoch(const struct group *g)
 {
-    return epoch_of(g) % INT32_MAX + 1;
+    return epoch_of(g) == 0 ? 2 : epoch_of(g) % INT32_MAX + 1;
 }
 
 /* This record goes first, so that no prefix of the log has a member ahead of its group. */

@@ -2,8 +2,10 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
@@ -25,7 +27,11 @@ public final class Transform {
         }
         var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         producer.initTransactions();
-        consumer.subscribe(List.of(input));
+        if (protocol.equals("classic")) {
+            consumer.subscribe(List.of(input));
+        } else { // the broker matches the pattern, so the client knows the topic only by its id
+            consumer.subscribe(new SubscriptionPattern(Pattern.quote(input)));
+        }
         while (true) {
             ConsumerRecords<String, String> records = consumer.poll(Duration.ofSeconds(1));
             if (records.isEmpty()) {

@@ -164,7 +164,7 @@ START_TEST(heartbeat__writes_only_changes)
     beat(&x, "ab");
     ck_assert_uint_eq(toy.log_count, records);
     beat(&x, "");
-    ck_assert(x.epoch == 2 && x.assigned[0] == 0);
+    ck_assert(x.epoch == 3 && x.assigned[0] == 0);
     ck_assert_str_eq(reason(), "a member's subscription changed");
     end();
 }
@@ -182,7 +182,7 @@ START_TEST(heartbeat__accepts_the_previous_epoch_only)
     x = before; /* the response was lost */
     toy_take_over(&toy);
     beat(&x, NULL);
-    ck_assert(x.epoch == 2 && (x.assigned[0] ^ y.assigned[0]) == 0xf);
+    ck_assert(x.epoch == 3 && (x.assigned[0] ^ y.assigned[0]) == 0xf);
     leave(&y);
     ck_assert_str_eq(reason(), "members leave");
     beat(&x, NULL);
@@ -215,7 +215,7 @@ START_TEST(heartbeat__refuses_invalid_requests)
     ck_assert_uint_eq(shard_bytes(), 0);
     req.rack_id = KW_STR("east");
     ck_assert_int_eq(send_request(&req), KW_NONE);
-    beat(&(struct member){.id = "x", .epoch = 1}, NULL);
+    beat(&(struct member){.id = "x", .epoch = 2}, NULL);
     ck_assert(kw_str_is(describe().members[0].rack_id, "east"));
     end();
 }
@@ -229,18 +229,18 @@ START_TEST(topics__changes_raise_the_epoch)
     partitions[1] = 2;
     group_shard_metadata_changed(toy.shard);
     beat(&x, NULL);
-    ck_assert_int_eq(x.epoch, 1);
+    ck_assert_int_eq(x.epoch, 2);
     partitions[2] = 2;
     group_shard_metadata_changed(toy.shard);
     beat(&x, NULL);
-    ck_assert(x.epoch == 2 && x.assigned[2] == 3);
+    ck_assert(x.epoch == 3 && x.assigned[2] == 3);
     ck_assert_str_eq(reason(), "subscribed topics or their partitions changed");
     partitions[0] = 0; /* while there is no coordinator */
     toy_take_over(&toy);
     struct kw_share_group_describe_response_assignment a = describe().members[0].assignment;
     ck_assert(a.topic_partitions_count == 1 && kw_str_is(a.topic_partitions[0].topic_name, "c"));
     beat(&x, NULL);
-    ck_assert(x.epoch == 3 && x.assigned[0] == 0);
+    ck_assert(x.epoch == 4 && x.assigned[0] == 0);
     end();
 }
 END_TEST

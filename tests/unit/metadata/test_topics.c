@@ -202,8 +202,8 @@ START_TEST(create__refusals)
     const struct kw_create_topics_response_topic *r =
         create(t, (struct ask){.name = "orders", .partitions = 1, .rf = 4});
     ck_assert(kw_str_is(r->error_message,
-                        "cannot create \"orders\" with replication factor 4: the cluster has 3 "
-                        "nodes. Use a replication factor of 3."));
+                        "The target replication factor of 4 cannot be reached because only 3 "
+                        "broker(s) are registered. Use a replication factor of 3."));
     (void)toy_free(t);
 }
 END_TEST

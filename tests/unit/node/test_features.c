@@ -143,7 +143,7 @@ START_TEST(update__applies_all_or_nothing_and_never_lowers)
 {
     struct kw_update_features_request_update two[] = {
         {.feature = KW_STR(FEATURE), .max_version_level = 2, .upgrade_type = 1},
-        {.feature = KW_STR("metadata.version"), .max_version_level = 30, .upgrade_type = 1}};
+        {.feature = KW_STR("metadata.version"), .max_version_level = 31, .upgrade_type = 1}};
     begin_upgraded(1);
     ck_assert_int_eq(send_updates(two, 2, false), KW_INVALID_UPDATE_VERSION);
     ck_assert_int_eq(send_updates(two, 1, true), KW_NONE);
