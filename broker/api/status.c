@@ -7,6 +7,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/peer/discovery.h"
 
+#include "broker/node/request/visitor.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"
 #include "broker/node/lifecycle/lifecycle.h"
@@ -642,12 +643,23 @@ static void respond_denied(struct node_request *rq)
     node_request_reply(rq, api_write_protobuf, &resp);
 }
 
+static void take_visitor(struct node_request *rq, const Kvorum__StatusVisitor *visitor)
+{
+    const Kvorum__StatusResponse empty = KVORUM__STATUS_RESPONSE__INIT;
+    if (node_visitor_accept(rq, visitor))
+        node_request_reply(rq, api_write_protobuf, &empty);
+    else
+        node_request_reject(rq, "no known node has signed the console visitor's address");
+}
+
 void api_status(struct node_request *rq)
 {
     ProtobufCMessage *message = NULL;
     if (kc_unpack(&kvorum__status_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
                   &message) < 0)
         node_request_reject(rq, "malformed body");
+    else if (((const Kvorum__StatusRequest *)message)->visitor != NULL)
+        take_visitor(rq, ((const Kvorum__StatusRequest *)message)->visitor);
     else if (!may_describe(rq, (const Kvorum__StatusRequest *)message))
         respond_denied(rq);
     else if (((const Kvorum__StatusRequest *)message)->storage)

@@ -5,6 +5,7 @@
 
 #include "broker/http/listener/listener.h"
 #include "broker/node/node.h"
+#include "broker/node/request/visitor.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
@@ -52,7 +53,8 @@ static void service_start(void *service, srv_started_fn *started, void *arg)
     struct service *s = service;
     char *why = NULL;
     if (s->config->http.client != NULL)
-        s->listener = http_listener_open(s->config, &why);
+        s->listener = http_listener_open(s->config, node_visitor_key(srv_service_node(s->broker)),
+                                         &why);
     if (why != NULL) {
         started(arg, -KB_EINVAL, why);
         (void)kb_free(why);

@@ -76,6 +76,7 @@ node_lib = static_library('node', files(
     'request/quota.c',
     'request/request.c',
     'request/session.c',
+    'request/visitor.c',
     'request/yield.c',
     'share/admin.c',
     'share/coordinator.c',

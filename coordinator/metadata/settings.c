@@ -441,6 +441,10 @@ static const struct meta_key settings[] = {
     {KEY("kvorum.http.client.listener", STRING, NULL,
          "The listener through which the console reads the cluster. If unset, a secured cluster "
          "uses one with SASL. Without SASL, every visitor is User:ANONYMOUS.")},
+    {NUMBER(
+        "kvorum.http.query.memory.max.bytes", LONG, "3221225472", 32 << 20, INT64_MAX,
+        "The memory of all processes that serve the console and /metrics. The default shrinks to "
+        "a quarter of the memory limit.")},
     {KEY("kvorum.log.level", STRING, "info", "The lowest level that is logged."),
      .choices = "debug|info|warn|error"},
     {KEY("kvorum.log.format", STRING, "text", "The format of log lines on standard error."),

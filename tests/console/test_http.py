@@ -145,3 +145,13 @@ def test_concurrent_requests_get_their_own_responses(cluster):
     wanted = [i % 10 for i in range(40)]
     with ThreadPoolExecutor(20) as pool:
         assert list(pool.map(first_offset, wanted)) == wanted
+
+
+def test_a_query_stays_within_its_memory():
+    with ServedCluster(1, {"kvorum.http.query.memory.max.bytes": 32 << 20}).running() as small:
+        small.produce("packed", [{"value": bytes(40 << 20), "partition": 0}], {"compression.type": "zstd", "message.max.bytes": 64 << 20})
+        small.produce("packed", [{"value": "after", "partition": 0}])
+        page = small.api("records", topic="packed")
+        assert [record["value"] for record in page["records"]] == ["after"]
+        assert "kvorum.http.query.memory.max.bytes" in page["errors"][0]["error"]
+        assert small.get("/metrics").status == 200

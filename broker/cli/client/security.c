@@ -68,6 +68,7 @@ struct cli_security *cli_security_free(struct cli_security *s)
     if (s == NULL)
         return NULL;
     json_decref(s->settings);
+    kb_buf_release(&s->introduction);
     ks_jaas_release(&s->jaas);
     SSL_CTX_free(s->tls);
     return kb_free(s);
@@ -86,6 +87,12 @@ void cli_security_set(struct cli_security *s, const char *key, const char *value
         (void)json_object_set_new_nocheck(s->settings, key, json_string_nocheck(value));
     else
         (void)json_object_del(s->settings, key);
+}
+
+void cli_security_set_introduction(struct cli_security *s, struct kb_view request)
+{
+    s->introduction.size = 0;
+    kb_buf_append(&s->introduction, request.data, request.size);
 }
 
 const char *cli_security_get(const struct cli_security *s, const char *key)

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/bytes.h"
+
 struct cli_security;
 
 struct cli_security *cli_security_new(void);
@@ -20,6 +22,9 @@ bool cli_security_owns(const char *key);
 void cli_security_set(struct cli_security *s, const char *key, const char *value);
 /* NULL if the key is not set or empty. */
 const char *cli_security_get(const struct cli_security *s, const char *key);
+/* Every connection sends this packed StatusRequest after its login, before any other request. The
+ * bytes are copied. */
+void cli_security_set_introduction(struct cli_security *s, struct kb_view request);
 /* Check the settings, and load stores and tokens. Call it once, before the first use. Returns NULL,
  * or the problem in a new string that contains no secret. */
 char *cli_security_finish(struct cli_security *s);

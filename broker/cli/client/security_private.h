@@ -17,6 +17,7 @@ struct cli_security {
     bool verify_host;
     enum ks_mechanism mechanism; /* KS_MECHANISMS until a broker has listed its own */
     struct ks_key_cache keys;
+    struct kb_buf introduction; /* empty: none */
     uint64_t token_renew_ms;
 };
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "broker/cli/client/security_private.h"
 #include "proto/base/assert.h"
 
 enum {
@@ -11,6 +12,7 @@ enum {
     RETRY_MS_MAX = 250,
     VERSIONS_TIMEOUT_MS = 2000,
     ANSWER_ARENA_BYTES = 256 << 20,
+    INTRODUCTION_TIMEOUT_MS = 10000,
     CHECK_MS = 50,
 };
 
@@ -268,9 +270,19 @@ static bool speaks_enough(const struct wire_peer *p)
     return true;
 }
 
+static void on_introduced(void *arg, int result, const void *response)
+{
+}
+
 void wire_peer_ready(struct wire_peer *p)
 {
+    const struct cli_security *s = p->wire->options.security;
     p->login = wire_login_free(p->login);
+    /* Nothing waits for the response: a broker that refuses it closes the connection. */
+    if (!p->ready && s != NULL && s->introduction.size > 0) {
+        struct kb_view body = kb_view_of(s->introduction.data, s->introduction.size);
+        send_call(p, KW_API_KVORUM_STATUS, 0, &body, INTRODUCTION_TIMEOUT_MS, on_introduced, p);
+    }
     TAILQ_CONCAT(&p->calls, &p->held, entries);
     cli_conn_send(p->conn, &p->held_frames);
     p->ready = true;

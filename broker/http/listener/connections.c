@@ -2,6 +2,7 @@
  * does not extend, and the memory of their buffers. */
 #include <event2/bufferevent_ssl.h>
 #include <openssl/ssl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "broker/http/listener/private.h"
@@ -99,6 +100,7 @@ static size_t unsent_bytes(const struct http_connection *c)
 /* The least recently used go first, so stalled clients cannot lock out a probe. */
 void http_connections_trim(struct http_listener *l)
 {
+    size_t bytes_max = (size_t)MIN(l->limits.memory_bytes, HTTP_RESPONSE_BYTES_MAX);
     uint64_t now_ms = cli_now_ms();
     struct http_connection *c = NULL;
     size_t count = 0;
@@ -110,8 +112,7 @@ void http_connections_trim(struct http_listener *l)
     }
     TAILQ_FOREACH(c, &l->connections, entries)
     {
-        bool excess = count > HTTP_CONNECTIONS_MAX ||
-                      (bytes > HTTP_RESPONSE_BYTES_MAX && unsent_bytes(c) > 0);
+        bool excess = count > HTTP_CONNECTIONS_MAX || (bytes > bytes_max && unsent_bytes(c) > 0);
         if (c->closing || c->adopt != NULL || (!excess && now_ms < c->deadline_ms))
             continue;
         if (excess)

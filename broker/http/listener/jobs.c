@@ -1,8 +1,9 @@
 /* Runs queries in child processes, a few at a time. Equal queries, which includes their
- * credentials, share one process and one copy of the response. */
+ * credentials and the browser's address, share one process and one copy of the response. */
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include "proto/base/quote.h"
 
 enum { WAITING_MAX = HTTP_CONNECTIONS_MAX / 2, STATUS_DIGITS = 3 };
+enum { PROCESSES_MAX = 3, AMPLE_BYTES = 64 << 20 };
 
 struct http_job {
     struct http_listener *listener;
@@ -18,7 +20,6 @@ struct http_job {
     /* evhttp keeps a request until we respond, even if its connection closes. */
     struct evhttp_request *requests[WAITING_MAX];
     size_t requests_count;
-    char client_host[64]; /* of the first request */
     uint64_t deadline_ms;
     pid_t pid;                  /* 0 while it is queued */
     struct bufferevent *stream; /* the child's stdin and stdout */
@@ -26,6 +27,14 @@ struct http_job {
 };
 
 static void start_queued(struct http_listener *l);
+
+/* With little memory, fewer processes run at once, so that each can still do its job. */
+struct http_query_limits http_query_limits(const struct srv_config *config)
+{
+    int64_t half = srv_config_int(config, "kvorum.http.query.memory.max.bytes") / 2;
+    int64_t processes = MAX(MIN(half / AMPLE_BYTES, PROCESSES_MAX), 1);
+    return (struct http_query_limits){(size_t)processes, half / processes};
+}
 
 static void job_free(struct http_job *j)
 {
@@ -45,15 +54,16 @@ static void fail(struct http_job *j, const char *why)
     job_free(j);
 }
 
-/* The broker's own audit line shows only the address of the query process. */
+/* The broker's own line for a failed login shows only the address of the query process. */
 static void log_refusal(struct http_job *j, enum http_status status, const char *path)
 {
     const char *user =
         json_string_value(json_object_get(json_object_get(j->query, "login"), "user"));
-    kb_log_rate_warn(&j->listener->audit_rate, cli_now_ms(), "audit",
-                     "event=%s user=%s host=%s path=%s",
-                     status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
-                     KB_QUOTE(user != NULL ? user : ""), j->client_host, path);
+    kb_log_rate_warn(
+        &j->listener->audit_rate, cli_now_ms(), "audit", "event=%s user=%s host=%s path=%s",
+        status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
+        KB_QUOTE(user != NULL ? user : ""),
+        json_string_value(json_object_get(json_object_get(j->query, "visitor"), "host")), path);
 }
 
 static void succeed(struct http_job *j, enum http_status status, struct evbuffer *body)
@@ -98,7 +108,8 @@ static void on_end(struct bufferevent *stream, short what, void *arg)
     } else {
         kb_log_rate_warn(&l->rate, cli_now_ms(), "http", "event=http_query_failed wait_status=%d",
                          exit_status);
-        fail(j, "the query process failed");
+        fail(j, "the query process failed. If the cluster or its records are large, raise "
+                "kvorum.http.query.memory.max.bytes");
     }
     if (body != NULL)
         evbuffer_free(body);
@@ -178,7 +189,7 @@ static void start_queued(struct http_listener *l)
     for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
         size_t *count = &running[is_monitoring(j)];
         next = TAILQ_NEXT(j, entries);
-        if (*count == HTTP_QUERIES_MAX)
+        if (*count == l->limits.processes)
             continue;
         if (j->pid > 0 || start(j))
             ++*count;
@@ -204,16 +215,12 @@ void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t 
     } else if (same != NULL) {
         same->requests[same->requests_count++] = rq;
     } else {
-        char *host = NULL;
-        uint16_t port = 0;
-        evhttp_connection_get_peer(evhttp_request_get_connection(rq), &host, &port);
         j = kb_new(struct http_job);
         *j = (struct http_job){.listener = l,
                                .query = json_incref(query),
                                .requests = {rq},
                                .requests_count = 1,
                                .deadline_ms = cli_now_ms() + HTTP_QUERY_MS};
-        (void)snprintf(j->client_host, sizeof(j->client_host), "%s", host);
         TAILQ_INSERT_TAIL(&l->jobs, j, entries);
         start_queued(l);
     }

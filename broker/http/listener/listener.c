@@ -9,6 +9,7 @@
 
 #include "broker/http/listener/private.h"
 #include "broker/server/base/thread.h"
+#include "broker/server/config/config_text.h"
 
 /* Loads the certificate if its files have changed. Returns NULL, or an error to be freed. */
 static char *load_certificate(struct http_listener *l)
@@ -63,25 +64,50 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* Returns NULL or a static error. */
-static const char *listen_on(struct http_listener *l, const char *host, int family)
+/* A bound socket, or -1 with errno set. An IPv6 socket also takes IPv4, whatever the system's
+ * default. */
+static int bind_socket(const struct addrinfo *address)
 {
-    const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
+    int on = 1;
+    int off = 0;
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    if (address->ai_family == AF_INET6)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
+    if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 &&
+        listen(fd, HTTP_CONNECTIONS_MAX) == 0)
+        return fd;
+    int error = errno;
+    (void)close(fd);
+    errno = error;
+    return -1;
+}
+
+/* Returns NULL or a static error. */
+static const char *listen_on(struct http_listener *l, const char *host)
+{
+    const struct addrinfo hints = {.ai_family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET,
+                                   .ai_socktype = SOCK_STREAM};
     struct addrinfo *address = NULL;
     char port[8];
-    int on = 1;
     (void)snprintf(port, sizeof(port), "%u", l->config->http.listener.port);
     int r = getaddrinfo(host, port, &hints, &address);
     if (r != 0)
         return gai_strerror(r);
-    l->acceptor = evconnlistener_new_bind(
-        l->base, NULL, NULL, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_REUSEABLE,
-        HTTP_CONNECTIONS_MAX, address->ai_addr, (int)address->ai_addrlen);
+    int fd = bind_socket(address);
     int error = errno;
     freeaddrinfo(address);
-    if (l->acceptor == NULL)
+    if (fd < 0)
         return strerror(error);
-    (void)setsockopt(evconnlistener_get_fd(l->acceptor), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    l->acceptor = evconnlistener_new(l->base, NULL, NULL,
+                                     LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
+    if (l->acceptor == NULL) {
+        (void)close(fd);
+        return strerror(ENOMEM);
+    }
     evconnlistener_set_error_cb(l->acceptor, on_accept_error);
     return evhttp_bind_listener(l->http, l->acceptor) != NULL ? NULL : strerror(ENOMEM);
 }
@@ -106,19 +132,25 @@ static const char *start(struct http_listener *l)
     evhttp_set_timeout(l->http, HTTP_EXCHANGE_MS / 1000);
     evhttp_set_bevcb(l->http, http_connection_new, l);
     evhttp_set_gencb(l->http, http_route, l);
-    const char *why = listen_on(l, *host != '\0' ? host : "0.0.0.0",
-                                strchr(host, ':') != NULL ? AF_INET6 : AF_INET);
+    /* As for Kafka listeners, a wildcard means both families, or IPv4 where IPv6 cannot be bound.
+     */
+    const char *why = listen_on(l, srv_is_wildcard(host) ? "::" : host);
+    if (why != NULL && srv_is_wildcard(host))
+        why = listen_on(l, "0.0.0.0");
     if (why != NULL)
         return why;
     l->running = srv_thread_start("http", run, l, &l->thread) == 0;
     return l->running ? NULL : "cannot start a thread";
 }
 
-struct http_listener *http_listener_open(const struct srv_config *config, char **ret_why)
+struct http_listener *http_listener_open(const struct srv_config *config, uint64_t visitor_key,
+                                         char **ret_why)
 {
     struct http_listener *l = kb_new(struct http_listener);
     json_object_seed(0); /* before a second thread uses jansson */
     l->config = config;
+    l->limits = http_query_limits(config);
+    l->visitor_key = visitor_key;
     l->stop_fd = eventfd(0, EFD_CLOEXEC);
     TAILQ_INIT(&l->connections);
     TAILQ_INIT(&l->jobs);

@@ -9,7 +9,8 @@
 struct http_listener;
 
 /* config outlives the listener. On failure, returns NULL and a sentence that the caller frees. */
-struct http_listener *http_listener_open(const struct srv_config *config, char **ret_why);
+struct http_listener *http_listener_open(const struct srv_config *config, uint64_t visitor_key,
+                                         char **ret_why);
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */
 struct http_listener *http_listener_close(struct http_listener *l);
 /* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */

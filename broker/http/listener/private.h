@@ -17,9 +17,8 @@
 enum {
     HTTP_CONNECTIONS_MAX = 128,
     HTTP_HEADER_BYTES_MAX = 32 << 10,
-    HTTP_RESPONSE_BYTES_MAX = 64 << 20, /* of one response, and of all unsent ones together */
+    HTTP_RESPONSE_BYTES_MAX = 64 << 20, /* of one response, and at most of all unsent ones */
     HTTP_EXCHANGE_MS = 30000,           /* from one request of a connection to the next */
-    HTTP_QUERIES_MAX = 3,               /* for monitoring, and as many for browsing */
     HTTP_QUERY_MS = 15000,              /* including its time in the queue */
 };
 
@@ -30,8 +29,16 @@ struct http_snapshot {
     uint64_t at_ms;
 };
 
+/* How kvorum.http.query.memory.max.bytes is divided. */
+struct http_query_limits {
+    size_t processes;     /* for monitoring, and as many for browsing */
+    int64_t memory_bytes; /* of each */
+};
+
 struct http_listener {
     const struct srv_config *config;
+    struct http_query_limits limits;
+    uint64_t visitor_key; /* secret: see broker/node/request/visitor.h */
     pthread_t thread;
     bool running;
     int stop_fd;
@@ -71,6 +78,7 @@ void http_connections_free(struct http_listener *l);
 
 /* ---- jobs.c ---- */
 
+struct http_query_limits http_query_limits(const struct srv_config *config);
 /* Respond to rq with the result of a query (query/query.h). Takes the query. */
 void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query);
 /* Fail the jobs whose deadline is not after now_ms. */

@@ -2,6 +2,7 @@
 #include "broker/http/listener/assets.h"
 #include "broker/http/listener/guard.h"
 #include "broker/http/listener/private.h"
+#include "broker/node/request/visitor.h"
 #include "broker/server/config/config_text.h"
 
 enum { STALLED_MS = 10000 };
@@ -46,6 +47,25 @@ static json_t *client_properties(const struct srv_config *c)
     return o;
 }
 
+/* Only the socket counts. A header such as X-Forwarded-For is the browser's own claim. */
+static json_t *visitor_of(const struct http_listener *l, struct evhttp_request *rq)
+{
+    static const char mapped[] = "::ffff:";
+    char signature[NODE_VISITOR_SIGNATURE_SIZE];
+    char *peer = NULL;
+    uint16_t port = 0;
+    evhttp_connection_get_peer(evhttp_request_get_connection(rq), &peer, &port);
+    /* As a Kafka listener writes it: without the prefix of a dual-stack socket, or a zone. */
+    if (strncmp(peer, mapped, strlen(mapped)) == 0 && strchr(peer, '.') != NULL)
+        peer += strlen(mapped);
+    char *host = kb_strndup(peer, strcspn(peer, "%"));
+    node_visitor_sign(l->visitor_key, host, signature);
+    json_t *visitor = json_pack("{s:s, s:i, s:s}", "host", host, "node_id", l->config->node_id,
+                                "signature", signature);
+    (void)kb_free(host);
+    return visitor;
+}
+
 static void submit_query(struct http_listener *l, struct evhttp_request *rq, const char *path)
 {
     const char *offered = l->config->http.mechanisms;
@@ -59,8 +79,10 @@ static void submit_query(struct http_listener *l, struct evhttp_request *rq, con
                          "parameters must be NAME=VALUE pairs in UTF-8");
     else
         http_job_submit(l, rq,
-                        json_pack("{s:s, s:O, s:o, s:O*}", "path", path, "params", params, "client",
-                                  client_properties(l->config), "login", login));
+                        json_pack("{s:s, s:O, s:o, s:O*, s:o, s:I}", "path", path, "params", params,
+                                  "client", client_properties(l->config), "login", login, "visitor",
+                                  visitor_of(l, rq), "memory_bytes",
+                                  (json_int_t)l->limits.memory_bytes));
     json_decref(params);
     json_decref(login);
 }

@@ -3,6 +3,22 @@
 #include "broker/cli/client/security.h"
 #include "broker/http/query/private.h"
 
+/* The brokers then apply host ACLs to the browser's address instead of this node's. */
+static void introduce(const json_t *visitor, struct cli_security *security)
+{
+    Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
+    Kvorum__StatusVisitor v = KVORUM__STATUS_VISITOR__INIT;
+    v.has_node_id = true;
+    v.node_id = (int32_t)json_integer_value(json_object_get(visitor, "node_id"));
+    v.host = kc_str(http_param(visitor, "host"));
+    v.signature = kc_str(http_param(visitor, "signature"));
+    request.visitor = &v;
+    uint8_t *bytes = kb_alloc(protobuf_c_message_get_packed_size(&request.base));
+    cli_security_set_introduction(security,
+                                  kb_view_of(bytes, protobuf_c_message_pack(&request.base, bytes)));
+    (void)kb_free(bytes);
+}
+
 int http_security_of(const json_t *request, struct cli_security *ret)
 {
     const json_t *login = json_object_get(request, "login");
@@ -20,6 +36,7 @@ int http_security_of(const json_t *request, struct cli_security *ret)
         cli_security_set(ret, "sasl.password", http_param(login, "password"));
         cli_security_set(ret, "sasl.oauthbearer.token", token);
     }
+    introduce(json_object_get(request, "visitor"), ret);
     char *why = cli_security_finish(ret);
     if (why == NULL)
         return CLI_OK;

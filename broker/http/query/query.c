@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -112,7 +113,8 @@ static void respond(const struct query *q, const json_t *request)
     bool bad_login = code == CLI_UNAUTHORIZED;
     if (code == CLI_OK)
         code = run_query(q, &args, json_object_get(request, "params"));
-    (void)fclose(args.out);
+    if (ferror(args.out) || fclose(args.out) != 0) /* out of memory */
+        abort();
     args.out = stdout;
     (void)printf("%d", bad_login ? HTTP_STATUS_UNAUTHORIZED : status_of(code));
     if (code == CLI_OK || code == CLI_UNHEALTHY)
@@ -136,13 +138,36 @@ static void yield_to_broker(void)
     }
 }
 
+/* jansson would leave a member out of the response instead. */
+static void *allocate_or_abort(size_t size)
+{
+    void *p = malloc(size);
+    if (p == NULL)
+        abort();
+    return p;
+}
+
+/* oom_score_adj is not enough: Kubernetes kills a whole container when it exceeds its limit. */
+static bool limit_memory(json_int_t bytes)
+{
+    const struct rlimit none = {0};
+    struct rlimit data;
+    json_set_alloc_funcs(allocate_or_abort, free);
+    if (bytes <= 0 || getrlimit(RLIMIT_DATA, &data) < 0 || setrlimit(RLIMIT_CORE, &none) < 0)
+        return false;
+    data.rlim_cur = MIN(data.rlim_cur, (rlim_t)bytes);
+    /* A sanitizer maps terabytes before main() runs. */
+    return HTTP_SANITIZED || setrlimit(RLIMIT_DATA, &data) == 0;
+}
+
 int http_query_main(void)
 {
     yield_to_broker();
     json_t *request = isatty(STDIN_FILENO) ? NULL : json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL);
     const struct query *q = find_query(http_param(request, "path"));
     int code = CLI_FAILED;
-    if (q == NULL || http_param(json_object_get(request, "client"), "bootstrap.servers") == NULL) {
+    if (q == NULL || http_param(json_object_get(request, "client"), "bootstrap.servers") == NULL ||
+        !limit_memory(json_integer_value(json_object_get(request, "memory_bytes")))) {
         cli_error(HTTP_QUERY_COMMAND " is internal to the broker. See: kvorum help");
         code = CLI_USAGE;
     } else if (dup2(memfd_create("errors", MFD_CLOEXEC), STDERR_FILENO) >= 0) {

@@ -7,7 +7,8 @@
  * object from stdin:
  *
  *   {"path": "/api/v1/topic", "params": {"name": "orders"}, "client": {Kafka client properties},
- *    "login": {"user": …, "password": …} or {"token": …}}
+ *    "login": {"user": …, "password": …} or {"token": …},
+ *    "visitor": {"host": the browser's address, "node_id": …, "signature": …}, "memory_bytes": …}
  *
  * and writes the three digits of the HTTP status, then the body, to stdout. */
 

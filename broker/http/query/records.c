@@ -216,10 +216,13 @@ static void take_batch(struct reader *rd, const struct kw_batch *b)
     }
     (void)kw_records_close(it);
     if (r < 0)
-        add_error(rd->page, rd->range->partition,
-                  json_sprintf("skipped the batch at offset %" PRId64 ": %s", b->base_offset,
-                               r == -KB_ETOOBIG ? "it decompresses to more than 64 MiB"
-                                                : kb_err_text(r)));
+        add_error(
+            rd->page, rd->range->partition,
+            json_sprintf("skipped the batch at offset %" PRId64 ": %s", b->base_offset,
+                         r == -KB_ETOOBIG ? "it decompresses to more than 64 MiB"
+                         : r == -KB_ENOMEM
+                             ? "it needs more memory than kvorum.http.query.memory.max.bytes allows"
+                             : kb_err_text(r)));
 }
 
 /* 0, a negative errno or a Kafka error. */

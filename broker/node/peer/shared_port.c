@@ -32,9 +32,8 @@ bool node_shared_port_is_hello(struct kb_view frame)
            kb_get_be32(frame.data) == frame.size - HEADER_SIZE_BYTES;
 }
 
-/* Releases before 0.3, whose peer endpoint has no name, send their incarnation as it is. They also
- * show it in `status`, so it proves little. */
-static bool signs_hellos(const struct meta_broker *b)
+/* Older releases leave their peer endpoint without a name. */
+bool node_incarnation_is_secret(const struct meta_broker *b)
 {
     return b->peer_endpoints_count > 0 && b->peer_endpoints[0].listener[0] != '\0';
 }
@@ -60,15 +59,16 @@ void node_shared_port_sign(const struct node *n, int32_t peer_id, Kvorum__PeerHe
     const struct meta_broker *b = meta_image_broker(n->image, peer_id);
     if (b == NULL)
         h->incarnation = n->process_id; /* unregistered meanwhile */
-    else if (signs_hellos(b))
+    else if (node_incarnation_is_secret(b))
         h->incarnation = mac_of(h, n->incarnation, b->incarnation);
 }
 
 bool node_shared_port_verify(const struct node *n, Kvorum__PeerHello *h)
 {
     const struct meta_broker *b = meta_image_broker(n->image, h->node_id);
-    if (b == NULL || h->incarnation != (signs_hellos(b) ? mac_of(h, b->incarnation, n->incarnation)
-                                                        : b->incarnation))
+    if (b == NULL ||
+        h->incarnation != (node_incarnation_is_secret(b) ? mac_of(h, b->incarnation, n->incarnation)
+                                                         : b->incarnation))
         return false;
     h->incarnation = b->incarnation;
     return true;
@@ -82,7 +82,7 @@ static const char *refusal(const struct node *n, Kvorum__PeerHello *h)
         return "this listener takes only replication links to this broker";
     if (!node_shared_port_verify(n, h))
         return "no such process is registered with the controller";
-    if (restricts_clients && !signs_hellos(meta_image_broker(n->image, h->node_id)))
+    if (restricts_clients && !node_incarnation_is_secret(meta_image_broker(n->image, h->node_id)))
         return "a secured listener admits brokers from release 0.3 on; upgrade that broker";
     return NULL;
 }

@@ -19,6 +19,8 @@ bool node_shared_port_is_hello(struct kb_view frame);
 /* Whether that hello opens a data link of a registered broker. Logs why not. host is the
  * connection's remote address. */
 bool node_shared_port_admits(struct node *n, struct kb_view frame, const char *host);
+/* False for releases before 0.3, which send their incarnation as it is and show it in `status`. */
+bool node_incarnation_is_secret(const struct meta_broker *b);
 /* Replace the incarnation in this node's hello to that peer by the MAC. Call it last. */
 void node_shared_port_sign(const struct node *n, int32_t peer_id, Kvorum__PeerHello *h);
 /* Whether h comes from the process that the committed image has registered under its node id. If

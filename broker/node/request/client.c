@@ -104,7 +104,8 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
         return;
     node_client_touch(c);
     struct node_request *rq = node_request_new(c->node, frame, kb_view_of(frame->data, frame->size),
-                                               c->host, c->listener->config->name);
+                                               c->visitor_host != NULL ? c->visitor_host : c->host,
+                                               c->listener->config->name);
     rq->listener = c->listener;
     if (c->principal != NULL) {
         rq->principal_ = kb_block_ref(c->principal);
@@ -146,6 +147,7 @@ static void client_free(struct node_client *c)
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     c->node->clients->clients_count--;
     (void)kb_block_unref(c->principal);
+    (void)kb_free(c->visitor_host);
     (void)kb_free(c);
 }
 

@@ -5,12 +5,25 @@
 #include "broker/server/config/config_steps.h"
 
 #define MEMORY "kvorum.memory.max.bytes"
+#define QUERIES "kvorum.http.query.memory.max.bytes"
 #define REQUEST "socket.request.max.bytes"
 #define HEARTBEAT "broker.heartbeat.interval.ms"
 #define SESSION "broker.session.timeout.ms"
 
 #define MEMORY_BYTES_MIN (INT64_C(16) << 20)
+#define QUERIES_BYTES_MIN (INT64_C(32) << 20)
 #define UNBUDGETED_BYTES (INT64_C(16) << 20) /* code, stacks and metadata */
+
+/* The console's query processes count towards the same memory limit as the broker. */
+static int64_t finish_query_memory(struct srv_config *c, int64_t limit)
+{
+    int64_t share = MAX(limit / 4, QUERIES_BYTES_MIN);
+    if (!srv_config_has(c, "kvorum.http.listener"))
+        return 0;
+    if (!srv_config_is_set(c, QUERIES) && share < srv_config_int(c, QUERIES))
+        srv_config_derive_int(c, QUERIES, share);
+    return MIN(srv_config_int(c, QUERIES), limit);
+}
 
 static void derive_memory(struct srv_config *c, int64_t limit)
 {
@@ -30,6 +43,7 @@ static void finish_memory(struct srv_config *c)
 {
     int64_t limit = srv_host_memory_limit(c->host);
     int64_t memory = srv_config_int(c, MEMORY);
+    limit -= finish_query_memory(c, limit);
     if (!srv_config_is_set(c, MEMORY)) {
         derive_memory(c, limit);
         return;
