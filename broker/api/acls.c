@@ -126,8 +126,11 @@ static void set_rule(Kvorum__AclCheckResponse *resp, const struct kw_acl *rule)
 static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest *req,
                     Kvorum__AclCheckResponse *resp)
 {
-    enum node_acl_mode mode = node_acl_mode_of(rq->node, req->principal);
-    const struct meta_acl_client client = {.principal = req->principal,
+    const char *principal = req->principal != NULL ? req->principal : rq->principal;
+    enum kw_acl_operation operation = (enum kw_acl_operation)req->operation;
+    enum kw_acl_resource resource = (enum kw_acl_resource)req->resource_type;
+    enum node_acl_mode mode = node_acl_mode_of(rq->node, principal);
+    const struct meta_acl_client client = {.principal = principal,
                                            .host = req->host != NULL ? req->host : rq->client_host,
                                            .allow_if_no_acl = mode == NODE_ACL_ALLOW_BY_DEFAULT};
     resp->host = kc_str(client.host);
@@ -136,9 +139,11 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
         resp->reason = kc_str(has_authorizer(rq) ? "super_user" : "no_authorizer");
         return;
     }
-    struct meta_acl_decision d =
-        meta_acl_decide(rq->node->image, &client, (enum kw_acl_operation)req->operation,
-                        (enum kw_acl_resource)req->resource_type, kw_str_of(req->resource_name));
+    struct meta_acl_decision d = req->resource_name != NULL
+                                     ? meta_acl_decide(rq->node->image, &client, operation,
+                                                       resource, kw_str_of(req->resource_name))
+                                     : meta_acl_decide_all(rq->node->image, &client, operation,
+                                                           resource);
     resp->allowed = d.allowed;
     resp->reason = kc_str(d.rule != NULL ? "acl" : d.has_acls ? "no_matching_acl" : "no_acls");
     if (d.rule != NULL)
@@ -152,8 +157,7 @@ void api_acl_check(struct node_request *rq)
     int r = kc_unpack(&kvorum__acl_check_request__descriptor, &rq->arena, rq->body,
                       KC_FRAME_BYTES_MAX, &message);
     const Kvorum__AclCheckRequest *req = (const Kvorum__AclCheckRequest *)message;
-    if (r < 0 || req->principal == NULL || req->resource_name == NULL ||
-        req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
+    if (r < 0 || req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
         node_request_reject(rq, "malformed body");
         return;
     }
@@ -161,7 +165,8 @@ void api_acl_check(struct node_request *rq)
         node_request_wait_for_acls(rq);
         return;
     }
-    bool about_itself = req->host == NULL && strcmp(req->principal, rq->principal) == 0;
+    bool about_itself = req->host == NULL &&
+                        (req->principal == NULL || strcmp(req->principal, rq->principal) == 0);
     if (about_itself || node_authorize_cluster(rq, KW_ACL_DESCRIBE))
         explain(rq, req, &resp);
     node_request_reply(rq, api_write_protobuf, &resp);

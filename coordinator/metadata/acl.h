@@ -50,5 +50,11 @@ struct meta_acl_decision meta_acl_decide(const struct meta_image *image,
 /* Whether any name, in use or not, allows the operation. May scan all entries of the type. */
 bool meta_acl_allows_some(const struct meta_image *image, const struct meta_acl_client *client,
                           enum kw_acl_operation operation, enum kw_acl_resource resource);
+/* The decision for a name that is denied, in use or not, or else for an arbitrary name. May scan
+ * all entries of the type. */
+struct meta_acl_decision meta_acl_decide_all(const struct meta_image *image,
+                                             const struct meta_acl_client *client,
+                                             enum kw_acl_operation operation,
+                                             enum kw_acl_resource resource);
 
 #endif

@@ -114,3 +114,29 @@ bool meta_acl_allows_some(const struct meta_image *image, const struct meta_acl_
     }
     return false;
 }
+
+/* Tries one name for each entry, as above. Allow entries count too: one for another principal ends
+ * allow_if_no_acl for its names. */
+struct meta_acl_decision meta_acl_decide_all(const struct meta_image *image,
+                                             const struct meta_acl_client *client,
+                                             enum kw_acl_operation operation,
+                                             enum kw_acl_resource resource)
+{
+    const struct kw_acl filter = {.resource = (int8_t)resource,
+                                  .pattern = KW_ACL_ANY,
+                                  .operation = KW_ACL_ANY,
+                                  .permission = KW_ACL_ANY};
+    struct meta_acl_scan scan = meta_acl_scan(image, &filter);
+    struct meta_acl_decision d = meta_acl_decide(image, client, operation, resource, KW_STR("\0"));
+    const struct kw_acl *tried = NULL;
+    for (const struct kw_acl *acl = NULL; d.allowed && (acl = meta_acl_next(&scan)) != NULL;) {
+        if (tried != NULL && meta_acl_compare(tried, acl, META_ACL_BY_NAME) == 0)
+            continue;
+        tried = acl;
+        struct kw_str name = {acl->name.data, acl->name.size + (acl->pattern == KW_ACL_PREFIXED)};
+        struct meta_acl_decision one = meta_acl_decide(image, client, operation, resource, name);
+        if (!one.allowed)
+            d = one;
+    }
+    return d;
+}

@@ -12,9 +12,9 @@ WAIT_S = 60
 class Shell:
     """In a command line, @ stands for the bootstrap list. Programs are symlinks to the binary."""
 
-    def __init__(self, build, nodes):
+    def __init__(self, build, nodes, settings=None):
         self.binary = os.path.join(os.path.abspath(build), "broker", "kvorum")
-        self.cluster = Cluster(self.binary, nodes, {"group.initial.rebalance.delay.ms": 0})
+        self.cluster = Cluster(self.binary, nodes, {"group.initial.rebalance.delay.ms": 0, **(settings or {})})
         self.processes = []
         self.failed = 0
 

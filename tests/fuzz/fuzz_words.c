@@ -10,7 +10,8 @@
 #include "broker/cli/cmd/group.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/command.h"
-#include "broker/cli/compat/private.h"
+#include "broker/cli/compat/acls_private.h"
+#include "broker/cli/compat/configs_private.h"
 #include "broker/cli/util/args.h"
 #include "broker/cli/util/format.h"
 #include "proto/base/assert.h"
@@ -90,6 +91,21 @@ static void check_text(const char *word)
     kb_buf_release(&b);
 }
 
+static void check_translation(const struct compat_line *line)
+{
+    struct compat_configs_command command;
+    struct cli_acl_list acls = {0};
+    if (line->tool == &compat_configs) {
+        if (compat_configs_translate(line, &command))
+            KB_ASSERT(command.entities_count > 0 && command.entities[0].type != NULL);
+        compat_configs_release(&command);
+    }
+    if (line->tool == &compat_acls && compat_acls_translate(line, &acls))
+        KB_ASSERT(acls.count > 0 &&
+                  (line->action != COMPAT_ACLS_ADD || acls.items[0].principal.size > 0));
+    (void)kb_free(acls.items);
+}
+
 static void check_front_end(const struct compat_tool *tool, int argc, char **argv)
 {
     struct compat_line line;
@@ -98,6 +114,7 @@ static void check_front_end(const struct compat_tool *tool, int argc, char **arg
         KB_ASSERT(line.count < (size_t)argc);
         KB_ASSERT((line.action & (line.action - 1)) == 0);
         KB_ASSERT(compat_millis(&line, "default.api.timeout.ms", 0) >= 0);
+        check_translation(&line);
     }
     compat_line_release(&line);
 }

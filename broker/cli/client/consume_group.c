@@ -45,6 +45,7 @@ struct cli_membership *cli_membership_free(struct cli_membership *g)
         return NULL;
     membership_release_members(g);
     (void)kb_free(g->parts);
+    (void)kb_free(g->target);
     (void)kb_free(g->member_id);
     (void)kb_free(g->protocol);
     return kb_free(g);
@@ -100,6 +101,7 @@ bool membership_take_error(struct cli_membership *g, int result, int16_t error)
         set_member_id(g, "");
         break;
     case KW_ILLEGAL_GENERATION:
+    case KW_FENCED_MEMBER_EPOCH:
         break;
     case KW_REBALANCE_IN_PROGRESS:
         if (g->state == GROUP_STABLE) {
@@ -108,6 +110,7 @@ bool membership_take_error(struct cli_membership *g, int result, int16_t error)
         }
         membership_retry(g, GROUP_JOINING);
         return true;
+    case KW_STALE_MEMBER_EPOCH: /* the next heartbeat brings the new one */
     case KW_COORDINATOR_LOAD_IN_PROGRESS:
         membership_retry(g, g->state);
         return true;
@@ -183,6 +186,10 @@ static void beat(struct cli_membership *g, uint64_t now_ms)
         cli_wire_poke_in(g->options.wire, g->beat_at_ms - now_ms);
         return;
     }
+    if (g->options.consumer_protocol) {
+        membership_heartbeat(g);
+        return;
+    }
     kw_heartbeat_request_init(&rq);
     rq.group_id = kw_str_of(g->options.name);
     rq.generation_id = g->generation;
@@ -226,6 +233,10 @@ static void leave(struct cli_membership *g, uint64_t now_ms)
         find_coordinator(g);
     if (g->leave_sent || !membership_ready(g) || !membership_commit(g))
         return;
+    if (g->options.consumer_protocol) {
+        membership_heartbeat(g);
+        return;
+    }
     kw_leave_group_request_init(&rq);
     kw_leave_group_request_member_init(&member);
     rq.group_id = kw_str_of(g->options.name);
@@ -254,7 +265,10 @@ static void pump_stable(struct cli_membership *g, uint64_t now_ms)
             return;
         g->rejoin = false;
         revoke(g);
-        membership_set_state(g, GROUP_JOINING);
+        if (g->options.consumer_protocol)
+            membership_adopt_target(g);
+        else
+            membership_set_state(g, GROUP_JOINING);
         return;
     }
     if (now_ms < g->commit_at_ms) {
@@ -280,6 +294,8 @@ void cli_membership_pump(struct cli_membership *g)
     case GROUP_JOINING:
         if (g->coordinator < 0)
             find_coordinator(g);
+        else if (g->options.consumer_protocol)
+            membership_heartbeat(g);
         else
             membership_join(g);
         break;

@@ -3,7 +3,7 @@
 
 #include "broker/cli/client/consumer.h"
 
-/* A member of a consumer group on a loop, by the classic protocol: finds the coordinator, joins,
+/* A member of a consumer group on a loop, by either protocol: finds the coordinator, joins,
  * assigns when it leads, reads where the group left off, beats, commits, leaves. */
 
 struct cli_membership;
@@ -15,6 +15,8 @@ struct cli_membership_options {
     const size_t *topics; /* of the wire; borrowed */
     size_t topics_count;
     struct cli_start start; /* where the group has no offset yet */
+    bool no_commit;
+    bool consumer_protocol; /* KIP-848 instead of the classic protocol */
     /* Something that cannot go on, in a sentence. */
     void (*on_error)(void *arg, int16_t error, const char *text);
     /* The partitions are others now; told after they were handed to the consumer. */

@@ -14,6 +14,12 @@ static int by_place(const void *a, const void *b)
     return (x->index > y->index) - (x->index < y->index);
 }
 
+void membership_sort(struct membership_part *parts, size_t count)
+{
+    if (count > 0)
+        qsort(parts, count, sizeof(parts[0]), by_place);
+}
+
 /* ---- where it left off -------------------------------------------------------------------------
  */
 
@@ -80,7 +86,7 @@ void membership_fetch_offsets(struct cli_membership *g)
     }
     if (g->calling || !membership_ready(g))
         return;
-    qsort(g->parts, g->parts_count, sizeof(g->parts[0]), by_place);
+    membership_sort(g->parts, g->parts_count);
     kb_arena_init(&arena, ARENA_BYTES);
     kw_offset_fetch_request_init(&rq);
     rq.group_id = kw_str_of(g->options.name);
@@ -170,7 +176,7 @@ static struct commit *collect(struct cli_membership *g)
         if (p != NULL && at.committed > p->committed)
             c->parts[c->count++] = at;
     }
-    qsort(c->parts, c->count, sizeof(c->parts[0]), by_place);
+    membership_sort(c->parts, c->count);
     return c;
 }
 
@@ -207,6 +213,8 @@ static void send_commit(struct cli_membership *g, struct commit *c)
 
 bool membership_commit(struct cli_membership *g)
 {
+    if (g->options.no_commit)
+        return true;
     if (g->committing)
         return false;
     struct commit *c = collect(g);

@@ -3,8 +3,8 @@
 
 #include "broker/cli/client/consume_group.h"
 
-/* What consume_group.c (the course of things), consume_join.c (membership) and consume_offsets.c
- * share. */
+/* What consume_group.c (the course of things), consume_join.c (the classic protocol),
+ * consume_heartbeat.c (KIP-848) and consume_offsets.c share. */
 
 enum {
     GROUP_SESSION_MS = 10000,
@@ -59,6 +59,9 @@ struct cli_membership {
     struct membership_part *parts; /* assigned */
     size_t parts_count;
     size_t parts_capacity;
+    struct membership_part *target; /* KIP-848: the coordinator's latest assignment */
+    size_t target_count;
+    size_t target_capacity;
 };
 
 /* The coordinator can be asked now. */
@@ -72,6 +75,13 @@ void membership_release_members(struct cli_membership *g);
 void membership_join(struct cli_membership *g);
 void membership_assign(struct cli_membership *g); /* when it leads and knows the topics */
 
+/* KIP-848: send the heartbeat that joins, stays or leaves, as the state requires. */
+void membership_heartbeat(struct cli_membership *g);
+/* After the last commit and the revocation: read the partitions of the target. */
+void membership_adopt_target(struct cli_membership *g);
+
+/* By topic and index. */
+void membership_sort(struct membership_part *parts, size_t count);
 void membership_fetch_offsets(struct cli_membership *g);
 /* True when everything that was read is committed, or cannot be. */
 bool membership_commit(struct cli_membership *g);

@@ -81,6 +81,7 @@ struct cli_topic_partition {
 };
 struct cli_topic {
     char *name;
+    struct kb_uuid id; /* zero while it is unknown */
     int16_t error;     /* KW_NONE, or why there is nothing to see; -1 = not asked yet */
     uint64_t error_ms; /* since when it is this error */
     struct cli_topic_partition *partitions;

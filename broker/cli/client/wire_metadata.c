@@ -72,6 +72,7 @@ static void take_topic(struct cli_wire *w, const struct kw_metadata_response_top
     }
     if (t == NULL)
         return;
+    t->id = from->topic_id;
     if (t->error != from->error_code)
         t->error_ms = cli_now_ms();
     t->error = from->error_code;

@@ -1,9 +1,8 @@
 /* kvorum acl check. A broker makes the decision, because its settings count as well as the ACLs. */
 #include "broker/cli/client/calls.h"
+#include "broker/cli/cmd/acl_requests.h"
 #include "broker/cli/cmd/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
-#include "proto/cluster/status.pb-c.h"
 
 static const char FAILURE[] = "cannot check the operation";
 
@@ -48,25 +47,6 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
                       cli_acl_resource_text(arena, &rule), cli_acl_escape(arena, rule.host));
 }
 
-/* The response of the first broker that gives one, or NULL. */
-static const Kvorum__AclCheckResponse *ask(struct cli_client *c, struct kb_arena *arena,
-                                           const Kvorum__AclCheckRequest *req)
-{
-    const Kvorum__AclCheckResponse *resp = NULL;
-    for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++) {
-        const struct kw_metadata_response_broker *b = &c->metadata->brokers[i];
-        struct cli_calls calls = {.security = c->args->security};
-        char *host = kb_strndup(b->host.data, (size_t)b->host.size);
-        struct cli_call *call = cli_calls_add(&calls, host, (uint16_t)b->port,
-                                              KW_API_KVORUM_ACL_CHECK, &req->base);
-        cli_calls_run(&calls, c->deadline_ms, NULL, NULL);
-        resp = cli_call_response(call, &kvorum__acl_check_response__descriptor, arena);
-        cli_calls_release(&calls);
-        (void)kb_free(host);
-    }
-    return resp;
-}
-
 static int run(struct cli_client *c, struct kb_arena *arena)
 {
     Kvorum__AclCheckRequest req = KVORUM__ACL_CHECK_REQUEST__INIT;
@@ -88,7 +68,9 @@ static int run(struct cli_client *c, struct kb_arena *arena)
     int r = cli_refresh_for(c, FAILURE, NULL, 0);
     if (r != CLI_OK)
         return r;
-    const Kvorum__AclCheckResponse *resp = ask(c, arena, &req);
+    const Kvorum__AclCheckResponse *resp = NULL;
+    for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++)
+        resp = cli_acl_check_at(c, arena, &c->metadata->brokers[i], &req);
     if (resp == NULL) {
         cli_error(
             "%s: no broker responded. Apache Kafka and Kvorum's first release do not support it",

@@ -42,15 +42,22 @@ static bool take_resource(const char *word, struct cli_acl_words *w)
     return true;
 }
 
+int8_t cli_acl_operation_find(struct kw_str word)
+{
+    for (int8_t operation = KW_ACL_ALL; operation <= KW_ACL_TWO_PHASE_COMMIT; operation++) {
+        if (spells(word.data, (size_t)word.size, kw_acl_operation_name(operation)))
+            return operation;
+    }
+    return 0;
+}
+
 static bool take_operations(const char *word, struct cli_acl_words *w)
 {
     do {
         size_t size = strcspn(word, ",");
-        int operation = KW_ACL_ALL;
-        while (!spells(word, size, kw_acl_operation_name(operation))) {
-            if (++operation > KW_ACL_TWO_PHASE_COMMIT)
-                return false;
-        }
+        int8_t operation = cli_acl_operation_find((struct kw_str){word, (int32_t)size});
+        if (operation == 0)
+            return false;
         w->operations |= 1U << operation;
         word += size;
     } while (*word++ == ',');
@@ -69,8 +76,7 @@ static bool take_word(const char *word, bool complete, struct cli_acl_words *w)
     return true;
 }
 
-/* A host name would never match, and a Deny ACL with one would protect nothing. */
-static bool is_address(const char *host)
+bool cli_acl_is_address(const char *host)
 {
     uint8_t bytes[16];
     char *address = kb_strndup(host, strcspn(host, "/"));
@@ -87,7 +93,7 @@ static int check_complete(const struct cli_acl_words *w)
             "give a principal, an operation and a resource, as in: User:app read topic:orders");
         return CLI_USAGE;
     }
-    if (w->host.data != NULL && !kw_str_is(w->host, "*") && !is_address(w->host.data)) {
+    if (w->host.data != NULL && !kw_str_is(w->host, "*") && !cli_acl_is_address(w->host.data)) {
         cli_error("--host: \"%s\" is not an IP address. Brokers do not resolve names",
                   w->host.data);
         return CLI_USAGE;

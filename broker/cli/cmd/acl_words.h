@@ -19,6 +19,11 @@ struct cli_acl_words {
  * the resources. CLI_OK, or CLI_USAGE after printing the reason. */
 int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_acl_words *ret);
 
+/* The operation with this name, in any case and with or without dashes; 0 if there is none. */
+int8_t cli_acl_operation_find(struct kw_str word);
+/* An address or a subnet. A host name never matches, so a Deny ACL with one protects nothing. */
+bool cli_acl_is_address(const char *host);
+
 /* The text with its control characters and invalid UTF-8 escaped, in the arena. */
 const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text);
 /* The resource pattern as an operand, escaped, in the arena. */

@@ -1,4 +1,6 @@
 /* kvorum config get, set, unset, explain; and what other commands do with configs. */
+#include "broker/cli/cmd/configs.h"
+
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
@@ -8,12 +10,11 @@
 #include "broker/cli/util/local.h"
 #include "proto/base/assert.h"
 
-enum { TYPE_TOPIC = 2, TYPE_BROKER = 4, TYPE_LOGGER = 8, TYPE_GROUP = 32 };
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
 enum { SOURCE_TOPIC = 1, SOURCE_DEFAULT = 5 };
 enum { EXPLAIN_WAIT_MS = 3000 };
 
-static const char *source_name(int8_t source)
+const char *cli_config_source_name(int8_t source)
 {
     static const char *const names[] = {"UNKNOWN",
                                         "DYNAMIC_TOPIC_CONFIG",
@@ -41,7 +42,7 @@ static const char *source_text(int8_t source)
                                         "set for client metrics",
                                         "set for the group"};
     size_t i = source > 0 ? (size_t)source : 0;
-    return i < sizeof(texts) / sizeof(texts[0]) ? texts[i] : source_name(source);
+    return i < sizeof(texts) / sizeof(texts[0]) ? texts[i] : cli_config_source_name(source);
 }
 
 static const char *type_name(int8_t type)
@@ -69,31 +70,26 @@ static struct kw_str shown(const struct kw_describe_configs_response_config *w)
 /* ---- asking -----------------------------------------------------------------------------------
  */
 
-struct resource {
-    int8_t type;
-    const char *name;
-    int32_t node_id; /* who answers */
-};
-
 static const char KINDS[] = "say topic NAME, broker ID, broker all, logger ID or group NAME";
 
-static const char *kind_of(const struct resource *r)
+static const char *kind_of(const struct cli_config_resource *r)
 {
-    static const char *const kinds[] = {[TYPE_TOPIC] = "topic",
-                                        [TYPE_BROKER] = "broker",
-                                        [TYPE_LOGGER] = "logger",
-                                        [TYPE_GROUP] = "group"};
+    static const char *const kinds[] = {[CLI_CONFIG_TOPIC] = "topic",
+                                        [CLI_CONFIG_BROKER] = "broker",
+                                        [CLI_CONFIG_LOGGER] = "logger",
+                                        [CLI_CONFIG_CLIENT_METRICS] = "client metrics",
+                                        [CLI_CONFIG_GROUP] = "group"};
     return kinds[r->type];
 }
 
-static bool is_all_brokers(const struct resource *r)
+static bool is_all_brokers(const struct cli_config_resource *r)
 {
-    return r->type == TYPE_BROKER && strcmp(r->name, "all") == 0;
+    return r->type == CLI_CONFIG_BROKER && strcmp(r->name, "all") == 0;
 }
 
-/* All configs of a resource. CLI_OK and *ret in the arena, or the exit code, told on stderr. */
-static int describe(struct cli_client *c, struct kb_arena *arena, const struct resource *resource,
-                    bool words, const struct kw_describe_configs_response_result **ret)
+int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
+                         const struct cli_config_resource *resource, bool details,
+                         const struct kw_describe_configs_response_result **ret)
 {
     struct kw_describe_configs_request request;
     struct kw_describe_configs_request_resource want;
@@ -107,11 +103,11 @@ static int describe(struct cli_client *c, struct kb_arena *arena, const struct r
     want.configuration_keys_count = -1;
     request.resources = &want;
     request.resources_count = 1;
-    request.include_synonyms = words;
+    request.include_synonyms = details;
     (void)snprintf(what, sizeof(what), "cannot read the configs of %s \"%s\"", kind_of(resource),
                    resource->name);
     cli_client_prepare(c, &r, 1);
-    request.include_documentation = words && r.version >= 3;
+    request.include_documentation = details && r.version >= 3;
     int result = resource->node_id == CLI_ANY_NODE ? cli_client_ask(c, arena, &r)
                                                    : cli_client_call(c, arena, &r, 1);
     if (result < 0)
@@ -128,8 +124,9 @@ static int describe(struct cli_client *c, struct kb_arena *arena, const struct r
 int cli_topic_configs(struct cli_client *c, struct kb_arena *arena, const char *topic,
                       const struct kw_describe_configs_response_result **ret)
 {
-    struct resource r = {.type = TYPE_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
-    return describe(c, arena, &r, false, ret);
+    struct cli_config_resource r = {
+        .type = CLI_CONFIG_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
+    return cli_configs_describe(c, arena, &r, false, ret);
 }
 
 const struct kw_describe_configs_response_config *
@@ -147,8 +144,8 @@ json_t *cli_config_json(const struct kw_describe_configs_response_config *w)
 {
     return json_pack("{s:o, s:o, s:s, s:b, s:b}", "name", cli_str_json(w->name), "value",
                      cli_str_json(w->is_sensitive ? kw_str_null() : w->value), "source",
-                     source_name(w->config_source), "read_only", w->read_only, "sensitive",
-                     w->is_sensitive);
+                     cli_config_source_name(w->config_source), "read_only", w->read_only,
+                     "sensitive", w->is_sensitive);
 }
 
 bool cli_config_is_default(const struct kw_describe_configs_response_config *w)
@@ -158,7 +155,7 @@ bool cli_config_is_default(const struct kw_describe_configs_response_config *w)
 
 const char *cli_config_source(const struct kw_describe_configs_response_config *w)
 {
-    return source_name(w->config_source);
+    return cli_config_source_name(w->config_source);
 }
 
 /* " Did you mean …?" among these configs. Valid until the next call. */
@@ -181,11 +178,12 @@ static bool tell_unknown(struct cli_client *c, const char *what, const char *top
                          const char *const *entries, size_t count)
 {
     const struct kw_describe_configs_response_result *all = NULL;
-    struct resource r = {.type = TYPE_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
+    struct cli_config_resource r = {
+        .type = CLI_CONFIG_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
     struct kb_arena arena;
     bool told = false;
     kb_arena_init(&arena, CLI_ARENA_BYTES);
-    if (describe(c, &arena, &r, false, &all) == CLI_OK) {
+    if (cli_configs_describe(c, &arena, &r, false, &all) == CLI_OK) {
         for (size_t i = 0; i < count && !told; i++) {
             char key[128];
             (void)snprintf(key, sizeof(key), "%.*s", (int)strcspn(entries[i], "="), entries[i]);
@@ -220,8 +218,9 @@ void cli_config_fail(struct cli_client *c, const char *what, int16_t error, stru
 /* ---- changing ---------------------------------------------------------------------------------
  */
 
-static int alter(struct cli_client *c, struct kb_arena *arena, const struct resource *target,
-                 const char *const *entries, size_t count, int8_t operation)
+int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
+                       const struct cli_config_resource *target, const char *const *entries,
+                       size_t count)
 {
     struct kw_incremental_alter_configs_request request;
     struct kw_incremental_alter_configs_request_resource resource;
@@ -241,10 +240,10 @@ static int alter(struct cli_client *c, struct kb_arena *arena, const struct reso
         struct kw_incremental_alter_configs_request_config *w =
             &resource.configs[resource.configs_count++];
         kw_incremental_alter_configs_request_config_init(w);
-        w->config_operation = operation;
+        w->config_operation = strchr(entries[i], '=') != NULL ? OPERATION_SET : OPERATION_DELETE;
         w->name = kw_str_of(entries[i]);
         w->value = kw_str_null();
-        if (operation == OPERATION_SET)
+        if (w->config_operation == OPERATION_SET)
             cli_split_config(entries[i], &w->name, &w->value);
     }
     (void)snprintf(what, sizeof(what), "cannot change the configs of \"%s\"", target->name);
@@ -260,43 +259,47 @@ static int alter(struct cli_client *c, struct kb_arena *arena, const struct reso
         return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
     if (got->responses[0].error_code == KW_NONE)
         return CLI_OK;
-    if (got->responses[0].error_code == KW_INVALID_CONFIG && target->type == TYPE_TOPIC &&
+    if (got->responses[0].error_code == KW_INVALID_CONFIG && target->type == CLI_CONFIG_TOPIC &&
         tell_unknown(c, what, target->name, entries, count))
         return CLI_FAILED;
     return cli_kafka_fail(what, got->responses[0].error_code, got->responses[0].error_message);
 }
 
 int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                     const char *const *entries, size_t count, int8_t operation)
+                     const char *const *entries, size_t count)
 {
-    const struct resource target = {.type = TYPE_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
-    return alter(c, arena, &target, entries, count, operation);
+    const struct cli_config_resource target = {
+        .type = CLI_CONFIG_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
+    return cli_configs_change(c, arena, &target, entries, count);
 }
 
 /* ---- the words of a command line --------------------------------------------------------------
  */
 
 /* operands[at], operands[at + 1]: a kind and a name. CLI_OK, or the exit code. */
-static int read_resource(struct cli_client *c, size_t at, bool to_change, struct resource *ret)
+static int read_resource(struct cli_client *c, size_t at, bool to_change,
+                         struct cli_config_resource *ret)
 {
     const char *kind = c->args->operands[at];
     const char *name = c->args->operands[at + 1];
     int64_t id = 0;
     if (strcmp(kind, "topic") == 0) {
-        *ret = (struct resource){.type = TYPE_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
+        *ret = (struct cli_config_resource){
+            .type = CLI_CONFIG_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
         int r = cli_refresh_for(c, "cannot find the topic", &name, 1);
         return r != CLI_OK ? r : cli_need_topic(c, name) != NULL ? CLI_OK : CLI_NOT_FOUND;
     }
-    *ret = (struct resource){.type = TYPE_BROKER, .name = name, .node_id = CLI_ANY_NODE};
+    *ret = (struct cli_config_resource){
+        .type = CLI_CONFIG_BROKER, .name = name, .node_id = CLI_ANY_NODE};
     if (strcmp(kind, "group") == 0) {
-        ret->type = TYPE_GROUP;
+        ret->type = CLI_CONFIG_GROUP;
     } else if (strcmp(kind, "logger") == 0) {
-        ret->type = TYPE_LOGGER;
+        ret->type = CLI_CONFIG_LOGGER;
     } else if (strcmp(kind, "broker") != 0) {
         cli_error("\"%s\" has no configs: %s", kind, KINDS);
         return CLI_USAGE;
     }
-    if (ret->type == TYPE_GROUP || is_all_brokers(ret))
+    if (ret->type == CLI_CONFIG_GROUP || is_all_brokers(ret))
         return CLI_OK;
     if (!cli_parse_number(name, 0, INT32_MAX, &id)) {
         cli_error("\"%s\" is not the id of a broker", name);
@@ -307,7 +310,8 @@ static int read_resource(struct cli_client *c, size_t at, bool to_change, struct
         return r;
     if (cli_client_knows(c, (int32_t)id)) {
         ret->node_id = (int32_t)id;
-    } else if (!to_change || ret->type != TYPE_BROKER) { /* the controller stores its configs */
+    } else if (!to_change ||
+               ret->type != CLI_CONFIG_BROKER) { /* the controller stores its configs */
         cli_error("broker %s is not in the cluster or is down (BROKER_NOT_AVAILABLE). See: kvorum "
                   "status",
                   name);
@@ -328,6 +332,12 @@ static int by_name(const void *a, const void *b)
     return r != 0 ? r : (x->name.size > y->name.size) - (x->name.size < y->name.size);
 }
 
+void cli_configs_sort(const struct kw_describe_configs_response_result *all)
+{
+    if (all->configs_count > 0)
+        qsort(all->configs, (size_t)all->configs_count, sizeof(all->configs[0]), by_name);
+}
+
 static bool wanted(const struct cli_args *args, size_t at, struct kw_str name)
 {
     bool found = args->operands_count == at;
@@ -336,7 +346,7 @@ static bool wanted(const struct cli_args *args, size_t at, struct kw_str name)
     return found;
 }
 
-static void print_configs(const struct cli_args *args, const struct resource *resource,
+static void print_configs(const struct cli_args *args, const struct cli_config_resource *resource,
                           const struct kw_describe_configs_response_result *all)
 {
     static const char *const columns[] = {"KEY", "VALUE", "SOURCE", NULL};
@@ -349,7 +359,7 @@ static void print_configs(const struct cli_args *args, const struct resource *re
         (void)json_array_append_new(list, cli_config_json(w));
         struct kw_str value = shown(w);
         cli_table_row(t, "%.*s\t%.*s\t%s", CLI_STR(w->name), CLI_STR(value),
-                      source_name(w->config_source));
+                      cli_config_source_name(w->config_source));
     }
     if (args->json) {
         cli_json_print(args, json_pack("{s:s, s:s, s:O}", "resource_type", kind_of(resource),
@@ -364,10 +374,10 @@ static void print_configs(const struct cli_args *args, const struct resource *re
 static int get(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_configs_response_result *all = NULL;
-    struct resource resource;
+    struct cli_config_resource resource;
     int r = read_resource(c, 0, false, &resource);
     if (r == CLI_OK)
-        r = describe(c, arena, &resource, false, &all);
+        r = cli_configs_describe(c, arena, &resource, false, &all);
     for (size_t i = 2; r == CLI_OK && i < c->args->operands_count; i++) {
         const char *key = c->args->operands[i];
         if (cli_config_find(all, key) != NULL)
@@ -378,7 +388,7 @@ static int get(struct cli_client *c, struct kb_arena *arena)
     }
     if (r != CLI_OK)
         return r;
-    qsort(all->configs, (size_t)all->configs_count, sizeof(all->configs[0]), by_name);
+    cli_configs_sort(all);
     print_configs(c->args, &resource, all);
     return CLI_OK;
 }
@@ -394,7 +404,7 @@ int cli_config_get(const struct cli_args *args)
 static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation)
 {
     const struct cli_args *args = c->args;
-    struct resource resource;
+    struct cli_config_resource resource;
     int r = read_resource(c, 0, true, &resource);
     for (size_t i = 2; r == CLI_OK && i < args->operands_count; i++) {
         bool equal = strchr(args->operands[i], '=') > args->operands[i];
@@ -405,7 +415,7 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
         }
     }
     if (r == CLI_OK)
-        r = alter(c, arena, &resource, args->operands + 2, args->operands_count - 2, operation);
+        r = cli_configs_change(c, arena, &resource, args->operands + 2, args->operands_count - 2);
     if (r != CLI_OK)
         return r;
     json_t *list = json_array();
@@ -447,7 +457,7 @@ int cli_config_unset(const struct cli_args *args)
 /* ---- explain ----------------------------------------------------------------------------------
  */
 
-static json_t *explain_json(const struct resource *resource,
+static json_t *explain_json(const struct cli_config_resource *resource,
                             const struct kw_describe_configs_response_config *w)
 {
     json_t *o = cli_config_json(w);
@@ -460,9 +470,10 @@ static json_t *explain_json(const struct resource *resource,
         o, "default", cli_config_builtin_default(json_string_value(json_object_get(o, "name"))));
     for (int32_t i = 0; i < w->synonyms_count; i++) {
         const struct kw_describe_configs_response_synonym *s = &w->synonyms[i];
-        (void)json_array_append_new(
-            synonyms, json_pack("{s:o, s:o, s:s}", "name", cli_str_json(s->name), "value",
-                                cli_str_json(s->value), "source", source_name(s->source)));
+        (void)json_array_append_new(synonyms,
+                                    json_pack("{s:o, s:o, s:s}", "name", cli_str_json(s->name),
+                                              "value", cli_str_json(s->value), "source",
+                                              cli_config_source_name(s->source)));
         bool other_unit = i > 0 && s->name.size > 6 &&
                           memcmp(s->name.data + s->name.size - 6, ".hours", 6) == 0;
         if (s->source == SOURCE_DEFAULT && !other_unit)
@@ -474,7 +485,7 @@ static json_t *explain_json(const struct resource *resource,
     return o;
 }
 
-static void print_explained(const struct cli_args *args, const struct resource *resource,
+static void print_explained(const struct cli_args *args, const struct cli_config_resource *resource,
                             const struct kw_describe_configs_response_config *w)
 {
     json_t *o = explain_json(resource, w);
@@ -487,7 +498,7 @@ static void print_explained(const struct cli_args *args, const struct resource *
     (void)fprintf(args->out, "%.*s = %.*s\n", CLI_STR(w->name), CLI_STR(value));
     (void)fprintf(args->out, "  for      %s %s\n", kind_of(resource), resource->name);
     (void)fprintf(args->out, "  source   %s (%s)\n", source_text(w->config_source),
-                  source_name(w->config_source));
+                  cli_config_source_name(w->config_source));
     (void)fprintf(args->out, "  default  %s\n", fallback != NULL ? fallback : "-");
     (void)fprintf(args->out, "  type     %s\n", type_name(w->config_type));
     if (w->documentation.size > 0)
@@ -495,13 +506,13 @@ static void print_explained(const struct cli_args *args, const struct resource *
     for (int32_t i = 0; i < w->synonyms_count; i++) {
         const struct kw_describe_configs_response_synonym *s = &w->synonyms[i];
         (void)fprintf(args->out, "  %s  %.*s=%.*s (%s)\n", i == 0 ? "order  " : "       ",
-                      CLI_STR(s->name), CLI_STR(s->value), source_name(s->source));
+                      CLI_STR(s->name), CLI_STR(s->value), cli_config_source_name(s->source));
     }
     json_decref(o);
 }
 
 /* Without a resource: the broker with the lowest id that Metadata names. */
-static int any_broker(struct cli_client *c, struct kb_arena *arena, struct resource *ret)
+static int any_broker(struct cli_client *c, struct kb_arena *arena, struct cli_config_resource *ret)
 {
     int r = cli_refresh_for(c, "cannot find a broker", NULL, 0);
     int32_t id = INT32_MAX;
@@ -509,7 +520,7 @@ static int any_broker(struct cli_client *c, struct kb_arena *arena, struct resou
         if (c->metadata->brokers[i].node_id < id)
             id = c->metadata->brokers[i].node_id;
     }
-    *ret = (struct resource){.type = TYPE_BROKER, .node_id = id};
+    *ret = (struct cli_config_resource){.type = CLI_CONFIG_BROKER, .node_id = id};
     ret->name = kb_arena_printf(arena, "%d", id);
     return r;
 }
@@ -529,7 +540,7 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
 {
     const struct kw_describe_configs_response_result *all = NULL;
     const struct cli_args *args = c->args;
-    struct resource resource;
+    struct cli_config_resource resource;
     if (args->operands_count == 2) {
         cli_error("%s", KINDS);
         return CLI_USAGE;
@@ -539,7 +550,7 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
     int r = args->operands_count == 3 ? read_resource(c, 1, false, &resource)
                                       : any_broker(c, arena, &resource);
     if (r == CLI_OK)
-        r = describe(c, arena, &resource, true, &all);
+        r = cli_configs_describe(c, arena, &resource, true, &all);
     if (r != CLI_OK)
         return r;
     const struct kw_describe_configs_response_config *w = cli_config_find(all, key);
@@ -547,7 +558,7 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
         return cli_config_explain_builtin(args, key);
     if (w == NULL) {
         char other[160] = "";
-        if (resource.type == TYPE_BROKER)
+        if (resource.type == CLI_CONFIG_BROKER)
             (void)snprintf(other, sizeof(other),
                            " Of a topic: kvorum config explain %.60s topic NAME", key);
         cli_error("%s %s has no config \"%s\".%s%s", kind_of(&resource), resource.name, key,

@@ -312,6 +312,8 @@ static void start(struct consume *c)
                                               .topics = c->topics,
                                               .topics_count = c->args->operands_count,
                                               .start = c->start,
+                                              .no_commit = c->style->no_commit,
+                                              .consumer_protocol = c->style->consumer_protocol,
                                               .on_error = on_group_error,
                                               .on_assigned = on_assigned,
                                               .before_commit = flush,

@@ -1,12 +1,13 @@
 /* kvorum quota ls, set and rm. */
+#include "broker/cli/cmd/quota.h"
+
 #include <float.h>
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
 
 enum { USER, CLIENT, PARTS };
-enum { KEYS = 4, BYTE_KEYS = 2, MATCH_EXACT = 0, MATCH_DEFAULT = 1 };
+enum { KEYS = 4, BYTE_KEYS = 2 };
 
 static const struct {
     const char *prefix; /* on the command line */
@@ -21,6 +22,38 @@ static const struct {
                 {"fetch", "consumer_byte_rate"},
                 {"request", "request_percentage"},
                 {"mutations", "controller_mutation_rate"}};
+
+/* ---- requests ---- */
+
+int cli_quotas_describe(struct cli_client *c, struct kb_arena *arena,
+                        const struct kw_describe_client_quotas_request *request,
+                        const struct kw_describe_client_quotas_response **ret)
+{
+    static const char failure[] = "cannot list quotas";
+    struct cli_request call = {.api_key = KW_API_DESCRIBE_CLIENT_QUOTAS, .request = request};
+    int r = cli_admin(c, arena, failure, &call);
+    *ret = call.response;
+    if (r == CLI_OK && (*ret)->error_code != KW_NONE)
+        return cli_kafka_fail(failure, (*ret)->error_code, (*ret)->error_message);
+    return r;
+}
+
+int cli_quotas_alter(struct cli_client *c, struct kb_arena *arena,
+                     struct kw_alter_client_quotas_request_entry *entry)
+{
+    static const char failure[] = "cannot change the quota";
+    const struct kw_alter_client_quotas_request rq = {.entries = entry, .entries_count = 1};
+    struct cli_request call = {.api_key = KW_API_ALTER_CLIENT_QUOTAS, .request = &rq};
+    int r = cli_admin(c, arena, failure, &call);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_alter_client_quotas_response *got = call.response;
+    if (got->entries_count != 1)
+        return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
+    if (got->entries[0].error_code != KW_NONE)
+        return cli_kafka_fail(failure, got->entries[0].error_code, got->entries[0].error_message);
+    return CLI_OK;
+}
 
 /* ---- operands ---- */
 
@@ -96,22 +129,17 @@ static bool read_operands(const struct cli_args *args, bool set, struct operands
 static int describe(struct cli_client *c, struct kb_arena *arena, const struct operands *o,
                     bool strict, const struct kw_describe_client_quotas_response **ret)
 {
-    static const char failure[] = "cannot list quotas";
     struct kw_describe_client_quotas_request_component components[PARTS];
     struct kw_describe_client_quotas_request rq = {.components = components, .strict = strict};
-    struct cli_request call = {.api_key = KW_API_DESCRIBE_CLIENT_QUOTAS, .request = &rq};
     for (size_t p = 0; p < PARTS; p++) {
         if (o->names[p] == NULL)
             continue;
         struct kw_str name = entity_name(o->names[p]);
         components[rq.components_count++] = (struct kw_describe_client_quotas_request_component){
-            kw_str_of(parts[p].type), name.data != NULL ? MATCH_EXACT : MATCH_DEFAULT, name};
+            kw_str_of(parts[p].type),
+            name.data != NULL ? CLI_QUOTA_MATCH_EXACT : CLI_QUOTA_MATCH_DEFAULT, name};
     }
-    int r = cli_admin(c, arena, failure, &call);
-    *ret = call.response;
-    if (r == CLI_OK && (*ret)->error_code != KW_NONE)
-        return cli_kafka_fail(failure, (*ret)->error_code, (*ret)->error_message);
-    return r;
+    return cli_quotas_describe(c, arena, &rq, ret);
 }
 
 /* Null if the entity has no such part. */
@@ -220,27 +248,18 @@ static void print_change(const struct cli_args *args, const struct operands *o, 
 static int alter(struct cli_client *c, struct kb_arena *arena, struct operands *o,
                  const char *status)
 {
-    static const char failure[] = "cannot change the quota";
     struct kw_alter_client_quotas_request_entity entity[PARTS];
     struct kw_alter_client_quotas_request_entry entry = {
         .entity = entity, .ops = o->ops, .ops_count = o->ops_count};
-    const struct kw_alter_client_quotas_request rq = {.entries = &entry, .entries_count = 1};
-    struct cli_request call = {.api_key = KW_API_ALTER_CLIENT_QUOTAS, .request = &rq};
     for (size_t p = 0; p < PARTS; p++) {
         if (o->names[p] != NULL)
             entity[entry.entity_count++] = (struct kw_alter_client_quotas_request_entity){
                 kw_str_of(parts[p].type), entity_name(o->names[p])};
     }
-    int r = cli_admin(c, arena, failure, &call);
-    if (r != CLI_OK)
-        return r;
-    const struct kw_alter_client_quotas_response *got = call.response;
-    if (got->entries_count != 1)
-        return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    if (got->entries[0].error_code != KW_NONE)
-        return cli_kafka_fail(failure, got->entries[0].error_code, got->entries[0].error_message);
-    print_change(c->args, o, status);
-    return CLI_OK;
+    int r = cli_quotas_alter(c, arena, &entry);
+    if (r == CLI_OK)
+        print_change(c->args, o, status);
+    return r;
 }
 
 static bool read_change(const struct cli_args *args, bool set, struct operands *o)

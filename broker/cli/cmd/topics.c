@@ -7,7 +7,7 @@
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/scale/scale.h"
 
-enum { CREATE_CAP = 6, DELETE_BY_NAME_CAP = 5, OPERATION_SET = 0 };
+enum { CREATE_CAP = 6, DELETE_BY_NAME_CAP = 5 };
 
 /* What a command did to several topics: a table of them, or JSON. */
 struct outcome {
@@ -264,8 +264,7 @@ static int alter(struct cli_client *c, struct kb_arena *arena)
     if (r == CLI_OK && cli_need_topic(c, args->operands[0]) == NULL)
         r = CLI_NOT_FOUND;
     if (r == CLI_OK && args->configs_count > 0)
-        r = cli_config_alter(c, arena, args->operands[0], args->configs, args->configs_count,
-                             OPERATION_SET);
+        r = cli_config_alter(c, arena, args->operands[0], args->configs, args->configs_count);
     if (r == CLI_OK && args->partitions > 0)
         r = alter_partitions(c, arena);
     if (r != CLI_OK)

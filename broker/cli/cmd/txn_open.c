@@ -1,6 +1,7 @@
 /* kvorum txn describe and abort with --topic. A transaction hangs if it is open in a partition
  * although no coordinator has it (KIP-664). Only such a one is aborted by a marker: any other may
  * still commit in its other partitions. */
+#include "broker/cli/cmd/acl_requests.h"
 #include "broker/cli/cmd/txn.h"
 
 struct scan {
@@ -166,6 +167,19 @@ static int scan_transaction(struct scan *s, const struct kw_describe_producers_r
         r = check_still_open(s, p, &open);
     if (r != CLI_OK || !open)
         return r;
+    /* ListTransactions silently omits the ids that the user may not describe. The age of the
+     * records proves nothing either, because the producer chooses their timestamps. */
+    if (id.data == NULL && !cli_acls_hide_nothing(s->client, s->arena, KW_ACL_TRANSACTIONAL_ID)) {
+        if (s->aborts)
+            cli_error(
+                "%.*s-%d: the transaction of producer %" PRId64
+                " was left open, because it may belong "
+                "to a transactional id that you may not describe. Use a user with Describe on "
+                "transactional-id:*, on brokers of release 0.3.0 or later",
+                CLI_STR(s->topic), s->partition, p->producer_id);
+        add_row(s, p, id, "unknown");
+        return s->aborts ? CLI_UNAUTHORIZED : CLI_OK;
+    }
     if (s->aborts && tracked) {
         cli_error("%.*s-%d: the transaction of \"%.*s\" does not hang and was left open. To end "
                   "it, give that id instead of --topic",

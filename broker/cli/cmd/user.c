@@ -1,31 +1,40 @@
 /* kvorum user ls, set and rm: SCRAM credentials. */
+#include "broker/cli/cmd/user.h"
+
 #include <openssl/rand.h>
 #include <unistd.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
 #include "broker/cli/util/files.h"
 #include "proto/base/assert.h"
-#include "proto/sasl/scram.h"
 
-enum { SCRAM_MECHANISMS = 2 };
-
-/* The users that the operands name, or all. */
-static int describe(struct cli_client *c, struct kb_arena *arena,
-                    const struct kw_describe_user_scram_credentials_response **ret)
+int cli_users_describe(struct cli_client *c, struct kb_arena *arena, const char *const *names,
+                       size_t count, const struct kw_describe_user_scram_credentials_response **ret)
 {
     static const char failure[] = "cannot list users";
     struct kw_describe_user_scram_credentials_request_user users[CLI_OPERANDS_MAX];
     struct kw_describe_user_scram_credentials_request rq = {.users = users};
     struct cli_request call = {.api_key = KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, .request = &rq};
-    for (size_t i = 0; i < c->args->operands_count; i++)
-        users[rq.users_count++].name = kw_str_of(c->args->operands[i]);
+    KB_ASSERT(count <= CLI_OPERANDS_MAX);
+    for (size_t i = 0; i < count; i++)
+        users[rq.users_count++].name = kw_str_of(names[i]);
     int r = cli_admin(c, arena, failure, &call);
     if (r != CLI_OK)
         return r;
     const struct kw_describe_user_scram_credentials_response *got = *ret = call.response;
     if (got->error_code != KW_NONE)
         return cli_kafka_fail(failure, got->error_code, got->error_message);
+    return CLI_OK;
+}
+
+/* The users that the operands name, or all. */
+static int describe(struct cli_client *c, struct kb_arena *arena,
+                    const struct kw_describe_user_scram_credentials_response **ret)
+{
+    int r = cli_users_describe(c, arena, c->args->operands, c->args->operands_count, ret);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_describe_user_scram_credentials_response *got = *ret;
     for (int32_t i = 0; i < got->results_count; i++) {
         if (got->results[i].error_code != KW_NONE)
             r = cli_kafka_fail(
@@ -73,12 +82,11 @@ static int list_users(struct cli_client *c, struct kb_arena *arena)
     return CLI_OK;
 }
 
-static int alter(struct cli_client *c, struct kb_arena *arena,
-                 const struct kw_alter_user_scram_credentials_request *rq, const char *outcome)
+int cli_user_alter(struct cli_client *c, struct kb_arena *arena,
+                   const struct kw_alter_user_scram_credentials_request *rq)
 {
     static const char failure[] = "cannot change the user";
     struct cli_request call = {.api_key = KW_API_ALTER_USER_SCRAM_CREDENTIALS, .request = rq};
-    const char *user = c->args->operands[0];
     c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* a prompt took time */
     int r = cli_admin(c, arena, failure, &call);
     if (r != CLI_OK)
@@ -89,6 +97,16 @@ static int alter(struct cli_client *c, struct kb_arena *arena,
     int16_t error = got->results[0].error_code;
     if (error != KW_NONE && (error != KW_RESOURCE_NOT_FOUND || call.tries == 1))
         return cli_kafka_fail(failure, error, got->results[0].error_message);
+    return CLI_OK;
+}
+
+static int alter(struct cli_client *c, struct kb_arena *arena,
+                 const struct kw_alter_user_scram_credentials_request *rq, const char *outcome)
+{
+    const char *user = c->args->operands[0];
+    int r = cli_user_alter(c, arena, rq);
+    if (r != CLI_OK)
+        return r;
     if (c->args->json)
         cli_json_print(c->args,
                        json_pack("{s:o, s:b}", "name", cli_str_json(kw_str_of(user)), outcome, 1));
@@ -111,41 +129,47 @@ static char *new_password(void)
     return again;
 }
 
+struct kw_alter_user_scram_credentials_request_upsertion
+cli_user_credential(struct kb_arena *arena, const char *user, enum ks_mechanism mechanism,
+                    int32_t iterations, const char *password)
+{
+    struct ks_credential *k = kb_arena_new(arena, struct ks_credential);
+    uint8_t *salted = kb_arena_alloc(arena, KS_KEY_BYTES_MAX);
+    uint8_t random[KS_RANDOM_BYTES];
+    int done = RAND_bytes(random, sizeof(random));
+    KB_ASSERT(done == 1 && k != NULL && salted != NULL);
+    *k = (struct ks_credential){.mechanism = mechanism, .iterations = iterations};
+    ks_scram_set_salt(k, random);
+    ks_scram_salt_password(k, password, salted);
+    return (struct kw_alter_user_scram_credentials_request_upsertion){
+        .name = kw_str_of(user),
+        .mechanism = (int8_t)mechanism,
+        .iterations = iterations,
+        .salt = kw_bytes_of(k->salt, k->salt_size),
+        .salted_password = kw_bytes_of(salted, ks_scram_size(mechanism))};
+}
+
 /* Both mechanisms change in one request, so that no old password stays valid. */
 static int set_user(struct cli_client *c, struct kb_arena *arena)
 {
-    struct ks_credential credentials[SCRAM_MECHANISMS] = {{.mechanism = KS_SCRAM_SHA_256},
-                                                          {.mechanism = KS_SCRAM_SHA_512}};
-    struct kw_alter_user_scram_credentials_request_upsertion upsertions[SCRAM_MECHANISMS];
-    const struct kw_alter_user_scram_credentials_request rq = {
-        .upsertions = upsertions, .upsertions_count = SCRAM_MECHANISMS};
-    uint8_t salted[SCRAM_MECHANISMS][KS_KEY_BYTES_MAX];
+    const char *user = c->args->operands[0];
+    int32_t iterations = CLI_GIVEN(c->args, ITERATIONS) ? (int32_t)c->args->iterations
+                                                        : KS_ITERATIONS_MIN;
     char *password = new_password();
     if (password == NULL)
         return CLI_USAGE;
-    for (size_t i = 0; i < SCRAM_MECHANISMS; i++) {
-        struct ks_credential *k = &credentials[i];
-        uint8_t random[KS_RANDOM_BYTES];
-        int done = RAND_bytes(random, sizeof(random));
-        KB_ASSERT(done == 1);
-        k->iterations = CLI_GIVEN(c->args, ITERATIONS) ? (int32_t)c->args->iterations
-                                                       : KS_ITERATIONS_MIN;
-        ks_scram_set_salt(k, random);
-        ks_scram_salt_password(k, password, salted[i]);
-        upsertions[i] = (struct kw_alter_user_scram_credentials_request_upsertion){
-            .name = kw_str_of(c->args->operands[0]),
-            .mechanism = (int8_t)k->mechanism,
-            .iterations = k->iterations,
-            .salt = kw_bytes_of(k->salt, k->salt_size),
-            .salted_password = kw_bytes_of(salted[i], ks_scram_size(k->mechanism))};
-    }
+    struct kw_alter_user_scram_credentials_request_upsertion upsertions[CLI_SCRAM_MECHANISMS] = {
+        cli_user_credential(arena, user, KS_SCRAM_SHA_256, iterations, password),
+        cli_user_credential(arena, user, KS_SCRAM_SHA_512, iterations, password)};
+    const struct kw_alter_user_scram_credentials_request rq = {
+        .upsertions = upsertions, .upsertions_count = CLI_SCRAM_MECHANISMS};
     (void)kb_free(password);
     return alter(c, arena, &rq, "saved");
 }
 
 static int remove_user(struct cli_client *c, struct kb_arena *arena)
 {
-    struct kw_alter_user_scram_credentials_request_deletion deletions[SCRAM_MECHANISMS];
+    struct kw_alter_user_scram_credentials_request_deletion deletions[CLI_SCRAM_MECHANISMS];
     struct kw_alter_user_scram_credentials_request rq = {.deletions = deletions};
     const struct kw_describe_user_scram_credentials_response *got = NULL;
     const char *user = c->args->operands[0];
@@ -156,7 +180,7 @@ static int remove_user(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK)
         return r;
     int32_t count = got->results_count > 0 ? got->results[0].credential_infos_count : 0;
-    for (int32_t i = 0; i < count && i < SCRAM_MECHANISMS; i++)
+    for (int32_t i = 0; i < count && i < CLI_SCRAM_MECHANISMS; i++)
         deletions[rq.deletions_count++] = (struct kw_alter_user_scram_credentials_request_deletion){
             .name = kw_str_of(user), .mechanism = got->results[0].credential_infos[i].mechanism};
     return alter(c, arena, &rq, "deleted");

@@ -5,13 +5,10 @@
 
 enum { TIMEOUT_MS = 60000 };
 
-const struct compat_tool *const compat_tools[] = {&compat_topics,
-                                                  &compat_producer,
-                                                  &compat_consumer,
-                                                  &compat_groups,
-                                                  &compat_api_versions,
-                                                  &compat_cluster,
-                                                  NULL};
+const struct compat_tool *const compat_tools[] = {
+    &compat_topics,       &compat_producer, &compat_consumer,
+    &compat_groups,       &compat_configs,  &compat_acls,
+    &compat_api_versions, &compat_cluster,  NULL};
 
 const struct compat_tool *compat_find(const char *path)
 {

@@ -200,6 +200,8 @@ static int run(const struct compat_line *line, struct cli_args *args)
         .arg = &formatter,
         .idle_ms = -1,
         .wait_for_topics = true,
+        .no_commit = !compat_bool(line, "enable.auto.commit", true),
+        .consumer_protocol = strcmp(compat_text(line, "group.protocol", ""), "consumer") == 0,
         .auto_create = compat_has(line, "topic") &&
                        compat_bool(line, "allow.auto.create.topics", true),
     };

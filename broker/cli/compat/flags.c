@@ -177,13 +177,20 @@ void compat_line_release(struct compat_line *line)
 
 /* ---- queries ---- */
 
-const char *compat_value(const struct compat_line *line, const char *name)
+const char *compat_next(const struct compat_line *line, const char *name, size_t *cursor)
 {
-    for (size_t i = 0; i < line->count; i++) {
-        if (strcmp(line->given[i].flag->names[0], name) == 0)
-            return line->given[i].value;
+    while (*cursor < line->count) {
+        const struct compat_given *g = &line->given[(*cursor)++];
+        if (strcmp(g->flag->names[0], name) == 0)
+            return g->value;
     }
     return NULL;
+}
+
+const char *compat_value(const struct compat_line *line, const char *name)
+{
+    size_t cursor = 0;
+    return compat_next(line, name, &cursor);
 }
 
 bool compat_has(const struct compat_line *line, const char *name)
@@ -233,4 +240,13 @@ bool compat_exclusive(const struct compat_line *line, const char *a, const char 
         return true;
     cli_error("--%s cannot be used with --%s", a, b);
     return false;
+}
+
+struct kw_str compat_trim(struct kw_str text)
+{
+    for (; text.size > 0 && (uint8_t)*text.data <= ' '; text.size--)
+        text.data++;
+    while (text.size > 0 && (uint8_t)text.data[text.size - 1] <= ' ')
+        text.size--;
+    return text;
 }

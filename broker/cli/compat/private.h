@@ -29,6 +29,7 @@ struct compat_property {
     const char *key;
     const char *values; /* "TEXT", "MS", "N", or the choices: "true|false" */
     const char *doc;
+    const struct compat_tool *tool; /* the only one that it concerns, or NULL */
 };
 
 struct compat_line;
@@ -42,7 +43,7 @@ struct compat_tool {
     const char *format_flag;
 };
 extern const struct compat_tool compat_topics, compat_api_versions, compat_cluster, compat_producer,
-    compat_consumer, compat_groups;
+    compat_consumer, compat_groups, compat_configs, compat_acls;
 extern const struct compat_tool *const compat_tools[];
 extern const struct compat_flag compat_common_flags[];
 extern const struct compat_property compat_client_properties[];
@@ -70,6 +71,8 @@ const struct compat_flag *compat_flag_at(const struct compat_tool *tool, size_t 
 /* The value of a flag, by its current name; NULL if it was not given. */
 const char *compat_value(const struct compat_line *line, const char *name);
 bool compat_has(const struct compat_line *line, const char *name);
+/* The next value of a repeated flag, or NULL. Start with *cursor = 0. */
+const char *compat_next(const struct compat_line *line, const char *name, size_t *cursor);
 /* All values of a repeated flag. False, with a message, if there are more than max. */
 bool compat_values(const struct compat_line *line, const char *name, const char **ret, size_t max,
                    size_t *ret_count);
@@ -80,6 +83,8 @@ bool compat_number(const struct compat_line *line, const char *name, int64_t min
 bool compat_require(const struct compat_line *line, const char *name);
 /* False, with a message, if both flags are given. */
 bool compat_exclusive(const struct compat_line *line, const char *a, const char *b);
+/* The text without the white space at both ends. */
+struct kw_str compat_trim(struct kw_str text);
 
 /* ---- properties.c ---- */
 

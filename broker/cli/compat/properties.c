@@ -1,12 +1,14 @@
-/* Client, reader and formatter properties. A key that is in no table is an error. */
+/* Client, reader and formatter properties. One client file often serves many programs, so a tool
+ * passes over the client properties that do not concern it. */
 #include <strings.h>
 
 #include "broker/cli/compat/private.h"
 #include "broker/cli/util/files.h"
 
 #define TUNING "tunes the Java client; no effect"
+#define PRODUCER .tool = &compat_producer
+#define CONSUMER .tool = &compat_consumer
 
-/* One file often serves several tools, so each tool accepts the whole table. */
 const struct compat_property compat_client_properties[] = {
     {"bootstrap.servers", "TEXT", "brokers to connect to"},
     {"security.protocol", "PLAINTEXT|SSL|SASL_PLAINTEXT|SASL_SSL",
@@ -14,22 +16,29 @@ const struct compat_property compat_client_properties[] = {
     {"client.id", "TEXT", "the client id sent with each request"},
     {"default.api.timeout.ms", "MS", "how long to wait for the cluster (default 60000)"},
     {"request.timeout.ms", "MS", "used if default.api.timeout.ms is not set"},
-    {"acks", "all|-1|1|0", "producer: replicas that must acknowledge (default all)"},
-    {"enable.idempotence", "true|false",
-     "producer: write each record once (default with acks=all)"},
-    {"compression.type", "none|gzip|snappy|lz4|zstd", "producer: compression (default none)"},
-    {"linger.ms", "MS", "producer: how long a batch waits for more records (default 5)"},
-    {"max.block.ms", "MS", "producer: how long to wait for topic metadata (default 60000)"},
-    {"delivery.timeout.ms", "MS", "producer: how long to retry a record (default 30000)"},
-    {"group.id", "TEXT", "consumer: the group to join"},
+    {"acks", "all|-1|1|0", "producer: replicas that must acknowledge (default all)", PRODUCER},
+    {"enable.idempotence", "true|false", "producer: write each record once (default with acks=all)",
+     PRODUCER},
+    {"compression.type", "none|gzip|snappy|lz4|zstd", "producer: compression (default none)",
+     PRODUCER},
+    {"linger.ms", "MS", "producer: how long a batch waits for more records (default 5)", PRODUCER},
+    {"max.block.ms", "MS", "producer: how long to wait for topic metadata (default 60000)",
+     PRODUCER},
+    {"delivery.timeout.ms", "MS", "producer: how long to retry a record (default 30000)", PRODUCER},
+    {"group.id", "TEXT", "consumer: the group to join", CONSUMER},
     {"auto.offset.reset", "earliest|latest",
-     "consumer: start without a committed offset (default latest)"},
+     "consumer: start without a committed offset (default latest)", CONSUMER},
     {"allow.auto.create.topics", "true|false",
-     "consumer: let the broker create the topic (default true)"},
+     "consumer: let the broker create the topic (default true)", CONSUMER},
+    {"enable.auto.commit", "true|false", "consumer: commit the group's offsets (default true)",
+     CONSUMER},
+    {"group.protocol", "classic|consumer", "consumer: the group's protocol (default classic)",
+     CONSUMER},
     {"isolation.level", "read_uncommitted|read_committed",
-     "consumer: read_committed skips aborted and open transactions"},
-    {"retries", "N", "producer: no effect; delivery.timeout.ms limits retries"},
-    {"max.request.size", "N", "producer: no effect; the topic's max.message.bytes applies"},
+     "consumer: read_committed skips aborted and open transactions", CONSUMER},
+    {"retries", "N", "producer: no effect; delivery.timeout.ms limits retries", PRODUCER},
+    {"max.request.size", "N", "producer: no effect; the topic's max.message.bytes applies",
+     PRODUCER},
     {"batch.size", "N", TUNING},
     {"buffer.memory", "N", TUNING},
     {"retry.backoff.ms", "N", TUNING},
@@ -55,6 +64,42 @@ const struct compat_property compat_client_properties[] = {
     {NULL},
 };
 
+/* Kafka's tool would act on these, and ours cannot. */
+static const struct {
+    const char *key;
+    const struct compat_tool *tool;
+    bool fatal; /* without it, other records would be written, or written elsewhere */
+} unsupported[] = {
+    {"transactional.id", &compat_producer, true},
+    {"partitioner.class", &compat_producer, true},
+    {"partitioner.ignore.keys", &compat_producer, false},
+    {"interceptor.classes", &compat_producer, false},
+    {"interceptor.classes", &compat_consumer, false},
+    {"group.instance.id", &compat_consumer, false},
+    {"group.remote.assignor", &compat_consumer, false},
+    {"partition.assignment.strategy", &compat_consumer, false},
+};
+
+/* For a client property that is not in the table. */
+static int pass_over(const struct compat_tool *tool, const char *where,
+                     const struct cli_nearest *near)
+{
+    bool warn = strncmp(where, "--", 2) == 0 || near->best != NULL;
+    for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++) {
+        if (unsupported[i].tool != tool || strcmp(unsupported[i].key, near->word) != 0)
+            continue;
+        warn = true;
+        if (unsupported[i].fatal) {
+            cli_error("%s: property \"%s\" is not supported. Remove it", where, near->word);
+            return CLI_USAGE;
+        }
+    }
+    if (warn)
+        cli_error("warning: %s: property \"%s\" has no effect.%s", where, near->word,
+                  cli_nearest_text(near));
+    return CLI_OK;
+}
+
 /* The value to store, or NULL if it is invalid. */
 static json_t *checked_value(const struct compat_property *p, const char *value)
 {
@@ -79,12 +124,17 @@ static int set(struct compat_line *line, const struct compat_property *p, const 
                const char *key, const char *value)
 {
     struct cli_nearest near = {.word = key};
-    if (p == compat_client_properties && cli_security_owns(key)) { /* checked together, later */
+    bool client = p == compat_client_properties;
+    if (client && cli_security_owns(key)) { /* checked together, later */
         (void)json_object_set_new_nocheck(line->properties, key, json_string_nocheck(value));
         return CLI_OK;
     }
     for (; p->key != NULL && strcmp(p->key, key) != 0; p++)
         cli_nearest_offer(&near, p->key);
+    if (client && p->key == NULL)
+        return pass_over(line->tool, where, &near);
+    if (p->tool != NULL && p->tool != line->tool)
+        return CLI_OK;
     if (p->key == NULL) {
         cli_error("%s: property \"%s\" is not supported.%s Remove it, or see: %s --help", where,
                   key, cli_nearest_text(&near), line->tool->name);
@@ -107,7 +157,10 @@ static int on_file_property(void *arg, const char *key, const char *value, unsig
 {
     struct compat_line *line = arg;
     char *where = kb_asprintf("%s:%u", compat_value(line, "command-config"), number);
-    int r = set(line, compat_client_properties, where, key, value);
+    struct kw_str trimmed = compat_trim(kw_str_of(value)); /* as Java's clients do */
+    char *text = kb_strndup(trimmed.data, (size_t)trimmed.size);
+    int r = set(line, compat_client_properties, where, key, cli_security_owns(key) ? value : text);
+    (void)kb_free(text);
     (void)kb_free(where);
     return r;
 }

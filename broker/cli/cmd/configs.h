@@ -1,0 +1,37 @@
+#ifndef CLI_CONFIGS_H
+#define CLI_CONFIGS_H
+
+/* The config requests of `kvorum config` and kafka-configs. Functions that return an int print
+ * their error and return the exit code. */
+
+#include "broker/cli/report/client_text.h"
+
+/* Kafka's resource types. */
+enum {
+    CLI_CONFIG_TOPIC = 2,
+    CLI_CONFIG_BROKER = 4,
+    CLI_CONFIG_LOGGER = 8,
+    CLI_CONFIG_CLIENT_METRICS = 16,
+    CLI_CONFIG_GROUP = 32
+};
+
+struct cli_config_resource {
+    int8_t type;
+    const char *name; /* borrowed; the broker "all" stands for the defaults of all brokers */
+    int32_t node_id;  /* the broker to ask, or CLI_ANY_NODE */
+};
+
+/* All configs of a resource, in the arena. With details: also synonyms and documentation. */
+int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
+                         const struct cli_config_resource *resource, bool details,
+                         const struct kw_describe_configs_response_result **ret);
+/* Sort them by name, in place. */
+void cli_configs_sort(const struct kw_describe_configs_response_result *all);
+/* Set each entry "NAME=VALUE" and remove each entry "NAME", in one request. */
+int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
+                       const struct cli_config_resource *target, const char *const *entries,
+                       size_t count);
+/* A static name such as "DYNAMIC_TOPIC_CONFIG". */
+const char *cli_config_source_name(int8_t source);
+
+#endif
