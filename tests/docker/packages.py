@@ -70,6 +70,8 @@ def test_debian_package(tmp_path):
         shell(name, install)
         assert (service(name, "ActiveState"), service(name, "UnitFileState")) == ("inactive", "disabled")
         check_installation(name, "/usr")
+        assert service(name, "OOMPolicy") == "continue"
+        assert "libcurl.so.4" in shell(name, "ldconfig -p"), "OAuth needs this library, which the binary does not link"
         shell(name, f"{start}; kvorum topic create kept --timeout 1m; echo one | kvorum produce kept --timeout 1m")
 
         pid = service(name, "MainPID")

@@ -1,8 +1,12 @@
 """The secured compose cluster, and the TLS conventions of Kafka's images."""
 
+import base64
+import json
+import time
+
 import pytest
-from containers import COMPAT_IMAGE, ROOT, run
-from setup_tools import container, kvorum, output, project, wait_ready
+from containers import COMPAT_IMAGE, IMAGE, ROOT, run
+from setup_tools import container, kvorum, logs, output, project, wait_ready, wait_until
 
 SCRIPT = f"{ROOT}/deploy/secure-cluster"
 
@@ -48,3 +52,35 @@ def test_mounted_stores_give_mutual_tls(mount, tmp_path):
         status = ["status", "-b", "localhost:9092", "--tls-ca", f"{mount}/kafka.truststore.pem"]
         assert "1 of 1" in kvorum(name, *status, "--tls-cert", f"{mount}/kafka.truststore.pem", "--tls-key", f"{mount}/key")
         assert run(["docker", "exec", name, "kvorum", *status, "--timeout", "1s"])[0] != 0
+
+
+def write_keys_and_token(directory):
+    def encode(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+    key = directory / "key"
+    output("openssl", "genrsa", "-out", key, "2048")
+    modulus = bytes.fromhex(output("openssl", "rsa", "-in", key, "-noout", "-modulus").partition("=")[2])
+    (directory / "keys").write_text(json.dumps({"keys": [{"kty": "RSA", "kid": "k", "n": encode(modulus), "e": "AQAB"}]}))
+    parts = {"alg": "RS256", "kid": "k"}, {"sub": "app", "iss": "idp", "aud": "kafka", "exp": int(time.time()) + 3600}
+    content = ".".join(encode(json.dumps(part).encode()) for part in parts)
+    output("openssl", "dgst", "-sha256", "-sign", key, "-out", directory / "signature", stdin=content)
+    (directory / "token").write_text(f"{content}.{encode((directory / 'signature').read_bytes())}")
+    output("chmod", "-R", "a+rX", directory)
+
+
+@pytest.mark.parametrize("image", [IMAGE, COMPAT_IMAGE])
+def test_oauth_keys_are_fetched(image, tmp_path):
+    """The broker loads its HTTP library at run time, so ldd does not show that the image needs it."""
+    write_keys_and_token(tmp_path)
+    mount = ["-v", f"{tmp_path}:/idp:ro"]
+    variables = [f"-eKAFKA_{v}" for v in [
+        "ADVERTISED_LISTENERS=SASL_PLAINTEXT://localhost:9092", "SASL_ENABLED_MECHANISMS=OAUTHBEARER",
+        "SASL_OAUTHBEARER_JWKS_ENDPOINT_URL=http://localhost:8080/keys", "SASL_OAUTHBEARER_EXPECTED_ISSUER=idp",
+        "SASL_OAUTHBEARER_EXPECTED_AUDIENCE=kafka"]]
+    with (container(*mount, COMPAT_IMAGE, "httpd", "-f", "-p", "8080", "-h", "/idp") as provider,
+          container(*mount, "--network", f"container:{provider}", *variables, image) as name):
+        login = ["docker", "exec", name, "kvorum", "topic", "ls", "-b", "localhost:9092", "--token-file", "/idp/token"]
+        wait_until(lambda: run(login)[0] == 0, lambda: logs(name))
+        output("docker", "cp", f"{name}:/etc/ssl/certs/ca-certificates.crt", tmp_path)
+        assert "BEGIN CERTIFICATE" in (tmp_path / "ca-certificates.crt").read_text()

@@ -129,6 +129,16 @@ def test_a_script_can_start_the_broker_in_the_background():
     assert output("docker", "run", "--rm", COMPAT_IMAGE, "sh", "-ec", script) == "node.id=1\n"
 
 
+def test_every_sample_file_is_a_valid_configuration():
+    script = """
+        for file in {/opt/kafka/config,/etc/kafka}/{,kraft/}{server,broker,controller}.properties; do
+            sed s/^num.partitions=1/num.partitions=2/ $file >/tmp/edited
+            kvorum server --check-config /tmp/edited >&2 && echo ok
+        done
+    """
+    assert output("docker", "run", "--rm", COMPAT_IMAGE, "bash", "-ec", script) == "ok\n" * 12
+
+
 def shell(mounted, script):
     """Run a script as root in a volume."""
     mounts = ["-v", f"{mounted}:/volume", "-v", f"{SETUPS}:/setups:ro"]
@@ -212,11 +222,11 @@ def test_refused_before_anything_is_written(case):
 
 def test_tools_answer_at_every_usual_path():
     script = """
-        for tool in topics broker-api-versions cluster console-producer console-consumer consumer-groups; do
+        for tool in topics broker-api-versions cluster console-producer console-consumer consumer-groups configs acls; do
             for path in {,/bin/,/usr/bin/,/opt/kafka/bin/,/opt/bitnami/kafka/bin/}kafka-$tool{,.sh}; do
                 $path --help 2>&1 | grep -q "kafka-$tool" && echo ok || echo $path
             done
         done
     """
-    assert output("docker", "run", "--rm", COMPAT_IMAGE, "bash", "-c", script) == "ok\n" * 60
+    assert output("docker", "run", "--rm", COMPAT_IMAGE, "bash", "-c", script) == "ok\n" * 80
     assert output("docker", "run", "--rm", COMPAT_IMAGE, "version").startswith("kvorum ")

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/server/config/config_sample.h"
 #include "broker/server/config/config_steps.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -19,15 +20,29 @@ struct file_arg {
     struct srv_config *config;
     const char *name;
     unsigned v2_lines; /* version 1 did not read this many leading lines */
+    struct srv_sample sample;
     size_t count;
     bool after_secret; /* the last key was that of a secret, whose value may go on */
 };
 
+/* Data goes to the sample's directory only if that is a volume. */
+static bool is_sample_default(const struct file_arg *f, const char *key, const char *value,
+                              unsigned line)
+{
+    const struct srv_host *host = f->config->host;
+    return line <= f->sample.unedited_lines ||
+           (f->sample.found && f->config->container && strcmp(key, "log.dirs") == 0 &&
+            strcmp(value, SRV_SAMPLE_DIRECTORY) == 0 && !srv_host_is_mount_point(host, value) &&
+            !srv_host_is_mount_point(host, "/tmp"));
+}
+
 static int on_property(void *arg, const char *key, const char *value, unsigned line)
 {
     struct file_arg *f = arg;
-    char *where = kb_asprintf("%s:%u", f->name, line);
     f->count++;
+    if (is_sample_default(f, key, value, line))
+        return 0;
+    char *where = kb_asprintf("%s:%u", f->name, line);
     bool known = srv_key_is_known(key);
     if (!known)
         srv_config_note_unknown(f->config, key, value, where,
@@ -45,7 +60,7 @@ static void load_text(struct srv_config *c, const char *name, const char *text, 
                       bool mounted)
 {
     size_t mark = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    struct file_arg arg = {c, name, mounted ? UINT_MAX : mark > 0};
+    struct file_arg arg = {c, name, mounted ? UINT_MAX : mark > 0, srv_sample_inspect(text, size)};
     unsigned line = 0;
     if (size > 0 && memchr(text, '\0', size < 4 ? size : 4) != NULL)
         srv_config_error(c, "%s is UTF-16 or binary. Save it as UTF-8 text", name);
@@ -78,15 +93,27 @@ void srv_config_load_file(struct srv_config *c, const char *path)
     load_file(c, path, false);
 }
 
+static bool is_untouched_sample(const struct srv_config *c, const char *path)
+{
+    struct kb_buf text = {0};
+    struct stat st;
+    /* A pipe can be read only once. */
+    bool untouched = srv_host_stat(c->host, path, &st) == 0 && S_ISREG(st.st_mode) &&
+                     srv_host_read(c->host, path, KB_PROPERTIES_BYTES_MAX, &text) == 0 &&
+                     srv_sample_inspect((const char *)text.data, text.size).untouched;
+    kb_buf_release(&text);
+    return untouched;
+}
+
 /* A file that may exist but cannot be seen counts: it could secure a listener. */
 static bool is_provided(const struct srv_config *c, const char *path)
 {
     struct stat st = {0};
     int error = srv_host_stat(c->host, path, &st);
-    return error == EACCES || (error == 0 && st.st_size > 0);
+    return error == EACCES || (error == 0 && st.st_size > 0 && !is_untouched_sample(c, path));
 }
 
-/* Our image has no file at the paths that Kafka's images read, so one that exists is the user's. */
+/* Any file at a path that Kafka's images read is the user's, except our own samples. */
 static void load_mounted_file(struct srv_config *c, const char *bitnami_directory)
 {
     char *bitnami = kb_asprintf("%s/server.properties", bitnami_directory != NULL
@@ -234,6 +261,8 @@ void srv_config_load(struct srv_config *c, const struct srv_host *host, int argc
     if (c->help)
         return;
     srv_config_load_env(c, environment);
+    if (c->container && c->file != NULL && is_untouched_sample(c, c->file))
+        c->file = kb_free(c->file);
     if (c->file != NULL)
         srv_config_load_file(c, c->file);
     if (c->container)

@@ -104,6 +104,37 @@ START_TEST(memory__fits_the_cgroup)
 }
 END_TEST
 
+START_TEST(memory__leaves_room_for_the_console)
+{
+    static const char limit[] = "proc/self/cgroup=0::/\n|sys/fs/cgroup/memory.max=268435456\n";
+    CHECK_SETUP(
+        "KAFKA_KVORUM_HTTP_LISTENER=127.0.0.1:8080", .files = limit,
+        .expect =
+            "[kvorum.http.query.memory.max.bytes=67108864]|[kvorum.memory.max.bytes=138412032]");
+    CHECK_SETUP(.files = limit, .expect = "!query.memory|[kvorum.memory.max.bytes=188743680]");
+}
+END_TEST
+
+#define SAMPLE_PATH "/opt/kafka/config/server.properties"
+#define SAMPLE(id)                                                                                 \
+    SAMPLE_PATH "=node.id=" id                                                                     \
+                "\nlog.dirs=/tmp/kraft-combined-logs\n# End of the sample. SHA-256: "              \
+                "f98dee0d1dd5312b8fbca6810a01a30ad26bfbac9f59fcfbf1256a46ae0af036\n"
+
+START_TEST(sample__counts_once_it_is_edited)
+{
+    CHECK_SETUP(CONTAINER, .files = SAMPLE("4"), .expect = "!node.id=4|data " OURS ";|!warning");
+    CHECK_SETUP(CONTAINER, .args = SAMPLE_PATH, .files = SAMPLE("4") "|" MOUNTED "node.id=6",
+                .expect = "[node.id=6]|!warning");
+    CHECK_SETUP(CONTAINER, .files = SAMPLE("4") "num.partitions=9",
+                .expect = "!node.id=4|[num.partitions=9]");
+    CHECK_SETUP(CONTAINER, .args = SAMPLE_PATH, .files = SAMPLE("5"), .mounts = "/var/lib/kafka",
+                .expect = "[node.id=5]|data /var/lib/kafka/data;");
+    CHECK_SETUP(CONTAINER, .files = SAMPLE("5"), .mounts = "/tmp",
+                .expect = "data /tmp/kraft-combined-logs;");
+}
+END_TEST
+
 START_TEST(upgrade__never_shortens_retention)
 {
     check_upgrade("KAFKA_CFG_LOG_RETENTION_HOURS=1", "![log.retention|is not applied");
@@ -141,4 +172,5 @@ UNIT_MAIN("config_container", directory__is_the_mounted_volume,
           directory__any_setting_beats_the_image, directory__existing_data_is_never_abandoned,
           mounted_file__is_read_below_the_environment,
           advertised__is_localhost_for_a_single_broker_without_listeners, memory__fits_the_cgroup,
+          memory__leaves_room_for_the_console, sample__counts_once_it_is_edited,
           upgrade__never_shortens_retention, upgrade__keeps_the_identity_of_the_directory)
