@@ -13,6 +13,7 @@
 #include "broker/http/service.h"
 #include "broker/server/config/catalog.h"
 #include "broker/server/config/local.h"
+#include "broker/server/format.h"
 #include "broker/server/probe.h"
 #include "broker/server/server.h"
 
@@ -31,6 +32,11 @@ static int run_server(int argc, char *const *argv)
     return srv_main(argc, argv, environ, &http_node_service, &apis);
 }
 
+static int run_format(int argc, char *const *argv)
+{
+    return srv_format_main(argc, argv, environ);
+}
+
 static int run_version(int argc, char *const *argv)
 {
     (void)argc;
@@ -47,6 +53,7 @@ static const struct {
     const char *doc;
 } commands[] = {
     {"server", run_server, "run a broker"},
+    {"format", run_format, "store the first SCRAM users in a data directory"},
     {"version", run_version, "print the version"},
     {"completion", cli_completion, "print the completion script for bash, zsh or fish"},
     {"man", cli_man, "print the man page"},

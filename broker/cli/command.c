@@ -123,7 +123,8 @@ static const struct cli_command commands[] = {
      0, 0, "run three local brokers under load, with keys to kill them"},
 };
 #define COMMANDS (sizeof(commands) / sizeof(commands[0]))
-const char *const cli_main_commands[] = {"server", "version", "completion", "man", "help", NULL};
+const char *const cli_main_commands[] = {"server", "format", "version", "completion",
+                                         "man",    "help",   NULL};
 
 const struct cli_command *cli_command_at(size_t index)
 {

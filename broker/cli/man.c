@@ -11,6 +11,8 @@ static const char introduction[] =
     "kvorum \\- run and administer a Kafka-compatible cluster\n"
     ".SH SYNOPSIS\n"
     "\\fBkvorum server\\fR [\\fB\\-\\-config\\fR \\fIFILE\\fR]\n.br\n"
+    "\\fBkvorum format\\fR [\\fB\\-\\-config\\fR \\fIFILE\\fR] "
+    "\\fB\\-\\-add\\-scram\\fR \\fIUSER\\fR...\n.br\n"
     "\\fBkvorum\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...] [\\fIOPERAND\\fR...]\n.br\n"
     "\\fBkvorum version\\fR | \\fBhelp\\fR | \\fBman\\fR | \\fBcompletion\\fR \\fISHELL\\fR\n"
     ".SH DESCRIPTION\n"

@@ -7,6 +7,7 @@ node_lib = static_library('node', files(
     'base/load.c',
     'base/notices.c',
     'base/sasl.c',
+    'base/scram_users.c',
     'base/shares.c',
     'base/state.c',
     'base/storage.c',

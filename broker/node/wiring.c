@@ -1,5 +1,6 @@
 /* Connects the layers: which of them hear of each event, and in what order. */
 #include "broker/node/private.h"
+#include "broker/node/base/scram_users.h"
 #include "broker/node/coord/runtime.h"
 #include "broker/node/share/share.h"
 #include "broker/node/txn/txn.h"
@@ -187,6 +188,7 @@ static void on_applied(struct node *n, const struct meta_delta *delta)
         node_peers_update(n);
     if (delta->all || delta->brokers_count > 0)
         node_lifecycle_applied(n);
+    node_check_scram_users(n);
     node_partitions_applied(n, delta);
     coord_metadata_changed(n, delta);
     node_liveness_applied(n);

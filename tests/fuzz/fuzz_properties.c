@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/server/config/config.h"
+#include "broker/server/config/initial_users.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "tests/fuzz/input.h"
@@ -92,10 +93,29 @@ static size_t verdict(const uint8_t *data, size_t size, bool environment, size_t
     return errors;
 }
 
+/* The input as an argument of --add-scram. What is stored must read back unchanged. */
+static void check_credential(const uint8_t *data, size_t size)
+{
+    struct ks_credential credential;
+    struct kb_buf lines[2] = {{0}};
+    char *text = kb_strndup((const char *)data, size);
+    if (srv_credential_parse(text, &credential) == NULL) {
+        srv_credential_format(&credential, &lines[0]);
+        const char *why = srv_credential_parse((const char *)lines[0].data, &credential);
+        KB_ASSERT(why == NULL);
+        srv_credential_format(&credential, &lines[1]);
+        KB_ASSERT(strcmp((const char *)lines[0].data, (const char *)lines[1].data) == 0);
+    }
+    kb_buf_release(&lines[0]);
+    kb_buf_release(&lines[1]);
+    (void)kb_free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 65536)
         return 0;
+    check_credential(data, size);
     for (int environment = 0; environment < 2; environment++) {
         size_t warnings = 0;
         size_t warnings_again = 0;

@@ -582,6 +582,7 @@ static void refuse(struct node *n, const struct node_message *msg)
 
 void node_controller_message(struct node *n, const struct node_message *msg)
 {
+    create_initial_users(n); /* before any registration, so that a registered broker knows them */
     if (n->control == NULL) {
         refuse(n, msg);
         return;

@@ -5,6 +5,7 @@
 #include "broker/node/request/login.h"
 
 #include "broker/node/base/hold.h"
+#include "broker/node/base/scram_users.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/session_private.h"
@@ -249,6 +250,9 @@ static void run_step(struct node_hold *h)
         await_keys(h);
     else if (l->early)
         refuse(st, "This broker has not loaded the cluster's users yet", false);
+    else if (node_listener_lacks_users(n, s->settings) && !node_image_may_be_outdated(n))
+        refuse(st, "Invalid username or password: no SCRAM user exists. " NODE_FIRST_USER_REMEDY,
+               true);
     else
         refuse(st, l->exchange.why, !scram || !node_image_may_be_outdated(n));
     kb_buf_release(&reply);

@@ -158,6 +158,10 @@ void srv_config_load_env(struct srv_config *c, char *const *environment);
 void srv_config_load_file(struct srv_config *c, const char *path);
 void srv_config_load_text(struct srv_config *c, const char *name, const char *text, size_t size);
 void srv_config_finish(struct srv_config *c);
+/* In place of srv_config_load and srv_config_finish, for a command that only needs log_dir. It is
+ * valid if there are no errors. file may be NULL. */
+void srv_config_find_directory(struct srv_config *c, const struct srv_host *host, const char *file,
+                               char *const *environment);
 /* Record in a new data directory that all sources apply to it. Call it once the node has accepted
  * and locked the directory. A failure is logged. */
 void srv_config_mark_directory(const struct srv_config *c);

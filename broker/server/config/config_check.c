@@ -1,4 +1,5 @@
 /* Validates types, ranges and combinations of values, and applies the table of refused keys. */
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -53,14 +54,14 @@ static void check_value(struct srv_config *c, const struct meta_key *key,
         break;
     case META_TYPE_BOOLEAN:
         if (strcasecmp(v->text, "true") != 0 && strcasecmp(v->text, "false") != 0)
-            srv_config_error(c, "%s: %s must be true or false, not \"%s\"", v->where,
-                             key->info.name, shown(v));
+            srv_config_error(c, "%s: %s must be true or false, not \"%s\"%s", v->where,
+                             key->info.name, shown(v), srv_template_hint(v->text));
         break;
     case META_TYPE_DOUBLE: {
         double d = strtod(v->text, &end);
         if (end == v->text || *end != '\0' || !(d >= 0 && d <= 1))
-            srv_config_error(c, "%s: %s must be a number from 0 to 1, not \"%s\"", v->where,
-                             key->info.name, shown(v));
+            srv_config_error(c, "%s: %s must be a number from 0 to 1, not \"%s\"%s", v->where,
+                             key->info.name, shown(v), srv_template_hint(v->text));
         break;
     }
     case META_TYPE_PASSWORD:
@@ -90,6 +91,33 @@ static void check_topic_default(struct srv_config *c, const char *name,
     kb_arena_release(&arena);
 }
 
+/* Kafka reads its file as ISO 8859-1, so a password that worked there would fail without a cause.
+ */
+static void check_encoding(struct srv_config *c, const char *key, const struct srv_config_value *v)
+{
+    json_t *valid = json_string(v->text);
+    if (valid == NULL)
+        srv_config_warn(c,
+                        "%s: the value of %s is not UTF-8, so its accented letters will not match "
+                        "those of clients. Save it as UTF-8",
+                        v->where, key);
+    json_decref(valid);
+}
+
+/* The placeholder's own error names the cause better than a type error would. */
+static bool report_provider_error(struct srv_config *c, const struct meta_key *key,
+                                  struct srv_config_value *v)
+{
+    enum meta_config_type type = key->info.type;
+    bool any_text = key->choices == NULL && (type == META_TYPE_STRING || type == META_TYPE_LIST ||
+                                             type == META_TYPE_PASSWORD);
+    if (v->provider_error == NULL || any_text)
+        return false;
+    srv_config_error(c, "%s: %s: %s", v->where, key->info.name, v->provider_error);
+    v->has_placeholder = false;
+    return true;
+}
+
 void srv_config_check_values(struct srv_config *c)
 {
     for (size_t i = 0; i < meta_settings_count(); i++) {
@@ -97,10 +125,14 @@ void srv_config_check_values(struct srv_config *c)
         if (c->values[i].text == NULL)
             continue;
         struct meta_key key = meta_setting_at(i);
-        check_value(c, &key, &c->values[i]);
+        check_encoding(c, key.info.name, &c->values[i]);
+        if (!report_provider_error(c, &key, &c->values[i]))
+            check_value(c, &key, &c->values[i]);
         if (c->errors_count == errors)
             check_topic_default(c, key.info.name, &c->values[i]);
     }
+    for (size_t i = 0; i < c->others_count; i++)
+        check_encoding(c, c->others[i].key, &c->others[i].value);
 }
 
 /* ---- combinations ---- */

@@ -1,5 +1,6 @@
 /* Chooses the data directory. Nothing is written here. */
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #include "broker/server/config/config_steps.h"
@@ -167,4 +168,24 @@ void srv_config_finish_directory(struct srv_config *c)
         srv_config_derive(c, "log.dirs", path);
     c->log_dir = srv_config_text(c, "log.dirs");
     c->v1_directory = srv_directory_is_v1(c->host, c->log_dir);
+}
+
+/* Kafka's images ship or generate these files, so commands name them even where ours has none. */
+static bool is_absent_image_file(const struct srv_host *host, const char *path)
+{
+    struct stat st;
+    return (fnmatch("/etc/kafka/*.properties", path, 0) == 0 ||
+            fnmatch("/opt/*kafka/config/*server.properties", path, 0) == 0) &&
+           srv_host_stat(host, path, &st) == ENOENT;
+}
+
+void srv_config_find_directory(struct srv_config *c, const struct srv_host *host, const char *file,
+                               char *const *environment)
+{
+    char name[] = "server";
+    if (file != NULL && !(srv_config_in_container(environment) && is_absent_image_file(host, file)))
+        c->file = kb_strdup(file);
+    srv_config_load(c, host, 1, (char *[]){name, NULL}, environment);
+    srv_config_expand(c);
+    srv_config_finish_directory(c);
 }

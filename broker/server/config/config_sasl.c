@@ -252,6 +252,7 @@ void srv_config_finish_sasl(struct srv_config *c)
         (uint32_t)srv_config_int(c, "connection.failed.authentication.delay.ms");
     c->sasl->logins_per_address_max =
         (uint32_t)srv_config_int(c, "kvorum.sasl.max.logins.per.address");
+    srv_config_load_initial_users(c);
     finish_initial_user(c);
     for (size_t i = 0; i < c->listeners_count; i++) {
         if (!c->listeners[i].controller && node_protocol_has_sasl(c->listeners[i].protocol))

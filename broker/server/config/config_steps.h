@@ -62,6 +62,8 @@ struct srv_voter_setting *srv_config_voter(const struct srv_config *c, int32_t i
 
 /* The SASL mechanisms of a listener, separated by commas. Never NULL. */
 const char *srv_config_mechanisms(const struct srv_config *c, const char *listener);
+/* Adds the users that `kvorum format` stored to c->sasl. */
+void srv_config_load_initial_users(struct srv_config *c);
 /* The password in the file that key names, as a new string. NULL after reporting an error. */
 char *srv_config_read_secret(struct srv_config *c, const char *key, const char *path);
 

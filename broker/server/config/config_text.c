@@ -116,7 +116,8 @@ char *srv_format_host_port(const char *host, uint16_t port)
 const char *srv_template_hint(const char *text)
 {
     if (text[0] == '~' || strpbrk(text, "${`") != NULL)
-        return ". Variables and commands are not expanded: write the value itself";
+        return ". Variables and commands are not expanded: write the value itself, or use a config "
+               "provider";
     if (text[0] == '"' || text[0] == '\'')
         return ". Quotes are part of the value: remove them";
     if (strstr(text, " #") != NULL || strstr(text, "\t#") != NULL)

@@ -51,7 +51,7 @@ START_TEST(providers__name_what_is_missing)
     check_providers("", "broker.rack=${file:/p:k}|p=other=1", "error|/p has no line k=VALUE");
     check_providers("", "broker.rack=${file:/p:k}|p=k=1\nx=\\u12", "error|/p:2 has a malformed");
     check_providers("", "broker.rack=${file:k}", "error|names no file");
-    check_providers("", "num.partitions=${env:N}", "error|N is not set");
+    check_providers("", "num.partitions=${env:N}", "error|N is not set|!whole number");
     check_providers("", "broker.rack=${vault:a:b}", "error|config.providers lists");
     check_file("config.providers=v\nconfig.providers.v.class=x.Vault\nbroker.rack=${v:a:b}",
                "error|not one of Kafka's own");
@@ -235,6 +235,16 @@ START_TEST(unknown_keys__that_lack_a_word_get_a_suggestion)
 }
 END_TEST
 
+START_TEST(files__as_other_programs_save_them_get_a_hint)
+{
+    check_file("delete.topic.enable=\"true\"", "error|Quotes are part");
+    check_file("log.cleaner.min.cleanable.ratio=0.5 # half", "error|A comment needs");
+    check_file("ssl.key.password=caf\xe9", "f:1: the value of ssl.key.password is not UTF-8");
+    check_providers("", "listener.name.a.sasl.jaas.config=${file:/p:k}|p=k=\xe9", "is not UTF-8");
+    check_file("# caf\xe9\nssl.key.password=caf\xc3\xa9", "!UTF-8");
+}
+END_TEST
+
 START_TEST(log_dirs__empty_entries_are_skipped)
 {
     check_file("log.dirs=/a,", "data /a;");
@@ -250,4 +260,5 @@ UNIT_MAIN("config_values", providers__expand_variables_files_and_directories,
           placeholders__do_not_stop_a_setup_that_worked, providers__results_are_not_shown,
           backslashes__in_variables_are_escapes_where_nothing_else_works,
           backslashes__that_work_as_written_stay, secrets__no_line_of_one_is_shown,
-          unknown_keys__that_lack_a_word_get_a_suggestion, log_dirs__empty_entries_are_skipped)
+          unknown_keys__that_lack_a_word_get_a_suggestion,
+          files__as_other_programs_save_them_get_a_hint, log_dirs__empty_entries_are_skipped)
