@@ -2,8 +2,10 @@
 
 #include <openssl/ssl.h>
 
+#include "broker/node/base/notices.h"
 #include "broker/server/net/tls.h"
 #include "broker/tls/certificate.h"
+#include "broker/tls/trial.h"
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/quote.h"
@@ -18,17 +20,21 @@ struct listener {
     struct kb_timer *timer;
     struct kb_log_rate expiry_rate;
     int64_t expiry_ms;
+    char *warnings; /* about the stores in use; may be NULL */
+    char *refusal;  /* why the files are not in use; NULL if they are */
 
-    /* The job's while it runs. */
+    /* The job's while it runs. It also reads refusal and tls.context. */
     uint64_t fingerprint; /* of the files as last tried */
     SSL_CTX *loaded;
     int64_t loaded_expiry_ms;
+    char *loaded_warnings;
     char *error;
 };
 
 struct srv_certificates {
     struct kb_env *env;
     const struct srv_config *config;
+    struct node *node; /* may be NULL */
     struct listener listeners[SRV_LISTENERS_MAX];
     size_t count;
     struct listener *controller; /* NULL if nodes talk in plaintext */
@@ -41,13 +47,55 @@ static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
 {
     struct listener *l = (struct listener *)job;
     uint64_t fingerprint = tls_settings_fingerprint(&l->setting->tls);
-    if (fingerprint == l->fingerprint)
+    /* Refused files are tried again, because the result also depends on the time. */
+    if (fingerprint == l->fingerprint && l->refusal == NULL)
         return 0;
     l->fingerprint = fingerprint;
-    l->loaded = srv_listener_load_tls(l->setting, l->owner->config->node_id, &l->error);
-    if (l->loaded != NULL)
+    l->loaded = srv_listener_load_tls(l->setting, l->owner->config->node_id, &l->loaded_warnings,
+                                      &l->error);
+    if (l->loaded != NULL && l->tls.between_nodes)
+        l->error = tls_trial_replacement(l->tls.context, l->loaded);
+    if (l->error == NULL) {
         l->loaded_expiry_ms = tls_context_expiry_ms(l->loaded);
+        return 0;
+    }
+    SSL_CTX_free(l->loaded);
+    l->loaded = NULL;
+    l->loaded_warnings = kb_free(l->loaded_warnings);
     return 0;
+}
+
+static void report(const struct listener *l)
+{
+    struct node *node = l->owner->node;
+    const char *name = l->setting->name;
+    if (node == NULL)
+        return;
+    char *stores_key = kb_asprintf("stores:%s", name);
+    char *reload_key = kb_asprintf("reload:%s", name);
+    if (l->warnings != NULL)
+        (void)node_notice_set(node, stores_key, NODE_NOTICE_WARNING, "listener %s: %s", name,
+                              l->warnings);
+    else
+        (void)node_notice_clear(node, stores_key);
+    if (l->refusal != NULL)
+        (void)node_notice_set(node, reload_key, NODE_NOTICE_WARNING,
+                              "listener %s keeps its previous certificates: %s. Correct the files "
+                              "before this node restarts.",
+                              name, l->refusal);
+    else
+        (void)node_notice_clear(node, reload_key);
+    (void)kb_free(stores_key);
+    (void)kb_free(reload_key);
+}
+
+void srv_certificates_report_to(struct srv_certificates *c, struct node *node)
+{
+    if (c == NULL)
+        return;
+    c->node = node;
+    for (size_t i = 0; i < c->count; i++)
+        report(&c->listeners[i]);
 }
 
 static long long days_left(const struct listener *l)
@@ -76,13 +124,22 @@ static void on_loaded(struct kb_job *job, int result)
         l->loaded = NULL;
         kb_log_info("server", "event=certificate_reloaded listener=%s days_left=%lld",
                     l->setting->name, days_left(l));
-    } else if (l->error != NULL) {
+        (void)kb_free(l->warnings);
+        l->warnings = l->loaded_warnings;
+        l->loaded_warnings = NULL;
+        if (l->warnings != NULL)
+            kb_log_warn("server", "event=certificate_warning listener=%s why=%s", l->setting->name,
+                        KB_QUOTE(l->warnings));
+    } else if (l->error != NULL && (l->refusal == NULL || strcmp(l->error, l->refusal) != 0)) {
         kb_log_warn("server",
                     "event=certificate_reload_failed listener=%s why=%s hint=\"the previous stores "
                     "remain in use\"",
                     l->setting->name, KB_QUOTE(l->error));
-        l->error = kb_free(l->error);
     }
+    (void)kb_free(l->refusal);
+    l->refusal = l->error;
+    l->error = NULL;
+    report(l);
     watch(l);
 }
 
@@ -102,6 +159,7 @@ static void add_listener(struct srv_certificates *c, const struct srv_listener_s
     l->owner = c;
     l->setting = setting;
     l->fingerprint = setting->tls_fingerprint;
+    l->warnings = setting->tls_warnings != NULL ? kb_strdup(setting->tls_warnings) : NULL;
     l->expiry_ms = tls_context_expiry_ms(setting->tls_context);
     l->timer = kb_timer_new(c->env, start_reload, l);
     (void)SSL_CTX_up_ref(setting->tls_context);
@@ -137,6 +195,9 @@ struct srv_certificates *srv_certificates_free(struct srv_certificates *c)
         srv_tls_release(&l->tls);
         SSL_CTX_free(l->loaded);
         (void)kb_free(l->error);
+        (void)kb_free(l->loaded_warnings);
+        (void)kb_free(l->warnings);
+        (void)kb_free(l->refusal);
         (void)kb_timer_free(l->timer);
     }
     return kb_free(c);

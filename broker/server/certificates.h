@@ -8,11 +8,15 @@
 /* The TLS transports of a broker's listeners, whose stores it reloads when their files change.
  * Called on the loop. NULL stands for a broker without TLS in all functions. */
 struct srv_certificates;
+struct node;
 
 /* config must be finished without errors, and outlive the result. */
 struct srv_certificates *srv_certificates_new(struct kb_env *env, const struct srv_config *config);
 /* After the job threads have ended and all connections are freed. Returns NULL. */
 struct srv_certificates *srv_certificates_free(struct srv_certificates *c);
+
+/* Shows warnings about the stores, and refused reloads, in this node's status. NULL ends that. */
+void srv_certificates_report_to(struct srv_certificates *c, struct node *node);
 
 /* NULL means plaintext. listener may be NULL. */
 const struct srv_transport *srv_certificates_transport(struct srv_certificates *c,

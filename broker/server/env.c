@@ -328,6 +328,11 @@ struct kb_env *srv_env_base(struct srv_env *e)
     return &e->base;
 }
 
+struct srv_certificates *srv_env_certificates(struct srv_env *e)
+{
+    return e->certificates;
+}
+
 struct event_base *srv_env_loop(struct srv_env *e)
 {
     return e->loop.events;

@@ -42,6 +42,8 @@ void srv_env_halt(struct srv_env *e);
 struct srv_env *srv_env_free(struct srv_env *e);
 
 struct kb_env *srv_env_base(struct srv_env *e);
+/* NULL without TLS. */
+struct srv_certificates *srv_env_certificates(struct srv_env *e);
 /* For events of the process around the broker, such as signals. */
 struct event_base *srv_env_loop(struct srv_env *e);
 /* Look a host name up and call back on the loop: 0, -KB_EUNREACHABLE when it has no address,

@@ -6,6 +6,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/node.h"
 #include "broker/server/config/config_text.h"
+#include "broker/server/certificates.h"
 #include "broker/server/env.h"
 #include "broker/server/probe.h"
 #include "broker/server/server.h"
@@ -193,6 +194,7 @@ struct broker {
     struct node *node;
     struct api_initial_topics *topics;
     struct srv_signing_keys *signing_keys;
+    struct srv_certificates *certificates; /* borrowed */
     struct srv_probes *probes;
 };
 
@@ -214,7 +216,9 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
         (void)snprintf(key, sizeof(key), "config:%zu", i);
         (void)node_notice_set(b->node, key, NODE_NOTICE_WARNING, "%s", config->notices[i]);
     }
-    b->signing_keys = srv_signing_keys_new(env, config->sasl);
+    b->signing_keys = srv_signing_keys_new(env, b->node, config->sasl);
+    b->certificates = srv_env_certificates((struct srv_env *)env);
+    srv_certificates_report_to(b->certificates, b->node);
     b->probes = srv_probes_new(srv_env_loop((struct srv_env *)env), b->node);
     b->topics = api_initial_topics_new(env, b->node);
     for (size_t i = 0; i < config->topics_count; i++) {
@@ -247,6 +251,7 @@ static void service_close(void *service)
 {
     struct broker *b = service;
     (void)srv_probes_free(b->probes);
+    srv_certificates_report_to(b->certificates, NULL);
     (void)srv_signing_keys_free(b->signing_keys);
     (void)api_initial_topics_free(b->topics);
     (void)node_free(b->node);

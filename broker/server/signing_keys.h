@@ -7,10 +7,13 @@
 #include "broker/node/base/sasl.h"
 #include "proto/base/env.h"
 
+struct node;
 struct srv_signing_keys;
-/* sasl must outlive the result, which is NULL if no listener has a JWKS. */
-struct srv_signing_keys *srv_signing_keys_new(struct kb_env *env, struct node_sasl *sasl);
-/* Waits for a running load. */
+/* node and sasl must outlive the result, which is NULL if no listener has a JWKS. A listener
+ * without keys becomes a problem in the node's status. */
+struct srv_signing_keys *srv_signing_keys_new(struct kb_env *env, struct node *node,
+                                              struct node_sasl *sasl);
+/* Cancels a running load, which takes up to a second. */
 struct srv_signing_keys *srv_signing_keys_free(struct srv_signing_keys *k);
 
 #endif

@@ -5,16 +5,16 @@
 #include <openssl/x509v3.h>
 
 #include "broker/tls/certificate.h"
-#include "broker/tls/store.h"
+#include "broker/tls/chain.h"
+#include "broker/tls/trust.h"
 
 /* All have forward secrecy and authenticated encryption. The fastest comes first. */
 #define SUITES_12 "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20"
 #define SUITES_13 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 #define SEPARATORS ", \t\r\n"
 
-enum { CHAIN_LENGTH_MAX = 16 };
-
-/* Static functions that return a char * return NULL or a new error message. */
+/* Static functions that return a char * return NULL or a new error message. They append sentences
+ * to `warnings`, each after a space. */
 
 static const char *value_of(const char *setting)
 {
@@ -94,44 +94,48 @@ static char *add_file(struct tls_store *store, const char *key, const char *path
     return why != NULL ? kb_asprintf("%s: cannot load %s: %s", key, path, why) : NULL;
 }
 
-/* A store may list its certificates in any order, and hold unrelated ones. */
-static bool use_chain(SSL_CTX *context, const struct tls_store *store, X509 *certificate)
+static bool use_key(SSL_CTX *context, EVP_PKEY *key, STACK_OF(X509) * chain)
 {
-    bool ok = SSL_CTX_use_certificate(context, certificate) == 1;
-    for (int length = 1; ok && length < CHAIN_LENGTH_MAX; length++) {
-        X509 *issuer = NULL;
-        for (int i = 0; i < sk_X509_num(store->certificates) && issuer == NULL; i++) {
-            if (X509_check_issued(sk_X509_value(store->certificates, i), certificate) == X509_V_OK)
-                issuer = sk_X509_value(store->certificates, i);
-        }
-        if (issuer == NULL || X509_self_signed(certificate, 0) == 1)
-            break;
-        ok = SSL_CTX_add1_chain_cert(context, issuer) == 1;
-        certificate = issuer;
-    }
+    bool ok = SSL_CTX_use_certificate(context, sk_X509_value(chain, 0)) == 1 &&
+              SSL_CTX_use_PrivateKey(context, key) == 1;
+    for (int i = 1; ok && i < sk_X509_num(chain); i++)
+        ok = SSL_CTX_add1_chain_cert(context, sk_X509_value(chain, i)) == 1;
     return ok;
 }
 
-static char *use_key(SSL_CTX *context, const struct tls_store *store, const char *key)
+/* OpenSSL chooses among keys of different types by what the client supports. */
+static void use_further_keys(SSL_CTX *context, const struct tls_store *store)
 {
-    if (store->key == NULL)
+    X509 *first = SSL_CTX_get0_certificate(context);
+    for (size_t i = 1; i < store->keys_count; i++) {
+        STACK_OF(X509) *chain = tls_chain_of(store, &store->keys[i]);
+        X509 *own = sk_X509_value(chain, 0);
+        if (own != NULL && tls_is_current(own) &&
+            X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) == 1)
+            (void)use_key(context, store->keys[i].key, chain);
+        sk_X509_free(chain);
+    }
+    (void)SSL_CTX_select_current_cert(context, first);
+}
+
+static char *use_first_key(SSL_CTX *context, const struct tls_store *store, const char *key)
+{
+    char *why = NULL;
+    if (store->keys_count == 0)
         return kb_asprintf(
             "%s holds no private key. Add it, or name its PEM file in ssl.key.location", key);
-    if (EVP_PKEY_is_a(store->key, "DSA"))
+    if (EVP_PKEY_is_a(store->keys[0].key, "DSA"))
         return kb_asprintf("%s holds a DSA key. Create an RSA or EC key (keytool -keyalg RSA)",
                            key);
-    for (int i = 0; i < sk_X509_num(store->certificates); i++) {
-        X509 *certificate = sk_X509_value(store->certificates, i);
-        if (X509_check_private_key(certificate, store->key) != 1)
-            continue;
-        if (use_chain(context, store, certificate) &&
-            SSL_CTX_use_PrivateKey(context, store->key) == 1)
-            return NULL;
-        return kb_asprintf("%s: OpenSSL rejects the certificate (%s). Issue one with SHA-256 and "
-                           "an EC key, or RSA with 2048 bits or more",
-                           key, openssl_reason());
-    }
-    return kb_asprintf("%s holds no certificate that matches the private key", key);
+    STACK_OF(X509) *chain = tls_chain_of(store, &store->keys[0]);
+    if (chain == NULL)
+        why = kb_asprintf("%s holds no certificate that matches the private key", key);
+    else if (!use_key(context, store->keys[0].key, chain))
+        why = kb_asprintf("%s: OpenSSL rejects the certificate (%s). Issue one with SHA-256 and "
+                          "an EC key, or RSA with 2048 bits or more",
+                          key, openssl_reason());
+    sk_X509_free(chain);
+    return why;
 }
 
 static char *set_identity(SSL_CTX *context, const struct tls_settings *s, enum tls_role role)
@@ -155,15 +159,17 @@ static char *set_identity(SSL_CTX *context, const struct tls_settings *s, enum t
     if (why == NULL)
         why = add_file(&store, "ssl.key.location", s->key_location);
     if (why == NULL)
-        why = use_key(context, &store,
-                      has_file ? "ssl.keystore.location" : "ssl.keystore.certificate.chain");
+        why = use_first_key(context, &store,
+                            has_file ? "ssl.keystore.location" : "ssl.keystore.certificate.chain");
+    if (why == NULL && role == TLS_SERVER) /* a node or a client has one identity */
+        use_further_keys(context, &store);
     tls_store_release(&store);
     return why;
 }
 
-static char *set_trust(SSL_CTX *context, const struct tls_settings *s, enum tls_role role)
+static char *set_trust(SSL_CTX *context, const struct tls_settings *s, enum tls_role role,
+                       struct kb_buf *warnings)
 {
-    enum { NAMED_CAS_MAX = 64 }; /* Java limits a handshake message to 32 KB */
     struct tls_store store = {.password = value_of(s->truststore_password)};
     bool has_file = value_of(s->truststore_location) != NULL;
     const char *key = has_file ? "ssl.truststore.location" : "ssl.truststore.certificates";
@@ -172,24 +178,14 @@ static char *set_trust(SSL_CTX *context, const struct tls_settings *s, enum tls_
             "both ssl.truststore.location and ssl.truststore.certificates are set. Remove one");
     char *why = has_file ? add_file(&store, key, s->truststore_location)
                          : add_text(&store, key, s->truststore_certificates);
-    int count = sk_X509_num(store.certificates);
-    if (why == NULL && count <= 0)
+    if (why == NULL && !tls_trust_store(context, &store, role, warnings))
         why = kb_asprintf("%s holds no certificate", key);
-    for (int i = 0; why == NULL && i < count; i++) {
-        X509 *ca = sk_X509_value(store.certificates, i);
-        /* A client with several certificates chooses by these names. */
-        bool named = role == TLS_SERVER && count <= NAMED_CAS_MAX;
-        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), ca) != 1 ||
-            (named && SSL_CTX_add_client_CA(context, ca) != 1))
-            why = kb_asprintf("%s: %s", key, openssl_reason());
-    }
-    /* As in Java, an intermediate CA or a single certificate can be a trust anchor. */
-    (void)X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
     tls_store_release(&store);
     return why;
 }
 
-static char *set_verification(SSL_CTX *context, const struct tls_settings *s, enum tls_role role)
+static char *set_verification(SSL_CTX *context, const struct tls_settings *s, enum tls_role role,
+                              struct kb_buf *warnings)
 {
     const char *auth = role == TLS_SERVER ? value_of(s->client_auth) : "required";
     int mode = SSL_VERIFY_PEER;
@@ -199,11 +195,17 @@ static char *set_verification(SSL_CTX *context, const struct tls_settings *s, en
         mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     else if (strcasecmp(auth, "requested") != 0)
         return kb_asprintf("ssl.client.auth must be none, requested or required, not %s", auth);
+    if (mode == SSL_VERIFY_PEER && !tls_settings_have_trust(s)) {
+        /* Kafka would trust every public CA to name its users. */
+        kb_buf_printf(warnings, " ssl.client.auth is requested, but there is no trust store, so no "
+                                "client is asked for a certificate. Set ssl.truststore.location.");
+        mode = SSL_VERIFY_NONE;
+    }
     SSL_CTX_set_verify(context, mode, NULL);
     if (role == TLS_PEER)
         (void)SSL_CTX_set_purpose(context, X509_PURPOSE_SSL_SERVER);
     if (tls_settings_have_trust(s))
-        return set_trust(context, s, role);
+        return set_trust(context, s, role, warnings);
     if (mode == SSL_VERIFY_NONE ||
         (role == TLS_CLIENT && SSL_CTX_set_default_verify_paths(context) == 1))
         return NULL;
@@ -227,33 +229,32 @@ static bool is_enabled(const struct tls_settings *s, const char *version)
            strcasestr(s->enabled_protocols, version) != NULL;
 }
 
-/* OpenSSL takes one list per TLS version, with names of its own. */
-static char *translate_suites(const char *list, struct kb_buf *v12, struct kb_buf *v13)
+/* OpenSSL takes one list per TLS version, with names of its own. Java knows suites that OpenSSL has
+ * dropped, and lists in the wild still name them. */
+static void translate_suites(const char *list, struct kb_buf *v12, struct kb_buf *v13,
+                             struct kb_buf *unsupported)
 {
-    char *why = NULL;
     char *item = NULL;
-    while (why == NULL && (item = next_item(&list)) != NULL) {
+    while ((item = next_item(&list)) != NULL) {
         const char *name = OPENSSL_cipher_name(item);
         struct kb_buf *to = strstr(item, "_WITH_") != NULL ? v12 : v13;
         if (strcmp(name, "(NONE)") == 0 || strstr(item, "_NULL") != NULL ||
             strstr(item, "_anon_") != NULL)
-            why = kb_asprintf("ssl.cipher.suites: %s is not supported. Use IANA names such as "
-                              "TLS_AES_128_GCM_SHA256",
-                              item);
+            kb_buf_printf(unsupported, "%s%s", unsupported->size > 0 ? ", " : "", item);
         else if (strstr(item, "_SCSV") == NULL)
             kb_buf_printf(to, "%s%s", to->size > 0 ? ":" : "", name);
         (void)kb_free(item);
     }
-    return why;
 }
 
-static char *set_protocols(SSL_CTX *context, const struct tls_settings *s)
+static char *set_protocols(SSL_CTX *context, const struct tls_settings *s, struct kb_buf *warnings)
 {
     struct kb_buf v12 = {0};
     struct kb_buf v13 = {0};
+    struct kb_buf unsupported = {0};
     char *why = NULL;
     if (value_of(s->cipher_suites) != NULL) {
-        why = translate_suites(s->cipher_suites, &v12, &v13);
+        translate_suites(s->cipher_suites, &v12, &v13, &unsupported);
     } else {
         kb_buf_printf(&v12, SUITES_12);
         kb_buf_printf(&v13, SUITES_13);
@@ -262,7 +263,14 @@ static char *set_protocols(SSL_CTX *context, const struct tls_settings *s)
                   SSL_CTX_set_cipher_list(context, (const char *)v12.data) == 1;
     bool has_13 = is_enabled(s, "TLSv1.3") && v13.size > 0 &&
                   SSL_CTX_set_ciphersuites(context, (const char *)v13.data) == 1;
-    if (why == NULL && !has_12 && !has_13)
+    if (unsupported.size > 0 && (has_12 || has_13))
+        kb_buf_printf(warnings, " These ssl.cipher.suites are not supported and are left out: %s.",
+                      (const char *)unsupported.data);
+    else if (unsupported.size > 0)
+        why = kb_asprintf("ssl.cipher.suites: %s is not supported. Use IANA names such as "
+                          "TLS_AES_128_GCM_SHA256",
+                          (const char *)unsupported.data);
+    else if (!has_12 && !has_13)
         why = kb_strdup("ssl.enabled.protocols must include TLSv1.2 or TLSv1.3, and "
                         "ssl.cipher.suites, if set, a suite of that version");
     (void)SSL_CTX_set_min_proto_version(context, has_12 ? TLS1_2_VERSION : TLS1_3_VERSION);
@@ -270,12 +278,26 @@ static char *set_protocols(SSL_CTX *context, const struct tls_settings *s)
     (void)SSL_CTX_set_dh_auto(context, 1);
     kb_buf_release(&v12);
     kb_buf_release(&v13);
+    kb_buf_release(&unsupported);
     return why;
 }
 
 /* ---- contexts ---- */
 
-SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char **ret_why)
+char *tls_context_configure(SSL_CTX *context, const struct tls_settings *s, enum tls_role role,
+                            struct kb_buf *warnings)
+{
+    char *why = set_protocols(context, s, warnings);
+    if (why == NULL)
+        why = set_identity(context, s, role);
+    if (why == NULL)
+        why = set_verification(context, s, role, warnings);
+    ERR_clear_error();
+    return why;
+}
+
+SSL_CTX *tls_context_load(const struct tls_settings *s, enum tls_role role, struct kb_buf *warnings,
+                          char **ret_why)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
     if (context == NULL) {
@@ -290,12 +312,7 @@ SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char 
     (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_num_tickets(context, 0);
     (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-    char *why = set_protocols(context, s);
-    if (why == NULL)
-        why = set_identity(context, s, role);
-    if (why == NULL)
-        why = set_verification(context, s, role);
-    ERR_clear_error();
+    char *why = tls_context_configure(context, s, role, warnings);
     if (why == NULL)
         return context;
     SSL_CTX_free(context);
@@ -303,24 +320,50 @@ SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char 
     return NULL;
 }
 
-int64_t tls_context_expiry_ms(SSL_CTX *context)
+SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char **ret_why)
+{
+    struct kb_buf warnings = {0};
+    SSL_CTX *context = tls_context_load(s, role, &warnings, ret_why);
+    kb_buf_release(&warnings);
+    return context;
+}
+
+static int64_t earliest_expiry_ms(int64_t earliest_ms, const X509 *certificate)
+{
+    int64_t expiry_ms = tls_certificate_expiry_ms(certificate);
+    return expiry_ms < earliest_ms ? expiry_ms : earliest_ms;
+}
+
+/* Of the chain that the context has selected. */
+static int64_t chain_expiry_ms(SSL_CTX *context, int64_t earliest_ms)
 {
     STACK_OF(X509) *sent = NULL;
     X509 *own = SSL_CTX_get0_certificate(context);
-    if (own == NULL)
-        return 0;
-    int64_t earliest_ms = tls_certificate_expiry_ms(own);
     (void)SSL_CTX_get0_chain_certs(context, &sent);
-    /* The root is usually only in the trust store. */
-    STACK_OF(X509) *chain = X509_build_chain(own, sent, SSL_CTX_get_cert_store(context), 1, NULL,
-                                             NULL);
-    if (chain == NULL)
-        chain = X509_chain_up_ref(sent);
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        int64_t expiry_ms = tls_certificate_expiry_ms(sk_X509_value(chain, i));
-        earliest_ms = expiry_ms < earliest_ms ? expiry_ms : earliest_ms;
-    }
-    sk_X509_pop_free(chain, X509_free);
+    /* The root is usually only in the trust store, which may also hold an expired copy of a
+     * certificate that is sent. */
+    X509 *last = sk_X509_num(sent) > 0 ? sk_X509_value(sent, sk_X509_num(sent) - 1) : own;
+    STACK_OF(X509) *rest = X509_build_chain(last, NULL, SSL_CTX_get_cert_store(context), 1, NULL,
+                                            NULL);
+    earliest_ms = earliest_expiry_ms(earliest_ms, own);
+    for (int i = 0; i < sk_X509_num(sent); i++)
+        earliest_ms = earliest_expiry_ms(earliest_ms, sk_X509_value(sent, i));
+    for (int i = 0; i < sk_X509_num(rest); i++)
+        earliest_ms = earliest_expiry_ms(earliest_ms, sk_X509_value(rest, i));
+    sk_X509_pop_free(rest, X509_free);
+    return earliest_ms;
+}
+
+int64_t tls_context_expiry_ms(SSL_CTX *context)
+{
+    X509 *first = SSL_CTX_get0_certificate(context);
+    int64_t earliest_ms = INT64_MAX;
+    if (first == NULL)
+        return 0;
+    for (long step = SSL_CERT_SET_FIRST; SSL_CTX_set_current_cert(context, step) == 1;
+         step = SSL_CERT_SET_NEXT)
+        earliest_ms = chain_expiry_ms(context, earliest_ms);
+    (void)SSL_CTX_select_current_cert(context, first);
     ERR_clear_error();
     return earliest_ms;
 }
@@ -336,7 +379,10 @@ char *tls_failure(const SSL *ssl)
 {
     long verdict = SSL_get_verify_result(ssl);
     char *why = NULL;
-    if (verdict != X509_V_OK)
+    if (verdict == TLS_SUBJECT_IS_ISSUER)
+        why = kb_strdup("its certificate was rejected: it has the same subject as its CA, and the "
+                        "trust store does not hold that CA");
+    else if (verdict != X509_V_OK)
         why = kb_asprintf("its certificate was rejected: %s",
                           X509_verify_cert_error_string(verdict));
     else

@@ -8,6 +8,8 @@
 /* OpenSSL contexts from Kafka's ssl.* settings. Any thread may call these functions. Those that
  * take settings read files and may block. */
 
+struct kb_buf;
+
 /* Borrowed strings. NULL and "" mean not set. */
 struct tls_settings {
     const char *keystore_location;
@@ -38,7 +40,14 @@ enum tls_role {
 };
 /* On failure, returns NULL and a sentence that names the key. The caller frees either result. */
 SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char **ret_why);
-/* The earliest expiry in the context's own chain, in ms since 1970. 0 without a certificate. */
+/* The same, and appends a space and a sentence for each thing that the operator should change. */
+SSL_CTX *tls_context_load(const struct tls_settings *s, enum tls_role role, struct kb_buf *warnings,
+                          char **ret_why);
+/* Applies the settings to a new context that another library made. NULL, or a new error. */
+char *tls_context_configure(SSL_CTX *context, const struct tls_settings *s, enum tls_role role,
+                            struct kb_buf *warnings);
+/* The earliest expiry in the context's own chains, in ms since 1970. 0 without a certificate.
+ * No other thread may be using the context. */
 int64_t tls_context_expiry_ms(SSL_CTX *context);
 
 /* Sends host as the server name and, with verify, requires a certificate for it. False if it is

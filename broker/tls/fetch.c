@@ -1,28 +1,30 @@
 #include "broker/tls/fetch.h"
 
+#include <ctype.h>
 #include <errno.h>
-#include <event2/buffer.h>
-#include <event2/bufferevent_ssl.h>
-#include <event2/event.h>
-#include <event2/http.h>
-#include <netdb.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
+#include "broker/tls/curl.h"
+#include "broker/tls/jvm.h"
 #include "proto/base/assert.h"
 
-enum { HEADER_BYTES_MAX = 64 << 10, READ_BYTES = 4096 };
+enum { READ_BYTES = 4096, REDIRECTS_MAX = 20, CONNECT_TIMEOUT_S = 10, HTTP_OK = 200 };
+
+/* Static functions that return a char * return NULL or a new error message. */
 
 struct transfer {
     const struct tls_fetch *fetch;
-    struct evhttp_uri *uri;
-    char *host;       /* without brackets */
-    SSL_CTX *context; /* NULL for http */
-    struct event_base *events;
+    const struct tls_curl *curl;
+    CURL *easy;
+    char *jvm_options;
     struct kb_buf *body;
-    int status;          /* 0 = no response */
-    const char *problem; /* static; why there is none */
+    bool encrypted; /* a URL so far was https */
+    char *failure;  /* of a callback */
+    char curl_error[CURL_ERROR_SIZE];
 };
 
 static char *read_file(const char *path, size_t bytes_max, struct kb_buf *to)
@@ -41,148 +43,217 @@ static char *read_file(const char *path, size_t bytes_max, struct kb_buf *to)
     return error != 0 ? kb_strdup(strerror(error)) : NULL;
 }
 
-static void on_response(struct evhttp_request *request, void *arg)
+/* ---- callbacks ---- */
+
+static size_t on_body(char *data, size_t one, size_t size, void *arg)
 {
     struct transfer *t = arg;
-    t->status = request != NULL ? evhttp_request_get_response_code(request) : 0;
-    t->problem = "the connection failed, or the response is invalid or too large";
-    if (t->status == HTTP_OK) {
-        struct evbuffer *in = evhttp_request_get_input_buffer(request);
-        kb_buf_append(t->body, evbuffer_pullup(in, -1), evbuffer_get_length(in));
+    if (size > t->fetch->bytes_max - t->body->size) {
+        if (t->failure == NULL)
+            t->failure = kb_asprintf("the response is larger than %zu bytes", t->fetch->bytes_max);
+        return 0;
     }
-    (void)event_base_loopbreak(t->events);
+    kb_buf_append(t->body, data, size);
+    return size;
 }
 
-static void on_timeout(evutil_socket_t fd, short what, void *arg)
+static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
+                       curl_off_t sent)
+{
+    const struct transfer *t = arg;
+    return t->fetch->cancelled != NULL && atomic_load(t->fetch->cancelled);
+}
+
+/* Like Java, this ignores a default store that does not exist. */
+static char *jvm_store(const struct transfer *t, const char *property)
+{
+    char *path = tls_jvm_property(t->jvm_options, property);
+    return path != NULL && access(path, F_OK) == 0 ? path : kb_free(path);
+}
+
+static CURLcode on_context(CURL *easy, void *context, void *arg)
 {
     struct transfer *t = arg;
-    t->problem = "the server did not respond in time";
-    (void)event_base_loopbreak(t->events);
+    struct tls_settings s = t->fetch->tls;
+    struct kb_buf warnings = {0};
+    char *jvm[] = {jvm_store(t, "javax.net.ssl.trustStore"),
+                   tls_jvm_property(t->jvm_options, "javax.net.ssl.trustStorePassword"),
+                   jvm_store(t, "javax.net.ssl.keyStore"),
+                   tls_jvm_property(t->jvm_options, "javax.net.ssl.keyStorePassword")};
+    if (!tls_settings_have_trust(&s)) {
+        s.truststore_location = jvm[0];
+        s.truststore_password = jvm[1];
+    }
+    if (!tls_settings_have_key(&s)) {
+        s.keystore_location = jvm[2];
+        s.keystore_password = jvm[3];
+    }
+    /* libcurl must not add its own CAs to the store that verifies. */
+    SSL_CTX_set_cert_store(context, X509_STORE_new());
+    (void)kb_free(t->failure);
+    t->failure = tls_context_configure(context, &s, TLS_CLIENT, &warnings);
+    (void)SSL_CTX_set1_verify_cert_store(context, SSL_CTX_get_cert_store(context));
+    SSL_CTX_set_cert_store(context, X509_STORE_new());
+    for (size_t i = 0; i < sizeof(jvm) / sizeof(jvm[0]); i++)
+        (void)kb_free(jvm[i]);
+    kb_buf_release(&warnings);
+    return t->failure == NULL ? CURLE_OK : CURLE_SSL_CERTPROBLEM;
 }
 
-static bool send_request(struct transfer *t, struct evhttp_connection *connection)
+/* ---- requests ---- */
+
+static void set_options(struct transfer *t, struct curl_slist *headers)
 {
-    const struct tls_fetch *f = t->fetch;
-    const char *path = evhttp_uri_get_path(t->uri);
-    const char *query = evhttp_uri_get_query(t->uri);
-    struct kb_buf host = {0};
-    struct evhttp_request *request = evhttp_request_new(on_response, t);
-    KB_ASSERT(request != NULL);
-    struct evkeyvalq *headers = evhttp_request_get_output_headers(request);
-    kb_buf_printf(&host, "%s", evhttp_uri_get_host(t->uri));
-    if (evhttp_uri_get_port(t->uri) > 0)
-        kb_buf_printf(&host, ":%d", evhttp_uri_get_port(t->uri));
-    (void)evhttp_add_header(headers, "Host", (const char *)host.data);
-    (void)evhttp_add_header(headers, "Accept", "application/json, application/jwk-set+json");
-    (void)evhttp_add_header(headers, "User-Agent", "kvorum");
-    if (f->authorization != NULL)
-        (void)evhttp_add_header(headers, "Authorization", f->authorization);
-    if (f->form != NULL) {
-        (void)evhttp_add_header(headers, "Content-Type", "application/x-www-form-urlencoded");
-        (void)evbuffer_add(evhttp_request_get_output_buffer(request), f->form, strlen(f->form));
-    }
-    char *target = kb_asprintf("%s%s%s", *path != '\0' ? path : "/", query != NULL ? "?" : "",
-                               query != NULL ? query : "");
-    int r = evhttp_make_request(connection, request,
-                                f->form != NULL ? EVHTTP_REQ_POST : EVHTTP_REQ_GET, target);
-    (void)kb_free(target);
-    kb_buf_release(&host);
-    return r == 0;
+    __typeof__(t->curl->easy_setopt) set = t->curl->easy_setopt;
+    (void)set(t->easy, CURLOPT_NOSIGNAL, 1L);
+    (void)set(t->easy, CURLOPT_ERRORBUFFER, t->curl_error);
+    (void)set(t->easy, CURLOPT_USERAGENT, "kvorum");
+    (void)set(t->easy, CURLOPT_HTTPHEADER, headers);
+    (void)set(t->easy, CURLOPT_TIMEOUT, (long)t->fetch->timeout_s);
+    (void)set(t->easy, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_TIMEOUT_S);
+    (void)set(t->easy, CURLOPT_WRITEFUNCTION, on_body);
+    (void)set(t->easy, CURLOPT_WRITEDATA, t);
+    (void)set(t->easy, CURLOPT_NOPROGRESS, 0L);
+    (void)set(t->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
+    (void)set(t->easy, CURLOPT_XFERINFODATA, t);
+    (void)set(t->easy, CURLOPT_CAINFO, (char *)NULL);
+    (void)set(t->easy, CURLOPT_CAPATH, (char *)NULL);
+    (void)set(t->easy, CURLOPT_SSL_CTX_FUNCTION, on_context);
+    (void)set(t->easy, CURLOPT_SSL_CTX_DATA, t);
+    if (t->fetch->form != NULL)
+        (void)set(t->easy, CURLOPT_POSTFIELDS, t->fetch->form);
 }
 
-static void try_address(struct transfer *t, const char *address, struct timeval timeout)
+/* proxy: "" = none; NULL = that of the variables http_proxy, https_proxy and no_proxy. */
+static char *perform(struct transfer *t, const char *proxy, long *ret_status)
 {
-    struct bufferevent *stream = NULL;
-    int port = evhttp_uri_get_port(t->uri);
-    SSL *ssl = t->context != NULL ? SSL_new(t->context) : NULL;
-    if (t->context != NULL) {
-        if (ssl == NULL || !tls_expect_host(ssl, t->host, true)) {
-            SSL_free(ssl);
-            return;
-        }
-        stream = bufferevent_openssl_socket_new(t->events, -1, ssl, BUFFEREVENT_SSL_CONNECTING,
-                                                BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS);
-        KB_ASSERT(stream != NULL);
-    }
-    if (port <= 0)
-        port = ssl != NULL ? 443 : 80;
-    struct evhttp_connection *connection =
-        evhttp_connection_base_bufferevent_new(t->events, NULL, stream, address, (uint16_t)port);
-    struct event *timer = evtimer_new(t->events, on_timeout, t);
-    KB_ASSERT(connection != NULL && timer != NULL);
-    evhttp_connection_set_max_headers_size(connection, HEADER_BYTES_MAX);
-    evhttp_connection_set_max_body_size(connection, (ev_ssize_t)t->fetch->bytes_max);
-    t->problem = NULL;
-    if (send_request(t, connection) && t->problem == NULL && evtimer_add(timer, &timeout) == 0)
-        (void)event_base_dispatch(t->events);
-    if (ssl != NULL && SSL_get_verify_result(ssl) != X509_V_OK)
-        t->problem = X509_verify_cert_error_string(SSL_get_verify_result(ssl));
-    event_free(timer);
-    evhttp_connection_free(connection);
-    (void)event_base_loop(t->events, EVLOOP_NONBLOCK); /* deferred callbacks hold references */
-}
-
-/* libevent would only try the first address of a name. */
-static char *try_addresses(struct transfer *t)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *list = NULL;
-    int r = getaddrinfo(t->host, NULL, &hints, &list);
-    if (r != 0)
-        return kb_strdup(gai_strerror(r));
-    for (const struct addrinfo *a = list; a != NULL && t->status == 0; a = a->ai_next) {
-        char address[NI_MAXHOST];
-        if (getnameinfo(a->ai_addr, a->ai_addrlen, address, sizeof(address), NULL, 0,
-                        NI_NUMERICHOST) == 0)
-            try_address(t, address, (struct timeval){.tv_sec = t->fetch->timeout_s});
-    }
-    freeaddrinfo(list);
-    if (t->status == 0)
-        return kb_strdup(t->problem != NULL ? t->problem : "the connection failed");
-    return t->status == HTTP_OK ? NULL : kb_asprintf("the server sent HTTP status %d", t->status);
-}
-
-static char *run(struct transfer *t)
-{
-    const char *scheme = t->uri != NULL ? evhttp_uri_get_scheme(t->uri) : NULL;
-    const char *host = scheme != NULL ? evhttp_uri_get_host(t->uri) : NULL;
-    char *why = NULL;
-    if (host == NULL || (strcmp(scheme, "http") != 0 && strcmp(scheme, "https") != 0))
-        return kb_strdup("it is not a valid https, http or file URL");
-    host += *host == '[';
-    t->host = kb_strndup(host, strcspn(host, "]"));
-    if (strcmp(scheme, "https") == 0) {
-        t->context = tls_context_new(&t->fetch->tls, TLS_CLIENT, &why);
-        if (t->context == NULL)
-            return why;
-        SSL_CTX_set_read_ahead(t->context, 0); /* libevent does not see what is read ahead */
-    }
-    t->events = event_base_new();
-    if (t->events == NULL)
-        return kb_strdup("the process is out of file descriptors");
-    why = try_addresses(t);
-    event_base_free(t->events);
+    t->body->size = 0;
+    t->curl_error[0] = '\0';
+    (void)t->curl->easy_setopt(t->easy, CURLOPT_PROXY, proxy);
+    (void)t->curl->easy_setopt(t->easy, CURLOPT_NOPROXY, proxy != NULL ? "" : NULL);
+    CURLcode code = t->curl->easy_perform(t->easy);
+    char *why = t->failure;
+    t->failure = NULL;
+    if (why == NULL && code != CURLE_OK)
+        why = kb_strdup(t->curl_error[0] != '\0' ? t->curl_error : t->curl->easy_strerror(code));
+    (void)t->curl->easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, ret_status);
+    bool redirected = *ret_status / 100 == 3 && t->fetch->form == NULL;
+    if (why == NULL && *ret_status != HTTP_OK && !redirected)
+        why = kb_asprintf("the server sent HTTP status %ld", *ret_status);
     return why;
+}
+
+static bool has_proxy_variable(bool https)
+{
+    return getenv(https ? "https_proxy" : "http_proxy") != NULL ||
+           (https && getenv("HTTPS_PROXY") != NULL) || getenv("all_proxy") != NULL ||
+           getenv("ALL_PROXY") != NULL;
+}
+
+/* Kafka ignores the proxy variables, which container runtimes often set for other purposes. So a
+ * provider that such a proxy does not reach is also tried directly. */
+static char *route(struct transfer *t, const char *scheme, const char *host, long *ret_status)
+{
+    char *proxy = tls_jvm_proxy(t->jvm_options, scheme, host);
+    char *why = perform(t, proxy, ret_status);
+    if (why != NULL && proxy == NULL && has_proxy_variable(strcmp(scheme, "https") == 0)) {
+        char *first = why;
+        char *second = perform(t, "", ret_status);
+        why = second != NULL ? kb_asprintf("%s; without a proxy: %s", first, second) : NULL;
+        (void)kb_free(first);
+        (void)kb_free(second);
+    }
+    (void)kb_free(proxy);
+    return why;
+}
+
+static char *request(struct transfer *t, const char *url, bool redirected, long *ret_status)
+{
+    const struct tls_curl *curl = t->curl;
+    CURLU *parsed = curl->url();
+    char *scheme = NULL;
+    char *host = NULL;
+    char *why = NULL;
+    KB_ASSERT(parsed != NULL);
+    if (curl->url_set(parsed, CURLUPART_URL, url, 0) != CURLUE_OK ||
+        curl->url_get(parsed, CURLUPART_SCHEME, &scheme, 0) != CURLUE_OK ||
+        curl->url_get(parsed, CURLUPART_HOST, &host, 0) != CURLUE_OK ||
+        (strcmp(scheme, "https") != 0 && strcmp(scheme, "http") != 0)) {
+        why = kb_strdup(redirected ? "the server redirects to a URL that is not https or http"
+                                   : "it is not a valid https, http or file URL");
+    } else if (t->encrypted && strcmp(scheme, "https") != 0) {
+        why = kb_strdup("the server redirects from https to http");
+    } else {
+        t->encrypted = strcmp(scheme, "https") == 0;
+        (void)curl->easy_setopt(t->easy, CURLOPT_URL, url);
+        why = route(t, scheme, host, ret_status);
+    }
+    curl->free(scheme);
+    curl->free(host);
+    curl->url_cleanup(parsed);
+    return why;
+}
+
+/* libcurl could follow redirects itself, but each URL needs its own proxy and scheme check. */
+static char *follow(struct transfer *t)
+{
+    long status = 0;
+    char *why = request(t, t->fetch->url, false, &status);
+    for (int count = 0; why == NULL && status != HTTP_OK; count++) {
+        const char *location = NULL;
+        (void)t->curl->easy_getinfo(t->easy, CURLINFO_REDIRECT_URL, &location);
+        if (location == NULL)
+            return kb_asprintf("the server sent HTTP status %ld", status);
+        if (count == REDIRECTS_MAX)
+            return kb_asprintf("the server redirects more than %d times", REDIRECTS_MAX);
+        char *url = kb_strdup(location); /* the next request frees the original */
+        why = request(t, url, true, &status);
+        (void)kb_free(url);
+    }
+    return why;
+}
+
+static bool is_file(const char *url)
+{
+    return strncmp(url, "file:", strlen("file:")) == 0;
+}
+
+const char *tls_fetch_unavailable(const char *url)
+{
+    const char *why = NULL;
+    return is_file(url) || tls_curl(&why) != NULL ? NULL : why;
 }
 
 char *tls_fetch(const struct tls_fetch *f, struct kb_buf *body)
 {
-    if (strncmp(f->url, "file:", strlen("file:")) == 0)
+    const char *missing = NULL;
+    KB_ASSERT(f->authorization == NULL || f->form != NULL); /* a redirect must not get it */
+    if (is_file(f->url))
         return read_file(f->url + strlen("file:"), f->bytes_max, body);
-    struct transfer t = {.fetch = f, .uri = evhttp_uri_parse(f->url), .body = body};
-    char *why = run(&t);
-    if (t.uri != NULL)
-        evhttp_uri_free(t.uri);
-    SSL_CTX_free(t.context);
-    (void)kb_free(t.host);
+    struct transfer t = {.fetch = f, .curl = tls_curl(&missing), .body = body};
+    if (t.curl == NULL)
+        return kb_strdup(missing);
+    struct curl_slist *headers =
+        t.curl->slist_append(NULL, "Accept: application/json, application/jwk-set+json");
+    if (f->authorization != NULL) {
+        char *header = kb_asprintf("Authorization: %s", f->authorization);
+        headers = t.curl->slist_append(headers, header);
+        (void)kb_free(header);
+    }
+    t.easy = t.curl->easy_init();
+    KB_ASSERT(t.easy != NULL && headers != NULL);
+    t.jvm_options = tls_jvm_options();
+    set_options(&t, headers);
+    char *why = follow(&t);
+    t.curl->easy_cleanup(t.easy);
+    t.curl->slist_free_all(headers);
+    (void)kb_free(t.jvm_options);
     ERR_clear_error();
     return why;
 }
 
 void tls_fetch_encode(const char *text, struct kb_buf *to)
 {
-    char *encoded = evhttp_encode_uri(text);
-    KB_ASSERT(encoded != NULL);
-    kb_buf_printf(to, "%s", encoded);
-    (void)kb_free(encoded);
+    for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++)
+        kb_buf_printf(to, isalnum(*at) || strchr("-._~", *at) != NULL ? "%c" : "%%%02X", *at);
 }

@@ -1,7 +1,10 @@
 #ifndef TLS_FETCH_H
 #define TLS_FETCH_H
 
-/* One blocking request to an OAuth provider, from any thread. Redirects are not followed. */
+/* One blocking request to an OAuth provider, from any thread. A GET follows redirects, but never
+ * from https to http. Proxies and default stores come from the environment: see jvm.h. */
+
+#include <stdatomic.h>
 
 #include "broker/tls/context.h"
 #include "proto/base/bytes.h"
@@ -10,12 +13,15 @@ struct tls_fetch {
     const char *url; /* https://, http:// or file: */
     struct tls_settings tls;
     const char *form;          /* URL-encoded body of a POST; NULL = GET */
-    const char *authorization; /* may be NULL */
+    const char *authorization; /* only with a form; may be NULL */
     size_t bytes_max;
-    unsigned timeout_s; /* for each address of the host */
+    unsigned timeout_s;           /* for each request */
+    const atomic_bool *cancelled; /* ends the request within a second; may be NULL */
 };
-/* Appends the body and returns NULL, or returns the reason for a failure in a new string. */
+/* Fills the empty body and returns NULL, or returns the reason for a failure in a new string. */
 char *tls_fetch(const struct tls_fetch *f, struct kb_buf *body);
+/* NULL, or a static sentence if the URL needs libcurl and that cannot be loaded. */
+const char *tls_fetch_unavailable(const char *url);
 /* Append text, URL-encoded. */
 void tls_fetch_encode(const char *text, struct kb_buf *to);
 

@@ -9,7 +9,6 @@
  *
  * Each block of the key stream is SHA-1(password, previous block), starting from the seed.
  * Passwords are hashed as UTF-16BE. */
-#include <openssl/pkcs12.h>
 #include <openssl/sha.h>
 
 #include "broker/tls/private.h"
@@ -68,7 +67,8 @@ static bool digest_matches(const char *password, const char *salt, struct kb_vie
 }
 
 /* Decrypts the key data in place. */
-static const char *decrypt_key(struct tls_store *s, uint8_t *data, size_t size)
+static const char *decrypt_key(const struct tls_store *s, uint8_t *data, size_t size,
+                               EVP_PKEY **ret)
 {
     const char *password = tls_store_key_password(s);
     if (size <= 2 * DIGEST_SIZE)
@@ -82,51 +82,57 @@ static const char *decrypt_key(struct tls_store *s, uint8_t *data, size_t size)
     }
     if (!digest_matches(password, "", key))
         return TLS_WRONG_KEY_PASSWORD;
-    s->key = d2i_AutoPrivateKey(NULL, &key.data, (long)key.size);
-    return s->key != NULL ? NULL : "the private key is corrupt";
+    *ret = d2i_AutoPrivateKey(NULL, &key.data, (long)key.size);
+    return *ret != NULL ? NULL : "the private key is corrupt";
 }
 
-static void read_key(struct reader *r, struct tls_store *s)
+/* NULL if the store has no use for the key. Only the first key must be readable. */
+static struct tls_key *read_key(struct reader *r, struct tls_store *s)
 {
     struct kb_view der = take(r, take_uint(r, 4));
     ASN1_OCTET_STRING *data = NULL;
-    if (r->error != NULL || !s->wants_key || s->key != NULL)
-        return;
+    EVP_PKEY *key = NULL;
+    if (r->error != NULL || !tls_store_tries_key(s))
+        return NULL;
     X509_SIG *info = d2i_X509_SIG(NULL, &der.data, (long)der.size);
     if (info == NULL) {
         r->error = CORRUPT;
-        return;
+        return NULL;
     }
     X509_SIG_getm(info, NULL, &data);
-    r->error = decrypt_key(s, data->data, (size_t)data->length);
+    const char *why = decrypt_key(s, data->data, (size_t)data->length, &key);
     OPENSSL_cleanse(data->data, (size_t)data->length);
     X509_SIG_free(info);
+    if (s->keys_count == 0)
+        r->error = why;
+    return key != NULL ? tls_store_add_key(s, key) : NULL;
 }
 
-static void read_certificate(struct reader *r, struct tls_store *s, bool keep)
+/* Without a list, the certificate is skipped. */
+static void read_certificate(struct reader *r, struct tls_store *s, STACK_OF(X509) * *list)
 {
     if (r->version == 2)
         (void)take(r, take_uint(r, 2));
     struct kb_view der = take(r, take_uint(r, 4));
-    if (r->error == NULL && keep)
-        r->error = tls_store_add_certificate(s, d2i_X509(NULL, &der.data, (long)der.size));
+    if (r->error == NULL && list != NULL)
+        r->error = tls_store_add_certificate(s, list, d2i_X509(NULL, &der.data, (long)der.size));
 }
 
 static void read_entry(struct reader *r, struct tls_store *s)
 {
     uint32_t kind = take_uint(r, 4);
-    uint32_t certificates = 1;
     (void)take(r, take_uint(r, 2));
     (void)take(r, 8);
-    if (kind == ENTRY_KEY) {
-        read_key(r, s);
-        certificates = take_uint(r, 4);
-    } else if (kind != ENTRY_CERTIFICATE) {
+    if (kind == ENTRY_CERTIFICATE) {
+        read_certificate(r, s, &s->trusted);
+    } else if (kind == ENTRY_KEY) {
+        struct tls_key *key = read_key(r, s);
+        uint32_t count = take_uint(r, 4);
+        for (uint32_t i = 0; i < count && r->error == NULL; i++)
+            read_certificate(r, s, key != NULL ? &key->chain : i == 0 ? &s->own : NULL);
+    } else {
         r->error = CORRUPT;
     }
-    /* In a trust store, Java trusts a key's own certificate, but not its issuers. */
-    for (uint32_t i = 0; i < certificates && r->error == NULL; i++)
-        read_certificate(r, s, i == 0 || s->wants_key);
 }
 
 const char *tls_store_add_jks(struct tls_store *s, struct kb_view bytes)

@@ -39,6 +39,36 @@ static void rewrap(struct kb_view body, struct kb_buf *to)
     kb_buf_append_str(to, "\n");
 }
 
+static EVP_PKEY *read_key(const struct tls_store *s, const struct kb_buf *block)
+{
+    BIO *bio = BIO_new_mem_buf(block->data, (int)block->size);
+    /* Without a password, OpenSSL would prompt on the terminal. */
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, (void *)tls_store_key_password(s));
+    (void)BIO_free(bio);
+    return key;
+}
+
+/* Only the first key must be readable. */
+static const char *add_key(struct tls_store *s, const struct kb_buf *block, bool encrypted)
+{
+    EVP_PKEY *key = read_key(s, block);
+    if (key == NULL && encrypted && tls_store_enable_old_ciphers(s))
+        key = read_key(s, block);
+    if (key != NULL)
+        (void)tls_store_add_key(s, key);
+    if (s->keys_count > 0)
+        return NULL;
+    return encrypted ? tls_store_undecryptable_key(s) : "the private key is corrupt";
+}
+
+static const char *add_certificate(struct tls_store *s, const struct kb_buf *block)
+{
+    BIO *bio = BIO_new_mem_buf(block->data, (int)block->size);
+    X509 *certificate = PEM_read_bio_X509_AUX(bio, NULL, NULL, (void *)"");
+    (void)BIO_free(bio);
+    return tls_store_add_certificate(s, &s->unmarked, certificate);
+}
+
 static const char *add_block(struct tls_store *s, struct kb_view label, struct kb_view body)
 {
     struct kb_buf block = {0};
@@ -51,18 +81,10 @@ static const char *add_block(struct tls_store *s, struct kb_view label, struct k
     else
         rewrap(body, &block);
     kb_buf_printf(&block, "-----END %.*s-----\n", (int)label.size, (const char *)label.data);
-    BIO *bio = BIO_new_mem_buf(block.data, (int)block.size);
-    /* Without a password, OpenSSL would prompt on the terminal. */
-    void *password = (void *)tls_store_key_password(s);
-    if (ends_with(label, "CERTIFICATE")) {
-        why = tls_store_add_certificate(s, PEM_read_bio_X509_AUX(bio, NULL, NULL, password));
-    } else if (ends_with(label, "PRIVATE KEY") && s->wants_key && s->key == NULL) {
-        bool encrypted = has_headers || ends_with(label, "ENCRYPTED PRIVATE KEY");
-        s->key = PEM_read_bio_PrivateKey(bio, NULL, NULL, password);
-        if (s->key == NULL)
-            why = encrypted ? TLS_WRONG_KEY_PASSWORD : "the private key is corrupt";
-    }
-    (void)BIO_free(bio);
+    if (ends_with(label, "CERTIFICATE"))
+        why = add_certificate(s, &block);
+    else if (ends_with(label, "PRIVATE KEY") && tls_store_tries_key(s))
+        why = add_key(s, &block, has_headers || ends_with(label, "ENCRYPTED PRIVATE KEY"));
     tls_wipe(&block);
     return why;
 }

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
-#include <openssl/pkcs12.h>
 #include <openssl/provider.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,7 +11,8 @@
 
 #define JKS_MAGIC 0xfeedfeedu
 #define JCEKS_MAGIC 0xcecececeu
-#define MAC_ITERATIONS_MAX 10000000 /* a corrupt count could take hours */
+
+enum { KEYS_TRIED_MAX = 16 }; /* each costs a key derivation */
 
 static const char *read_all(int fd, struct kb_buf *to)
 {
@@ -62,55 +62,52 @@ const char *tls_store_wrong_password(const struct tls_store *s)
                         : "ssl.truststore.password is wrong, or the file is corrupt";
 }
 
-const char *tls_store_add_certificate(struct tls_store *s, X509 *certificate)
+const char *tls_store_undecryptable_key(const struct tls_store *s)
+{
+    if (s->legacy_ != NULL)
+        return TLS_WRONG_KEY_PASSWORD;
+    return TLS_WRONG_KEY_PASSWORD ". If the key has an old cipher such as DES or RC4, install "
+                                  "OpenSSL's legacy provider or encrypt the key with AES";
+}
+
+const char *tls_store_add_certificate(struct tls_store *s, STACK_OF(X509) * *list,
+                                      X509 *certificate)
 {
     if (certificate == NULL)
         return "a certificate is corrupt";
-    if (s->certificates == NULL)
-        s->certificates = sk_X509_new_null();
-    if (sk_X509_num(s->certificates) < TLS_STORE_CERTIFICATES_MAX &&
-        sk_X509_push(s->certificates, certificate) > 0)
+    if (*list == NULL)
+        *list = sk_X509_new_null();
+    if (s->certificates_count_++ < TLS_STORE_CERTIFICATES_MAX &&
+        sk_X509_push(*list, certificate) > 0)
         return NULL;
     X509_free(certificate);
     return "it holds more than 2000 certificates";
 }
 
-static bool unpack_pkcs12(struct tls_store *s, PKCS12 *p12, const char **ret_why)
+bool tls_store_tries_key(struct tls_store *s)
 {
-    EVP_PKEY *key = NULL;
-    X509 *own = NULL;
-    STACK_OF(X509) *others = NULL;
-    bool parsed = PKCS12_parse(p12, s->password, &key, &own, &others) == 1;
-    *ret_why = own != NULL ? tls_store_add_certificate(s, own) : NULL;
-    while (*ret_why == NULL && sk_X509_num(others) > 0)
-        *ret_why = tls_store_add_certificate(s, sk_X509_shift(others));
-    sk_X509_pop_free(others, X509_free);
-    if (s->wants_key && s->key == NULL)
-        s->key = key;
-    else
-        EVP_PKEY_free(key);
-    return parsed;
+    return s->wants_key && s->keys_tried_++ < KEYS_TRIED_MAX;
 }
 
-static const char *add_pkcs12(struct tls_store *s, PKCS12 *p12)
+struct tls_key *tls_store_add_key(struct tls_store *s, EVP_PKEY *key)
 {
-    const char *why = NULL;
-    const ASN1_INTEGER *iterations = NULL;
-    PKCS12_get0_mac(NULL, NULL, NULL, &iterations, p12);
-    if ((unsigned long)ASN1_INTEGER_get(iterations) > MAC_ITERATIONS_MAX)
-        return "the PKCS12 store is corrupt";
-    if (unpack_pkcs12(s, p12, &why))
-        return why;
-    if (PKCS12_verify_mac(p12, s->password != NULL ? s->password : "", -1) != 1)
-        return tls_store_wrong_password(s);
-    /* Older versions of Java and OpenSSL encrypt certificates with RC2. */
-    OSSL_PROVIDER *legacy = OSSL_PROVIDER_try_load(NULL, "legacy", 1);
-    if (legacy == NULL || !unpack_pkcs12(s, p12, &why))
-        why = "it uses an unsupported cipher or a separate key password. Convert it with keytool "
-              "-importkeystore";
-    if (legacy != NULL)
-        (void)OSSL_PROVIDER_unload(legacy);
-    return why;
+    bool wanted = s->keys_count < TLS_STORE_KEYS_MAX;
+    for (size_t i = 0; i < s->keys_count; i++)
+        wanted = wanted && EVP_PKEY_get_base_id(s->keys[i].key) != EVP_PKEY_get_base_id(key);
+    if (!wanted) {
+        EVP_PKEY_free(key);
+        return NULL;
+    }
+    s->keys[s->keys_count].key = key;
+    return &s->keys[s->keys_count++];
+}
+
+bool tls_store_enable_old_ciphers(struct tls_store *s)
+{
+    if (s->legacy_ != NULL)
+        return false;
+    s->legacy_ = OSSL_PROVIDER_try_load(NULL, "legacy", 1);
+    return s->legacy_ != NULL;
 }
 
 static const char *add_any(struct tls_store *s, struct kb_view bytes)
@@ -130,13 +127,13 @@ static const char *add_any(struct tls_store *s, struct kb_view bytes)
     const uint8_t *at = bytes.data;
     PKCS12 *p12 = d2i_PKCS12(NULL, &at, (long)bytes.size);
     if (p12 != NULL) {
-        const char *why = add_pkcs12(s, p12);
+        const char *why = tls_store_add_pkcs12(s, p12);
         PKCS12_free(p12);
         return why;
     }
     at = bytes.data;
     X509 *certificate = d2i_X509(NULL, &at, (long)bytes.size);
-    return certificate != NULL ? tls_store_add_certificate(s, certificate)
+    return certificate != NULL ? tls_store_add_certificate(s, &s->unmarked, certificate)
                                : "it is not a complete PEM, PKCS12 or JKS store";
 }
 
@@ -149,7 +146,14 @@ const char *tls_store_add(struct tls_store *s, struct kb_view bytes)
 
 void tls_store_release(struct tls_store *s)
 {
-    EVP_PKEY_free(s->key);
-    sk_X509_pop_free(s->certificates, X509_free);
+    for (size_t i = 0; i < s->keys_count; i++) {
+        EVP_PKEY_free(s->keys[i].key);
+        sk_X509_pop_free(s->keys[i].chain, X509_free);
+    }
+    sk_X509_pop_free(s->trusted, X509_free);
+    sk_X509_pop_free(s->own, X509_free);
+    sk_X509_pop_free(s->unmarked, X509_free);
+    if (s->legacy_ != NULL)
+        (void)OSSL_PROVIDER_unload(s->legacy_);
     *s = (struct tls_store){0};
 }

@@ -5,20 +5,35 @@
 
 #include "proto/base/bytes.h"
 
+#define TLS_STORE_BYTES_MAX ((size_t)4 << 20)
+#define TLS_STORE_CERTIFICATES_MAX 2000
+#define TLS_STORE_KEYS_MAX 4
+
+struct tls_key {
+    EVP_PKEY *key;
+    STACK_OF(X509) * chain; /* of its entry in a JKS store; other formats record none */
+};
+
 /* The contents of a key store or trust store. Set the inputs, zero the rest, add any number of
  * sources, and release it, also after an error. Errors are static phrases without secrets. */
 struct tls_store {
     /* Inputs, borrowed. */
-    const char *password;     /* NULL: the integrity of a JKS store is not checked, as in Java */
+    const char *password;     /* NULL: the integrity of the store is not checked, as in Java */
     const char *key_password; /* NULL = password */
     bool wants_key;           /* false for a trust store */
 
-    EVP_PKEY *key; /* the first one */
-    STACK_OF(X509) * certificates;
-};
+    struct tls_key keys[TLS_STORE_KEYS_MAX]; /* the first key of each type, in the store's order */
+    size_t keys_count;
+    /* Each certificate is in one of these lists, which are NULL while empty. */
+    STACK_OF(X509) * trusted;  /* Java's trusted entries */
+    STACK_OF(X509) * own;      /* the first certificate of each key entry */
+    STACK_OF(X509) * unmarked; /* in PEM, all; in PKCS12, also the issuers of key entries */
 
-#define TLS_STORE_BYTES_MAX ((size_t)4 << 20)
-#define TLS_STORE_CERTIFICATES_MAX 2000
+    /* Private. */
+    size_t certificates_count_;
+    size_t keys_tried_;
+    OSSL_PROVIDER *legacy_;
+};
 
 /* Adds PEM, JKS, PKCS12 or one DER certificate, recognized by content. Returns NULL or an error. */
 const char *tls_store_add(struct tls_store *s, struct kb_view bytes);

@@ -103,8 +103,15 @@ static enum ks_step scram_prove(struct ks_client *c, struct kb_view challenge, s
 
 enum ks_step ks_client_step(struct ks_client *c, struct kb_view reply, struct kb_buf *to)
 {
+    /* The server gives its reason once the error challenge is acknowledged (RFC 7628, 3.2.3). */
+    if (c->mechanism == KS_OAUTHBEARER && reply.size > 0 && !c->challenged_) {
+        c->challenged_ = true;
+        kb_buf_append_str(to, "\1");
+        return KS_CONTINUE;
+    }
     if (!ks_is_scram(c->mechanism))
-        return reply.size == 0 ? KS_ACCEPTED : refuse(c, "the broker refused the credentials");
+        return reply.size == 0 && !c->challenged_ ? KS_ACCEPTED
+                                                  : refuse(c, "the broker refused the credentials");
     if (c->server_final_.size == 0)
         return scram_prove(c, reply, to);
     if (!kb_view_equal(ks_next_field(&reply, ','), ks_view(&c->server_final_)))

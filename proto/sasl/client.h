@@ -25,6 +25,7 @@ struct ks_client {
     /* Private. */
     struct kb_buf transcript_;
     struct kb_buf server_final_;
+    bool challenged_; /* the server has rejected the token */
 };
 /* Append the first message. */
 void ks_client_start(struct ks_client *c, struct kb_buf *to);

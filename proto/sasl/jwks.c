@@ -12,7 +12,6 @@
 #include "proto/sasl/text.h"
 
 enum {
-    KEYS_MAX = 256,
     KEYS_TRIED_MAX = 4, /* for a token that names no key */
     RSA_BITS_MIN = 2048,
     RSA_BITS_MAX = 8192,
@@ -33,13 +32,16 @@ static const struct algorithm {
 };
 #define ALGORITHMS (sizeof(algorithms) / sizeof(algorithms[0]))
 
+struct key {
+    const json_t *jwk;
+    EVP_PKEY *key;
+};
+
 struct ks_jwks {
     json_t *document;
+    struct key *keys;
     size_t count;
-    struct {
-        const json_t *jwk;
-        EVP_PKEY *key;
-    } keys[KEYS_MAX];
+    size_t capacity;
 };
 
 static const char *member(const json_t *jwk, const char *name)
@@ -53,11 +55,35 @@ static bool is_absent_or(const json_t *jwk, const char *name, const char *value)
     return *member(jwk, name) == '\0' || strcmp(member(jwk, name), value) == 0;
 }
 
+static bool may_verify(const json_t *jwk)
+{
+    const json_t *operations = json_object_get(jwk, "key_ops");
+    bool listed = !json_is_array(operations);
+    for (size_t i = 0; i < json_array_size(operations); i++) {
+        const char *name = json_string_value(json_array_get(operations, i));
+        listed = listed || (name != NULL && strcmp(name, "verify") == 0);
+    }
+    return listed && is_absent_or(jwk, "use", "sig");
+}
+
 static bool suits(const json_t *jwk, const struct algorithm *a)
 {
     return strcmp(member(jwk, strcmp(member(jwk, "kty"), "RSA") == 0 ? "kty" : "crv"), a->family) ==
                0 &&
-           is_absent_or(jwk, "alg", a->name) && is_absent_or(jwk, "use", "sig");
+           is_absent_or(jwk, "alg", a->name) && may_verify(jwk);
+}
+
+/* RFC 7518 asks for the URL alphabet, but providers also use the standard one, with line breaks. */
+static bool decode(const char *text, struct kb_buf *to)
+{
+    struct kb_buf plain = {0};
+    for (; *text != '\0'; text++) {
+        if (strchr(" \t\r\n", *text) == NULL)
+            kb_buf_append(&plain, *text == '+' ? "-" : *text == '/' ? "_" : text, 1);
+    }
+    bool valid = ks_base64_decode(KS_BASE64_URL, ks_view(&plain), to);
+    kb_buf_release(&plain);
+    return valid;
 }
 
 /* NULL if it is malformed. */
@@ -65,7 +91,7 @@ static BIGNUM *number(const json_t *jwk, const char *name)
 {
     struct kb_buf bytes = {0};
     BIGNUM *n = NULL;
-    if (ks_base64_decode(KS_BASE64_URL, kb_view_str(member(jwk, name)), &bytes))
+    if (decode(member(jwk, name), &bytes))
         n = BN_bin2bn(bytes.data, (int)bytes.size, NULL);
     kb_buf_release(&bytes);
     return n;
@@ -120,7 +146,7 @@ static EVP_PKEY *ed25519_key(const json_t *jwk)
 {
     EVP_PKEY *key = NULL;
     struct kb_buf x = {0};
-    if (ks_base64_decode(KS_BASE64_URL, kb_view_str(member(jwk, "x")), &x))
+    if (decode(member(jwk, "x"), &x))
         key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x.data, x.size);
     kb_buf_release(&x);
     return key;
@@ -142,27 +168,50 @@ static EVP_PKEY *public_key(const json_t *jwk)
     return NULL;
 }
 
+/* A token may name a key by the thumbprint of a certificate that the set only gives in full. */
+static void add_thumbprint(json_t *jwk, const char *name, const EVP_MD *digest)
+{
+    const char *certificate = json_string_value(json_array_get(json_object_get(jwk, "x5c"), 0));
+    struct kb_buf der = {0};
+    struct kb_buf text = {0};
+    uint8_t hash[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    if (*member(jwk, name) == '\0' && certificate != NULL && decode(certificate, &der) &&
+        EVP_Digest(der.data, der.size, hash, &size, digest, NULL) == 1) {
+        ks_base64_encode(KS_BASE64_URL, kb_view_of(hash, size), &text);
+        (void)json_object_set_new(jwk, name, json_stringn((const char *)text.data, text.size));
+    }
+    kb_buf_release(&der);
+    kb_buf_release(&text);
+}
+
 struct ks_jwks *ks_jwks_parse(struct kb_view json, const char **ret_why)
 {
     struct ks_jwks *set = kb_new(struct ks_jwks);
     (void)ks_skip_prefix(&json, "\xef\xbb\xbf");
     set->document = json_loadb((const char *)json.data, json.size, 0, NULL);
     const json_t *list = json_object_get(set->document, "keys");
-    if (!json_is_array(list) || json_array_size(list) > KEYS_MAX) {
-        *ret_why = "it is not a JSON object with an array 'keys' of up to 256 keys";
+    if (!json_is_array(list)) {
+        *ret_why = "it is not a JSON object with an array 'keys'";
         return ks_jwks_free(set);
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
-        set->keys[set->count].jwk = json_array_get(list, i);
-        set->keys[set->count].key = public_key(json_array_get(list, i));
-        set->count += set->keys[set->count].key != NULL;
+        json_t *jwk = json_array_get(list, i);
+        EVP_PKEY *key = public_key(jwk);
+        if (key == NULL)
+            continue;
+        add_thumbprint(jwk, "x5t", EVP_sha1());
+        add_thumbprint(jwk, "x5t#S256", EVP_sha256());
+        kb_array_reserve(set->keys, set->count, set->capacity);
+        set->keys[set->count++] = (struct key){jwk, key};
     }
     ERR_clear_error();
-    if (set->count > 0)
-        return set;
-    *ret_why = "it has no signing key of type RSA (2048 to 8192 bits), P-256, P-384, P-521 or "
-               "Ed25519";
-    return ks_jwks_free(set);
+    return set;
+}
+
+bool ks_jwks_is_empty(const struct ks_jwks *set)
+{
+    return set == NULL || set->count == 0;
 }
 
 struct ks_jwks *ks_jwks_free(struct ks_jwks *set)
@@ -171,6 +220,7 @@ struct ks_jwks *ks_jwks_free(struct ks_jwks *set)
         return NULL;
     for (size_t i = 0; i < set->count; i++)
         EVP_PKEY_free(set->keys[i].key);
+    (void)kb_free(set->keys);
     json_decref(set->document);
     return kb_free(set);
 }
@@ -212,23 +262,40 @@ static bool verify(EVP_PKEY *key, const struct algorithm *a, struct kb_view cont
     return valid;
 }
 
+static bool has(const json_t *jwk, const char *name, const char *value)
+{
+    return value != NULL && *value != '\0' && strcmp(member(jwk, name), value) == 0;
+}
+
+static bool is_named(const json_t *jwk, const struct ks_key_names *names)
+{
+    if (names->sha1 == NULL && names->sha256 == NULL)
+        return has(jwk, "kid", names->id);
+    return has(jwk, "x5t", names->sha1) || has(jwk, "x5t#S256", names->sha256);
+}
+
 enum ks_signature ks_jwks_verify(const struct ks_jwks *set, const char *algorithm,
-                                 const char *key_id, struct kb_view content,
+                                 const struct ks_key_names *names, struct kb_view content,
                                  struct kb_view signature)
 {
     const struct algorithm *a = algorithms;
     size_t tried = 0;
+    bool identified = false;
     while (strcmp(a->name, algorithm) != 0) {
         if (++a == algorithms + ALGORITHMS)
             return KS_BAD_ALGORITHM;
     }
-    for (size_t i = 0; set != NULL && i < set->count && tried < KEYS_TRIED_MAX; i++) {
-        const json_t *jwk = set->keys[i].jwk;
-        if (!suits(jwk, a) || (key_id != NULL && !is_absent_or(jwk, "kid", key_id)))
+    /* The keys that the token names come first. */
+    for (size_t i = 0; set != NULL && i < 2 * set->count && tried < KEYS_TRIED_MAX; i++) {
+        const struct key *k = &set->keys[i % set->count];
+        bool named = i < set->count;
+        if (is_named(k->jwk, names) != named || !suits(k->jwk, a) ||
+            (names->id != NULL && !is_absent_or(k->jwk, "kid", names->id)))
             continue;
-        if (verify(set->keys[i].key, a, content, signature))
+        if (verify(k->key, a, content, signature))
             return KS_SIGNATURE_VALID;
+        identified = identified || named || names->id != NULL;
         tried++;
     }
-    return tried > 0 && key_id != NULL ? KS_SIGNATURE_INVALID : KS_NO_KEY;
+    return identified ? KS_SIGNATURE_INVALID : KS_NO_KEY;
 }

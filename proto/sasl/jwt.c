@@ -55,7 +55,7 @@ static bool is_listed(const char *list, const json_t *name)
 static bool is_for_us(const struct ks_jwt_policy *p, const json_t *audience)
 {
     if (p->audiences == NULL)
-        return audience == NULL;
+        return audience == NULL || p->any_audience;
     for (size_t i = 0; i < json_array_size(audience); i++) {
         if (is_listed(p->audiences, json_array_get(audience, i)))
             return true;
@@ -96,13 +96,14 @@ static enum ks_signature check_signature(const struct ks_jwt_policy *p, const js
     struct kb_buf signature = {0};
     enum ks_signature result = KS_SIGNATURE_INVALID;
     const char *algorithm = text_of(header, "alg");
+    const struct ks_key_names names = {text_of(header, "kid"), text_of(header, "x5t"),
+                                       text_of(header, "x5t#S256")};
     if (algorithm == NULL)
         return KS_BAD_ALGORITHM;
     if (p->allow_unsigned && strcmp(algorithm, "none") == 0 && encoded.size == 0)
         return KS_SIGNATURE_VALID;
     if (ks_base64_decode(KS_BASE64_URL, encoded, &signature))
-        result = ks_jwks_verify(p->keys, algorithm, text_of(header, "kid"), content,
-                                ks_view(&signature));
+        result = ks_jwks_verify(p->keys, algorithm, &names, content, ks_view(&signature));
     kb_buf_release(&signature);
     return result;
 }

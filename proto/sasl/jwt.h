@@ -14,6 +14,7 @@ struct ks_jwt_policy {
     char *audiences;      /* separated by commas; NULL = tokens must name none */
     char *subject_claim;  /* NULL = "sub" */
     int64_t clock_skew_ms;
+    bool any_audience; /* if audiences is NULL, tokens may name any */
     bool allow_unsigned;
 };
 void ks_jwt_policy_release(struct ks_jwt_policy *p);

@@ -187,8 +187,6 @@ static struct kb_view bearer_token(struct kb_view pairs)
     return pairs;
 }
 
-/* A bad token fails at once, without the RFC's error challenge: SaslAuthenticate has a field for
- * the reason. */
 static enum ks_step oauthbearer(struct ks_exchange *x, struct kb_view message, int64_t wall_ms)
 {
     char identity[KS_NAME_BYTES_MAX + 1];
@@ -199,6 +197,7 @@ static enum ks_step oauthbearer(struct ks_exchange *x, struct kb_view message, i
     memcpy(x->user, token.subject, sizeof(x->user));
     x->expires_wall_ms = token.expires_wall_ms;
     x->why = token.why;
+    x->invalid_token = step != KS_ACCEPTED;
     if (step == KS_ACCEPTED && identity[0] != '\0' && strcmp(identity, x->user) != 0)
         return refuse(x, OTHER_IDENTITY);
     return step;

@@ -6,6 +6,8 @@
 #include "proto/sasl/jwt.h"
 #include "proto/sasl/scram.h"
 
+#define KS_INVALID_TOKEN "{\"status\":\"invalid_token\"}"
+
 struct ks_plain_user {
     char *name;
     uint8_t password_hash[32]; /* so that comparing takes the same time for every length */
@@ -35,6 +37,10 @@ struct ks_exchange {
     char user[KS_NAME_BYTES_MAX + 1]; /* only a claim until KS_ACCEPTED; may be empty */
     int64_t expires_wall_ms;          /* of a token; 0 = never */
     const char *why;                  /* static; a refusal's reason, which the client may see */
+
+    /* The refusal is about the token. RFC 7628 (3.2.2) then has the server send KS_INVALID_TOKEN
+     * as a challenge, and fail the login at the client's next message. */
+    bool invalid_token;
 
     /* Private: SCRAM between its two steps. */
     struct ks_credential credential_;

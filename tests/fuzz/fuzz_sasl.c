@@ -45,7 +45,7 @@ static void read_as_client(enum ks_mechanism mechanism, struct kb_view rest)
     struct kb_buf out = {0};
     ks_client_start(&c, &out);
     while (ks_client_step(&c, ks_next_field(&rest, '\n'), &out) == KS_CONTINUE)
-        KB_ASSERT(ks_is_scram(mechanism));
+        KB_ASSERT(mechanism != KS_PLAIN);
     ks_client_release(&c);
     kb_buf_release(&out);
 }

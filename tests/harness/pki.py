@@ -25,9 +25,9 @@ def general_name(text):
 class Identity:
     """A key with its chain. The paths cert, key and pem (both in one) are PEM files."""
 
-    def __init__(self, parent, issuer, subject, extensions, days):
+    def __init__(self, parent, issuer, subject, extensions, days, key=None):
         self.dir = Path(tempfile.mkdtemp(dir=parent))
-        self.private_key = ec.generate_private_key(ec.SECP256R1())
+        self.private_key = key or ec.generate_private_key(ec.SECP256R1())
         self.name = x509.Name.from_rfc4514_string(subject, {"EMAIL": NameOID.EMAIL_ADDRESS})
         signer, now = issuer or self, datetime.datetime.now(datetime.UTC)
         builder = x509.CertificateBuilder(signer.name, self.name, self.private_key.public_key(), x509.random_serial_number(),
@@ -53,12 +53,12 @@ class Identity:
 class Authority(Identity):
     """Its cert file is the trust store."""
 
-    def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650):
-        super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=None)], days)
+    def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None):
+        super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=None)], days, key)
 
-    def issue(self, subject, names=(), days=365, usage=None):
+    def issue(self, subject, names=(), days=365, usage=None, key=None):
         extensions = [x509.SubjectAlternativeName([general_name(n) for n in names])] if names else []
-        return Identity(self.dir, self, subject, extensions + ([x509.ExtendedKeyUsage([usage])] if usage else []), days)
+        return Identity(self.dir, self, subject, extensions + ([x509.ExtendedKeyUsage([usage])] if usage else []), days, key)
 
     def node(self, node_id, **options):
         return self.issue(f"CN=node-{node_id}", [*LOOPBACK, f"kvorum:node:{node_id}"], **options)

@@ -1,9 +1,20 @@
 """Fixtures for all security tests."""
 import contextlib
+import os
 
 import pytest
 from pki import Authority
 from secured import SecuredCluster
+
+
+@pytest.fixture(scope="session", autouse=True)
+def no_proxies():
+    """Brokers and the admin command would send their HTTP requests to the machine's proxy."""
+    with pytest.MonkeyPatch.context() as patch:
+        for name in list(os.environ):
+            if name.lower().endswith("_proxy") or name in ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_OPTS", "EXTRA_ARGS"):
+                patch.delenv(name)
+        yield
 
 
 @pytest.fixture(scope="session")

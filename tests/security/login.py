@@ -75,7 +75,10 @@ class Login:
         if self.mechanism == "PLAIN":
             assert self.step(f"\0{user}\0{secret}") == ""
         elif self.mechanism == "OAUTHBEARER":
-            assert self.step(f"n,,\1auth=Bearer {secret}\1\1") == ""
+            self.challenge = self.step(f"n,,\1auth=Bearer {secret}\1\1")
+            if self.challenge:
+                self.step("\1")
+            assert not self.challenge
         else:
             self.scram(user, secret)
         return self

@@ -4,7 +4,7 @@
 
 #define CLIENT_KEY "sasl.oauthbearer.client.credentials.client."
 
-enum { TOKEN_BYTES_MAX = 1 << 20, TIMEOUT_S = 10, LIFETIME_S_MAX = 86400 };
+enum { TOKEN_BYTES_MAX = 1 << 20, TIMEOUT_S = 20, LIFETIME_S_MAX = 86400 };
 
 static char *set_token(struct cli_security *s, struct kb_view text)
 {

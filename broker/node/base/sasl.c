@@ -27,8 +27,13 @@ struct node_sasl *node_sasl_unref(struct node_sasl *s)
         ks_server_release(&l->server);
         (void)kb_free(l->name);
         (void)kb_free(l->keys_url);
-        (void)kb_free(l->keys_truststore);
-        (void)kb_free(l->keys_truststore_password);
+        while (l->keys_options != NULL) {
+            struct node_sasl_option *o = l->keys_options;
+            l->keys_options = o->next;
+            (void)kb_free(o->name);
+            (void)kb_free(o->value);
+            (void)kb_free(o);
+        }
         (void)kb_free(l);
     }
     (void)kb_free(s->initial);
@@ -43,6 +48,15 @@ struct node_sasl_listener *node_sasl_add_listener(struct node_sasl *s, const cha
     l->next = s->listeners;
     s->listeners = l;
     return l;
+}
+
+void node_sasl_add_keys_option(struct node_sasl_listener *l, const char *name, const char *value)
+{
+    struct node_sasl_option **end = &l->keys_options;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = kb_new(struct node_sasl_option);
+    **end = (struct node_sasl_option){kb_strdup(name), kb_strdup(value)};
 }
 
 bool node_sasl_add_initial_user(struct node_sasl *s, const char *name, const char *password,

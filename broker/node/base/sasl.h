@@ -6,6 +6,12 @@
 
 #include "proto/sasl/server.h"
 
+struct node_sasl_option {
+    char *name;
+    char *value;
+    struct node_sasl_option *next;
+};
+
 struct node_sasl_listener {
     char *name;
     struct ks_server server;
@@ -14,8 +20,7 @@ struct node_sasl_listener {
 
     /* The process loads server.tokens.keys from here. NULL = it does not. */
     char *keys_url;
-    char *keys_truststore; /* NULL = the system's CAs */
-    char *keys_truststore_password;
+    struct node_sasl_option *keys_options; /* the ssl.* settings for that URL */
     uint64_t keys_refresh_ms;
     uint64_t keys_wanted_ms;  /* set by the node: when a token last named an unknown key */
     uint64_t keys_checked_ms; /* when the last finished load began, by kb_env_now_ms */
@@ -42,6 +47,8 @@ struct node_sasl *node_sasl_ref(struct node_sasl *s);
 struct node_sasl *node_sasl_unref(struct node_sasl *s);
 /* s owns the result, which has no mechanism enabled yet. */
 struct node_sasl_listener *node_sasl_add_listener(struct node_sasl *s, const char *name);
+/* Copies the strings. Of two options with one name, the first counts. */
+void node_sasl_add_keys_option(struct node_sasl_listener *l, const char *name, const char *value);
 /* Add credentials for both SCRAM mechanisms, which takes milliseconds. False: an invalid name. */
 bool node_sasl_add_initial_user(struct node_sasl *s, const char *name, const char *password,
                                 const uint8_t random[2 * KS_RANDOM_BYTES]);

@@ -117,6 +117,7 @@ struct step {
     uint64_t began_ms;
     bool asked_for_keys;
     const char *refusal; /* NULL: close without a response */
+    bool challenges;     /* the refusal waits for the client's next message */
 };
 
 static void wait_until(struct step *st, uint64_t deadline_ms, void (*fn)(struct node_hold *h))
@@ -171,8 +172,13 @@ static void send_refusal(struct node_hold *h)
         wait_until(st, h->deadline_ms, send_refusal);
         return;
     }
+    const struct node_login *l = rq->client->session->login;
+    if (st->challenges) {
+        respond(rq, l->bare, kb_view_str(KS_INVALID_TOKEN), 0);
+        return;
+    }
     close_after_response(rq);
-    if (st->refusal == NULL || rq->client->session->login->bare)
+    if (st->refusal == NULL || l->bare)
         node_request_done(rq);
     else
         respond_with_error(rq, KW_SASL_AUTHENTICATION_FAILED, st->refusal);
@@ -183,7 +189,15 @@ static void refuse(struct step *st, const char *why, bool final)
     struct node *n = st->rq->node;
     node_session_log_failure(st->rq->client, why);
     st->refusal = final ? why : NULL;
+    st->challenges = final && st->rq->client->session->login->exchange.invalid_token;
     st->hold.deadline_ms = node_now(n) + n->config.sasl->failure_delay_ms;
+    send_refusal(&st->hold);
+}
+
+/* Whatever the client has answered. The challenge was logged and delayed already. */
+static void refuse_after_challenge(struct step *st, const char *why)
+{
+    st->refusal = kb_arena_printf(&st->rq->arena, "%s: " KS_INVALID_TOKEN, why);
     send_refusal(&st->hold);
 }
 
@@ -282,6 +296,9 @@ void node_sasl_authenticate(struct node_request *rq)
         *st = (struct step){.rq = rq, .message = message, .began_ms = node_now(rq->node)};
         rq->op = st;
         rq->cancel = cancel_step;
-        run_step(&st->hold);
+        if (l->exchange.invalid_token)
+            refuse_after_challenge(st, l->exchange.why);
+        else
+            run_step(&st->hold);
     }
 }

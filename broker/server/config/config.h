@@ -64,6 +64,7 @@ struct srv_listener_setting {
     struct tls_settings tls;
     SSL_CTX *tls_context;
     uint64_t tls_fingerprint;
+    char *tls_warnings;                /* sentences; NULL = none */
     struct tls_rules *principal_rules; /* NULL unless certificates identify clients */
 };
 /* An entry of kvorum.peer.certificate.names. */
@@ -188,9 +189,10 @@ const char *srv_config_listener_text(const struct srv_config *c, const char *lis
 
 /* The ssl.* settings for a listener of that name, which need not exist. They borrow from c. */
 struct tls_settings srv_config_tls(const struct srv_config *c, const char *listener);
-/* Reads the listener's stores, on any thread. The results are those of tls_context_new. */
+/* Reads the listener's stores, on any thread. The results are those of tls_context_new. With a
+ * context, *ret_warnings becomes a new string or NULL. */
 SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t node_id,
-                               char **ret_why);
+                               char **ret_warnings, char **ret_why);
 
 /* Set a key by name: known ones by precedence, ignored and unknown ones are noted. */
 void srv_config_set(struct srv_config *c, const char *key, const char *value,

@@ -1,4 +1,4 @@
-/* The JAAS configuration of a listener: PLAIN's users, and the trust store of the JWKS endpoint. */
+/* The JAAS configuration of a listener: PLAIN's users, and the stores for the JWKS endpoint. */
 #include "broker/server/config/sasl_private.h"
 #include "proto/sasl/jaas.h"
 
@@ -27,11 +27,12 @@ static void add_users(const struct srv_sasl_scope *s, const struct ks_jaas_entry
     }
 }
 
-static void copy_option(const struct ks_jaas_entry *e, const char *name, char **to)
+static void copy_tls_options(const struct ks_jaas_entry *e, struct node_sasl_listener *l)
 {
-    const char *value = ks_jaas_option(e, name);
-    if (value != NULL && *to == NULL)
-        *to = kb_strdup(value);
+    for (const struct ks_jaas_option *o = e->options; o != NULL; o = o->next) {
+        if (strncmp(o->name, "ssl.", strlen("ssl.")) == 0)
+            node_sasl_add_keys_option(l, o->name, ks_jaas_option(e, o->name));
+    }
 }
 
 static void read_entry(const struct srv_sasl_scope *s, const struct ks_jaas_entry *e,
@@ -47,8 +48,7 @@ static void read_entry(const struct srv_sasl_scope *s, const struct ks_jaas_entr
     } else if (m == s->mechanism && m == KS_PLAIN) {
         add_users(s, e, where);
     } else if (m == s->mechanism && m == KS_OAUTHBEARER) {
-        copy_option(e, "ssl.truststore.location", &s->listener->keys_truststore);
-        copy_option(e, "ssl.truststore.password", &s->listener->keys_truststore_password);
+        copy_tls_options(e, s->listener);
     }
 }
 

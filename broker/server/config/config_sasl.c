@@ -2,6 +2,7 @@
 #include <openssl/rand.h>
 
 #include "broker/server/config/sasl_private.h"
+#include "broker/tls/fetch.h"
 #include "proto/base/assert.h"
 
 #define MECHANISMS "sasl.enabled.mechanisms"
@@ -27,6 +28,12 @@ static char *copy_of(const struct srv_sasl_scope *s, const char *key)
 {
     const char *text = srv_sasl_text(s, key);
     return text != NULL ? kb_strdup(text) : NULL;
+}
+
+static bool is_true(const struct srv_sasl_scope *s, const char *key)
+{
+    const char *text = srv_sasl_text(s, key);
+    return text != NULL && strcasecmp(text, "true") == 0;
 }
 
 static int64_t number_of(const struct srv_sasl_scope *s, const char *key)
@@ -80,23 +87,48 @@ static void check_keys_url(const struct srv_sasl_scope *s)
         const char *why = strerror(error);
         if (error == 0)
             s->listener->server.tokens.keys = ks_jwks_parse(ks_view(&json), &why);
-        if (s->listener->server.tokens.keys == NULL)
-            srv_config_error(s->config, JWKS_URL ": cannot use %s: %s", s->listener->keys_url, why);
+        if (ks_jwks_is_empty(s->listener->server.tokens.keys))
+            srv_config_error(s->config, JWKS_URL ": cannot use %s: %s", s->listener->keys_url,
+                             s->listener->server.tokens.keys != NULL ? KS_JWKS_EMPTY : why);
         kb_buf_release(&json);
     } else if (!ks_skip_prefix(&url, "https://")) {
         srv_config_error(s->config, JWKS_URL " must start with https://, http:// or file:");
     }
 }
 
+/* The listener's other mechanisms work without libcurl, so the broker starts. */
+static void check_http_client(const struct srv_sasl_scope *s)
+{
+    const char *why = tls_fetch_unavailable(s->listener->keys_url);
+    if (why != NULL)
+        srv_config_warn(s->config, JWKS_URL " cannot be read: %s", why);
+}
+
+/* Kafka refuses to start without these. */
+static void check_expected_claims(const struct srv_sasl_scope *s)
+{
+    const struct ks_jwt_policy *tokens = &s->listener->server.tokens;
+    if (tokens->issuer == NULL && !is_true(s, OAUTH "allow.unverified.issuer"))
+        srv_config_notice(s->config,
+                          "listener %s accepts tokens of any issuer that shares its signing keys. "
+                          "Set " OAUTH "expected.issuer, or " OAUTH "allow.unverified.issuer=true",
+                          s->listener->name);
+    if (tokens->audiences == NULL && !tokens->any_audience)
+        srv_config_notice(s->config,
+                          "listener %s accepts only tokens without an audience. Set " OAUTH
+                          "expected.audience, or " OAUTH "allow.unverified.audience=true",
+                          s->listener->name);
+}
+
 static void finish_oauthbearer(const struct srv_sasl_scope *s)
 {
     struct node_sasl_listener *l = s->listener;
-    const char *allow_unsigned = srv_sasl_text(s, ALLOW_UNSIGNED);
     l->server.tokens = (struct ks_jwt_policy){
         .issuer = copy_of(s, OAUTH "expected.issuer"),
         .audiences = audiences_of(srv_sasl_text(s, OAUTH "expected.audience")),
         .subject_claim = copy_of(s, OAUTH "sub.claim.name"),
         .clock_skew_ms = number_of(s, OAUTH "clock.skew.seconds") * 1000,
+        .any_audience = is_true(s, OAUTH "allow.unverified.audience"),
     };
     l->token_bytes_max = (uint32_t)number_of(s, "sasl.server.max.receive.size");
     l->keys_refresh_ms = (uint64_t)number_of(s, OAUTH "jwks.endpoint.refresh.ms");
@@ -105,7 +137,9 @@ static void finish_oauthbearer(const struct srv_sasl_scope *s)
                 "oauthbearer.DefaultJwtValidator|oauthbearer.BrokerJwtValidator");
     if (l->keys_url != NULL) {
         check_keys_url(s);
-    } else if (allow_unsigned != NULL && strcasecmp(allow_unsigned, "true") == 0) {
+        check_http_client(s);
+        check_expected_claims(s);
+    } else if (is_true(s, ALLOW_UNSIGNED)) {
         l->server.tokens.allow_unsigned = true;
         srv_config_warn(s->config,
                         "listener %s accepts unsigned tokens: anyone can log in as any user",

@@ -4,6 +4,7 @@
 
 #include "broker/server/config/config_steps.h"
 #include "broker/tls/certificate.h"
+#include "broker/tls/trial.h"
 
 #define PEER_NAMES "kvorum.peer.certificate.names"
 #define PEER_MODE "kvorum.peer.tls.mode"
@@ -24,18 +25,37 @@ struct tls_settings srv_config_tls(const struct srv_config *c, const char *liste
     return tls_settings_of(lookup, &(struct scope){c, listener});
 }
 
-SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t node_id,
-                               char **ret_why)
+/* Returns NULL or a new error. A failed trial is only a warning, because nodes may trust each other
+ * without trusting themselves, and a single node needs no links. */
+static char *check_for_nodes(SSL_CTX *context, int32_t node_id, struct kb_buf *warnings)
 {
-    SSL_CTX *context = tls_context_new(&l->tls, l->controller ? TLS_PEER : TLS_SERVER, ret_why);
-    if (context == NULL || !l->controller ||
-        tls_certificate_binding(SSL_CTX_get0_certificate(context), node_id) != TLS_OTHER_NODE)
-        return context;
-    SSL_CTX_free(context);
-    *ret_why = kb_asprintf("the certificate belongs to another node. Set ssl.keystore.location to "
+    if (tls_certificate_binding(SSL_CTX_get0_certificate(context), node_id) == TLS_OTHER_NODE)
+        return kb_asprintf("the certificate belongs to another node. Set ssl.keystore.location to "
                            "one with the name URI:" TLS_NODE_URI "%d",
                            node_id);
-    return NULL;
+    char *failure = tls_trial_alone(context);
+    if (failure != NULL)
+        kb_buf_printf(warnings, " Links between nodes may fail: %s.", failure);
+    return kb_free(failure);
+}
+
+SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t node_id,
+                               char **ret_warnings, char **ret_why)
+{
+    struct kb_buf warnings = {0};
+    SSL_CTX *context = tls_context_load(&l->tls, l->controller ? TLS_PEER : TLS_SERVER, &warnings,
+                                        ret_why);
+    char *why = context != NULL && l->controller ? check_for_nodes(context, node_id, &warnings)
+                                                 : NULL;
+    if (why != NULL) {
+        SSL_CTX_free(context);
+        context = NULL;
+        *ret_why = why;
+    }
+    if (context != NULL)
+        *ret_warnings = warnings.size > 0 ? kb_strdup((const char *)warnings.data + 1) : NULL;
+    kb_buf_release(&warnings);
+    return context;
 }
 
 /* ---- between nodes ---- */
@@ -164,10 +184,14 @@ static void load_listener(struct srv_config *c, struct srv_listener_setting *l)
                 "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
                 "ssl.keystore.location");
     l->tls_fingerprint = tls_settings_fingerprint(&l->tls);
-    l->tls_context = srv_listener_load_tls(l, c->node_id, &why);
+    l->tls_context = srv_listener_load_tls(l, c->node_id, &l->tls_warnings, &why);
+    if (l->tls_warnings != NULL) /* certificates.c shows them in status until the files change */
+        srv_config_warn(c, "listener %s: %s", l->name, l->tls_warnings);
     if (why == NULL && l->protocol == NODE_SSL && !l->controller)
         l->principal_rules = tls_rules_parse(
             srv_config_listener_text(c, l->name, "ssl.principal.mapping.rules"), &why);
+    if (tls_rules_warning(l->principal_rules) != NULL)
+        srv_config_notice(c, "listener %s: %s", l->name, tls_rules_warning(l->principal_rules));
     if (why != NULL)
         srv_config_error(c, "listener %s: %s", l->name, why);
     (void)kb_free(why);
@@ -229,6 +253,7 @@ void srv_config_release_tls(struct srv_config *c)
 {
     for (size_t i = 0; i < c->listeners_count; i++) {
         SSL_CTX_free(c->listeners[i].tls_context);
+        (void)kb_free(c->listeners[i].tls_warnings);
         (void)tls_rules_free(c->listeners[i].principal_rules);
     }
     for (size_t i = 0; i < c->peer_names_count; i++)

@@ -163,6 +163,17 @@ START_TEST(oauthbearer__finds_the_token)
 }
 END_TEST
 
+START_TEST(oauthbearer__the_client_acknowledges_one_error_challenge)
+{
+    struct ks_client c = {KS_OAUTHBEARER};
+    struct kb_buf out = {0};
+    ck_assert_int_eq(ks_client_step(&c, BYTES(KS_INVALID_TOKEN), &out), KS_CONTINUE);
+    check_output(&out, "\1");
+    ck_assert_int_eq(ks_client_step(&c, BYTES(""), &out), KS_REFUSED);
+    ks_client_release(&c);
+}
+END_TEST
+
 START_TEST(jwt__checks_header_and_claims)
 {
     static const char *const cases[][3] = {
@@ -228,8 +239,8 @@ START_TEST(jwt__verifies_every_algorithm)
         check_reason(names[i], verify_file(names[i], false), NULL);
         check_reason(names[i], verify_file(names[i], true), "signature is invalid");
     }
-    check_reason("short", verify_file("short-rsa-key", false), "no signing key");
-    check_reason("use", verify_file("encryption-key", false), "no signing key");
+    check_reason("short", verify_file("short-rsa-key", false), "signing key is not");
+    check_reason("use", verify_file("encryption-key", false), "signing key is not");
     check_reason("alg", verify_file("key-for-other-algorithm", false), "signing key is not");
     check_reason("no keys", verify_file("unsigned", false), "not a JSON object");
 }
@@ -283,5 +294,6 @@ END_TEST
 
 UNIT_MAIN("sasl", scram__both_sides_reproduce_the_rfc, scram__refuses_altered_messages,
           plain__needs_the_exact_password, oauthbearer__finds_the_token,
-          jwt__checks_header_and_claims, jwt__verifies_every_algorithm,
-          jaas__reads_sections_comments_and_escapes, jaas__explains_mistakes)
+          oauthbearer__the_client_acknowledges_one_error_challenge, jwt__checks_header_and_claims,
+          jwt__verifies_every_algorithm, jaas__reads_sections_comments_and_escapes,
+          jaas__explains_mistakes)
