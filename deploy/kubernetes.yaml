@@ -5,7 +5,7 @@ metadata:
   name: kvorum
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # the voters must find each other before any of them is ready
+  publishNotReadyAddresses: true # pods serve clients and each other before they are ready
   selector: {app: kvorum}
   ports:
     - {name: client, port: 9092}
@@ -36,7 +36,12 @@ spec:
     spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
-      securityContext: {runAsUser: 1000, fsGroup: 1000}
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        fsGroup: 1000
+        seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -69,12 +74,19 @@ spec:
             httpGet: {path: /livez, port: 8080}
             timeoutSeconds: 5
             failureThreshold: 6
+          # Updates and drains stop the next pod only when this one is back in its ISRs.
           readinessProbe:
             exec:
-              command: [kvorum, health, --local, --quiet]
+              command: [kvorum, health, --local, --in-sync, --quiet]
             periodSeconds: 2
             timeoutSeconds: 5
-          securityContext: {readOnlyRootFilesystem: true}
+          resources: # the broker derives its memory bound from the limit
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 1Gi}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvorum}
   volumeClaimTemplates:

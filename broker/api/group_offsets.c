@@ -4,6 +4,7 @@
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/coord/gather.h"
+#include "broker/node/lifecycle/lifecycle.h"
 
 API_WRITER(write_commit, kw_offset_commit_response_write, kw_offset_commit_response)
 API_WRITER(write_fetch, kw_offset_fetch_response_write, kw_offset_fetch_response)
@@ -144,8 +145,8 @@ static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_reque
         return 0;
     bool by_id = rq->header.api_version >= 10;
     int r = group_shard_fetch(coord_machine(*ret), q, by_id, &rq->arena, answer);
-    if (r == 0 && require_stable)
-        group_shard_hide_unstable(coord_machine(*ret), by_id, answer);
+    if (r == 0 && require_stable && group_shard_hide_unstable(coord_machine(*ret), by_id, answer))
+        node_lifecycle_keep_groups(rq->node);
     if (r == 0 && node_request_is_restricted(rq))
         hide_denied_offsets(rq, q->topics_count >= 0, answer);
     return r;

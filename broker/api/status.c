@@ -5,7 +5,9 @@
 #include "broker/api/txn_status.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
+#include "broker/node/node.h"
 #include "broker/node/peer/discovery.h"
+#include "broker/node/peer/route.h"
 
 #include "broker/node/request/visitor.h"
 #include "proto/cluster/status.pb-c.h"
@@ -117,6 +119,7 @@ static Kvorum__StatusPeer *make_peer(struct status_build *b, struct node_peer *p
     SET(w, dead, p->dead);
     if (p->refusal_ms != 0 && age(b, p->refusal_ms) < b->n->config.times.broker_session)
         w->refusal = p->refusal;
+    w->failure = kc_str(node_route_failure(p, NODE_CONTROL));
     if (p->heard_ms != 0)
         SET(w, heard_age_ms, age(b, p->heard_ms));
     if (known != NULL && known->last_ack_ms != 0) {
@@ -348,6 +351,11 @@ static void fill_voters(struct status_build *b)
         if (id >= 0)
             b->resp.voters[b->resp.n_voters++] = id;
     }
+    SET(&b->resp, hears_controller, node_lifecycle_hears_controller(b->n));
+    b->resp.unreachable_voters = array(b, NODE_VOTERS_MAX, sizeof(int32_t));
+    if (!b->refused)
+        b->resp.n_unreachable_voters =
+            node_lifecycle_unreachable_voters(b->n, b->resp.unreachable_voters);
 }
 
 static void fill_unknown_servers(struct status_build *b)
@@ -363,6 +371,7 @@ static void fill_unknown_servers(struct status_build *b)
         w->host = config->voters[i].host;
         SET(w, port, config->voters[i].port);
         w->refusal = kc_str(node_discovery_refusal(b->n, i));
+        w->obstacle = kc_str(node_discovery_obstacle(b->n, i));
         b->resp.unknown_servers[b->resp.n_unknown_servers++] = w;
     }
 }
@@ -571,6 +580,7 @@ static void fill_self(struct status_build *b)
     r->directory_id = directory;
     SET(r, incarnation, n->process_id);
     SET(r, wall_ms, kb_env_wall_ms(n->env));
+    SET(r, replicas_catching_up, node_replicas_catching_up(n));
     SET(r, disk_full, node_lifecycle_disk_is_full(n));
 }
 
@@ -637,6 +647,7 @@ static void respond_denied(struct node_request *rq)
     Kvorum__StatusResponse resp = KVORUM__STATUS_RESPONSE__INIT;
     SET(&resp, node_id, rq->node->config.node_id);
     resp.state = kc_str(node_state_name(rq->node->state));
+    SET(&resp, replicas_catching_up, node_replicas_catching_up(rq->node) > 0); /* no count for it */
     resp.denied = kc_str(node_acls_are_current(rq->node)
                              ? "it needs the Describe permission on the cluster"
                              : "only super.users may ask a node that has not joined the cluster");

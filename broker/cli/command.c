@@ -15,8 +15,9 @@
 static const struct cli_command commands[] = {
     {"status", NULL, NULL, cli_status, CLI_ONLINE | B(WATCH), "", 0, 0,
      "show the state of every node and the cluster's health"},
-    {"health", NULL, NULL, cli_health, CLI_ONLINE | B(LOCAL) | B(QUIET) | B(WATCH) | B(WAIT), "", 0,
-     0, "exit with 0 if healthy, 10 if not, 4 if no node responds"},
+    {"health", NULL, NULL, cli_health,
+     CLI_ONLINE | B(LOCAL) | B(IN_SYNC) | B(QUIET) | B(WATCH) | B(WAIT), "", 0, 0,
+     "exit with 0 if healthy, 10 if not, 4 if no node responds"},
     {"top", NULL, NULL, cli_top, CLI_ONLINE | B(SAMPLES) | B(INTERVAL), "", 0, 0,
      "show live throughput and latency per node, and the busiest topics"},
     {"events", NULL, NULL, cli_events, CLI_ONLINE | B(FOLLOW), "", 0, 0,

@@ -93,6 +93,7 @@ cli_lib = static_library('cli', files(
     'report/meter.c',
     'report/notices.c',
     'report/produce_words.c',
+    'report/reach.c',
     'report/timeline.c',
     'report/words.c',
     'scale/can_stop.c',

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/http/listener/listener.h"
+#include "broker/node/base/state.h"
 #include "broker/node/node.h"
 #include "broker/node/request/visitor.h"
 #include "proto/base/err.h"
@@ -17,6 +18,8 @@ struct service {
     void *broker;
     struct http_listener *listener;
     struct kb_timer *timer;
+    uint32_t replicas_catching_up; /* counted only when the metadata has changed */
+    uint64_t counted_index;
 };
 
 static void publish(void *arg)
@@ -32,7 +35,11 @@ static void publish(void *arg)
         if (strstr(text, "://") != NULL && srv_url_parse(text, strlen(text), &url))
             (void)json_array_append_new(peers, json_pack("{s:i, s:s}", "node_id", id, "url", text));
     }
-    http_listener_publish(s->listener, node_state(n), peers);
+    uint64_t index = n->image != NULL ? meta_image_last_index(n->image) : 0;
+    if (index != s->counted_index)
+        s->replicas_catching_up = node_replicas_catching_up(n);
+    s->counted_index = index;
+    http_listener_publish(s->listener, node_state(n), s->replicas_catching_up, peers);
     kb_timer_arm(s->timer, PUBLISH_MS);
 }
 

@@ -137,6 +137,27 @@ enum node_state node_state(const struct node *n)
     return n->state;
 }
 
+static bool is_original_replica(const struct meta_partition *p, int32_t id)
+{
+    for (size_t i = 0; i < p->original_count; i++) {
+        if (p->original[i] == id)
+            return true;
+    }
+    return !meta_partition_moving(p) && meta_partition_replica(p, id) >= 0;
+}
+
+uint32_t node_replicas_catching_up(const struct node *n)
+{
+    uint32_t count = 0;
+    for (const struct node_partition *p = node_partition_first(n); p != NULL && n->image != NULL;
+         p = node_partition_next(p)) {
+        const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
+        count += m != NULL && m->leader >= 0 && is_original_replica(m, n->config.node_id) &&
+                 !meta_partition_in_isr(m, n->config.node_id);
+    }
+    return count;
+}
+
 int32_t node_id(const struct node *n)
 {
     return n->config.node_id;

@@ -30,6 +30,9 @@ void node_stop(struct node *n, uint64_t timeout_ms, node_stopped_fn *done, void 
 struct node *node_free(struct node *n);
 
 enum node_state node_state(const struct node *n);
+/* How many of this node's replicas have yet to return to their ISR. Replicas without a leader and
+ * those that a reassignment is adding do not count. Walks all local partitions. */
+uint32_t node_replicas_catching_up(const struct node *n);
 int32_t node_id(const struct node *n);
 /* The next peer's console URL, borrowed, or NULL at the end. Start with *cursor = 0. */
 const char *node_next_console_url(struct node *n, size_t *cursor, int32_t *ret_id);

@@ -8,10 +8,15 @@
 #include <unistd.h>
 
 #include "broker/node/base/state.h"
+#include "broker/node/node.h"
 #include "broker/server/config/config.h"
 #include "broker/server/config/config_text.h"
 
-enum { REPORT_BYTES = 5 /* node id, state */, BACKLOG = 16, TIMEOUT_S = 2 };
+enum {
+    REPORT_BYTES = 6 /* node id, state, in sync; releases before 0.3 send no last byte */,
+    BACKLOG = 16,
+    TIMEOUT_S = 2
+};
 
 struct srv_probes {
     const struct node *node;
@@ -32,7 +37,8 @@ static void on_accept(struct evconnlistener *listener, evutil_socket_t fd, struc
                       int peer_size, void *arg)
 {
     const struct srv_probes *p = arg;
-    uint8_t report[REPORT_BYTES] = {[4] = (uint8_t)p->node->state};
+    uint8_t report[REPORT_BYTES] = {
+        [4] = (uint8_t)p->node->state, [5] = node_replicas_catching_up(p->node) == 0};
     kb_put_be32(report, (uint32_t)p->node->config.node_id);
     (void)send(fd, report, sizeof(report), MSG_NOSIGNAL);
     (void)close(fd);
@@ -69,22 +75,23 @@ struct srv_probes *srv_probes_free(struct srv_probes *p)
     return kb_free(p);
 }
 
-const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id)
+const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync)
 {
     const struct timeval timeout = {.tv_sec = TIMEOUT_S};
     struct sockaddr_un address;
     socklen_t size = address_of(host, port, &address);
-    uint8_t report[REPORT_BYTES];
+    uint8_t report[REPORT_BYTES] = {0};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return NULL;
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     bool responded = connect(fd, (struct sockaddr *)&address, size) == 0 &&
-                     recv(fd, report, sizeof(report), MSG_WAITALL) == REPORT_BYTES;
+                     recv(fd, report, sizeof(report), MSG_WAITALL) >= REPORT_BYTES - 1;
     (void)close(fd);
     if (!responded)
         return NULL;
     *ret_node_id = (int32_t)kb_get_be32(report);
+    *ret_in_sync = report[5] != 0;
     return node_state_name((enum node_state)report[4]);
 }

@@ -2,8 +2,8 @@
 #define SRV_PROBE_H
 
 /* A health check that needs no credentials. For each secured listener, the broker has an abstract
- * Unix socket, which only its network namespace can reach. It writes the node's id and state there,
- * from the state loop, and reads nothing. */
+ * Unix socket, which only its network namespace can reach. It writes the node's id, its state and
+ * whether its replicas are in sync there, from the state loop, and reads nothing. */
 
 #include "broker/node/base/config.h"
 
@@ -16,6 +16,6 @@ struct srv_probes *srv_probes_free(struct srv_probes *p);
 
 /* The state of the local broker with this listener, as a static string. NULL if it has no such
  * socket or does not respond. Blocks. */
-const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id);
+const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync);
 
 #endif

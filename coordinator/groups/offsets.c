@@ -432,10 +432,11 @@ int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_reques
                                  : fetch_listed(s, g, req, by_id, arena, ret);
 }
 
-void group_shard_hide_unstable(struct group_shard *s, bool by_id,
+bool group_shard_hide_unstable(struct group_shard *s, bool by_id,
                                struct kw_offset_fetch_response_group *response)
 {
     const struct group *g = group_find(s, response->group_id);
+    bool hidden = false;
     for (int32_t i = 0; g != NULL && g->unstable != NULL && i < response->topics_count; i++) {
         struct kw_offset_fetch_response_group_topic *t = &response->topics[i];
         struct kw_str name = by_id ? kw_str_null() : t->name;
@@ -450,8 +451,10 @@ void group_shard_hide_unstable(struct group_shard *s, bool by_id,
             fill_offset(NULL, p);
             p->committed_leader_epoch = -1;
             p->error_code = KW_UNSTABLE_OFFSET_COMMIT;
+            hidden = true;
         }
     }
+    return hidden;
 }
 
 /* ---- OffsetDelete

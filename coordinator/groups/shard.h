@@ -172,8 +172,9 @@ int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_reques
                       bool by_id, struct kb_arena *arena,
                       struct kw_offset_fetch_response_group *ret);
 /* For require_stable: in a response of group_shard_fetch, replace each offset that an open
- * transaction may still change by UNSTABLE_OFFSET_COMMIT. */
-void group_shard_hide_unstable(struct group_shard *s, bool by_id,
+ * transaction may still change by UNSTABLE_OFFSET_COMMIT.
+ * Returns whether there was one. */
+bool group_shard_hide_unstable(struct group_shard *s, bool by_id,
                                struct kw_offset_fetch_response_group *response);
 int group_shard_delete_offsets(struct group_shard *s, const struct kw_offset_delete_request *req,
                                struct kb_arena *arena, struct kw_offset_delete_response *ret,

@@ -190,6 +190,8 @@ struct meta_heartbeat_request {
     uint64_t applied_index; /* durably applied */
     bool want_unfence;
     bool want_stop;
+    bool stopped;      /* after may_stop: the next tick fences it */
+    bool keeps_groups; /* its group coordinators are not to move to their preferred leaders now */
     uint64_t disk_stall_ms;    /* age of the oldest unfinished sync of partition data */
     bool disk_full;            /* a log found no space: treated as stalled at once */
     const int32_t *dead_links; /* brokers whose data link has been down for 1 s (4.8) */

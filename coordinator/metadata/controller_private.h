@@ -34,6 +34,8 @@ struct meta_session {
     uint64_t fenced_ms;              /* by this controller; 0 = not, or it has returned since */
     uint64_t gave_up_ms;             /* last asked for another leader (1.7, 9.3); 0 = never */
     bool stalled;                    /* rule 9.4, by its last heartbeat */
+    bool keeps_groups;               /* by its last heartbeat */
+    uint64_t stopped_epoch;          /* broker epoch that has announced its exit; 0 = none */
     bool stall_known;                /* it has sent one to this controller */
     uint64_t reported_epoch;         /* broker epoch the reports belong to; 0 = none */
     struct meta_log_report *reports; /* by (topic id, partition) */

@@ -14,6 +14,8 @@ static void take_soft_state(struct meta_controller *c, struct meta_session *s,
         c->recheck_stall = true;
         c->unbalanced = true;
     }
+    c->unbalanced |= s->keeps_groups && !req->keeps_groups;
+    s->keeps_groups = req->keeps_groups;
     s->stalled = stalled;
     s->stall_known = true;
     c->recheck_links |= req->dead_links_count > 0;
@@ -106,6 +108,10 @@ void meta_controller_heartbeat(struct meta_controller *c, uint64_t now_ms,
     struct meta_plan plan = meta_plan_make(c, now_ms, result);
     if (req->want_stop) {
         ret->may_stop = stop(&plan, b);
+        if (req->stopped) {
+            s->stopped_epoch = b->epoch;
+            ret->fenced = true;
+        }
     } else if (b->fenced) {
         widen_grace(c, s, now_ms);
         if (req->want_unfence && s->reported_epoch == b->epoch && req->applied_index >= b->epoch) {

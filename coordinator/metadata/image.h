@@ -295,6 +295,7 @@ const struct meta_endpoint *meta_broker_endpoint(const struct meta_broker *b, co
 
 /* The Raft log lies on each disk as partition 0 of this name, which no topic may therefore have. */
 #define META_LOG_TOPIC "__cluster_metadata"
+#define META_OFFSETS_TOPIC "__consumer_offsets"
 
 /* Kafka's rules for topic names: 0, or -KB_EINVAL and a static sentence in *ret_why (may be NULL).
  */

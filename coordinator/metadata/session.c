@@ -65,6 +65,8 @@ uint64_t meta_session_dead_at(const struct meta_controller *c, const struct meta
     const struct meta_session *s = meta_session_find(c, b->id);
     if (s == NULL)
         return c->scanning ? c->scan_until_ms : 0;
+    if (s->stopped_epoch == b->epoch)
+        return 0;
     if (s->link == META_LINK_DEAD)
         return s->link_since_ms;
     if (s->incarnation != b->incarnation) {

@@ -209,6 +209,9 @@ static const struct meta_key settings[] = {
             "A follower leaves the ISR when it has not caught up for this long.")},
     {KEY("auto.leader.rebalance.enable", BOOLEAN, "true",
          "Move leadership back to preferred replicas automatically.")},
+    {NUMBER("leader.imbalance.check.interval.seconds", LONG, "2", 0, INT64_MAX,
+            "Leadership moves to a preferred replica at most this long after it is in sync."),
+     .kafka_default = "300"},
     {KEY("controlled.shutdown.enable", BOOLEAN, "true",
          "Move leadership to other brokers before stopping.")},
     {NUMBER(

@@ -54,6 +54,8 @@ static const char *death_reason(const struct meta_controller *c, const struct me
     const struct meta_session *s = meta_session_find(c, b->id);
     if (s == NULL || s->link == META_LINK_NONE)
         return "never_linked";
+    if (s->stopped_epoch == b->epoch)
+        return "stopped";
     if (s->link == META_LINK_DEAD)
         return "refused_or_absent";
     if (s->incarnation != b->incarnation)
@@ -180,6 +182,10 @@ static void visit_preferred(struct meta_plan *plan, const struct meta_partition 
     int32_t preferred = p->replicas[0];
     if (p->leader < 0 || p->leader == preferred || !meta_partition_in_isr(p, preferred) ||
         !meta_plan_fit(plan, preferred) || plan->result->records.count >= META_BALANCE_BATCH)
+        return;
+    /* librdkafka stops consuming if the coordinator moves while it waits for stable offsets. */
+    const struct meta_session *leader = meta_session_find(plan->c, p->leader);
+    if (leader != NULL && leader->keeps_groups && strcmp(p->topic->name, META_OFFSETS_TOPIC) == 0)
         return;
     /* It just said that it cannot lead: try again later. */
     const struct meta_session *s = meta_session_find(plan->c, preferred);

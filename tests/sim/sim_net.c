@@ -245,7 +245,7 @@ static struct sim_host *find_host(struct sim_host *asking, const char *name)
         if (strcmp(w->hosts[i]->name, name) == 0)
             return w->hosts[i];
     }
-    return NULL;
+    return sim_find_by_service_name(asking, name);
 }
 
 static struct sim_listener *find_listener(const struct sim_host *h, uint16_t port)

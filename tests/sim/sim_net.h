@@ -25,6 +25,9 @@ void sim_net_set_all(struct sim_world *w, const struct sim_link_settings *settin
 /* One direction of one pair. */
 struct sim_link_settings *sim_net_link(struct sim_host *from, struct sim_host *to);
 
+/* A second name, which several hosts may share. Borrowed; NULL removes it. */
+void sim_host_set_service_name(struct sim_host *h, const char *name);
+
 /* Cut and heal one direction; what was sent meanwhile arrives some time after healing. */
 void sim_net_cut(struct sim_host *from, struct sim_host *to);
 void sim_net_heal(struct sim_host *from, struct sim_host *to);

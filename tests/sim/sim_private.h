@@ -91,6 +91,7 @@ STAILQ_HEAD(sim_item_queue, sim_item);
 struct sim_host {
     struct sim_world *world;
     char *name;
+    const char *service_name; /* NULL = none */
     size_t index;
     struct sim_disk *disk;
     struct sim_env *env; /* the running process, or a down one not yet freed */
@@ -233,6 +234,9 @@ struct kb_view sim_conn_partial_frame(const struct kb_conn *conn, uint32_t *ret_
 bool sim_conn_congested(const struct kb_conn *conn);
 void sim_conn_pause(struct kb_conn *conn);
 void sim_conn_resume(struct kb_conn *conn);
+struct sim_host *sim_find_by_service_name(struct sim_host *asking, const char *name);
+struct kb_lookup *sim_lookup(struct kb_env *env, const char *host, kb_lookup_fn *fn, void *arg);
+void sim_lookup_cancel(struct kb_lookup *lookup);
 void sim_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t send_high_bytes);
 void sim_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget);
 void sim_conn_close(struct kb_conn *conn, bool after_send);

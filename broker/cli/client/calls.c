@@ -8,6 +8,18 @@
 struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t port,
                                int16_t api_key, const ProtobufCMessage *request)
 {
+    return cli_calls_add_as(set, host, port, NULL, api_key, request);
+}
+
+bool cli_call_other_address(const struct cli_call *call, size_t index, char ret[CLI_ADDRESS_BYTES])
+{
+    return call->peer_->conn != NULL && cli_conn_other_address(call->peer_->conn, index, ret);
+}
+
+struct cli_call *cli_calls_add_as(struct cli_calls *set, const char *host, uint16_t port,
+                                  const char *tls_name, int16_t api_key,
+                                  const ProtobufCMessage *request)
+{
     if (set->wire_ == NULL) {
         const struct cli_wire_options options = {.use = CLI_WIRE_PRIVATE,
                                                  .loop = &set->loop_,
@@ -25,6 +37,7 @@ struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     kb_array_reserve(set->calls, set->count, set->capacity);
     set->calls[set->count++] = call;
+    p->tls_name = tls_name;
     wire_peer_open(p);
     return call;
 }

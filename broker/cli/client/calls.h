@@ -1,6 +1,7 @@
 #ifndef CLI_CALLS_H
 #define CLI_CALLS_H
 
+#include "broker/cli/client/conn.h"
 #include "broker/cli/client/wire.h"
 #include "proto/cluster/unpack.h"
 
@@ -35,6 +36,13 @@ struct cli_calls {
 /* Start a call on a connection of its own. The request is copied. */
 struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t port,
                                int16_t api_key, const ProtobufCMessage *request);
+/* The same, to an address of tls_name, for which the certificate must be valid. It must outlive
+ * the set. NULL: host. */
+struct cli_call *cli_calls_add_as(struct cli_calls *set, const char *host, uint16_t port,
+                                  const char *tls_name, int16_t api_key,
+                                  const ProtobufCMessage *request);
+/* As cli_conn_other_address, for a call that has succeeded. */
+bool cli_call_other_address(const struct cli_call *call, size_t index, char ret[CLI_ADDRESS_BYTES]);
 /* Wait until all calls are done; at the deadline the rest fail with -ETIMEDOUT. `done` runs once
  * for each call and may add calls; it may be NULL. */
 typedef void cli_done_fn(void *arg, struct cli_call *call);

@@ -296,9 +296,21 @@ struct cli_conn *cli_conn_new(struct cli_loop *l, const char *host, uint16_t por
     return c;
 }
 
-void cli_conn_secure(struct cli_conn *c, const struct cli_security *security)
+void cli_conn_secure(struct cli_conn *c, const struct cli_security *security, const char *name)
 {
-    c->tunnel = cli_tunnel_new(security, c->lookup->host);
+    c->tunnel = cli_tunnel_new(security, name);
+}
+
+bool cli_conn_other_address(const struct cli_conn *c, size_t index, char ret[CLI_ADDRESS_BYTES])
+{
+    /* Those before the one in use have failed. */
+    for (const struct addrinfo *a = c->open ? c->address->ai_next : NULL; a != NULL;
+         a = a->ai_next) {
+        if (a->ai_family == c->address->ai_family && index-- == 0)
+            return getnameinfo(a->ai_addr, a->ai_addrlen, ret, CLI_ADDRESS_BYTES, NULL, 0,
+                               NI_NUMERICHOST) == 0;
+    }
+    return false;
 }
 
 const char *cli_conn_tls_failure(const struct cli_conn *c)

@@ -30,8 +30,12 @@ struct cli_conn *cli_conn_new(struct cli_loop *l, const char *host, uint16_t por
                               uint64_t connect_timeout_ms, const struct cli_conn_handler *handler,
                               void *arg);
 /* Use TLS if security, which may be NULL, has it. Call it before the loop runs again. on_open then
- * follows the handshake. */
-void cli_conn_secure(struct cli_conn *c, const struct cli_security *security);
+ * follows the handshake. The certificate must be valid for name. */
+void cli_conn_secure(struct cli_conn *c, const struct cli_security *security, const char *name);
+/* The further addresses of an open connection's host, of the family that it uses, by index from 0.
+ * False if there are no more. */
+enum { CLI_ADDRESS_BYTES = 64 };
+bool cli_conn_other_address(const struct cli_conn *c, size_t index, char ret[CLI_ADDRESS_BYTES]);
 /* After on_close with CLI_REFUSED: why TLS failed. Owned by c. */
 const char *cli_conn_tls_failure(const struct cli_conn *c);
 /* No callback runs any more. NULL accepted; returns NULL. */

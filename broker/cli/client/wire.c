@@ -345,7 +345,7 @@ void wire_peer_open(struct wire_peer *p)
                               ? cli_security_node_timeout_ms(o->security)
                               : o->connect_timeout_ms;
     p->conn = cli_conn_new(o->loop, p->host, p->port, timeout_ms, &conn_handler, p);
-    cli_conn_secure(p->conn, o->security);
+    cli_conn_secure(p->conn, o->security, p->tls_name != NULL ? p->tls_name : p->host);
 }
 
 static void peer_connect(struct wire_peer *p)

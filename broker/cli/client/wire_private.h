@@ -30,6 +30,7 @@ struct wire_peer {
     int32_t id;
     char *host;
     uint16_t port;
+    const char *tls_name; /* borrowed; NULL = host */
     struct cli_conn *conn;
     bool ready;          /* open, and its versions are known */
     int result;          /* why it was lost last */

@@ -13,7 +13,7 @@ static json_t *reasons(const struct cli_cluster *c)
     json_t *list = json_array();
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
-        if (n->foreign)
+        if (n->foreign || n->address_of >= 0)
             continue; /* the problems name it */
         if (!cli_node_is_up(n))
             (void)json_array_append_new(
@@ -36,6 +36,13 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
     bool healthy = strcmp(s->state, "running") == 0;
     json_t *why = json_array();
     cli_node_problems(s, why);
+    if (healthy && args->in_sync && (!s->has_replicas_catching_up || s->replicas_catching_up > 0)) {
+        healthy = false;
+        (void)json_array_append_new(
+            why, json_string(s->has_replicas_catching_up
+                                 ? "some of its replicas are not back in their ISRs"
+                                 : "--in-sync needs a broker of release 0.3 or later"));
+    }
     if (args->json && !args->quiet) {
         cli_json_print(args, json_pack("{s:b, s:i, s:s, s:O}", "healthy", healthy, "node_id",
                                        s->node_id, "state", s->state, "reasons", why));
@@ -70,15 +77,20 @@ static int render_health(const struct cli_args *args, FILE *key)
 {
     struct cli_cluster c = {.summary = true};
     Kvorum__StatusResponse probed = KVORUM__STATUS_RESPONSE__INIT;
+    bool in_sync = false;
     if (args->local)
-        probed.state = kc_str(cli_local_probe(args->bootstrap, &probed.node_id));
+        probed.state = kc_str(cli_local_probe(args->bootstrap, &probed.node_id, &in_sync));
     if (probed.state != NULL) {
-        (void)fputs(probed.state, key);
+        probed.has_replicas_catching_up = true;
+        probed.replicas_catching_up = !in_sync;
+        (void)fprintf(key, "%s %d", probed.state, args->in_sync && in_sync);
         return health_local(args, &probed);
     }
     int r = cli_cluster_gather(args, args->local, &c);
     if (r == CLI_OK)
         cli_cluster_key(&c, key);
+    if (r == CLI_OK && args->in_sync)
+        (void)fprintf(key, "%d", c.best->replicas_catching_up > 0);
     if (r == CLI_OK)
         r = args->local ? health_local(args, c.best) : health_cluster(args, &c);
     cli_cluster_release(&c);

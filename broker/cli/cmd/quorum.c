@@ -257,9 +257,9 @@ static void print_view(const struct cli_args *args, const struct cli_cluster *c,
         return;
     }
     if (s == NULL) {
-        cli_table_row(t, "%d\tDOWN\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s", n->id,
-                      n->voter ? "voter" : "-", n->host != NULL ? n->host : "?", n->port,
-                      cli_result_text(n->result));
+        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s", n->id,
+                      n->address_of >= 0 ? cli_node_state(n) : "DOWN", n->voter ? "voter" : "-",
+                      n->host != NULL ? n->host : "?", n->port, cli_result_text(n->result));
         cli_table_color(args, t, CLI_RED);
         return;
     }

@@ -10,6 +10,8 @@ static const char *absence_text(const struct cli_node *n)
 {
     if (n->foreign)
         return "not in this cluster";
+    if (n->address_of >= 0)
+        return "another node has its address";
     return n->refusal != NULL ? "handshake failed" : cli_result_text(n->result);
 }
 

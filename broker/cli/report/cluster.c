@@ -16,7 +16,8 @@ const char *cli_verdict_name(enum cli_verdict v)
 /* ---- asking -----------------------------------------------------------------------------------
  */
 
-static void ask(struct cli_cluster *c, const char *host, uint16_t port)
+/* tls_name: what the certificate must be valid for; NULL = host. */
+static void ask(struct cli_cluster *c, const char *host, uint16_t port, const char *tls_name)
 {
     for (size_t i = 0; i < c->calls_.count; i++) {
         if (c->calls_.calls[i]->port == port && strcmp(c->calls_.calls[i]->host, host) == 0)
@@ -34,7 +35,7 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port)
     q.has_topic_metrics = q.topic_metrics = c->topic_metrics;
     q.has_log_metrics = q.log_metrics = c->log_metrics;
     q.topic = kc_str(c->topic);
-    cli_calls_add(&c->calls_, host, port, KW_API_KVORUM_STATUS, &q.base)->tag = order;
+    cli_calls_add_as(&c->calls_, host, port, tls_name, KW_API_KVORUM_STATUS, &q.base)->tag = order;
 }
 
 static struct cli_node *find_node(const struct cli_cluster *c, int32_t id)
@@ -58,7 +59,7 @@ static struct cli_node *get_node(struct cli_cluster *c, int32_t id)
         return n;
     kb_array_reserve(c->nodes, c->nodes_count, c->nodes_capacity);
     n = &c->nodes[c->nodes_count++];
-    *n = (struct cli_node){.id = id, .result = -ENOTCONN, .seen_age_ms = -1};
+    *n = (struct cli_node){.id = id, .result = -ENOTCONN, .seen_age_ms = -1, .address_of = -1};
     return n;
 }
 
@@ -155,11 +156,15 @@ static void on_answer(void *arg, struct cli_call *call)
         return;
     }
     add_response(c, call, s);
+    char address[CLI_ADDRESS_BYTES]; /* a listed name may stand for the nodes of several clusters */
+    for (size_t i = 0;
+         !c->local_ && call->tag < c->listed_ && cli_call_other_address(call, i, address); i++)
+        ask(c, address, call->port, call->host);
     const char *listener = listener_of(s, call->port);
     for (size_t i = 0; !c->local_ && i < s->n_brokers; i++) {
         const Kvorum__StatusEndpoint *e = endpoint_of(s->brokers[i], listener);
         if (e != NULL && !has_responded(c, s->brokers[i]->node_id, s))
-            ask(c, e->host, (uint16_t)e->port);
+            ask(c, e->host, (uint16_t)e->port, NULL);
     }
 }
 
@@ -293,7 +298,7 @@ static void judge_partition(struct cli_cluster *c, const Kvorum__StatusPartition
 
 bool cli_node_votes(const struct cli_node *n)
 {
-    return n->voter && cli_node_is_up(n) &&
+    return n->voter && !n->unreachable && (cli_node_is_up(n) || n->address_of >= 0) &&
            (n->status == NULL || n->status->role == NULL ||
             strcmp(n->status->role, "observer") != 0);
 }
@@ -364,6 +369,10 @@ static void judge(struct cli_cluster *c)
     }
     take_voters(c);
     infer_controllers(c);
+    cli_reach_mark(c);
+    const struct cli_node *leader = find_node(c, c->best->leader_id);
+    if (c->controller_id < 0 && leader != NULL && leader->address_of >= 0)
+        c->controller_id = leader->id;
     for (size_t i = 0; i < c->best->n_partitions; i++)
         judge_partition(c, c->best->partitions[i]);
     count_unlisted(c);
@@ -474,7 +483,7 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
         uint16_t port = 0;
         if (cli_address_next(&at, &host, &port) < 0)
             return cli_bootstrap_fail(args->bootstrap);
-        ask(c, host, port);
+        ask(c, host, port, NULL);
         (void)kb_free(host);
         if (local)
             break;
@@ -518,7 +527,7 @@ const char *cli_node_state(const struct cli_node *n)
     if (n->indirect)
         return n->fenced ? "fenced" : "running";
     if (n->status == NULL)
-        return n->foreign ? "other cluster" : "DOWN";
+        return n->foreign ? "other cluster" : n->address_of >= 0 ? "shared address" : "DOWN";
     if (strcmp(n->status->state, "running") != 0)
         return n->status->state;
     return n->fenced ? "fenced" : n->status->disk_full ? "out of space" : "running";

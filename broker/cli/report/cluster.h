@@ -22,6 +22,10 @@ struct cli_node {
     bool controller_only;
     bool indirect;       /* it has no client listener, and the others report that it runs */
     bool foreign;        /* the node with this id responded, but from another cluster */
+    bool unreachable;    /* a voter that the controller does not reach */
+    int32_t address_of;  /* it runs, but this other node advertises its address too; -1 = not so */
+    const char *failure; /* why node failure_by cannot connect to it, or NULL */
+    int32_t failure_by;
     int64_t seen_age_ms; /* -1 = nobody heard from it */
     const char *refusal; /* why the handshake of node refusal_by with it fails, or NULL */
     int32_t refusal_by;
@@ -86,7 +90,7 @@ static inline bool cli_node_is_up(const struct cli_node *n)
 {
     return n->status != NULL || n->indirect;
 }
-/* It is up and takes part: a voter's id with another data directory has no vote. */
+/* It is up and takes part: the controller reaches it, and it has the voter's data directory. */
 bool cli_node_votes(const struct cli_node *n);
 /* "running", "DOWN", "fenced", "out of space", … */
 const char *cli_node_state(const struct cli_node *n);
@@ -112,6 +116,13 @@ void cli_identity_select(struct cli_cluster *c);
 void cli_identity_problems(const struct cli_cluster *c, json_t *list);
 /* A new array of the responses that are not shown. */
 json_t *cli_identity_json(const struct cli_cluster *c);
+
+/* ---- reach.c: which nodes cannot be reached, by whom and why ---- */
+
+/* Set unreachable, address_of and failure in c->nodes, whose roles must be known. */
+void cli_reach_mark(struct cli_cluster *c);
+/* Append a sentence for each node that these concern. */
+void cli_reach_problems(const struct cli_cluster *c, json_t *list);
 
 /* ---- notices.c: disks, limits and risky settings ---- */
 

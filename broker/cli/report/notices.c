@@ -89,8 +89,10 @@ static void report_servers(const Kvorum__StatusResponse *s, json_t *list)
                           "only nodes of this cluster.",
                           s->node_id, server->host, server->port, server->refusal);
         else if (s->cluster_id == NULL)
-            kb_buf_printf(&text, "node %d waits for %s:%u of controller.quorum.bootstrap.servers.",
-                          s->node_id, server->host, server->port);
+            kb_buf_printf(
+                &text, "node %d waits for %s:%u of controller.quorum.bootstrap.servers%s%s.",
+                s->node_id, server->host, server->port, server->obstacle != NULL ? ": " : "",
+                server->obstacle != NULL ? server->obstacle : "");
         cli_sentence_add(list, &text);
     }
 }

@@ -115,7 +115,8 @@ static void voteless(const struct cli_cluster *c, const char *before, struct kb_
 {
     bool *marks = kb_new_array(bool, c->nodes_count);
     for (size_t i = 0; i < c->nodes_count; i++)
-        marks[i] = c->nodes[i].voter && c->nodes[i].status != NULL && !cli_node_votes(&c->nodes[i]);
+        marks[i] = c->nodes[i].voter && c->nodes[i].status != NULL && !c->nodes[i].unreachable &&
+                   !cli_node_votes(&c->nodes[i]);
     if (memchr(marks, true, c->nodes_count) != NULL) {
         kb_buf_append_str(ret, before);
         kb_buf_append_str(ret, "without a vote, which another data directory has: ");
@@ -317,6 +318,7 @@ json_t *cli_words_problems(const struct cli_cluster *c)
     json_t *list = json_array();
     struct kb_buf text = {0};
     cli_identity_problems(c, list);
+    cli_reach_problems(c, list);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
         if (n->status != NULL)

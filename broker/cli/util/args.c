@@ -53,6 +53,8 @@ static const struct {
                        "print no progress or status messages"},
     [CLI_OPT_LOCAL] = {'L', "local", NULL, SWITCH, AT(local), 0, 0,
                        "only the local broker, or the first address of -b"},
+    [CLI_OPT_IN_SYNC] = {0, "in-sync", NULL, SWITCH, AT(in_sync), 0, 0,
+                         "with --local: its replicas must also be back in their ISRs"},
     [CLI_OPT_WATCH] = {'w', "watch", NULL, SWITCH, AT(watch), 0, 0,
                        "keep running and show changes"},
     [CLI_OPT_WAIT] = {0, "wait", NULL, SWITCH, AT(wait), 0, 0,

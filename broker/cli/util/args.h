@@ -29,6 +29,7 @@ enum cli_option {
     CLI_OPT_TIMEOUT,
     CLI_OPT_QUIET,
     CLI_OPT_LOCAL,
+    CLI_OPT_IN_SYNC,
     CLI_OPT_WATCH,
     CLI_OPT_WAIT,
     CLI_OPT_YES,
@@ -106,6 +107,7 @@ struct cli_args {
     const char *client_id;                /* NULL: the default */
     int64_t timeout_ms;                   /* of the whole command */
     bool quiet;
+    bool in_sync;
     bool local;
     bool watch;
     bool wait;

@@ -19,13 +19,13 @@ bool cli_local_address(char *ret, size_t ret_size)
     return found;
 }
 
-const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id)
+const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *ret_in_sync)
 {
     char *host = NULL;
     uint16_t port = 0;
     if (broker == NULL || broker->probe == NULL || cli_address_next(&bootstrap, &host, &port) < 0)
         return NULL;
-    const char *state = broker->probe(host, port, ret_node_id);
+    const char *state = broker->probe(host, port, ret_node_id, ret_in_sync);
     (void)kb_free(host);
     return state;
 }

@@ -12,7 +12,8 @@ struct cli_local {
     char *(*address)(void); /* host:port of the local broker; NULL = not configured */
     json_t *(*keys)(void);  /* as described for srv_key_catalog */
     char *(*variable_key)(const char *variable); /* NULL = it sets no key */
-    const char *(*probe)(const char *host, uint16_t port, int32_t *ret_node_id); /* static */
+    const char *(*probe)(const char *host, uint16_t port, int32_t *ret_node_id,
+                         bool *ret_in_sync); /* static */
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);
@@ -21,7 +22,7 @@ void cli_local_set(const struct cli_local *local);
 bool cli_local_address(char *ret, size_t ret_size);
 /* The state of a secured broker on this machine at the first address of the list, without a login.
  * A static string, or NULL if there is no such broker. */
-const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id);
+const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *ret_in_sync);
 /* A new array. */
 json_t *cli_local_keys(void);
 /* A new string: the key that word sets if it is an environment variable, else word. */

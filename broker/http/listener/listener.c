@@ -155,7 +155,7 @@ struct http_listener *http_listener_open(const struct srv_config *config, uint64
     TAILQ_INIT(&l->connections);
     TAILQ_INIT(&l->jobs);
     (void)pthread_mutex_init(&l->lock, NULL);
-    http_listener_publish(l, NODE_STARTING, json_array());
+    http_listener_publish(l, NODE_STARTING, 0, json_array());
     char *tls_error = load_certificate(l);
     const char *why = tls_error != NULL ? tls_error : start(l);
     if (why == NULL)
@@ -194,7 +194,8 @@ struct http_listener *http_listener_close(struct http_listener *l)
     return kb_free(l);
 }
 
-void http_listener_publish(struct http_listener *l, enum node_state state, json_t *peers)
+void http_listener_publish(struct http_listener *l, enum node_state state,
+                           uint32_t replicas_catching_up, json_t *peers)
 {
     /* The state thread never waits for this one. The next call makes up for a skipped one. */
     if (pthread_mutex_trylock(&l->lock) != 0) {
@@ -202,6 +203,6 @@ void http_listener_publish(struct http_listener *l, enum node_state state, json_
         return;
     }
     json_decref(l->snapshot.peers);
-    l->snapshot = (struct http_snapshot){state, peers, cli_now_ms()};
+    l->snapshot = (struct http_snapshot){state, replicas_catching_up, peers, cli_now_ms()};
     (void)pthread_mutex_unlock(&l->lock);
 }

@@ -14,6 +14,7 @@ struct http_listener *http_listener_open(const struct srv_config *config, uint64
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */
 struct http_listener *http_listener_close(struct http_listener *l);
 /* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */
-void http_listener_publish(struct http_listener *l, enum node_state state, json_t *peers);
+void http_listener_publish(struct http_listener *l, enum node_state state,
+                           uint32_t replicas_catching_up, json_t *peers);
 
 #endif

@@ -25,6 +25,7 @@ enum {
 /* What the state thread last published. */
 struct http_snapshot {
     enum node_state state;
+    uint32_t replicas_catching_up;
     json_t *peers;
     uint64_t at_ms;
 };

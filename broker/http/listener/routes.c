@@ -12,13 +12,23 @@ static const char *header(struct evhttp_request *rq, const char *name)
     return evhttp_find_header(evhttp_request_get_input_headers(rq), name);
 }
 
-static void reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, bool readiness)
+static bool is_probe(const char *path)
+{
+    return strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0 ||
+           strcmp(path, "/readyz/in-sync") == 0;
+}
+
+static void reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, const char *path)
 {
     bool live = cli_now_ms() < s->at_ms + STALLED_MS;
-    bool ok = live && (!readiness || s->state == NODE_RUNNING);
-    http_reply_json(
-        rq, ok ? HTTP_STATUS_OK : HTTP_STATUS_UNAVAILABLE,
-        json_pack("{s:b, s:s}", "ok", ok, "state", live ? node_state_name(s->state) : "stalled"));
+    bool ok = live && (strcmp(path, "/livez") == 0 || s->state == NODE_RUNNING);
+    const char *state = live ? node_state_name(s->state) : "stalled";
+    if (ok && strcmp(path, "/readyz/in-sync") == 0 && s->replicas_catching_up > 0) {
+        ok = false;
+        state = "catching up";
+    }
+    http_reply_json(rq, ok ? HTTP_STATUS_OK : HTTP_STATUS_UNAVAILABLE,
+                    json_pack("{s:b, s:s}", "ok", ok, "state", state));
 }
 
 /* The query gets the listener's trust store but never its key, which would identify the broker. */
@@ -125,8 +135,8 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
     if ((method & (EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS)) == 0) {
         http_add_header(rq, "Allow", "GET, HEAD, OPTIONS");
         http_reply_error(rq, HTTP_STATUS_BAD_METHOD, "the console is read-only. Use GET");
-    } else if (strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0) {
-        reply_probe(rq, s, strcmp(path, "/readyz") == 0); /* load balancers send any Host */
+    } else if (is_probe(path)) {
+        reply_probe(rq, s, path); /* load balancers send any Host */
     } else if (refusal != NULL) {
         http_reply_error(rq, HTTP_STATUS_FORBIDDEN, refusal);
     } else if (method == EVHTTP_REQ_OPTIONS) {

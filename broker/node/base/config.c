@@ -51,6 +51,7 @@ static const struct binding bindings[] = {
     {BIND("auto.create.topics.enable", auto_create_topics)},
     {BIND("delete.topic.enable", delete_topic_enable)},
     {BIND("auto.leader.rebalance.enable", auto_leader_rebalance)},
+    {BIND("leader.imbalance.check.interval.seconds", leader_rebalance_delay_s)},
     {BIND("offsets.topic.num.partitions", offsets_topic_partitions)},
     {BIND("offsets.topic.replication.factor", offsets_topic_replication_factor),
      .zero_if_unset = true},

@@ -166,6 +166,7 @@ struct node_config {
     bool auto_create_topics;
     bool delete_topic_enable;
     bool auto_leader_rebalance;
+    uint64_t leader_rebalance_delay_s;
     int32_t offsets_topic_partitions;
     int32_t offsets_topic_replication_factor; /* 0 = replication rule 11.5 */
     uint64_t offsets_retention_ms;            /* offsets.retention.minutes, in milliseconds */

@@ -4,6 +4,7 @@
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
 #include "broker/node/base/image.h"
+#include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/scram.h"
 
@@ -159,6 +160,9 @@ void node_controller_elected(struct node *n)
     config.transaction_topic_min_isr = n->config.transaction_topic_min_isr;
     config.delete_topic_enable = n->config.delete_topic_enable;
     config.auto_leader_rebalance = n->config.auto_leader_rebalance;
+    uint64_t delay_s = n->config.leader_rebalance_delay_s;
+    config.leader_rebalance_delay_ms = delay_s < UINT32_MAX / 1000 ? (uint32_t)delay_s * 1000
+                                                                   : UINT32_MAX;
     config.setting = static_setting;
     config.setting_arg = n;
     config.statics = (struct meta_static_configs){.entries = n->static_configs,
@@ -284,6 +288,7 @@ struct command {
         Kvorum__ElectionResponse election;
         Kvorum__ProducerIdsResponse ids;
     } body;
+    int32_t unreachable_voters[NODE_VOTERS_MAX];
     int32_t *error; /* where the top-level error goes */
 };
 
@@ -414,6 +419,8 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
         .applied_index = q->applied_index,
         .want_unfence = q->want_unfence,
         .want_stop = q->want_stop,
+        .stopped = q->stopped,
+        .keeps_groups = q->keeps_groups,
         .disk_stall_ms = q->disk_stall_ms,
         .disk_full = q->disk_full,
         .dead_links = q->dead_links,
@@ -432,6 +439,9 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     k->body.heartbeat.may_stop = answer.may_stop;
     k->body.heartbeat.has_round = 1;
     k->body.heartbeat.round = q->round;
+    k->body.heartbeat.unreachable_voters = k->unreachable_voters;
+    k->body.heartbeat.n_unreachable_voters = node_peers_unreachable_voters(n,
+                                                                           k->unreachable_voters);
     command_submit(k, &result);
     run_ticks(n);
 }

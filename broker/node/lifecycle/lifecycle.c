@@ -2,9 +2,11 @@
  * its replicas want of the controller is in proposals.c. */
 #include "broker/node/peer/hello.h"
 #include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/lifecycle/topology.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/peer/shared_port.h"
+#include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 
@@ -14,6 +16,7 @@ enum {
     EXIT_AFTER_MS = 1000,   /* after a failed disk: time to hand leaderships over */
     STOP_APPLY_MS = 300,    /* for what the controller moved to be replayed here */
     STOP_ALONE_MS = 1000,   /* without a majority nobody can take leaderships over */
+    KEEP_GROUPS_MS = 5000,  /* longer than a client waits before it asks again */
     FULL_CLEAR_MS = 2500,   /* more than the second after which logs ask for space again */
 };
 
@@ -36,10 +39,15 @@ struct node_lifecycle {
     bool want_stop;
     uint64_t stop_deadline_ms;
     uint64_t may_stop_ms; /* the controller has moved what it could; 0 = not yet */
+    uint64_t leaving_ms;  /* it has been asked to fence this broker; 0 = not yet */
     uint64_t alone_ms;    /* while stopping: no majority of voters is linked since; 0 = it is */
     void (*stopped)(struct node *);
     uint64_t exit_ms; /* a disk failed: leave then */
     int exit_error;   /* with which it failed */
+    uint64_t keep_groups_until_ms;
+    int32_t unreachable_voters[NODE_VOTERS_MAX]; /* by the last heartbeat response */
+    size_t unreachable_voters_count;
+    struct node_topology *topology;
     struct kb_timer *beat_timer;
     LIST_HEAD(, ids_call) ids;
     struct kb_log_rate rate;
@@ -61,6 +69,7 @@ void node_lifecycle_start(struct node *n)
     y->controller = -1;
     LIST_INIT(&y->ids);
     y->beat_timer = kb_timer_new(n->env, on_beat_timer, y);
+    y->topology = node_topology_new(n);
     n->lifecycle = y;
     node_proposals_start(n);
 }
@@ -292,12 +301,33 @@ static bool leads_any(const struct node *n)
     return false;
 }
 
+static bool has_other_live_broker(const struct node *n)
+{
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(n->image, i);
+        if (b->id != n->config.node_id && !b->fenced && !b->controller_only)
+            return true;
+    }
+    return false;
+}
+
 /* The answer may overtake the records it rests on. Whoever writes here should hear who leads now
  * before we go; what nobody else can lead stays here. */
 static void stop_when_moved(struct node *n, uint64_t now_ms)
 {
-    if (!leads_any(n) || now_ms - n->lifecycle->may_stop_ms >= STOP_APPLY_MS)
+    struct node_lifecycle *y = n->lifecycle;
+    if (y->stopped == NULL ||
+        (y->leaving_ms == 0 && leads_any(n) && now_ms - y->may_stop_ms < STOP_APPLY_MS))
+        return;
+    /* Once the process has ended, the other brokers must no longer list it. */
+    if (n->fenced || !has_other_live_broker(n) ||
+        (y->leaving_ms != 0 && now_ms - y->leaving_ms >= STOP_APPLY_MS)) {
         stop_finish(n);
+    } else if (y->leaving_ms == 0) {
+        y->leaving_ms = now_ms;
+        y->beating = false;
+        beat(n);
+    }
 }
 
 /* Evidence is no younger than the question, and what the controller in this process answers no
@@ -343,7 +373,12 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
     }
     if (!r->fenced && !node_quorum_is_full(n)) /* else it would not learn that it was replaced */
         note_heard(n, sent_ms);
-    if (y->want_stop && r->may_stop && y->may_stop_ms == 0) {
+    y->unreachable_voters_count = 0;
+    for (size_t i = 0; i < r->n_unreachable_voters && i < NODE_VOTERS_MAX; i++)
+        y->unreachable_voters[y->unreachable_voters_count++] = r->unreachable_voters[i];
+    if (y->leaving_ms != 0 && !r->fenced) { /* an older controller waits for the link to close */
+        stop_finish(n);
+    } else if (y->want_stop && r->may_stop && y->may_stop_ms == 0) {
         y->may_stop_ms = node_now(n);
         stop_when_moved(n, y->may_stop_ms);
     }
@@ -416,6 +451,8 @@ static void beat(struct node *n)
     q.want_unfence = y->epoch_durable && !y->want_stop && y->exit_ms == 0;
     q.has_want_stop = 1;
     q.want_stop = y->want_stop;
+    q.has_stopped = q.stopped = y->leaving_ms != 0;
+    q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
     q.has_disk_stall_ms = 1;
     q.disk_stall_ms = stall_ms;
     q.has_disk_full = 1;
@@ -438,6 +475,29 @@ static void on_beat_timer(void *arg)
 {
     struct node_lifecycle *y = arg;
     beat(y->node);
+}
+
+void node_lifecycle_keep_groups(struct node *n)
+{
+    struct node_lifecycle *y = n->lifecycle;
+    if (node_now(n) >= y->keep_groups_until_ms)
+        kb_timer_arm(y->beat_timer, 0);
+    y->keep_groups_until_ms = node_now(n) + KEEP_GROUPS_MS;
+}
+
+bool node_lifecycle_hears_controller(struct node *n)
+{
+    return n->heartbeat_ms != 0 && node_now(n) < n->heartbeat_ms + n->config.times.broker_session;
+}
+
+size_t node_lifecycle_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX])
+{
+    if (node_quorum_is_leader(n))
+        return node_peers_unreachable_voters(n, ret);
+    if (!node_lifecycle_hears_controller(n))
+        return 0;
+    memcpy(ret, n->lifecycle->unreachable_voters, sizeof(n->lifecycle->unreachable_voters));
+    return n->lifecycle->unreachable_voters_count;
 }
 
 /* ---- what the committed image says of this broker
@@ -637,6 +697,7 @@ void node_lifecycle_tick(struct node *n, uint64_t now_ms)
         now_ms >= y->epoch_retry_ms)
         epoch_write(n);
     register_if_due(n);
+    node_topology_tick(y->topology, now_ms);
     node_proposals_tick(n, now_ms, y->registered);
     if (y->stopped != NULL)
         stop_check(n, now_ms);
@@ -668,5 +729,6 @@ void node_lifecycle_free(struct node *n)
         (void)kb_free(c);
     }
     (void)kb_timer_free(y->beat_timer);
+    (void)node_topology_free(y->topology);
     n->lifecycle = kb_free(y);
 }

@@ -19,6 +19,14 @@ void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struc
 /* Unlike disk_full, which heartbeats update, this is also right before the registration. */
 bool node_lifecycle_disk_is_full(const struct node *n);
 void node_lifecycle_disk_failed(struct node *n, int error);
+/* A consumer has been told to wait for stable offsets. For some seconds, the controller will not
+ * move this broker's group coordinators to their preferred leaders. */
+void node_lifecycle_keep_groups(struct node *n);
+/* The controller has accepted a heartbeat of this unfenced node within the session timeout. */
+bool node_lifecycle_hears_controller(struct node *n);
+/* The voters that the controller does not reach, as far as this node knows. Returns their number.
+ */
+size_t node_lifecycle_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX]);
 /* A block of producer ids; fn(first, count) or count 0 on failure. */
 typedef void node_producer_ids_fn(void *arg, int64_t first, int32_t count);
 void node_lifecycle_producer_ids(struct node *n, node_producer_ids_fn *fn, void *arg);

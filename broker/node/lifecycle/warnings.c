@@ -21,7 +21,8 @@ static void tell_voters(const struct node *n)
     if (same != count || same != n->config.voters_count)
         kb_log_warn("node",
                     "event=voters_differ node=%d here=%s cluster=%s why=\"the metadata log "
-                    "decides who votes; update controller.quorum.voters, which this node needs if "
+                    "decides who votes; add missing voters with kvorum quorum add, or update "
+                    "controller.quorum.voters, which this node needs if "
                     "it loses its data\"",
                     n->config.node_id, (const char *)here.data, (const char *)cluster.data);
     kb_buf_release(&here);

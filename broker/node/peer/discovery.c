@@ -1,19 +1,16 @@
-/* A probe is a hello addressed to no node. Every release refuses it with its own hello, which names
- * its node id, incarnation and cluster, and keeps no state for it. */
 #include "broker/node/peer/discovery.h"
 
 #include <stdio.h>
 
-#include "broker/node/peer/frame.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/peer/private.h"
+#include "broker/node/peer/probe.h"
+#include "broker/node/peer/route.h"
+#include "broker/node/peer/service_name.h"
 
 enum {
-    PROBE_TIMEOUT_MS = 2000,
     PROBE_RETRY_MS = 200,
     PROBE_RETRY_CONNECTED_MS = 1000,
-    PROBE_BYTES_MAX = 1 << 20,
-    REPORT_AFTER_MS = 3000, /* nodes that start together need no warning */
     REFUSAL_KEPT_MS = 5000, /* outlasts the next probe */
     REPORT_EVERY_MS = 30000,
 };
@@ -22,8 +19,9 @@ struct probe {
     struct node_discovery *discovery;
     struct node_voter_config *address; /* in node.config */
     struct kb_uuid directory;          /* of the node that responded */
-    struct kb_conn *conn;
-    uint64_t due_ms; /* with conn: its timeout; without: the next attempt */
+    struct node_probe probe;
+    uint64_t due_ms;     /* of the next attempt */
+    const char *silence; /* why the last one got no response, or NULL */
     char refusal[NODE_HELLO_REFUSAL_SIZE];
     uint64_t refused_until_ms;
     struct kb_log_rate unreachable_rate;
@@ -36,11 +34,36 @@ struct node_discovery {
     bool connected;
     struct probe probes[NODE_VOTERS_MAX];
     size_t count;
+    struct node_service_name *name; /* NULL unless count is 1 */
 };
 
 bool node_discovery_complete(const struct node *n)
 {
+    const struct node_discovery *d = n->network->discovery;
+    if (d != NULL && d->name != NULL && n->config.voters[0].id == n->config.node_id)
+        return node_service_name_allows_bootstrap(d->name);
     return node_configured_voter(n, -1) == NULL;
+}
+
+bool node_discovery_lists_self(const struct node *n)
+{
+    const struct node_discovery *d = n->network->discovery;
+    return node_configured_voter(n, n->config.node_id) != NULL ||
+           (d != NULL && d->name != NULL && node_service_name_includes_self(d->name));
+}
+
+static bool has_several_addresses(const struct node_discovery *d)
+{
+    return d->name != NULL && node_service_name_has_several(d->name);
+}
+
+const char *node_discovery_obstacle(const struct node *n, size_t index)
+{
+    const struct node_discovery *d = n->network->discovery;
+    if (d == NULL)
+        return NULL;
+    return has_several_addresses(d) ? node_service_name_obstacle(d->name)
+                                    : d->probes[index].silence;
 }
 
 const char *node_discovery_refusal(struct node *n, size_t index)
@@ -113,19 +136,12 @@ static void report_refused(struct probe *p, const char *why)
             p->address->host, p->address->port, why);
 }
 
-static void take_hello(struct probe *p, const Kvorum__PeerHello *h)
+static void take_hello(struct probe *p, const Kvorum__PeerHello *h, bool self)
 {
     struct node_discovery *d = p->discovery;
     struct node *n = d->node;
-    char text[NODE_HELLO_REFUSAL_SIZE];
-    bool self = h->node_id == n->config.node_id && h->incarnation == n->process_id;
-    const char *why = self ? NULL : node_hello_refusal(n, h, text);
-    if (why == NULL)
-        why = node_hello_impostor(n, p->conn, h, text);
-    if (why == NULL && !self && id_is_taken(p, h))
-        why = "another listed node has the same node id";
-    if (why != NULL) {
-        report_refused(p, why);
+    if (!self && id_is_taken(p, h)) {
+        report_refused(p, "another listed node has the same node id");
         return;
     }
     if (p->address->id != h->node_id)
@@ -146,75 +162,52 @@ static void take_hello(struct probe *p, const Kvorum__PeerHello *h)
 static bool is_wanted(const struct probe *p)
 {
     const struct node *n = p->discovery->node;
-    return !n->network->links_stopped &&
+    return !n->network->links_stopped && !has_several_addresses(p->discovery) &&
            (p->address->id < 0 ||
             (!p->discovery->connected && p->address->id != n->config.node_id));
 }
 
-static void on_open(struct kb_conn *conn, void *user)
+static void report_waiting(struct probe *p, enum kb_close_reason reason)
 {
-    struct probe *p = user;
-    struct node_hello h;
-    struct kb_chain chain = {0};
-    node_hello_fill(p->discovery->node, NODE_CONTROL, &h);
-    h.body.incarnation = p->discovery->node->process_id;
-    h.body.has_to_node_id = 1;
-    h.body.to_node_id = NODE_HELLO_PROBE;
-    node_frame_write(&chain, &h.message, NULL);
-    kb_conn_send(conn, &chain);
-}
-
-static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
-{
-    struct probe *p = user;
-    struct kb_arena arena;
-    Kvorum__PeerMessage *m = NULL;
-    struct kb_view payload = {0};
-    kb_arena_init(&arena, PROBE_BYTES_MAX);
-    int r = node_frame_read(kb_view_of(frame->data, frame->size), &arena, &m, &payload);
-    if (r < 0 || m->body_case != KVORUM__PEER_MESSAGE__BODY_HELLO)
-        report_refused(p, "it does not speak the peer protocol");
-    else if (is_wanted(p))
-        take_hello(p, m->hello);
-    kb_arena_release(&arena);
-    kb_conn_close(conn);
-}
-
-static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
-{
-    struct probe *p = user;
     struct node *n = p->discovery->node;
     uint64_t now_ms = node_now(n);
     uint64_t suppressed = 0;
-    p->conn = NULL;
-    p->due_ms = now_ms + (p->discovery->connected ? PROBE_RETRY_CONNECTED_MS : PROBE_RETRY_MS);
+    p->silence = node_close_reason_text(reason);
     if (p->address->id < 0 && !p->discovery->connected &&
-        now_ms - n->started_ms >= REPORT_AFTER_MS &&
+        now_ms - n->started_ms >= NODE_UNREACHABLE_MS &&
         kb_log_rate_allow(&p->unreachable_rate, now_ms, REPORT_EVERY_MS, &suppressed))
         kb_log_warn("link",
-                    "event=bootstrap_waiting address=%s:%u closed=%s why=\"a new cluster forms "
+                    "event=bootstrap_waiting address=%s:%u closed=%s why=\"%s; a new cluster forms "
                     "when every node in controller.quorum.bootstrap.servers has responded\"",
-                    p->address->host, p->address->port, kb_close_reason_name(reason));
+                    p->address->host, p->address->port, kb_close_reason_name(reason), p->silence);
+}
+
+static void on_probed(void *arg, const struct node_probe_result *r)
+{
+    struct probe *p = arg;
+    p->silence = NULL;
+    if (!is_wanted(p))
+        return;
+    if (r->refusal != NULL)
+        report_refused(p, r->refusal);
+    else if (r->hello != NULL)
+        take_hello(p, r->hello, r->self);
+    else
+        report_waiting(p, r->reason);
+    p->due_ms = node_now(p->discovery->node) +
+                (p->discovery->connected ? PROBE_RETRY_CONNECTED_MS : PROBE_RETRY_MS);
 }
 
 void node_discovery_tick(struct node *n, uint64_t now_ms)
 {
-    static const struct kb_conn_handler handler = {
-        .on_open = on_open, .on_frame = on_frame, .on_close = on_close};
-    const struct kb_conn_options options = {.frame_bytes_max = PROBE_BYTES_MAX,
-                                            .send_high_bytes = PROBE_BYTES_MAX,
-                                            .control = true,
-                                            .listener = n->controller_listener->name};
-    for (size_t i = 0; n->network->discovery != NULL && i < n->network->discovery->count; i++) {
-        struct probe *p = &n->network->discovery->probes[i];
-        if (now_ms < p->due_ms)
-            continue;
-        p->due_ms = now_ms + PROBE_TIMEOUT_MS;
-        if (p->conn != NULL)
-            kb_conn_close(p->conn);
-        else if (is_wanted(p))
-            p->conn = kb_env_connect(n->env, p->address->host, p->address->port,
-                                     PROBE_TIMEOUT_MS / 2, &options, &handler, p);
+    struct node_discovery *d = n->network->discovery;
+    if (d == NULL)
+        return;
+    node_service_name_tick(d->name, now_ms);
+    for (size_t i = 0; i < d->count; i++) {
+        struct probe *p = &d->probes[i];
+        if (!node_probe_tick(&p->probe, now_ms) && now_ms >= p->due_ms && is_wanted(p))
+            node_probe_start(&p->probe, n, p->address->host, p->address->port, on_probed, p);
     }
 }
 
@@ -234,19 +227,25 @@ void node_discovery_start(struct node *n, void (*resolved)(struct node *))
         if (v->port == own->advertised_port && strcmp(v->host, own->advertised_host) == 0)
             v->id = n->config.node_id;
     }
+    if (d->count == 1)
+        d->name = node_service_name_new(n, resolved);
     node_discovery_tick(n, node_now(n));
 }
 
 void node_discovery_stop(struct node *n)
 {
-    for (size_t i = 0; n->network->discovery != NULL && i < n->network->discovery->count; i++) {
-        if (n->network->discovery->probes[i].conn != NULL)
-            kb_conn_close(n->network->discovery->probes[i].conn);
-    }
+    struct node_discovery *d = n->network->discovery;
+    if (d == NULL)
+        return;
+    node_service_name_stop(d->name);
+    for (size_t i = 0; i < d->count; i++)
+        node_probe_stop(&d->probes[i].probe);
 }
 
 void node_discovery_free(struct node *n)
 {
+    if (n->network->discovery != NULL)
+        (void)node_service_name_free(n->network->discovery->name);
     n->network->discovery = kb_free(n->network->discovery);
 }
 

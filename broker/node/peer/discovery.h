@@ -14,8 +14,12 @@ void node_discovery_tick(struct node *n, uint64_t now_ms);
 void node_discovery_stop(struct node *n);
 void node_discovery_free(struct node *n);
 
-/* Every configured address has its id. */
+/* Every configured address has its id, and none leads to further nodes (service_name.h). */
 bool node_discovery_complete(const struct node *n);
+/* This node is one of the configured voters or bootstrap servers. */
+bool node_discovery_lists_self(const struct node *n);
+/* Why the id of node_config.voters[index] is still unknown, or NULL. Valid until the next event. */
+const char *node_discovery_obstacle(const struct node *n, size_t index);
 /* Why the node at node_config.voters[index] was refused in the last few seconds, or NULL. Valid
  * until the next event. */
 const char *node_discovery_refusal(struct node *n, size_t index);

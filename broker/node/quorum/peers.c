@@ -56,3 +56,18 @@ void node_peers_prune(struct node *n, uint64_t now_ms)
             node_peer_drop_address(p);
     }
 }
+
+size_t node_peers_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX])
+{
+    const struct meta_voter *voters = NULL;
+    size_t voters_count = meta_image_voters(n->image, &voters);
+    size_t count = 0;
+    for (size_t i = 0; i < voters_count && count < NODE_VOTERS_MAX; i++) {
+        struct node_peer *p = node_peer_find(n, voters[i].id);
+        bool reached = p != NULL && !p->dead && node_peer_link(p, NODE_CONTROL) != NULL &&
+                       node_now(n) < p->heard_ms + n->config.times.broker_session;
+        if (!reached && voters[i].id != n->config.node_id)
+            ret[count++] = voters[i].id;
+    }
+    return count;
+}

@@ -9,5 +9,7 @@
 void node_peers_update(struct node *n);
 /* Stop dialling nodes that have lost their vote or left, if the image is known to be current. */
 void node_peers_prune(struct node *n, uint64_t now_ms);
+/* The other voters that this node cannot exchange Raft messages with. Returns their number. */
+size_t node_peers_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX]);
 
 #endif

@@ -118,7 +118,6 @@ static const struct srv_ignored_key keys[] = {
     {"replica.socket.receive.buffer.bytes", replication},
     {"replica.high.watermark.checkpoint.interval.ms", replication},
     {"num.replica.fetchers", replication},
-    {"leader.imbalance.check.interval.seconds", built_in},
     {"log.flush.offset.checkpoint.interval.ms", built_in},
     {"log.flush.start.offset.checkpoint.interval.ms", built_in},
     {"log.dir.failure.timeout.ms", built_in},

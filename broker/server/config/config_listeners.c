@@ -218,14 +218,15 @@ static void finish_controller(struct srv_config *c)
                          l->name);
 }
 
-/* Kafka's sample file names the node itself as the only bootstrap server: nothing to discover. */
+/* Kafka's sample file names the node itself as the only bootstrap server: nothing to discover.
+ * Any other name may have the addresses of several nodes. */
 static bool is_only_bootstrap_server(const struct srv_config *c,
                                      const struct srv_listener_setting *l)
 {
     if (c->observer || c->voters_count != 1 || c->voters[0].id >= 0 || c->voters[0].port != l->port)
         return false;
     const char *host = c->voters[0].host;
-    return strcasecmp(host, l->host) == 0 || (srv_is_loopback(host) && srv_is_wildcard(l->host));
+    return srv_is_loopback(host) && (strcasecmp(host, l->host) == 0 || srv_is_wildcard(l->host));
 }
 
 /* ---- advertised addresses ---- */

@@ -10,6 +10,8 @@
 #define BOOTSTRAP "controller.quorum.bootstrap.servers"
 #define AUTO_JOIN "controller.quorum.auto.join.enable"
 
+enum { FIRST_GENERATED_ID = 1001 }; /* the broker id that ZooKeeper hands out first */
+
 const char *srv_config_quorum_key(const struct srv_config *c)
 {
     return srv_config_has(c, VOTERS)      ? VOTERS
@@ -188,6 +190,11 @@ static void check_zookeeper(struct srv_config *c)
                          "%s: with zookeeper.connect this broker would run alone, but %s=%s needs "
                          "several brokers. %s. For a single broker, set %s=1",
                          v->where, key, srv_config_text(c, key), remedy, key);
+    else if (c->node_id > 1 && c->node_id != FIRST_GENERATED_ID)
+        srv_config_notice(c,
+                          "%s: zookeeper.connect is set and the id is %d, as if there were other "
+                          "brokers, but this broker runs alone, as a cluster of its own. %s",
+                          v->where, (int)c->node_id, remedy);
     else
         srv_config_warn(
             c,

@@ -28,6 +28,12 @@ static void adjust(struct node_config *c)
         (void)kb_free(c->listeners[1].advertised_host);
         c->listeners[1].advertised_host = kb_strdup(f->advertised);
     }
+    if (f->client_host != NULL) {
+        (void)kb_free(c->listeners[0].advertised_host);
+        c->listeners[0].advertised_host = kb_strdup(f->client_host);
+    }
+    c->listeners[0].inter_broker = true;
+    c->listeners[1].unbound = f->shares_port;
     if (f->servers == NULL)
         return;
     for (size_t i = 0; i < c->voters_count; i++)
@@ -39,6 +45,11 @@ static void adjust(struct node_config *c)
         c->voters[i] = (struct node_voter_config){.id = f->by_id ? f->servers[i] - '0' : -1,
                                                   .host = kb_asprintf("node%c", f->servers[i]),
                                                   .port = SIM_SOLO_PEER_PORT};
+    if (f->service != NULL) {
+        ck_assert_uint_eq(c->voters_count, 1);
+        (void)kb_free(c->voters[0].host);
+        c->voters[0].host = kb_strdup(f->service);
+    }
 }
 
 void fleet_begin(uint64_t seed)

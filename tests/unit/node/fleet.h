@@ -15,7 +15,10 @@ struct fleet_node {
     /* Read at each start. */
     const char *servers; /* controller.quorum.bootstrap.servers; NULL = voters 1 to 3 by id */
     const char *cluster_id;
-    const char *advertised; /* host of the controller listener; NULL = its own */
+    const char *advertised;  /* host of the controller listener; NULL = its own */
+    const char *service;     /* the name of the only entry in servers; NULL = that of its node */
+    const char *client_host; /* advertised for the client listener; NULL = its own */
+    bool shares_port;        /* it has no controller listener */
     int16_t level_max;
     bool broker_only;
     bool controller_only;
