@@ -175,7 +175,7 @@ static bool old_refusal(struct node_request *rq, const struct kw_offset_fetch_re
                         int16_t error, struct kw_offset_fetch_response *resp)
 {
     resp->error_code = rq->header.api_version >= 2 ? error : KW_NONE;
-    if (req->topics_count <= 0 || resp->error_code == KW_GROUP_AUTHORIZATION_FAILED)
+    if (req->topics_count <= 0 || rq->header.api_version >= 2)
         return true;
     resp->topics = api_new_array(rq, struct kw_offset_fetch_response_topic, req->topics_count);
     for (int32_t i = 0; resp->topics != NULL && i < req->topics_count; i++) {

@@ -97,7 +97,8 @@ static struct meta_verdict apply_op(struct alteration *a, int8_t op, const char 
     if (k != NULL && value != NULL && (op == OP_APPEND || op == OP_SUBTRACT)) {
         if (k->info.type != META_TYPE_LIST)
             return meta_refuse(arena, KW_INVALID_CONFIG,
-                               "%s is no list: nothing can be appended or subtracted", name);
+                               "Can't %s to key %s because its type is not LIST.",
+                               op == OP_APPEND ? "APPEND" : "SUBTRACT", name);
         const char *current = current_value(a, k, name);
         value = op == OP_APPEND ? list_combine(arena, current, "", value)
                                 : list_combine(arena, current, value, "");

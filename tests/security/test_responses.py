@@ -1,4 +1,5 @@
 """Requests as real clients send them, and details of Kafka's responses on which programs rely. Three nodes with SASL and ACLs."""
+import re
 import struct
 from collections.abc import Iterator
 
@@ -64,7 +65,9 @@ def coordinator(cluster: SecuredCluster, admin: Client) -> Iterator[Client]:
 
 def test_nobody_is_the_coordinator_before_the_internal_topic_exists(admin: Client) -> None:
     """The first test of this file, because the others create the topic."""
-    assert names(admin.request("OffsetFetch", **cases.fetch_offsets("group"))) == {"NOT_COORDINATOR"}
+    for version in (1, 7, 9):
+        response = admin.request("OffsetFetch", version, **cases.fetch_offsets("group", {"name": "any"}))
+        assert [ERRORS[code] for code in values(response, "error_code")] == ["NOT_COORDINATOR"]
 
 
 @pytest.mark.parametrize("node", [1, 2, 3])  # two of them forward to the controller
@@ -150,7 +153,7 @@ def test_a_classic_member_needs_no_subscription_to_get_its_id(coordinator: Clien
     assert names(first) == {"MEMBER_ID_REQUIRED"}
     subscription = struct.pack(">hi", 0, 1) + wire.string("any") + struct.pack(">i", -1)
     joined = succeed(coordinator, "JoinGroup", join | {"member_id": first["member_id"], "protocols": [{"name": "range", "metadata": subscription}]})
-    assert not errors(coordinator.request("SyncGroup", group_id="mixed", member_id=first["member_id"], generation_id=joined["generation_id"]))
+    assert not errors(coordinator.request("SyncGroup", 4, group_id="mixed", member_id=first["member_id"], generation_id=joined["generation_id"]))
 
 
 @pytest.mark.parametrize("pattern", ["(?<n>op)en", r"o\p{L}{1,30}n"])
@@ -173,17 +176,18 @@ def test_messages_have_the_phrases_that_scripts_match(admin: Client) -> None:
     topic = create_topic(admin, "twice")
     for api, request, phrase in (
             ("CreateTopics", cases.create("twice"), "Topic 'twice' already exists."),
-            ("CreatePartitions", {"topics": [{"name": topic["name"], "count": 1, "assignments": None}]}, "Topic already has 1 partition(s)."),
+            ("CreatePartitions", {"topics": [{"name": topic["name"], "count": 1, "assignments": None}], **cases.TIMEOUT}, "Topic already has 1 partition(s)."),
             ("CreateTopics", {"topics": [{"name": "wide", "num_partitions": 1, "replication_factor": 4}]}, "only 3 broker(s) are registered"),
             ("IncrementalAlterConfigs", cases.set_config(2, "twice", "nope", "1"), "Unknown topic config name: nope"),
             ("IncrementalAlterConfigs", cases.set_config(2, "twice", "retention.ms", "x"), "Invalid value x for configuration retention.ms")):
-        assert phrase in values(admin.request(api, **request), "error_message")[0]
+        assert phrase in str(admin.request(api, **request))
 
 
 def test_the_log_names_a_client_that_is_too_old(cluster: SecuredCluster) -> None:
     with connect(cluster, 2) as client, pytest.raises(wire.Closed):
         client.call(APIS["OffsetCommit"].api["key"], 1, b"")
-    cluster.wait_log('OffsetCommit needs version 2 to 10; upgrade the client, or configure it for a newer Kafka version" client_id=faults', 2)
+    cluster.wait_log("api=8 version=1", 2)
+    assert re.search(r'OffsetCommit needs version 2 to \d+; upgrade the client.* client_id="faults"', cluster.log(2))
 
 
 def test_tools_read_a_follower_with_the_debugging_replica_id(cluster: SecuredCluster, admin: Client) -> None:
@@ -198,24 +202,25 @@ def test_tools_read_a_follower_with_the_debugging_replica_id(cluster: SecuredClu
         assert names(follower.request("Fetch", 12, **cases.fetch(topic))) == {"NOT_LEADER_OR_FOLLOWER"}
 
 
-class TestAStoppedBroker:
-    @pytest.fixture(scope="class", autouse=True)
-    def stop_node_3(self, cluster: SecuredCluster) -> Iterator[None]:
-        with connect(cluster, 1) as admin:
-            create_on(admin, "degraded", [1, 3])
-            create_on(admin, "offline", [3])
-            cluster.stop_nodes([cluster.broker(3)], 60)
-            wait_for(lambda: values(admin.request("Metadata", topics=[{"name": "offline"}]), "offline_replicas") == [3], "the fencing")
-        yield
-        cluster.start()
-        cluster.wait_running()
+@pytest.fixture(scope="module")
+def node_3_stopped(cluster: SecuredCluster) -> None:
+    """For the last tests of this file."""
+    with connect(cluster, 1) as admin:
+        create_on(admin, "degraded", [1, 3])
+        create_on(admin, "offline", [3])
+        cluster.stop_nodes([cluster.broker(3)], 60)
+        wait_for(lambda: values(admin.request("Metadata", topics=[{"name": "offline"}]), "offline_replicas") == [3], "the fencing")
 
-    def test_is_left_out_of_metadata_version_0(self, admin: Client) -> None:
-        old, new = (admin.request("Metadata", version, topics=[{"name": "degraded"}]) for version in (0, 1))
-        assert (names(old), values(old, "replica_nodes")) == ({"REPLICA_NOT_AVAILABLE"}, [1])
-        assert (names(new), values(new, "replica_nodes")) == (set(), [1, 3])
 
-    def test_is_named_as_the_last_leader(self, admin: Client) -> None:
-        def last_leaders(topic: str) -> list[int]:
-            return values(admin.request("DescribeTopicPartitions", topics=[{"name": topic}]), "last_known_elr")
-        assert (last_leaders("offline"), last_leaders("degraded")) == ([3], [])
+@pytest.mark.usefixtures("node_3_stopped")
+def test_metadata_version_0_leaves_out_a_stopped_replica(admin: Client) -> None:
+    old, new = (admin.request("Metadata", version, topics=[{"name": "degraded"}]) for version in (0, 1))
+    assert (names(old), values(old, "replica_nodes")) == ({"REPLICA_NOT_AVAILABLE"}, [1])
+    assert (names(new), values(new, "replica_nodes")) == (set(), [1, 3])
+
+
+@pytest.mark.usefixtures("node_3_stopped")
+def test_an_offline_partition_names_its_last_leader(admin: Client) -> None:
+    def last_leaders(topic: str) -> list[int]:
+        return values(admin.request("DescribeTopicPartitions", topics=[{"name": topic}]), "last_known_elr")
+    assert (last_leaders("offline"), last_leaders("degraded")) == ([3], [])

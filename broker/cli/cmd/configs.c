@@ -8,6 +8,7 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/util/local.h"
+#include "coordinator/metadata/config_keys.h"
 #include "proto/base/assert.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
@@ -119,6 +120,38 @@ int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
         return cli_kafka_fail(what, got->results[0].error_code, got->results[0].error_message);
     *ret = &got->results[0];
     return CLI_OK;
+}
+
+/* Like cli_configs_describe. A broker describes its throttles only while they are set, so this adds
+ * the others with their defaults, to be looked up like any key. */
+static int describe_with_throttles(struct cli_client *c, struct kb_arena *arena,
+                                   const struct cli_config_resource *resource, bool words,
+                                   const struct kw_describe_configs_response_result **ret)
+{
+    int r = cli_configs_describe(c, arena, resource, words, ret);
+    if (r != CLI_OK || resource->type != CLI_CONFIG_BROKER || is_all_brokers(resource) ||
+        (*ret)->configs_count == 0)
+        return r;
+    size_t count = 0;
+    const struct meta_key *keys = meta_runtime_keys(&count);
+    struct kw_describe_configs_response_result *all = kb_arena_memdup(arena, *ret, sizeof(*all));
+    struct kw_describe_configs_response_config *configs = kb_arena_new_array(
+        arena, struct kw_describe_configs_response_config, (size_t)(*ret)->configs_count + count);
+    if (all == NULL || configs == NULL)
+        return r;
+    all->configs = memcpy(configs, all->configs, (size_t)all->configs_count * sizeof(*configs));
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_topic_key_info *k = &keys[i].info;
+        if (keys[i].dynamic_only && cli_config_find(all, k->name) == NULL)
+            configs[all->configs_count++] =
+                (struct kw_describe_configs_response_config){.name = kw_str_of(k->name),
+                                                             .value = kw_str_of(k->default_value),
+                                                             .config_source = SOURCE_DEFAULT,
+                                                             .config_type = (int8_t)k->type,
+                                                             .documentation = kw_str_of(k->doc)};
+    }
+    *ret = all;
+    return r;
 }
 
 int cli_topic_configs(struct cli_client *c, struct kb_arena *arena, const char *topic,
@@ -377,7 +410,7 @@ static int get(struct cli_client *c, struct kb_arena *arena)
     struct cli_config_resource resource;
     int r = read_resource(c, 0, false, &resource);
     if (r == CLI_OK)
-        r = cli_configs_describe(c, arena, &resource, false, &all);
+        r = describe_with_throttles(c, arena, &resource, false, &all);
     for (size_t i = 2; r == CLI_OK && i < c->args->operands_count; i++) {
         const char *key = c->args->operands[i];
         if (cli_config_find(all, key) != NULL)
@@ -550,7 +583,7 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
     int r = args->operands_count == 3 ? read_resource(c, 1, false, &resource)
                                       : any_broker(c, arena, &resource);
     if (r == CLI_OK)
-        r = cli_configs_describe(c, arena, &resource, true, &all);
+        r = describe_with_throttles(c, arena, &resource, true, &all);
     if (r != CLI_OK)
         return r;
     const struct kw_describe_configs_response_config *w = cli_config_find(all, key);

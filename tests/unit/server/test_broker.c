@@ -204,7 +204,7 @@ START_TEST(config__reports_the_dedupe_buffer_size_in_effect)
     struct srv_config config;
     struct node_config node;
     srv_config_init(&config);
-    srv_config_set(&config, "log.cleaner.dedupe.buffer.size", "134217728", "test");
+    srv_config_set(&config, "log.cleaner.dedupe.buffer.size", "134217728", SRV_FROM_FILE, "test");
     srv_config_finish(&config);
     srv_node_config(&config, &node);
     const char *reported =
