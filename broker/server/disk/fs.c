@@ -180,9 +180,11 @@ static int fs_link(struct kb_fs *fs, const char *from, const char *to)
     (void)fs;
     if (link(from, to) == 0)
         return 0;
-    /* EPERM: the file system has no links; EMLINK: no more for this file. */
-    bool cannot = errno == EPERM || errno == EMLINK || errno == EOPNOTSUPP;
-    return cannot ? -KB_EUNSUPPORTED : kb_err_from_errno(errno);
+    /* File systems and security modules refuse links with many errors, such as EPERM, EACCES,
+     * EMLINK and EXDEV. Callers then do without, and meet a real fault again in their next call. */
+    bool failed = errno == EEXIST || errno == ENOENT || errno == ENOTDIR || errno == ENOSPC ||
+                  errno == EDQUOT || errno == EIO;
+    return failed ? kb_err_from_errno(errno) : -KB_EUNSUPPORTED;
 }
 
 static int fs_unlink(struct kb_fs *fs, const char *path)
@@ -211,7 +213,7 @@ static int fs_sync_dir(struct kb_fs *fs, const char *path)
         return kb_err_from_errno(errno);
     int r = result_of(fsync(fd));
     (void)close(fd);
-    return r;
+    return r == -KB_EINVAL ? -KB_EUNSUPPORTED : r; /* fsync(2): it cannot be synced */
 }
 
 /* ---- list ---- */

@@ -42,13 +42,22 @@ int dir_start_fail(struct dir_start *s, int error, const char *what)
     return error;
 }
 
+/* For a step that syncs a directory. */
+static int fail_sync(struct dir_start *s, int error, const char *what)
+{
+    if (error == -KB_EUNSUPPORTED)
+        what = "the file system cannot sync a directory (fsync), so new files would not survive a "
+               "power loss; put log.dirs on a local file system such as ext4 or XFS";
+    return dir_start_fail(s, error, what);
+}
+
 /* ---- steps ---- */
 
 static int lock(struct dir_start *s, struct kb_fs *fs)
 {
     int r = kb_fs_mkdirs(fs, s->path);
     if (r < 0)
-        return dir_start_fail(s, r, "the data directory cannot be made");
+        return fail_sync(s, r, "the data directory cannot be made");
     char *path = dir_join(s->path, DIR_FILE_LOCK);
     r = kb_fs_lock(fs, path);
     (void)kb_free(path);
@@ -75,7 +84,7 @@ static int take_marker(struct dir_start *s, struct kb_fs *fs)
     if (r == 0)
         r = kb_fs_sync_dir(fs, s->path);
     if (r < 0)
-        return dir_start_fail(s, r, "the clean shutdown marker cannot be removed");
+        return fail_sync(s, r, "the clean shutdown marker cannot be removed");
     s->clean = parsed == 0; /* a damaged marker proves nothing */
     return 0;
 }
@@ -93,12 +102,15 @@ static int sync_names(struct dir_start *s, struct kb_fs *fs)
     if (slash != NULL)
         slash[slash == parent] = '\0';
     r = kb_fs_sync_dir(fs, s->path);
-    if (r == 0)
+    if (r == 0) {
         r = kb_fs_sync_dir(fs, slash != NULL ? parent : ".");
+        if (r == -KB_EUNSUPPORTED) /* another file system, on which the data directory is mounted */
+            r = 0;
+    }
     if (r == -KB_EPERM) /* a parent this user may not read was not written by it either */
         r = 0;
     (void)kb_free(parent);
-    return r < 0 ? dir_start_fail(s, r, "the data directory cannot be synced") : 0;
+    return r < 0 ? fail_sync(s, r, "the data directory cannot be synced") : 0;
 }
 
 static int replace_text(struct dir_start *s, struct kb_fs *fs, const char *name,
@@ -125,7 +137,7 @@ static int format(struct dir_start *s, struct kb_fs *fs)
         dir_meta_format(&s->meta, &text);
         r = replace_text(s, fs, DIR_FILE_META, &text);
     }
-    return r < 0 ? dir_start_fail(s, r, "the data directory cannot be formatted") : 0;
+    return r < 0 ? fail_sync(s, r, "the data directory cannot be formatted") : 0;
 }
 
 /* meta.properties has no checksum; kvorum.state has, and a copy of it. Row 42: what contradicts the

@@ -469,6 +469,9 @@ static int fs_calls(struct kb_job *job, struct kb_fs *fs)
          kb_fs_unlink(fs, file) == 0 && kb_fs_stat(fs, twin, &st) == 0 && st.size == 3 &&
          kb_fs_link(fs, file, twin) == -KB_ENOENT && kb_fs_rmdir(fs, sub) == -KB_EEXIST &&
          kb_fs_unlink(fs, twin) == 0;
+    /* Another file system refuses the link with EXDEV, and its directories cannot be synced. */
+    ok = ok && kb_fs_link(fs, "/proc/self/status", twin) == -KB_EUNSUPPORTED &&
+         kb_fs_sync_dir(fs, "/proc/self") == -KB_EUNSUPPORTED;
     (void)kb_free(twin);
     kb_buf_release(&content);
     char *top = kb_asprintf("%s/x", j->path);
