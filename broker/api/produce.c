@@ -30,6 +30,7 @@ struct produce_op {
     struct node_request *rq;
     const struct kw_produce_request *req;
     struct api_leader_wait leaders;
+    struct node_sender sender;
     int16_t acks;
     struct kw_produce_response resp;
     struct produce_item *items;
@@ -39,6 +40,7 @@ struct produce_op {
     size_t pending;
     size_t in_log;
     uint64_t work_bytes;
+    bool may_duplicate; /* it has a batch without a producer id */
     bool failed;
     bool started; /* all appends were asked for */
     bool waits;   /* for its next turn */
@@ -74,7 +76,7 @@ static void finish(struct produce_op *op)
         return;
     /* Not after a refused batch: its error is sent before more is appended. */
     if (op->in_log == op->count && op->acks != 0)
-        node_request_admit_next(rq, op->work_bytes);
+        node_request_admit_next(rq, op->work_bytes, op->may_duplicate);
     if (op->pending > 0)
         return;
     rq->op = NULL;
@@ -235,6 +237,7 @@ static void check_item(struct produce_op *op, struct produce_item *it)
     it->append.zstd_allowed = rq->header.api_version >= 7;
     it->append.transactional_id = req->transactional_id;
     it->append.transaction_v2 = rq->header.api_version >= 12;
+    it->append.sender = &op->sender;
     it->append.done = on_appended;
     it->append.in_log = on_in_log;
 }
@@ -291,6 +294,7 @@ static void run_slice(struct node_request *rq)
         struct produce_item *it = &op->items[op->next++];
         start_item(it);
         work += it->append.work_bytes;
+        op->may_duplicate |= !it->append.idempotent;
     }
     op->work_bytes += work;
     if (op->next < op->count) {
@@ -398,6 +402,7 @@ void api_produce(struct node_request *rq)
         return;
     }
     op->req = req;
+    op->sender = node_request_sender(rq, req->transactional_id);
     op->transaction_denied = is_transaction_denied(rq, req);
     api_leader_wait_init(&op->leaders, rq);
     for (int32_t i = 0; i < req->topic_data_count; i++) {

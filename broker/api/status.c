@@ -15,6 +15,7 @@
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/partition/producers.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
@@ -437,6 +438,12 @@ static void fill_counters(struct status_build *b)
         {"client_memory_limit_bytes", b->n->client_budget.limit_bytes},
         {"data_memory_bytes", b->n->data_budget.used_bytes},
         {"data_memory_limit_bytes", b->n->data_budget.limit_bytes},
+        {"producer_ids", node_producers_stats(b->n)->ids},
+        {"producer_memory_bytes", node_producers_stats(b->n)->bytes},
+        {"producer_memory_limit_bytes", node_producers_stats(b->n)->limit_bytes},
+        {"producer_ids_evicted", node_producers_stats(b->n)->evicted},
+        {"producer_ids_evicted_early", node_producers_stats(b->n)->evicted_early},
+        {"aborted_memory_bytes", node_producers_stats(b->n)->aborted_bytes},
     };
     size_t count = sizeof(all) / sizeof(all[0]);
     b->resp.counters = pointers(b, count);

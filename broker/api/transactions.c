@@ -95,6 +95,7 @@ static void start(struct node_request *rq, struct txn_command command)
     command.connection = node_request_connection(rq);
     *op = (struct node_txn_op){
         .command = command, .client_host = rq->client_host, .done = on_done, .user = rq};
+    op->sender = node_request_sender(rq, command.id);
     if (command.id.size == 0)
         respond(rq, KW_INVALID_REQUEST, TXN_NO_PRODUCER);
     else if (node_txn_is_disabled(rq->node)) /* the broker that named this one may know better */

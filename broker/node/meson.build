@@ -1,6 +1,7 @@
 node_lib = static_library('node', files(
     'base/config.c',
     'base/events.c',
+    'base/fairness.c',
     'base/hold.c',
     'base/image.c',
     'base/limits.c',
@@ -35,6 +36,7 @@ node_lib = static_library('node', files(
     'partition/nearest.c',
     'partition/partition.c',
     'partition/produce.c',
+    'partition/producers.c',
     'partition/proposals.c',
     'partition/read.c',
     'partition/refused.c',
@@ -69,6 +71,7 @@ node_lib = static_library('node', files(
     'quorum/quorum_start.c',
     'quorum/quorum_wire.c',
     'quorum/staleness.c',
+    'request/admission.c',
     'request/audit.c',
     'request/authorize.c',
     'request/bucket.c',

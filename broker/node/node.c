@@ -2,6 +2,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/base/storage.h"
+#include "broker/node/partition/producers.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/private.h"
 #include "broker/node/coord/group.h"
@@ -61,6 +62,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     n->process = kb_new(struct node_process);
     node_links_init(n, &node_peer_wiring);
     node_partitions_init(n, &node_partition_wiring);
+    node_producers_init(n);
     node_watch_init(n);
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
@@ -105,6 +107,7 @@ struct node *node_free(struct node *n)
     node_yields_free(n);
     node_validator_free(n);
     node_retention_free(n);
+    node_producers_free(n);
     node_scrub_free(n);
     node_storage_free(n);
     node_txn_free(n);
@@ -177,9 +180,12 @@ static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_
     b->awaited_bytes = 0;
 }
 
-static void make_room_for_coordinators(struct node *n)
+static void make_room_for_state(struct node *n, uint64_t now_ms)
 {
+    const struct node_producer_stats *producers = node_producers_stats(n);
     size_t used = coord_memory_bytes(n) + node_share_memory_bytes(n);
+    node_producers_tick(n, now_ms, used);
+    used += (size_t)(producers->bytes + producers->aborted_bytes);
     n->data_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_REPLICATION, used);
     n->read_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
     log_cache_set_limit(n->cache, node_share_bytes(&n->config, NODE_SHARE_CACHE, used));
@@ -191,7 +197,7 @@ static void on_tick(void *arg)
     uint64_t now_ms = node_now(n);
     uint64_t gap_ms = node_clock_tick(n, now_ms);
     kb_timer_arm(n->process->tick, NODE_TICK_MS);
-    make_room_for_coordinators(n);
+    make_room_for_state(n, now_ms);
     make_room_for_frames(n, &n->data_budget, NODE_LIMIT_REPLICATION_MEMORY);
     make_room_for_frames(n, &n->client_budget, NODE_LIMIT_REQUEST_MEMORY);
     if (kb_budget_above(&n->answer_budget, 2))

@@ -341,6 +341,9 @@ static const struct meta_key settings[] = {
     {NUMBER("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX,
             "A partition forgets an idempotent producer that has not written for this long."),
      .dynamic = true},
+    {NUMBER("producer.id.expiration.check.interval.ms", INT, "60000", 1, INT32_MAX,
+            "Time between checks for expired producer ids."),
+     .kafka_default = "600000"},
     {KEY("authorizer.class.name", STRING, "",
          "org.apache.kafka.metadata.authorizer.StandardAuthorizer turns on access control lists. "
          "So does the name of Kafka's older AclAuthorizer. Empty allows everything.")},
@@ -430,6 +433,16 @@ static const struct meta_key settings[] = {
             "Memory budget for requests, responses, caches and groups. When it is used up, the "
             "broker pauses reading from clients. If unset, it grows with socket.request.max.bytes "
             "and shrinks to fit the container's memory limit.")},
+    {NUMBER("kvorum.connections.memory.max.bytes", LONG, "268435456", 1048576, INT64_MAX,
+            "Memory for client connections, in addition to kvorum.memory.max.bytes. If unset, it "
+            "equals that setting, shrinks to fit the container's memory limit, and grows to fit a "
+            "configured max.connections.")},
+    {NUMBER("kvorum.producer.id.min.idle.ms", INT, "360000", 0, INT32_MAX,
+            "When memory is short, a partition may forget a producer id after this idle time. Keep "
+            "it above the producers' delivery.timeout.ms.")},
+    {NUMBER("kvorum.transactional.id.min.idle.ms", INT, "60000", 0, INT32_MAX,
+            "When memory is short, the transactional ids of the application that has the most may "
+            "expire after this idle time.")},
     {KEY("kvorum.found.without.absent.voters", BOOLEAN, "false",
          "Create a new cluster once a majority of the voters has met, without waiting for all. Use "
          "it for the first start only.")},

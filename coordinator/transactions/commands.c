@@ -84,16 +84,20 @@ static bool bump_epoch(struct run *r)
 
 /* ---- InitProducerId ---- */
 
-/* New ids leave an eighth of the budget to the transactions of existing ones. */
 static bool make_room_for_id(const struct run *r)
 {
-    const struct kb_budget *memory = r->shard->options.memory;
+    const struct txn_command *c = r->command;
     size_t bytes = txn_bytes(&r->record);
-    if (memory->used_bytes + bytes <= memory->limit_bytes / 8 * 7)
+    size_t total = r->shard->options.memory->used_bytes + bytes;
+    if (total <= c->evict_above_bytes)
         return true;
-    bool evicted = txn_evict(r->shard, r->now, bytes, r->fx);
-    note_limit(r, evicted ? TXN_LIMIT_IDLE_IDS : TXN_LIMIT_MEMORY, memory->limit_bytes);
-    return evicted;
+    if (txn_evict(r->shard, r->now, bytes, r->fx)) {
+        note_limit(r, TXN_LIMIT_IDLE_IDS, c->evict_above_bytes);
+        return true;
+    }
+    if (total > c->refuse_above_bytes)
+        note_limit(r, TXN_LIMIT_MEMORY, c->refuse_above_bytes);
+    return total <= c->refuse_above_bytes;
 }
 
 static struct txn_result init(struct run *r)

@@ -22,7 +22,8 @@ struct txn {
     uint64_t deadline_ms;     /* monotonic: the timeout, or when the Complete record is due */
     uint64_t connection;      /* the newest that its producer has used */
     enum txn_phase phase;
-    bool timed_out; /* the last transaction did */
+    bool timed_out;  /* the last transaction did */
+    uint16_t family; /* see eviction.c */
     TAILQ_ENTRY(txn) entries;
     UT_hash_handle hh;
     char id[];
@@ -37,6 +38,7 @@ struct txn_shard {
     uint64_t committed;
     uint64_t next_timeout_ms; /* a lower bound */
     uint64_t next_expiry_ms;
+    uint64_t next_eviction_ms; /* after a search that found too little */
 };
 
 /* ---- shard.c ---- */
@@ -65,8 +67,14 @@ void txn_write_fence(const struct txn *t, bool may_resume, struct coord_now now,
 
 /* ---- timers.c ---- */
 
+/* 0 if the clock says that then_ms is in the future. */
+uint64_t txn_elapsed_ms(int64_t then_ms, int64_t now_ms);
 void txn_set_timeout(struct txn_shard *s, struct txn *t, uint64_t deadline_ms);
-/* Add tombstones of long idle ids. True if they free so many bytes. */
+
+/* ---- eviction.c ---- */
+
+uint16_t txn_family(struct kw_str id);
+/* Add tombstones of idle ids. True if they free so many bytes. */
 bool txn_evict(struct txn_shard *s, struct coord_now now, size_t bytes, struct coord_effects *fx);
 
 /* ---- partitions.c ---- */

@@ -1,5 +1,6 @@
 txn_lib = static_library('txn', files(
     'commands.c',
+    'eviction.c',
     'partitions.c',
     'records.c',
     'shard.c',

@@ -75,6 +75,7 @@ void txn_put(struct txn_shard *s, const struct txn_record *r)
     } else {
         t = kb_alloc(sizeof(*t) + (size_t)r->id.size);
         memcpy(t->id, r->id.data, (size_t)r->id.size);
+        t->family = txn_family(r->id);
         HASH_ADD_KEYPTR(hh, s->by_id, t->id, (size_t)r->id.size, t);
         TAILQ_INSERT_TAIL(&s->phases[t->phase], t, entries);
     }

@@ -76,6 +76,7 @@ struct txn_options {
     int32_t timeout_max_ms;
     uint32_t id_expiration_ms;
     uint32_t expiry_interval_ms;
+    uint32_t evict_idle_ms;    /* an id of a dominant family is not evicted before this idle time */
     struct kb_budget *memory;  /* shared by all shards; outlives them */
     uint64_t first_connection; /* the first client connection that is newer than the shard */
 };
@@ -115,6 +116,9 @@ struct txn_command {
     uint64_t connection; /* numbered in order of arrival; 0 for a broker's request */
     bool has_unused_id;
     int64_t unused_id; /* a producer id; see TXN_NEEDS_ID */
+    /* TXN_INIT of an unknown id, in bytes of options.memory. Above the first, the id must replace
+     * idle ones. If it can replace none, it is refused above the second. */
+    size_t evict_above_bytes, refuse_above_bytes;
 };
 
 enum txn_outcome {

@@ -5,7 +5,6 @@
 enum {
     TICK_RECORDS_MAX = 1000,
     TIMEOUT_SCAN_MS = 100, /* the least time between scans of the open transactions */
-    EVICT_IDLE_MS = 3600000,
 };
 
 static uint64_t earlier(uint64_t a, uint64_t b)
@@ -13,8 +12,7 @@ static uint64_t earlier(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* 0 if the clock says that then_ms is in the future. */
-static uint64_t elapsed_ms(int64_t then_ms, int64_t now_ms)
+uint64_t txn_elapsed_ms(int64_t then_ms, int64_t now_ms)
 {
     return now_ms > then_ms ? (uint64_t)now_ms - (uint64_t)then_ms : 0;
 }
@@ -32,7 +30,7 @@ void txn_shard_loaded(struct txn_shard *s, struct coord_now now)
     s->next_expiry_ms = now.mono_ms + s->options.expiry_interval_ms;
     for (struct txn *t = s->by_id; t != NULL; t = t->hh.next) {
         uint64_t timeout_ms = (uint64_t)t->record.timeout_ms;
-        uint64_t used_ms = earlier(elapsed_ms(t->record.start_ms, now.wall_ms), timeout_ms);
+        uint64_t used_ms = earlier(txn_elapsed_ms(t->record.start_ms, now.wall_ms), timeout_ms);
         if (t->phase != TXN_IDLE)
             txn_set_timeout(s, t, now.mono_ms + timeout_ms - used_ms);
         if (t->phase == TXN_OPEN)
@@ -71,7 +69,7 @@ static void expire_ids(struct txn_shard *s, struct coord_now now, struct coord_e
     {
         if (fx->records_count >= TICK_RECORDS_MAX)
             return; /* still due, so the next tick continues */
-        if (elapsed_ms(t->record.update_ms, now.due_ms) >= s->options.id_expiration_ms)
+        if (txn_elapsed_ms(t->record.update_ms, now.due_ms) >= s->options.id_expiration_ms)
             txn_add_tombstone(fx, t->record.id);
     }
     s->next_expiry_ms = now.mono_ms + s->options.expiry_interval_ms;
@@ -91,21 +89,6 @@ void txn_shard_tick(struct txn_shard *s, struct coord_now now, struct coord_effe
     }
     if (s->next_expiry_ms <= now.mono_ms)
         expire_ids(s, now, fx);
-}
-
-/* Flink takes a new id for each checkpoint, which would fill any budget before the ids expire. */
-bool txn_evict(struct txn_shard *s, struct coord_now now, size_t bytes, struct coord_effects *fx)
-{
-    const struct txn *t = NULL;
-    size_t freed = 0;
-    TAILQ_FOREACH(t, &s->phases[TXN_IDLE], entries)
-    {
-        if (freed >= bytes || elapsed_ms(t->record.update_ms, now.wall_ms) < EVICT_IDLE_MS)
-            break;
-        txn_add_tombstone(fx, t->record.id);
-        freed += txn_bytes(&t->record);
-    }
-    return freed >= bytes;
 }
 
 const struct txn_record *txn_shard_most_overdue(const struct txn_shard *s, uint64_t mono_ms,

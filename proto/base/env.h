@@ -100,9 +100,10 @@ struct kb_conn_options {
                                   `budget` is let through. */
     bool control;              /* small frames, lowest latency. What comes first on an accepted
                                   connection says who is there and has at most 64 KB. */
-    /* Listeners only; may be NULL. A connection was closed unseen, because the process has
-     * descriptors for no more than conns_max. arg is that of kb_env_listen. */
-    void (*on_full)(void *arg, size_t conns_max);
+    /* Listeners only; may be NULL. A connection has arrived, but the process has descriptors for
+     * no more than conns_max. It is closed unseen, unless the callee closes another one and returns
+     * true. arg is that of kb_env_listen. */
+    bool (*on_full)(void *arg, size_t conns_max, const char *peer_host);
     /* The configured listener whose TLS settings apply, also to an outgoing connection. Borrowed
      * during the call. NULL = plaintext. */
     const char *listener;

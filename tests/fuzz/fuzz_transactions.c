@@ -51,6 +51,8 @@ static void step(struct txn_shard *s, struct coord_now now, uint8_t bits, struct
                             .partitions = &partition,
                             .partitions_count = 1,
                             .verified = &verified,
+                            .evict_above_bytes = 2048,
+                            .refuse_above_bytes = 3072,
                             .has_unused_id = true,
                             .unused_id = now.wall_ms};
     (void)txn_shard_run(s, now, &c, fx);

@@ -34,6 +34,22 @@ static void configure_roles(const struct member *m, struct node_config *c)
             .id = (int32_t)i + 1, .host = kb_asprintf("node%u", i + 1), .port = port};
 }
 
+static void configure_idle_ids(const struct sim_cluster_options *o, struct node_config *c)
+{
+    c->evicts_eagerly = o->evicts;
+    if (o->evicts)
+        c->producer_id_min_idle_ms = c->transactional_id_min_idle_ms = UINT32_MAX;
+    if (o->producers_kept_ms != 0 && o->evicts)
+        c->producer_id_min_idle_ms = (uint32_t)o->producers_kept_ms;
+    else if (o->producers_kept_ms != 0)
+        c->producer_id_expiration_ms = o->producers_kept_ms;
+    if (o->txn_ids_kept_ms == 0)
+        return;
+    c->transactional_id_expiration_ms = (uint32_t)o->txn_ids_kept_ms;
+    if (o->evicts)
+        c->transactional_id_min_idle_ms = (uint32_t)o->txn_ids_kept_ms / 100;
+}
+
 static void configure(const struct member *m, struct node_config *c)
 {
     const struct sim_cluster *cluster = m->cluster;
@@ -54,10 +70,7 @@ static void configure(const struct member *m, struct node_config *c)
                                   ? cluster->options.offsets_retention_ms
                                   : UINT64_C(180) * 60000;
     c->offsets_retention_check_ms = 1000;
-    if (cluster->options.producers_kept_ms != 0)
-        c->producer_id_expiration_ms = cluster->options.producers_kept_ms;
-    if (cluster->options.txn_ids_kept_ms != 0)
-        c->transactional_id_expiration_ms = cluster->options.txn_ids_kept_ms;
+    configure_idle_ids(&cluster->options, c);
     c->transactional_id_check_ms = 1000;
     c->cleaner_backoff_ms = 1000;
     c->retention_check_ms = 700;

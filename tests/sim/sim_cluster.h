@@ -34,6 +34,9 @@ struct sim_cluster_options {
     uint64_t offsets_retention_ms;  /* 0: longer than any run */
     uint64_t producers_kept_ms;     /* producer.id.expiration.ms; 0: the same */
     uint64_t txn_ids_kept_ms;       /* transactional.id.expiration.ms; 0: the same */
+    /* Brokers evict as if memory were short: producer ids after producers_kept_ms instead of
+     * expiring them, and transactional ids long before txn_ids_kept_ms. */
+    bool evicts;
     /* Changes a node's configuration at each of its starts; may be NULL. */
     void (*adjust)(void *arg, uint32_t node, struct node_config *config);
     void *adjust_arg;

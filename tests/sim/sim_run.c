@@ -205,6 +205,14 @@ static uint64_t draw_producers_kept_ms(uint64_t seed)
     return forgets && !sim_groups_wanted(seed) ? RUN_PRODUCERS_KEPT_MS : 0;
 }
 
+/* In half of the runs that forget ids, they are evicted. */
+static bool draw_evicts(uint64_t seed)
+{
+    struct kb_prng prng;
+    kb_prng_init(&prng, seed ^ UINT64_C(0x65766963));
+    return kb_prng_range(&prng, 0, 1) == 0;
+}
+
 static void make_world(struct run *run)
 {
     static const char *const hosts[] = {"node1", "node2", "node3", "node4", "node5"};
@@ -236,6 +244,7 @@ static void make_world(struct run *run)
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
     co.offsets_retention_ms = sim_groups_retention_ms(run->options->seed);
     co.txn_ids_kept_ms = sim_txns_expiration_ms(run->options->seed);
+    co.evicts = draw_evicts(run->options->seed);
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
     run->voters = co.voters;

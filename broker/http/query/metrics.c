@@ -102,6 +102,21 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
          {"kvorum_request_memory_bytes", "gauge", "Memory held by client requests."}},
         {"client_memory_limit_bytes",
          {"kvorum_request_memory_limit_bytes", "gauge", "The budget for client requests."}},
+        {"producer_ids",
+         {REPLICAS "produceridcount", "gauge", "Producer ids, once per local replica."}},
+        {"producer_memory_bytes",
+         {"kvorum_producer_memory_bytes", "gauge", "Memory held by producer ids."}},
+        {"producer_memory_limit_bytes",
+         {"kvorum_producer_memory_limit_bytes", "gauge", "The budget for producer ids."}},
+        {"producer_ids_evicted",
+         {"kvorum_producer_ids_evicted_total", "counter",
+          "Producer ids forgotten to free memory."}},
+        {"producer_ids_evicted_early",
+         {"kvorum_producer_ids_evicted_early_total", "counter",
+          "Producer ids forgotten before the minimum idle time."}},
+        {"aborted_memory_bytes",
+         {"kvorum_aborted_transactions_memory_bytes", "gauge",
+          "Memory held by aborted transactions."}},
     };
     for (size_t i = 0; i < COUNT(table); i++) {
         const struct family *f = &table[i].family;

@@ -179,6 +179,11 @@ struct node_config {
     uint32_t group_members_max;
     struct consumer_options consumer_groups;
     uint64_t producer_id_expiration_ms;
+    uint32_t producer_id_check_ms;
+    uint32_t producer_id_min_idle_ms;
+    uint32_t transactional_id_min_idle_ms;
+    bool evicts_eagerly; /* the simulator sets it: idle ids go as if memory were short */
+    uint64_t connection_memory_bytes;
     int32_t transaction_topic_partitions;
     int32_t transaction_topic_replication_factor; /* 0 = as for the offsets topic */
     int32_t transaction_topic_min_isr;            /* 0 = as for other topics */

@@ -2,7 +2,8 @@
 
 enum {
     COORDINATORS_MIN = 7,
-    COORDINATORS_MAX = NODE_GROUPS_PERCENT + NODE_TRANSACTIONS_PERCENT + NODE_SHARE_STATE_PERCENT,
+    COORDINATORS_MAX = NODE_STATE_PERCENT,
+    PRODUCERS_MIN = 4,
 };
 
 /* Percent with small coordinators, and with full ones. Cached batches stay charged to replication,
@@ -30,4 +31,11 @@ size_t node_share_bytes(const struct node_config *c, enum node_share share,
     /* From 0 to percent. */
     size_t fullness = used > least ? (used - least) / (COORDINATORS_MAX - COORDINATORS_MIN) : 0;
     return (percent - fullness) * shares[share].normal + fullness * shares[share].full;
+}
+
+size_t node_producers_share_bytes(const struct node_config *c, size_t other_bytes)
+{
+    size_t percent = (size_t)(c->memory_max_bytes / 100);
+    size_t others_max = percent * (COORDINATORS_MAX - PRODUCERS_MIN);
+    return percent * COORDINATORS_MAX - (other_bytes < others_max ? other_bytes : others_max);
 }

@@ -233,6 +233,11 @@ void coord_group_sync(struct coord_shard *s, struct node_request *rq,
     coord_submit(s, &fx);
 }
 
+static uint32_t expiry_delay_ms(const struct node *n)
+{
+    return n->config.offsets_retention_check_ms;
+}
+
 const struct coord_type coord_groups = {
     .name = "groups",
     .topic = NODE_OFFSETS_TOPIC,
@@ -248,6 +253,7 @@ const struct coord_type coord_groups = {
     .no_op = no_op,
     .loaded = loaded,
     .deadline = deadline,
+    .expiry_delay_ms = expiry_delay_ms,
     .tick = tick,
     .metadata_changed = metadata_changed,
     .cancel = cancel,

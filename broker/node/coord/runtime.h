@@ -53,6 +53,8 @@ struct coord_type {
      * while the partition cannot take appends. */
     uint64_t (*deadline)(const void *machine);
     void (*tick)(void *machine, struct coord_now now, struct coord_effects *fx);
+    /* Optional. For so many ms after the broker's start, now.due_ms lets nothing expire. */
+    uint32_t (*expiry_delay_ms)(const struct node *n);
     /* Optional. A metadata batch was applied. May call the runtime. */
     void (*metadata_changed)(struct node *n, const struct meta_delta *delta);
 

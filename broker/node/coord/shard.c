@@ -92,7 +92,8 @@ static void tick(struct coord_shard *s)
     struct coord_now now = coord_time(s);
     struct coord_effects fx;
     /* Nothing expires by age right after a start: the host may not have set its clock yet. */
-    bool just_started = now.mono_ms - n->started_ms < n->config.offsets_retention_check_ms;
+    bool just_started = s->type->expiry_delay_ms != NULL &&
+                        now.mono_ms - n->started_ms < s->type->expiry_delay_ms(n);
     now.due_ms = just_started ? INT64_MIN : node_due_ms(n);
     if (tick_deadline(s) > now.mono_ms) {
         schedule(s, coord_commit_is_stuck(s));

@@ -1,6 +1,7 @@
 /* A local replica: its allocation, the recovery of its log at a start, and the report of that. */
 #include "broker/node/base/hold.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/producers.h"
 #include "broker/node/partition/throttle.h"
 
 /* ---- finding, making, freeing
@@ -183,6 +184,7 @@ void node_partition_opened(struct node_partition *p)
         .purged_below = log_dir_mark_get(p->dir_log, LOG_DIR_PURGED),
     };
     p->state = NODE_PARTITION_OPEN;
+    node_producers_opened(p);
     /* What a start has cut off was not cleaned where it comes again. */
     if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > facts.log_end)
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_CLEANER, facts.log_end);

@@ -20,6 +20,7 @@
 #include "replication/replica/replica.h"
 
 struct node_fetcher_entry;
+struct node_sender;
 struct coord_shard;
 
 /* ---- partition.c, produce.c, read.c ---- */
@@ -187,7 +188,8 @@ struct node_append_op {
     bool internal;       /* written by this broker itself (groups): batch is trusted */
     bool zstd_allowed;   /* Produce v7 and up */
     bool transaction_v2; /* a transactional batch or marker follows protocol 2 (KIP-890) */
-    struct kw_str transactional_id; /* of the request, or null; borrowed until done */
+    struct kw_str transactional_id;   /* of the request, or null; borrowed until done */
+    const struct node_sender *sender; /* borrowed until done; NULL unless a client sent it */
     void (*done)(struct node_append_op *op);
     /* Optional. The batch is in the log, and done will follow in a later call. */
     void (*in_log)(struct node_append_op *op);
@@ -199,6 +201,7 @@ struct node_append_op {
     int64_t log_append_time_ms;
     int64_t log_start_offset;
     uint64_t work_bytes; /* of struct node_validation; known when node_append returns */
+    bool idempotent;     /* likewise */
     struct kw_bad_record bad_records[KW_BATCH_BAD_RECORDS_MAX];
     int32_t bad_records_count;
     /* Private. */

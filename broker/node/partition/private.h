@@ -39,6 +39,7 @@ struct node_replicas {
     uint64_t configs_changed; /* how often the settings of all topics may have */
     struct node_proposals *proposals;
     struct node_validator *validator;
+    struct node_producers *producers;
     struct node_retention *retention;
     struct node_scrub *scrub;
     struct node_throttle *leader_throttle, *follower_throttle;
@@ -95,7 +96,7 @@ bool node_append_is_marker(const struct node_append_op *op, struct log_producer_
 void node_verify_note_marker(struct node_partition *p, const struct log_producer_batch *marker,
                              bool v2);
 void node_verify_fail_all(struct node_partition *p);
-/* retention.c: retention, compaction, expiry */
+/* retention.c: retention and compaction */
 void node_retention_tick(struct node *n, uint64_t now_ms);
 /* p has a new log: a compaction under way is of the former one. */
 void node_retention_forget(struct node_partition *p);

@@ -3,6 +3,7 @@
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/producers.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
 {
@@ -181,7 +182,7 @@ static bool append_now(struct node_partition *p, struct node_append_op *op)
         return true;
     }
     if (log_producers_count(log_producers(p->log)) >= LOG_PRODUCERS_MAX)
-        node_limit_hit(p->node, NODE_LIMIT_PRODUCERS, LOG_PRODUCERS_MAX, p->topic);
+        node_limit_hit(p->node, NODE_LIMIT_RECENT_PRODUCERS, LOG_PRODUCERS_MAX, p->topic);
     op->base_offset = appended.first_offset;
     op->last_offset = appended.last_offset;
     op->leader_epoch_ = rep_leader_epoch(p->rep);
@@ -241,7 +242,7 @@ static bool may_miss_sequences(struct node_partition *p, const struct node_seque
 
 /* What to say to a batch that does not follow what is known of its producer. KW_NONE: nothing is
  * known, and it is taken, as by Apache Kafka. What was known went with an older topic of this name
- * or after producer.id.expiration.ms; the producer goes on where it was, and librdkafka takes any
+ * or by expiry or eviction; the producer goes on where it was, and librdkafka takes any
  * other verdict for its end. */
 static enum kw_error gap_error(struct node_partition *p, const struct log_producer_batch *b,
                                const struct node_append_op *op)
@@ -279,6 +280,20 @@ static enum kw_error overtaking_error(struct node_partition *p, const struct nod
     return any_sequence ? node_refused_before(p, &op->sequence_) : KW_NONE;
 }
 
+/* A new producer id needs memory. Every client retries NOT_ENOUGH_REPLICAS. */
+static bool admit_producer(struct node_partition *p, struct node_append_op *op)
+{
+    struct log_producer_info known;
+    if (op->sender == NULL ||
+        log_producers_get(log_producers(p->log), op->sequence_.producer_id, &known) ||
+        node_producers_admit(p, op->sender))
+        return true;
+    op->error_text = "This client has started too many producers. Reuse them, or raise the "
+                     "broker's kvorum.memory.max.bytes";
+    refuse(p, op, KW_NOT_ENOUGH_REPLICAS);
+    return false;
+}
+
 /* Sequence check just before the append: earlier batches of the same producer may have waited for
  * space. */
 static bool check_sequence(struct node_partition *p, struct node_append_op *op)
@@ -312,6 +327,8 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
         finish(op, verdict_error(v));
         return false;
     }
+    if (v == LOG_PRODUCERS_OK && !admit_producer(p, op))
+        return false;
     node_refused_passed(p, &op->sequence_);
     if (v == LOG_PRODUCERS_OK)
         return true;
@@ -434,6 +451,7 @@ static void read_producer(struct node_append_op *op)
         b = (struct log_producer_batch){.producer_id = -1};
     op->sequence_ = (struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence};
     op->transactional_ = b.transactional;
+    op->idempotent = b.producer_id >= 0;
 }
 
 /* Append now, or behind the operations that wait. */

@@ -1,5 +1,4 @@
-/* What logs need from time to time: retention, compaction one log at a time, expiry of idle
- * producers. */
+/* What logs need from time to time: retention, and compaction one log at a time. */
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
@@ -10,7 +9,6 @@
 #include "broker/node/base/shares.h"
 
 enum {
-    EXPIRE_CHECK_MS = 60000,
     ROUND_TICKS_MS = 100,      /* two ticks: a round is through in half its time */
     RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
     WALL_JUMP_MS = 60000,      /* a larger difference to the wall clock is worth a word */
@@ -40,7 +38,6 @@ struct node_retention {
     size_t share;      /* logs looked at in one tick; 0: the round is over */
     uint64_t go_on_ms; /* with logs that have more to remove; 0: none */
     uint64_t compact_ms;
-    uint64_t expire_ms;
     struct cleaner *cleaner;
     struct kb_log_rate rate;
 };
@@ -52,7 +49,6 @@ static struct node_retention *retention_of(struct node *n)
         n->replicas->retention = kb_new(struct node_retention);
         n->replicas->retention->retention_ms = now_ms + n->config.retention_check_ms;
         n->replicas->retention->compact_ms = now_ms + n->config.cleaner_backoff_ms;
-        n->replicas->retention->expire_ms = now_ms + EXPIRE_CHECK_MS;
     }
     return n->replicas->retention;
 }
@@ -458,17 +454,9 @@ static void clean_if_due(struct node *n, uint64_t now_ms)
 
 void node_retention_tick(struct node *n, uint64_t now_ms)
 {
-    struct node_retention *t = retention_of(n);
-    struct node_partition *p = NULL;
+    (void)retention_of(n);
     if (knows_configs(n, now_ms))
         clean_if_due(n, now_ms);
-    if (now_ms >= t->expire_ms) {
-        t->expire_ms = now_ms + EXPIRE_CHECK_MS;
-        for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-            if (p->state == NODE_PARTITION_OPEN && log_producers(p->log) != NULL)
-                (void)log_producers_expire(log_producers(p->log), now_ms);
-        }
-    }
 }
 
 /* Each log counts its generations from 1. */

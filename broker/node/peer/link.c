@@ -683,9 +683,10 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 /* ---- start and stop
  * --------------------------------------------------------------------------------- */
 
-static void on_full(void *node, size_t conns_max)
+static bool on_full(void *node, size_t conns_max, const char *peer_host)
 {
-    node_limit_hit(node, NODE_LIMIT_DESCRIPTORS, conns_max, NULL);
+    node_limit_hit(node, NODE_LIMIT_DESCRIPTORS, conns_max, peer_host);
+    return false;
 }
 
 void node_links_init(struct node *n, const struct node_peer_handler *handler)

@@ -145,7 +145,7 @@ static void client_free(struct node_client *c)
     node_session_close(c);
     node_quota_close(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
-    c->node->clients->clients_count--;
+    node_admission_remove(c);
     (void)kb_block_unref(c->principal);
     (void)kb_free(c->visitor_host);
     (void)kb_free(c);
@@ -200,24 +200,19 @@ static const struct kb_conn_handler client_handler = {
     .on_close = on_close,
 };
 
-static void on_full(void *arg, size_t conns_max)
+static bool on_full(void *arg, size_t conns_max, const char *peer_host)
 {
     const struct node_listener *l = arg;
-    node_limit_hit(l->node, NODE_LIMIT_DESCRIPTORS, conns_max, NULL);
+    node_limit_hit(l->node, NODE_LIMIT_DESCRIPTORS, conns_max, peer_host);
+    return node_admission_displace(l->node, peer_host);
 }
 
 static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer_port, void *arg)
 {
     struct node_listener *l = arg;
     struct node_client_table *t = l->node->clients;
-    uint64_t limit = node_dynamic_config(l->node, "max.connections",
-                                         l->node->config.connections_max);
     (void)peer_port;
-    if (t->stopped || t->clients_count >= limit) {
-        kb_log_rate_warn(&t->rate, node_now(l->node), "client",
-                         "event=connection_refused host=%s open=%zu", peer_host, t->clients_count);
-        if (!t->stopped)
-            node_limit_hit(l->node, NODE_LIMIT_CONNECTIONS, limit, peer_host);
+    if (t->stopped || !node_admission_check(l, peer_host)) {
         kb_conn_close(conn);
         return;
     }
@@ -233,7 +228,7 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
         node_client_set_user(c, kb_conn_principal(conn));
     c->active_ms = node_now(l->node);
     TAILQ_INSERT_TAIL(&t->clients, c, entries);
-    t->clients_count++;
+    node_admission_add(c);
     kb_conn_set_handler(conn, &client_handler, c);
     if (!node_session_open(c))
         kb_conn_close(conn);
@@ -263,6 +258,7 @@ int node_clients_start(struct node *n, char **ret_reason)
     t->node = n;
     TAILQ_INIT(&t->clients);
     n->clients = t;
+    t->admission = node_admission_new();
     t->forwards = node_forwards_new(n);
     t->listeners = kb_new_array(struct node_listener, n->config.listeners_count);
     for (size_t i = 0; i < n->config.listeners_count; i++) {
@@ -314,6 +310,7 @@ void node_clients_free(struct node *n)
         return;
     while ((c = TAILQ_FIRST(&t->clients)) != NULL)
         client_free(c);
+    (void)node_admission_free(t->admission);
     (void)node_forwards_free(t->forwards);
     node_quotas_free(n);
     for (size_t i = 0; i < t->listeners_count; i++)

@@ -3,6 +3,7 @@
 
 /* Kafka connections and their requests. */
 
+#include "broker/node/base/fairness.h"
 #include "broker/node/base/config.h"
 #include "coordinator/metadata/image.h"
 #include "proto/base/arena.h"
@@ -27,6 +28,7 @@ enum { NODE_PIPELINE_REQUESTS_MAX = 64, NODE_PIPELINE_BYTES_MAX = 8 << 20 };
 struct node_pipeline_slot {
     enum { NODE_SLOT_QUEUED, NODE_SLOT_RUNNING, NODE_SLOT_FINISHED, NODE_SLOT_REJECTED } state;
     bool admits_next;
+    bool may_duplicate;
     uint64_t weight_bytes;
     size_t charged_bytes; /* to the node's answer_budget */
     struct kb_chain response;
@@ -67,8 +69,16 @@ void node_request_reply(struct node_request *rq, node_body_write_fn *encode, con
 /* No answer (acks=0), next request may come. */
 void node_request_done(struct node_request *rq);
 /* All batches of this Produce request are in their logs, so the connection's next Produce request
- * may start, in a later callback. work_bytes: as in struct node_validation. */
-void node_request_admit_next(struct node_request *rq, uint64_t work_bytes);
+ * may start, in a later callback. work_bytes: as in struct node_validation. may_duplicate: a retry
+ * of it would be written again, because its producer is not idempotent. */
+void node_request_admit_next(struct node_request *rq, uint64_t work_bytes, bool may_duplicate);
+/* The result borrows from rq and transactional_id, which may be null. */
+static inline struct node_sender node_request_sender(const struct node_request *rq,
+                                                     struct kw_str transactional_id)
+{
+    return (struct node_sender){rq->principal, rq->client_host, rq->header.client_id,
+                                transactional_id};
+}
 /* Look the API up and run it. */
 void node_request_dispatch(struct node_request *rq);
 /* The active controller cannot take it now, or lost its office: send it on, or back to where it

@@ -16,11 +16,30 @@ static void charge(struct node_request *rq, size_t size)
     rq->slot_.charged_bytes += size + OVERHEAD_BYTES;
 }
 
+/* A producer without idempotence duplicates every request that is in the log when the leader fails.
+ * So such requests overlap only while the oldest one takes about as long as usual. */
+static bool is_stalled(const struct node_client *c)
+{
+    enum { SLACK_US = 10000, USUAL_US_MAX = 50000 };
+    uint64_t usual_us = c->produce_us < USUAL_US_MAX ? c->produce_us : USUAL_US_MAX;
+    return kb_env_now_us(c->node->env) - TAILQ_FIRST(&c->requests)->received_us >
+           2 * usual_us + SLACK_US;
+}
+
+static void note_duration(struct node_client *c, const struct node_request *rq)
+{
+    enum { AVERAGED_REQUESTS = 16 };
+    uint64_t took_us = kb_env_now_us(c->node->env) - rq->received_us;
+    c->produce_us = (c->produce_us * (AVERAGED_REQUESTS - 1) + took_us) / AVERAGED_REQUESTS;
+}
+
 static bool has_room(const struct node_client *c)
 {
     const struct node_request *last = TAILQ_LAST(&c->requests, node_pipeline);
     if (last == NULL)
         return true;
+    if (last->slot_.may_duplicate && is_stalled(c))
+        return false;
     /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
     return last->slot_.admits_next && c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
            c->node->clients->appended_bytes < NODE_PIPELINE_BYTES_MAX &&
@@ -34,12 +53,13 @@ void node_pipeline_resume(struct node_client *c)
         kb_conn_resume(c->conn);
 }
 
-void node_request_admit_next(struct node_request *rq, uint64_t work_bytes)
+void node_request_admit_next(struct node_request *rq, uint64_t work_bytes, bool may_duplicate)
 {
     struct node_client *c = rq->client;
     if (c == NULL || rq->slot_.admits_next)
         return;
     rq->slot_.admits_next = true;
+    rq->slot_.may_duplicate = may_duplicate;
     /* Small frames that decompress to megabytes would otherwise stall the loop (rule 7.7). */
     rq->slot_.weight_bytes = work_bytes > rq->frame->size ? work_bytes : rq->frame->size;
     c->node->clients->appended_bytes += rq->slot_.weight_bytes;
@@ -129,6 +149,8 @@ void node_pipeline_finish(struct node_request *rq, struct kb_chain *response, bo
     }
     bool first = rq == TAILQ_FIRST(&c->requests) || KB_MUTANT("responses-out-of-order");
     node_client_touch(c);
+    if (rq->slot_.may_duplicate)
+        note_duration(c, rq);
     if (close) {
         rq->slot_.state = NODE_SLOT_REJECTED;
     } else if (response != NULL && !first) {

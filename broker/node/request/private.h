@@ -11,6 +11,7 @@ struct node_client {
     struct node_session *session;                     /* NULL on a listener without SASL */
     TAILQ_HEAD(node_pipeline, node_request) requests; /* in progress, oldest first */
     size_t requests_count;
+    uint64_t produce_us; /* moving average of the time that its pipelined requests take */
     bool closing;
     bool may_be_broker;     /* on a shared port, until its first frame */
     bool muted;             /* by a quota: no further request is read */
@@ -23,9 +24,10 @@ struct node_client {
     uint64_t number;            /* from 1, in the order of arrival */
     bool has_committed;         /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
-    uint64_t leaderless_ms;    /* has only asked for leaders since, in vain; 0 = no ... */
-    uint64_t leaderless_index; /* ... and of this image */
-    bool send_away;            /* after the answer that is being made */
+    uint64_t leaderless_ms;       /* has only asked for leaders since, in vain; 0 = no ... */
+    uint64_t leaderless_index;    /* ... and of this image */
+    bool send_away;               /* after the answer that is being made */
+    struct node_host *counted_at; /* admission.c; NULL once it is no longer counted */
     LIST_HEAD(, node_close_watch) watches;
     TAILQ_ENTRY(node_client) entries;
 };
@@ -43,7 +45,7 @@ struct node_client_table {
     struct node_listener *listeners;
     size_t listeners_count;
     TAILQ_HEAD(, node_client) clients; /* longest idle first */
-    size_t clients_count;
+    struct node_admission *admission;
     uint64_t accepted;       /* ever */
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     struct node_forwards *forwards;
@@ -58,6 +60,17 @@ struct node_client_table {
 
 /* client.c: restart the idle timeout. */
 void node_client_touch(struct node_client *c);
+
+/* admission.c: the limits on connections, and who gives way at them. */
+struct node_admission *node_admission_new(void);
+struct node_admission *node_admission_free(struct node_admission *a);
+/* May host open a connection on this listener? Logs a refusal, and may close other connections. */
+bool node_admission_check(struct node_listener *l, const char *host);
+/* Close a connection of the address that has the most, if it has far more than host. */
+bool node_admission_displace(struct node *n, const char *host);
+void node_admission_add(struct node_client *c);
+/* Accepts a connection that was displaced. */
+void node_admission_remove(struct node_client *c);
 
 /* request.c */
 /* References frame, in which bytes lie. The API key is -1 if the header is malformed. */

@@ -60,11 +60,54 @@ static void fail(struct node_txn_op *op, enum kw_error error)
     finish(op);
 }
 
+static size_t memory_limit_bytes(const struct node *n)
+{
+    return (size_t)(n->config.memory_max_bytes / 100 * NODE_TRANSACTIONS_PERCENT);
+}
+
+/* Ids normally get less than half of the memory. A broker that stands in for another gets more, in
+ * proportion to the shards that it leads, so a failover refuses no id that was accepted before. */
+static size_t id_bytes_max(const struct node *n, unsigned sixteenths)
+{
+    const struct meta_topic *t = meta_image_topic(n->image, NODE_TRANSACTIONS_TOPIC);
+    size_t sixteenth = memory_limit_bytes(n) / 16;
+    size_t led = 0;
+    size_t preferred = 0;
+    for (size_t i = 0; t != NULL && i < t->partitions_count; i++) {
+        led += t->partitions[i]->leader == n->config.node_id;
+        preferred += t->partitions[i]->replicas[0] == n->config.node_id;
+    }
+    size_t bytes = sixteenth * sixteenths;
+    if (led > preferred)
+        bytes = preferred > 0 ? bytes * led / preferred : SIZE_MAX;
+    return bytes < sixteenth * 15 ? bytes : sixteenth * 15; /* the rest is for open transactions */
+}
+
+/* Clients that add few ids may use a reserve that the others cannot. */
+static void limit_new_id(struct node *n, struct node_txn_op *op)
+{
+    static const unsigned sixteenths[] = {
+        [NODE_DEMAND_HIGH] = 7, [NODE_DEMAND_HIGH_AT_ADDRESS] = 8, [NODE_DEMAND_LOW] = 9};
+    enum node_demand demand = node_fairness_demand(&n->transactions->fairness, &op->sender,
+                                                   node_now(n));
+    op->command.evict_above_bytes = n->config.evicts_eagerly
+                                        ? 0
+                                        : id_bytes_max(n, sixteenths[NODE_DEMAND_HIGH]);
+    op->command.refuse_above_bytes = id_bytes_max(n, sixteenths[demand]);
+}
+
 static void execute(struct node_txn_driver *d, struct node_txn_op *op)
 {
     struct coord_effects fx;
+    struct txn_record known;
+    bool is_new = op->command.kind == TXN_INIT &&
+                  !txn_shard_describe(d->state, op->command.id, &known);
+    if (is_new)
+        limit_new_id(d->node, op);
     coord_effects_init(&fx);
     op->result = txn_shard_run(d->state, coord_time(d->shard), &op->command, &fx);
+    if (is_new && op->result.error == KW_NONE)
+        node_fairness_add(&d->node->transactions->fairness, &op->sender, node_now(d->node));
     if (fx.limit != TXN_LIMIT_NONE)
         node_limit_hit(d->node, limits[fx.limit], fx.limit_value, op->client_host);
     coord_submit(d->shard, &fx);
@@ -145,11 +188,11 @@ static void *create(struct node *n, void *shared)
         .timeout_max_ms = (int32_t)n->config.transaction_timeout_max_ms,
         .id_expiration_ms = n->config.transactional_id_expiration_ms,
         .expiry_interval_ms = n->config.transactional_id_check_ms,
+        .evict_idle_ms = n->config.transactional_id_min_idle_ms,
         .memory = shared,
         .first_connection = node_clients_accepted(n) + 1,
     };
-    options.memory->limit_bytes =
-        (size_t)(n->config.memory_max_bytes / 100 * NODE_TRANSACTIONS_PERCENT);
+    options.memory->limit_bytes = memory_limit_bytes(n);
     d->node = n;
     d->state = txn_shard_new(&options);
     d->timer = kb_timer_new(n->env, on_timer, d);
@@ -213,6 +256,11 @@ static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
     txn_shard_tick(((struct node_txn_driver *)machine)->state, now, fx);
 }
 
+static uint32_t expiry_delay_ms(const struct node *n)
+{
+    return n->config.transactional_id_check_ms;
+}
+
 const struct coord_type coord_transactions = {
     .name = "transactions",
     .topic = NODE_TRANSACTIONS_TOPIC,
@@ -229,4 +277,5 @@ const struct coord_type coord_transactions = {
     .committed = committed,
     .deadline = deadline,
     .tick = tick,
+    .expiry_delay_ms = expiry_delay_ms,
 };

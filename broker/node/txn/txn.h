@@ -3,6 +3,7 @@
 
 /* Runs coordinator/transactions, and connects it with the leaders of partitions. */
 
+#include "broker/node/base/fairness.h"
 #include "broker/node/coord/runtime.h"
 #include "coordinator/transactions/shard.h"
 
@@ -22,6 +23,7 @@ bool node_txn_is_disabled(struct node *n);
 struct node_txn_op {
     struct txn_command command; /* what it points to is borrowed until done or the cancellation */
     const char *client_host;    /* for the log; may be NULL */
+    struct node_sender sender;  /* required for TXN_INIT; borrowed like the command */
     /* Runs once and within about two seconds, possibly before node_txn_run returns. It may free
      * op. It must not run or cancel another operation. */
     void (*done)(struct node_txn_op *op);

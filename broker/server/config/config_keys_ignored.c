@@ -125,7 +125,6 @@ static const struct srv_ignored_key keys[] = {
     {"group.coordinator.append.linger.ms", built_in},
     {"offsets.topic.segment.bytes", built_in},
     {"offsets.topic.compression.codec", built_in},
-    {"producer.id.expiration.check.interval.ms", built_in},
     {"group.coordinator.rebalance.protocols", groups},
     {"group.share.*", share_groups},
     {"group.streams.*", groups},

@@ -2,10 +2,12 @@
  * conflicts with a key that the user did not set. */
 #include <sys/param.h>
 
+#include "broker/node/base/shares.h"
 #include "broker/server/config/config_steps.h"
 
 #define MEMORY "kvorum.memory.max.bytes"
 #define QUERIES "kvorum.http.query.memory.max.bytes"
+#define CONNECTIONS "kvorum.connections.memory.max.bytes"
 #define REQUEST "socket.request.max.bytes"
 #define HEARTBEAT "broker.heartbeat.interval.ms"
 #define SESSION "broker.session.timeout.ms"
@@ -39,11 +41,9 @@ static void derive_memory(struct srv_config *c, int64_t limit)
         srv_config_derive_int(c, MEMORY, MIN(wanted, available));
 }
 
-static void finish_memory(struct srv_config *c)
+static void finish_memory(struct srv_config *c, int64_t limit)
 {
-    int64_t limit = srv_host_memory_limit(c->host);
     int64_t memory = srv_config_int(c, MEMORY);
-    limit -= finish_query_memory(c, limit);
     if (!srv_config_is_set(c, MEMORY)) {
         derive_memory(c, limit);
         return;
@@ -63,6 +63,18 @@ static void finish_memory(struct srv_config *c)
             srv_config_text(c, REQUEST), srv_config_text(c, MEMORY));
     else
         srv_config_derive_int(c, REQUEST, memory * 100 / 256);
+}
+
+static void finish_connections(struct srv_config *c, int64_t limit)
+{
+    int64_t memory = srv_config_int(c, MEMORY);
+    int64_t left = limit - memory - 2 * UNBUDGETED_BYTES;
+    int64_t bytes = MAX(MIN(memory, left), MEMORY_BYTES_MIN / 2);
+    int64_t count = srv_config_int(c, "max.connections");
+    if (count < INT32_MAX) /* the operator has chosen a limit */
+        bytes = MAX(bytes, count * NODE_TLS_CONNECTION_BYTES);
+    if (!srv_config_is_set(c, CONNECTIONS) && bytes != srv_config_int(c, CONNECTIONS))
+        srv_config_derive_int(c, CONNECTIONS, bytes);
 }
 
 static void finish_session(struct srv_config *c)
@@ -89,7 +101,10 @@ static void fall_back(struct srv_config *c, const char *key, const char *other)
 
 void srv_config_finish_limits(struct srv_config *c)
 {
-    finish_memory(c);
+    int64_t limit = srv_host_memory_limit(c->host);
+    limit -= finish_query_memory(c, limit);
+    finish_memory(c, limit);
+    finish_connections(c, limit);
     finish_session(c);
     fall_back(c, "log.flush.interval.ms", "log.flush.scheduler.interval.ms");
     fall_back(c, "log.message.timestamp.before.max.ms", "log.message.timestamp.difference.max.ms");

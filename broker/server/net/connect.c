@@ -217,16 +217,14 @@ static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sock
     char host[INET6_ADDRSTRLEN] = "";
     (void)ev;
     (void)address_size;
-    if (l->options.control ? net->n_controls >= net->options.controls_max
-                           : net->n_clients >= net->options.conns_max) {
+    uint16_t port = address_text(address, host, sizeof(host));
+    size_t conns_max = l->options.control ? net->options.controls_max : net->options.conns_max;
+    if ((l->options.control ? net->n_controls : net->n_clients) >= conns_max &&
+        (l->options.on_full == NULL || !l->options.on_full(l->arg, conns_max, host))) {
         warn_rarely(l, "connection_refused", "too many connections for this descriptor limit");
-        if (l->options.on_full != NULL)
-            l->options.on_full(l->arg, l->options.control ? net->options.controls_max
-                                                          : net->options.conns_max);
         (void)close(fd);
         return;
     }
-    uint16_t port = address_text(address, host, sizeof(host));
     struct srv_conn *c = srv_conn_new(net, &l->options, l->transport);
     c->incoming = true;
     net->n_clients += !l->options.control;

@@ -14,6 +14,15 @@ void log_aborted_release(struct log_aborted *a)
     *a = (struct log_aborted){0};
 }
 
+void log_aborted_shrink(struct log_aborted *a)
+{
+    if (a->count >= a->capacity / 4)
+        return;
+    a->capacity = a->count * 2;
+    a->entries = a->capacity != 0 ? kb_realloc(a->entries, a->capacity * sizeof(*a->entries))
+                                  : kb_free(a->entries);
+}
+
 void log_aborted_add(struct log_aborted *a, const struct log_aborted_txn *txn)
 {
     KB_ASSERT(a->count == 0 || a->entries[a->count - 1].marker_offset < txn->marker_offset);

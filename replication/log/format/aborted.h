@@ -26,6 +26,8 @@ struct log_aborted {
 };
 
 void log_aborted_release(struct log_aborted *a);
+/* Free the array's capacity if most of it is unused. */
+void log_aborted_shrink(struct log_aborted *a);
 /* The marker is above all others. */
 void log_aborted_add(struct log_aborted *a, const struct log_aborted_txn *txn);
 /* Drop the entries whose markers are at or above offset. */

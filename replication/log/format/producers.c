@@ -37,6 +37,7 @@ void log_producers_reset(struct log_producers *p, int64_t offset)
     }
     kb_map_release(&p->map);
     p->map = (struct kb_map){0};
+    p->bytes = 0;
     p->open_count = 0;
     p->ended_count = 0;
     log_aborted_release(&p->aborted);
@@ -74,8 +75,20 @@ struct producer *producers_find(const struct log_producers *p, int64_t id)
     return kb_map_get(&p->map, (uint64_t)id);
 }
 
+static size_t allocation_bytes(size_t capacity)
+{
+    return sizeof(struct producer) + capacity * sizeof(struct producer_batch);
+}
+
+static size_t charged_bytes(size_t capacity)
+{
+    enum { OVERHEAD_BYTES = 48 }; /* of the allocation, and slots of a partly filled map */
+    return allocation_bytes(capacity) + OVERHEAD_BYTES;
+}
+
 static void producers_remove(struct log_producers *p, struct producer *e)
 {
+    p->bytes -= charged_bytes(e->capacity);
     TAILQ_REMOVE(&p->list, e, link);
     (void)kb_map_remove(&p->map, (uint64_t)e->id);
     (void)kb_free(e);
@@ -97,7 +110,9 @@ static void producers_make_room(struct log_producers *p)
 struct producer *producers_add(struct log_producers *p, int64_t id, uint64_t now_ms)
 {
     producers_make_room(p);
-    struct producer *e = kb_new(struct producer);
+    struct producer *e = kb_alloc(allocation_bytes(1));
+    e->capacity = 1;
+    p->bytes += charged_bytes(1);
     e->id = id;
     e->used_ms = now_ms;
     e->state.epoch = LOG_PRODUCER_NO_EPOCH;
@@ -109,13 +124,38 @@ struct producer *producers_add(struct log_producers *p, int64_t id, uint64_t now
     return e;
 }
 
-size_t log_producers_expire(struct log_producers *p, uint64_t now_ms)
+struct producer *producers_reserve(struct log_producers *p, struct producer *e, size_t batches)
+{
+    enum { MIDDLE_CAPACITY = 4 };
+    KB_ASSERT(batches <= LOG_PRODUCER_BATCHES);
+    if (batches <= e->capacity)
+        return e;
+    uint8_t capacity = batches <= MIDDLE_CAPACITY ? MIDDLE_CAPACITY : LOG_PRODUCER_BATCHES;
+    struct producer *larger = kb_alloc(allocation_bytes(capacity));
+    memcpy(larger, e, allocation_bytes(e->capacity));
+    larger->capacity = capacity;
+    p->bytes += charged_bytes(capacity) - charged_bytes(e->capacity);
+    TAILQ_INSERT_AFTER(&p->list, e, larger, link);
+    TAILQ_REMOVE(&p->list, e, link);
+    (void)kb_map_put(&p->map, (uint64_t)larger->id, larger);
+    (void)kb_free(e);
+    return larger;
+}
+
+/* ---- memory ---- */
+
+size_t log_producers_bytes(const struct log_producers *p)
+{
+    return p->bytes;
+}
+
+size_t log_producers_evict(struct log_producers *p, uint64_t now_ms, uint64_t idle_ms,
+                           size_t keep_bytes, size_t keep_count)
 {
     size_t gone = 0;
-    if (p->config.expiration_ms == 0)
-        return 0;
     struct producer *e = TAILQ_FIRST(&p->list);
-    while (e != NULL && now_ms - e->used_ms >= p->config.expiration_ms && now_ms >= e->used_ms) {
+    while (e != NULL && (p->bytes > keep_bytes || p->map.count > keep_count) &&
+           now_ms >= e->used_ms && now_ms - e->used_ms >= idle_ms) {
         struct producer *next = TAILQ_NEXT(e, link);
         if (e->state.txn_first_offset < 0 || KB_MUTANT("txn-open-producer-expires")) {
             producers_remove(p, e);
@@ -126,6 +166,30 @@ size_t log_producers_expire(struct log_producers *p, uint64_t now_ms)
     return gone;
 }
 
+size_t log_producers_expire(struct log_producers *p, uint64_t now_ms)
+{
+    uint64_t idle_ms = p->config.expiration_ms;
+    return idle_ms != 0 ? log_producers_evict(p, now_ms, idle_ms, 0, 0) : 0;
+}
+
+void log_producers_shrink(struct log_producers *p)
+{
+    enum { SMALL_CAPACITY = 16 };
+    if (p->map.capacity > SMALL_CAPACITY && p->map.count < p->map.capacity / 4) {
+        struct producer *e = NULL;
+        kb_map_release(&p->map);
+        TAILQ_FOREACH(e, &p->list, link)
+        {
+            (void)kb_map_put(&p->map, (uint64_t)e->id, e);
+        }
+    }
+    if (p->undo_end == 0) {
+        p->undo = kb_free(p->undo);
+        p->undo_capacity = 0;
+    }
+    log_aborted_shrink(&p->aborted);
+}
+
 /* ---- judging a batch ---- */
 
 static int32_t batch_base_sequence(const struct producer_batch *b)
@@ -134,11 +198,11 @@ static int32_t batch_base_sequence(const struct producer_batch *b)
 }
 
 /* The remembered batch with the same sequences, or NULL. */
-static const struct producer_batch *find_duplicate(const struct producer_state *s,
+static const struct producer_batch *find_duplicate(const struct producer *e,
                                                    const struct log_producer_batch *b)
 {
-    for (size_t i = 0; i < s->batch_count; i++) {
-        const struct producer_batch *old = &s->batches[i];
+    for (size_t i = 0; i < e->state.batch_count; i++) {
+        const struct producer_batch *old = &e->batches[i];
         if (!KB_MUTANT("duplicate-unseen") && old->last_sequence >= 0 &&
             old->delta == b->last_offset_delta && batch_base_sequence(old) == b->base_sequence)
             return old;
@@ -162,15 +226,16 @@ static enum log_producers_verdict check_marker(const struct producer_state *s,
     return b->coordinator_epoch < s->coordinator_epoch ? LOG_PRODUCERS_FENCED : LOG_PRODUCERS_OK;
 }
 
-static bool sequence_fits(const struct producer_state *s, const struct log_producer_batch *b)
+static bool sequence_fits(const struct producer *e, const struct log_producer_batch *b)
 {
+    const struct producer_state *s = &e->state;
     if (b->base_sequence < 0 || s->epoch == LOG_PRODUCER_NO_EPOCH)
         return true;
     if (b->producer_epoch != s->epoch)
         return b->base_sequence == 0;
     if (s->batch_count == 0)
         return s->any_sequence || b->base_sequence == 0;
-    int32_t last = s->batches[s->batch_count - 1].last_sequence;
+    int32_t last = e->batches[s->batch_count - 1].last_sequence;
     return b->base_sequence == (last < 0 ? 0 : log_producer_sequence_add(last, 1));
 }
 
@@ -195,7 +260,7 @@ enum log_producers_verdict log_producers_check(const struct log_producers *p,
     if (b->producer_epoch < s->epoch)
         return LOG_PRODUCERS_STALE_EPOCH;
     if (b->producer_epoch == s->epoch && b->base_sequence >= 0) {
-        const struct producer_batch *old = find_duplicate(s, b);
+        const struct producer_batch *old = find_duplicate(e, b);
         if (old != NULL) {
             *ret_original = (struct log_producers_original){
                 .base_offset = KB_MUTANT("duplicate-gets-last-offset")
@@ -207,7 +272,7 @@ enum log_producers_verdict log_producers_check(const struct log_producers *p,
             return LOG_PRODUCERS_DUPLICATE;
         }
     }
-    if (!sequence_fits(s, b) && !KB_MUTANT("sequence-unchecked"))
+    if (!sequence_fits(e, b) && !KB_MUTANT("sequence-unchecked"))
         return LOG_PRODUCERS_OUT_OF_ORDER;
     if (s->txn_first_offset >= 0 && !b->transactional)
         return LOG_PRODUCERS_TXN_STATE;
@@ -294,12 +359,12 @@ static void undo_push(struct log_producers *p, const struct producer *e, int64_t
         p->undo_end = count;
     }
     kb_array_reserve(p->undo, p->undo_end, p->undo_capacity);
-    p->undo[p->undo_end++] = (struct producer_undo){
-        .last_offset = last_offset,
-        .producer_id = e->id,
-        .created = created,
-        .state = e->state,
-    };
+    struct producer_undo *u = &p->undo[p->undo_end++];
+    u->last_offset = last_offset;
+    u->producer_id = e->id;
+    u->created = created;
+    u->state = e->state;
+    memcpy(u->batches, e->batches, e->state.batch_count * sizeof(e->batches[0]));
 }
 
 void producer_state_clear_batches(struct producer_state *s)
@@ -308,13 +373,15 @@ void producer_state_clear_batches(struct producer_state *s)
     s->any_sequence = false;
 }
 
-static void add_batch(struct producer_state *s, const struct log_producer_batch *b)
+static void add_batch(struct producer *e, const struct log_producer_batch *b)
 {
+    struct producer_state *s = &e->state;
     if (s->batch_count == LOG_PRODUCER_BATCHES) {
-        memmove(&s->batches[0], &s->batches[1], sizeof(s->batches) - sizeof(s->batches[0]));
         s->batch_count--;
+        memmove(&e->batches[0], &e->batches[1], s->batch_count * sizeof(e->batches[0]));
     }
-    s->batches[s->batch_count++] = (struct producer_batch){
+    KB_ASSERT(s->batch_count < e->capacity);
+    e->batches[s->batch_count++] = (struct producer_batch){
         .last_sequence = b->base_sequence < 0
                              ? -1
                              : log_producer_sequence_add(b->base_sequence, b->last_offset_delta),
@@ -375,7 +442,10 @@ static void add_data(struct log_producers *p, struct producer *e,
             producer_state_clear_batches(s);
         s->epoch = b->producer_epoch;
     }
-    add_batch(s, b);
+    if (s->batch_count < LOG_PRODUCER_BATCHES)
+        e = producers_reserve(p, e, s->batch_count + 1U);
+    s = &e->state;
+    add_batch(e, b);
     if (b->transactional && s->txn_first_offset < 0) {
         s->txn_first_offset = b->base_offset;
         producers_open_txn_add(p, b->base_offset, e->id);
@@ -432,7 +502,9 @@ static void undo_one(struct log_producers *p, const struct producer_undo *u)
         TAILQ_REMOVE(&p->list, e, link);
         TAILQ_INSERT_HEAD(&p->list, e, link);
     }
+    e = producers_reserve(p, e, u->state.batch_count);
     e->state = u->state;
+    memcpy(e->batches, u->batches, u->state.batch_count * sizeof(u->batches[0]));
     e->end_offset = u->last_offset;
     if (e->state.txn_first_offset >= 0)
         producers_open_txn_add(p, e->state.txn_first_offset, e->id);
@@ -486,11 +558,11 @@ struct log_producer_last *log_producers_last(const struct log_producers *p, size
     TAILQ_FOREACH(e, &p->list, link)
     {
         const struct producer_state *s = &e->state;
-        int64_t offset = s->batch_count == 0 ? -1 : s->batches[s->batch_count - 1].last_offset;
+        int64_t offset = s->batch_count == 0 ? -1 : e->batches[s->batch_count - 1].last_offset;
         all[count++] = (struct log_producer_last){
             .producer_id = e->id,
             .last_data_offset = offset,
-            .remembered_span = s->batch_count == 0 ? 0 : offset - s->batches[0].last_offset,
+            .remembered_span = s->batch_count == 0 ? 0 : offset - e->batches[0].last_offset,
             .epoch = s->epoch};
     }
     qsort(all, count, sizeof(*all), compare_last);
@@ -504,7 +576,7 @@ static void describe(const struct producer *e, struct log_producer_info *ret)
     *ret = (struct log_producer_info){
         .producer_id = e->id,
         .epoch = s->epoch,
-        .last_sequence = s->batch_count == 0 ? -1 : s->batches[s->batch_count - 1].last_sequence,
+        .last_sequence = s->batch_count == 0 ? -1 : e->batches[s->batch_count - 1].last_sequence,
         .last_timestamp = s->last_timestamp,
         .coordinator_epoch = s->coordinator_epoch,
         .txn_first_offset = s->txn_first_offset,

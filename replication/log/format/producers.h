@@ -109,6 +109,15 @@ enum { LOG_PRODUCERS_UNDO_MAX = 1024 };
 void log_producers_settle(struct log_producers *p, int64_t high_watermark);
 /* Forget idle producers without an open transaction. Returns how many went. */
 size_t log_producers_expire(struct log_producers *p, uint64_t now_ms);
+/* The memory of the producers, without the undo journal and the aborted transactions. */
+size_t log_producers_bytes(const struct log_producers *p);
+enum { LOG_PRODUCER_BYTES_MIN = 144 }; /* of one with a single batch */
+/* Forget producers that have been idle for idle_ms and have no open transaction, longest idle
+ * first, until at most keep_bytes and keep_count are left. Returns how many went. */
+size_t log_producers_evict(struct log_producers *p, uint64_t now_ms, uint64_t idle_ms,
+                           size_t keep_bytes, size_t keep_count);
+/* Free the spare capacity that a past peak has left in the tables. */
+void log_producers_shrink(struct log_producers *p);
 
 /* First offset of the oldest transaction that is open, or whose marker is at or above the high
  * watermark last given to settle; -1 when none. The last stable offset is the smaller of this and

@@ -18,7 +18,7 @@ struct producer_batch {
     int64_t timestamp;
 };
 
-/* What an update changes, and the undo journal keeps. */
+/* What an update changes and the undo journal keeps, apart from the batches. */
 struct producer_state {
     int16_t epoch;
     uint8_t batch_count;
@@ -26,7 +26,6 @@ struct producer_state {
     int32_t coordinator_epoch;
     int64_t txn_first_offset; /* -1: none open */
     int64_t last_timestamp;
-    struct producer_batch batches[LOG_PRODUCER_BATCHES]; /* oldest first */
 };
 
 struct producer {
@@ -35,6 +34,8 @@ struct producer {
     uint64_t used_ms;
     int64_t end_offset; /* all its batches and markers are below it */
     struct producer_state state;
+    uint8_t capacity;                /* of batches; most short-lived producers write only one */
+    struct producer_batch batches[]; /* state.batch_count, oldest first */
 };
 TAILQ_HEAD(producer_list, producer);
 
@@ -53,12 +54,14 @@ struct producer_undo {
     int64_t producer_id;
     bool created; /* unknown before: undo removes it */
     struct producer_state state;
+    struct producer_batch batches[LOG_PRODUCER_BATCHES];
 };
 
 struct log_producers {
     struct log_producers_config config;
     struct kb_map map; /* producer id -> struct producer */
     struct producer_list list;
+    size_t bytes; /* of the producers, with their part of the map */
     int64_t end_offset;
     struct open_txn *open; /* by first offset */
     size_t open_count, open_capacity;
@@ -74,6 +77,8 @@ struct log_producers {
 struct producer *producers_find(const struct log_producers *p, int64_t id);
 /* New and unused, at the newest end; makes room by the count limit. */
 struct producer *producers_add(struct log_producers *p, int64_t id, uint64_t now_ms);
+/* Make room for so many batches. Returns the producer, which may have moved. */
+struct producer *producers_reserve(struct log_producers *p, struct producer *e, size_t batches);
 void producers_open_txn_add(struct log_producers *p, int64_t first_offset, int64_t producer_id);
 void producers_ended_txn_add(struct log_producers *p, int64_t first_offset, int64_t marker_offset);
 void producer_state_clear_batches(struct producer_state *s);

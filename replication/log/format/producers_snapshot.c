@@ -4,6 +4,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/base/queue.h"
 #include "replication/log/format/producers_internal.h"
 
 /* Kafka's snapshot, version 1:
@@ -56,7 +57,7 @@ static void put_entry(struct kb_buf *b, const struct producer *e)
     static const struct producer_batch none = {.last_sequence = -1, .last_offset = -1};
     const struct producer_state *s = &e->state;
     const struct producer_batch *last = s->batch_count == 0 ? &none
-                                                            : &s->batches[s->batch_count - 1];
+                                                            : &e->batches[s->batch_count - 1];
     put64(b, e->id);
     put16(b, (uint16_t)s->epoch);
     put32(b, (uint32_t)last->last_sequence);
@@ -67,16 +68,17 @@ static void put_entry(struct kb_buf *b, const struct producer *e)
     put64(b, KB_MUTANT("txn-open-not-in-snapshot") ? -1 : s->txn_first_offset);
 }
 
-static void put_earlier(struct kb_buf *b, const struct producer_state *s)
+static void put_earlier(struct kb_buf *b, const struct producer *e)
 {
+    const struct producer_state *s = &e->state;
     uint8_t head[2] = {s->any_sequence ? SNAPSHOT_FLAG_ANY_SEQUENCE : 0,
                        s->batch_count == 0 ? 0 : (uint8_t)(s->batch_count - 1)};
     kb_buf_append(b, head, sizeof(head));
     for (size_t i = 0; i < head[1]; i++) {
-        put32(b, (uint32_t)s->batches[i].last_sequence);
-        put32(b, (uint32_t)s->batches[i].delta);
-        put64(b, s->batches[i].last_offset);
-        put64(b, s->batches[i].timestamp);
+        put32(b, (uint32_t)e->batches[i].last_sequence);
+        put32(b, (uint32_t)e->batches[i].delta);
+        put64(b, e->batches[i].last_offset);
+        put64(b, e->batches[i].timestamp);
     }
 }
 
@@ -91,7 +93,7 @@ void log_producers_serialize(const struct log_producers *p, struct kb_buf *ret)
     put_entry(ret, e);
     put32(ret, snapshot_magic);
     TAILQ_FOREACH(e, &p->list, link)
-    put_earlier(ret, &e->state);
+    put_earlier(ret, e);
     put32(ret, (uint32_t)p->ended_count);
     for (size_t i = 0; i < p->ended_count; i++) {
         put64(ret, p->ended[i].first_offset);
@@ -108,14 +110,14 @@ void log_producers_serialize(const struct log_producers *p, struct kb_buf *ret)
 static bool state_below(const struct producer *e, int64_t offset, struct producer_state *ret)
 {
     *ret = e->state;
-    while (ret->batch_count > 0 && ret->batches[ret->batch_count - 1].last_offset >= offset)
+    while (ret->batch_count > 0 && e->batches[ret->batch_count - 1].last_offset >= offset)
         ret->batch_count--;
     /* An epoch that began above offset would make the replay skip the batches of earlier ones. */
     if (ret->batch_count == 0)
         return e->end_offset <= offset ||
                (ret->txn_first_offset >= 0 && ret->txn_first_offset < offset);
     if (ret->batch_count < e->state.batch_count)
-        ret->last_timestamp = ret->batches[ret->batch_count - 1].timestamp;
+        ret->last_timestamp = e->batches[ret->batch_count - 1].timestamp;
     if (ret->txn_first_offset >= offset)
         ret->txn_first_offset = -1;
     return true;
@@ -143,7 +145,9 @@ size_t log_producers_serialize_below(const struct log_producers *p, int64_t offs
             break;
         size += state_size(&s);
         struct producer *copy = producers_add(below, e->id, e->used_ms);
+        copy = producers_reserve(below, copy, s.batch_count);
         copy->state = s;
+        memcpy(copy->batches, e->batches, s.batch_count * sizeof(e->batches[0]));
         TAILQ_REMOVE(&below->list, copy, link);
         TAILQ_INSERT_HEAD(&below->list, copy, link);
     }
@@ -198,11 +202,12 @@ static void read_entry(struct cursor *c, struct log_producers *p, uint64_t now_m
     if (s->txn_first_offset >= 0)
         producers_open_txn_add(p, s->txn_first_offset, id);
     if (last.last_offset >= 0)
-        s->batches[s->batch_count++] = last;
+        e->batches[s->batch_count++] = last;
 }
 
-static void read_earlier(struct cursor *c, struct producer_state *s)
+static void read_earlier(struct cursor *c, struct log_producers *p, struct producer *e)
 {
+    struct producer_state *s = &e->state;
     const uint8_t *head = take(c, 2);
     size_t count = head[1];
     if (c->bad || count + s->batch_count > LOG_PRODUCER_BATCHES ||
@@ -210,11 +215,13 @@ static void read_earlier(struct cursor *c, struct producer_state *s)
         c->bad = true;
         return;
     }
+    e = producers_reserve(p, e, count + s->batch_count);
+    s = &e->state;
     s->any_sequence = (head[0] & SNAPSHOT_FLAG_ANY_SEQUENCE) != 0;
-    s->batches[count] = s->batches[0];
+    e->batches[count] = e->batches[0];
     for (size_t i = 0; i < count; i++) {
         const uint8_t *raw = take(c, SNAPSHOT_BATCH_SIZE);
-        s->batches[i] = (struct producer_batch){
+        e->batches[i] = (struct producer_batch){
             .last_sequence = (int32_t)kb_get_be32(raw),
             .delta = (int32_t)kb_get_be32(raw + 4),
             .last_offset = (int64_t)kb_get_be64(raw + 8),
@@ -227,8 +234,11 @@ static void read_earlier(struct cursor *c, struct producer_state *s)
 static void read_own_part(struct cursor *c, struct log_producers *p)
 {
     struct producer *e = NULL;
-    TAILQ_FOREACH(e, &p->list, link)
-    read_earlier(c, &e->state);
+    struct producer *next = NULL;
+    TAILQ_FOREACH_SAFE(e, &p->list, link, next)
+    {
+        read_earlier(c, p, e);
+    }
     uint32_t count = kb_get_be32(take(c, 4));
     if (c->bad || count > (c->size - c->at) / SNAPSHOT_TXN_SIZE) {
         c->bad = true;
@@ -282,6 +292,7 @@ int log_producers_load(struct log_producers *p, const uint8_t *data, size_t size
     p->aborted_end = fresh->aborted_end;
     /* Exchange what the table holds; both keep their own allocations. */
     TAILQ_CONCAT(&p->list, &fresh->list, link);
+    p->bytes = fresh->bytes;
     struct kb_map map = p->map;
     p->map = fresh->map;
     fresh->map = map;

@@ -59,12 +59,41 @@ static struct kb_block *zeros(struct scenario *s, size_t size)
     return batch;
 }
 
+static void ignore(void *arg, const void *response)
+{
+}
+
 START_TEST(pipeline__appends_up_to_the_request_limit)
 {
     struct scenario s;
     start(&s);
     ck_assert_int_eq(depth(&s, 2 * NODE_PIPELINE_REQUESTS_MAX, NULL), NODE_PIPELINE_REQUESTS_MAX);
     scenario_end(&s);
+}
+END_TEST
+
+/* Whatever is appended during the stall is written again if the leader then fails. */
+START_TEST(pipeline__without_idempotence_stops_growing_in_a_stall)
+{
+    enum { COUNT = 40, GAP_MS = 5 };
+    for (int idempotent = 0; idempotent < 2; idempotent++) {
+        struct scenario s;
+        start(&s);
+        for (int i = 0; i < COUNT; i++) {
+            struct scenario_record record = {
+                .value = "v", .producer_id = idempotent ? 1 : -1, .sequence = i, .acks = -1};
+            scenario_send(&s, 1, &record, ignore, NULL);
+            scenario_run_for(&s, GAP_MS);
+        }
+        scenario_run_for(&s, 50);
+        if (idempotent)
+            ck_assert_int_eq(appended(&s), COUNT);
+        else
+            ck_assert_int_le(appended(&s), 5);
+        scenario_run_for(&s, STALL_MS);
+        ck_assert_int_eq(appended(&s), COUNT);
+        scenario_end(&s);
+    }
 }
 END_TEST
 
@@ -180,6 +209,7 @@ START_TEST(pipeline__is_freed_with_its_connection_or_node)
 END_TEST
 
 UNIT_MAIN("pipeline", pipeline__appends_up_to_the_request_limit,
+          pipeline__without_idempotence_stops_growing_in_a_stall,
           pipeline__limits_decompressed_bytes, pipeline__is_off_while_memory_is_short,
           pipeline__other_requests_see_exactly_the_earlier_writes,
           pipeline__errors_keep_their_place,

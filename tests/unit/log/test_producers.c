@@ -208,6 +208,27 @@ START_TEST(expire__spares_open_transactions_and_the_active)
 }
 END_TEST
 
+START_TEST(evict__frees_the_longest_idle_down_to_a_size)
+{
+    struct log_producers *p = log_producers_new(&config);
+    for (int64_t id = 0; id < 100; id++) {
+        struct log_producer_batch b = batch_of(id, 0, 0, 1, id);
+        b.transactional = id == 0;
+        (void)log_producers_update(p, &b, (uint64_t)id, NULL);
+    }
+    ck_assert_uint_eq(log_producers_bytes(p), (size_t)100 * LOG_PRODUCER_BYTES_MIN);
+    ck_assert_uint_eq(log_producers_evict(p, 100, 90, 0, SIZE_MAX), 10); /* the rest is too young */
+    ck_assert_uint_eq(log_producers_evict(p, 100, 0, SIZE_MAX, 80), 10);
+    ck_assert_uint_eq(log_producers_evict(p, 100, 0, (size_t)2 * LOG_PRODUCER_BYTES_MIN, 80), 78);
+    log_producers_shrink(p);
+    ck_assert_int_eq(log_producers_first_unstable(p), 0);
+    ck_assert_int_eq(check(p, batch_of(99, 0, 0, 1, 0)), LOG_PRODUCERS_DUPLICATE);
+    ck_assert(log_producers_truncate(p, 0));
+    ck_assert_uint_eq(log_producers_bytes(p), 0);
+    log_producers_free(p);
+}
+END_TEST
+
 START_TEST(update__count_is_bounded_longest_idle_goes)
 {
     struct log_producers_config small = {.count_max = 3};
@@ -648,7 +669,7 @@ UNIT_MAIN("producers", check__remembers_ten_batches, check__sequence_wraps, chec
           update__transaction_ends_and_last_stable_offset_waits_for_high_watermark,
           check__abort_forgets_sequences, check__marker_rules_of_protocol_two,
           expire__spares_open_transactions_and_the_active,
-          update__count_is_bounded_longest_idle_goes,
+          evict__frees_the_longest_idle_down_to_a_size, update__count_is_bounded_longest_idle_goes,
           truncate__beyond_the_journal_asks_for_a_snapshot, load__reads_kafkas_own_file,
           load__refuses_every_changed_or_cut_byte, check__equals_naive_replay,
           serialize_below__and_the_rest_is_all, serialize_below__the_longest_idle_are_left_out,

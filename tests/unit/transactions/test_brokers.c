@@ -422,11 +422,31 @@ START_TEST(unfinalized_cluster__refuses_and_names_the_command)
 }
 END_TEST
 
+START_TEST(expiry__does_not_wait_for_the_interval_of_offsets)
+{
+    struct producer p = begin(false, 3);
+    for (int32_t id = 1; id <= 5; id++) {
+        struct node_config *c = &fleet_node(id)->config;
+        c->offsets_retention_check_ms = 600000;
+        c->transactional_id_expiration_ms = 5000;
+        c->transactional_id_check_ms = 500;
+    }
+    delete_topic(&p, KW_STR(NODE_TRANSACTIONS_TOPIC)); /* a new shard reads the settings */
+    create_topic(&p, NODE_TRANSACTIONS_TOPIC, COORDINATOR, 3);
+    p.identity = TXN_NO_PRODUCER;
+    ck_assert_int_eq(producer_init(&p), KW_NONE);
+    fleet_run_for(4000);
+    ck_assert_int_eq(describe(&p, COORDINATOR, APP)->error_code, KW_NONE);
+    fleet_run_for(2000);
+    ck_assert_int_eq(describe(&p, COORDINATOR, APP)->error_code, KW_TRANSACTIONAL_ID_NOT_FOUND);
+    end();
+}
+END_TEST
+
 START_TEST(memory_shares__always_add_up)
 {
     const struct node_config config = {.memory_max_bytes = 160000};
-    for (size_t percent = 0; percent <= NODE_GROUPS_PERCENT + NODE_TRANSACTIONS_PERCENT;
-         percent++) {
+    for (size_t percent = 0; percent <= NODE_STATE_PERCENT; percent++) {
         size_t used = percent * 1600;
         size_t sum = 0;
         for (int share = 0; share < NODE_SHARE_COUNT_; share++)
@@ -446,4 +466,5 @@ UNIT_MAIN("transactions_brokers", transactions__follow_each_other_without_a_retr
           hanging_transaction__is_named_and_can_be_aborted,
           commit__skips_a_deleted_topic_and_marks_the_offsets,
           add_partitions__takes_several_transactions, listings__apply_their_filters,
-          unfinalized_cluster__refuses_and_names_the_command, memory_shares__always_add_up)
+          unfinalized_cluster__refuses_and_names_the_command,
+          expiry__does_not_wait_for_the_interval_of_offsets, memory_shares__always_add_up)

@@ -4,7 +4,13 @@
 #include "coordinator/transactions/internal.h"
 #include "tests/unit/unit.h"
 
-enum { TIMEOUT_MS = 1000, HOUR_MS = 3600000, EXPIRY_MS = 10 * HOUR_MS, LOG_MAX = 400 };
+enum {
+    TIMEOUT_MS = 1000,
+    MINUTE_MS = 60000,
+    HOUR_MS = 3600000,
+    EXPIRY_MS = 10 * HOUR_MS,
+    LOG_MAX = 400
+};
 #define ID KW_STR("id")
 
 static struct txn_shard *shard;
@@ -14,6 +20,7 @@ static struct coord_effects stored[LOG_MAX];
 static size_t stored_count;
 static size_t uncommitted;
 static int64_t next_id;
+static size_t reserve_bytes;
 
 static void replay(const struct coord_effects *fx)
 {
@@ -32,6 +39,7 @@ static void fail_over(void)
     shard = txn_shard_new(&(struct txn_options){.timeout_max_ms = 2 * EXPIRY_MS,
                                                 .id_expiration_ms = EXPIRY_MS,
                                                 .expiry_interval_ms = HOUR_MS,
+                                                .evict_idle_ms = MINUTE_MS,
                                                 .memory = &memory,
                                                 .first_connection = 10});
     for (size_t i = 0; i < stored_count; i++)
@@ -47,6 +55,7 @@ static void begin(void)
     memory.limit_bytes = 1 << 20;
     now = (struct coord_now){.mono_ms = 1, .wall_ms = 5000, .due_ms = 5000};
     next_id = 100;
+    reserve_bytes = 0;
     fail_over();
 }
 
@@ -87,6 +96,8 @@ static void pass(int64_t ms)
 static struct txn_result run(struct txn_command c)
 {
     c.id = c.id.data != NULL ? c.id : ID;
+    c.evict_above_bytes = memory.limit_bytes / 8 * 7;
+    c.refuse_above_bytes = c.evict_above_bytes + reserve_bytes;
     struct txn_result r = txn_shard_run(shard, now, &c, new_batch());
     if (r.outcome == TXN_NEEDS_ID) {
         c.has_unused_id = true;
@@ -382,13 +393,16 @@ START_TEST(memory__refuses_new_ids_until_old_ones_are_idle)
     memory.limit_bytes = 8000;
     (void)init_named(KW_STR("the oldest"), 1);
     struct txn_producer p = init(TXN_NO_PRODUCER).producer;
-    do
-        (void)snprintf(name, sizeof(name), "id%d", count++);
-    while (init_named(kw_str_of(name), 1).error == KW_NONE);
+    do { /* names of different families */
+        (void)snprintf(name, sizeof(name), "%c%c", 'g' + count % 20, 'g' + count / 20);
+        count++;
+    } while (init_named(kw_str_of(name), 1).error == KW_NONE);
     ck_assert_int_eq(last_batch()->limit, TXN_LIMIT_MEMORY);
     ck_assert_int_ge(count, 7000 / 270); /* deploy/docs/limits.md states the size of an id */
     ck_assert_uint_le(memory.used_bytes, 7000);
-    pass(HOUR_MS);
+    pass(HOUR_MS - 1000);
+    ck_assert_int_eq(init_named(kw_str_of(name), 1).error, KW_COORDINATOR_NOT_AVAILABLE);
+    pass(1000);
     ck_assert_int_eq(init_named(kw_str_of(name), 1).error, KW_NONE);
     ck_assert_int_eq(last_batch()->limit, TXN_LIMIT_IDLE_IDS);
     ck_assert_str_eq(state_of(KW_STR("the oldest")), "unknown");
@@ -397,6 +411,45 @@ START_TEST(memory__refuses_new_ids_until_old_ones_are_idle)
     memory.limit_bytes = 1; /* as after taking over another broker's ids */
     ck_assert_int_eq(add(p, "a").error, KW_NONE);
     ck_assert_int_eq(end(p, true, false).error, KW_NONE);
+}
+END_TEST
+
+static enum kw_error init_checkpoint(int number)
+{
+    char name[32];
+    (void)snprintf(name, sizeof(name), "sink-%04x", number);
+    return init_named(kw_str_of(name), 2 * EXPIRY_MS).error;
+}
+
+START_TEST(memory__evicts_the_dominant_family_first)
+{
+    int count = 0;
+    begin();
+    memory.limit_bytes = 8000;
+    (void)init_named(KW_STR("billing"), 1);
+    struct txn_producer p = init_named(KW_STR("sink-aaaa"), 2 * EXPIRY_MS).producer;
+    (void)run((struct txn_command){.kind = TXN_ADD,
+                                   .id = KW_STR("sink-aaaa"),
+                                   .producer = p,
+                                   .partitions = &(struct txn_partition){KW_STR("a"), 0},
+                                   .partitions_count = 1});
+    pass(2 * HOUR_MS);
+    while (init_checkpoint(count) == KW_NONE)
+        count++;
+    reserve_bytes = 500; /* as for a client that adds few ids */
+    ck_assert_int_eq(init_named(KW_STR("shipping"), 1).error, KW_NONE);
+    reserve_bytes = 0;
+    fail_over();
+    for (int i = 0; i < 3 * count; i++) {
+        pass(MINUTE_MS);
+        ck_assert_int_eq(init_checkpoint(count + i), KW_NONE);
+        ck_assert_int_eq(last_batch()->limit, TXN_LIMIT_IDLE_IDS);
+    }
+    ck_assert_uint_le(memory.used_bytes, 7500);
+    ck_assert_str_eq(state_of(KW_STR("sink-0000")), "unknown");
+    ck_assert_str_eq(state_of(KW_STR("sink-aaaa")), "Ongoing");
+    ck_assert_str_eq(state_of(KW_STR("billing")), "Empty");
+    ck_assert_str_eq(state_of(KW_STR("shipping")), "Empty");
 }
 END_TEST
 
@@ -425,5 +478,5 @@ UNIT_MAIN("transactions_shard", end__is_decided_once_and_marked_after_its_commit
           timeout__survives_a_failover_and_lets_the_producer_resume,
           timeout__is_not_extended_by_a_clock_that_went_back,
           epoch_exhaustion__gives_a_new_producer_id, expiry__removes_only_idle_ids,
-          memory__refuses_new_ids_until_old_ones_are_idle,
+          memory__refuses_new_ids_until_old_ones_are_idle, memory__evicts_the_dominant_family_first,
           replay__skips_unknown_and_corrupt_records)
