@@ -3,6 +3,7 @@
 import os
 import sys
 
+import floods
 import rows
 from bench import Bench
 from runner import Suite
@@ -20,7 +21,7 @@ class OverloadBench(Bench):
 
 class Overload(Suite):
     def __init__(self):
-        super().__init__(__doc__, rows.ROWS)
+        super().__init__(__doc__, rows.ROWS + floods.ROWS)
         self.parser.add_argument("--long", action="store_true", help="run the scenarios in full, as --all does")
 
     def new_bench(self, layout):
