@@ -222,10 +222,10 @@ def lock_out(flood: Flood, count: int) -> int:
 
 @runs_on([LAYOUTS["combined-mtls"]])
 def connections(bench: Bench, long: bool) -> tuple[Flood, str]:
-    count, limit_mb = (5000, 64) if long else (620, 16)
-    flood = Flood(bench, limit_mb, nodes=1)
+    count, limit_mb = (5000, 64) if long else (90, 2)
+    flood = Flood(bench, 64, nodes=1, settings=None if long else {"kvorum.connections.memory.max.bytes": limit_mb * MB})
     accepted = lock_out(flood, count)
-    expect(accepted >= flood.limit // (30 << 10), "only %d connections were accepted", accepted)
+    expect(accepted >= limit_mb * MB // (30 << 10), "only %d connections were accepted", accepted)
     expect("connection_memory" in flood.limits_hit(), "status does not name the limit")
     return flood, f"{accepted} of {count} accepted; {flood.check_peak('peak_mb')}"
 

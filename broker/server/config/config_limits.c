@@ -69,7 +69,7 @@ static void finish_connections(struct srv_config *c, int64_t limit)
 {
     int64_t memory = srv_config_int(c, MEMORY);
     int64_t left = limit - memory - 2 * UNBUDGETED_BYTES;
-    int64_t bytes = MAX(MIN(memory, left), MEMORY_BYTES_MIN / 2);
+    int64_t bytes = MAX(MIN(memory, left), MEMORY_BYTES_MIN);
     int64_t count = srv_config_int(c, "max.connections");
     if (count < INT32_MAX) /* the operator has chosen a limit */
         bytes = MAX(bytes, count * NODE_TLS_CONNECTION_BYTES);
