@@ -9,42 +9,35 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
-#include "proto/base/log.h"
+#include "tests/transcript/transcript.h"
 #include "tests/unit/groups/toy.h"
 
-enum { WORDS_MAX = 24, IDS_MAX = 128 };
+enum { IDS_MAX = 128 };
 
 struct stage {
+    struct transcript script; /* first, so that the callbacks can cast it */
     struct toy toy;
-    struct kb_buf out;
-    const char *path;
-    int line;
-    char *words[WORDS_MAX];
-    int n_words;
     char *ids[IDS_MAX]; /* member ids in order of their appearance: m1, m2, … */
     int n_ids;
 };
 
 static void bad(const struct stage *s, const char *what)
 {
-    fprintf(stderr, "%s:%d: %s\n", s->path, s->line, what);
-    exit(2);
+    transcript_fail(&s->script, what);
 }
 
 static const char *word(const struct stage *s, int i)
 {
-    if (i >= s->n_words)
-        bad(s, "a word is missing");
-    return s->words[i];
+    return transcript_word(&s->script, i);
 }
 
 /* The value of "key=value" among the words; NULL when absent. */
 static const char *option(const struct stage *s, const char *key)
 {
     size_t size = strlen(key);
-    for (int i = 0; i < s->n_words; i++) {
-        if (strncmp(s->words[i], key, size) == 0 && s->words[i][size] == '=')
-            return s->words[i] + size + 1;
+    for (int i = 0; i < s->script.n_words; i++) {
+        if (strncmp(s->script.words[i], key, size) == 0 && s->script.words[i][size] == '=')
+            return s->script.words[i] + size + 1;
     }
     return NULL;
 }
@@ -57,7 +50,7 @@ static void say(struct stage *s, const char *format, ...)
     va_start(ap, format);
     (void)vsnprintf(text, sizeof(text), format, ap);
     va_end(ap);
-    kb_buf_printf(&s->out, "%6" PRIu64 " %s\n", s->toy.now_ms, text);
+    kb_buf_printf(&s->script.out, "%6" PRIu64 " %s\n", s->toy.now_ms, text);
 }
 
 /* ---- member ids read as m1, m2, …
@@ -97,10 +90,10 @@ static void put_aliased(struct stage *s, const char *text, size_t size)
                 found = i;
         }
         if (found >= 0) {
-            kb_buf_printf(&s->out, "m%d", found + 1);
+            kb_buf_printf(&s->script.out, "m%d", found + 1);
             at += strlen(s->ids[found]);
         } else {
-            kb_buf_append(&s->out, text + at++, 1);
+            kb_buf_append(&s->script.out, text + at++, 1);
         }
     }
 }
@@ -250,12 +243,12 @@ static void say_error(struct stage *s, const struct toy_client *c, const char *w
 static void do_sync(struct stage *s, struct toy_client *c)
 {
     struct kb_buf give = {0};
-    for (int i = 2; i < s->n_words; i++) {
-        char *equals = strchr(s->words[i], '=');
-        if (equals == NULL || s->words[i][0] != 'm' || s->words[i][1] > '9')
+    for (int i = 2; i < s->script.n_words; i++) {
+        char *equals = strchr(s->script.words[i], '=');
+        if (equals == NULL || s->script.words[i][0] != 'm' || s->script.words[i][1] > '9')
             continue;
         *equals = '\0';
-        kb_buf_printf(&give, "%s%s=%s", give.size > 0 ? "," : "", id_of(s, s->words[i]),
+        kb_buf_printf(&give, "%s%s=%s", give.size > 0 ? "," : "", id_of(s, s->script.words[i]),
                       equals + 1);
     }
     if (give.size > 0)
@@ -267,11 +260,11 @@ static void do_sync(struct stage *s, struct toy_client *c)
 static void do_commit(struct stage *s, struct toy_client *c)
 {
     char topic[TOY_TEXT_MAX];
-    char *equals = strchr(s->words[2], '=');
+    char *equals = strchr(s->script.words[2], '=');
     if (equals == NULL)
         bad(s, "topic-partition=offset is wanted");
     *equals = '\0';
-    (void)snprintf(topic, sizeof(topic), "%s", s->words[2]);
+    (void)snprintf(topic, sizeof(topic), "%s", s->script.words[2]);
     int32_t partition = split_partition(s, topic);
     const char *metadata = option(s, "metadata");
     enum kw_error e = toy_commit(&s->toy, c, topic, partition, atoll(equals + 1),
@@ -281,7 +274,7 @@ static void do_commit(struct stage *s, struct toy_client *c)
 
 static bool client_command(struct stage *s)
 {
-    const char *verb = s->n_words > 1 ? s->words[1] : "";
+    const char *verb = s->script.n_words > 1 ? s->script.words[1] : "";
     if (strcmp(verb, "join") == 0)
         toy_join(&s->toy, client(s, 0));
     else if (strcmp(verb, "sync") == 0)
@@ -349,7 +342,7 @@ static void do_list(struct stage *s)
 
 static void do_delete_offset(struct stage *s)
 {
-    char *topic = s->words[2];
+    char *topic = s->script.words[2];
     struct kw_offset_delete_request_partition p = {.partition_index = split_partition(s, topic)};
     struct kw_offset_delete_request_topic q = {
         .name = kw_str_of(topic), .partitions = &p, .partitions_count = 1};
@@ -376,19 +369,19 @@ static void do_set(struct stage *s)
 {
     struct group_options *o = &s->toy.options;
     uint32_t value = (uint32_t)atol(word(s, 2));
-    if (strcmp(s->words[1], "members-max") == 0)
+    if (strcmp(s->script.words[1], "members-max") == 0)
         o->members_max = value;
-    else if (strcmp(s->words[1], "initial-delay") == 0)
+    else if (strcmp(s->script.words[1], "initial-delay") == 0)
         o->initial_delay_ms = value;
-    else if (strcmp(s->words[1], "retention") == 0)
+    else if (strcmp(s->script.words[1], "retention") == 0)
         o->offset_retention_ms = value;
-    else if (strcmp(s->words[1], "metadata-max") == 0)
+    else if (strcmp(s->script.words[1], "metadata-max") == 0)
         o->offset_metadata_max = value;
-    else if (strcmp(s->words[1], "group-bytes") == 0)
+    else if (strcmp(s->script.words[1], "group-bytes") == 0)
         o->group_bytes_max = value;
-    else if (strcmp(s->words[1], "groups-max") == 0)
+    else if (strcmp(s->script.words[1], "groups-max") == 0)
         o->groups_max = value;
-    else if (strcmp(s->words[1], "parked-max") == 0)
+    else if (strcmp(s->script.words[1], "parked-max") == 0)
         o->parked_max = value;
     else
         bad(s, "no such setting");
@@ -415,8 +408,8 @@ static void do_topic_deleted(struct stage *s)
 
 static void do_fetch(struct stage *s)
 {
-    for (int i = 2; i < s->n_words; i++) {
-        char *topic = s->words[i];
+    for (int i = 2; i < s->script.n_words; i++) {
+        char *topic = s->script.words[i];
         int32_t partition = split_partition(s, topic);
         say(s, "%s-%d=%" PRId64, topic, partition,
             toy_fetch(&s->toy, word(s, 1), topic, partition));
@@ -431,13 +424,9 @@ static void do_show(struct stage *s)
     kb_buf_release(&text);
 }
 
-static void command(struct stage *s, char *text)
+static void command(struct transcript *t)
 {
-    char *save = NULL;
-    s->n_words = 0;
-    for (char *w = strtok_r(text, " ", &save); w != NULL && s->n_words < WORDS_MAX;
-         w = strtok_r(NULL, " ", &save))
-        s->words[s->n_words++] = w;
+    struct stage *s = (struct stage *)t;
     const char *verb = word(s, 0);
     if (strcmp(verb, "run") == 0)
         toy_wait(&s->toy, (uint64_t)atoll(word(s, 1)));
@@ -468,100 +457,28 @@ static void command(struct stage *s, char *text)
     toy_judge(&s->toy);
 }
 
-/* ---- files
- * ------------- */
-
-static void read_file(const char *path, struct kb_buf *ret)
-{
-    char chunk[4096];
-    FILE *f = fopen(path, "r");
-    size_t n;
-    if (f == NULL) {
-        perror(path);
-        exit(2);
-    }
-    while ((n = fread(chunk, 1, sizeof(chunk), f)) > 0)
-        kb_buf_append(ret, chunk, n);
-    (void)fclose(f);
-}
-
-static void play(struct stage *s, const struct kb_buf *text)
-{
-    char line[1024];
-    size_t at = 0;
-    while (at < text->size) {
-        const uint8_t *end = memchr(text->data + at, '\n', text->size - at);
-        size_t size = end != NULL ? (size_t)(end - text->data) - at : text->size - at;
-        s->line++;
-        if (size >= sizeof(line))
-            bad(s, "a line is too long");
-        memcpy(line, text->data + at, size);
-        line[size] = '\0';
-        at += size + 1;
-        if (line[0] != '>' && line[0] != '#' && line[0] != '\0')
-            continue; /* what was expected */
-        kb_buf_printf(&s->out, "%s\n", line);
-        if (line[0] == '>')
-            command(s, line + 1);
-    }
-}
-
-static void show_difference(const char *path, const struct kb_buf *was, const struct kb_buf *is)
-{
-    size_t at = 0;
-    int line = 1;
-    while (at < was->size && at < is->size && was->data[at] == is->data[at])
-        line += was->data[at++] == '\n';
-    fprintf(stderr, "%s:%d: another story; got from here on:\n", path, line);
-    while (at > 0 && is->data[at - 1] != '\n')
-        at--;
-    size_t size = is->size - at < 2000 ? is->size - at : 2000;
-    fprintf(stderr, "%.*s\n", (int)size, (const char *)is->data + at);
-}
-
-static int play_file(const char *path, bool rewrite)
+static struct transcript *open_stage(void)
 {
     struct stage *s = kb_new(struct stage);
-    struct kb_buf text = {0};
-    s->path = path;
     toy_init(&s->toy);
     s->toy.answered = answered;
     s->toy.recorded = recorded;
     s->toy.arg = s;
-    read_file(path, &text);
-    play(s, &text);
-    int r = 0;
-    if (text.size != s->out.size || memcmp(text.data, s->out.data, text.size) != 0) {
-        if (rewrite) {
-            FILE *f = fopen(path, "w");
-            if (f == NULL || fwrite(s->out.data, 1, s->out.size, f) != s->out.size)
-                r = 2;
-            if (f != NULL)
-                (void)fclose(f);
-        } else {
-            show_difference(path, &text, &s->out);
-            r = 1;
-        }
-    }
+    return &s->script;
+}
+
+static void close_stage(struct transcript *t)
+{
+    struct stage *s = (struct stage *)t;
     toy_release(&s->toy);
     for (int i = 0; i < s->n_ids; i++)
         free(s->ids[i]);
-    kb_buf_release(&text);
-    kb_buf_release(&s->out);
+    kb_buf_release(&t->out);
     (void)kb_free(s);
-    return r;
-}
-
-static void swallow(void *arg, enum kb_log_level level, const char *component, const char *text)
-{
 }
 
 int main(int argc, char **argv)
 {
-    bool rewrite = argc > 1 && strcmp(argv[1], "--rewrite") == 0;
-    int failed = 0;
-    kb_log_set_sink(swallow, NULL, KB_LOG_ERROR);
-    for (int i = rewrite ? 2 : 1; i < argc; i++)
-        failed |= play_file(argv[i], rewrite);
-    return failed;
+    static const struct transcript_driver driver = {open_stage, command, close_stage};
+    return transcript_main(argc, argv, &driver);
 }

@@ -9,38 +9,29 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
-#include "proto/base/log.h"
+#include "tests/transcript/transcript.h"
 #include "tests/unit/raft/toy.h"
 
-#define WORDS_MAX 16
-
 struct stage {
+    struct transcript script; /* first, so that the callbacks can cast it */
     struct toy toy;
     bool set; /* the toy is there */
-    struct kb_buf out;
-    const char *path;
-    int line;
-    char *words[WORDS_MAX];
-    int n_words;
 };
 
 static void bad(const struct stage *s, const char *what)
 {
-    fprintf(stderr, "%s:%d: %s\n", s->path, s->line, what);
-    exit(2);
+    transcript_fail(&s->script, what);
 }
 
 static void hear(void *arg, const char *line)
 {
     struct stage *s = arg;
-    kb_buf_printf(&s->out, "%s\n", line);
+    kb_buf_printf(&s->script.out, "%s\n", line);
 }
 
 static const char *word(const struct stage *s, int i)
 {
-    if (i >= s->n_words)
-        bad(s, "a word is missing");
-    return s->words[i];
+    return transcript_word(&s->script, i);
 }
 
 static uint64_t number(const struct stage *s, int i)
@@ -54,7 +45,7 @@ static uint64_t number(const struct stage *s, int i)
 
 static uint64_t number_or(const struct stage *s, int i, uint64_t otherwise)
 {
-    return i < s->n_words ? number(s, i) : otherwise;
+    return i < s->script.n_words ? number(s, i) : otherwise;
 }
 
 /* "leader", or a node by its id. */
@@ -95,7 +86,7 @@ static void do_start(struct stage *s)
 {
     s->toy.founding = strcmp(word(s, 1), "founding") == 0;
     if (strcmp(word(s, 1), "all") != 0 && !s->toy.founding) {
-        for (int i = 1; i < s->n_words; i++)
+        for (int i = 1; i < s->script.n_words; i++)
             toy_start(&s->toy, node(s, i));
         return;
     }
@@ -141,13 +132,13 @@ static void do_propose(struct stage *s)
 
 static void do_kill(struct stage *s)
 {
-    for (int i = 1; i < s->n_words; i++)
+    for (int i = 1; i < s->script.n_words; i++)
         toy_kill(&s->toy, node(s, i), false);
 }
 
 static void do_power(struct stage *s)
 {
-    for (int i = 1; i < s->n_words; i++)
+    for (int i = 1; i < s->script.n_words; i++)
         toy_kill(&s->toy, node(s, i), true);
 }
 
@@ -250,7 +241,7 @@ static void do_transfer(struct stage *s)
 {
     int n = node(s, 1);
     struct raft_node to = {.id = RAFT_NOBODY};
-    if (s->n_words > 2)
+    if (s->script.n_words > 2)
         to = toy_node_of(node(s, 2));
     say_answer(s, "transfer", n,
                toy_step(&s->toy, n, (struct raft_input){.kind = RAFT_IN_TRANSFER, .node = to}));
@@ -266,16 +257,16 @@ static void do_voters(struct stage *s)
 {
     int n = node(s, 1);
     struct raft_voters set = {0};
-    for (int i = 2; i < s->n_words && set.count < RAFT_VOTERS_MAX; i++)
+    for (int i = 2; i < s->script.n_words && set.count < RAFT_VOTERS_MAX; i++)
         set.nodes[set.count++] = s->toy.nodes[node(s, i)].self;
     say_answer(s, "voters", n, toy_propose_voters(&s->toy, n, &set));
 }
 
 static void do_problem(struct stage *s)
 {
-    struct raft_node nodes[WORDS_MAX];
+    struct raft_node nodes[TRANSCRIPT_WORDS_MAX];
     size_t count = 0;
-    for (int i = 1; i < s->n_words; i++)
+    for (int i = 1; i < s->script.n_words; i++)
         nodes[count++] = toy_node_of((int)number(s, i) - 1);
     const char *problem = raft_voters_problem(nodes, count);
     toy_say(&s->toy, "%s", problem != NULL ? problem : "a good voter set");
@@ -336,17 +327,11 @@ static const struct {
     {"status", do_status},     {"peers", do_peers},
 };
 
-static void command(struct stage *s, char *line)
+static void command(struct transcript *t)
 {
-    char *save = NULL;
-    s->n_words = 0;
-    for (char *w = strtok_r(line, " ", &save); w != NULL; w = strtok_r(NULL, " ", &save)) {
-        if (s->n_words == WORDS_MAX)
-            bad(s, "too many words");
-        s->words[s->n_words++] = w;
-    }
+    struct stage *s = (struct stage *)t;
     for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
-        if (s->n_words > 0 && strcmp(s->words[0], commands[i].name) == 0) {
+        if (s->script.n_words > 0 && strcmp(s->script.words[0], commands[i].name) == 0) {
             if (!s->set && commands[i].run != do_cluster)
                 bad(s, "a story begins with a cluster");
             commands[i].run(s);
@@ -356,95 +341,23 @@ static void command(struct stage *s, char *line)
     bad(s, "no such command");
 }
 
-/* ---- files ------------------------------------------------------------------------------------
- */
-
-static void read_file(const char *path, struct kb_buf *ret)
-{
-    char chunk[4096];
-    FILE *f = fopen(path, "r");
-    size_t n;
-    if (f == NULL) {
-        perror(path);
-        exit(2);
-    }
-    while ((n = fread(chunk, 1, sizeof(chunk), f)) > 0)
-        kb_buf_append(ret, chunk, n);
-    (void)fclose(f);
-}
-
-static void play(struct stage *s, const struct kb_buf *text)
-{
-    char line[1024];
-    size_t at = 0;
-    while (at < text->size) {
-        const uint8_t *end = memchr(text->data + at, '\n', text->size - at);
-        size_t size = end != NULL ? (size_t)(end - text->data) - at : text->size - at;
-        s->line++;
-        if (size >= sizeof(line))
-            bad(s, "a line is too long");
-        memcpy(line, text->data + at, size);
-        line[size] = '\0';
-        at += size + 1;
-        if (line[0] != '>' && line[0] != '#' && line[0] != '\0')
-            continue; /* what was expected */
-        kb_buf_printf(&s->out, "%s\n", line);
-        if (line[0] == '>')
-            command(s, line + 1);
-    }
-}
-
-static void show_difference(const char *path, const struct kb_buf *was, const struct kb_buf *is)
-{
-    size_t at = 0;
-    int line = 1;
-    while (at < was->size && at < is->size && was->data[at] == is->data[at])
-        line += was->data[at++] == '\n';
-    fprintf(stderr, "%s:%d: another story; got from here on:\n", path, line);
-    while (at > 0 && is->data[at - 1] != '\n')
-        at--;
-    size_t size = is->size - at < 2000 ? is->size - at : 2000;
-    fprintf(stderr, "%.*s\n", (int)size, (const char *)is->data + at);
-}
-
-static int play_file(const char *path, bool rewrite)
+static struct transcript *open_stage(void)
 {
     struct stage *s = kb_new(struct stage);
-    struct kb_buf text = {0};
-    s->path = path;
-    read_file(path, &text);
-    play(s, &text);
-    int r = 0;
-    if (text.size != s->out.size || memcmp(text.data, s->out.data, text.size) != 0) {
-        if (rewrite) {
-            FILE *f = fopen(path, "w");
-            if (f == NULL || fwrite(s->out.data, 1, s->out.size, f) != s->out.size)
-                r = 2;
-            if (f != NULL)
-                (void)fclose(f);
-        } else {
-            show_difference(path, &text, &s->out);
-            r = 1;
-        }
-    }
-    if (s->set)
-        toy_release(&s->toy);
-    kb_buf_release(&text);
-    kb_buf_release(&s->out);
-    (void)kb_free(s);
-    return r;
+    return &s->script;
 }
 
-static void swallow(void *arg, enum kb_log_level level, const char *component, const char *text)
+static void close_stage(struct transcript *t)
 {
+    struct stage *s = (struct stage *)t;
+    if (s->set)
+        toy_release(&s->toy);
+    kb_buf_release(&t->out);
+    (void)kb_free(s);
 }
 
 int main(int argc, char **argv)
 {
-    bool rewrite = argc > 1 && strcmp(argv[1], "--rewrite") == 0;
-    int failed = 0;
-    kb_log_set_sink(swallow, NULL, KB_LOG_ERROR);
-    for (int i = rewrite ? 2 : 1; i < argc; i++)
-        failed |= play_file(argv[i], rewrite);
-    return failed;
+    static const struct transcript_driver driver = {open_stage, command, close_stage};
+    return transcript_main(argc, argv, &driver);
 }
