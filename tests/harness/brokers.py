@@ -1,4 +1,5 @@
 """Brokers as local processes for scripts: start, kill, restart, stop; everything on loopback and free ports."""
+import collections
 import os
 import random
 import shutil
@@ -11,6 +12,7 @@ import time
 from layouts import DEFAULT, Credentials
 
 CONTROLLER_IDS = (101, 102, 103)  # of separate controllers
+recent_ports = collections.deque(maxlen=2000)  # their nodes may be down, or not started yet
 
 
 def free_ports(count):
@@ -23,7 +25,8 @@ def free_ports(count):
                 s.bind(("127.0.0.1", port))
             except OSError:
                 continue
-        if port not in ports:
+        if port not in recent_ports:
+            recent_ports.append(port)
             ports.append(port)
     return ports
 

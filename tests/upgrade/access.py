@@ -1,5 +1,5 @@
 """ACLs, SCRAM users, quotas and dynamic configs during an upgrade."""
-from contents import Admin
+from admin_command import Admin
 from load import expect, wait_until
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
@@ -26,7 +26,8 @@ def expect_refused(admin):
         expect("UNSUPPORTED_VERSION" in refusal, "the refusal is: %s", refusal)
 
 
-def access_control(bench, old):
+def access_control(bench):
+    old = bench.first_release
     new = bench.binary
     cluster = bench.cluster(nodes=2)
     controller, broker = cluster.brokers

@@ -1,10 +1,7 @@
 """What the upgrade tests store in a cluster, and the check that all of it is still there."""
-import json
-import struct
-import subprocess
-
+from admin_command import Admin
 from load import expect, wait_until
-from wire import Connection, array, string
+from schema_client import errors
 
 YEAR_MS = str(365 * 24 * 3600 * 1000)
 SETTINGS = {"log.retention.hours": 365 * 24, "log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 200,
@@ -12,51 +9,27 @@ SETTINGS = {"log.retention.hours": 365 * 24, "log.cleaner.backoff.ms": 200, "log
 RECORDS = [f"record {i}" for i in range(2000)]
 COMMITTED = 700
 KEYS, VERSIONS = 20, 5
-INCREMENTAL_ALTER_CONFIGS, BROKER = 44, 4
+BROKER = 4  # a type of resource
 
 
-class Admin:
-    """The admin command of one build, pointed at some brokers."""
-
-    def __init__(self, binary, brokers):
-        self.binary = binary
-        self.brokers = brokers
-
-    def __call__(self, *words, lines=(), code=0):
-        """Its stdout, or stderr if it is expected to fail. code=None accepts any exit code."""
-        bootstrap = ",".join(f"{b.host}:{b.port}" for b in self.brokers)
-        done = subprocess.run([self.binary, *words, "-b", bootstrap, "--timeout", "30s"], capture_output=True,
-                              input="".join(line + "\n" for line in lines), text=True, timeout=90, check=False)
-        expect(code in (None, done.returncode), "kvorum %s: exit code %d: %s", " ".join(words), done.returncode,
-               done.stderr)
-        return done.stderr if code else done.stdout
-
-    def json(self, *words):
-        return json.loads(self(*words, "-o", "json"))
-
-    def read(self, topic, form=r"%v\n"):
-        return self("consume", topic, "-O", "beginning", "-e", "-f", form).splitlines()
-
-    def write_records(self):
-        self("topic", "create", "records", "--partitions", "1")
-        self("produce", "records", lines=RECORDS)
+def write_records(admin):
+    admin("topic", "create", "records", "--partitions", "1")
+    admin("produce", "records", lines=RECORDS)
 
 
 def set_cluster_default(broker, key, value):
-    resource = struct.pack(">b", BROKER) + string("") + array([string(key) + b"\0" + string(value)])
-    with Connection(broker.port) as connection:
-        response = connection.call(INCREMENTAL_ALTER_CONFIGS, 0, array([resource]) + b"\0")
-    response.bytes(8)  # throttle time, number of results
-    error = response.take(">h")
-    expect(error == 0, "setting %s: error %d", key, error)
+    with broker.connect(user="admin") as client:
+        response = client.request("IncrementalAlterConfigs", 0, resources=[
+            {"resource_type": BROKER, "resource_name": "", "configs": [{"name": key, "value": value}]}])
+    expect(not errors(response), "setting %s: %s", key, response)
 
 
 def read_table(admin):
-    return [line for line in admin.read("table", r"%o %k=%v\n") if "filler" not in line]
+    return [line for line in admin.read("table", form=r"%o %k=%v\n") if "filler" not in line]
 
 
 def fill(admin):
-    admin.write_records()
+    write_records(admin)
     admin("consume", "records", "-G", "readers", "-O", "beginning", "-n", str(COMMITTED))
     admin("config", "set", "topic", "records", "retention.bytes=123456789")
     set_cluster_default(admin.brokers[0], "message.max.bytes", "2345678")

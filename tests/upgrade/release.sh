@@ -1,32 +1,39 @@
 # shellcheck shell=bash disable=SC2154 # root comes from tests/lib.sh
-# The broker of the last release, built from this clone's history. Source it after tests/lib.sh.
+# The brokers of earlier releases, built from this clone's history. Source it after tests/lib.sh.
 
-# build_targets SOURCE DIRECTORY OPTION TARGET…
+# shellcheck disable=SC2034 # used by the scripts that source this
+FIRST_RELEASE=e1ff249635077dbb2c41161f655929d4d07c25bc
+# shellcheck disable=SC2034
+SECOND_RELEASE=81be8ad2bfec7cd2a2483f22b54e352bc32d05a8
+
+# build_targets SOURCE DIRECTORY OPTIONS TARGET…: OPTIONS are for meson, separated by spaces.
 build_targets() {
-    local source=$1 dir=$2 option=$3
+    local source=$1 dir=$2 options
+    read -r -a options <<<"$3"
     shift 3
-    { [ -f "$dir/build.ninja" ] || meson setup "$dir" "$source" "$option"; } >"$dir.log" 2>&1 &&
+    { [ -f "$dir/build.ninja" ] || meson setup "$dir" "$source" "${options[@]}"; } >"$dir.log" 2>&1 &&
         ninja -C "$dir" "$@" >"$dir.log" 2>&1 && return
     tail -40 "$dir.log" >&2
     return 1
 }
 
-# Print the path of that broker: KVORUM_RELEASE_BINARY, or one built in $BUILD-release.
+# release_binary COMMIT BUILDTYPE [READY]: print the path of that commit's broker. It is READY, or is built in $BUILD-release.
+# The build type plain compiles fastest, and debugoptimized is what users run.
 release_binary() {
-    local release=e1ff249635077dbb2c41161f655929d4d07c25bc
+    local release=$1 type=$2 ready=${3:-}
     local cache=$BUILD-release/$release
-    local binary=${KVORUM_RELEASE_BINARY:-$cache/build/broker/kvorum}
-    if [ -z "${KVORUM_RELEASE_BINARY:-}" ] && [ ! -x "$binary" ]; then
+    local binary=${ready:-$cache/$type/broker/kvorum}
+    if [ -z "$ready" ] && [ ! -x "$binary" ]; then
         need_build_packages
         need_packages git
         if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
-            echo "commit $release is not in this clone: run git fetch --unshallow, or set KVORUM_RELEASE_BINARY" >&2
+            echo "commit $release is not in this clone: run git fetch --unshallow, or name a binary (tests/upgrade/README.md)" >&2
             return 1
         fi
         mkdir -p "$cache"
         git -C "$root" archive "$release" | tar -x -C "$cache" --exclude=tests
         echo "building the release in $cache" >&2
-        build_targets "$cache" "$cache/build" -Dtests=false broker/kvorum || return
+        build_targets "$cache" "$cache/$type" "-Dtests=false -Dwerror=false -Dbuildtype=$type" broker/kvorum || return
     fi
     [ -x "$binary" ] || { echo "$binary is not a program" >&2; return 1; }
     echo "$binary"

@@ -1,0 +1,41 @@
+"""Rolling restarts onto another build."""
+from pathlib import Path
+
+from load import expect, wait_until
+
+
+def stop(broker):
+    broker.process.terminate()
+    expect(broker.process.wait(60) == 0, "node %d exits with %s after SIGTERM", broker.id, broker.process.returncode)
+
+
+def start(broker, binary):
+    broker.binary = binary
+    broker.start()
+
+
+def wait_healthy(bench, cluster):
+    wait_until("the cluster is healthy", lambda: bench.healthy(cluster), 120, 0.2)
+
+
+def wait_running(node, log_size):
+    """A separate controller has no client listener, so health may not have noticed its restart yet."""
+    if "broker" not in node.roles:
+        wait_until(f"node {node.id} runs", lambda: "to=running" in Path(node.log).read_text()[log_size:])
+
+
+def roll(bench, load, brokers, binary, crash=None):
+    for broker in brokers:
+        if broker is crash:
+            broker.kill()
+        else:
+            stop(broker)
+        log_size = len(Path(broker.log).read_text())
+        start(broker, binary)
+        wait_running(broker, log_size)
+        wait_healthy(bench, broker.cluster)
+        load.wait_full()
+
+
+def feature(admin):
+    return next(f for f in admin.json("feature", "ls")["features"] if f["name"] == "kvorum.version")

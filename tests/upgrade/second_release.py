@@ -1,0 +1,186 @@
+"""Upgrades from the second release, which has transactions, users, ACLs, quotas, three kinds of group and the journal."""
+import subprocess
+from pathlib import Path
+
+import applications
+import contents
+from access import AUTHORIZER
+from admin_command import Admin
+from applications import Consumer, ShareConsumer, Transactions
+from brokers import free_ports
+from layouts import DEFAULT, LAYOUTS, Layout
+from load import expect, wait_until
+from rolling import feature, roll, start, stop, wait_healthy
+from runner import runs_on
+
+CLIENT = {"reconnect.backoff.max.ms": 300, "topic.metadata.refresh.interval.ms": 500}
+PASSWORD = "only-for-tests"
+
+
+class SecondReleaseLayout(Layout):
+    """The second release needs a controller listener on every broker, and a node's id in its certificate."""
+
+    def certificate_names(self, node):
+        return [*super().certificate_names(node), f"URI:kvorum:node:{node.id}"]
+
+    def listeners(self, node):
+        return super().listeners(node) | {"CONTROLLER": node.controller_port}
+
+
+def configure(bench, cluster):
+    """Adds an authorizer to the layout, and a listener on which SCRAM users log in."""
+    common = bench.settings(contents.SETTINGS | applications.SETTINGS)
+    if not cluster.layout.has_acls:
+        common |= AUTHORIZER | {"super.users": "User:ANONYMOUS"}
+    for node in cluster.separate_controllers:
+        node.write_config(common)
+    for node in cluster.brokers:
+        protocol = cluster.layout.protocol
+        node.write_config(common | {
+            "listeners": f"{cluster.credentials.node_settings(node)['listeners']},USERS://{node.host}:{node.users_port}",
+            "listener.security.protocol.map": f"CONTROLLER:{protocol},{protocol}:{protocol},USERS:SASL_PLAINTEXT",
+            "inter.broker.listener.name": protocol,
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512"})
+
+
+class State:
+    """What the release stores. advance() checks all of it and adds to it, so each build reads what the other wrote."""
+
+    def __init__(self, admin, cluster):
+        self.cluster = cluster
+        contents.fill(admin)
+        admin("topic", "create", "ledger", "jobs", "alice-notes", "-p", "1", "-r", "3")
+        admin("user", "set", "alice", lines=[PASSWORD])
+        admin("acl", "allow", "User:alice", "write", "topic:alice-*")
+        admin("quota", "set", "user:alice", "produce=3M")
+        self.listings = self.list_access(admin)
+        expect(all("alice" in listing for listing in self.listings), "the release lists %s", self.listings)
+        self.password_file = Path(cluster.dir, "alice.password")
+        self.password_file.write_text(PASSWORD)
+        self.consumer, self.worker = Consumer(cluster, "jobs", "consumers"), ShareConsumer(cluster, "jobs", "workers")
+        self.consumer.commit(0)
+        self.producer = Transactions(cluster, "ledger", "upgrade")
+        self.producer.write("open 0")
+        self.rounds, self.committed = 0, []
+        self.advance(admin)
+
+    @staticmethod
+    def list_access(admin):
+        return [admin(kind, "ls") for kind in ("user", "acl", "quota")]
+
+    def check_access(self, binary, broker):
+        def produce(topic):
+            return subprocess.run([binary, "produce", topic, "-b", f"{broker.host}:{broker.users_port}", "--user", "alice",
+                                   "--password-file", self.password_file, "--timeout", "30s"],
+                                  input="a note\n", capture_output=True, text=True, timeout=90, check=False)
+        found = self.list_access(Admin(binary, [broker]))
+        expect([text.split() for text in found] == [text.split() for text in self.listings], "node %d lists %s instead of %s",
+               broker.id, found, self.listings)
+        allowed, denied = produce("alice-notes"), produce("jobs")
+        expect(allowed.returncode == 0, "alice cannot write through node %d: %s", broker.id, allowed.stderr)
+        expect(denied.returncode == 5 and "jobs" in denied.stderr, "alice is not denied by node %d: %s", broker.id, denied.stderr)
+
+    def advance(self, admin):
+        contents.verify(admin)
+        for broker in self.cluster.brokers:
+            self.check_access(admin.binary, broker)
+        admin.wait_committed("ledger", self.committed)
+        self.producer.end(commit=True)
+        self.committed.append(f"open {self.rounds}")
+        self.producer.write("aborted")
+        self.producer.end(commit=False)
+        self.producer.write(f"open {self.rounds + 1}")
+        admin.wait_committed("ledger", self.committed)
+
+        expect(self.consumer.committed() == self.rounds, "the consumer group has lost its offset")
+        admin("produce", "jobs", lines=["a job"])
+        self.worker.expect_next([self.rounds])
+        self.rounds += 1
+        self.consumer.commit(self.rounds)
+
+
+def upgrade_after_kill(bench, load, broker):
+    """This build recovers from the journal that the release left."""
+    wait_until(f"node {broker.id} has a journal", Path(broker.dir, "kvorum.journal").exists)
+    before = len(Path(broker.log).read_bytes())
+    roll(bench, load, [broker], bench.binary, crash=broker)
+    expect(b"event=journal_replayed" in Path(broker.log).read_bytes()[before:], "node %d did not replay its journal", broker.id)
+
+
+def finalize(admin):
+    wait_until("every node is known to be upgraded", lambda: feature(admin)["waiting_for_node"] is None)
+    admin("feature", "upgrade", "--yes")
+    wait_until("the newest level is finalized", lambda: (found := feature(admin))["finalized"] == found["supported_max"])
+
+
+def story(bench):
+    old, new = bench.second_release, bench.binary
+    cluster = bench.cluster()
+    first, *others = cluster.brokers
+    for broker, port in zip(cluster.brokers, free_ports(3), strict=True):
+        broker.users_port = port
+    configure(bench, cluster)
+    for node in cluster.nodes:
+        node.binary = old
+    bench.start(cluster)
+    admin, old_admin = Admin(new, cluster.brokers), Admin(old, cluster.brokers)
+    state = State(old_admin, cluster)
+    load = bench.load(cluster, groups=(1, 2), settings=CLIENT)
+    load.start()
+    yield "the release stores transactions, a user, ACLs, a quota and three kinds of group"
+
+    upgrade_after_kill(bench, load, first)
+    state.advance(admin)
+    yield "a killed broker replays the release's journal, and the mixed cluster serves"
+
+    roll(bench, load, others + cluster.separate_controllers, new)
+    state.advance(admin)
+    yield "upgraded"
+
+    # The controllers change first here, so that they are also seen with brokers of the other build.
+    roll(bench, load, cluster.separate_controllers + cluster.brokers, old, crash=others[0])
+    state.advance(old_admin)
+    yield "rolled back"
+
+    roll(bench, load, cluster.separate_controllers + cluster.brokers, new, crash=others[1])
+    finalize(admin)
+    state.advance(admin)
+    yield "upgraded again and finalized"
+
+    if cluster.layout.separate:
+        cluster.layout = cluster.credentials.layout = LAYOUTS[str(cluster.layout)]
+        configure(bench, cluster)
+        roll(bench, load, cluster.brokers, new)
+        state.advance(admin)
+        yield "the brokers give up their controller listeners, one at a time"
+    yield load.verdict()
+
+
+@runs_on([DEFAULT])
+def combined(bench):
+    yield from story(bench)
+
+
+@runs_on([SecondReleaseLayout(separate=True, security="mtls")])
+def separate_tls(bench):
+    yield from story(bench)
+
+
+@runs_on([LAYOUTS["separate-plaintext"]])
+def unreplicated(bench):
+    """Without controller listeners the release's brokers served, but could not replicate."""
+    cluster = bench.cluster()
+    for node in cluster.nodes:
+        node.binary = bench.second_release
+    bench.start(cluster)
+    admin = Admin(bench.binary, cluster.brokers)
+    admin("topic", "create", "records", "-p", "1", "-r", "1")
+    admin("produce", "records", lines=contents.RECORDS)
+    for node in cluster.separate_controllers + cluster.brokers:
+        node.kill()
+        start(node, bench.binary)
+        wait_healthy(bench, cluster)
+    admin("topic", "alter", "records", "-r", "3", "--yes")
+    stop(applications.Application(cluster, "records").leader())
+    expect(admin.read("records") == contents.RECORDS, "the records differ")
+    yield "brokers without a controller listener keep their records, and replicate after the upgrade"
