@@ -13,6 +13,7 @@ import tempfile
 import time
 
 from brokers import Cluster
+from load import poll
 
 WAIT_S = 40
 STATUS_S_MAX = 2.5  # 1.2 s is the promise; machines are busy
@@ -109,13 +110,10 @@ def expect(name, result, code, *words):
 
 
 def until(what, condition):
-    end = time.monotonic() + WAIT_S
-    while time.monotonic() < end:
-        if condition():
-            return True
-        time.sleep(0.2)
-    print("  waited %d s in vain: %s" % (WAIT_S, what))
-    return False
+    met = poll(condition, WAIT_S, 0.2)
+    if not met:
+        print("  waited %d s in vain: %s" % (WAIT_S, what))
+    return bool(met)
 
 
 def status(k):

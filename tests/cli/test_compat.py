@@ -5,9 +5,9 @@ import re
 import select
 import signal
 import sys
-import time
 
 from shell import WAIT_S, Shell
+from load import poll
 
 TOPICS = "kafka-topics.sh --bootstrap-server @"
 PRODUCER = "kafka-console-producer --broker-list @"
@@ -25,9 +25,7 @@ def next_line(pipe):
 
 def eventually(sh, line, pattern):
     """Another broker may answer, and it may not have applied the last change yet."""
-    deadline = time.monotonic() + WAIT_S
-    while not re.fullmatch(pattern, out := sh.out(line)) and time.monotonic() < deadline:
-        time.sleep(0.05)
+    out = poll(lambda: sh.out(line), WAIT_S, accept=lambda text: re.fullmatch(pattern, text))
     sh.check(line, re.fullmatch(pattern, out), out)
 
 

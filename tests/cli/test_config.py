@@ -6,10 +6,10 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 from brokers import free_ports
+from load import poll
 
 BINARY = str(Path(sys.argv[1], "broker", "kvorum").resolve())
 WAIT_S = 40
@@ -24,12 +24,7 @@ def kvorum(*args, **env):
 
 
 def until(condition):
-    deadline = time.monotonic() + WAIT_S
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.05)
-    return True
+    return bool(poll(condition, WAIT_S))
 
 
 class Broker:

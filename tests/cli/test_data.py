@@ -18,6 +18,7 @@ import time
 from brokers import Cluster
 from terminal import Terminal
 from wire import Connection, array, string
+from load import Failure, wait_until
 
 WAIT_S = 60
 failed = 0
@@ -28,17 +29,6 @@ def check(name, condition, detail=""):
     failed += not condition
     print("ok %s" % name if condition else "FAIL %s\n  %s" % (name, str(detail)[:1500]))
     sys.stdout.flush()
-
-
-def wait_for(what, condition, seconds=WAIT_S):
-    """Poll; a test that waits in vain fails with the reason."""
-    until = time.monotonic() + seconds
-    while time.monotonic() < until:
-        value = condition()
-        if value:
-            return value
-        time.sleep(0.05)
-    raise TimeoutError("in vain for %d s: %s" % (seconds, what))
 
 
 class Kvorum:
@@ -90,7 +80,7 @@ def feed(process, lines, seconds):
 def restart(cluster, k, node):
     cluster.broker(node).process.wait()
     cluster.broker(node).start()
-    wait_for("the cluster to be whole again", k.whole)
+    wait_until("the cluster to be whole again", k.whole)
 
 
 # ---- without faults ----
@@ -127,7 +117,7 @@ def acks(k):
     check("consume %h", k("consume", "acks", "-P", "5", "-e", "-f", "%h") == "a=1,b=")
     for a in ("0", "1", "all"):
         k("produce", "acks", "-p", "7", "-a", a, stdin="acks %s\n" % a)
-    got = wait_for("records without acknowledgement", lambda: (lambda s: len(s) == 3 and s)(
+    got = wait_until("records without acknowledgement", lambda: (lambda s: len(s) == 3 and s)(
         k("consume", "acks", "-P", "7", "-e").splitlines()))
     check("produce -a 0, 1, all", sorted(got) == ["acks 0", "acks 1", "acks all"], got)
     k("produce", "acks", "-p", "12", stdin="x\n", code=3)
@@ -213,17 +203,17 @@ def groups(k):
         return first + count
     end = write(0, 400)
     a = Member(k, "g", "shared")
-    wait_for("the first member to read all", lambda: len(a.lines) == end)
+    wait_until("the first member to read all", lambda: len(a.lines) == end)
     check("group: one member has all partitions", a.share() == 4, a.log)
     b = Member(k, "g", "shared")
-    wait_for("two members to share", lambda: a.share() == 2 and b.share() == 2)
+    wait_until("two members to share", lambda: a.share() == 2 and b.share() == 2)
     end = write(end, 400)
-    wait_for("both to read", lambda: len(a.lines) + len(b.lines) >= end)
+    wait_until("both to read", lambda: len(a.lines) + len(b.lines) >= end)
     check("group: both members read", len(b.lines) > 0 and len(a.lines) > 400, (len(a.lines), len(b.lines)))
     code = b.end()
-    wait_for("the first to take over", lambda: a.share() == 4)
+    wait_until("the first to take over", lambda: a.share() == 4)
     end = write(end, 400)
-    wait_for("the first to read the rest", lambda: len(a.lines) + len(b.lines) >= end)
+    wait_until("the first to read the rest", lambda: len(a.lines) + len(b.lines) >= end)
     code_a = a.end()
     check("group: members end with 130 on Ctrl-C", code == 130 and code_a == 130, (code, code_a))
     both = sorted(int(v) for v in a.lines + b.lines)
@@ -255,9 +245,9 @@ def busy_groups(k):
     k("topic", "create", "busy", "-p", "4", "-r", "3")
     k("produce", "busy", stdin="".join("%d %s\n" % (i, "x" * 100) for i in range(count)))
     a = Member(k, "busy", "busy", pause_s=0.05)
-    wait_for("the first member to read", lambda: a.lines)
+    wait_until("the first member to read", lambda: a.lines)
     b = Member(k, "busy", "busy", pause_s=0.05)
-    wait_for("two members to share", lambda: a.share() == 2 and b.share() == 2)
+    wait_until("two members to share", lambda: a.share() == 2 and b.share() == 2)
     check("busy group: a newcomer gets its share while much is unread", len(a.lines) < count * 2 // 3, len(a.lines))
     a.pause_s = b.pause_s = 0
     a.end()
@@ -309,7 +299,7 @@ def frozen_leader(cluster, k):
     code = p.wait(60)
     cluster.broker(victim).process.send_signal(signal.SIGCONT)
     check("frozen leader: produce ends well", code == 0, p.stderr.read())
-    wait_for("the cluster to be whole again", k.whole)
+    wait_until("the cluster to be whole again", k.whole)
     got = k("consume", "frozen", "-e").split()
     check("frozen leader: nothing lost, nothing twice", got == [str(i) for i in range(1000)], len(got))
 
@@ -319,7 +309,7 @@ def too_few_replicas(cluster, k):
     k("produce", "strict", stdin="x\n")
     victim = next(n for n in (1, 2, 3) if n != k.leader("strict"))
     cluster.broker(victim).kill()
-    wait_for("the ISR to shrink", lambda: len(json.loads(
+    wait_until("the ISR to shrink", lambda: len(json.loads(
         k("topic", "describe", "strict", "-o", "json"))["topics"][0]["partitions"][0]["isr"]) == 2)
     for _ in range(3):  # when time is up while a try is under way, it rightly says that it cannot know
         k("produce", "strict", "--timeout", "2s", stdin="y\n", code=1)
@@ -343,7 +333,7 @@ def no_leader(cluster, k):
     reader = k.start("consume", "alone", "-n", "2", "--timeout", "2s")
     for victim in (1, 2):
         cluster.broker(victim).kill()
-    wait_for("the third not to be named as leader", lambda: k.leader("alone") < 0)
+    wait_until("the third not to be named as leader", lambda: k.leader("alone") < 0)
     k("consume", "alone", "-e", "--timeout", "2s", code=6)
     check("no leader: consume -e does not wait for ever", "alone-0 has no leader that can be reached. See" in k.err, k.err)
     select.select([reader.stderr], [], [], 30)  # its two seconds began when its last fetch had ended
@@ -402,9 +392,9 @@ def demo_killed(binary, tmp):
     p.wait()
     check("demo killed: it had nodes, a load and a janitor", len(family) >= 4, family)
     try:
-        wait_for("its processes and files to go", lambda: not any(map(alive, family)) and os.listdir(tmp) == [], 20)
+        wait_until("its processes and files to go", lambda: not any(map(alive, family)) and os.listdir(tmp) == [], 20)
         gone = True
-    except TimeoutError:
+    except Failure:
         gone = False
     check("demo killed: nothing is left of it", gone, (list(filter(alive, family)), os.listdir(tmp)))
 
@@ -445,7 +435,7 @@ def demo_terminal(binary, tmp):
         t.type("q")
         code = t.end(30)
         check("demo: q quits", code == 0 and re.search(r"\b0 lost, 0 duplicated", t.text), t.text[-500:])
-    except TimeoutError as e:
+    except (Failure, TimeoutError) as e:
         check("demo at a terminal", False, "%s; the screen: %s" % (e, t.screen()))
         t.kill()
         return
@@ -458,7 +448,7 @@ def main(build):
     k = Kvorum(binary, cluster.bootstrap())
     try:
         cluster.start()
-        wait_for("the cluster to be up", k.whole)
+        wait_until("the cluster to be up", k.whole)
         codecs(cluster, k)
         for part in (acks, offsets, groups, busy_groups):
             part(k)

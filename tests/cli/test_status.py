@@ -7,12 +7,12 @@ import ssl
 import struct
 import subprocess
 import sys
-import time
 import traceback
 from pathlib import Path
 
 import wire
 from brokers import Cluster
+from load import wait_until
 
 BINARY = os.path.join(os.path.abspath(sys.argv[1]), "broker", "kvorum")
 WAIT_S = 40
@@ -39,13 +39,9 @@ def status(brokers):
 
 def wait_for(probe, *parts):
     """Wait until the text from probe has all parts, or, without parts, until probe returns true."""
-    deadline = time.monotonic() + WAIT_S
-    while True:
-        found = probe()
-        if found and all(part in found for part in parts):
-            return found
-        assert time.monotonic() < deadline, f"waited for {parts}, got: {str(found)[-1500:]}"
-        time.sleep(0.05)
+    def has_parts(found):
+        return found and all(part in found for part in parts)
+    return wait_until(f"text with {parts}", probe, WAIT_S, accept=has_parts)
 
 
 def wait_status(brokers, *parts):

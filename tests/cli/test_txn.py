@@ -2,11 +2,11 @@
 import json
 import struct
 import sys
-import time
 from pathlib import Path
 
 from shell import WAIT_S, Shell
 from wire import FIND_COORDINATOR, Connection, array, batch, crc32c, string
+from load import wait_until
 
 ADD_PARTITIONS_TO_TXN, END_TXN = 24, 26
 TRANSACTIONAL = 0x10
@@ -16,11 +16,7 @@ COMMITTED = "kvorum consume -e --isolation read_committed"
 
 
 def until(call, accept=lambda error: error == 0):
-    deadline = time.monotonic() + WAIT_S
-    while not accept(result := call()):
-        assert time.monotonic() < deadline, result
-        time.sleep(0.05)
-    return result
+    return wait_until("an accepted response", call, WAIT_S, accept=accept)
 
 
 class Producer:

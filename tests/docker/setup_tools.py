@@ -3,10 +3,10 @@
 import contextlib
 import json
 import subprocess
-import time
 import uuid
 
 from containers import COMMAND_S, Compose, run
+from load import poll
 
 
 def output(*command, stdin=""):
@@ -25,10 +25,7 @@ def inspect(name):
 
 
 def wait_until(condition, explain):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline, explain()
-        time.sleep(0.3)
+    assert poll(condition, 60, 0.3), explain()
 
 
 def wait_ready(name):

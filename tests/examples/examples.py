@@ -8,10 +8,10 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 from pathlib import Path
 
 from brokers import Cluster, free_ports
+from load import poll
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(sys.argv[1]).resolve()
@@ -104,11 +104,8 @@ def check_nestjs():
 
 
 def wait_healthy():
-    deadline = time.monotonic() + TIMEOUT_S
-    while problem := run(KVORUM, "health", "--quiet"):
-        if time.monotonic() > deadline:
-            raise TimeoutError(problem)
-        time.sleep(0.1)
+    if problem := poll(lambda: run(KVORUM, "health", "--quiet"), TIMEOUT_S, 0.1, accept=lambda found: not found):
+        raise TimeoutError(problem)
 
 
 def main():

@@ -10,7 +10,7 @@ PARTITIONS = 6  # of a topic that nobody made with more or fewer
 FILE = "/usr/share/common-licenses/GPL-3"
 
 
-class Failure(Exception):
+class Failure(AssertionError):
     """A test's sentence on what is wrong."""
 
 
@@ -19,16 +19,21 @@ def expect(condition, sentence, *values):
         raise Failure(sentence % values)
 
 
-def wait_until(what, probe, timeout=60, pause=0.05):
-    """Poll until probe() is true and return it. `what` may be a function, to describe the last state in a failure."""
+def poll(probe, timeout=60, pause=0.05, accept=bool):
+    """Calls probe() until its result is accepted or the time is up, and returns the last result."""
     until = time.monotonic() + timeout
-    while True:
-        value = probe()
-        if value:
-            return value
-        if time.monotonic() > until:
-            raise Failure("%s: not within %d s" % (what() if callable(what) else what, timeout))
+    while not accept(value := probe()) and time.monotonic() < until:
         time.sleep(pause)
+    return value
+
+
+def wait_until(what, probe, timeout=60, pause=0.05, accept=bool):
+    """Like poll, but fails when the time is up. `what` may be a function, to describe the last state."""
+    value = poll(probe, timeout, pause, accept)
+    if not accept(value):
+        last = "" if accept is bool else "; last: " + str(value)[-1500:]
+        raise Failure("%s: not within %d s%s" % (what() if callable(what) else what, timeout, last))
+    return value
 
 
 class Load:

@@ -2,11 +2,11 @@
 import json
 import os
 import subprocess
-import time
 from pathlib import Path
 
 import wire
 from brokers import Cluster, free_ports
+from load import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("BUILD", ROOT / "build")).resolve()
@@ -15,11 +15,7 @@ KVORUM = str(BUILD / "broker/kvorum")
 
 def wait_for(condition, what, seconds=90):
     """Returns the first true result."""
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.03)
-    return result
+    return wait_until(what, condition, seconds, 0.03)
 
 
 def kvorum(*words, **options):

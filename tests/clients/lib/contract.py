@@ -4,7 +4,9 @@ import os
 import signal
 import subprocess
 import threading
-import time
+
+from load import Failure as Failed
+from load import wait_until
 
 HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SETUP_S = 900
@@ -16,10 +18,6 @@ Ack = collections.namedtuple("Ack", "i partition offset ms")
 Record = collections.namedtuple("Record", "partition offset value ms")
 
 
-class Failed(Exception):
-    """A test's verdict: what was expected and what was seen."""
-
-
 def require(condition, text, *arguments):
     if not condition:
         raise Failed(text % arguments if arguments else text)
@@ -27,14 +25,7 @@ def require(condition, text, *arguments):
 
 def wait_for(seconds, condition, what):
     """Poll until condition() is true; what may be a text or a function that makes one, for the moment of failure."""
-    until = time.monotonic() + seconds
-    while True:
-        result = condition()
-        if result:
-            return result
-        if time.monotonic() >= until:
-            raise Failed("within %d s: %s" % (seconds, what() if callable(what) else what))
-        time.sleep(0.1)
+    return wait_until(what, condition, seconds, 0.1)
 
 
 class Client:
