@@ -1,12 +1,17 @@
-"""The Kafka protocol by hand, as far as the fault tests need it: requests with exact bytes, right ones and wrong ones."""
+"""Connections to a broker, record batches, and the pieces to build invalid requests. Valid ones come from schema_codec."""
 import socket
 import struct
 import time
 
+from schema_codec import Reader, Request, read_varint
+
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, FIND_COORDINATOR, API_VERSIONS = 0, 1, 2, 3, 8, 10, 18
 CREATE_TOPICS, DELETE_TOPICS, INIT_PRODUCER_ID, HEARTBEAT, SYNC_GROUP, JOIN_GROUP, OFFSET_FETCH = 19, 20, 22, 12, 14, 11, 9
 
+BATCH_HEADER_BYTES = 61
+
 NONE = 0
+OFFSET_OUT_OF_RANGE = 1
 CORRUPT_MESSAGE = 2
 UNKNOWN_TOPIC_OR_PARTITION = 3
 LEADER_NOT_AVAILABLE = 5
@@ -22,8 +27,10 @@ TOPIC_AUTHORIZATION_FAILED = 29
 UNSUPPORTED_VERSION = 35
 TOPIC_ALREADY_EXISTS = 36
 OUT_OF_ORDER_SEQUENCE_NUMBER = 45
+DUPLICATE_SEQUENCE_NUMBER = 46
 CONCURRENT_TRANSACTIONS = 51
 KAFKA_STORAGE_ERROR = 56
+UNKNOWN_PRODUCER_ID = 59
 INVALID_RECORD = 87
 UNKNOWN_TOPIC_ID = 100
 
@@ -80,31 +87,67 @@ def batch(values, producer=(-1, -1, -1), magic=2, spoil_crc=False, key=None, att
     return struct.pack(">qiibI", 0, 9 + len(tail), -1, magic, crc) + tail
 
 
+def values(records):
+    """(offset, value) of every record in uncompressed batches. A truncated batch at the end is left out."""
+    def number():
+        zigzag = read_varint(reader)
+        return (zigzag >> 1) ^ -(zigzag & 1)
+
+    def field():
+        return reader.bytes(max(0, number()))
+    at = 0
+    while at + BATCH_HEADER_BYTES <= len(records):
+        base, size = struct.unpack_from(">qi", records, at)
+        if at + 12 + size > len(records):
+            return
+        reader = Reader(records[at + BATCH_HEADER_BYTES - 4:at + 12 + size])
+        for _ in range(reader.take(">i")):
+            _size, _attributes, _timestamp, delta = number(), reader.take("b"), number(), number()
+            _key, value = field(), field()
+            for _ in range(2 * number()):  # headers
+                field()
+            yield base + delta, value
+        at += 12 + size
+
+
+def frame(key, version, body, correlation_id):
+    data = struct.pack(">hhi", key, version, correlation_id) + string("faults") + body
+    return struct.pack(">i", len(data)) + data
+
+
+def produce_request(topic, partition, records, acks=-1, timeout_ms=5000, transactional_id=None):
+    return Request("Produce", 3, transactional_id=transactional_id, acks=acks, timeout_ms=timeout_ms,
+                   topic_data=[{"name": topic, "partition_data": [{"index": partition, "records": records}]}])
+
+
+def produce_result(response):
+    """(error, base offset) of the only partition."""
+    (topic,) = response["responses"]
+    (partition,) = topic["partition_responses"]
+    return partition["error_code"], partition["base_offset"]
+
+
+def fetch_request(topic, partition, offset, max_wait_ms=100, size=1 << 20, min_bytes=1):
+    return Request("Fetch", 4, max_wait_ms=max_wait_ms, min_bytes=min_bytes, max_bytes=size, topics=[
+        {"topic": topic, "partitions": [{"partition": partition, "fetch_offset": offset, "partition_max_bytes": size}]}])
+
+
+def fetch_result(response):
+    """(error, high watermark, records) of the only partition."""
+    (topic,) = response["responses"]
+    (partition,) = topic["partitions"]
+    return partition["error_code"], partition["high_watermark"], partition["records"] or b""
+
+
+def create_topic_request(topic, partitions=-1, factor=-1, configs=None, assignments=None, timeout_ms=10000):
+    return Request("CreateTopics", 2, timeout_ms=timeout_ms, topics=[{
+        "name": topic, "num_partitions": -1 if assignments else partitions, "replication_factor": -1 if assignments else factor,
+        "assignments": [{"partition_index": i, "broker_ids": nodes} for i, nodes in enumerate(assignments or [])],
+        "configs": [{"name": name, "value": value} for name, value in (configs or {}).items()]}])
+
+
 class Closed(Exception):
     """The broker closed the connection."""
-
-
-class Reader:
-    def __init__(self, data):
-        self.data = data
-        self.at = 0
-
-    def take(self, form):
-        size = struct.calcsize(form)
-        value = struct.unpack_from(form, self.data, self.at)
-        self.at += size
-        return value[0]
-
-    def bytes(self, size):
-        self.at += size
-        return self.data[self.at - size:self.at]
-
-    def string(self):
-        size = self.take(">h")
-        return None if size < 0 else self.bytes(size).decode()
-
-    def array(self, read):
-        return [read() for _ in range(max(0, self.take(">i")))]
 
 
 class Connection:
@@ -114,6 +157,7 @@ class Connection:
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.number = 0
+        self.sent = None
 
     def close(self):
         self.socket.close()
@@ -129,8 +173,7 @@ class Connection:
 
     def send(self, key, version, body):
         self.number += 1
-        frame = struct.pack(">hhi", key, version, self.number) + string("faults") + body
-        self.socket.sendall(struct.pack(">i", len(frame)) + frame)
+        self.socket.sendall(frame(key, version, body, self.number))
 
     def receive_exactly(self, size):
         data = b""
@@ -166,100 +209,77 @@ class Connection:
         except socket.timeout:
             return False
 
+    def send_request(self, request):
+        self.sent = request
+        self.send(request.key, request.version, request.body)
+
+    def receive_response(self):
+        """Of the request that send_request sent last."""
+        return self.sent.decode(self.receive())
+
+    def request(self, api, version=None, /, **fields):
+        """In the newest version by default."""
+        self.send_request(Request(api, version, **fields))
+        return self.receive_response()
+
     def api_versions(self):
-        r = self.call(API_VERSIONS, 0, b"")
-        error = r.take(">h")
-        return error, r.array(lambda: (r.take(">h"), r.take(">h"), r.take(">h")))
+        response = self.request("ApiVersions", 0)
+        return response["error_code"], [(k["api_key"], k["min_version"], k["max_version"]) for k in response["api_keys"]]
 
     def find_coordinator(self, group):
         """(error, node)"""
-        r = self.call(FIND_COORDINATOR, 0, string(group))
-        return r.take(">h"), r.take(">i")
+        response = self.request("FindCoordinator", 0, key=group)
+        return response["error_code"], response["node_id"]
 
     def delete_topic(self, topic, timeout_ms=10000):
-        r = self.call(DELETE_TOPICS, 1, array([string(topic)]) + struct.pack(">i", timeout_ms))
-        r.take(">i")
-        return r.array(lambda: (r.string(), r.take(">h")))[0][1]
+        return self.request("DeleteTopics", 1, topic_names=[topic], timeout_ms=timeout_ms)["responses"][0]["error_code"]
 
     def metadata(self, topic, create=True):
         """{"controller", "partitions": {index: {"leader", "replicas", "isr", "error"}}, "epochs": {index: leader epoch}}"""
-        r = self.call(METADATA, 7, array([string(topic)]) + struct.pack(">b", create))
-        r.take(">i")
-        r.array(lambda: (r.take(">i"), r.string(), r.take(">i"), r.string()))
-        r.string()
-        result = {"controller": r.take(">i"), "error": NONE, "partitions": {}, "epochs": {}}
+        response = self.request("Metadata", 7, topics=[{"name": topic}], allow_auto_topic_creation=create)
+        (found,) = response["topics"]
+        partitions = {p["partition_index"]: p for p in found["partitions"]}
+        return {"controller": response["controller_id"], "error": found["error_code"],
+                "partitions": {i: {"leader": p["leader_id"], "replicas": p["replica_nodes"], "isr": p["isr_nodes"],
+                                   "error": p["error_code"]} for i, p in partitions.items()},
+                "epochs": {i: p["leader_epoch"] for i, p in partitions.items()}}
 
-        def partition():
-            error, index, leader = r.take(">h"), r.take(">i"), r.take(">i")
-            result["epochs"][index] = r.take(">i")
-            replicas = r.array(lambda: r.take(">i"))
-            isr = r.array(lambda: r.take(">i"))
-            r.array(lambda: r.take(">i"))  # offline
-            result["partitions"][index] = {"leader": leader, "replicas": replicas, "isr": isr, "error": error}
-
-        def one():
-            result["error"] = r.take(">h")
-            r.string()
-            r.take(">b")
-            r.array(partition)
-        r.array(one)
-        return result
-
-    def create_topic(self, topic, partitions=-1, factor=-1, configs=None, assignments=None, timeout_ms=10000):
-        """(error, message)"""
-        self.send_create_topic(topic, partitions, factor, configs, assignments, timeout_ms)
+    def create_topic(self, *arguments, **options):
+        """(error, message). The arguments are those of create_topic_request."""
+        self.send_create_topic(*arguments, **options)
         return self.receive_create_topic()
 
-    def send_create_topic(self, topic, partitions=-1, factor=-1, configs=None, assignments=None, timeout_ms=10000):
-        replicas = [struct.pack(">i", i) + array([struct.pack(">i", n) for n in nodes])
-                    for i, nodes in enumerate(assignments or [])]
-        settings = [string(k) + string(v) for k, v in (configs or {}).items()]
-        if assignments:
-            partitions = factor = -1
-        body = array([string(topic) + struct.pack(">ih", partitions, factor) + array(replicas) + array(settings)])
-        self.send(CREATE_TOPICS, 2, body + struct.pack(">ib", timeout_ms, 0))
+    def send_create_topic(self, *arguments, **options):
+        self.send_request(create_topic_request(*arguments, **options))
 
     def receive_create_topic(self):
-        r = self.receive()
-        r.take(">i")
-        return r.array(lambda: (r.string(), r.take(">h"), r.string()))[0][1:]
+        topic = self.receive_response()["topics"][0]
+        return topic["error_code"], topic["error_message"]
 
-    def send_produce(self, topic, partition, records, acks=-1, timeout_ms=5000, transactional_id=None):
-        body = string(transactional_id) + struct.pack(">hi", acks, timeout_ms)
-        body += array([string(topic) + array([struct.pack(">ii", partition, len(records)) + records])])
-        self.send(PRODUCE, 3, body)
+    def send_produce(self, *arguments, **options):
+        self.send_request(produce_request(*arguments, **options))
 
     def receive_produce(self):
-        """(error, base offset)"""
-        r = self.receive()
-        return r.array(lambda: (r.string(), r.array(lambda: (r.take(">i"), r.take(">h"), r.take(">q"), r.take(">q")))))[0][1][0][1:3]
+        return produce_result(self.receive_response())
 
-    def produce(self, topic, partition, records, acks=-1, timeout_ms=5000):
-        self.send_produce(topic, partition, records, acks, timeout_ms)
+    def produce(self, *arguments, **options):
+        """(error, base offset). The arguments are those of produce_request."""
+        self.send_produce(*arguments, **options)
         return self.receive_produce()
 
     def fetch(self, topic, partition, offset, size=1 << 20):
         """(error, high watermark, bytes)"""
-        body = struct.pack(">iiiib", -1, 100, 0, size, 0)
-        body += array([string(topic) + array([struct.pack(">iqi", partition, offset, size)])])
-        r = self.call(FETCH, 4, body)
-        r.take(">i")
-
-        def one():
-            r.take(">i")
-            error, high, _ = r.take(">h"), r.take(">q"), r.take(">q")
-            r.array(lambda: (r.take(">q"), r.take(">q")))
-            records = r.bytes(max(0, r.take(">i")))
-            return error, high, records
-        return r.array(lambda: (r.string(), r.array(one)))[0][1][0]
+        self.send_request(fetch_request(topic, partition, offset, size=size, min_bytes=0))
+        return fetch_result(self.receive_response())
 
     def end_offset(self, topic, partition):
         """(error, offset)"""
-        r = self.call(LIST_OFFSETS, 1, struct.pack(">i", -1) + array([string(topic) + array([struct.pack(">iq", partition, -1)])]))
-        return r.array(lambda: (r.string(), r.array(lambda: (r.take(">i"), r.take(">h"), r.take(">q"), r.take(">q")))))[0][1][0][1::2]
+        response = self.request("ListOffsets", 1, replica_id=-1, topics=[
+            {"name": topic, "partitions": [{"partition_index": partition, "timestamp": -1}]}])
+        found = response["topics"][0]["partitions"][0]
+        return found["error_code"], found["offset"]
 
     def init_producer_id(self, transactional_id=None, timeout_ms=60000):
         """(error, id, epoch)"""
-        r = self.call(INIT_PRODUCER_ID, 0, string(transactional_id) + struct.pack(">i", timeout_ms))
-        r.take(">i")
-        return r.take(">h"), r.take(">q"), r.take(">h")
+        response = self.request("InitProducerId", 0, transactional_id=transactional_id, transaction_timeout_ms=timeout_ms)
+        return response["error_code"], response["producer_id"], response["producer_epoch"]

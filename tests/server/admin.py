@@ -3,10 +3,14 @@ import asyncio
 import os
 import random
 
-import kafka_bytes as wire
+import wire
 from crowd import PARTITIONS, TOPIC, Lost
+from schema_client import errors
+from schema_codec import Request
 
 PAUSE_S = 0.2
+TIMEOUT_MS = 20000
+TOPIC_RESOURCE = 2
 
 
 class Admin:
@@ -25,7 +29,7 @@ class Admin:
     def summary(self):
         return ", ".join("%s %d" % item for item in self.done.items())
 
-    async def ask(self, name, call, good):
+    async def ask(self, name, call, good=lambda response: not errors(response)):
         """Once; while brokers come and go it may fail, but not always."""
         try:
             body = await self.crowd.ask_any(call)
@@ -43,68 +47,50 @@ class Admin:
 
     async def topics(self):
         number = 0
-
-        def topic_ok(body):
-            return wire.read_topic_error(body) == wire.NONE
-
-        def first_ok(body):  # throttle, one entry that begins with its error
-            r = wire.Reader(body)
-            r.i32()
-            return r.i32() == 1 and r.i16() == wire.NONE
         while not self.crowd.stopping:
             number += 1
             name = "admin-%d" % number
-            await self.ask("create", wire.create_topic(name, 2, 3, [("retention.ms", "3600000")]), topic_ok)
-            await self.ask("set config", wire.set_config(name, "retention.bytes", "1000000"), first_ok)
-            await self.ask("describe configs", wire.describe_configs(name), first_ok)
-            await self.ask("add partitions", wire.create_partitions(name, 4), topic_ok)
-            await self.ask("elect leaders", wire.elect_leaders(TOPIC, range(PARTITIONS)), self.elected)
+            resource = {"resource_type": TOPIC_RESOURCE, "resource_name": name}
+            await self.ask("create", wire.create_topic_request(name, 2, 3, {"retention.ms": "3600000"}, timeout_ms=TIMEOUT_MS))
+            await self.ask("set config", Request("IncrementalAlterConfigs", 0, resources=[
+                resource | {"configs": [{"name": "retention.bytes", "value": "1000000"}]}]))
+            await self.ask("describe configs", Request("DescribeConfigs", 1, include_synonyms=True, resources=[
+                resource | {"configuration_keys": None}]))
+            await self.ask("add partitions", Request("CreatePartitions", 1, timeout_ms=TIMEOUT_MS, topics=[
+                {"name": name, "count": 4, "assignments": None}]))
+            await self.ask("elect leaders", Request("ElectLeaders", 1, timeout_ms=TIMEOUT_MS, topic_partitions=[
+                {"topic": TOPIC, "partitions": range(PARTITIONS)}]), lambda response: response["error_code"] == wire.NONE)
             await self.leader_calls(random.randrange(PARTITIONS))
-            await self.ask("delete", wire.delete_topic(name), topic_ok)
-
-    @staticmethod
-    def elected(body):
-        r = wire.Reader(body)
-        r.i32()
-        return r.i16() == wire.NONE
+            await self.ask("delete", Request("DeleteTopics", 1, topic_names=[name], timeout_ms=TIMEOUT_MS))
 
     async def leader_calls(self, partition):
         """What only a leader answers; DeleteRecords before offset 0 removes nothing."""
-        for name, call in (("list offsets", wire.list_offsets(TOPIC, partition, -1)),
-                           ("delete records", wire.delete_records(TOPIC, partition, 0))):
+        def topics(**fields):
+            return [{"name": TOPIC, "partitions": [{"partition_index": partition, **fields}]}]
+        for name, call in (("list offsets", Request("ListOffsets", 1, replica_id=-1, topics=topics(timestamp=-1))),
+                           ("delete records", Request("DeleteRecords", 1, topics=topics(offset=0), timeout_ms=TIMEOUT_MS))):
             try:
                 connection = await self.crowd.to_leader(None, TOPIC, partition)
             except Lost:
                 continue
             try:
-                r = wire.Reader(await connection.call(call))
-                if name == "delete records":
-                    r.i32()
-                if (r.i32(), r.string(), r.i32(), r.i32()) != (1, TOPIC, 1, partition):
+                response = await connection.call(call)
+                if [(t["name"], p["partition_index"]) for t in response["topics"] for p in t["partitions"]] != [(TOPIC, partition)]:
                     self.crowd.violation("%s answers for another partition" % name)
-                if name == "delete records":
-                    r.i64()
-                self.done[name] += r.i16() == wire.NONE
+                self.done[name] += not errors(response)
             except Lost:
                 pass
             finally:
                 connection.close()
 
     async def groups(self):
-        def second_ok(body):  # throttle, error
-            r = wire.Reader(body)
-            r.i32()
-            return r.i16() == wire.NONE
-
-        def group_known(body):  # throttle, one group: error, name, state
-            r = wire.Reader(body)
-            r.i32()
-            return r.i32() == 1 and r.i16() == wire.NONE and (r.string(), r.string())[1] in (
+        def group_known(response):
+            return not errors(response) and response["groups"][0]["group_state"] in (
                 "Stable", "PreparingRebalance", "CompletingRebalance")
         while not self.crowd.stopping:
-            await self.ask("list groups", wire.list_groups(), second_ok)
-            await self.ask("find coordinator", wire.find_coordinator("readers"), second_ok)
-            await self.ask("describe group", wire.describe_groups(["readers"]), group_known)
+            await self.ask("list groups", Request("ListGroups", 1))
+            await self.ask("find coordinator", Request("FindCoordinator", 1, key="readers"))
+            await self.ask("describe group", Request("DescribeGroups", 1, groups=["readers"]), group_known)
             await asyncio.sleep(PAUSE_S)
 
     async def command(self, name, command, cluster, wrap):

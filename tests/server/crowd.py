@@ -8,7 +8,8 @@ import socket
 import struct
 import time
 
-import kafka_bytes as wire
+import wire
+from schema_codec import Reader, Request
 
 TOPIC, PARTITIONS = "load", 12
 BULK, BULK_PARTITIONS, BULK_BATCHES = "bulk", 3, 64
@@ -18,6 +19,15 @@ CLOSED_S = 20     # nonsense is hung up on within this time
 SENTENCE = b" the quick brown fox jumps over the lazy dog" * 3
 # How many of each; together more than 200.
 IDLE, PRODUCERS, READERS, SLOW, HALF, DRIBBLE, NONSENSE, CHURN, STRANGERS = 68, 48, 44, 24, 12, 8, 4, 4, 4
+API_VERSIONS = Request("ApiVersions", 0)
+
+
+def frame(request, correlation):
+    return wire.frame(request.key, request.version, request.body, correlation)
+
+
+def produce_request(topic, partition, batch):
+    return wire.produce_request(topic, partition, batch, timeout_ms=30000)
 
 
 class Lost(Exception):
@@ -96,11 +106,11 @@ class Connection:
     async def call(self, call):
         self.correlation += 1
         try:
-            await self.send(wire.request(call, self.correlation))
-            return await asyncio.wait_for(self.answer(), CALL_S)
+            await self.send(frame(call, self.correlation))
+            return call.decode(Reader(await asyncio.wait_for(self.answer(), CALL_S)))
         except asyncio.TimeoutError as error:
             if self.undisturbed():
-                self.crowd.violation("no answer to api %d from broker %d in %d s" % (call[0], self.broker.id, CALL_S))
+                self.crowd.violation("no answer to api %d from broker %d in %d s" % (call.key, self.broker.id, CALL_S))
             raise Lost("timeout") from error
 
     def bytes_underway(self):
@@ -181,17 +191,18 @@ class Crowd:
             connection.close()
 
     async def metadata(self):
-        return wire.read_metadata(await self.ask_any(wire.metadata([TOPIC, BULK])))
+        """{topic: its partitions}"""
+        response = await self.ask_any(Request("Metadata", 1, topics=[{"name": TOPIC}, {"name": BULK}]))
+        return {topic["name"]: topic["partitions"] for topic in response["topics"]}
 
     async def refresh(self):
         """Learn who leads, at most a few times a second for the whole crowd."""
         if time.monotonic() - self.refreshed > 0.3:
             self.refreshed = time.monotonic()
             with contextlib.suppress(Lost):
-                _, topics = await self.metadata()
-                for topic, partitions in topics.items():
-                    for partition, (_, leader, _, _) in partitions.items():
-                        self.leaders[topic, partition] = leader
+                for topic, partitions in (await self.metadata()).items():
+                    for partition in partitions:
+                        self.leaders[topic, partition["partition_index"]] = partition["leader_id"]
         await asyncio.sleep(random.uniform(0.1, 0.4))
 
     async def to_leader(self, connection, topic, partition, receive_bytes=None):
@@ -236,7 +247,7 @@ class Crowd:
         async def once():
             connection = await Connection(self, self.node(number)).open()
             try:
-                await connection.call(wire.api_versions())
+                await connection.call(API_VERSIONS)
                 ended = asyncio.create_task(connection.some(1))
                 while not self.stopping and not ended.done():
                     await asyncio.wait([ended], timeout=0.5)
@@ -250,7 +261,7 @@ class Crowd:
                 ended.cancel()
                 with contextlib.suppress(asyncio.CancelledError):
                     await ended
-                await connection.call(wire.api_versions())
+                await connection.call(API_VERSIONS)
                 self.count("idle answered at the end")
             finally:
                 connection.close()
@@ -259,10 +270,9 @@ class Crowd:
     async def producer_id(self):
         while True:
             with contextlib.suppress(Lost):
-                r = wire.Reader(await self.ask_any(wire.init_producer_id()))
-                r.i32()
-                if r.i16() == wire.NONE:
-                    return r.i64(), r.i16()
+                response = await self.ask_any(Request("InitProducerId", 0, transactional_id=None, transaction_timeout_ms=60000))
+                if response["error_code"] == wire.NONE:
+                    return response["producer_id"], response["producer_epoch"]
             await asyncio.sleep(0.3)
 
     async def producer(self, number, partition, idempotent):
@@ -270,7 +280,7 @@ class Crowd:
         identity = await self.producer_id() if idempotent else (-1, -1)
         while not self.stopping:
             values = [b"%d-%d-%d" % (number, round_number, i) + SENTENCE for i in range(random.randint(1, 4))]
-            batch = wire.batch(values, int(time.time() * 1000), *identity, sequence if idempotent else -1)
+            batch = wire.batch(values, (*identity, sequence if idempotent else -1))
             connection = await self.produce(connection, partition, batch, values, idempotent)
             sequence += len(values)
             round_number += 1
@@ -283,7 +293,7 @@ class Crowd:
         while True:
             try:
                 connection = await self.to_leader(connection, TOPIC, partition)
-                error, base = wire.read_produce(await connection.call(wire.produce(TOPIC, partition, batch)))
+                error, base = wire.produce_result(await connection.call(produce_request(TOPIC, partition, batch)))
             except Lost:
                 if connection is not None:
                     connection.close()
@@ -297,7 +307,7 @@ class Crowd:
                 self.count("records acknowledged", len(values))
                 return connection
             self.count("produce error %d" % error)
-            if error in (wire.OUT_OF_ORDER_SEQUENCE, wire.DUPLICATE_SEQUENCE, wire.UNKNOWN_PRODUCER_ID):
+            if error in (wire.OUT_OF_ORDER_SEQUENCE_NUMBER, wire.DUPLICATE_SEQUENCE_NUMBER, wire.UNKNOWN_PRODUCER_ID):
                 self.violation("error %d to a producer with one batch in flight" % error)
                 return connection
             await self.refresh()
@@ -307,13 +317,13 @@ class Crowd:
         while not self.stopping:
             try:
                 connection = await self.to_leader(connection, TOPIC, partition)
-                body = await connection.call(wire.fetch(TOPIC, partition, position, 500, 256 << 10))
+                body = await connection.call(wire.fetch_request(TOPIC, partition, position, 500, 256 << 10))
             except Lost:
                 if connection is not None:
                     connection.close()
                 await self.refresh()
                 continue
-            error, _, records = wire.read_fetch(body)
+            error, _, records = wire.fetch_result(body)
             if error != wire.NONE:
                 self.count("fetch error %d" % error)
                 if error == wire.OFFSET_OUT_OF_RANGE:
@@ -335,7 +345,7 @@ class Crowd:
             answers = Answers()
             try:
                 for correlation in range(SLOW_REQUESTS):
-                    await connection.send(wire.request(wire.fetch(BULK, partition, 0, 100, 4 << 20), correlation))
+                    await connection.send(frame(wire.fetch_request(BULK, partition, 0, 100, 4 << 20), correlation))
                 for _ in range(random.randint(50, 400)):
                     if self.stopping or answers.whole == SLOW_REQUESTS:
                         break  # they are short when the leader has moved
@@ -370,7 +380,7 @@ class Crowd:
         async def once():
             connection = await Connection(self, self.node(number)).open()
             try:
-                whole = wire.request(wire.produce(TOPIC, 0, os.urandom(50000)), 1)
+                whole = frame(produce_request(TOPIC, 0, os.urandom(50000)), 1)
                 await connection.send(whole[:random.randint(1, 4) if number % 2 else random.randint(5, len(whole) - 1)])
                 for _ in range(random.randint(4, 40)):
                     if self.stopping:
@@ -388,7 +398,7 @@ class Crowd:
             try:
                 while not self.stopping:
                     connection.correlation += 1
-                    for byte in wire.request(wire.api_versions(), connection.correlation):
+                    for byte in frame(API_VERSIONS, connection.correlation):
                         await connection.send(bytes([byte]))
                         await asyncio.sleep(0.03)
                     await asyncio.wait_for(connection.answer(), CALL_S)
@@ -406,8 +416,8 @@ class Crowd:
         async def once():
             what, data = random.choice((
                 ("a negative size", struct.pack(">i", -5)), ("a size of 2 GB", struct.pack(">i", 0x7fffffff)),
-                ("an unknown api", wire.request((9999, 0, b""), 1)), ("a frame too short for a header", wire.i32(3) + b"abc"),
-                ("a cut request", wire.request((wire.PRODUCE, 3, b"\xff\xff\0"), 1))))
+                ("an unknown api", wire.frame(9999, 0, b"", 1)), ("a frame too short for a header", struct.pack(">i", 3) + b"abc"),
+                ("a cut request", wire.frame(wire.PRODUCE, 3, b"\xff\xff\0", 1))))
             connection = await Connection(self, self.node(number)).open()
             try:
                 await connection.send(data)
@@ -422,7 +432,7 @@ class Crowd:
         async def once():
             connection = await Connection(self, self.node(number)).open()
             try:
-                await connection.send(wire.request(wire.fetch(BULK, number % BULK_PARTITIONS, 0, 1000, 4 << 20), 1))
+                await connection.send(frame(wire.fetch_request(BULK, number % BULK_PARTITIONS, 0, 1000, 4 << 20), 1))
                 await asyncio.sleep(random.uniform(0, 0.02))
                 self.count("resets")
             finally:
@@ -436,7 +446,7 @@ class Crowd:
                 ("no hello at all", b""), ("half a hello", struct.pack(">ii", 40, 36) + b"\x1a"),
                 ("a hello of noise", struct.pack(">ii", 44, 40) + os.urandom(40)),
                 ("a header beyond its frame", struct.pack(">ii", 8, 1 << 30) + b"abcd"),
-                ("a Kafka request", wire.request(wire.api_versions(), 1))))
+                ("a Kafka request", frame(API_VERSIONS, 1))))
             broker = self.node(number)
             connection = await Connection(self, broker, broker.controller_port).open()
             try:

@@ -17,10 +17,10 @@ import sys
 import time
 import traceback
 
-import kafka_bytes as wire
+import wire
 from admin import Admin
 from brokers import Cluster
-from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost
+from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost, produce_request
 
 REPORT_STATUS = 66  # of a process about which the sanitizer has said something
 CONNECTIONS_MIN = 200
@@ -110,15 +110,15 @@ class Exercise:
     async def full(self):
         """Every partition has a leader and all three replicas in sync."""
         try:
-            _, topics = await self.crowd.metadata()
+            topics = await self.crowd.metadata()
         except Lost:
             return False
-        return all(len(topics.get(name, {})) == count and all(len(p[3]) == 3 and p[1] > 0 for p in topics[name].values())
+        return all(len(topics[name]) == count and all(len(p["isr_nodes"]) == 3 and p["leader_id"] > 0 for p in topics[name])
                    for name, count in ((TOPIC, PARTITIONS), (BULK, BULK_PARTITIONS)))
 
     async def leads_most(self):
-        _, topics = await self.crowd.metadata()
-        return self.cluster.broker(collections.Counter(p[1] for p in topics[TOPIC].values()).most_common(1)[0][0])
+        topics = await self.crowd.metadata()
+        return self.cluster.broker(collections.Counter(p["leader_id"] for p in topics[TOPIC]).most_common(1)[0][0])
 
     async def goes_on(self, what):
         target = len(self.crowd.acked) + STEADY_RECORDS
@@ -148,11 +148,11 @@ class Exercise:
         for name, partitions in ((TOPIC, PARTITIONS), (BULK, BULK_PARTITIONS)):
             async def created(name=name, partitions=partitions):
                 with contextlib.suppress(Lost):
-                    call = wire.create_topic(name, partitions, 3)
-                    return wire.read_topic_error(await self.crowd.ask_any(call)) in (wire.NONE, wire.TOPIC_EXISTS)
+                    response = await self.crowd.ask_any(wire.create_topic_request(name, partitions, 3, timeout_ms=20000))
+                    return response["topics"][0]["error_code"] in (wire.NONE, wire.TOPIC_ALREADY_EXISTS)
             await self.until(created, START_S, "topic %s" % name)
         await self.until(self.full, START_S, "all replicas in sync")
-        batch = wire.batch([os.urandom(1000) for _ in range(64)], int(time.time() * 1000))
+        batch = wire.batch([os.urandom(1000) for _ in range(64)])
         for partition in range(BULK_PARTITIONS):
             await self.fill(partition, batch)
         self.say("three brokers, topics %s and %s (%d MB for slow readers)"
@@ -164,7 +164,7 @@ class Exercise:
         while written < BULK_BATCHES:
             try:
                 connection = await self.crowd.to_leader(connection, BULK, partition)
-                error, _ = wire.read_produce(await connection.call(wire.produce(BULK, partition, batch)))
+                error, _ = wire.produce_result(await connection.call(produce_request(BULK, partition, batch)))
                 written += error == wire.NONE
             except Lost:
                 await self.crowd.refresh()
@@ -227,8 +227,8 @@ class Exercise:
         while True:
             try:
                 connection = await self.crowd.to_leader(connection, TOPIC, partition)
-                body = await connection.call(wire.fetch(TOPIC, partition, position, 100))
-                error, high_watermark, records = wire.read_fetch(body)
+                body = await connection.call(wire.fetch_request(TOPIC, partition, position, 100))
+                error, high_watermark, records = wire.fetch_result(body)
             except Lost:
                 error = -1
             if error != wire.NONE:
