@@ -6,8 +6,8 @@ import select
 import signal
 import sys
 
-from shell import WAIT_S, Shell
 from load import poll
+from shell import WAIT_S, Shell
 
 TOPICS = "kafka-topics.sh --bootstrap-server @"
 PRODUCER = "kafka-console-producer --broker-list @"

@@ -4,9 +4,9 @@ import struct
 import sys
 from pathlib import Path
 
+from load import wait_until
 from shell import WAIT_S, Shell
 from wire import FIND_COORDINATOR, Connection, array, batch, crc32c, string
-from load import wait_until
 
 ADD_PARTITIONS_TO_TXN, END_TXN = 24, 26
 TRANSACTIONAL = 0x10

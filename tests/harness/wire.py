@@ -192,7 +192,7 @@ class Connection:
         reader = Reader(self.receive_exactly(size))
         number = reader.take(">i")
         if number != self.number:
-            raise AssertionError("answer %d to request %d" % (number, self.number))
+            raise AssertionError(f"answer {number} to request {self.number}")
         return reader
 
     def call(self, key, version, body):
@@ -206,7 +206,7 @@ class Connection:
             return self.socket.recv(1) == b""
         except ConnectionResetError:
             return True
-        except socket.timeout:
+        except TimeoutError:
             return False
 
     def send_request(self, request):
