@@ -8,7 +8,6 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/util/local.h"
-#include "coordinator/metadata/config_keys.h"
 #include "proto/base/assert.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
@@ -122,35 +121,45 @@ int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
     return CLI_OK;
 }
 
-/* Like cli_configs_describe. A broker describes its throttles only while they are set, so this adds
- * the others with their defaults, to be looked up like any key. */
+/* A broker describes its throttles only while they are set. Returns a copy that also has the
+ * others, to be looked up like any key, or `described` itself if the arena is exhausted. */
+static const struct kw_describe_configs_response_result *
+with_unset_throttles(struct kb_arena *arena,
+                     const struct kw_describe_configs_response_result *described)
+{
+    static const char *const names[] = {"leader.replication.throttled.rate",
+                                        "follower.replication.throttled.rate",
+                                        "replica.alter.log.dirs.io.max.bytes.per.second"};
+    enum { COUNT = sizeof(names) / sizeof(names[0]), TYPE_LONG = 5 };
+    struct kw_describe_configs_response_result *all = kb_arena_memdup(arena, described,
+                                                                      sizeof(*all));
+    struct kw_describe_configs_response_config *configs =
+        kb_arena_new_array(arena, struct kw_describe_configs_response_config,
+                           (size_t)described->configs_count + COUNT);
+    if (all == NULL || configs == NULL)
+        return described;
+    all->configs = configs;
+    for (int32_t i = 0; i < described->configs_count; i++)
+        configs[i] = described->configs[i];
+    for (size_t i = 0; i < COUNT; i++) {
+        if (cli_config_find(described, names[i]) == NULL)
+            configs[all->configs_count++] = (struct kw_describe_configs_response_config){
+                .name = kw_str_of(names[i]),
+                .value = KW_STR("9223372036854775807"),
+                .config_source = SOURCE_DEFAULT,
+                .config_type = TYPE_LONG,
+                .documentation = KW_STR("A throttle in bytes per second. It is not set.")};
+    }
+    return all;
+}
+
 static int describe_with_throttles(struct cli_client *c, struct kb_arena *arena,
                                    const struct cli_config_resource *resource, bool words,
                                    const struct kw_describe_configs_response_result **ret)
 {
     int r = cli_configs_describe(c, arena, resource, words, ret);
-    if (r != CLI_OK || resource->type != CLI_CONFIG_BROKER || is_all_brokers(resource) ||
-        (*ret)->configs_count == 0)
-        return r;
-    size_t count = 0;
-    const struct meta_key *keys = meta_runtime_keys(&count);
-    struct kw_describe_configs_response_result *all = kb_arena_memdup(arena, *ret, sizeof(*all));
-    struct kw_describe_configs_response_config *configs = kb_arena_new_array(
-        arena, struct kw_describe_configs_response_config, (size_t)(*ret)->configs_count + count);
-    if (all == NULL || configs == NULL)
-        return r;
-    all->configs = memcpy(configs, all->configs, (size_t)all->configs_count * sizeof(*configs));
-    for (size_t i = 0; i < count; i++) {
-        const struct meta_topic_key_info *k = &keys[i].info;
-        if (keys[i].dynamic_only && cli_config_find(all, k->name) == NULL)
-            configs[all->configs_count++] =
-                (struct kw_describe_configs_response_config){.name = kw_str_of(k->name),
-                                                             .value = kw_str_of(k->default_value),
-                                                             .config_source = SOURCE_DEFAULT,
-                                                             .config_type = (int8_t)k->type,
-                                                             .documentation = kw_str_of(k->doc)};
-    }
-    *ret = all;
+    if (r == CLI_OK && resource->type == CLI_CONFIG_BROKER && !is_all_brokers(resource))
+        *ret = with_unset_throttles(arena, *ret);
     return r;
 }
 

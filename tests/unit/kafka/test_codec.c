@@ -217,7 +217,7 @@ START_TEST(tags__a_known_one_must_fill_its_size)
 }
 END_TEST
 
-START_TEST(messages__bytes_behind_the_end_are_refused)
+START_TEST(messages__bytes_behind_a_request_are_left_to_the_caller)
 {
     const uint8_t frame[] = {0, 1, 'g', 0, 0, 0, 7, 0, 1, 'm', 0};
     struct kb_arena arena;
@@ -227,7 +227,11 @@ START_TEST(messages__bytes_behind_the_end_are_refused)
     kw_reader_init(&rd, frame, sizeof(frame) - 1);
     ck_assert_int_eq(kw_heartbeat_request_read(&rd, 0, &arena, &m), 0);
     kw_reader_init(&rd, frame, sizeof(frame));
-    ck_assert_int_eq(kw_heartbeat_request_read(&rd, 0, &arena, &m), -KB_EINVAL);
+    ck_assert_int_eq(kw_heartbeat_request_read(&rd, 0, &arena, &m), 0);
+    ck_assert_uint_eq(kw_reader_left(&rd), 1);
+    kw_reader_init(&rd, frame, sizeof(frame));
+    ck_assert_int_eq(kw_heartbeat_response_read(&rd, 0, &arena, &(struct kw_heartbeat_response){0}),
+                     -KB_EINVAL);
     kw_reader_init(&rd, frame, sizeof(frame) - 1);
     ck_assert_int_eq(kw_heartbeat_request_read(&rd, 5, &arena, &m), -KB_EUNSUPPORTED);
     kb_arena_release(&arena);
@@ -447,7 +451,8 @@ END_TEST
 UNIT_MAIN("codec", varints__round_trip_and_limits, reader__first_error_stays,
           strings__null_empty_and_too_long, counts__are_checked_before_memory_is_taken,
           arrays__null_and_empty_differ, tags__unknown_ones_are_skipped,
-          tags__a_known_one_must_fill_its_size, messages__bytes_behind_the_end_are_refused,
+          tags__a_known_one_must_fill_its_size,
+          messages__bytes_behind_a_request_are_left_to_the_caller,
           writer__refuses_what_a_version_cannot_carry, writer__records_go_by_reference,
           writer__large_messages_span_blocks, request_header__fits_api_and_version,
           response_header__of_api_versions_never_has_tags, api_table__is_in_order_and_complete,

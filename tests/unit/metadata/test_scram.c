@@ -58,7 +58,8 @@ START_TEST(alter__applies_all_changes_of_a_user_or_none)
     ck_assert_int_eq(ALTER(t, {"", 1, 4096}), KW_UNACCEPTABLE_CREDENTIAL);
     ck_assert_int_eq(ALTER(t, {"a\n", 1, 4096}), KW_UNACCEPTABLE_CREDENTIAL);
     ck_assert_int_eq(ALTER(t, {"a", 1, 4095}), KW_UNACCEPTABLE_CREDENTIAL);
-    ck_assert_int_eq(ALTER(t, {"a", 1, 4096, -1}), KW_UNACCEPTABLE_CREDENTIAL);
+    ck_assert_int_eq(ALTER(t, {"a", 1, 4096, 1}), KW_UNACCEPTABLE_CREDENTIAL);
+    ck_assert_int_eq(ALTER(t, {"a", 1, 4096, -32}), KW_UNACCEPTABLE_CREDENTIAL);
     ck_assert_int_eq(ALTER(t, {"a", 3, 4096}), KW_UNSUPPORTED_SASL_MECHANISM);
     ck_assert_int_eq(ALTER(t, {"a", 1}), KW_RESOURCE_NOT_FOUND);
     ck_assert_int_eq(ALTER(t, {"a", 1, 4096}, {"a", 1}), KW_DUPLICATE_RESOURCE);
