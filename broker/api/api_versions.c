@@ -1,6 +1,7 @@
 /* ApiVersions: what is in the table, and feature levels. A version above ours is answered with
  * v0 and one entry. */
 #include "broker/api/internal.h"
+#include "broker/node/request/login.h"
 
 API_WRITER(write_response, kw_api_versions_response_write, kw_api_versions_response)
 
@@ -43,6 +44,8 @@ static enum kw_error check_request(const struct node_request *rq,
                                    const struct kw_api_versions_request *req)
 {
     const struct node *n = rq->node;
+    if (node_sasl_is_in_progress(rq))
+        return KW_ILLEGAL_SASL_STATE;
     if (rq->header.api_version >= 3 &&
         (!good_name(req->client_software_name) || !good_name(req->client_software_version)))
         return KW_INVALID_REQUEST;

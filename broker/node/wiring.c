@@ -64,7 +64,7 @@ static bool on_its_link(const struct node_message *msg)
     case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
-        return l->purpose == NODE_DATA && !l->dialled;
+        return l->purpose == NODE_DATA && !l->dialled && !l->from_controller;
     case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE: /* streamed, on the link of its fetch */
         return l == msg->peer->dialled[NODE_DATA];
     case KVORUM__PEER_MESSAGE__BODY_PING:

@@ -7,6 +7,7 @@
 #include "broker/tls/certificate.h"
 #include "broker/tls/trial.h"
 #include "proto/base/assert.h"
+#include "proto/base/certificate.h"
 #include "proto/base/log.h"
 #include "proto/base/quote.h"
 
@@ -164,7 +165,7 @@ static void add_listener(struct srv_certificates *c, const struct srv_listener_s
     l->timer = kb_timer_new(c->env, start_reload, l);
     (void)SSL_CTX_up_ref(setting->tls_context);
     l->tls.context = setting->tls_context;
-    l->tls.rules = setting->principal_rules;
+    l->tls.rules = setting->controller ? NULL : setting->principal_rules;
     if (setting->controller) {
         c->controller = l;
         c->dials_plaintext = strcmp(mode, "accept") == 0;
@@ -216,7 +217,8 @@ const struct srv_transport *srv_certificates_transport(struct srv_certificates *
                                                        const char *listener, bool outgoing)
 {
     struct listener *l = find(c, listener);
-    return l == NULL || (outgoing && c->dials_plaintext) ? NULL : &l->tls.transport;
+    return l == NULL || (outgoing && l == c->controller && c->dials_plaintext) ? NULL
+                                                                               : &l->tls.transport;
 }
 
 int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *listener)
@@ -238,25 +240,65 @@ static bool has_listed_name(const struct srv_config *config, X509 *certificate, 
     return false;
 }
 
-bool srv_certificates_may_be_node(struct srv_certificates *c, const struct kb_conn *conn,
-                                  int32_t node_id, const char *host)
+static const struct listener *listener_of(const struct srv_certificates *c,
+                                          const struct kb_conn *conn)
 {
-    if (c == NULL || c->controller == NULL)
-        return true;
-    const SSL *session = srv_tls_session(&c->controller->tls, conn);
-    if (session == NULL)
-        return c->controller->tls.accepts_plaintext;
-    X509 *certificate = SSL_get0_peer_certificate(session);
-    if (certificate == NULL)
-        return false;
+    for (size_t i = 0; c != NULL && i < c->count; i++) {
+        if (srv_tls_carries(&c->listeners[i].tls, conn))
+            return &c->listeners[i];
+    }
+    return NULL;
+}
+
+static enum kb_certificate_owner owner_of(const struct srv_config *config, X509 *certificate,
+                                          const X509 *own, int32_t node_id)
+{
     enum tls_binding binding = tls_certificate_binding(certificate, node_id);
     if (binding != TLS_UNBOUND)
-        return binding == TLS_THIS_NODE;
-    if (c->config->peer_names_count > 0)
-        return has_listed_name(c->config, certificate, node_id);
-    const X509 *own = SSL_get_certificate(session);
+        return binding == TLS_THIS_NODE ? KB_CERTIFICATE_NODE : KB_CERTIFICATE_OTHER;
+    if (config->peer_names_count > 0)
+        return has_listed_name(config, certificate, node_id) ? KB_CERTIFICATE_NODE
+                                                             : KB_CERTIFICATE_OTHER;
+    /* Where nodes carry ids, a certificate without one belongs to no node. */
     if (tls_certificate_binding(own, node_id) != TLS_UNBOUND)
-        return false; /* where nodes carry ids, a certificate without one belongs to no node */
-    return X509_cmp(certificate, own) == 0 ||
-           (host != NULL && tls_certificate_has_name(certificate, host, false));
+        return KB_CERTIFICATE_OTHER;
+    /* A shared certificate, which may have been renewed on one side only. */
+    return tls_certificate_same_subject(certificate, own) &&
+                   tls_certificate_same_alternative_names(certificate, own)
+               ? KB_CERTIFICATE_NODE
+               : KB_CERTIFICATE_UNKNOWN;
+}
+
+void srv_certificates_describe(struct srv_certificates *c, const struct kb_conn *conn,
+                               int32_t node_id, struct kb_certificate *ret)
+{
+    const struct listener *l = listener_of(c, conn);
+    const SSL *session = l != NULL ? srv_tls_session(&l->tls, conn) : NULL;
+    X509 *certificate = session != NULL ? SSL_get0_peer_certificate(session) : NULL;
+    ret->owner = l == NULL ? KB_CERTIFICATE_NO_TLS : KB_CERTIFICATE_OTHER;
+    if (certificate == NULL)
+        return;
+    const X509 *own = SSL_get_certificate(session);
+    ret->owner = owner_of(c->config, certificate, own, node_id);
+    if (ret->owner != KB_CERTIFICATE_UNKNOWN)
+        return;
+    int done = X509_digest(certificate, EVP_sha256(), ret->digest, NULL);
+    KB_ASSERT(done == 1);
+    char *subject = tls_certificate_subject(certificate);
+    ret->has_own_subject = subject[0] != '\0' && tls_certificate_same_subject(certificate, own);
+    const struct tls_rules *rules = l->setting->principal_rules;
+    char *principal = rules != NULL ? tls_rules_apply(rules, subject) : NULL;
+    (void)snprintf(ret->principal, sizeof(ret->principal), "%s",
+                   principal != NULL ? principal : "");
+    (void)kb_free(principal);
+    (void)kb_free(subject);
+}
+
+bool srv_certificates_names(struct srv_certificates *c, const struct kb_conn *conn,
+                            const char *host)
+{
+    const struct listener *l = listener_of(c, conn);
+    const SSL *session = l != NULL ? srv_tls_session(&l->tls, conn) : NULL;
+    X509 *certificate = session != NULL ? SSL_get0_peer_certificate(session) : NULL;
+    return certificate != NULL && tls_certificate_has_name(certificate, host, false);
 }

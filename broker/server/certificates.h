@@ -21,9 +21,11 @@ void srv_certificates_report_to(struct srv_certificates *c, struct node *node);
 /* NULL means plaintext. listener may be NULL. */
 const struct srv_transport *srv_certificates_transport(struct srv_certificates *c,
                                                        const char *listener, bool outgoing);
-/* See kb_conn_may_be_node and kb_env_certificate_expiry_ms. */
-bool srv_certificates_may_be_node(struct srv_certificates *c, const struct kb_conn *conn,
-                                  int32_t node_id, const char *host);
+/* See kb_conn_certificate, kb_conn_certificate_names and kb_env_certificate_expiry_ms. */
+void srv_certificates_describe(struct srv_certificates *c, const struct kb_conn *conn,
+                               int32_t node_id, struct kb_certificate *ret);
+bool srv_certificates_names(struct srv_certificates *c, const struct kb_conn *conn,
+                            const char *host);
 int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *listener);
 
 #endif

@@ -82,9 +82,15 @@ transport_of(struct srv_env *e, const struct kb_conn_options *options, bool outg
     return tls != NULL ? tls : e->options.transport;
 }
 
-static bool conn_may_be_node(const struct kb_conn *conn, int32_t node_id, const char *host)
+static void conn_certificate(const struct kb_conn *conn, int32_t node_id,
+                             struct kb_certificate *ret)
 {
-    return srv_certificates_may_be_node(env_of(conn->env)->certificates, conn, node_id, host);
+    srv_certificates_describe(env_of(conn->env)->certificates, conn, node_id, ret);
+}
+
+static bool conn_certificate_names(const struct kb_conn *conn, const char *host)
+{
+    return srv_certificates_names(env_of(conn->env)->certificates, conn, host);
 }
 
 static int64_t certificate_expiry_ms(struct kb_env *ke, const char *listener)
@@ -207,7 +213,8 @@ static const struct kb_env_ops ops = {
     .conn_close = srv_conn_close,
     .lookup = env_lookup,
     .lookup_cancel = srv_net_lookup_cancel,
-    .conn_may_be_node = conn_may_be_node,
+    .conn_certificate = conn_certificate,
+    .conn_certificate_names = conn_certificate_names,
     .certificate_expiry_ms = certificate_expiry_ms,
     .file_release = file_release,
     .file_new = file_new,

@@ -113,6 +113,34 @@ bool tls_certificate_has_name(X509 *certificate, const char *name, bool always_c
     return X509_check_host(certificate, name, 0, flags, NULL) == 1;
 }
 
+bool tls_certificate_same_subject(const X509 *a, const X509 *b)
+{
+    return X509_NAME_cmp(X509_get_subject_name(a), X509_get_subject_name(b)) == 0 &&
+           X509_NAME_cmp(X509_get_issuer_name(a), X509_get_issuer_name(b)) == 0;
+}
+
+static bool contains_all(const GENERAL_NAMES *names, const GENERAL_NAMES *wanted)
+{
+    bool found = true;
+    for (int i = 0; i < sk_GENERAL_NAME_num(wanted) && found; i++) {
+        found = false;
+        for (int k = 0; k < sk_GENERAL_NAME_num(names) && !found; k++)
+            found = GENERAL_NAME_cmp(sk_GENERAL_NAME_value(wanted, i),
+                                     sk_GENERAL_NAME_value(names, k)) == 0;
+    }
+    return found;
+}
+
+bool tls_certificate_same_alternative_names(const X509 *a, const X509 *b)
+{
+    GENERAL_NAMES *of_a = X509_get_ext_d2i(a, NID_subject_alt_name, NULL, NULL);
+    GENERAL_NAMES *of_b = X509_get_ext_d2i(b, NID_subject_alt_name, NULL, NULL);
+    bool same = contains_all(of_a, of_b) && contains_all(of_b, of_a);
+    GENERAL_NAMES_free(of_a);
+    GENERAL_NAMES_free(of_b);
+    return same;
+}
+
 enum tls_binding tls_certificate_binding(const X509 *certificate, int32_t node_id)
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);

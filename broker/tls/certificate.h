@@ -17,6 +17,10 @@ int64_t tls_certificate_expiry_ms(const X509 *certificate);
  * DNS name, or with always_common_name. */
 bool tls_certificate_has_name(X509 *certificate, const char *name, bool always_common_name);
 bool tls_is_ip_address(const char *host);
+/* Whether the subjects are equal, and the issuers' names are equal too. */
+bool tls_certificate_same_subject(const X509 *a, const X509 *b);
+/* In any order. True also if neither has any. */
+bool tls_certificate_same_alternative_names(const X509 *a, const X509 *b);
 
 /* A subject alternative name of type URI that binds a certificate to the node id that follows. */
 #define TLS_NODE_URI "kvorum:node:"

@@ -103,6 +103,24 @@ static const struct meta_key settings[] = {
          "the users of PLAIN unless JAAS names any.")},
     {KEY("client.passwords", PASSWORD, NULL,
          "The passwords of client.users, separated by commas.")},
+    {KEY("sasl.mechanism.controller.protocol", STRING, NULL,
+         "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512: whose JAAS entry has this node's user name and "
+         "password for a controller listener with SASL. The default is the first that has them.")},
+    {KEY("sasl.mechanism.inter.broker.protocol", STRING, NULL,
+         "The same for an inter-broker listener with SASL.")},
+    {KEY("controller.user", STRING, "controller_user",
+         "The Bitnami image's user for the controller listener, unless JAAS names one.")},
+    {KEY("controller.password", PASSWORD, NULL, "The password of controller.user.")},
+    {KEY("inter.broker.user", STRING, "inter_broker_user",
+         "The Bitnami image's user for the inter-broker listener, unless JAAS names one.")},
+    {KEY("inter.broker.password", PASSWORD, NULL, "The password of inter.broker.user.")},
+    {KEY("kvorum.peer.users", STRING, NULL,
+         "The principals that may act as nodes besides this node's own, separated by semicolons. "
+         "With an authorizer, the default is super.users.")},
+    {KEY("kvorum.peer.sasl.mode", STRING, NULL,
+         "accept also admits nodes without a login, for a rolling move to SASL. require admits "
+         "none. By default, only a certificate that is bound to the node replaces the login."),
+     .choices = "accept|require"},
     {KEY("sasl.oauthbearer.jwks.endpoint.url", STRING, NULL,
          "The https, http or file URL of the keys that sign OAUTHBEARER tokens.")},
     {NUMBER(
@@ -352,11 +370,10 @@ static const struct meta_key settings[] = {
     {KEY("allow.everyone.if.no.acl.found", BOOLEAN, "false",
          "Whether the authorizer allows everything on a resource that no ACL covers.")},
     {KEY("security.inter.broker.protocol", STRING, "PLAINTEXT",
-         "With SSL or SASL_SSL, the controller listener uses mutual TLS, if need be with the "
-         "stores of the listener that has this protocol.")},
+         "The protocol of the inter-broker listener, if inter.broker.listener.name is not set.")},
     {KEY("inter.broker.listener.name", STRING, NULL,
-         "If this listener has TLS, the controller listener uses mutual TLS too. Replication "
-         "always uses the controller listener.")},
+         "The listener whose TLS and SASL settings protect replication. A node with a controller "
+         "listener replicates on that port, and any other broker on this one.")},
     {KEY("ssl.keystore.location", STRING, NULL,
          "A PEM, PKCS12 or JKS file with the certificate chain and the private key, up to 4 MiB. "
          "It is reloaded when it changes.")},
@@ -402,6 +419,9 @@ static const struct meta_key settings[] = {
     {KEY("ssl.cipher.suites", LIST, NULL,
          "The cipher suites to accept, by their IANA names. The default is AES-GCM and "
          "ChaCha20-Poly1305 with forward secrecy.")},
+    {KEY("ssl.endpoint.identification.algorithm", STRING, NULL,
+         "If it is set and empty, the certificates of other nodes need not be valid for their "
+         "hosts.")},
     {KEY("kvorum.peer.certificate.names", LIST, NULL,
          "The name that each node's certificate must have, as id@name or *@name. The default is a "
          "voter's host. Not used for certificates with a kvorum:node:ID URI.")},

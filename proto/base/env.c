@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/certificate.h"
 #include "proto/base/err.h"
 #include "proto/base/histogram.h"
 #include "proto/base/mutant.h"
@@ -193,10 +194,18 @@ const char *kb_conn_principal(const struct kb_conn *conn)
     return conn->principal;
 }
 
-bool kb_conn_may_be_node(const struct kb_conn *conn, int32_t node_id, const char *host)
+void kb_conn_certificate(const struct kb_conn *conn, int32_t node_id, struct kb_certificate *ret)
+{
+    *ret = (struct kb_certificate){.owner = KB_CERTIFICATE_NO_TLS};
+    if (conn->env->ops->conn_certificate != NULL)
+        conn->env->ops->conn_certificate(conn, node_id, ret);
+}
+
+bool kb_conn_certificate_names(const struct kb_conn *conn, const char *host)
 {
     const struct kb_env_ops *ops = conn->env->ops;
-    return ops->conn_may_be_node == NULL || ops->conn_may_be_node(conn, node_id, host);
+    return host != NULL && ops->conn_certificate_names != NULL &&
+           ops->conn_certificate_names(conn, host);
 }
 
 int64_t kb_env_certificate_expiry_ms(struct kb_env *env, const char *listener)

@@ -20,6 +20,7 @@ struct kb_env;
 struct kb_histogram;
 struct kb_timer;
 struct kb_listener;
+struct kb_certificate;
 struct kb_conn;
 struct kb_lookup;
 struct kb_fs;
@@ -162,9 +163,11 @@ struct kb_lookup *kb_lookup_cancel(struct kb_lookup *l);
 /* The name in the client's certificate after ssl.principal.mapping.rules, without "User:" and
  * without control characters. NULL if there is none. Valid until on_close returns. */
 const char *kb_conn_principal(const struct kb_conn *conn);
-/* Whether the other side may act as this node, which is known under host (may be NULL). True
- * without TLS. Call it once a frame has arrived. */
-bool kb_conn_may_be_node(const struct kb_conn *conn, int32_t node_id, const char *host);
+/* The certificate of the other side, which claims to be this node (proto/base/certificate.h). Call
+ * these two once a frame has arrived. */
+void kb_conn_certificate(const struct kb_conn *conn, int32_t node_id, struct kb_certificate *ret);
+/* Whether it is valid for host. False without a certificate, or if host is NULL. */
+bool kb_conn_certificate_names(const struct kb_conn *conn, const char *host);
 /* When the certificate chain of this listener expires, in ms since 1970. 0 without TLS. */
 int64_t kb_env_certificate_expiry_ms(struct kb_env *env, const char *listener);
 
@@ -410,8 +413,9 @@ struct kb_env_ops {
     void (*conn_close)(struct kb_conn *, bool after_send);
     struct kb_lookup *(*lookup)(struct kb_env *, const char *host, kb_lookup_fn *fn, void *arg);
     void (*lookup_cancel)(struct kb_lookup *);
-    /* These two are NULL in an environment without TLS. */
-    bool (*conn_may_be_node)(const struct kb_conn *, int32_t node_id, const char *host);
+    /* These three are NULL in an environment without TLS. */
+    void (*conn_certificate)(const struct kb_conn *, int32_t node_id, struct kb_certificate *);
+    bool (*conn_certificate_names)(const struct kb_conn *, const char *host);
     int64_t (*certificate_expiry_ms)(struct kb_env *, const char *listener);
     void (*file_release)(struct kb_file *); /* last reference gone: close descriptors, free */
     struct kb_file *(*file_new)(struct kb_env *, const char *path);

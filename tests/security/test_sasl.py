@@ -9,6 +9,7 @@ import wire
 from login import (
     AUTHENTICATE,
     AUTHENTICATION_FAILED,
+    HANDSHAKE,
     ILLEGAL_STATE,
     MECHANISMS,
     OAUTH_MODULE,
@@ -105,6 +106,14 @@ def test_unsupported_logins_say_why(cluster):
     with cluster.connect(port=cluster.broker(1).open_port) as c:
         assert refusal(lambda: Login(c, "PLAIN"))[0] == ILLEGAL_STATE
         assert is_served(c)
+
+
+@pytest.mark.parametrize("key,version,body", [(18, 0, b""), (HANDSHAKE, 1, wire.string("PLAIN"))])
+def test_another_request_during_the_exchange_is_an_illegal_state(cluster, key, version, body):
+    with cluster.connect() as c:
+        Login(c, "PLAIN")
+        assert c.call(key, version, body).take(">h") == ILLEGAL_STATE
+        assert c.closed(60)
 
 
 def test_reauthentication_keeps_user_and_mechanism(cluster):

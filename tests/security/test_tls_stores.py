@@ -106,7 +106,7 @@ def check(node, settings):
     ({"principal.builder.class": "x.Y"}, "principal.builder.class is x.Y"),
     ({"listener.name.a.ssl.engine.factory.class": "x.Y"}, "ssl.engine.factory.class is x.Y"),
     ({"listeners": "SSL://localhost:9092,B://localhost:9094", MAP: None}, "add B:PLAINTEXT"),
-    ({MAP: "A:SSL,CONTROLLER:SASL_PLAINTEXT", TRUSTSTORE: "ca.der"}, "Map CONTROLLER to SSL"),
+    ({**VOTERS, MAP: "A:SSL,CONTROLLER:SASL_PLAINTEXT", TRUSTSTORE: "ca.der"}, "no user name and password"),
     ({MAP: "A:SSL,CONTROLLER:SSL", TRUSTSTORE: "ca.der", "node.id": 2}, "URI:kvorum:node:2"),
     ({**VOTERS, "inter.broker.listener.name": "A"}, "and ssl.truststore.location"),
     ({"security.inter.broker.protocol": "SASL_SSL"}, "no listener has that protocol"),

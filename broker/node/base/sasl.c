@@ -37,6 +37,7 @@ struct node_sasl *node_sasl_unref(struct node_sasl *s)
         (void)kb_free(l);
     }
     (void)kb_free(s->initial);
+    node_peer_security_release(&s->peers);
     return kb_free(s);
 }
 

@@ -4,6 +4,7 @@
 /* A node's SASL settings. Copies of a configuration share them by reference, on the state thread.
  * Once the node runs, only the signing keys and their state change. */
 
+#include "broker/node/base/peer_security.h"
 #include "proto/sasl/server.h"
 
 struct node_sasl_option {
@@ -38,6 +39,7 @@ struct node_sasl {
     struct ks_credential *initial; /* the first SCRAM users of a cluster */
     size_t initial_count;
     size_t initial_capacity;
+    struct node_peer_security peers;
 };
 
 /* With the default limits and one reference. */

@@ -1,5 +1,7 @@
 #include "broker/node/peer/hello.h"
+#include "broker/node/peer/login.h"
 #include "broker/node/peer/private.h"
+#include "broker/node/peer/shared_port.h"
 
 #include <stdio.h>
 
@@ -78,6 +80,18 @@ static void fill_voters(struct node *n, struct node_hello *h)
     }
 }
 
+static void fill_identity(const struct node *n, Kvorum__PeerHello *h)
+{
+    const struct node_listener_config *own = n->controller_listener;
+    const struct node_listener_config *inter = node_inter_broker_listener(n);
+    h->login_realms = node_peer_login_offer(n);
+    h->has_login_realms = h->login_realms != 0;
+    h->has_controller_only = h->controller_only = n->config.controller_only;
+    if (inter != NULL && (own->unbound || own->advertises_default))
+        own = inter;
+    h->advertised_host = own->advertised_host;
+}
+
 void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hello *ret)
 {
     kvorum__peer_message__init(&ret->message);
@@ -110,6 +124,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.n_features = node_wire_features_fill(&n->config, &ret->features);
     ret->body.features = ret->features.list;
     fill_voters(n, ret);
+    fill_identity(n, &ret->body);
 }
 
 bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id)
@@ -146,25 +161,4 @@ const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
     if (!meta_supported_check(&supported, h->node_id, &n->network->required_levels, text))
         return text;
     return NULL;
-}
-
-/* The hosts come from the configuration or from nodes that were verified, never from h. */
-const char *node_hello_impostor(struct node *n, const struct kb_conn *conn,
-                                const Kvorum__PeerHello *h, char text[NODE_HELLO_REFUSAL_SIZE])
-{
-    const struct node_peer *p = node_peer_find(n, h->node_id);
-    int32_t listed_id = node_configured_voter(n, h->node_id) != NULL ? h->node_id : -1;
-    if (kb_conn_may_be_node(conn, h->node_id, p != NULL && p->voter ? p->host : NULL))
-        return NULL;
-    for (size_t i = 0; i < n->config.voters_count; i++) {
-        const struct node_voter_config *v = &n->config.voters[i];
-        if (v->id == listed_id && kb_conn_may_be_node(conn, h->node_id, v->host))
-            return NULL;
-    }
-    (void)snprintf(
-        text, NODE_HELLO_REFUSAL_SIZE,
-        "the certificate does not belong to node %d: issue it with the name URI:kvorum:node:%d, or "
-        "list its name in kvorum.peer.certificate.names on all nodes",
-        h->node_id, h->node_id);
-    return text;
 }

@@ -39,7 +39,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
 /* Why this node does not talk to the sender of h, or NULL. The result is static or in text. */
 const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
                                char text[NODE_HELLO_REFUSAL_SIZE]);
-/* Likewise, if the certificate on conn does not belong to the node that h names. */
+/* Likewise for the response to a probe, if its certificate cannot be of the node that h names. */
 const char *node_hello_impostor(struct node *n, const struct kb_conn *conn,
                                 const Kvorum__PeerHello *h, char text[NODE_HELLO_REFUSAL_SIZE]);
 struct meta_supported node_hello_supported(const Kvorum__PeerHello *h);

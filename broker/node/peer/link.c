@@ -1,16 +1,20 @@
 /* Links between brokers: dialling, hellos, requests and answers, and the evidence of rule 7.2. */
 #include <stdio.h>
 
+#include "broker/node/peer/admission.h"
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/hello.h"
 #include "proto/base/mutant.h"
 #include "broker/node/peer/private.h"
 #include "broker/node/peer/shared_port.h"
+#include "broker/node/peer/transport.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 1000,
     HELLO_TIMEOUT_MS = 2000,
+    /* On a busy machine, giving up early would only queue more handshakes behind the first. */
+    SECURED_HELLO_TIMEOUT_MS = 10000,
     PING_MS = 150,
     HELLO_AGAIN_MS = 500,  /* a broker without a vote asks whether the cluster is founded by now */
     SILENT_LINK_MS = 3000, /* a link that owes us an answer this long is half-open */
@@ -180,6 +184,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     KB_ASSERT(l->state == NODE_LINK_HELLO);
     l->state = NODE_LINK_OPEN;
     l->heard_ms = node_now(l->node);
+    l->hello_took_ms = l->heard_ms - l->opened_ms;
     p->heard_ms = l->heard_ms;
     if (!p->has_directory || !kb_uuid_equal(&p->directory, &l->peer_directory))
         p->directory_since_ms = p->heard_ms;
@@ -242,9 +247,11 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         return;
     }
     const char *why = node_hello_refusal(n, h, text);
-    if (why == NULL && !l->shared_port)
-        why = node_hello_impostor(n, l->conn, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
+    if (why == NULL && node_admission_defer(l, h))
+        return;
+    if (why == NULL)
+        why = node_admission_refusal(l, h, text);
     if (why == NULL && node_peers_count(n) >= NODE_BROKERS_MAX &&
         node_peer_find(n, h->node_id) == NULL) {
         node_limit_hit(n, NODE_LIMIT_BROKERS, NODE_BROKERS_MAX, NULL);
@@ -273,8 +280,26 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
     n->network->handler->opened(n, p, l);
 }
 
+void node_link_resume_hello(struct node_link *l, const Kvorum__PeerHello *h)
+{
+    KB_ASSERT(l->state == NODE_LINK_HELLO);
+    if (!l->node->network->links_stopped)
+        accept_hello(l, h);
+}
+
 /* ---- frames
  * ---------------------------------------------------------------------------------------- */
+
+void node_link_hello_failed(struct node_link *l, const char *why)
+{
+    struct node_peer *p = node_peer_find(l->node, l->peer_id);
+    KB_ASSERT(l->dialled);
+    (void)snprintf(p->refusal, sizeof(p->refusal), "%.250s", why);
+    p->refusal_ms = node_now(l->node);
+    kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
+                     "event=hello_failed peer=%d why=\"%s\"", l->peer_id, p->refusal);
+    link_close(l);
+}
 
 static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
 {
@@ -283,18 +308,17 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     const char *why = node_hello_refusal(l->node, h, text);
     if (why == NULL && h->node_id != l->peer_id)
         why = "another node id answers at this address";
-    if (why == NULL && !l->shared_port)
-        why = node_hello_impostor(l->node, l->conn, h, text);
-    p->refusal_ms = 0;
-    if (h->refusal != NULL || why != NULL) {
-        (void)snprintf(p->refusal, sizeof(p->refusal), "%.250s",
-                       h->refusal != NULL ? h->refusal : why);
-        p->refusal_ms = node_now(l->node);
-        kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
-                         "event=hello_failed peer=%d why=\"%s\"", l->peer_id, p->refusal);
-        link_close(l);
+    if (h->refusal != NULL)
+        why = h->refusal;
+    if (why == NULL)
+        why = node_admission_refusal(l, h, text);
+    if (why != NULL) {
+        node_link_hello_failed(l, why);
         return;
     }
+    if (!l->shared_port)
+        node_transport_works(l->node, l->listener);
+    p->refusal_ms = 0;
     p->redial_ms[l->purpose] = 0;
     node_route_opened(p, l->purpose);
     peer_learn(p, l, h);
@@ -310,7 +334,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
 static void take_hello(struct node_link *l, Kvorum__PeerHello h)
 {
     bool refusal = l->dialled && h.refusal != NULL;
-    if (l->state == NODE_LINK_OPEN ||
+    if (l->state == NODE_LINK_OPEN || node_admission_is_waiting(l) ||
         (l->shared_port && !refusal && !node_shared_port_verify(l->node, &h)))
         link_close(l);
     else if (l->dialled)
@@ -325,6 +349,10 @@ static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, stru
     struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
     if (m->body_case == KVORUM__PEER_MESSAGE__BODY_HELLO) {
         take_hello(l, *m->hello);
+        return;
+    }
+    if (m->body_case == KVORUM__PEER_MESSAGE__BODY_LOGIN && l->state == NODE_LINK_HELLO) {
+        node_admission_take_login(l, m->login);
         return;
     }
     if (l->state != NODE_LINK_OPEN || p == NULL) {
@@ -433,6 +461,7 @@ void node_peer_drop_address(struct node_peer *p)
 
 static void link_free(struct node_link *l)
 {
+    node_admission_release(l);
     kb_map_release(&l->calls);
     (void)kb_free(l);
 }
@@ -447,8 +476,8 @@ static void report_foreign_protocol(struct node *n, const struct kb_conn *conn)
                          "event=bad_frame listener=%s why=\"the other side speaks %s, but this "
                          "listener only connects Kvorum nodes, %s\"",
                          n->controller_listener->name, protocol,
-                         n->controller_listener->protocol == NODE_SSL ? "with TLS"
-                                                                      : "in plaintext");
+                         node_protocol_has_tls(n->controller_listener->protocol) ? "with TLS"
+                                                                                 : "in plaintext");
 }
 
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
@@ -466,6 +495,8 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
         KB_ASSERT(p->dialled[l->purpose] == l);
         if (!was_open)
             node_route_failed(p, l->purpose, reason);
+        if (!l->checks && !l->shared_port) /* no frame has arrived */
+            node_transport_failed(n, l->listener, reason);
         p->dialled[l->purpose] = NULL;
         if (reason == KB_CLOSE_HANDSHAKE) {
             (void)snprintf(p->refusal, sizeof(p->refusal),
@@ -557,8 +588,8 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose)
     struct node_link *l = link_new(n, purpose, true);
     struct kb_conn_options options = link_options(n, purpose);
     struct node_dial_address to = node_route_address(p, purpose);
-    if (shared != NULL)
-        options.listener = node_shared_port_dial_listener(n, shared);
+    l->listener = options.listener = shared != NULL ? node_shared_port_dial_listener(n, shared)
+                                                    : node_transport_listener(n);
     l->peer_id = p->id;
     l->number = ++p->link_number[purpose];
     l->state = NODE_LINK_CONNECTING;
@@ -569,9 +600,10 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose)
                              l);
 }
 
-static struct node_link *link_accept(struct node *n, struct kb_conn *conn)
+static struct node_link *link_accept(struct node *n, struct kb_conn *conn, const char *remote_host)
 {
     struct node_link *l = link_new(n, NODE_CONTROL, false);
+    (void)snprintf(l->remote_host, sizeof(l->remote_host), "%s", remote_host);
     l->state = NODE_LINK_HELLO;
     l->conn = conn;
     LIST_INSERT_HEAD(&n->network->accepted_links, l, accepted_links);
@@ -582,17 +614,17 @@ static struct node_link *link_accept(struct node *n, struct kb_conn *conn)
 static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer_port, void *arg)
 {
     struct node *n = arg;
-    (void)peer_host;
     (void)peer_port;
     if (n->network->links_stopped)
         kb_conn_close(conn);
     else
-        (void)link_accept(n, conn);
+        (void)link_accept(n, conn, peer_host);
 }
 
-void node_links_adopt(struct node *n, struct kb_conn *conn, struct kb_block *frame)
+void node_links_adopt(struct node *n, struct kb_conn *conn, const char *remote_host,
+                      struct kb_block *frame)
 {
-    struct node_link *l = link_accept(n, conn);
+    struct node_link *l = link_accept(n, conn, remote_host);
     l->shared_port = true;
     kb_conn_make_link(conn, NODE_PEER_FRAME_BYTES_MAX, SEND_HIGH_BYTES);
     on_frame(conn, l, frame);
@@ -624,14 +656,15 @@ static void link_check(struct node_link *l, uint64_t now_ms)
     if (l->conn == NULL || l->state == NODE_LINK_CLOSED || l->state == NODE_LINK_CONNECTING)
         return;
     if (l->state == NODE_LINK_HELLO) {
-        if (now_ms - l->opened_ms > HELLO_TIMEOUT_MS)
+        bool secured = l->admission != NULL || node_transport_has_tls(l->node, l->listener);
+        if (now_ms - l->opened_ms > (secured ? SECURED_HELLO_TIMEOUT_MS : HELLO_TIMEOUT_MS))
             link_close(l);
         return;
     }
     /* Only a hello tells of a cluster, and who waits for one takes no part in its founding. */
     bool waits = l->node->config.observer || l->node->network->peers_index > 0;
     if (l->dialled && waits && !l->node->network->handler->quorum(l->node).has_cluster &&
-        now_ms - l->opened_ms > HELLO_AGAIN_MS) {
+        now_ms - l->opened_ms > HELLO_AGAIN_MS + 2 * l->hello_took_ms) {
         link_close(l);
         return;
     }
@@ -654,6 +687,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     struct node_link *l = NULL;
     bool pings = now_ms - n->network->pinged_ms >= PING_MS;
     node_discovery_tick(n, now_ms);
+    node_admission_tick(n, now_ms);
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (gap_ms > 0 && p->heard_ms != 0)
             p->heard_ms += gap_ms;
@@ -821,6 +855,7 @@ void node_links_free(struct node *n)
             (void)kb_timer_free(p->redial[purpose]);
         }
         (void)kb_timer_free(p->grace);
+        (void)kb_free(p->login_keys);
         (void)kb_free(p->host);
         (void)kb_free(p->fallback_host);
         (void)kb_free(p);

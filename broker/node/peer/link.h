@@ -38,11 +38,16 @@ struct node_link {
     struct kb_uuid peer_directory;
     struct meta_supported peer_supported;
     uint64_t number;
-    uint64_t serial;  /* never used twice in this process life */
-    bool checks;      /* its frames have a check */
-    bool elsewhere;   /* not dialled at the peer's first address: anybody may answer there */
-    bool shared_port; /* through a broker's inter-broker listener (shared_port.h) */
+    uint64_t serial;      /* never used twice in this process life */
+    bool checks;          /* its frames have a check */
+    bool elsewhere;       /* not dialled at the peer's first address: anybody may answer there */
+    bool shared_port;     /* through a broker's inter-broker listener (shared_port.h) */
+    bool from_controller; /* accepted from a dedicated controller: no replication */
+    const char *listener; /* dialled: whose TLS settings apply; NULL = plaintext */
+    char remote_host[48]; /* accepted: the numeric address */
+    struct node_admission *admission; /* admission.c; may be NULL */
     uint64_t opened_ms;
+    uint64_t hello_took_ms;
     uint64_t heard_ms;      /* last frame */
     uint64_t partial_bytes; /* of the next one, at the last look ... */
     uint64_t growing_ms;    /* ... when it had become more */
@@ -95,7 +100,8 @@ struct node_peer {
     uint64_t refusal_ms;              /* when; 0: it did not fail */
     char console_url[NODE_URL_BYTES]; /* by its last hello; may be empty */
     struct kb_timer *grace;
-    void *fetcher;         /* fetcher.c: what we follow there */
+    struct ks_key_cache *login_keys; /* admission.c; may be NULL */
+    void *fetcher;                   /* fetcher.c: what we follow there */
     uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */
     uint64_t replaced_ms;  /* that was last decided, by fencing it; 0 = never */
     uint64_t proof_asked;  /* liveness.c: the newest ping that asked for a sign of life … */
@@ -107,7 +113,8 @@ struct node_peer {
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */
 int node_links_start(struct node *n, char **ret_reason);
 /* Take over a connection of the inter-broker listener whose first frame node_shared_port_admits. */
-void node_links_adopt(struct node *n, struct kb_conn *conn, struct kb_block *frame);
+void node_links_adopt(struct node *n, struct kb_conn *conn, const char *remote_host,
+                      struct kb_block *frame);
 void node_links_stop(struct node *n); /* closes all */
 /* Close the links to peers of another bootstrap or without a required feature level. */
 void node_links_recheck(struct node *n);

@@ -20,6 +20,12 @@ struct node_network {
     uint64_t proof_sequence;            /* of the last ping that asked for a sign of life */
     struct meta_levels required_levels; /* of every peer */
     struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
+
+    struct kb_log_rate login_rate; /* login.c */
+    uint64_t refusing_since_ms;    /* admission.c; 0 = it has refused no node lately */
+    uint64_t refused_ms;
+    bool voters_use_tls; /* transport.c */
+    bool transport_decided;
 };
 
 void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
@@ -27,6 +33,11 @@ void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 void node_link_ping(struct node_link *l, uint64_t sequence);
 /* If this node leads, tell a broker that has not connected to it: it may not know of this voter. */
 void node_peer_announce_leader(struct node_peer *p);
+
+/* link.c: decide on the hello that admission.c has deferred. */
+void node_link_resume_hello(struct node_link *l, const Kvorum__PeerHello *h);
+/* Close a dialled link that is not open, and keep the reason for `status`. */
+void node_link_hello_failed(struct node_link *l, const char *why);
 
 /* route.c */
 struct node_dial_address {

@@ -123,9 +123,22 @@ bool node_shared_port_may_dial(const struct node *n)
     return !n->config.controller_only && own != NULL && own->incarnation == n->incarnation;
 }
 
+/* As in Kafka, the listener of the same name applies, also while the brokers move to it one by one.
+ */
+static const struct node_listener_config *tls_listener(const struct node *n, const char *name)
+{
+    const struct node_listener_config *inter = node_inter_broker_listener(n);
+    for (size_t i = 0; i < n->config.listeners_count; i++) {
+        const struct node_listener_config *l = &n->config.listeners[i];
+        if (strcmp(l->name, name) == 0 && node_protocol_has_tls(l->protocol))
+            return l;
+    }
+    return inter != NULL && node_protocol_has_tls(inter->protocol) ? inter : n->controller_listener;
+}
+
 const char *node_shared_port_dial_listener(const struct node *n, const struct meta_endpoint *e)
 {
     return node_protocol_has_tls((enum node_protocol)e->security_protocol)
-               ? n->controller_listener->name
+               ? tls_listener(n, e->listener)->name
                : NULL;
 }

@@ -3,30 +3,17 @@
 #include <stdio.h>
 
 #include "broker/node/base/hold.h"
+#include "broker/node/base/peer_security.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/audit.h"
 
 enum { ACL_WAIT_MS = 5000 };
 
-/* The list is separated by semicolons, because certificate names contain commas. */
-static bool is_super_user(const char *list, const char *principal)
-{
-    for (const char *at = list; at != NULL; at = strchr(at, ';')) {
-        at += strspn(at, "; \t");
-        struct kw_str item = {at, (int32_t)strcspn(at, ";")};
-        while (item.size > 0 && (at[item.size - 1] == ' ' || at[item.size - 1] == '\t'))
-            item.size--;
-        if (item.size > 0 && kw_str_is(item, principal))
-            return true;
-    }
-    return false;
-}
-
 enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal)
 {
     if (n->config.acl_mode == NODE_ACL_UNRESTRICTED ||
         strcmp(principal, NODE_PRINCIPAL_BROKER) == 0 ||
-        is_super_user(n->config.super_users, principal))
+        node_principals_contain(n->config.super_users, "", principal))
         return NODE_ACL_UNRESTRICTED;
     return n->config.acl_mode;
 }

@@ -87,8 +87,8 @@ static bool hand_to_peer_layer(struct node_client *c, struct kb_block *frame)
     if (!node_shared_port_is_hello(bytes))
         return false;
     if (node_shared_port_admits(n, bytes, c->host)) {
+        node_links_adopt(n, conn, c->host, frame);
         client_free(c);
-        node_links_adopt(n, conn, frame);
     } else {
         c->closing = true;
         kb_conn_close(conn);

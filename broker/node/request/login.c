@@ -18,6 +18,11 @@ static void close_after_response(struct node_request *rq)
     rq->client->send_away = true;
 }
 
+bool node_sasl_is_in_progress(const struct node_request *rq)
+{
+    return rq->client != NULL && rq->client->session != NULL && rq->client->session->login != NULL;
+}
+
 /* ---- SaslHandshake ---- */
 
 static void find_credential(void *arg, struct ks_credential *c)
@@ -61,6 +66,8 @@ static enum kw_error choose_mechanism(struct node_request *rq, struct kw_str nam
     enum ks_mechanism mechanism = ks_mechanism_find(kw_str_view(name));
     enum kw_error error = KW_UNSUPPORTED_SASL_MECHANISM;
     const char *why = NULL;
+    if (node_sasl_is_in_progress(rq))
+        return KW_ILLEGAL_SASL_STATE;
     if (node_session_has_user(s) && s->expires_ms == 0)
         return KW_ILLEGAL_SASL_STATE; /* as in Kafka, only a session that expires can be renewed */
     if (kw_str_is(name, "GSSAPI")) {

@@ -165,8 +165,16 @@ const char *node_session_admit(struct node_client *c, struct node_request *rq)
         rq->body = kb_view_of(rq->frame->data, rq->frame->size);
     }
     int16_t key = rq->header.api_key;
-    if (s->login != NULL)
-        return key == KW_API_SASL_AUTHENTICATE ? NULL : "the SASL exchange is not finished";
+    if (s->login != NULL && key == KW_API_SASL_AUTHENTICATE)
+        return NULL;
+    if (s->login != NULL) {
+        /* The handlers that run without a login respond with ILLEGAL_SASL_STATE. */
+        if (key != KW_API_API_VERSIONS && key != KW_API_SASL_HANDSHAKE)
+            return "the SASL exchange is not finished";
+        node_session_log_failure(c, "The client sent another request during the SASL exchange");
+        c->send_away = true;
+        return NULL;
+    }
     if (key == KW_API_SASL_HANDSHAKE)
         return NULL;
     if (!node_session_has_user(s))

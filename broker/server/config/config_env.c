@@ -111,6 +111,8 @@ static bool is_unset(const char *key, const char *value)
 {
     if (strcmp(key, "kvorum.create.topics.separator") == 0)
         return *value == '\0';
+    if (fnmatch("*ssl.endpoint.identification.algorithm", key, 0) == 0)
+        return false;
     return value[strspn(value, " \t\r\n")] == '\0' &&
            !srv_is_choice("log.cleanup.policy|log.dirs|authorizer.class.name|broker.rack|"
                           "process.roles|controller.quorum.voters",

@@ -6,15 +6,12 @@
  * or data location: such a key belongs in the table of settings or in config_keys_refused.c. */
 static const char peer_listener[] =
     "All traffic between nodes, including replication, uses the controller listener.";
-static const char peer_login[] = "Nodes authenticate each other by mutual TLS, not by SASL.";
 static const char delegation[] = "Delegation tokens are not supported.";
 static const char java_sasl[] = "Applies only to Kerberos or to Java's SASL clients.";
 static const char per_listener[] =
     "The ssl.* and sasl.* keys apply to a single listener with this prefix. Other keys do not.";
 static const char store_type[] = "The format of a store is recognized by its content.";
 static const char java_tls[] = "Applies only to Java's implementation of TLS.";
-static const char node_names[] =
-    "The certificates of other nodes are always checked. See kvorum.peer.certificate.names.";
 static const char bitnami_tls[] = "Of these Bitnami variables, only KAFKA_TLS_CLIENT_AUTH and "
                                   "KAFKA_TLS_NAME_CLIENT_AUTH apply, to TLS listeners.";
 static const char raft[] = "The metadata log and its Raft quorum use built-in timings and sizes.";
@@ -43,25 +40,18 @@ static const char removed[] = "Removed in Apache Kafka 4.0.";
 
 static const struct srv_ignored_key keys[] = {
     {"control.plane.listener.name", peer_listener},
-    {"sasl.mechanism.controller.protocol", peer_login},
     {"early.start.listeners", built_in},
-    {"sasl.mechanism.inter.broker.protocol", peer_login},
     {"delegation.token.max.lifetime.ms", delegation},
     {"delegation.token.expiry.time.ms", delegation},
     {"delegation.token.expiry.check.interval.ms", delegation},
     {"ssl.protocol", java_tls},
     {"ssl.keystore.type", store_type},
     {"ssl.truststore.type", store_type},
-    {"ssl.endpoint.identification.algorithm", node_names},
     {"password.encoder.secret", removed},
     {"ssl.*", java_tls},
     {"sasl.*", java_sasl},
     {"security.providers", java_tls},
     {"client.listener.name", built_in},
-    {"inter.broker.user", peer_login},
-    {"inter.broker.password", peer_login},
-    {"controller.user", peer_login},
-    {"controller.password", peer_login},
     {"tls.*", bitnami_tls},
     {"listener.name.*", per_listener},
     {"controller.quorum.election.timeout.ms", raft},

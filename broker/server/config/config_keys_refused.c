@@ -22,8 +22,9 @@ static const struct srv_refused_key keys[] = {
      "Java plug-ins cannot be loaded. Set it to "
      "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
     {"security.inter.broker.protocol", SRV_REFUSED_BY_CONTEXT,
-     "no listener has that protocol, or several nodes would use it without TLS and a trust store",
-     "Nodes authenticate each other only by mutual TLS. Map the controller listener to SSL"},
+     "no listener has that protocol, or several nodes lack the credentials or the trust store for "
+     "it",
+     "Give the nodes a JAAS entry with a user name and a password, or ssl.truststore.location"},
     {"principal.builder.class", SRV_REFUSED_BY_CONTEXT,
      "a secured listener would use a custom class",
      "Java classes cannot be loaded. Use ssl.principal.mapping.rules"},

@@ -294,6 +294,8 @@ void srv_config_finish_sasl(struct srv_config *c)
     }
     if (scram && c->errors_count == 0)
         add_listed_users(c, NULL);
+    if (c->errors_count == 0)
+        srv_config_finish_peers(c);
     refuse_delegation_tokens(c, "delegation.token.secret.key");
     refuse_delegation_tokens(c, "delegation.token.master.key");
 }

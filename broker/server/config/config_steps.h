@@ -99,6 +99,12 @@ void srv_config_report_placeholders(struct srv_config *c);
 void srv_config_find_stores(struct srv_config *c);
 void srv_config_release_tls(struct srv_config *c);
 
+/* config_peers.c: how the links between nodes are protected. The first two are part of
+ * srv_config_finish_tls, and the last of srv_config_finish_sasl. */
+void srv_config_parse_peer_names(struct srv_config *c);
+void srv_config_choose_peer_tls(struct srv_config *c, struct srv_listener_setting *controller);
+void srv_config_finish_peers(struct srv_config *c);
+
 /* Whether Kvorum has used the directory, and whether version 1 created it. */
 bool srv_directory_has_data(const struct srv_host *h, const char *path);
 bool srv_directory_is_v1(const struct srv_host *h, const char *path);

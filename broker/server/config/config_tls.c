@@ -1,13 +1,10 @@
-/* Loads the stores of the TLS listeners, and decides how traffic between nodes is protected. */
+/* Loads the stores of the TLS listeners. */
 #include <openssl/ssl.h>
 #include <string.h>
 
 #include "broker/server/config/config_steps.h"
 #include "broker/tls/certificate.h"
 #include "broker/tls/trial.h"
-
-#define PEER_NAMES "kvorum.peer.certificate.names"
-#define PEER_MODE "kvorum.peer.tls.mode"
 
 struct scope {
     const struct srv_config *config;
@@ -47,6 +44,9 @@ SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t nod
                                         ret_why);
     char *why = context != NULL && l->controller ? check_for_nodes(context, node_id, &warnings)
                                                  : NULL;
+    /* As in Java, other brokers are then verified against the system's CAs. */
+    if (context != NULL && l->inter_broker && !tls_settings_have_trust(&l->tls))
+        (void)SSL_CTX_set_default_verify_dir(context);
     if (why != NULL) {
         SSL_CTX_free(context);
         context = NULL;
@@ -56,113 +56,6 @@ SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t nod
         *ret_warnings = warnings.size > 0 ? kb_strdup((const char *)warnings.data + 1) : NULL;
     kb_buf_release(&warnings);
     return context;
-}
-
-/* ---- between nodes ---- */
-
-/* The secured listener that Kafka would replicate through, or NULL. */
-static const struct srv_listener_setting *inter_broker_listener(struct srv_config *c)
-{
-    bool by_name = srv_config_has(c, "inter.broker.listener.name");
-    const char *protocol = srv_config_text(c, "security.inter.broker.protocol");
-    const char *name = by_name ? srv_config_text(c, "inter.broker.listener.name") : protocol;
-    bool by_protocol = *protocol != '\0' && strcasecmp(protocol, "PLAINTEXT") != 0;
-    const struct srv_listener_setting *found = NULL;
-    for (size_t i = 0; i < c->listeners_count; i++) {
-        const struct srv_listener_setting *l = &c->listeners[i];
-        if (l->protocol == NODE_PLAINTEXT)
-            continue;
-        if ((by_name || by_protocol) && strcasecmp(l->name, name) == 0)
-            return l;
-        if (found == NULL && strcasecmp(node_protocol_name(l->protocol), protocol) == 0)
-            found = l;
-    }
-    if (found == NULL && by_protocol)
-        srv_config_error(c,
-                         "security.inter.broker.protocol is %s, but no listener has that protocol. "
-                         "Map the controller listener to SSL in listener.security.protocol.map and "
-                         "remove this setting, or set it to PLAINTEXT",
-                         protocol);
-    return found;
-}
-
-/* All traffic between nodes uses the controller listener, so that listener takes on the protection
- * that Kafka would give to either kind. The only protection is mutual TLS. */
-static void secure_controller(struct srv_config *c, struct srv_listener_setting *l)
-{
-    const struct srv_listener_setting *inter = inter_broker_listener(c);
-    bool demanded = l->protocol != NODE_PLAINTEXT;
-    const struct srv_listener_setting *source = demanded ? l : inter;
-    if (source == NULL)
-        return;
-    if (inter != NULL && !node_protocol_has_tls(l->protocol) &&
-        node_protocol_has_tls(inter->protocol))
-        source = inter;
-    if (!node_protocol_has_tls(source->protocol) || !tls_settings_have_trust(&source->tls)) {
-        bool joins = c->voters_count == 1 && c->voters[0].id >= 0 && c->voters[0].id != c->node_id;
-        if (demanded || c->observer || joins || c->voters_count > 1) /* else it runs alone */
-            srv_config_error(
-                c,
-                "listener %s asks for %s between nodes, but nodes authenticate each other only by "
-                "mutual TLS. Map %s to SSL in listener.security.protocol.map, and set "
-                "ssl.keystore.location and ssl.truststore.location",
-                source->name, node_protocol_name(source->protocol), l->name);
-        l->protocol = NODE_PLAINTEXT;
-        return;
-    }
-    if (l->protocol != NODE_SSL)
-        srv_config_warn(c,
-                        "listener %s carries all traffic between nodes, so it uses mutual TLS with "
-                        "the stores of listener %s instead of %s",
-                        l->name, source->name, node_protocol_name(l->protocol));
-    l->protocol = NODE_SSL;
-    l->tls = source->tls;
-}
-
-static void parse_peer_names(struct srv_config *c)
-{
-    const char *at = srv_config_text(c, PEER_NAMES);
-    const char *item = NULL;
-    size_t size = 0;
-    size_t capacity = 0;
-    while (at != NULL && srv_next_item(&at, &item, &size)) {
-        char *entry = kb_strndup(item, size);
-        char *name = entry;
-        const char *id_text = strsep(&name, "@");
-        int64_t id = -1;
-        bool has_id = strcmp(id_text, "*") == 0 ||
-                      (srv_parse_int(id_text, &id) && id >= 0 && id <= INT32_MAX);
-        if (has_id && name != NULL && *name != '\0') {
-            kb_array_reserve(c->peer_names, c->peer_names_count, capacity);
-            c->peer_names[c->peer_names_count++] = (struct srv_peer_name){(int32_t)id,
-                                                                          kb_strdup(name)};
-        } else {
-            srv_config_error(c, PEER_NAMES ": \"%.*s\" is not id@name or *@name", (int)size, item);
-        }
-        (void)kb_free(entry);
-    }
-}
-
-static void check_exposure(struct srv_config *c, struct srv_listener_setting *l, bool secured)
-{
-    bool has_tls = l->protocol == NODE_SSL;
-    if (has_tls && !srv_config_has(c, PEER_MODE))
-        srv_config_derive(c, PEER_MODE, "require");
-    const char *mode = srv_config_text(c, PEER_MODE);
-    if (!has_tls && (srv_config_is_set(c, PEER_MODE) || c->peer_names_count > 0))
-        srv_config_error(c,
-                         "%s is set, but listener %s has no TLS. Map it to SSL in "
-                         "listener.security.protocol.map",
-                         c->peer_names_count > 0 ? PEER_NAMES : PEER_MODE, l->name);
-    l->exposed = !l->unbound && (has_tls ? strcmp(mode, "require") != 0 : secured);
-    if (l->exposed)
-        srv_config_warn(
-            c,
-            "listener %s admits nodes without authentication: whoever reaches it can read and "
-            "change all data. %s",
-            l->name,
-            has_tls ? "Finish the move to " PEER_MODE "=require"
-                    : "Map it to SSL in listener.security.protocol.map, or firewall its port");
 }
 
 /* ---- listeners ---- */
@@ -194,6 +87,12 @@ static void load_listener(struct srv_config *c, struct srv_listener_setting *l)
         srv_config_notice(c, "listener %s: %s", l->name, tls_rules_warning(l->principal_rules));
     if (why != NULL)
         srv_config_error(c, "listener %s: %s", l->name, why);
+    why = kb_free(why);
+    if (l->controller)
+        l->principal_rules = tls_rules_parse(
+            srv_config_listener_text(c, l->name, "ssl.principal.mapping.rules"), &why);
+    if (why != NULL) /* most nodes are recognized without their principal */
+        srv_config_notice(c, "listener %s: %s", l->name, why);
     (void)kb_free(why);
 }
 
@@ -229,7 +128,7 @@ void srv_config_finish_tls(struct srv_config *c)
     size_t errors = c->errors_count;
     bool secured = srv_config_has(c, "authorizer.class.name");
     srv_config_find_stores(c);
-    parse_peer_names(c);
+    srv_config_parse_peer_names(c);
     for (size_t i = 0; i < c->listeners_count; i++) {
         if (c->listeners[i].protocol == NODE_PLAINTEXT)
             continue;
@@ -241,9 +140,7 @@ void srv_config_finish_tls(struct srv_config *c)
     for (size_t i = 0; i < c->listeners_count && c->errors_count == errors; i++) {
         struct srv_listener_setting *l = &c->listeners[i];
         if (l->controller)
-            secure_controller(c, l);
-        if (l->controller && c->errors_count == errors)
-            check_exposure(c, l, secured);
+            srv_config_choose_peer_tls(c, l);
         if (node_protocol_has_tls(l->protocol))
             load_listener(c, l);
     }

@@ -3,6 +3,7 @@
 
 #include "broker/node/base/sasl.h"
 #include "broker/server/config/config_steps.h"
+#include "proto/sasl/jaas.h"
 
 /* One mechanism of one listener, while its settings are read. */
 struct srv_sasl_scope {
@@ -17,5 +18,26 @@ const char *srv_sasl_text(const struct srv_sasl_scope *s, const char *key);
 
 /* config_jaas.c: take the mechanism's options from sasl.jaas.config or the JAAS file. */
 void srv_sasl_read_jaas(const struct srv_sasl_scope *s);
+
+/* The JAAS configuration that applies to a scope. It may be empty. */
+struct srv_jaas {
+    struct ks_jaas parsed;
+    char *section;
+    char *where; /* its key or file, for messages */
+    char *error; /* NULL, or why it cannot be read */
+};
+/* Reports nothing. Release *ret in every case. */
+void srv_jaas_open(const struct srv_sasl_scope *s, struct srv_jaas *ret);
+/* The entry of its section that follows `after`, or with NULL the first. NULL at the end. */
+const struct ks_jaas_entry *srv_jaas_next(const struct srv_jaas *j,
+                                          const struct ks_jaas_entry *after);
+void srv_jaas_release(struct srv_jaas *j);
+/* Whether a value holds a ${...} that Java would have expanded. */
+bool srv_jaas_has_placeholder(const char *value);
+
+/* config_peer_login.c: set up a realm from the settings of a SASL listener. Returns NULL, or in a
+ * new string why there are no credentials; the realm is then left empty. c->sasl->peers.principals
+ * must be set. */
+char *srv_config_read_realm(struct srv_config *c, enum node_realm_id id, const char *listener);
 
 #endif

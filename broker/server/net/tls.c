@@ -293,7 +293,7 @@ static int map_principal(struct srv_stream *stream)
     struct session *s = stream->state;
     const X509 *certificate = SSL_get0_peer_certificate(s->ssl);
     int r = SRV_HANDSHAKE_DONE;
-    if (certificate == NULL || s->tls->rules == NULL)
+    if (certificate == NULL || s->tls->rules == NULL || !SSL_is_server(s->ssl))
         return r;
     char *subject = tls_certificate_subject(certificate);
     stream->principal = s->principal = tls_rules_apply(s->tls->rules, subject);
@@ -350,7 +350,9 @@ static int tls_open(const struct srv_transport *transport, struct srv_stream *st
         return 0;
     }
     SSL_set_connect_state(s->ssl);
-    /* The name is checked when the node has said who it is: see kb_conn_may_be_node. */
+    /* The chain is verified whatever ssl.client.auth says. The name is checked when the node has
+     * said who it is: see kb_conn_certificate. */
+    SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
     return tls_expect_host(s->ssl, host, false) ? 0 : -KB_EINVAL;
 }
 
@@ -391,9 +393,14 @@ void srv_tls_release(struct srv_tls *t)
     kb_buf_release(&t->records);
 }
 
+bool srv_tls_carries(const struct srv_tls *t, const struct kb_conn *conn)
+{
+    return ((const struct srv_conn *)conn)->transport == &t->transport;
+}
+
 const SSL *srv_tls_session(const struct srv_tls *t, const struct kb_conn *conn)
 {
     const struct srv_conn *c = (const struct srv_conn *)conn;
-    const struct session *s = c->transport == &t->transport ? c->stream.state : NULL;
+    const struct session *s = srv_tls_carries(t, conn) ? c->stream.state : NULL;
     return s != NULL ? s->ssl : NULL;
 }

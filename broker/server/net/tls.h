@@ -25,7 +25,8 @@ struct srv_tls {
 void srv_tls_init(struct srv_tls *t, const char *name);
 /* After its listeners and connections have been freed. */
 void srv_tls_release(struct srv_tls *t);
-/* The session of an open connection, borrowed. NULL if it does not use this transport. */
+bool srv_tls_carries(const struct srv_tls *t, const struct kb_conn *conn);
+/* The session of a connection, borrowed. NULL if it is closed or does not use this transport. */
 const SSL *srv_tls_session(const struct srv_tls *t, const struct kb_conn *conn);
 
 #endif
