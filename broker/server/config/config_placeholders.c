@@ -158,7 +158,8 @@ static bool has_effect(const struct srv_config *c, const char *key, bool failed)
 {
     if (is_checked_by_use(key))
         return failed && (has_listener(c, node_protocol_has_tls) || c->http.listener.tls);
-    if (strstr(key, "sasl.") != NULL || srv_starts_with(key, "client.") || srv_key_is_secret(key))
+    if (strstr(key, "sasl.") != NULL || srv_key_is_secret(key) ||
+        srv_is_choice("client.users|controller.user|inter.broker.user", key, strlen(key)))
         return has_listener(c, node_protocol_has_sasl);
     if (strcmp(key, "super.users") == 0)
         return srv_config_has(c, "authorizer.class.name");

@@ -277,9 +277,27 @@ static void refuse_delegation_tokens(struct srv_config *c, const char *key)
         srv_config_error(c, "%s: %s is set. %s", v->where, key, srv_refused_key_find(key)->remedy);
 }
 
+static size_t count_items(const char *list)
+{
+    const char *item = NULL;
+    size_t size = 0;
+    size_t count = 0;
+    while (list != NULL && srv_next_item(&list, &item, &size))
+        count++;
+    return count;
+}
+
+/* Only a controller creates users, and one that is no broker has no client listener to go by. */
+static bool creates_users_for_brokers(const struct srv_config *c)
+{
+    return c->controller_only && strstr(srv_config_mechanisms(c, ""), "SCRAM") != NULL &&
+           count_items(srv_config_text(c, "client.users")) ==
+               count_items(srv_config_text(c, "client.passwords"));
+}
+
 void srv_config_finish_sasl(struct srv_config *c)
 {
-    bool scram = false;
+    bool scram = creates_users_for_brokers(c);
     c->sasl = node_sasl_new();
     c->sasl->login_timeout_ms = (uint32_t)srv_config_int(c, "kvorum.sasl.login.timeout.ms");
     c->sasl->failure_delay_ms =

@@ -245,6 +245,17 @@ START_TEST(files__as_other_programs_save_them_get_a_hint)
 }
 END_TEST
 
+START_TEST(listed_users__are_created_by_a_separate_controller)
+{
+    struct srv_config c;
+    finish_env(&c, "KAFKA_CFG_NODE_ID=1|KAFKA_CFG_PROCESS_ROLES=controller|"
+                   "KAFKA_CFG_LISTENERS=CONTROLLER://:1|KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@c:1|"
+                   "KAFKA_CLIENT_USERS=a,b|KAFKA_CLIENT_PASSWORDS=x,y");
+    ck_assert_uint_eq(c.sasl->initial_count, 4); /* two mechanisms each */
+    srv_config_release(&c);
+}
+END_TEST
+
 START_TEST(log_dirs__empty_entries_are_skipped)
 {
     check_file("log.dirs=/a,", "data /a;");
@@ -261,4 +272,5 @@ UNIT_MAIN("config_values", providers__expand_variables_files_and_directories,
           backslashes__in_variables_are_escapes_where_nothing_else_works,
           backslashes__that_work_as_written_stay, secrets__no_line_of_one_is_shown,
           unknown_keys__that_lack_a_word_get_a_suggestion,
-          files__as_other_programs_save_them_get_a_hint, log_dirs__empty_entries_are_skipped)
+          files__as_other_programs_save_them_get_a_hint,
+          listed_users__are_created_by_a_separate_controller, log_dirs__empty_entries_are_skipped)
