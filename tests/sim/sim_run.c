@@ -8,21 +8,15 @@
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
 #include "proto/kafka/messages.h"
-#include "tests/sim/sim_admin.h"
 #include "tests/sim/sim_auditor.h"
 #include "tests/sim/sim_consumer.h"
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_impostor.h"
 #include "tests/sim/sim_life.h"
-#include "tests/sim/sim_membership.h"
-#include "tests/sim/sim_mover.h"
-#include "tests/sim/sim_mixed_run.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
-#include "tests/sim/sim_security.h"
-#include "tests/sim/sim_share_run.h"
-#include "tests/sim/sim_txn_run.h"
 #include "tests/sim/sim_upgrade.h"
+#include "tests/sim/sim_workloads.h"
 
 #define RUN_START_LIMIT_MS 20000
 #define RUN_WORK_MS 20000
@@ -36,10 +30,7 @@
 #define RUN_VIRTUAL_MS_MIN 20000
 #define RUN_PRODUCERS 4
 #define RUN_REPLICAS 3
-#define RUN_RENEWS_EVERY 25  /* batches of an idempotent producer, on average */
-#define RUN_ADMIN_EVERY 3    /* seeds */
-#define RUN_SECURITY_EVERY 9 /* seeds: a third of those with an admin */
-#define RUN_ADMIN_CALLS_MIN 5
+#define RUN_RENEWS_EVERY 25 /* batches of an idempotent producer, on average */
 #define RUN_AUDIT_LIMIT_MS 1000
 #define RUN_FORGETS_EVERY 8         /* seeds without groups, on average */
 #define RUN_PRODUCERS_KEPT_MS 35000 /* longer than anybody tries to send one batch */
@@ -55,7 +46,7 @@ struct run {
     struct sim_history *history;
     struct sim_faults *faults;
     struct sim_upgrade upgrade;
-    struct sim_membership *membership; /* NULL: a run without */
+    struct sim_workloads *workloads;
     struct sim_env *clients[2];
     struct sim_client *admin;
     uint32_t nodes, voters;
@@ -63,13 +54,6 @@ struct run {
     uint64_t created; /* topics, as a mask */
     struct sim_producer *producers[RUN_PRODUCERS];
     struct sim_consumer *consumers[2];
-    struct sim_groups *groups;               /* NULL: a run without */
-    struct sim_mixed *mixed;                 /* NULL: a run without */
-    struct sim_txns *txns;                   /* NULL: a run without */
-    struct sim_shares *shares;               /* NULL: a run without */
-    struct sim_mover *mover;                 /* NULL: a run without */
-    struct sim_admin *topics_admin;          /* NULL: a run without */
-    struct sim_security *security;           /* NULL: a run without */
     bool writing[SIM_CLUSTER_NODES_MAX + 1]; /* asks this broker to change a topic's config */
     uint32_t writes;
     uint64_t producers_kept_ms; /* 0: for ever */
@@ -93,20 +77,11 @@ static struct sim_client_options client_options(struct run *run)
                                        .client_id = "sim"};
 }
 
-static bool has_security(const struct run *run)
-{
-    return run->options->seed % RUN_SECURITY_EVERY == 2;
-}
-
 static void adjust_config(void *arg, uint32_t node, struct node_config *config)
 {
     struct run *run = arg;
-    sim_mixed_configure(config);
     sim_upgrade_adjust(&run->upgrade, node, config);
-    if (sim_shares_wanted(run->options->seed))
-        sim_shares_configure(config);
-    if (has_security(run) && config->kvorum_version_max != META_KVORUM_V1)
-        sim_security_configure(config);
+    sim_workloads_configure(run->workloads, config);
 }
 
 /* ---- the admin: makes the topics, watches their ISRs ---- */
@@ -235,15 +210,13 @@ static void make_world(struct run *run)
                                      .apis_count = run->options->apis_count};
     draw_shape(run, &co);
     sim_upgrade_init(&run->upgrade, run->options->seed);
-    run->membership = sim_membership_new(run->options->seed, &co);
-    run->upgrade.upgrades &= run->membership == NULL;
+    run->workloads = sim_workloads_new(run->options->seed, &co);
+    run->upgrade.upgrades &= !sim_workloads_change_voters(run->workloads);
     co.adjust = adjust_config;
     co.adjust_arg = run;
     run->life = sim_life_new(run->options->seed, &run->checks, &run->topics);
     co.starts = sim_life_starts(run->life);
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
-    co.offsets_retention_ms = sim_groups_retention_ms(run->options->seed);
-    co.txn_ids_kept_ms = sim_txns_expiration_ms(run->options->seed);
     co.evicts = draw_evicts(run->options->seed);
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
@@ -256,18 +229,13 @@ static void make_world(struct run *run)
     run->audit = sim_audit_check_new(&run->checks);
     struct sim_client_options options = client_options(run);
     run->admin = sim_client_new(sim_env_kb(run->clients[0]), &options);
-    struct sim_groups_options go = {
-        .client = options, .checks = &run->checks, .cluster = run->cluster};
-    if (sim_groups_wanted(run->options->seed))
-        run->groups = sim_groups_new(run->world, &go);
-    struct sim_txns_options to = {
-        .client = options, .checks = &run->checks, .cluster = run->cluster};
-    if (sim_txns_wanted(run->options->seed))
-        run->txns = sim_txns_new(run->world, &to);
-    if (sim_shares_wanted(run->options->seed))
-        run->shares = sim_shares_new(run->world, run->cluster, &run->checks, &options);
-    run->mixed = sim_mixed_new(run->world, &options, &run->checks, !run->upgrade.upgrades);
-    sim_life_begin(run->life, run->world, run->cluster, &options);
+    struct sim_workloads_options wo = {.world = run->world,
+                                       .cluster = run->cluster,
+                                       .checks = &run->checks,
+                                       .client = options,
+                                       .life = run->life,
+                                       .upgrades = run->upgrade.upgrades};
+    sim_workloads_begin(run->workloads, &wo);
 }
 
 /* Tell the checkers who holds what. */
@@ -283,9 +251,7 @@ static bool start(struct run *run)
     uint64_t all = (UINT64_C(1) << run->topics.count) - 1;
     for (uint64_t ms = 0; ms < RUN_START_LIMIT_MS; ms += 100) {
         if (run->created == all && nodes_running(run) && isrs_full(run) &&
-            (run->groups == NULL || sim_groups_prepare(run->groups)) &&
-            sim_life_prepare(run->life) && sim_txns_prepare(run->txns) &&
-            sim_shares_prepare(run->shares) && sim_mixed_prepare(run->mixed)) {
+            sim_workloads_step(run->workloads, SIM_PHASE_IS_PREPARED)) {
             assign(run);
             return true;
         }
@@ -321,14 +287,6 @@ static void on_identity(void *arg, int64_t producer_id, int16_t producer_epoch)
     sim_check(&run->checks, SIM_CHECK_R18, producer_id < given && producer_epoch == 0,
               "a client is given producer id %lld epoch %d, and ids below %lld are committed",
               (long long)producer_id, producer_epoch, (long long)given);
-}
-
-static void on_topic_id(void *arg, const struct kb_uuid *id)
-{
-    struct run *run = arg;
-    sim_check(&run->checks, SIM_CHECK_R18,
-              sim_metadata_check_topic(sim_cluster_metadata(run->cluster), id->bytes),
-              "a client is told of a topic whose id is not committed");
 }
 
 struct reader_arg {
@@ -380,19 +338,6 @@ static void start_clients(struct run *run, struct reader_arg *readers)
     }
 }
 
-static void start_admin(struct run *run)
-{
-    struct sim_admin_options ao = {.client = client_options(run),
-                                   .checks = &run->checks,
-                                   .on_topic_id = on_topic_id,
-                                   .arg = run,
-                                   .brokers = (int32_t)sim_cluster_nodes(run->cluster)};
-    run->topics_admin = sim_admin_new(sim_env_kb(sim_world_add_env(run->world, "admin")), &ao);
-    if (has_security(run))
-        run->security = sim_security_new(sim_env_kb(sim_world_add_env(run->world, "security")),
-                                         &ao.client);
-}
-
 static struct kb_uuid any_topic(void *arg, uint64_t chance)
 {
     return sim_cluster_any_topic(((struct run *)arg)->cluster, chance);
@@ -426,23 +371,13 @@ static void on_scanned(void *arg, uint32_t partition, int64_t offset, int32_t ep
 
 static void work(struct run *run)
 {
-    struct sim_client_options client = client_options(run);
     start_auditor(run);
-    sim_membership_start(run->membership, run->world, run->cluster, &client);
-    if (run->groups != NULL)
-        sim_groups_start(run->groups);
-    if (run->options->seed % RUN_ADMIN_EVERY == 2)
-        start_admin(run);
-    sim_mixed_start(run->mixed);
-    sim_txns_start(run->txns);
-    sim_shares_start(run->shares);
-    sim_life_start(run->life);
-    run->mover = sim_mover_new(run->world, run->cluster, &client);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_START);
     run->faults = sim_faults_new(run->world, run->cluster, 500, RUN_WORK_MS);
     for (uint64_t ms = 0; ms < RUN_WORK_MS; ms += RUN_COMPARE_MS) {
         sim_world_run_for(run->world, RUN_COMPARE_MS);
         sim_cluster_compare(run->cluster);
-        sim_life_look(run->life);
+        (void)sim_workloads_step(run->workloads, SIM_PHASE_TICK);
         sim_upgrade_tick(&run->upgrade, run->admin);
     }
 }
@@ -472,11 +407,6 @@ static bool all_caught_up(struct run *run)
         }
     }
     return true;
-}
-
-static bool groups_whole(struct run *run)
-{
-    return run->groups == NULL || sim_groups_whole(run->groups);
 }
 
 /* ---- a write that the quorum must commit (R14) ---- */
@@ -513,10 +443,8 @@ static void ask_to_write(struct run *run)
 /* What a run must have shown. */
 static bool did_enough(const struct run *run)
 {
-    return sim_history_acked(run->history) >= RUN_ACKED_MIN && sim_life_did_enough(run->life) &&
-           (run->groups == NULL || sim_groups_did_enough(run->groups)) &&
-           (run->topics_admin == NULL ||
-            sim_admin_counts(run->topics_admin).ok >= RUN_ADMIN_CALLS_MIN);
+    return sim_history_acked(run->history) >= RUN_ACKED_MIN &&
+           sim_workloads_step(run->workloads, SIM_PHASE_HAS_DONE_ENOUGH);
 }
 
 /* Faults that left clients little time are over: clients go on until the run has shown something.
@@ -537,17 +465,12 @@ static void work_more(struct run *run)
 static bool heal(struct run *run)
 {
     bool pushed = false;
-    sim_membership_stop(run->membership);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_BEFORE_HEAL);
     sim_faults_heal(run->faults);
     sim_cluster_healed(run->cluster);
-    sim_mover_heal(run->mover);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_HEAL);
     work_more(run); /* members come and go until then */
-    if (run->groups != NULL)
-        sim_groups_heal(run->groups);
-    if (run->topics_admin != NULL)
-        sim_admin_stop(run->topics_admin);
-    sim_security_stop(run->security);
-    sim_life_heal(run->life);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_STOP);
     for (uint32_t i = 0; i < RUN_PRODUCERS; i++)
         sim_producer_stop(run->producers[i]);
     for (uint64_t ms = 0; ms < RUN_HEAL_LIMIT_MS; ms += 200) {
@@ -557,7 +480,8 @@ static bool heal(struct run *run)
             ask_to_write(run);
         if (nodes_running(run) && isrs_full(run) && producers_idle(run) &&
             sim_cluster_heal(run->cluster)->quorum_us != 0) {
-            if (pushed && sim_mover_settled(run->mover) && all_caught_up(run) && groups_whole(run))
+            if (pushed && all_caught_up(run) &&
+                sim_workloads_step(run->workloads, SIM_PHASE_IS_WHOLE))
                 return sim_check(&run->checks, SIM_CHECK_LIVE, true, "healed");
             for (uint32_t p = 0; p < run->partitions && !pushed; p++)
                 sim_producer_push(run->producers[0], p);
@@ -568,14 +492,13 @@ static bool heal(struct run *run)
     }
     if (run->options->story != NULL) {
         sim_cluster_describe(run->cluster, run->options->story);
-        if (run->groups != NULL)
-            sim_groups_describe(run->groups, run->options->story);
+        sim_workloads_describe(run->workloads, run->options->story);
     }
     return sim_check(&run->checks, SIM_CHECK_LIVE, false,
                      "not whole %d ms after healing: running %d, isrs full %d, producers idle %d, "
-                     "replicas and readers at the end %d, groups %d",
+                     "replicas and readers at the end %d, workloads %d",
                      RUN_HEAL_LIMIT_MS, nodes_running(run), isrs_full(run), producers_idle(run),
-                     all_caught_up(run), groups_whole(run));
+                     all_caught_up(run), sim_workloads_step(run->workloads, SIM_PHASE_IS_WHOLE));
 }
 
 static void on_final(void *arg, uint32_t partition, int64_t offset, struct kb_view value)
@@ -631,9 +554,9 @@ static void outlast_producers(struct run *run)
     struct sim_producer *producer = run->producers[0];
     if (run->producers_kept_ms == 0)
         return;
-    sim_txns_before_expiry(run->txns);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_BEFORE_EXPIRY);
     sim_world_run_for(run->world, run->producers_kept_ms + RUN_COMPARE_MS);
-    sim_txns_after_expiry(run->txns);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_AFTER_EXPIRY);
     for (uint32_t i = 0; i < RUN_PIPELINE * run->partitions; i++)
         sim_producer_push(producer, i % run->partitions);
     for (uint64_t ms = 0; ms < RUN_READ_LIMIT_MS && !sim_producer_is_idle(producer); ms += 50)
@@ -675,37 +598,11 @@ static void await_copies(struct run *run)
               "replicas are not whole %d ms after everything was read", RUN_SETTLE_MS);
 }
 
-static void judge_admin(struct run *run)
-{
-    bool done = false;
-    for (uint64_t ms = 0; ms < RUN_READ_LIMIT_MS && !done; ms += 50) {
-        done = sim_admin_judge(run->topics_admin);
-        sim_world_run_for(run->world, 50);
-    }
-    sim_check(&run->checks, SIM_CHECK_LIVE, done, "topics are not whole in %d ms",
-              RUN_READ_LIMIT_MS);
-    struct sim_admin_counts counts = sim_admin_counts(run->topics_admin);
-    sim_check(&run->checks, SIM_CHECK_RUN, counts.ok >= RUN_ADMIN_CALLS_MIN,
-              "only %llu admin calls succeeded", (unsigned long long)counts.ok);
-    sim_world_note(run->world, "admin calls: %llu ok, %llu refused, %llu lost",
-                   (unsigned long long)counts.ok, (unsigned long long)counts.failed,
-                   (unsigned long long)counts.info);
-}
-
 static void judge(struct run *run)
 {
-    if (run->groups != NULL)
-        sim_groups_probe(run->groups);
-    sim_mixed_finish(run->mixed);
-    sim_txns_finish(run->txns);
-    sim_shares_finish(run->shares);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_FINISH);
     settle(run);
-    if (run->groups != NULL)
-        sim_groups_judge(run->groups);
-    if (run->topics_admin != NULL)
-        judge_admin(run);
-    sim_security_check(run->security, run->world, run->cluster, &run->checks);
-    sim_life_judge(run->life);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_CHECK);
     read_all(run, "reader1");
     read_all(run, "reader2");
     await_copies(run);
@@ -713,7 +610,7 @@ static void judge(struct run *run)
     sim_cluster_check_producers(run->cluster);
     sim_cluster_check_events(run->cluster);
     sim_cluster_check_whole(run->cluster);
-    sim_mover_check(run->mover, &run->checks);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_CHECK_DISKS);
     run->reader = "the first replica's disk";
     sim_replica_check_on_scan(sim_cluster_replicas(run->cluster), on_scanned, run);
     sim_replica_check_final(sim_cluster_replicas(run->cluster), on_final, run);
@@ -724,7 +621,7 @@ static void judge(struct run *run)
     sim_history_judge(run->history);
     sim_upgrade_check(&run->upgrade, run->world, run->cluster, run->admin, &run->checks);
     sim_impostor_try(run->world, run->cluster, &run->checks);
-    sim_membership_check(run->membership);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_CHECK_LAST);
     uint64_t acked = sim_history_acked(run->history);
     const struct sim_faults *f = run->faults;
     sim_check(&run->checks, SIM_CHECK_RUN, acked >= RUN_ACKED_MIN, "only %llu records acknowledged",
@@ -743,17 +640,9 @@ static void end_clients(struct run *run)
         run->producers[i] = sim_producer_free(run->producers[i]);
     for (uint32_t i = 0; i < 2; i++)
         run->consumers[i] = sim_consumer_free(run->consumers[i]);
-    run->membership = sim_membership_free(run->membership);
     run->auditor = sim_auditor_free(run->auditor);
     run->admin = sim_client_free(run->admin);
-    run->topics_admin = sim_admin_free(run->topics_admin);
-    run->security = sim_security_free(run->security);
-    run->mover = sim_mover_free(run->mover);
-    sim_life_end(run->life);
-    run->mixed = sim_mixed_free(run->mixed);
-    run->txns = sim_txns_free(run->txns);
-    run->shares = sim_shares_free(run->shares);
-    sim_groups_end(run->groups);
+    (void)sim_workloads_step(run->workloads, SIM_PHASE_END);
 }
 
 static void fill_result(struct run *run, struct sim_result *ret)
@@ -828,7 +717,7 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
     run.audit = sim_audit_check_free(run.audit);
     run.world = sim_world_free(run.world);
     run.faults = sim_faults_free(run.faults);
-    run.groups = sim_groups_free(run.groups);
+    run.workloads = sim_workloads_free(run.workloads);
     run.life = sim_life_free(run.life);
     free(run.ends);
     fill_checks(&run, ret);

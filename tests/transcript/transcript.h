@@ -1,7 +1,7 @@
 /* Plays transcripts: each line "> command" goes to a driver, and the lines below it must equal what
  * the driver prints. Usage of every driver: PROGRAM [--rewrite] FILE... */
-#ifndef TESTS_TRANSCRIPT_H
-#define TESTS_TRANSCRIPT_H
+#ifndef TRANSCRIPT_H
+#define TRANSCRIPT_H
 
 #include "proto/base/bytes.h"
 
