@@ -23,6 +23,7 @@ static char *handshake(SSL_CTX *client, SSL_CTX *server)
     KB_ASSERT(sides[0] != NULL && sides[1] != NULL && paired == 1);
     SSL_set_bio(sides[0], ends[0], ends[0]);
     SSL_set_bio(sides[1], ends[1], ends[1]);
+    SSL_set_verify(sides[0], SSL_VERIFY_PEER, NULL); /* whatever ssl.client.auth says */
     SSL_set_connect_state(sides[0]);
     SSL_set_accept_state(sides[1]);
     ERR_clear_error();
@@ -60,7 +61,9 @@ char *tls_trial_replacement(SSL_CTX *current, SSL_CTX *next)
         return kb_free(cause);
     char *why = tls_trial_alone(next);
     if (why == NULL)
-        cause = handshake(current, next); /* each side verifies the other */
+        cause = handshake(current, next);
+    if (why == NULL && cause == NULL)
+        cause = handshake(next, current);
     if (cause != NULL)
         why = kb_asprintf("a node with the new stores cannot connect to one with the previous "
                           "stores (%s). " ROTATION,

@@ -1,7 +1,7 @@
 #ifndef TLS_TRIAL_H
 #define TLS_TRIAL_H
 
-/* Handshakes in memory, which show whether nodes with these TLS_PEER contexts could connect. They
+/* Handshakes in memory, which show whether nodes with these contexts could connect. They
  * take milliseconds, on any thread. Both functions return NULL or a new sentence without a period.
  */
 

@@ -287,8 +287,8 @@ enum ks_signature ks_jwks_verify(const struct ks_jwks *set, const char *algorith
     }
     /* The keys that the token names come first. */
     for (size_t i = 0; set != NULL && i < 2 * set->count && tried < KEYS_TRIED_MAX; i++) {
-        const struct key *k = &set->keys[i % set->count];
         bool named = i < set->count;
+        const struct key *k = &set->keys[named ? i : i - set->count];
         if (is_named(k->jwk, names) != named || !suits(k->jwk, a) ||
             (names->id != NULL && !is_absent_or(k->jwk, "kid", names->id)))
             continue;

@@ -45,7 +45,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Transfer-Encoding", "chunked")
         self.send_header("Connection", "close")
         self.end_headers()
-        self.wfile.write(f"{len(text):x};extension=1\r\n{text}\r\n0\r\n\r\n".encode())
+        self.wfile.write(f"{len(text):x}{self.server.chunk_extension}\r\n{text}\r\n0\r\n\r\n".encode())
 
     def do_GET(self):
         self.server.fetches += 1
@@ -77,6 +77,7 @@ class Provider(ThreadingHTTPServer):
     def __init__(self, identity=None, client_ca=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.signer, self.status, self.fetches, self.responsive = Signer(), 200, 0, threading.Event()
+        self.chunk_extension = ""
         self.document = self.location = self.behind = None
         self.responsive.set()
         self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self.server_port}/oauth?realm=test"

@@ -49,8 +49,8 @@ def w(pki):
     crossed = f"EC,{PASSWORD},{w.node.write('crossed.pem', w.node.pem.read_bytes() + pem(w.cross_signed))}"
     stores = {"both.p12": f"{key} {w.clients.cert}", "both.jks": f"{key} {w.clients.cert}", "caroot.p12": f"{key} {pki.cert}",
               "own-password.p12": f"EC,key-s3cret,{w.node.pem}"}
-    for kind in "p12", "jks":
-        stores |= {f"expired.{kind}": f"{w.expired.cert} {key} {w.expired.cert}", f"crossed.{kind}": f"{pki.cert} {crossed} {pki.cert}",
+    for kind in "p12", "jks":  # JKS orders entries by the hash of their alias, so some of the copies precede the key
+        stores |= {f"expired.{kind}": key + f" {w.expired.cert}" * 7, f"crossed.{kind}": crossed + f" {pki.cert}" * 7,
                    f"two.{kind}": f"{key} RSA,{PASSWORD},{w.rsa.pem}"}
     lines = "\n".join(f"{name} {'JKS' if name.endswith('jks') else 'PKCS12'} {PASSWORD} {entries}" for name, entries in stores.items())
     subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", Path(__file__).with_name("Stores.java")],

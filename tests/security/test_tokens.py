@@ -67,6 +67,17 @@ def test_redirects_are_followed(start, provider, pki):
     assert serves(start(redirect(provider(), redirect(provider(pki.node(9)), idp.url)), f'ssl.truststore.location="{pki.cert}"'), idp)
 
 
+def test_chunk_extensions_and_oversized_responses(start, provider):
+    idp = provider()
+    idp.chunk_extension = ";name=value"
+    cluster = start(idp.url, settings={OAUTH + "jwks.endpoint.refresh.ms": 1})
+    assert serves(cluster, idp)
+    idp.document = '{"keys":[]}' + " " * (1 << 20)
+    wait_for(lambda: "cannot refresh its signing keys" in str(cluster.status()["warnings"]), "the warning")
+    assert "larger than 1048576 bytes" in cluster.log()
+    assert use(cluster, idp.signer.token()) == "served"
+
+
 @pytest.mark.parametrize("target", ["http", "file", "itself"])
 def test_unsafe_redirects_are_refused_and_show_in_health(start, provider, pki, tmp_path, target):
     front, plain = provider(pki.node(9)), provider()
@@ -157,8 +168,8 @@ def test_a_withdrawn_key_stops_working(start, provider, rest):
     cluster = start(idp.url, settings={OAUTH + "jwks.endpoint.refresh.ms": 1})
     assert serves(cluster, idp)
     idp.document = json.dumps({"keys": [idp.signer.jwk(**rest)] if rest else []})
-    wait_for(lambda: "has no signing keys" in health(cluster)[1], "the refresh")
-    assert "signing key is not" in use(cluster, idp.signer.token())
+    wait_for(lambda: "signing key is not" in use(cluster, idp.signer.token()), "the refusal")
+    assert "has no signing keys" in health(cluster)[1]
 
 
 def test_keys_are_chosen_as_in_kafka(start, tmp_path):
