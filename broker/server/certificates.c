@@ -5,6 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/server/net/tls.h"
 #include "broker/tls/certificate.h"
+#include "broker/tls/chain.h"
 #include "broker/tls/trial.h"
 #include "proto/base/assert.h"
 #include "proto/base/certificate.h"
@@ -42,7 +43,52 @@ struct srv_certificates {
     bool dials_plaintext;
 };
 
+static bool has_listed_name(const struct srv_config *config, X509 *certificate, int32_t node_id)
+{
+    for (size_t i = 0; i < config->peer_names_count; i++) {
+        const struct srv_peer_name *entry = &config->peer_names[i];
+        if ((entry->node_id < 0 || entry->node_id == node_id) &&
+            tls_certificate_has_name(certificate, entry->name, true))
+            return true;
+    }
+    return false;
+}
+
 /* ---- reloading ---- */
+
+/* The name by which other nodes know this one, in a new string, if the next certificate lacks it.
+ */
+static char *lost_name(const struct listener *l, X509 *current, X509 *next)
+{
+    const struct srv_config *config = l->owner->config;
+    const char *host = l->setting->advertised_host;
+    int32_t id = config->node_id;
+    if (tls_certificate_binding(next, id) == TLS_THIS_NODE || has_listed_name(config, next, id))
+        return NULL;
+    if (l->setting->controller && tls_certificate_binding(current, id) == TLS_THIS_NODE)
+        return kb_asprintf("the name URI:" TLS_NODE_URI "%d", id);
+    if (l->setting->controller && has_listed_name(config, current, id))
+        return kb_strdup("a name from kvorum.peer.certificate.names");
+    if (host != NULL && tls_certificate_has_name(current, host, false) &&
+        !tls_certificate_has_name(next, host, false))
+        return kb_asprintf("the name %s", host);
+    return NULL;
+}
+
+/* NULL, or a new sentence on why the loaded stores would break the links between nodes. */
+static char *check_links(const struct listener *l)
+{
+    X509 *current = SSL_CTX_get0_certificate(l->tls.context);
+    char *why = tls_trial_replacement(l->tls.context, l->loaded);
+    if (why != NULL || !tls_is_current(current))
+        return why;
+    char *name = lost_name(l, current, SSL_CTX_get0_certificate(l->loaded));
+    if (name != NULL)
+        why = kb_asprintf("the new certificate lacks %s, by which other nodes recognize this one",
+                          name);
+    (void)kb_free(name);
+    return why;
+}
 
 static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
 {
@@ -54,8 +100,8 @@ static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
     l->fingerprint = fingerprint;
     l->loaded = srv_listener_load_tls(l->setting, l->owner->config->node_id, &l->loaded_warnings,
                                       &l->error);
-    if (l->loaded != NULL && l->tls.between_nodes)
-        l->error = tls_trial_replacement(l->tls.context, l->loaded);
+    if (l->loaded != NULL && l->setting->tls_for_links)
+        l->error = check_links(l);
     if (l->error == NULL) {
         l->loaded_expiry_ms = tls_context_expiry_ms(l->loaded);
         return 0;
@@ -228,17 +274,6 @@ int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *liste
 }
 
 /* ---- certificates of nodes ---- */
-
-static bool has_listed_name(const struct srv_config *config, X509 *certificate, int32_t node_id)
-{
-    for (size_t i = 0; i < config->peer_names_count; i++) {
-        const struct srv_peer_name *entry = &config->peer_names[i];
-        if ((entry->node_id < 0 || entry->node_id == node_id) &&
-            tls_certificate_has_name(certificate, entry->name, true))
-            return true;
-    }
-    return false;
-}
 
 static const struct listener *listener_of(const struct srv_certificates *c,
                                           const struct kb_conn *conn)

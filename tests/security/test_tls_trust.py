@@ -239,7 +239,7 @@ def reconnect(cluster):
 def test_a_reload_that_would_break_the_links_is_refused(pair, w, pki):
     node = pair.broker(1)
     working = node.identity.pem.read_bytes()
-    for store, reason in broken_stores(w, pki):
+    for store, reason in [*broken_stores(w, pki), (pki.issue("CN=node-1", LOOPBACK).pem.read_bytes(), "lacks the name URI:kvorum:node:1")]:
         replace(node.identity.pem, store)
         wait_for(lambda reason=reason: "CONTROLLER keeps its previous certificates" in (text := warnings(pair)) and reason in text, reason)
     reconnect(pair)
@@ -250,6 +250,17 @@ def test_a_reload_that_would_break_the_links_is_refused(pair, w, pki):
     replace(node.trust, pem(pki))
     replace(node.identity.pem, working)
     wait_for(lambda: warnings(pair) == "[]", "the end of the warning")
+
+
+def test_the_inter_broker_listener_keeps_its_working_stores(new_cluster, w, pki):
+    identity = pki.issue("CN=kafka", LOOPBACK)
+    own = identity.write("client.pem", identity.pem.read_bytes())
+    cluster = new_cluster(settings={"inter.broker.listener.name": "CLIENT", "listener.name.client." + KEYSTORE: own, **RELOAD})
+    for wrong, reason in (w.clients.issue("CN=kafka", LOOPBACK), "unable to get local issuer"), (pki.issue("CN=kafka", ["a.test"]), "lacks the name"):
+        replace(own, wrong.pem.read_bytes())
+        wait_for(lambda reason=reason: "CLIENT keeps its previous certificates" in (text := warnings(cluster)) and reason in text, reason)
+        assert is_served(cluster)
+    assert "listener SSL: Links between nodes may fail" in check(w, {"inter.broker.listener.name": "SSL", TRUSTSTORE: w.clients.cert}).stderr
 
 
 @pytest.mark.parametrize("subject", ["CN=Test CA", "CN=New CA"])

@@ -64,6 +64,7 @@ struct srv_listener_setting {
     struct tls_settings tls;
     SSL_CTX *tls_context;
     uint64_t tls_fingerprint;
+    bool tls_for_links;                /* other nodes connect to it, here or in Kafka */
     char *tls_warnings;                /* sentences; NULL = none */
     struct tls_rules *principal_rules; /* NULL unless certificates identify clients */
 };

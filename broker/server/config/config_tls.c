@@ -24,9 +24,11 @@ struct tls_settings srv_config_tls(const struct srv_config *c, const char *liste
 
 /* Returns NULL or a new error. A failed trial is only a warning, because nodes may trust each other
  * without trusting themselves, and a single node needs no links. */
-static char *check_for_nodes(SSL_CTX *context, int32_t node_id, struct kb_buf *warnings)
+static char *check_for_links(const struct srv_listener_setting *l, SSL_CTX *context,
+                             int32_t node_id, struct kb_buf *warnings)
 {
-    if (tls_certificate_binding(SSL_CTX_get0_certificate(context), node_id) == TLS_OTHER_NODE)
+    if (l->controller &&
+        tls_certificate_binding(SSL_CTX_get0_certificate(context), node_id) == TLS_OTHER_NODE)
         return kb_asprintf("the certificate belongs to another node. Set ssl.keystore.location to "
                            "one with the name URI:" TLS_NODE_URI "%d",
                            node_id);
@@ -42,11 +44,12 @@ SSL_CTX *srv_listener_load_tls(const struct srv_listener_setting *l, int32_t nod
     struct kb_buf warnings = {0};
     SSL_CTX *context = tls_context_load(&l->tls, l->controller ? TLS_PEER : TLS_SERVER, &warnings,
                                         ret_why);
-    char *why = context != NULL && l->controller ? check_for_nodes(context, node_id, &warnings)
-                                                 : NULL;
     /* As in Java, other brokers are then verified against the system's CAs. */
     if (context != NULL && l->inter_broker && !tls_settings_have_trust(&l->tls))
         (void)SSL_CTX_set_default_verify_dir(context);
+    char *why = context != NULL && l->tls_for_links
+                    ? check_for_links(l, context, node_id, &warnings)
+                    : NULL;
     if (why != NULL) {
         SSL_CTX_free(context);
         context = NULL;
@@ -70,12 +73,23 @@ static void check_class(struct srv_config *c, const char *listener, const char *
             listener, key, name, instead);
 }
 
+/* A node with a controller listener has an inter-broker listener even if it names none. */
+static bool is_for_links(const struct srv_config *c, const struct srv_listener_setting *l)
+{
+    bool used = srv_config_is_set(c, "inter.broker.listener.name") ||
+                srv_config_is_set(c, "security.inter.broker.protocol");
+    for (size_t i = 0; i < c->listeners_count; i++)
+        used = used || c->listeners[i].unbound;
+    return l->controller || (l->inter_broker && used);
+}
+
 static void load_listener(struct srv_config *c, struct srv_listener_setting *l)
 {
     char *why = NULL;
     check_class(c, l->name, "ssl.engine.factory.class",
                 "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
                 "ssl.keystore.location");
+    l->tls_for_links = is_for_links(c, l);
     l->tls_fingerprint = tls_settings_fingerprint(&l->tls);
     l->tls_context = srv_listener_load_tls(l, c->node_id, &l->tls_warnings, &why);
     if (l->tls_warnings != NULL) /* certificates.c shows them in status until the files change */
