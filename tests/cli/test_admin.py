@@ -213,7 +213,7 @@ def topics(k):
     expect("describe unknown", k("topic", "describe", "ordres"), 3, "UNKNOWN_TOPIC_OR_PARTITION", 'Did you mean "orders"')
     expect("describe: nothing is under-replicated", k("topic", "describe", "--under-replicated"), 0, "^$")
     expect("alter", k("topic", "alter", "orders", "-p", "6", "-c", "segment.bytes=2000000"), 0, "altered")
-    expect("alter: only up", k("topic", "alter", "orders", "-p", "2"), 1, "INVALID_PARTITIONS", "only grow")
+    expect("alter: only up", k("topic", "alter", "orders", "-p", "2"), 1, "INVALID_PARTITIONS", "would not be an increase")
     expect("alter: nothing", k("topic", "alter", "orders"), 2, "nothing to change")
     expect("alter unknown", k("topic", "alter", "ordres", "-p", "9"), 3, 'Did you mean "orders"')
     t = k("topic", "describe", "orders", "-o", "json").json()["topics"][0]
@@ -243,7 +243,7 @@ def configs(k):
     expect("config unset", k("config", "unset", "topic", "orders", "max.message.bytes"), 0, "unset")
     expect("config set bad value", k("config", "set", "topic", "orders", "retention.ms=soon"), 1, "INVALID_CONFIG")
     expect("config set unknown", k("config", "set", "topic", "orders", "retenton.ms=1"), 1, 'Did you mean "retention.ms"')
-    expect("config set broker", k("config", "set", "broker", "1", "num.partitions=3"), 1, "cannot be changed at run time")
+    expect("config set broker", k("config", "set", "broker", "1", "num.partitions=3"), 1, "Cannot update these configs dynamically")
     for kind, name, key, value, source in (("broker", "2", "max.connections", "5000", "DYNAMIC_BROKER_CONFIG"),
                                            ("broker", "all", "log.roll.ms", "9999999", "DYNAMIC_DEFAULT_BROKER_CONFIG"),
                                            ("logger", "3", "scrub", "DEBUG", "DYNAMIC_BROKER_LOGGER_CONFIG"),
