@@ -26,6 +26,10 @@ static void configure_roles(const struct member *m, struct node_config *c)
     if (!c->controller_only)
         c->listeners[c->listeners_count++] = listener("PLAINTEXT", name, SIM_CLUSTER_PORT, false);
     c->listeners[c->listeners_count++] = listener("CONTROLLER", name, port, true);
+    if (c->observer && !c->controller_only && m->index % 2 == 1) { /* configured as for Kafka */
+        c->listeners[0].inter_broker = true;
+        c->listeners[1].unbound = true;
+    }
     /* When all addresses change, only the configuration can tell the new ones. */
     c->voters_count = cluster->moved > 0 ? sim_cluster_voters(cluster) : cluster->options.voters;
     c->voters = kb_new_array(struct node_voter_config, c->voters_count);

@@ -169,7 +169,8 @@ void sim_cluster_on_frame(void *arg, const struct sim_frame *frame)
 {
     struct sim_cluster *c = arg;
     const struct member *from = member_at(c, frame->from), *to = member_at(c, frame->to);
-    if (from == NULL || to == NULL || frame->port != CONTROLLER_PORT + c->moved)
+    if (from == NULL || to == NULL ||
+        (frame->port != CONTROLLER_PORT + c->moved && frame->port != SIM_CLUSTER_PORT))
         return;
     if (frame->sent)
         check_pace(c, from->index, to->index);
