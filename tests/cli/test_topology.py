@@ -133,6 +133,28 @@ def controller_listener_on_a_broker_whose_name_does_not_resolve():
         write_to_all_replicas(s, brokers, "t")
 
 
+def brokers_link_despite_a_full_connection_limit():
+    with site(3) as s, contextlib.ExitStack() as clients:
+        leader, follower = separate_controller(s, lambda b: {"max.connections": 2} if b.id == 2 else {})
+        s.cluster.start()
+        s.wait_nodes(follower, 3)
+        with wire.Connection(follower.port) as c:
+            assert c.create_topic("t", assignments=[[2, 3]])[0] == 0
+        follower.kill(signal.SIGTERM)
+
+        def is_served():
+            with contextlib.suppress(wire.Closed, ConnectionError):
+                return clients.enter_context(wire.Connection(leader.port)).api_versions()
+
+        wait_for(is_served)
+        wait_for(is_served)
+        for _ in range(100):  # more silent ones than the broker keeps
+            clients.enter_context(wire.Connection(leader.port))
+        follower.start()
+        s.admin(follower, "health", "--local", "--in-sync", "--wait", "--timeout", f"{WAIT_S}s")
+        assert not is_served()
+
+
 def http_status(broker, path):
     """A broker without a controller listener has that port free for HTTP."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", broker.controller_port, timeout=WAIT_S)) as c:
@@ -335,7 +357,7 @@ SCENARIOS = [coordinator_stays_while_a_consumer_waits_for_stable_offsets, broker
              controller_listener_on_a_broker_whose_name_does_not_resolve, follower_that_cannot_reach_its_leader,
              voter_at_a_new_port, one_name_for_all_controllers, voters_whose_names_do_not_resolve,
              brokers_that_advertise_one_address, longer_list_of_voters, second_broker_of_a_zookeeper_cluster,
-             interval_of_leader_moves]
+             interval_of_leader_moves, brokers_link_despite_a_full_connection_limit]
 
 
 def run(scenario):

@@ -11,7 +11,8 @@
 
 enum {
     SEND_HIGH_BYTES = 1 << 20,
-    EXPIRE_MAX = 64, /* idle connections closed in one go */
+    SPARE_FRAME_BYTES = 16 << 10, /* a hello with 45 voters of the longest names */
+    EXPIRE_MAX = 64,              /* idle connections closed in one go */
 };
 
 void node_client_touch(struct node_client *c)
@@ -76,17 +77,18 @@ void node_client_set_user(struct node_client *c, const char *name)
 
 static void client_free(struct node_client *c);
 
-/* The first frame on a shared port says whether a client or a broker has connected. Returns whether
- * it was meant for the peer layer; c may then be freed. */
+/* The first frame on a shared port says whether a client or a broker has connected. Returns false
+ * for an admitted client. Otherwise c is closing or freed. */
 static bool hand_to_peer_layer(struct node_client *c, struct kb_block *frame)
 {
     struct node *n = c->node;
     struct kb_conn *conn = c->conn;
     struct kb_view bytes = kb_view_of(frame->data, frame->size);
     c->may_be_broker = false;
-    if (!node_shared_port_is_hello(bytes))
+    bool is_hello = node_shared_port_is_hello(bytes);
+    if (!is_hello && c->spare == NULL)
         return false;
-    if (node_shared_port_admits(n, bytes, c->host)) {
+    if (is_hello && node_shared_port_admits(n, bytes, c->host)) {
         node_links_adopt(n, conn, c->host, frame);
         client_free(c);
     } else {
@@ -146,6 +148,8 @@ static void client_free(struct node_client *c)
     node_quota_close(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     node_admission_remove(c);
+    if (c->spare != NULL && *c->spare == c)
+        *c->spare = NULL;
     (void)kb_block_unref(c->principal);
     (void)kb_free(c->visitor_host);
     (void)kb_free(c);
@@ -207,12 +211,31 @@ static bool on_full(void *arg, size_t conns_max, const char *peer_host)
     return node_admission_displace(l->node, peer_host);
 }
 
+/* Clients that fill the limits must not stop replication. */
+static void take_spare(struct node_client *c)
+{
+    struct node_client_table *t = c->node->clients;
+    size_t i = 0;
+    while (i < NODE_SPARE_CONNECTIONS && t->spares[i] != NULL)
+        i++;
+    if (i == NODE_SPARE_CONNECTIONS) {
+        i = t->next_spare++ % NODE_SPARE_CONNECTIONS;
+        t->spares[i]->closing = true;
+        kb_conn_close(t->spares[i]->conn);
+    }
+    c->spare = &t->spares[i];
+    *c->spare = c;
+    kb_conn_set_limits(c->conn, SPARE_FRAME_BYTES, NULL);
+}
+
 static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer_port, void *arg)
 {
     struct node_listener *l = arg;
     struct node_client_table *t = l->node->clients;
     (void)peer_port;
-    if (t->stopped || !node_admission_check(l, peer_host)) {
+    bool shared = l->config == node_shared_port_listener(l->node);
+    bool admitted = !t->stopped && node_admission_check(l, peer_host);
+    if (t->stopped || (!admitted && !shared)) {
         kb_conn_close(conn);
         return;
     }
@@ -220,7 +243,7 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
     c->node = l->node;
     c->listener = l;
     c->conn = conn;
-    c->may_be_broker = l->config == node_shared_port_listener(l->node);
+    c->may_be_broker = shared;
     TAILQ_INIT(&c->requests);
     c->number = ++t->accepted;
     (void)snprintf(c->host, sizeof(c->host), "%s", peer_host);
@@ -228,8 +251,12 @@ static void on_accept(struct kb_conn *conn, const char *peer_host, uint16_t peer
         node_client_set_user(c, kb_conn_principal(conn));
     c->active_ms = node_now(l->node);
     TAILQ_INSERT_TAIL(&t->clients, c, entries);
-    node_admission_add(c);
     kb_conn_set_handler(conn, &client_handler, c);
+    if (!admitted) {
+        take_spare(c);
+        return;
+    }
+    node_admission_add(c);
     if (!node_session_open(c))
         kb_conn_close(conn);
 }

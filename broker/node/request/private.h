@@ -4,6 +4,8 @@
 #include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
 
+enum { NODE_SPARE_CONNECTIONS = 64 };
+
 struct node_client {
     struct node *node;
     struct node_listener *listener;
@@ -13,9 +15,10 @@ struct node_client {
     size_t requests_count;
     uint64_t produce_us; /* moving average of the time that its pipelined requests take */
     bool closing;
-    bool may_be_broker;     /* on a shared port, until its first frame */
-    bool muted;             /* by a quota: no further request is read */
-    struct node_mute *mute; /* NULL until it is throttled */
+    bool may_be_broker;         /* on a shared port, until its first frame */
+    struct node_client **spare; /* its place in node_client_table.spares; NULL if it was admitted */
+    bool muted;                 /* by a quota: no further request is read */
+    struct node_mute *mute;     /* NULL until it is throttled */
     char host[64];
     char *visitor_host;         /* replaces host in requests (visitor.h); usually NULL */
     struct kb_block *principal; /* NUL-terminated; NULL: anonymous */
@@ -54,6 +57,9 @@ struct node_client_table {
     struct node_denials failed_logins;
     struct node_address *addresses; /* of the connections that have not logged in yet */
     struct kb_budget login_budget;  /* their frames */
+    /* Connections to a shared port beyond the limits. Their first frame must be a broker's. */
+    struct node_client *spares[NODE_SPARE_CONNECTIONS];
+    size_t next_spare; /* which one gives way when all are taken */
     bool stopped;
     struct kb_log_rate rate;
 };
