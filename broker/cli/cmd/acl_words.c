@@ -44,9 +44,9 @@ static bool take_resource(const char *word, struct cli_acl_words *w)
 
 int8_t cli_acl_operation_find(struct kw_str word)
 {
-    for (int8_t operation = KW_ACL_ALL; operation <= KW_ACL_TWO_PHASE_COMMIT; operation++) {
+    for (int operation = KW_ACL_ALL; operation <= KW_ACL_TWO_PHASE_COMMIT; operation++) {
         if (spells(word.data, (size_t)word.size, kw_acl_operation_name(operation)))
-            return operation;
+            return (int8_t)operation;
     }
     return 0;
 }
