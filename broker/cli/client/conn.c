@@ -93,12 +93,13 @@ static void try_addresses(struct cli_conn *c, int result)
     fail(c, result);
 }
 
-/* When the address at hand has had its time: all that is left, if it is the last one. */
+/* When the address at hand has had its time: all that is left, if it is the last one or the TLS
+ * handshake has begun. */
 static void arm_limit(struct cli_conn *c)
 {
     uint64_t now_ms = cli_now_ms();
     uint64_t left_ms = c->deadline_ms > now_ms ? c->deadline_ms - now_ms : 0;
-    bool last = c->address == NULL || c->address->ai_next == NULL;
+    bool last = c->open || c->address == NULL || c->address->ai_next == NULL;
     cli_timer_arm(c->loop, &c->timer, last || left_ms < CLI_ADDRESS_MS ? left_ms : CLI_ADDRESS_MS);
 }
 
@@ -167,7 +168,6 @@ static void on_connected(struct cli_conn *c)
         c->handler->on_open(c->arg);
         return;
     }
-    c->address = NULL; /* the handshake gets all the remaining time */
     arm_limit(c);
     (void)decrypt(c, 0);
 }
