@@ -15,16 +15,15 @@ uint64_t node_visitor_key(const struct node *n)
 
 void node_visitor_sign(uint64_t key, const char *host, char ret[NODE_VISITOR_SIGNATURE_SIZE])
 {
-    uint8_t key_bytes[sizeof(key)];
+    /* The label keeps other uses of the incarnation from yielding a valid signature. */
+    uint8_t labelled[] = "........console visitor";
     uint8_t mac[EVP_MAX_MD_SIZE];
-    char *text = kb_asprintf("console visitor %s", host);
-    kb_put_be64(key_bytes, key);
-    const uint8_t *made = HMAC(EVP_sha256(), key_bytes, sizeof(key_bytes), (const uint8_t *)text,
-                               strlen(text), mac, NULL);
+    kb_put_be64(labelled, key);
+    const uint8_t *made = HMAC(EVP_sha256(), labelled, sizeof(labelled), (const uint8_t *)host,
+                               strlen(host), mac, NULL);
     KB_ASSERT(made != NULL);
     for (size_t i = 0; i < NODE_VISITOR_SIGNATURE_SIZE / 2; i++)
         (void)snprintf(ret + 2 * i, 3, "%02x", mac[i]);
-    (void)kb_free(text);
 }
 
 static bool is_signed_by(uint64_t key, const Kvorum__StatusVisitor *v)
