@@ -84,3 +84,15 @@ def test_oauth_keys_are_fetched(image, tmp_path):
         wait_until(lambda: run(login)[0] == 0, lambda: logs(name))
         output("docker", "cp", f"{name}:/etc/ssl/certs/ca-certificates.crt", tmp_path)
         assert "BEGIN CERTIFICATE" in (tmp_path / "ca-certificates.crt").read_text()
+
+
+def test_users_that_are_added_to_confluents_ensure_script_can_log_in():
+    script = """
+        echo 'kafka-storage format --ignore-formatted -t c2hvcC1jbHVzdGVyLTAwMQ -c /etc/kafka/kafka.properties' \\
+            '--add-scram SCRAM-SHA-512=[name=admin,password=only-for-tests]' >>/etc/confluent/docker/ensure
+        exec /etc/confluent/docker/run
+    """
+    variables = ["-eKAFKA_ADVERTISED_LISTENERS=SASL_PLAINTEXT://localhost:9092", "-eKAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512"]
+    with container(*variables, "-eKVORUM_PASSWORD=only-for-tests", COMPAT_IMAGE, "sh", "-c", script) as name:
+        login = ["docker", "exec", name, "kvorum", "user", "ls", "-b", "localhost:9092", "--user", "admin"]
+        wait_until(lambda: "SCRAM-SHA-512" in run(login)[1], lambda: logs(name))
