@@ -9,7 +9,9 @@ import subprocess
 import time
 
 import wire
+from layouts import ALL, WITHOUT_TLS
 from load import PARTITIONS, expect, wait_until
+from runner import runs_on
 
 
 def busiest(leaders):
@@ -41,6 +43,7 @@ def wait_served(cluster, topic, partition, timeout=30):
 
 # ---- all three at once
 
+@runs_on(ALL)
 def kill_all(bench):
     cluster = bench.cluster()
     bench.start(cluster)
@@ -115,6 +118,7 @@ def freeze(cluster, load, seconds):
     return moved, fate
 
 
+@runs_on(ALL)
 def freeze_leader(bench):
     cluster = bench.cluster()
     bench.start(cluster)
@@ -130,6 +134,7 @@ def freeze_leader(bench):
     return "; ".join(story) + "; " + load.verdict()
 
 
+@runs_on(WITHOUT_TLS)
 def read_back_moved(bench):
     """The judge itself: a leadership moves for good between its Metadata and its ListOffsets, as when it goes back to
     the preferred replica after a restart."""
@@ -170,6 +175,7 @@ def leaders_by_log(broker):
     return led, stopped, deadline
 
 
+@runs_on(ALL)
 def rolling_restart(bench):
     cluster = bench.cluster()
     bench.start(cluster)

@@ -4,7 +4,9 @@ import json
 import subprocess
 
 import wire
+from layouts import ALL
 from load import Failure, wait_until
+from runner import runs_on
 
 
 def expect(what, got, wanted):
@@ -57,6 +59,7 @@ def default_unclean(bench):
         expect("a warning at the start", "event=unclean_election_enabled" in log.read(), True)
 
 
+@runs_on(ALL)
 def failover_spread(bench):
     def leaders():
         return collections.Counter(p["leader"] for p in describe(cluster.broker(1))["partitions"].values())

@@ -4,7 +4,9 @@ import struct
 import time
 
 import wire
+from layouts import ALL, WITHOUT_TLS
 from load import expect, wait_until
+from runner import runs_on
 from wire import array, string
 
 GROUP = TOPIC = "left"
@@ -74,6 +76,7 @@ def expect_overtaken(old, new, who):
     expect(commit(new, *who, 2) and committed(new)[0] == 2, "who means to go back cannot")
 
 
+@runs_on(WITHOUT_TLS)
 def commit_delivered_late(bench):
     """As TCP does after a cut that was too short to move the group (row 54 of tests/chaos)."""
     coordinator = start_with_coordinator(bench)[1]
@@ -85,6 +88,7 @@ def commit_delivered_late(bench):
     return "the newer offset stays"
 
 
+@runs_on(ALL)
 def commit_late_at_successor(bench):
     """The member has not spoken to the coordinator that the late commit reaches."""
     cluster, first = start_with_coordinator(bench)
@@ -100,6 +104,7 @@ def commit_late_at_successor(bench):
     return "the newer offset stays"
 
 
+@runs_on(WITHOUT_TLS)
 def commit_behind_join(bench):
     coordinator = start_with_coordinator(bench)[1]
     with coordinator.connect() as old, coordinator.connect() as new, coordinator.connect() as silent, coordinator.connect() as third:

@@ -51,6 +51,9 @@ class Layout:
 
 LAYOUTS = {str(layout): layout for layout in (Layout(s, security) for s in (False, True) for security in PROTOCOLS)}
 DEFAULT = LAYOUTS["combined-plaintext"]
+ALL = list(LAYOUTS.values())
+WITHOUT_TLS = [layout for layout in ALL if layout.security != "mtls"]
+PLAINTEXT = [layout for layout in ALL if layout.security == "plaintext"]
 
 
 class Credentials:

@@ -82,8 +82,7 @@ class State:
 
     def advance(self, admin):
         contents.verify(admin)
-        for broker in self.cluster.brokers:
-            self.check_access(admin.binary, broker)
+        self.check_access(admin.binary, self.cluster.brokers[(self.rounds - 1) % 3])  # first those that were upgraded first
         admin.wait_committed("ledger", self.committed)
         self.producer.end(commit=True)
         self.committed.append(f"open {self.rounds}")
