@@ -56,6 +56,7 @@ node_lib = static_library('node', files(
     'peer/certificates.c',
     'peer/discovery.c',
     'peer/frame.c',
+    'peer/handshake.c',
     'peer/hello.c',
     'peer/link.c',
     'peer/liveness.c',

@@ -16,6 +16,7 @@ fuzz_targets = {
   'log': [log_dep],
   'metadata': [meta_dep],
   'peer': [sim_cluster_dep, api_dep],
+  'peer_login': [sim_cluster_dep, api_dep],
   'properties': [srv_dep],
   'recover': [log_dep, sim_dep],
   'sasl': [ks_dep],
@@ -34,7 +35,7 @@ fuzz_parts = {
     'client_words_consumer.c'),
   'peer': files('peer_leader.c', 'peer_stage.c'),
 }
-fuzz_mutations = {'client': '2', 'peer': '2', 'recover': '5', 'start': '2'} # a whole node, a whole log: slow
+fuzz_mutations = {'client': '2', 'peer': '2', 'peer_login': '5', 'recover': '5', 'start': '2'} # a whole node, a whole log: slow
 
 # The world of `kvorum` commands (answers_world.h).
 answers_wrap = []

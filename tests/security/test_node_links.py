@@ -3,8 +3,8 @@ import contextlib
 import json
 import signal
 import socket
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Callable, Iterator
 
 import pytest
 from brokers import Broker, Cluster, free_ports
@@ -209,7 +209,9 @@ def test_a_broker_joins_voters_that_have_taken_on_the_inter_broker_tls(nodes: ty
     cluster = nodes(False, "PLAINTEXT", "SSL", lambda b: {
         **stores(pki, pki.issue(f"CN=n{b.id}", ["127.0.0.1"])), "controller.quorum.voters": f"1@127.0.0.1:{cluster.broker(1).controller_port}"})
     cluster.broker(2).roles = cluster.broker(3).roles = "broker"
-    cluster.run_all()
+    cluster.run(1)
+    cluster.run(2)
+    cluster.run(3, {"controller.quorum.voters": "", "controller.quorum.bootstrap.servers": f"127.0.0.1:{cluster.broker(1).controller_port}"})
     cluster.replicates()
     assert "without authentication" not in cluster.status()
 

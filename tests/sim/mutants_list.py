@@ -72,6 +72,8 @@ mutant("stale-member-joins-isr", "R17 P13", "the former life of a replica is tak
 mutant("unfit-member-joins-isr", "R17 P13", "fenced, stopping or stalled replicas are taken into the ISR (KIP-841)")
 mutant("stale-heartbeat-counts", "R17", "heartbeats of a broker's former life keep its new one alive")
 mutant("second-process-displaces-first", "R17", "a second process with a living broker's id takes its place")
+mutant("failed-peer-login-admitted", "R17", "a process with a wrong password is taken for a node",
+       "node_logins", "the nodes of a seed all have the right password")
 mutant("empty-disk-stays-in-isr", "R16 P1", "a replica that lost its log stays eligible")
 mutant("producer-ids-twice", "R18 P12", "the same block of producer ids is given again and again")
 mutant("move-completes-before-copy", "R16", "a reassignment completes before all new replicas are in sync")

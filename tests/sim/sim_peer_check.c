@@ -10,6 +10,7 @@
 /* The peer protocol's numbers, of peer.proto. A follower has two requests under way at most. */
 enum {
     BODY_HELLO = 3,
+    BODY_LOGIN = 5,
     BODY_ALTER_PARTITION = 24,
     BODY_FETCH = 40,
     BODY_FETCHED = 41,
@@ -390,7 +391,7 @@ void sim_peer_check_frame(struct sim_peer_check *c, uint32_t from, uint32_t to, 
         ; /* of which request */
     if (f.number == BODY_HELLO)
         hello(c, from, to, conn, sent, f.bytes);
-    else if (sent)
+    else if (sent && f.number != BODY_LOGIN) /* a login precedes the choice of the newest link */
         check_newest(c, from, to, conn);
     if (f.number == BODY_FETCH && sent)
         durable_reports(c, from, f.bytes, FETCH_DURABLE);

@@ -3,6 +3,7 @@
 #include "proto/base/mem.h"
 #include "tests/sim/sim_admin.h"
 #include "tests/sim/sim_group_run.h"
+#include "tests/sim/sim_logins.h"
 #include "tests/sim/sim_membership.h"
 #include "tests/sim/sim_mixed_run.h"
 #include "tests/sim/sim_mover.h"
@@ -260,6 +261,7 @@ void sim_workloads_configure(const struct sim_workloads *w, struct node_config *
         sim_shares_configure(config);
     if (has_security(w) && config->kvorum_version_max != META_KVORUM_V1)
         sim_security_configure(config);
+    sim_logins_configure(config, w->seed);
 }
 
 void sim_workloads_begin(struct sim_workloads *w, const struct sim_workloads_options *options)

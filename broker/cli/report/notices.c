@@ -146,7 +146,8 @@ static void warn_of_listener(int32_t node_id, const Kvorum__StatusListener *l, j
         kb_buf_printf(
             &text,
             "listener %s on node %d admits nodes without authentication: whoever reaches it can "
-            "read and change all data. Map it to SSL, with kvorum.peer.tls.mode=require.",
+            "read and change all data. Map it to SSL or SASL_SSL, and finish any move that "
+            "kvorum.peer.tls.mode or kvorum.peer.sasl.mode allows.",
             l->name, node_id);
     cli_sentence_add(list, &text);
 }

@@ -20,7 +20,7 @@ enum {
     NOTICE_KEY_SIZE = 40,
 };
 
-struct node_admission {
+struct node_peer_admission {
     struct kb_buf hello; /* packed, while it is deferred */
     struct node_peer_login *login;
     struct node_address_check *check;
@@ -28,10 +28,10 @@ struct node_admission {
     bool has_notice;
 };
 
-static struct node_admission *admission_of(struct node_link *l)
+static struct node_peer_admission *admission_of(struct node_link *l)
 {
     if (l->admission == NULL)
-        l->admission = kb_new(struct node_admission);
+        l->admission = kb_new(struct node_peer_admission);
     return l->admission;
 }
 
@@ -107,12 +107,12 @@ static void begin_address_check(struct node_link *l, const Kvorum__PeerHello *h)
         l->admission->check = node_address_check_origin(l, h->advertised_host, on_address_checked);
 }
 
-bool node_admission_defer(struct node_link *l, const Kvorum__PeerHello *h)
+bool node_peer_admission_defer(struct node_link *l, const Kvorum__PeerHello *h)
 {
     KB_ASSERT(!l->dialled);
     if (l->admission != NULL)
         return false;
-    struct node_admission *a = admission_of(l);
+    struct node_peer_admission *a = admission_of(l);
     enum node_realm_id realm = realm_of(l, h);
     /* The controller's credentials are at least as strong as the brokers'. */
     if (realm == NODE_REALM_INTER_BROKER && !l->shared_port && !can_request(l, h, realm))
@@ -129,7 +129,7 @@ bool node_admission_defer(struct node_link *l, const Kvorum__PeerHello *h)
     return true;
 }
 
-bool node_admission_is_waiting(const struct node_link *l)
+bool node_peer_admission_is_waiting(const struct node_link *l)
 {
     return l->admission != NULL && l->admission->hello.size > 0;
 }
@@ -152,7 +152,7 @@ static void begin_login(struct node_link *l, const Kvorum__PeerLogin *request)
         node_link_hello_failed(l, "it asks for a login that this node has not offered");
 }
 
-void node_admission_take_login(struct node_link *l, const Kvorum__PeerLogin *m)
+void node_peer_admission_take_login(struct node_link *l, const Kvorum__PeerLogin *m)
 {
     struct node_peer_login *login = l->admission != NULL ? l->admission->login : NULL;
     KB_ASSERT(l->state != NODE_LINK_OPEN);
@@ -259,8 +259,8 @@ static void note_refusal(struct node_link *l, int32_t node_id, const char *why)
                               l->remote_host, why);
 }
 
-const char *node_admission_refusal(struct node_link *l, const Kvorum__PeerHello *h,
-                                   char text[NODE_HELLO_REFUSAL_SIZE])
+const char *node_peer_admission_refusal(struct node_link *l, const Kvorum__PeerHello *h,
+                                        char text[NODE_HELLO_REFUSAL_SIZE])
 {
     (void)admission_of(l);
     const char *why = decide(l, h, text);
@@ -270,7 +270,7 @@ const char *node_admission_refusal(struct node_link *l, const Kvorum__PeerHello 
     return why;
 }
 
-void node_admission_tick(struct node *n, uint64_t now_ms)
+void node_peer_admission_tick(struct node *n, uint64_t now_ms)
 {
     if (n->network->refusing_since_ms == 0 || now_ms < n->network->refused_ms + NOTICE_KEPT_MS)
         return;
@@ -278,9 +278,9 @@ void node_admission_tick(struct node *n, uint64_t now_ms)
     (void)node_notice_clear(n, REFUSED_NOTICE);
 }
 
-void node_admission_release(struct node_link *l)
+void node_peer_admission_release(struct node_link *l)
 {
-    struct node_admission *a = l->admission;
+    struct node_peer_admission *a = l->admission;
     char key[NOTICE_KEY_SIZE];
     if (a == NULL)
         return;

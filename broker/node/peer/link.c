@@ -1,4 +1,4 @@
-/* Links between brokers: dialling, hellos, requests and answers, and the evidence of rule 7.2. */
+/* Links between brokers: dialling, accepting and closing them, and the evidence of rule 7.2. */
 #include <stdio.h>
 
 #include "broker/node/peer/admission.h"
@@ -12,9 +12,6 @@
 
 enum {
     CONNECT_TIMEOUT_MS = 1000,
-    HELLO_TIMEOUT_MS = 2000,
-    /* On a busy machine, giving up early would only queue more handshakes behind the first. */
-    SECURED_HELLO_TIMEOUT_MS = 10000,
     PING_MS = 150,
     HELLO_AGAIN_MS = 500,  /* a broker without a vote asks whether the cluster is founded by now */
     SILENT_LINK_MS = 3000, /* a link that owes us an answer this long is half-open */
@@ -54,7 +51,7 @@ static void redial_data(void *arg)
     link_dial(arg, NODE_DATA);
 }
 
-static void peer_judge_dead(struct node_peer *p, const char *why)
+void node_peer_judge_dead(struct node_peer *p, const char *why)
 {
     if (p->dead)
         return;
@@ -70,10 +67,10 @@ static void grace_over(void *arg)
     struct node_peer *p = arg;
     if (p->closed_ms == 0 || p->accepting)
         return;
-    peer_judge_dead(p, "no_answer");
+    node_peer_judge_dead(p, "no_answer");
 }
 
-static struct node_peer *peer_new(struct node *n, int32_t id)
+struct node_peer *node_peer_new(struct node *n, int32_t id)
 {
     struct node_peer *p = kb_new(struct node_peer);
     p->node = n;
@@ -92,7 +89,7 @@ struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, ui
     if (p == NULL && host == NULL)
         return NULL;
     if (p == NULL)
-        p = peer_new(n, id);
+        p = node_peer_new(n, id);
     if (host != NULL && (p->host == NULL || strcmp(p->host, host) != 0 || p->port != port)) {
         (void)kb_free(p->host);
         p->host = kb_strdup(host);
@@ -152,60 +149,7 @@ struct node_link *node_peer_link_by_serial(struct node_peer *p, uint64_t serial)
     return NULL;
 }
 
-/* ---- the hello ---------------------------------------------------------------------------------
- */
-
-static void send_hello(struct node_link *l, const char *refusal)
-{
-    struct node_hello h;
-    node_hello_fill(l->node, l->purpose, &h);
-    h.body.has_link_number = 1;
-    h.body.link_number = l->number;
-    h.body.has_to_node_id = l->dialled;
-    h.body.to_node_id = l->peer_id;
-    h.body.refusal = kc_str(refusal);
-    if (refusal != NULL)
-        h.body.incarnation = l->node->process_id;
-    else if (l->shared_port)
-        node_shared_port_sign(l->node, l->peer_id, &h.body);
-    node_link_send(l, &h.message, NULL);
-}
-
-/* What a valid hello says about its sender, on either side. */
-static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__PeerHello *h)
-{
-    uint64_t former = p->incarnation;
-    l->peer_id = p->id;
-    l->peer_incarnation = h->incarnation;
-    l->peer_broker_epoch = h->broker_epoch;
-    l->peer_founding_id = h->founding_id;
-    p->supported = l->peer_supported = node_hello_supported(h);
-    memcpy(l->peer_directory.bytes, h->directory_id.data, sizeof(l->peer_directory.bytes));
-    KB_ASSERT(l->state == NODE_LINK_HELLO);
-    l->state = NODE_LINK_OPEN;
-    l->heard_ms = node_now(l->node);
-    l->hello_took_ms = l->heard_ms - l->opened_ms;
-    p->heard_ms = l->heard_ms;
-    if (!p->has_directory || !kb_uuid_equal(&p->directory, &l->peer_directory))
-        p->directory_since_ms = p->heard_ms;
-    p->directory = l->peer_directory;
-    p->has_directory = true;
-    p->wants_vote = h->voter;
-    (void)snprintf(p->console_url, sizeof(p->console_url), "%s",
-                   h->console_url != NULL ? h->console_url : "");
-    p->blank = h->cluster_id == NULL;
-    if (former != 0 && former != h->incarnation && !p->dead && p->closed_ms != 0)
-        peer_judge_dead(p, "new_incarnation");
-    if (former != h->incarnation) /* it was waiting for the former process */
-        kb_timer_cancel(p->grace);
-    p->incarnation = h->incarnation;
-    p->dead = false;
-    node_discovery_hello(p->node, h);
-    p->node->network->handler->hello(p->node, p, h);
-}
-
-/* ---- accepting
- * ----------------------------------------------------------------------------------- */
+/* ---- frames ---- */
 
 static void link_close(struct node_link *l)
 {
@@ -213,146 +157,16 @@ static void link_close(struct node_link *l)
         kb_conn_close(l->conn);
 }
 
-static void refuse(struct node_link *l, const char *why)
-{
-    kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
-                     "event=hello_refused peer=%d why=\"%s\"", l->peer_id, why);
-    send_hello(l, why);
-    kb_conn_close_after_send(l->conn);
-}
-
-/* Rules 1.3 and 1.4: which of two links of one broker is served. NULL = the new one. */
-static const char *displacement_refusal(struct node_peer *p, const Kvorum__PeerHello *h,
-                                        uint64_t now_ms)
-{
-    struct node_link *control = p->accepted[NODE_CONTROL];
-    bool control_lives = control != NULL && control->state == NODE_LINK_OPEN &&
-                         now_ms - control->heard_ms < p->node->config.times.broker_session;
-    if (control_lives && control->peer_incarnation != h->incarnation &&
-        !KB_MUTANT("second-process-displaces-first"))
-        return "another incarnation of this node id is connected";
-    struct node_link *same = p->accepted[h->purpose];
-    if (same != NULL && same->peer_incarnation == h->incarnation && same->number >= h->link_number)
-        return "a newer link is open";
-    return NULL;
-}
-
-static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
-{
-    struct node *n = l->node;
-    char text[NODE_HELLO_REFUSAL_SIZE];
-    if (h->has_to_node_id && h->to_node_id == NODE_HELLO_PROBE) {
-        send_hello(l, "a probe");
-        kb_conn_close_after_send(l->conn);
-        return;
-    }
-    const char *why = node_hello_refusal(n, h, text);
-    l->peer_id = h->has_node_id ? h->node_id : -1;
-    if (why == NULL && node_admission_defer(l, h))
-        return;
-    if (why == NULL)
-        why = node_admission_refusal(l, h, text);
-    if (why == NULL && node_peers_count(n) >= NODE_BROKERS_MAX &&
-        node_peer_find(n, h->node_id) == NULL) {
-        node_limit_hit(n, NODE_LIMIT_BROKERS, NODE_BROKERS_MAX, NULL);
-        why = "too many brokers";
-    }
-    if (why != NULL) {
-        refuse(l, why);
-        return;
-    }
-    struct node_peer *p = node_peer_find(n, h->node_id);
-    if (p == NULL)
-        p = peer_new(n, h->node_id);
-    why = displacement_refusal(p, h, node_now(n));
-    if (why != NULL) {
-        refuse(l, why);
-        return;
-    }
-    l->purpose = (enum node_purpose)h->purpose;
-    l->number = h->link_number;
-    struct node_link *former = p->accepted[l->purpose];
-    p->accepted[l->purpose] = l;
-    if (former != NULL && !KB_MUTANT("replaced-link-served"))
-        link_close(former); /* what arrives on it from now on is void */
-    peer_learn(p, l, h);
-    send_hello(l, NULL);
-    n->network->handler->opened(n, p, l);
-}
-
-void node_link_resume_hello(struct node_link *l, const Kvorum__PeerHello *h)
-{
-    KB_ASSERT(l->state == NODE_LINK_HELLO);
-    if (!l->node->network->links_stopped)
-        accept_hello(l, h);
-}
-
-/* ---- frames
- * ---------------------------------------------------------------------------------------- */
-
-void node_link_hello_failed(struct node_link *l, const char *why)
-{
-    struct node_peer *p = node_peer_find(l->node, l->peer_id);
-    KB_ASSERT(l->dialled);
-    (void)snprintf(p->refusal, sizeof(p->refusal), "%.250s", why);
-    p->refusal_ms = node_now(l->node);
-    kb_log_rate_warn(&l->node->link_rate, node_now(l->node), "link",
-                     "event=hello_failed peer=%d why=\"%s\"", l->peer_id, p->refusal);
-    link_close(l);
-}
-
-static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
-{
-    struct node_peer *p = node_peer_find(l->node, l->peer_id);
-    char text[NODE_HELLO_REFUSAL_SIZE];
-    const char *why = node_hello_refusal(l->node, h, text);
-    if (why == NULL && h->node_id != l->peer_id)
-        why = "another node id answers at this address";
-    if (h->refusal != NULL)
-        why = h->refusal;
-    if (why == NULL)
-        why = node_admission_refusal(l, h, text);
-    if (why != NULL) {
-        node_link_hello_failed(l, why);
-        return;
-    }
-    if (!l->shared_port)
-        node_transport_works(l->node, l->listener);
-    p->refusal_ms = 0;
-    p->redial_ms[l->purpose] = 0;
-    node_route_opened(p, l->purpose);
-    peer_learn(p, l, h);
-    if (l->purpose == NODE_CONTROL) {
-        p->closed_ms = 0;
-        p->refused = false;
-        p->accepting = false;
-        kb_timer_cancel(p->grace);
-    }
-    l->node->network->handler->opened(l->node, p, l);
-}
-
-static void take_hello(struct node_link *l, Kvorum__PeerHello h)
-{
-    bool refusal = l->dialled && h.refusal != NULL;
-    if (l->state == NODE_LINK_OPEN || node_admission_is_waiting(l) ||
-        (l->shared_port && !refusal && !node_shared_port_verify(l->node, &h)))
-        link_close(l);
-    else if (l->dialled)
-        dialled_hello(l, &h);
-    else
-        accept_hello(l, &h);
-}
-
 static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, struct kb_block *frame,
                          struct kb_view payload)
 {
     struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
     if (m->body_case == KVORUM__PEER_MESSAGE__BODY_HELLO) {
-        take_hello(l, *m->hello);
+        node_link_take_hello(l, *m->hello);
         return;
     }
     if (m->body_case == KVORUM__PEER_MESSAGE__BODY_LOGIN && l->state == NODE_LINK_HELLO) {
-        node_admission_take_login(l, m->login);
+        node_peer_admission_take_login(l, m->login);
         return;
     }
     if (l->state != NODE_LINK_OPEN || p == NULL) {
@@ -422,7 +236,7 @@ static void control_evidence(struct node_peer *p, enum kb_close_reason reason, b
     if (reason == KB_CLOSE_REFUSED) {
         p->refused = true;
         if (p->incarnation != 0 && p->closed_ms != 0)
-            peer_judge_dead(p, "refused");
+            node_peer_judge_dead(p, "refused");
         return;
     }
     if (was_open && reason == KB_CLOSE_PEER) {
@@ -461,7 +275,7 @@ void node_peer_drop_address(struct node_peer *p)
 
 static void link_free(struct node_link *l)
 {
-    node_admission_release(l);
+    node_peer_admission_release(l);
     kb_map_release(&l->calls);
     (void)kb_free(l);
 }
@@ -536,7 +350,7 @@ static void on_open(struct kb_conn *conn, void *user)
         p->accepting = true;
         l->node->network->handler->connected(l->node, p);
     }
-    send_hello(l, NULL);
+    node_link_send_hello(l, NULL);
 }
 
 static const struct kb_conn_handler link_handler = {
@@ -656,8 +470,10 @@ static void link_check(struct node_link *l, uint64_t now_ms)
     if (l->conn == NULL || l->state == NODE_LINK_CLOSED || l->state == NODE_LINK_CONNECTING)
         return;
     if (l->state == NODE_LINK_HELLO) {
-        bool secured = l->admission != NULL || node_transport_has_tls(l->node, l->listener);
-        if (now_ms - l->opened_ms > (secured ? SECURED_HELLO_TIMEOUT_MS : HELLO_TIMEOUT_MS))
+        uint64_t timeout_ms = l->admission != NULL
+                                  ? NODE_SECURED_HELLO_TIMEOUT_MS
+                                  : node_transport_hello_timeout_ms(l->node, l->listener);
+        if (now_ms - l->opened_ms > timeout_ms)
             link_close(l);
         return;
     }
@@ -687,7 +503,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     struct node_link *l = NULL;
     bool pings = now_ms - n->network->pinged_ms >= PING_MS;
     node_discovery_tick(n, now_ms);
-    node_admission_tick(n, now_ms);
+    node_peer_admission_tick(n, now_ms);
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (gap_ms > 0 && p->heard_ms != 0)
             p->heard_ms += gap_ms;

@@ -45,7 +45,7 @@ struct node_link {
     bool from_controller; /* accepted from a dedicated controller: no replication */
     const char *listener; /* dialled: whose TLS settings apply; NULL = plaintext */
     char remote_host[48]; /* accepted: the numeric address */
-    struct node_admission *admission; /* admission.c; may be NULL */
+    struct node_peer_admission *admission; /* admission.c; may be NULL */
     uint64_t opened_ms;
     uint64_t hello_took_ms;
     uint64_t heard_ms;      /* last frame */

@@ -91,7 +91,7 @@ static void find_credential(void *arg, struct ks_credential *c)
     bool listed = node_peer_security_lists(node_peer_security_of(&n->config), c->user);
     if (found == NULL && listed)
         found = find_scram_user(x, c);
-    ks_scram_make_decoy(c, n->incarnation);
+    ks_scram_make_decoy(c, n->network->decoy_secret);
     c->iterations = KS_ITERATIONS_MIN;
     if (found != NULL)
         *c = *found;
@@ -106,6 +106,8 @@ struct node_peer_login *node_peer_login_request(struct node_link *l, enum node_r
     struct node_peer_login *x = login_new(l, realm);
     Kvorum__PeerLogin body = KVORUM__PEER_LOGIN__INIT;
     KB_ASSERT(!l->dialled);
+    if (l->node->network->decoy_secret == 0)
+        l->node->network->decoy_secret = kb_env_random_u64(l->node->env) | 1;
     x->exchange = (struct ks_exchange){.mechanism = node_realm_scram(x->realm),
                                        .nonce = (const char *)x->nonce.data,
                                        .find_credential = find_credential,

@@ -22,6 +22,7 @@ struct node_network {
     struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
 
     struct kb_log_rate login_rate; /* login.c */
+    uint64_t decoy_secret;         /* makes the salts of unknown users; 0 until the first login */
     uint64_t refusing_since_ms;    /* admission.c; 0 = it has refused no node lately */
     uint64_t refused_ms;
     bool voters_use_tls; /* transport.c */
@@ -34,7 +35,14 @@ void node_link_ping(struct node_link *l, uint64_t sequence);
 /* If this node leads, tell a broker that has not connected to it: it may not know of this voter. */
 void node_peer_announce_leader(struct node_peer *p);
 
-/* link.c: decide on the hello that admission.c has deferred. */
+/* link.c */
+struct node_peer *node_peer_new(struct node *n, int32_t id);
+void node_peer_judge_dead(struct node_peer *p, const char *why); /* rule 7.2; static text */
+
+/* handshake.c. refusal is NULL unless this side will not talk. */
+void node_link_send_hello(struct node_link *l, const char *refusal);
+void node_link_take_hello(struct node_link *l, Kvorum__PeerHello h);
+/* Decide on the hello that admission.c has deferred. */
 void node_link_resume_hello(struct node_link *l, const Kvorum__PeerHello *h);
 /* Close a dialled link that is not open, and keep the reason for `status`. */
 void node_link_hello_failed(struct node_link *l, const char *why);

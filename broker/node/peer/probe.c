@@ -2,9 +2,10 @@
 
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/peer/transport.h"
 
 enum {
-    TIMEOUT_MS = 2000,
+    CONNECT_TIMEOUT_MS = 1000,
     FRAME_BYTES_MAX = 1 << 20,
 };
 
@@ -61,6 +62,8 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
 {
     struct node_probe *p = user;
     p->conn = NULL;
+    if (p->fn != NULL)
+        node_transport_failed(p->node, p->listener, reason);
     report(p, &(struct node_probe_result){.reason = reason});
 }
 
@@ -72,11 +75,15 @@ void node_probe_start(struct node_probe *p, struct node *n, const char *host, ui
     const struct kb_conn_options options = {.frame_bytes_max = FRAME_BYTES_MAX,
                                             .send_high_bytes = FRAME_BYTES_MAX,
                                             .control = true,
-                                            .listener = n->controller_listener->name};
+                                            .listener = node_transport_listener(n)};
     KB_ASSERT(p->conn == NULL);
-    *p = (struct node_probe){
-        .node = n, .deadline_ms = node_now(n) + TIMEOUT_MS, .fn = fn, .arg = arg};
-    p->conn = kb_env_connect(n->env, host, port, TIMEOUT_MS / 2, &options, &handler, p);
+    *p = (struct node_probe){.node = n,
+                             .listener = options.listener,
+                             .deadline_ms = node_now(n) +
+                                            node_transport_hello_timeout_ms(n, options.listener),
+                             .fn = fn,
+                             .arg = arg};
+    p->conn = kb_env_connect(n->env, host, port, CONNECT_TIMEOUT_MS, &options, &handler, p);
 }
 
 bool node_probe_tick(struct node_probe *p, uint64_t now_ms)

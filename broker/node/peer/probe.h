@@ -20,6 +20,7 @@ typedef void node_probe_fn(void *arg, const struct node_probe_result *result);
 struct node_probe {
     struct node *node;
     struct kb_conn *conn; /* NULL unless it runs */
+    const char *listener; /* whose TLS settings apply */
     uint64_t deadline_ms;
     node_probe_fn *fn; /* NULL once it has been called */
     void *arg;

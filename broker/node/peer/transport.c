@@ -15,13 +15,14 @@ const char *node_transport_listener(const struct node *n)
                                       : n->controller_listener->name;
 }
 
-bool node_transport_has_tls(const struct node *n, const char *listener)
+uint64_t node_transport_hello_timeout_ms(const struct node *n, const char *listener)
 {
     for (size_t i = 0; i < n->config.listeners_count && listener != NULL; i++) {
-        if (strcmp(n->config.listeners[i].name, listener) == 0)
-            return node_protocol_has_tls(n->config.listeners[i].protocol);
+        const struct node_listener_config *l = &n->config.listeners[i];
+        if (strcmp(l->name, listener) == 0 && node_protocol_has_tls(l->protocol))
+            return NODE_SECURED_HELLO_TIMEOUT_MS;
     }
-    return false;
+    return NODE_HELLO_TIMEOUT_MS;
 }
 
 bool node_transport_is_for_controllers_only(const struct node *n, const char *listener)

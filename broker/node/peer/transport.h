@@ -11,10 +11,16 @@
 
 #include "broker/node/base/state.h"
 
+enum {
+    NODE_HELLO_TIMEOUT_MS = 2000,
+    /* On a busy machine, giving up early would only queue more handshakes behind the first. */
+    NODE_SECURED_HELLO_TIMEOUT_MS = 10000,
+};
+
 /* The kb_conn_options.listener for the next connection. Borrowed from the configuration. */
 const char *node_transport_listener(const struct node *n);
-/* Whether the listener of that name (may be NULL) has TLS. */
-bool node_transport_has_tls(const struct node *n, const char *listener);
+/* How long to wait for a hello on a connection with that listener's settings (may be NULL). */
+uint64_t node_transport_hello_timeout_ms(const struct node *n, const char *listener);
 /* Whether that listener says plaintext, although replication must be encrypted. */
 bool node_transport_is_for_controllers_only(const struct node *n, const char *listener);
 /* A connection with that listener's settings ended before the other side had sent a frame. */

@@ -303,6 +303,13 @@ void scenario_start(struct scenario *s, uint64_t seed)
     scenario_start_nodes(s, seed, 3);
 }
 
+static void adjust(void *arg, uint32_t node, struct node_config *config)
+{
+    const struct scenario *s = arg;
+    if (s->adjust != NULL)
+        s->adjust(node, config);
+}
+
 void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
 {
     struct sim_cluster_options o = {.checks = &s->checks, .topics = &s->topics, .nodes = nodes};
@@ -313,6 +320,8 @@ void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
         kb_log_set_sink(log_line, s, KB_LOG_INFO);
     else
         kb_log_set_sink(no_line, NULL, KB_LOG_ERROR);
+    o.adjust = adjust;
+    o.adjust_arg = s;
     o.apis = api_table(&o.apis_count);
     s->cluster = sim_cluster_new(s->world, &o);
     s->client_env = sim_world_add_env(s->world, "client1");

@@ -22,6 +22,8 @@ struct scenario {
     uint32_t nodes;
     int16_t errors[8];   /* of the last answer, as its reader left them */
     int64_t base_offset; /* of the last record produced */
+    /* Changes the configuration of a node, from 0, at its later starts. May be NULL. */
+    void (*adjust)(uint32_t node, struct node_config *config);
 };
 
 /* On every node's disk. */

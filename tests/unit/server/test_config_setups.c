@@ -12,7 +12,7 @@ START_TEST(environment__bitnami_names_are_read)
               "node 2;|voter 3@c:9093;|[cluster.id=shop]|!warning");
     check_env("KAFKA_CFG_NODE_ID=2|KAFKA_NODE_ID=3", "node 3;|to different values");
     check_env("KAFKA_NODE_ID=3|KAFKA_CFG_NODE_ID=2", "node 3;|to different values");
-    check_env("KAFKA_CONTROLLER_PASSWORD=secret", "no effect here: controller.password|!secret");
+    check_env("KAFKA_CONTROLLER_PASSWORD=secret", "[controller.password=secret]|!warning");
 }
 END_TEST
 
