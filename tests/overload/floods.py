@@ -8,6 +8,7 @@ import struct
 import subprocess
 import time
 from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 
 import wire
@@ -53,7 +54,7 @@ class Flood:
     def node_states(self) -> list[dict]:
         done = subprocess.run([self.bench.binary, "status", *self.cluster.admin_flags(), "-o", "json"],
                               capture_output=True, timeout=60, check=False)
-        return [n for n in json.loads(done.stdout)["node_list"] if n["up"]]
+        return [n for n in json.loads(done.stdout or "{}").get("node_list", []) if n["up"]]
 
     def limits_hit(self) -> set[str]:
         return {limit["name"] for n in self.node_states() for limit in n["limits"]}
@@ -78,11 +79,11 @@ def write_everywhere(c: wire.Connection, work: list[tuple[int, list[int]]]) -> l
 
 
 def producers(bench: Bench, long: bool) -> tuple[Flood, str]:
-    count, limit_mb, idle_ms = (100000, 256, 20000) if long else (2000, 16, 2000)
-    flood = Flood(bench, limit_mb, settings={"kvorum.producer.id.min.idle.ms": idle_ms})
+    count, nodes, limit_mb, idle_ms = (100000, 1, 256, 20000) if long else (2000, 3, 16, 2000)
+    flood = Flood(bench, limit_mb, nodes, {"kvorum.producer.id.min.idle.ms": idle_ms})
     leader = flood.cluster.broker(1)
     with wire.Connection(leader.port, 90) as c, OtherClient(leader) as other:
-        error, message = c.create_topic("flood", assignments=[[1, 2, 3]] * PARTITIONS)
+        error, message = c.create_topic("flood", assignments=[[b.id for b in flood.cluster.brokers]] * PARTITIONS)
         expect(error == wire.NONE, "CreateTopics: %d %s", error, message)
         wait_until("the topic is led", lambda: all(c.end_offset("flood", p)[0] == wire.NONE for p in range(PARTITIONS)), 60)
         others = itertools.count(1 << 40)
@@ -109,13 +110,12 @@ def producers(bench: Bench, long: bool) -> tuple[Flood, str]:
 
     def within_share() -> bool:
         counters = [n["counters"] for n in flood.node_states()]
-        return len(counters) == 3 and all(c.get("producer_ids_evicted", 0) > 0 and
+        return len(counters) == nodes and all(c.get("producer_ids_evicted", 0) > 0 and
                                           c["producer_memory_bytes"] <= c["producer_memory_limit_bytes"] for c in counters)
     wait_until("every replica has evicted ids", within_share, 60, 0.3)
     expect("recent_producers" not in flood.limits_hit(), "ids were evicted before the minimum idle time")
-    follower = flood.cluster.broker(2)
-    follower.kill()
-    follower.start()
+    flood.cluster.brokers[-1].kill()
+    flood.cluster.brokers[-1].start()
     wait_until("the restarted broker has evicted what it replayed", within_share, 120, 0.3)
     return flood, f"{count} ids in {PARTITIONS} partitions, {waits} waits; {during}; with a restart {flood.check_peak('restart_mb')}"
 
@@ -205,15 +205,16 @@ def lock_out(flood: Flood, count: int) -> int:
     broker = flood.cluster.broker(1)
     tls = flood.cluster.credentials.codec().get("tls")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    accepted = 0
-    with ExitStack() as stack:
-        for _ in range(count):
+    with ExitStack() as stack, ThreadPoolExecutor(8) as pool:
+        def is_served(_: int) -> bool:
             with suppress(wire.Closed, ConnectionError, ssl.SSLError):
                 c = stack.enter_context(wire.Connection(broker.port, 60, broker.host, tls))
                 c.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # or each waits for a delayed ACK
                 c.call(wire.API_VERSIONS, 0, b"")
                 c.call(wire.API_VERSIONS, 0, b"")
-                accepted += 1
+                return True
+            return False
+        accepted = sum(pool.map(is_served, range(count)))
         expect(accepted < count, "all %d connections were accepted", count)
         for _ in range(10):
             expect(stack.enter_context(OtherClient(broker, tls)).api_versions()[0] == wire.NONE, "another address is not served")

@@ -113,8 +113,12 @@ static size_t evict(struct node *n, uint64_t idle_ms, size_t total_bytes, size_t
     uint64_t now_ms = node_now(n);
     size_t gone = 0;
     for (struct node_partition *p = node_partition_first(n); p; p = node_partition_next(p)) {
-        if (state_of(p) != NULL)
-            gone += log_producers_evict(state_of(p), now_ms, idle_ms, log_bytes, ids_per_log);
+        if (state_of(p) == NULL)
+            continue;
+        size_t count = log_producers_evict(state_of(p), now_ms, idle_ms, log_bytes, ids_per_log);
+        if (count > 0) /* during recovery there is no tick that would */
+            log_producers_shrink(state_of(p));
+        gone += count;
     }
     s->evicted += gone;
     if (gone > 0)

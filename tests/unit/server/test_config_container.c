@@ -104,6 +104,17 @@ START_TEST(memory__fits_the_cgroup)
 }
 END_TEST
 
+START_TEST(memory__of_connections_follows_the_other_limits)
+{
+    static const char limit[] = "proc/self/cgroup=0::/\n|sys/fs/cgroup/memory.max=268435456\n";
+    CHECK_SETUP("KAFKA_KVORUM_MEMORY_MAX_BYTES=67108864",
+                .expect = "[kvorum.connections.memory.max.bytes=67108864]");
+    CHECK_SETUP(.files = limit, .expect = "[kvorum.connections.memory.max.bytes=46137344]");
+    CHECK_SETUP("KAFKA_MAX_CONNECTIONS=20000", .files = limit,
+                .expect = "[kvorum.connections.memory.max.bytes=573440000]");
+}
+END_TEST
+
 START_TEST(memory__leaves_room_for_the_console)
 {
     static const char limit[] = "proc/self/cgroup=0::/\n|sys/fs/cgroup/memory.max=268435456\n";
@@ -172,5 +183,6 @@ UNIT_MAIN("config_container", directory__is_the_mounted_volume,
           directory__any_setting_beats_the_image, directory__existing_data_is_never_abandoned,
           mounted_file__is_read_below_the_environment,
           advertised__is_localhost_for_a_single_broker_without_listeners, memory__fits_the_cgroup,
-          memory__leaves_room_for_the_console, sample__counts_once_it_is_edited,
-          upgrade__never_shortens_retention, upgrade__keeps_the_identity_of_the_directory)
+          memory__of_connections_follows_the_other_limits, memory__leaves_room_for_the_console,
+          sample__counts_once_it_is_edited, upgrade__never_shortens_retention,
+          upgrade__keeps_the_identity_of_the_directory)
