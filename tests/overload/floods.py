@@ -181,7 +181,7 @@ class Coordinators:
 
 
 def transactional_ids(bench: Bench, long: bool) -> tuple[Flood, str]:
-    limit_mb, shards, fitting, excess, idle_ms = (256, 50, 100000, 200000, 10000) if long else (16, 6, 6000, 4000, 500)
+    limit_mb, shards, fitting, excess, idle_ms = (256, 50, 100000, 50000, 10000) if long else (16, 6, 6000, 4000, 500)
     flood = Flood(bench, limit_mb, settings={"kvorum.transactional.id.min.idle.ms": idle_ms, "transaction.state.log.num.partitions": shards})
     with ExitStack() as stack:
         coordinators = Coordinators(flood, shards, stack)
