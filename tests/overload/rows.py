@@ -8,10 +8,11 @@ import time
 import crowd
 import wire
 from crowd import Crowd
+from layouts import PLAINTEXT
 from load import expect, wait_until
 import disk
 from members import Members, coordinators
-from runner import Scenario
+from runner import Scenario, runs_on
 from watch import MB, Watch
 from wire import Connection
 
@@ -114,6 +115,7 @@ def large_batch():
 
 
 @row("idle", True, "thousands of connections that say nothing")
+@runs_on(PLAINTEXT)
 def idle(bench, long):
     count = 5200 if long else 2000
     stage = Stage(bench)
@@ -277,6 +279,7 @@ def topics(bench, long):
 
 
 @row("descriptors", True, "more clients than descriptors")
+@runs_on(PLAINTEXT)
 def few_descriptors(bench, long):
     stage = Stage(bench, wrap=lambda broker: ["prlimit", "--nofile=512:512"])
     for node in (1, 2, 3):
