@@ -245,6 +245,20 @@ static bool late_topic_synced(struct scenario *s)
            log_durable_offset(n->quorum->log) == log_end_offset(n->quorum->log);
 }
 
+/* Returns whether the victim's last records are above its persisted mark. */
+static bool begin_with_late_topic(struct scenario *s, uint64_t seed)
+{
+    begin(s, seed);
+    /* Marks are saved at each full second. */
+    scenario_run_for(s, 1300 - sim_world_now_us(s->world) / 1000 % 1000);
+    ck_assert_int_eq(scenario_create(s, "late"), KW_NONE);
+    scenario_until(s, late_topic_synced, 1000, "the victim has synced the new records");
+    /* The response waits for the new leader, which has saved its marks by then. */
+    const struct meta_topic *late = meta_image_topic(sim_cluster_node(s->cluster, victim)->image,
+                                                     "late");
+    return late->partitions[0]->leader != (int32_t)victim + 1;
+}
+
 /* A start that cuts the log and dies leaves a sound end: the next one must wait as long for those
  * whose logs are whole. */
 START_TEST(log__a_cut_is_known_until_it_is_made_good)
@@ -252,11 +266,10 @@ START_TEST(log__a_cut_is_known_until_it_is_made_good)
     struct scenario s;
     struct find f;
     struct kb_view v;
-    begin(&s, 14);
-    /* Nothing of what comes is below a persisted mark: marks are saved at each full second. */
-    scenario_run_for(&s, 1300 - sim_world_now_us(s.world) / 1000 % 1000);
-    ck_assert_int_eq(scenario_create(&s, "late"), KW_NONE);
-    scenario_until(&s, late_topic_synced, 1000, "the victim has synced the new records");
+    for (uint64_t seed = 14; !begin_with_late_topic(&s, seed); seed++) {
+        ck_assert_uint_lt(seed, 30);
+        scenario_end(&s);
+    }
     for (uint32_t i = 0; i < 3; i++)
         end_life(&s, i, true);
     const char *path = file_of(&s, &f, ".log");
