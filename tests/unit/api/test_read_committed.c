@@ -57,8 +57,9 @@ static void on_response(void *arg, const void *response)
         t->error = r->topics[0].partitions[0].error_code;
     } else if (t->api == KW_API_OFFSET_FETCH) {
         const struct kw_offset_fetch_response *r = response;
-        t->error = r->topics[0].partitions[0].error_code;
-        t->offset = r->topics[0].partitions[0].committed_offset;
+        bool refused = r->error_code != KW_NONE; /* then it names no partitions */
+        t->error = refused ? r->error_code : r->topics[0].partitions[0].error_code;
+        t->offset = refused ? -1 : r->topics[0].partitions[0].committed_offset;
     } else if (t->api == KW_API_LIST_OFFSETS) {
         const struct kw_list_offsets_response *r = response;
         t->error = r->topics[0].partitions[0].error_code;
