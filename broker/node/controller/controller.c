@@ -440,8 +440,9 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     k->body.heartbeat.has_round = 1;
     k->body.heartbeat.round = q->round;
     k->body.heartbeat.unreachable_voters = k->unreachable_voters;
-    k->body.heartbeat.n_unreachable_voters = node_peers_unreachable_voters(n,
-                                                                           k->unreachable_voters);
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V5))
+        k->body.heartbeat.n_unreachable_voters =
+            node_peers_unreachable_voters(n, k->unreachable_voters);
     command_submit(k, &result);
     run_ticks(n);
 }

@@ -376,7 +376,7 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
     y->unreachable_voters_count = 0;
     for (size_t i = 0; i < r->n_unreachable_voters && i < NODE_VOTERS_MAX; i++)
         y->unreachable_voters[y->unreachable_voters_count++] = r->unreachable_voters[i];
-    if (y->leaving_ms != 0 && !r->fenced) { /* an older controller waits for the link to close */
+    if (y->leaving_ms != 0 && !r->fenced) { /* below level 5, the closed link fences it */
         stop_finish(n);
     } else if (y->want_stop && r->may_stop && y->may_stop_ms == 0) {
         y->may_stop_ms = node_now(n);
@@ -451,8 +451,10 @@ static void beat(struct node *n)
     q.want_unfence = y->epoch_durable && !y->want_stop && y->exit_ms == 0;
     q.has_want_stop = 1;
     q.want_stop = y->want_stop;
-    q.has_stopped = q.stopped = y->leaving_ms != 0;
-    q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V5)) {
+        q.has_stopped = q.stopped = y->leaving_ms != 0;
+        q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
+    }
     q.has_disk_stall_ms = 1;
     q.disk_stall_ms = stall_ms;
     q.has_disk_full = 1;
