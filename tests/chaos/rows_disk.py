@@ -8,6 +8,8 @@ import time
 import faults_disk
 import logs
 from rows_process import power_rounds
+from layouts import DEFAULT, LAYOUTS
+from runner import runs_on
 from stage import RETURNING_CLIENT, Rows, disk, expect, wait_until, wire
 
 SCRUB_MS = 20000  # row 41: closed segments are read so often
@@ -397,6 +399,7 @@ def flipped(bench, stage, victim, partition, closed=False):
 
 
 @row(39, "a flipped bit below the high watermark of a follower", times=4, long=20)
+@runs_on([DEFAULT, LAYOUTS["separate-plaintext"], LAYOUTS["separate-sasl"]])
 def flip_follower(bench, times):
     stage = bench.stage(nodes=5, assignments=[[1, 2, 3], [2, 1, 3]] * 3)
     for number in range(times):
