@@ -1,7 +1,9 @@
 /* Transactions on whole brokers. The coordinator and the partition's leader are not voters, so only
  * data links connect them. */
 #include "broker/api/txn_status.h"
+#include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
+#include "broker/node/partition/producers.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/transactions/producer.h"
 
@@ -443,6 +445,37 @@ START_TEST(expiry__does_not_wait_for_the_interval_of_offsets)
 }
 END_TEST
 
+static bool warns_of_aborted(const struct node *n)
+{
+    const struct node_notice *notice = n->notices;
+    while (notice != NULL && strcmp(notice->key, "aborted_transactions") != 0)
+        notice = notice->next;
+    return notice != NULL;
+}
+
+START_TEST(aborted_transactions__are_counted_and_reported)
+{
+    enum { ABORTS = 100 };
+    struct producer p = begin(true, 3);
+    struct node *leader = fleet_node(LEADER);
+    ck_assert_uint_eq(node_producers_stats(leader)->aborted_bytes, 0);
+    for (int i = 0; i < ABORTS; i++) {
+        ck_assert_int_eq(producer_write(&p), KW_NONE);
+        ck_assert_int_eq(producer_end(&p, false), KW_NONE);
+        fleet_run_for(100);
+    }
+    fleet_run_for(2000);
+    uint64_t bytes = node_producers_stats(leader)->aborted_bytes;
+    ck_assert_uint_ge(bytes, ABORTS * sizeof(struct log_aborted_txn));
+    ck_assert_uint_le(bytes, ABORTS * sizeof(struct log_aborted_txn) * 2);
+    ck_assert(!warns_of_aborted(leader));
+    leader->config.memory_max_bytes = bytes * 9; /* they now take over a tenth */
+    fleet_run_for(2000);
+    ck_assert(warns_of_aborted(leader));
+    end();
+}
+END_TEST
+
 START_TEST(memory_shares__always_add_up)
 {
     const struct node_config config = {.memory_max_bytes = 160000};
@@ -467,4 +500,5 @@ UNIT_MAIN("transactions_brokers", transactions__follow_each_other_without_a_retr
           commit__skips_a_deleted_topic_and_marks_the_offsets,
           add_partitions__takes_several_transactions, listings__apply_their_filters,
           unfinalized_cluster__refuses_and_names_the_command,
-          expiry__does_not_wait_for_the_interval_of_offsets, memory_shares__always_add_up)
+          expiry__does_not_wait_for_the_interval_of_offsets,
+          aborted_transactions__are_counted_and_reported, memory_shares__always_add_up)
