@@ -56,7 +56,7 @@ build() {
 
 # build_with_clang TARGET…: in $BUILD-fuzz, with sanitizers and the coverage that fuzzers go by.
 build_with_clang() {
-    need_packages clang libclang-rt-14-dev
+    need_packages clang libclang-rt-dev
     [ -f "$BUILD-fuzz/build.ninja" ] || CC=clang CXX=clang++ meson setup "$BUILD-fuzz" "$root" -Dfuzz=true -Db_lundef=false \
         -Db_sanitize=address,undefined "${QUICK_BUILD[@]}" >/dev/null
     ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
