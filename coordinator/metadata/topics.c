@@ -143,8 +143,7 @@ static struct meta_verdict check_name(struct creation *cr)
         return meta_refuse(cr->arena, KW_INVALID_TOPIC_EXCEPTION, "%s", why);
     if (strcmp(cr->name, META_LOG_TOPIC) == 0)
         return meta_refuse(cr->arena, KW_INVALID_REQUEST,
-                           "\"%s\" is the name of the cluster's own log. Choose another one.",
-                           cr->name);
+                           "Creation of internal topic %s is prohibited.", cr->name);
     if (meta_image_topic(cr->c->image, cr->name) != NULL)
         return meta_refuse(cr->arena, KW_TOPIC_ALREADY_EXISTS, "Topic '%s' already exists.",
                            cr->name);

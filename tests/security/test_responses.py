@@ -176,6 +176,7 @@ def test_messages_have_the_phrases_that_scripts_match(admin: Client) -> None:
     topic = create_topic(admin, "twice")
     for api, request, phrase in (
             ("CreateTopics", cases.create("twice"), "Topic 'twice' already exists."),
+            ("CreateTopics", cases.create("__cluster_metadata"), "Creation of internal topic __cluster_metadata is prohibited."),
             ("CreatePartitions", {"topics": [{"name": topic["name"], "count": 1, "assignments": None}], **cases.TIMEOUT}, "Topic already has 1 partition(s)."),
             ("CreateTopics", {"topics": [{"name": "wide", "num_partitions": 1, "replication_factor": 4}]}, "only 3 broker(s) are registered"),
             ("IncrementalAlterConfigs", cases.set_config(2, "twice", "nope", "1"), "Unknown topic config name: nope"),
