@@ -258,6 +258,20 @@ def brokers_that_advertise_one_address():
         wait_log(s.nodes[2], "event=address_shared")
 
 
+def wrong_advertised_client_address():
+    with site(1) as s:
+        [node] = s.nodes
+        combined(s, node, s.nodes, {"advertised.listeners": f"PLAINTEXT://public:{node.port}"})
+        s.set_hosts("127.0.0.55 public")
+        node.start()
+        warning = f"warning: node 1 advertises public:{node.port}, which "
+        s.wait_status(node, "HEALTHY", warning + "refuses connections from here")
+        s.set_hosts()
+        s.wait_status(node, "HEALTHY", warning + "does not resolve here")
+        s.set_hosts("127.0.0.1 public")
+        assert "advertises" not in s.admin(node, "status")
+
+
 def longer_list_of_voters():
     with site(3) as s:
         first = s.nodes[0]
@@ -357,7 +371,7 @@ SCENARIOS = [coordinator_stays_while_a_consumer_waits_for_stable_offsets, broker
              controller_listener_on_a_broker_whose_name_does_not_resolve, follower_that_cannot_reach_its_leader,
              voter_at_a_new_port, one_name_for_all_controllers, voters_whose_names_do_not_resolve,
              brokers_that_advertise_one_address, longer_list_of_voters, second_broker_of_a_zookeeper_cluster,
-             interval_of_leader_moves, brokers_link_despite_a_full_connection_limit]
+             interval_of_leader_moves, brokers_link_despite_a_full_connection_limit, wrong_advertised_client_address]
 
 
 def run(scenario):

@@ -119,6 +119,8 @@ def test_only_a_node_user_with_the_right_password_joins(nodes: type[Nodes]) -> N
     assert "event=registered" not in cluster.log(3)
     cluster.run(3, login("internal", "all", "wrong", "SCRAM-SHA-512"))
     cluster.wait_log(3, "the SASL login on listener INTERNAL failed")
+    wait_for(lambda: "cannot replicate from" in (shown := cluster.status()) and "advertised.listeners" not in shown,
+             "the login alone to be blamed", 40)
     cluster.run(3)
     cluster.replicates()
     assert not any("s3cret" in cluster.log(b.id) for b in cluster.nodes)
@@ -173,6 +175,7 @@ SEVERAL = {**SINGLE, "controller.quorum.voters": "1@localhost:9093,2@localhost:9
     ({**SINGLE, "sasl.mechanism.controller.protocol": "GSSAPI"}, 0, "admits no other node"),
     (SEVERAL, 2, "Set listener.name.controller.plain.sasl.jaas.config="),
     ({**SEVERAL, **login("controller", "node", "")}, 2, "no user name and password"),
+    ({**SEVERAL, **login("controller", "node", "${env:PW}")}, 2, "placeholder is not expanded"),
     ({**SEVERAL, "sasl.mechanism.controller.protocol": "OAUTHBEARER"}, 2, "Set it to PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"),
     ({**SEVERAL, "listener.name.controller.plain.sasl.jaas.config": 'x required password="s3cret"'}, 2, "line 1"),
     ({**SEVERAL, "controller.password": "s3cret", "kvorum.peer.users": "n2"}, 2, "must list principals"),
@@ -184,6 +187,19 @@ def test_settings(settings: Settings, code: int, message: str, tmp_path: Path) -
     result = check_config({"log.dirs": tmp_path, **settings})
     assert (result.returncode, message in result.stderr) == (code, True), result.stderr
     assert "s3cret" not in result.stderr + result.stdout
+
+
+@pytest.mark.parametrize("settings", [login("a", "node", "${file:/p:k}", "SCRAM-SHA-512"), {"inter.broker.password": "${PW}"}])
+def test_only_a_node_with_data_starts_with_a_placeholder_for_its_password(settings: Settings, tmp_path: Path) -> None:
+    broker = {**SEVERAL, "node.id": 4, "process.roles": "broker", "listeners": "A://localhost:9092", "log.dirs": tmp_path,
+              MAP: "A:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "controller.listener.names": "CONTROLLER",
+              "inter.broker.listener.name": "A", "sasl.enabled.mechanisms": "SCRAM-SHA-512", **login("controller", "node", "pw"), **settings}
+    for code in (2, 0):
+        result = check_config(broker)
+        assert result.returncode == code, result.stderr
+        assert "cannot be used: its ${...} placeholder is not expanded" in result.stderr and "no user name" not in result.stderr
+        (tmp_path / "kvorum.state").touch()
+        (tmp_path / "kvorum.settings").touch()
 
 
 # ---- TLS

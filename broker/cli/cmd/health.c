@@ -17,7 +17,7 @@ static json_t *reasons(const struct cli_cluster *c)
             continue; /* the problems name it */
         if (!cli_node_is_up(n))
             (void)json_array_append_new(
-                list, json_sprintf("node %d is down: %s", n->id, cli_result_text(n->result)));
+                list, json_sprintf("node %d is down: %s", n->id, cli_node_down_reason(n)));
         else if (strcmp(cli_node_state(n), "running") != 0)
             (void)json_array_append_new(list,
                                         json_sprintf("node %d is %s", n->id, cli_node_state(n)));

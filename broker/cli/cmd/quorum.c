@@ -194,7 +194,7 @@ static json_t *view_json(const struct cli_node *n, uint64_t newest)
     (void)json_object_set_new(o, "voter", json_boolean(n->voter));
     if (s == NULL) {
         if (!n->indirect)
-            (void)json_object_set_new(o, "error", json_string(cli_result_text(n->result)));
+            (void)json_object_set_new(o, "error", json_string(cli_node_down_reason(n)));
         return o;
     }
     uint64_t lag = newest > s->last_index ? newest - s->last_index : 0;
@@ -259,7 +259,7 @@ static void print_view(const struct cli_args *args, const struct cli_cluster *c,
     if (s == NULL) {
         cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s", n->id,
                       n->address_of >= 0 ? cli_node_state(n) : "DOWN", n->voter ? "voter" : "-",
-                      n->host != NULL ? n->host : "?", n->port, cli_result_text(n->result));
+                      n->host != NULL ? n->host : "?", n->port, cli_node_down_reason(n));
         cli_table_color(args, t, CLI_RED);
         return;
     }

@@ -12,7 +12,7 @@ static const char *absence_text(const struct cli_node *n)
         return "not in this cluster";
     if (n->address_of >= 0)
         return "another node has its address";
-    return n->refusal != NULL ? "handshake failed" : cli_result_text(n->result);
+    return n->refusal != NULL ? "handshake failed" : cli_node_down_reason(n);
 }
 
 static json_t *limits_json(const Kvorum__StatusResponse *s)
@@ -97,7 +97,9 @@ json_t *cli_status_json(const struct cli_cluster *c)
 
 static void print_json(const struct cli_args *args, const struct cli_cluster *c)
 {
-    cli_json_print(args, cli_status_json(c));
+    json_t *o = cli_status_json(c);
+    cli_reach_check_advertised(c, json_object_get(o, "warnings"));
+    cli_json_print(args, o);
 }
 
 static void print_quorum(const struct cli_args *args, const struct cli_cluster *c)
@@ -121,10 +123,10 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     char seen[32] = "now";
     const Kvorum__StatusResponse *s = n->status;
     const char *kind = n->controller_only ? " (controller only)" : "";
-    if (n->indirect) {
-        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t%s:%u\tby its peers%s", n->id,
-                      cli_node_state(n), cli_node_role(c, n), n->host != NULL ? n->host : "?",
-                      n->port, kind);
+    if (n->indirect || cli_node_denies(n)) {
+        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t%s:%u\t%s%s", n->id, cli_node_state(n),
+                      cli_node_role(c, n), n->host != NULL ? n->host : "?", n->port,
+                      n->indirect ? "by its peers" : "now, but denied", kind);
         return;
     }
     if (s == NULL) {
@@ -196,6 +198,7 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
         (void)fprintf(args->out, "%s\n", json_string_value(json_array_get(problems, i)));
     json_decref(problems);
     json_t *warnings = cli_cluster_warnings(c);
+    cli_reach_check_advertised(c, warnings);
     for (size_t i = 0; i < json_array_size(warnings); i++)
         (void)fprintf(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
     json_decref(warnings);

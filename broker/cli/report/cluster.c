@@ -96,6 +96,18 @@ static const Kvorum__StatusEndpoint *endpoint_of(const Kvorum__StatusBroker *b,
     return e != NULL && e->host != NULL ? e : NULL;
 }
 
+const Kvorum__StatusEndpoint *cli_node_advertised(const struct cli_node *n)
+{
+    for (size_t i = 0; n->status != NULL && i < n->status->n_brokers; i++) {
+        const Kvorum__StatusBroker *b = n->status->brokers[i];
+        if (b->node_id != n->id)
+            continue;
+        const char *listener = listener_of(n->status, n->port);
+        return listener != NULL || b->n_endpoints == 1 ? endpoint_of(b, listener) : NULL;
+    }
+    return NULL;
+}
+
 /* A process that is still joining may be a duplicate of the registered one. */
 static bool has_responded(const struct cli_cluster *c, int32_t id,
                           const Kvorum__StatusResponse *named_by)
@@ -371,7 +383,9 @@ static void judge(struct cli_cluster *c)
     infer_controllers(c);
     cli_reach_mark(c);
     const struct cli_node *leader = find_node(c, c->best->leader_id);
-    if (c->controller_id < 0 && leader != NULL && leader->address_of >= 0)
+    /* In these cases the controller cannot tell this command that it is one. */
+    if (c->controller_id < 0 && leader != NULL &&
+        (leader->address_of >= 0 || (cli_node_denies(leader) && is_connected(c, leader->id))))
         c->controller_id = leader->id;
     for (size_t i = 0; i < c->best->n_partitions; i++)
         judge_partition(c, c->best->partitions[i]);
@@ -533,9 +547,15 @@ const char *cli_node_state(const struct cli_node *n)
     return n->fenced ? "fenced" : n->status->disk_full ? "out of space" : "running";
 }
 
+const char *cli_node_down_reason(const struct cli_node *n)
+{
+    return n->controller_only && n->result == -ENOTCONN ? "its peers do not hear from it"
+                                                        : cli_result_text(n->result);
+}
+
 const char *cli_node_role(const struct cli_cluster *c, const struct cli_node *n)
 {
-    if (n->indirect)
+    if (n->indirect || (cli_node_denies(n) && strcmp(n->status->state, "running") == 0))
         return n->id == c->controller_id ? "controller" : n->voter ? "follower" : "observer";
     if (n->status == NULL || n->status->role == NULL)
         return "-";

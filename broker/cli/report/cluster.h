@@ -90,6 +90,20 @@ static inline bool cli_node_is_up(const struct cli_node *n)
 {
     return n->status != NULL || n->indirect;
 }
+/* It responded, but told this user only its id and state. */
+static inline bool cli_node_denies(const struct cli_node *n)
+{
+    return n->status != NULL && n->status->denied != NULL;
+}
+/* Whether the problems name the failed handshake with this node. */
+static inline bool cli_refusal_is_problem(const struct cli_cluster *c, const struct cli_node *n)
+{
+    return n->refusal != NULL && !n->foreign && c->verdict != CLI_HEALTHY;
+}
+/* Why a node is not up: "refused", "timed out", … */
+const char *cli_node_down_reason(const struct cli_node *n);
+/* What a broker that responded advertises for the listener that was asked. NULL if unknown. */
+const Kvorum__StatusEndpoint *cli_node_advertised(const struct cli_node *n);
 /* It is up and takes part: the controller reaches it, and it has the voter's data directory. */
 bool cli_node_votes(const struct cli_node *n);
 /* "running", "DOWN", "fenced", "out of space", … */
@@ -123,6 +137,9 @@ json_t *cli_identity_json(const struct cli_cluster *c);
 void cli_reach_mark(struct cli_cluster *c);
 /* Append a sentence for each node that these concern. */
 void cli_reach_problems(const struct cli_cluster *c, json_t *list);
+/* For each broker that responded at another address than it advertises, connect to the advertised
+ * one, and append a warning if that fails. Blocks for at most 0.1 s; silence is no failure. */
+void cli_reach_check_advertised(const struct cli_cluster *c, json_t *warnings);
 
 /* ---- notices.c: disks, limits and risky settings ---- */
 

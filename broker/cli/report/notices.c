@@ -257,6 +257,40 @@ static void warn_of_different_default(const struct cli_cluster *c, const char *k
     kb_buf_release(&values);
 }
 
+/* Both ends of every link warn of a failed login. One sentence among the problems is enough. */
+static void drop_repeated_logins(const struct cli_cluster *c, json_t *list)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        if (!cli_refusal_is_problem(c, n) || strstr(n->refusal, "SASL login") == NULL)
+            continue;
+        for (size_t k = json_array_size(list); k > 0; k--) {
+            const char *text = json_string_value(json_array_get(list, k - 1));
+            if (text != NULL && strstr(text, n->refusal) != NULL)
+                (void)json_array_remove(list, k - 1);
+        }
+    }
+}
+
+static void warn_of_node(const struct cli_node *n, json_t *list)
+{
+    struct kb_buf text = {0};
+    if (strcmp(cli_node_state(n), "running") != 0)
+        return;
+    /* ACLs are the same on all running nodes, but each has its own super.users. */
+    if (cli_node_denies(n))
+        kb_buf_printf(&text,
+                      "node %d denies the status request (%s), although other nodes allow it. "
+                      "Compare super.users on all nodes.",
+                      n->id, n->status->denied);
+    cli_sentence_add(list, &text);
+    if (n->controller_only && !n->voter)
+        kb_buf_printf(
+            &text, "node %d is a controller without a vote. To give it one: kvorum quorum add %d",
+            n->id, n->id);
+    cli_sentence_add(list, &text);
+}
+
 json_t *cli_cluster_warnings(const struct cli_cluster *c)
 {
     json_t *list = json_array();
@@ -264,6 +298,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
     for (size_t i = 0; i < c->best->n_cleanup_defaults; i++)
         warn_of_different_default(c, c->best->cleanup_defaults[i]->key, list);
     for (size_t i = 0; i < c->nodes_count; i++) {
+        warn_of_node(&c->nodes[i], list);
         if (c->nodes[i].status == NULL)
             continue;
         report_limits(c->nodes[i].status, false, list);
@@ -273,5 +308,6 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
         for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)
             warn_of_listener(c->nodes[i].id, c->nodes[i].status->listeners[k], list);
     }
+    drop_repeated_logins(c, list);
     return list;
 }

@@ -98,3 +98,82 @@ void cli_reach_problems(const struct cli_cluster *c, json_t *list)
         cli_sentence_add(list, &text);
     }
 }
+
+/* ---- advertised addresses ---- */
+
+enum { PROBE_MS = 100 };
+
+struct probe {
+    const Kvorum__StatusEndpoint *address;
+    struct cli_conn *conn; /* NULL: the node needs no probe */
+    int result;
+    size_t *pending;
+};
+
+static void on_probe_done(void *arg, int result)
+{
+    struct probe *p = arg;
+    if (p->result != -EINPROGRESS)
+        return;
+    p->result = result;
+    (*p->pending)--;
+}
+
+static void on_probe_open(void *arg)
+{
+    on_probe_done(arg, 0);
+}
+
+static void on_probe_frame(void *arg, const uint8_t *data, size_t size)
+{
+    (void)arg;
+    (void)data;
+    (void)size;
+}
+
+static void warn_of_probe(int32_t node_id, const struct probe *p, json_t *warnings)
+{
+    struct kb_buf text = {0};
+    const char *why = NULL;
+    if (p->result == -ECONNREFUSED)
+        why = "refuses connections from here";
+    else if (p->result == -ENOENT)
+        why = "does not resolve here";
+    else if (p->result == -EHOSTUNREACH || p->result == -ENETUNREACH)
+        why = "has no route from here";
+    if (why != NULL)
+        kb_buf_printf(&text,
+                      "node %d advertises %s:%u, which %s. If clients cannot reach it either, "
+                      "correct advertised.listeners.",
+                      node_id, p->address->host, p->address->port, why);
+    cli_sentence_add(warnings, &text);
+}
+
+void cli_reach_check_advertised(const struct cli_cluster *c, json_t *warnings)
+{
+    static const struct cli_conn_handler handler = {on_probe_open, on_probe_frame, on_probe_done};
+    struct probe *probes = kb_new_array(struct probe, c->nodes_count);
+    uint64_t deadline_ms = cli_now_ms() + PROBE_MS;
+    size_t pending = 0;
+    struct cli_loop loop;
+    cli_loop_init(&loop);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        const Kvorum__StatusEndpoint *e = cli_node_advertised(n);
+        if (e == NULL || n->controller_only || strcmp(cli_node_state(n), "running") != 0 ||
+            (e->port == n->port && strcmp(e->host, n->host) == 0))
+            continue;
+        probes[i] = (struct probe){.address = e, .result = -EINPROGRESS, .pending = &pending};
+        probes[i].conn = cli_conn_new(&loop, e->host, (uint16_t)e->port, CLI_NODE_TIMEOUT_MS,
+                                      &handler, &probes[i]);
+        pending++;
+    }
+    while (pending > 0 && cli_now_ms() < deadline_ms)
+        (void)cli_loop_step(&loop, deadline_ms);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        warn_of_probe(c->nodes[i].id, &probes[i], warnings);
+        (void)cli_conn_free(probes[i].conn);
+    }
+    cli_loop_release(&loop);
+    (void)kb_free(probes);
+}

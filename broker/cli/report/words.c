@@ -323,7 +323,7 @@ json_t *cli_words_problems(const struct cli_cluster *c)
         const struct cli_node *n = &c->nodes[i];
         if (n->status != NULL)
             cli_node_problems(n->status, list);
-        if (n->refusal != NULL && !n->foreign && c->verdict != CLI_HEALTHY)
+        if (cli_refusal_is_problem(c, n))
             kb_buf_printf(&text, "the handshake of node %d with node %d fails: %s.", n->refusal_by,
                           n->id, n->refusal);
         cli_sentence_add(list, &text);

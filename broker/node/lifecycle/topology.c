@@ -63,6 +63,7 @@ static void check_replication_links(struct node *n)
     struct kb_buf text = {0};
     size_t count = 0;
     bool stalls = false;
+    bool only_logins = true; /* whose failures name their own remedy */
     bool applies = !n->config.controller_only && node_lifecycle_hears_controller(n);
     for (size_t i = 0; applies && i < meta_image_brokers_count(n->image); i++) {
         const struct meta_broker *b = meta_image_broker_at(n->image, i);
@@ -71,6 +72,7 @@ static void check_replication_links(struct node *n)
         if (failure == NULL)
             continue;
         stalls = stalls || follows(n, b->id);
+        only_logins = only_logins && strstr(failure, "SASL login") != NULL;
         if (count++ < BROKERS_NAMED)
             kb_buf_printf(&text, "%snode %d (%s)", count > 1 ? ", " : "", b->id, failure);
     }
@@ -79,11 +81,11 @@ static void check_replication_links(struct node *n)
     if (count == 0)
         (void)node_notice_clear(n, "peer_unreachable");
     else
-        (void)node_notice_set(n, "peer_unreachable",
-                              stalls ? NODE_NOTICE_PROBLEM : NODE_NOTICE_WARNING,
-                              "it cannot replicate from %s. Check advertised.listeners there, and "
-                              "the network between the nodes.",
-                              (const char *)text.data);
+        (void)node_notice_set(
+            n, "peer_unreachable", stalls ? NODE_NOTICE_PROBLEM : NODE_NOTICE_WARNING,
+            "it cannot replicate from %s.%s", (const char *)text.data,
+            only_logins ? ""
+                        : " Check advertised.listeners there, and the network between the nodes.");
     kb_buf_release(&text);
 }
 

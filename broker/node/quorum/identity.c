@@ -24,6 +24,7 @@ struct voter_hello {
     bool same_list;
     bool broker_only;
     char *configured_cluster_id; /* NULL = none */
+    char *listed_ids;            /* for the log */
     struct kb_uuid directory_id;
 };
 
@@ -93,6 +94,20 @@ static void founding_persist(struct node_identity *d)
 
 /* ---- decisions ---- */
 
+static char *describe_other_list(const struct node *n, const struct voter_hello *h)
+{
+    struct kb_buf text = {0};
+    kb_buf_printf(&text,
+                  "has another controller.quorum.%s: it lists nodes [%.200s], and this node [",
+                  node_discovery_enabled(n) ? "bootstrap.servers" : "voters",
+                  h->listed_ids != NULL ? h->listed_ids : "");
+    for (size_t i = 0; i < n->config.voters_count; i++)
+        kb_buf_printf(&text, "%s%d", i > 0 ? "," : "", n->config.voters[i].id);
+    kb_buf_printf(&text,
+                  "]. Give all controllers the same list, and restart those that you change");
+    return (char *)text.data;
+}
+
 /* Logs why this voter's hello forbids a bootstrap, if it does. */
 static bool forbids_founding(struct node_identity *d, int32_t id, const struct voter_hello *h)
 {
@@ -102,8 +117,7 @@ static bool forbids_founding(struct node_identity *d, int32_t id, const struct v
     if (!h->blank)
         why = kb_strdup("belongs to a cluster, this directory is blank");
     else if (!h->same_list)
-        why = kb_asprintf("has another controller.quorum.%s",
-                          node_discovery_enabled(n) ? "bootstrap.servers" : "voters");
+        why = describe_other_list(n, h);
     else if (agreed != NULL && h->configured_cluster_id != NULL &&
              strcmp(h->configured_cluster_id, agreed) != 0)
         why = kb_asprintf("has cluster.id %.64s, another voter has %.64s", h->configured_cluster_id,
@@ -218,6 +232,15 @@ static bool same_voters(const struct node *n, const Kvorum__PeerHello *h)
     return true;
 }
 
+/* A new string, or NULL for an empty list. */
+static char *listed_ids(const Kvorum__PeerHello *h)
+{
+    struct kb_buf text = {0};
+    for (size_t i = 0; i < h->n_voters && i < NODE_VOTERS_MAX; i++)
+        kb_buf_printf(&text, "%s%d", i > 0 ? "," : "", h->voters[i]->node_id);
+    return (char *)text.data;
+}
+
 void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__PeerHello *h)
 {
     struct node_identity *d = n->identity;
@@ -237,6 +260,8 @@ void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__Peer
     v->configured_cluster_id = h->configured_cluster_id != NULL
                                    ? kb_strdup(h->configured_cluster_id)
                                    : NULL;
+    (void)kb_free(v->listed_ids);
+    v->listed_ids = listed_ids(h);
     v->broker_only = !h->voter;
     v->seen = true;
     v->blank = h->cluster_id == NULL;
@@ -331,8 +356,10 @@ void node_identity_check(struct node *n)
 
 void node_identity_free(struct node *n)
 {
-    for (size_t i = 0; n->identity != NULL && i < NODE_VOTERS_MAX; i++)
+    for (size_t i = 0; n->identity != NULL && i < NODE_VOTERS_MAX; i++) {
         (void)kb_free(n->identity->hellos[i].configured_cluster_id);
+        (void)kb_free(n->identity->hellos[i].listed_ids);
+    }
     if (n->identity != NULL)
         (void)kb_timer_free(n->identity->solo_delay);
     n->identity = kb_free(n->identity);

@@ -369,15 +369,23 @@ void srv_config_explain_source(const struct srv_config *c, const char *key, stru
 static void warn_of_unused_keys(struct srv_config *c)
 {
     struct kb_buf list = {0};
+    size_t without_listener = 0;
     if (c->unknown_count > UNKNOWN_KEYS_NAMED)
         srv_config_warn(c, "%zu more unknown keys are ignored",
                         c->unknown_count - UNKNOWN_KEYS_NAMED);
     for (size_t i = 0; i < c->others_count; i++) {
         const char *name = c->others[i].key;
+        bool no_listener = !c->others[i].used && srv_config_lacks_listener_of(c, name);
+        if (no_listener && without_listener++ < UNKNOWN_KEYS_NAMED)
+            srv_config_warn(c,
+                            "%s: %.200s is ignored, because this node has no listener of that name",
+                            c->others[i].value.where, name);
+        bool named = no_listener && without_listener <= UNKNOWN_KEYS_NAMED;
         if (srv_refused_key_find(name) == NULL)
             name = srv_ignored_key_find(name)->name;
-        if (!c->others[i].used && (list.size == 0 || strchr(name, '*') == NULL ||
-                                   strstr((const char *)list.data, name) == NULL))
+        if (!c->others[i].used && !named &&
+            (list.size == 0 || strchr(name, '*') == NULL ||
+             strstr((const char *)list.data, name) == NULL))
             kb_buf_printf(&list, "%s%s", list.size > 0 ? ", " : "", name);
         if (list.size > LIST_BYTES_MAX || (list.size > 0 && i + 1 == c->others_count)) {
             srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);

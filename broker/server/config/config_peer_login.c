@@ -71,8 +71,14 @@ static const struct ks_jaas_entry *own_entry(const struct srv_jaas *j, enum ks_m
     return found;
 }
 
-/* Returns NULL or a new error message. Finding no credentials is no error. */
-static char *read_jaas(struct node_realm *r, const struct srv_sasl_scope *s)
+static bool is_unexpanded(const char *password)
+{
+    return password != NULL && srv_jaas_has_placeholder(password);
+}
+
+/* Returns NULL or a new error message. Finding no credentials is no error. If a password has a
+ * placeholder and *unexpanded is NULL, it is set to where that is, as a new string. */
+static char *read_jaas(struct node_realm *r, const struct srv_sasl_scope *s, char **unexpanded)
 {
     struct srv_jaas j;
     srv_jaas_open(s, &j);
@@ -82,16 +88,26 @@ static char *read_jaas(struct node_realm *r, const struct srv_sasl_scope *s)
         set_own(r, s, ks_jaas_option(own, "username"), ks_jaas_option(own, "password"));
         admit_listed(r, s->config, &j);
     }
+    for (const struct ks_jaas_entry *e = NULL; (e = srv_jaas_next(&j, e)) != NULL;) {
+        if (*unexpanded == NULL && is_unexpanded(ks_jaas_option(e, "password")))
+            *unexpanded = kb_strdup(j.where);
+    }
     srv_jaas_release(&j);
     return error;
+}
+
+/* Keys are written in lower case, unlike the names of listeners and mechanisms. */
+static void to_lower(char *key)
+{
+    for (char *at = key; *at != '\0'; at++)
+        *at = (char)tolower((unsigned char)*at);
 }
 
 static char *describe_missing(const struct srv_sasl_scope *s)
 {
     char *key = kb_asprintf("listener.name.%s.%s.sasl.jaas.config", s->listener->name,
                             ks_mechanism_name(s->mechanism));
-    for (char *at = key; *at != '\0'; at++)
-        *at = (char)tolower((unsigned char)*at);
+    to_lower(key);
     char *why = kb_asprintf("this node has no user name and password for it. Set %s=%s required "
                             "username=\"NAME\" password=\"PASSWORD\";",
                             key, ks_mechanism_login_module(s->mechanism));
@@ -99,8 +115,20 @@ static char *describe_missing(const struct srv_sasl_scope *s)
     return why;
 }
 
-char *srv_config_read_realm(struct srv_config *c, enum node_realm_id id, const char *listener)
+static char *describe_unexpanded(char *where)
 {
+    if (srv_starts_with(where, "listener.name."))
+        to_lower(where);
+    return kb_asprintf("the password in %s cannot be used: its ${...} placeholder is not expanded. "
+                       "Write the password itself, or let the setting refer to a provider that "
+                       "config.providers lists",
+                       where);
+}
+
+char *srv_config_read_realm(struct srv_config *c, enum node_realm_id id, const char *listener,
+                            bool *ret_unexpanded)
+{
+    *ret_unexpanded = false;
     struct node_realm *r = &c->sasl->peers.realms[id];
     const char *name = srv_config_text(c, keys[id].mechanism);
     bool chosen = srv_config_has(c, keys[id].mechanism);
@@ -113,15 +141,21 @@ char *srv_config_read_realm(struct srv_config *c, enum node_realm_id id, const c
     struct node_sasl_listener named = {.name = kb_strdup(listener)};
     struct srv_sasl_scope s = {c, &named};
     char *why = NULL;
+    char *unexpanded = NULL;
     for (s.mechanism = first; s.mechanism <= last && r->user == NULL && why == NULL; s.mechanism++)
-        why = read_jaas(r, &s);
+        why = read_jaas(r, &s, &unexpanded);
     s.mechanism = first;
     const char *user = srv_config_text(c, keys[id].user);
     const char *password = srv_config_text(c, keys[id].password);
     if (r->user == NULL && why == NULL && is_usable(user, password))
         set_own(r, &s, user, password);
-    if (r->user == NULL && why == NULL)
-        why = describe_missing(&s);
+    if (unexpanded == NULL && is_unexpanded(password))
+        unexpanded = kb_strdup(keys[id].password);
+    if (r->user == NULL && why == NULL) {
+        *ret_unexpanded = unexpanded != NULL;
+        why = unexpanded != NULL ? describe_unexpanded(unexpanded) : describe_missing(&s);
+    }
+    (void)kb_free(unexpanded);
     (void)kb_free(named.name);
     return why;
 }

@@ -177,13 +177,22 @@ static void report_no_login(struct srv_config *c, const struct srv_listener_sett
                      node_protocol_name(l->protocol), why);
 }
 
+/* A placeholder shows that a login was intended. Only a node that has already run without that
+ * login may go on without it. */
+static bool may_omit_login(const struct srv_config *c, bool unexpanded)
+{
+    return !unexpanded || runs_alone(c) ||
+           (c->log_dir != NULL && srv_directory_has_data(c->host, c->log_dir));
+}
+
 static void finish_controller_login(struct srv_config *c, struct srv_listener_setting *l,
                                     bool has_tls)
 {
-    char *why = srv_config_read_realm(c, NODE_REALM_CONTROLLER, l->name);
+    bool unexpanded = false;
+    char *why = srv_config_read_realm(c, NODE_REALM_CONTROLLER, l->name, &unexpanded);
     if (why == NULL)
         return;
-    if (has_tls && !has_mode(c, SASL_MODE, "require")) {
+    if (has_tls && !has_mode(c, SASL_MODE, "require") && may_omit_login(c, unexpanded)) {
         srv_config_notice(c, "listener %s has no SASL login, so it uses mutual TLS alone: %s",
                           l->name, why);
         l->protocol = node_protocol_has_tls(l->protocol) ? NODE_SSL : l->protocol;
@@ -201,12 +210,14 @@ static void finish_controller_login(struct srv_config *c, struct srv_listener_se
 static void finish_inter_broker_login(struct srv_config *c, const struct srv_listener_setting *l,
                                       const struct srv_listener_setting *controller)
 {
-    char *why = srv_config_read_realm(c, NODE_REALM_INTER_BROKER, l->name);
+    bool unexpanded = false;
+    char *why = srv_config_read_realm(c, NODE_REALM_INTER_BROKER, l->name, &unexpanded);
     if (why == NULL || runs_alone(c)) {
         (void)kb_free(why);
         return;
     }
-    if (controller->unbound || controller->protocol != NODE_PLAINTEXT)
+    if ((controller->unbound || controller->protocol != NODE_PLAINTEXT) &&
+        may_omit_login(c, unexpanded))
         srv_config_notice(c, "brokers replicate without the login of listener %s, because %s",
                           l->name, why);
     else

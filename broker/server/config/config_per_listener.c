@@ -18,6 +18,24 @@ static bool is_same_key(const char *a, const char *b)
     return *a == *b;
 }
 
+static bool has_prefix_of(const char *key, const char *listener)
+{
+    char *prefix = kb_asprintf("listener.name.%s.", listener);
+    char *start = kb_strndup(key, strnlen(key, strlen(prefix)));
+    bool same = is_same_key(start, prefix);
+    (void)kb_free(start);
+    (void)kb_free(prefix);
+    return same;
+}
+
+bool srv_config_lacks_listener_of(const struct srv_config *c, const char *key)
+{
+    bool lacks = srv_starts_with(key, "listener.name.") && !has_prefix_of(key, "HTTP");
+    for (size_t i = 0; lacks && i < c->listeners_count; i++)
+        lacks = !has_prefix_of(key, c->listeners[i].name);
+    return lacks;
+}
+
 const struct srv_config_value *srv_config_use_other(const struct srv_config *c, const char *key)
 {
     const struct srv_config_value *found = NULL;

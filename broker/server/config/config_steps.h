@@ -53,6 +53,8 @@ bool srv_config_has(const struct srv_config *c, const char *key);
 const struct srv_config_value *srv_config_other(const struct srv_config *c, const char *key);
 /* The same, but case and the separators . _ - do not matter, and the key counts as used. */
 const struct srv_config_value *srv_config_use_other(const struct srv_config *c, const char *key);
+/* Whether the key is listener.name.NAME.KEY, and this node has no listener NAME. */
+bool srv_config_lacks_listener_of(const struct srv_config *c, const char *key);
 /* Retention by time in ms according to values (c->values or c->v1_values); -1 = unlimited.
  * *ret_key is the key that decides. */
 int64_t srv_config_retention_ms(const struct srv_config_value *values, const char **ret_key);

@@ -37,7 +37,8 @@ bool srv_jaas_has_placeholder(const char *value);
 
 /* config_peer_login.c: set up a realm from the settings of a SASL listener. Returns NULL, or in a
  * new string why there are no credentials; the realm is then left empty. c->sasl->peers.principals
- * must be set. */
-char *srv_config_read_realm(struct srv_config *c, enum node_realm_id id, const char *listener);
+ * must be set. *ret_unexpanded: the reason is a placeholder in the password. */
+char *srv_config_read_realm(struct srv_config *c, enum node_realm_id id, const char *listener,
+                            bool *ret_unexpanded);
 
 #endif

@@ -306,7 +306,68 @@ START_TEST(overdue_transactions__are_named)
 }
 END_TEST
 
-UNIT_MAIN("cli_cluster", overdue_transactions__are_named,
+static void expect_warning(const struct cli_cluster *c, const char *start)
+{
+    json_t *warnings = cli_cluster_warnings(c);
+    ck_assert_uint_eq(json_array_size(warnings), 1);
+    const char *text = json_string_value(json_array_get(warnings, 0));
+    ck_assert_msg(strncmp(text, start, strlen(start)) == 0, "%s", text);
+    json_decref(warnings);
+}
+
+START_TEST(controller__that_denies_the_request_is_known_from_the_others)
+{
+    static int32_t three[] = {1, 2, 3};
+    struct cluster w;
+    struct cli_cluster c = {0};
+    cluster_init(&w, 3, 3, three, 3, "shop");
+    kvorum__status_response__init(&w.nodes[0]);
+    w.nodes[0].has_node_id = true;
+    w.nodes[0].node_id = 1;
+    w.nodes[0].state = kc_str("running");
+    w.nodes[0].denied = kc_str("no permission");
+    w.peers[0].has_control_open = w.peers[0].control_open = true;
+    for (size_t i = 1; i < 3; i++) {
+        w.nodes[i].has_leader_id = true;
+        w.nodes[i].leader_id = 1;
+    }
+    cluster_ask(&w, &c);
+    ck_assert_int_eq(c.verdict, CLI_HEALTHY);
+    ck_assert_int_eq(c.controller_id, 1);
+    expect_warning(&c, "node 1 denies the status request (no permission)");
+    cli_cluster_release(&c);
+}
+END_TEST
+
+/* Nodes 2 and 3 have no client listener and no vote, and node 3 is dead. */
+START_TEST(controllers__without_a_vote_are_named)
+{
+    static int32_t one[] = {1};
+    Kvorum__StatusBroker brokers[2];
+    Kvorum__StatusBroker *list[2];
+    struct cluster w;
+    struct cli_cluster c = {0};
+    cluster_init(&w, 1, 1, one, 1, "shop");
+    for (size_t i = 0; i < 2; i++) {
+        kvorum__status_broker__init(list[i] = &brokers[i]);
+        brokers[i].has_node_id = brokers[i].has_fenced = true;
+        brokers[i].has_controller_only = brokers[i].controller_only = true;
+        brokers[i].node_id = (int32_t)i + 2;
+        brokers[i].fenced = i == 1;
+    }
+    w.nodes[0].brokers = list;
+    w.nodes[0].n_brokers = 2;
+    cluster_ask(&w, &c);
+    expect_warning(&c,
+                   "node 2 is a controller without a vote. To give it one: kvorum quorum add 2");
+    ck_assert_str_eq(cli_node_down_reason(cli_cluster_node(&c, 3)),
+                     "its peers do not hear from it");
+    cli_cluster_release(&c);
+}
+END_TEST
+
+UNIT_MAIN("cli_cluster", controller__that_denies_the_request_is_known_from_the_others,
+          controllers__without_a_vote_are_named, overdue_transactions__are_named,
           clusters__are_told_apart_without_a_bootstrap_id,
           clusters__a_stale_node_is_no_other_cluster, partitions__count_even_if_not_listed,
           limits__fade_from_problem_to_warning, nodes__out_of_space_are_not_well,

@@ -185,7 +185,8 @@ START_TEST(servers__that_overlap_form_at_most_one_cluster)
     fleet[1].servers = "12";
     fleet_start("123");
     fleet_expect_waiting("123");
-    ck_assert(fleet_logged("node 1 has another controller.quorum.bootstrap.servers"));
+    ck_assert(fleet_logged("node 1 has another controller.quorum.bootstrap.servers: it lists nodes "
+                           "[1,2], and this node [1,2,3]. Give all controllers the same list"));
     fleet_end();
 }
 END_TEST

@@ -149,17 +149,20 @@ START_TEST(config__unknown_and_ignored_keys_are_named)
     struct srv_config c;
     finish(&c, "num.partition=2\nnum.io.threads=8\nzookeeper.set.acl=x\nnum.io.threads=9\n"
                "listener.name.x.ssl.key.location=y\nqqqqqq.qqqqq=1\n"
-               "retention.hours=3\nlog.dir.failure.timeout.ms=4294968\n");
+               "retention.hours=3\nlog.dir.failure.timeout.ms=4294968\n"
+               "listener.name.plaintext.num.network.threads=3\n");
     ck_assert_uint_eq(c.errors_count, 0);
-    ck_assert_uint_eq(c.warnings_count, 4);
+    ck_assert_uint_eq(c.warnings_count, 5);
     ck_assert_str_eq(c.warnings[0],
                      "f:1: unknown key num.partition is ignored. Did you mean num.partitions?");
     ck_assert_str_eq(c.warnings[1], "f:6: unknown key qqqqqq.qqqqq is ignored");
     ck_assert_str_eq(c.warnings[2], "f:7: unknown key retention.hours is ignored. Did you mean "
                                     "log.retention.hours?");
-    ck_assert_str_eq(c.warnings[3],
+    ck_assert_str_eq(c.warnings[3], "f:5: listener.name.x.ssl.key.location is ignored, because "
+                                    "this node has no listener of that name");
+    ck_assert_str_eq(c.warnings[4],
                      "these Kafka keys have no effect here: num.io.threads, zookeeper.*, "
-                     "listener.name.*, log.dir.failure.timeout.ms");
+                     "log.dir.failure.timeout.ms, listener.name.*");
     srv_config_release(&c);
 }
 END_TEST
