@@ -23,8 +23,8 @@ static void world_init(struct world *w, size_t partitions)
     kvorum__status_response__init(&w->best);
     for (int i = 0; i < 3; i++) {
         w->all[i] = i + 1;
-        w->nodes[i] =
-            (struct cli_node){.id = i + 1, .voter = true, .status = &w->up, .seen_age_ms = -1};
+        w->nodes[i] = (struct cli_node){
+            .id = i + 1, .voter = true, .status = &w->up, .seen_age_ms = -1, .address_of = -1};
     }
     for (size_t i = 0; i < partitions; i++) {
         Kvorum__StatusPartition *p = w->list[i] = &w->partitions[i];
