@@ -7,6 +7,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/node.h"
 #include "broker/node/request/visitor.h"
+#include "broker/server/certificates.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
@@ -40,6 +41,10 @@ static void publish(void *arg)
         s->replicas_catching_up = node_replicas_catching_up(n);
     s->counted_index = index;
     http_listener_publish(s->listener, node_state(n), s->replicas_catching_up, peers);
+    char *refusal = NULL;
+    if (http_listener_refusal(s->listener, &refusal))
+        srv_certificates_report_refusal(n, "HTTP", refusal);
+    (void)kb_free(refusal);
     kb_timer_arm(s->timer, PUBLISH_MS);
 }
 

@@ -3,6 +3,7 @@
 #include <openssl/ssl.h>
 
 #include "broker/node/base/notices.h"
+#include "broker/node/base/sasl.h"
 #include "broker/server/net/tls.h"
 #include "broker/tls/certificate.h"
 #include "broker/tls/chain.h"
@@ -56,12 +57,66 @@ static bool has_listed_name(const struct srv_config *config, X509 *certificate, 
 
 /* ---- reloading ---- */
 
+/* The host that the certificate should be valid for, as in this node's hello. May be NULL. */
+static const char *host_of(const struct listener *l)
+{
+    const struct srv_config *config = l->owner->config;
+    const struct srv_listener_setting *own = l->setting;
+    bool borrows = own->controller && (own->unbound || own->advertises_default);
+    for (size_t i = 0; borrows && i < config->listeners_count; i++) {
+        if (config->listeners[i].inter_broker)
+            return config->listeners[i].advertised_host;
+    }
+    return own->advertised_host;
+}
+
+/* In a new string. NULL if the listener's rules give none. */
+static char *principal_of(const struct listener *l, const X509 *certificate)
+{
+    const struct tls_rules *rules = l->setting->principal_rules;
+    char *subject = tls_certificate_subject(certificate);
+    char *principal = rules != NULL ? tls_rules_apply(rules, subject) : NULL;
+    (void)kb_free(subject);
+    return principal;
+}
+
+/* Whether other nodes admit this one by its principal: see node/peer/certificates.c. A login or a
+ * voter's host would do in its place. */
+static bool needs_principal(const struct listener *l, X509 *current, X509 *next)
+{
+    const struct srv_config *config = l->owner->config;
+    const struct node_peer_security *peers = &config->sasl->peers;
+    const char *host = host_of(l);
+    if (!l->setting->controller || host == NULL ||
+        peers->realms[NODE_REALM_CONTROLLER].listener != NULL ||
+        (!config->observer && tls_certificate_has_name(next, host, false)))
+        return false;
+    return peers->skips_host_check || tls_certificate_has_name(current, host, false);
+}
+
+static char *lost_principal(const struct listener *l, const X509 *current, const X509 *next)
+{
+    const struct node_peer_security *peers = &l->owner->config->sasl->peers;
+    char *used = principal_of(l, current);
+    char *offered = principal_of(l, next);
+    char *lost = NULL;
+    if (used != NULL && node_peer_security_lists(peers, used) &&
+        (offered == NULL || !node_peer_security_lists(peers, offered)))
+        lost = kb_asprintf("the principal User:%s (or another one in %s)", used,
+                           srv_config_is_set(l->owner->config, "kvorum.peer.users")
+                               ? "kvorum.peer.users"
+                               : "super.users");
+    (void)kb_free(used);
+    (void)kb_free(offered);
+    return lost;
+}
+
 /* The name by which other nodes know this one, in a new string, if the next certificate lacks it.
  */
 static char *lost_name(const struct listener *l, X509 *current, X509 *next)
 {
     const struct srv_config *config = l->owner->config;
-    const char *host = l->setting->advertised_host;
+    const char *host = host_of(l);
     int32_t id = config->node_id;
     if (tls_certificate_binding(next, id) == TLS_THIS_NODE || has_listed_name(config, next, id))
         return NULL;
@@ -72,7 +127,7 @@ static char *lost_name(const struct listener *l, X509 *current, X509 *next)
     if (host != NULL && tls_certificate_has_name(current, host, false) &&
         !tls_certificate_has_name(next, host, false))
         return kb_asprintf("the name %s", host);
-    return NULL;
+    return needs_principal(l, current, next) ? lost_principal(l, current, next) : NULL;
 }
 
 /* NULL, or a new sentence on why the loaded stores would break the links between nodes. */
@@ -100,7 +155,11 @@ static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
     l->fingerprint = fingerprint;
     l->loaded = srv_listener_load_tls(l->setting, l->owner->config->node_id, &l->loaded_warnings,
                                       &l->error);
-    if (l->loaded != NULL && l->setting->tls_for_links)
+    /* On the controller listener a node id may take the host's place, so check_links decides. */
+    if (l->loaded != NULL)
+        l->error = tls_trial_certificate(
+            l->tls.context, l->loaded, l->setting->controller ? NULL : l->setting->advertised_host);
+    if (l->error == NULL && l->setting->tls_for_links)
         l->error = check_links(l);
     if (l->error == NULL) {
         l->loaded_expiry_ms = tls_context_expiry_ms(l->loaded);
@@ -112,6 +171,19 @@ static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
     return 0;
 }
 
+void srv_certificates_report_refusal(struct node *node, const char *listener, const char *why)
+{
+    char *key = kb_asprintf("reload:%s", listener);
+    if (why != NULL)
+        (void)node_notice_set(node, key, NODE_NOTICE_WARNING,
+                              "listener %s keeps its previous certificates: %s. Correct the files "
+                              "before this node restarts.",
+                              listener, why);
+    else
+        (void)node_notice_clear(node, key);
+    (void)kb_free(key);
+}
+
 static void report(const struct listener *l)
 {
     struct node *node = l->owner->node;
@@ -119,21 +191,13 @@ static void report(const struct listener *l)
     if (node == NULL)
         return;
     char *stores_key = kb_asprintf("stores:%s", name);
-    char *reload_key = kb_asprintf("reload:%s", name);
     if (l->warnings != NULL)
         (void)node_notice_set(node, stores_key, NODE_NOTICE_WARNING, "listener %s: %s", name,
                               l->warnings);
     else
         (void)node_notice_clear(node, stores_key);
-    if (l->refusal != NULL)
-        (void)node_notice_set(node, reload_key, NODE_NOTICE_WARNING,
-                              "listener %s keeps its previous certificates: %s. Correct the files "
-                              "before this node restarts.",
-                              name, l->refusal);
-    else
-        (void)node_notice_clear(node, reload_key);
     (void)kb_free(stores_key);
-    (void)kb_free(reload_key);
+    srv_certificates_report_refusal(node, name, l->refusal);
 }
 
 void srv_certificates_report_to(struct srv_certificates *c, struct node *node)
@@ -304,6 +368,17 @@ static enum kb_certificate_owner owner_of(const struct srv_config *config, X509 
                : KB_CERTIFICATE_UNKNOWN;
 }
 
+static int64_t chain_expiry_ms(const SSL *session, const X509 *certificate)
+{
+    const STACK_OF(X509) *chain = SSL_get0_verified_chain(session);
+    int64_t earliest_ms = tls_certificate_expiry_ms(certificate);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t expiry_ms = tls_certificate_expiry_ms(sk_X509_value(chain, i));
+        earliest_ms = expiry_ms < earliest_ms ? expiry_ms : earliest_ms;
+    }
+    return earliest_ms;
+}
+
 void srv_certificates_describe(struct srv_certificates *c, const struct kb_conn *conn,
                                int32_t node_id, struct kb_certificate *ret)
 {
@@ -314,6 +389,7 @@ void srv_certificates_describe(struct srv_certificates *c, const struct kb_conn 
     if (certificate == NULL)
         return;
     const X509 *own = SSL_get_certificate(session);
+    ret->expiry_ms = chain_expiry_ms(session, certificate);
     ret->owner = owner_of(c->config, certificate, own, node_id);
     if (ret->owner != KB_CERTIFICATE_UNKNOWN)
         return;
@@ -321,8 +397,7 @@ void srv_certificates_describe(struct srv_certificates *c, const struct kb_conn 
     KB_ASSERT(done == 1);
     char *subject = tls_certificate_subject(certificate);
     ret->has_own_subject = subject[0] != '\0' && tls_certificate_same_subject(certificate, own);
-    const struct tls_rules *rules = l->setting->principal_rules;
-    char *principal = rules != NULL ? tls_rules_apply(rules, subject) : NULL;
+    char *principal = principal_of(l, certificate);
     (void)snprintf(ret->principal, sizeof(ret->principal), "%s",
                    principal != NULL ? principal : "");
     (void)kb_free(principal);

@@ -17,6 +17,8 @@ struct srv_certificates *srv_certificates_free(struct srv_certificates *c);
 
 /* Shows warnings about the stores, and refused reloads, in this node's status. NULL ends that. */
 void srv_certificates_report_to(struct srv_certificates *c, struct node *node);
+/* Shows in the node's status why a listener has not reloaded its stores. NULL for why ends that. */
+void srv_certificates_report_refusal(struct node *node, const char *listener, const char *why);
 
 /* NULL means plaintext. listener may be NULL. */
 const struct srv_transport *srv_certificates_transport(struct srv_certificates *c,

@@ -7,6 +7,7 @@
 #include "broker/node/node.h"
 #include "broker/server/config/config_text.h"
 #include "broker/server/certificates.h"
+#include "broker/server/controller_expiry.h"
 #include "broker/server/env.h"
 #include "broker/server/probe.h"
 #include "broker/server/server.h"
@@ -195,6 +196,7 @@ struct broker {
     struct api_initial_topics *topics;
     struct srv_signing_keys *signing_keys;
     struct srv_certificates *certificates; /* borrowed */
+    struct srv_controller_expiry *controller_expiry;
     struct srv_probes *probes;
 };
 
@@ -219,6 +221,9 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
     b->signing_keys = srv_signing_keys_new(env, b->node, config->sasl);
     b->certificates = srv_env_certificates((struct srv_env *)env);
     srv_certificates_report_to(b->certificates, b->node);
+    if (b->certificates != NULL)
+        b->controller_expiry = srv_controller_expiry_new(
+            b->node, (uint64_t)srv_config_int(config, "kvorum.ssl.reload.interval.ms"));
     b->probes = srv_probes_new(srv_env_loop((struct srv_env *)env), b->node);
     b->topics = api_initial_topics_new(env, b->node);
     for (size_t i = 0; i < config->topics_count; i++) {
@@ -255,6 +260,7 @@ static void service_close(void *service)
     (void)srv_signing_keys_free(b->signing_keys);
     (void)api_initial_topics_free(b->topics);
     (void)node_free(b->node);
+    (void)srv_controller_expiry_free(b->controller_expiry);
     (void)kb_free(b);
 }
 

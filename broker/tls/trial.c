@@ -2,7 +2,10 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <time.h>
 
+#include "broker/tls/certificate.h"
+#include "broker/tls/chain.h"
 #include "broker/tls/context.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
@@ -12,6 +15,35 @@
     "then remove the old one"
 
 enum { FLIGHTS_MAX = 32 };
+
+static char *with_time(const char *text, const ASN1_TIME *time)
+{
+    struct tm utc = {0};
+    char when[32] = "";
+    (void)ASN1_TIME_to_tm(time, &utc);
+    (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &utc);
+    return kb_asprintf("%s %s UTC", text, when);
+}
+
+char *tls_trial_certificate(SSL_CTX *current, SSL_CTX *next, const char *host)
+{
+    X509 *used = SSL_CTX_get0_certificate(current);
+    X509 *offered = SSL_CTX_get0_certificate(next);
+    KB_ASSERT(used != NULL && offered != NULL);
+    if (!tls_is_current(used))
+        return NULL;
+    if (X509_cmp_current_time(X509_get0_notAfter(offered)) <= 0)
+        return with_time("the new certificate has expired: it was valid until",
+                         X509_get0_notAfter(offered));
+    if (X509_cmp_current_time(X509_get0_notBefore(offered)) >= 0)
+        return with_time("the new certificate is not valid yet, and will be loaded at",
+                         X509_get0_notBefore(offered));
+    if (host != NULL && tls_certificate_has_name(used, host, false) &&
+        !tls_certificate_has_name(offered, host, false))
+        return kb_asprintf("the new certificate lacks the name %s, which this listener advertises",
+                           host);
+    return NULL;
+}
 
 /* NULL, or why one side gave up, in a new string. */
 static char *handshake(SSL_CTX *client, SSL_CTX *server)

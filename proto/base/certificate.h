@@ -18,6 +18,7 @@ enum kb_certificate_owner {
 
 struct kb_certificate {
     enum kb_certificate_owner owner;
+    int64_t expiry_ms; /* the earliest in its chain, since 1970; 0 without a certificate */
     /* The rest is set only for KB_CERTIFICATE_UNKNOWN. */
     bool has_own_subject; /* the subject and the issuer are those of this node's certificate */
     uint8_t digest[32];

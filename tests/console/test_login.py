@@ -98,10 +98,20 @@ def test_bearer_tokens(tmp_path):
             assert cluster.get("/metrics", headers={"Authorization": f"Bearer {token(seconds)}"}).status == status
 
 
-def test_the_certificate_reloads(secured):
-    renewed = secured.pki.node(1)
+def test_the_certificate_reloads_unless_it_is_worse(secured):
+    def served():
+        return ssl.get_server_certificate(("127.0.0.1", secured.broker(1).http_port))
+
+    def status():
+        return secured.get("/api/v1/status", headers=basic("admin")).text
+
+    for worse, reason in (secured.pki.node(1, days=-1), "has expired"), (secured.pki.issue("CN=web", ["other.test"]), "lacks the name"):
+        worse.pem.replace(secured.web.pem)
+        wait_for(lambda reason=reason: f"node 1: listener HTTP keeps its previous certificates: the new certificate {reason}" in status(), reason)
+        assert served() == secured.web.cert.read_text()
+    renewed = secured.pki.node(1, valid_in_seconds=2)
     renewed.pem.replace(secured.web.pem)
-    wait_for(lambda: ssl.get_server_certificate(("127.0.0.1", secured.broker(1).http_port)) == renewed.cert.read_text(), "the new certificate")
+    wait_for(lambda: served() == renewed.cert.read_text() and "keeps its previous" not in status(), "the new certificate")
 
 
 def test_signing_in_and_failing_over(page, secured):

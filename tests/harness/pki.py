@@ -25,13 +25,13 @@ def general_name(text):
 class Identity:
     """A key with its chain. The paths cert, key and pem (both in one) are PEM files."""
 
-    def __init__(self, parent, issuer, subject, extensions, days, key=None):
+    def __init__(self, parent, issuer, subject, extensions, days, key=None, valid_in_seconds=-30 * 86400):
         self.dir = Path(tempfile.mkdtemp(dir=parent))
         self.private_key = key or ec.generate_private_key(ec.SECP256R1())
         self.name = x509.Name.from_rfc4514_string(subject, {"EMAIL": NameOID.EMAIL_ADDRESS})
         signer, now = issuer or self, datetime.datetime.now(datetime.UTC)
         builder = x509.CertificateBuilder(signer.name, self.name, self.private_key.public_key(), x509.random_serial_number(),
-                                          now - datetime.timedelta(days=30), now + datetime.timedelta(days=days))
+                                          now + datetime.timedelta(seconds=valid_in_seconds), now + datetime.timedelta(days=days))
         for extension in extensions:
             builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
         self.certificate = builder.sign(signer.private_key, hashes.SHA256())
@@ -56,9 +56,9 @@ class Authority(Identity):
     def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None):
         super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=None)], days, key)
 
-    def issue(self, subject, names=(), days=365, usage=None, key=None):
+    def issue(self, subject, names=(), days=365, usage=None, key=None, **options):
         extensions = [x509.SubjectAlternativeName([general_name(n) for n in names])] if names else []
-        return Identity(self.dir, self, subject, extensions + ([x509.ExtendedKeyUsage([usage])] if usage else []), days, key)
+        return Identity(self.dir, self, subject, extensions + ([x509.ExtendedKeyUsage([usage])] if usage else []), days, key, **options)
 
     def node(self, node_id, **options):
         return self.issue(f"CN=node-{node_id}", [*LOOPBACK, f"kvorum:node:{node_id}"], **options)

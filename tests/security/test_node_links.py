@@ -267,3 +267,31 @@ def test_a_shared_certificate_is_renewed_node_by_node(nodes: type[Nodes], pki: A
         cluster.run(node_id)
     cluster.run(3, stores(pki, new))
     cluster.replicates()
+
+
+def test_renewals_with_separate_controllers(nodes: type[Nodes], pki: Authority) -> None:
+    def renew(node_id: int, name: str, host: str = "", days: int = 365) -> None:
+        pki.issue(f"CN={name}", [host or f"127.0.1.{node_id}"], days).pem.replace(identities[node_id].pem)
+
+    identities = {i: pki.issue(f"CN=n{i}", [f"127.0.1.{i}"]) for i in (101, 1, 2, 3)}
+    common = {**AUTHORIZER, "super.users": "User:ANONYMOUS;User:CN=n1;User:CN=n2;User:CN=next", "kvorum.ssl.reload.interval.ms": 100}
+    cluster = nodes(True, "SSL", "SSL", lambda b: {**common, **stores(pki, identities[b.id])})
+    for b in cluster.nodes:
+        b.host = f"127.0.1.{b.id}"
+    for node_id in (101, 1, 2):
+        cluster.run(node_id)
+    cluster.replicates(2)
+
+    # The controller would refuse broker 2 with either of these.
+    for name, host, lost in ("other", "", "the principal User:CN=n2"), ("n2", "127.0.1.9", "the name 127.0.1.2"):
+        renew(2, name, host)
+        wait_for(lambda lost=lost: f"CONTROLLER keeps its previous certificates: the new certificate lacks {lost}" in cluster.status(), lost)
+    assert "event=certificate_reloaded listener=CONTROLLER" not in cluster.log(2)
+    renew(2, "next")
+    cluster.wait_log(2, "event=certificate_reloaded listener=CONTROLLER")
+
+    # The links stay open meanwhile. A voter is known by its host, so its subject may change.
+    renew(101, "renamed", days=3)
+    wait_for(lambda: cluster.status().count("chain of controller 101 expires within 3 days") == 1, "the warning")
+    renew(101, "n101")
+    wait_for(lambda: "certificate" not in cluster.status(), "the end of the warnings")

@@ -138,8 +138,6 @@ def test_stores_reload_and_status_warns_of_expiry(new_cluster, pki):
         expiring.pem.write_text("half a file")
         cluster.wait_log("event=certificate_reload_failed listener=CLIENT")
         assert is_served(cluster)
-        pki.node(1, days=-1).pem.replace(expiring.pem)
-        wait_for(lambda: "has expired" in str(cluster.status()["warnings"]), "the expired certificate")
         renewed = pki.node(1)
         renewed.pem.replace(expiring.pem)
         wait_for(lambda: not cluster.status()["warnings"], "the renewed certificate")
@@ -149,6 +147,40 @@ def test_stores_reload_and_status_warns_of_expiry(new_cluster, pki):
         wait_for(lambda: is_served(cluster, identity=other_ca.issue("CN=alice")), "the new trust store")
         assert not is_served(cluster, identity=pki.issue("CN=alice"))
         assert old.api_versions()[0] == 0
+
+
+def test_a_worse_certificate_is_not_reloaded(new_cluster, pki):
+    own = pki.node(1).pem
+    cluster = new_cluster(settings={"listener.name.client.ssl.keystore.location": own, "kvorum.ssl.reload.interval.ms": 50})
+    for worse, reason in ((pki.node(1, days=-1), "has expired"), (pki.node(1, valid_in_seconds=86400), "is not valid yet"),
+                          (pki.issue("CN=node-1", ["other.test", "kvorum:node:1"]), "lacks the name 127.0.0.1")):
+        worse.pem.replace(own)
+        text = f"the new certificate {reason}"
+        wait_for(lambda text=text: f"CLIENT keeps its previous certificates: {text}" in str(cluster.status()["warnings"]), reason)
+        cluster.wait_log(f'event=certificate_reload_failed listener=CLIENT why="{text}')
+        assert is_served(cluster)
+    assert "event=certificate_reloaded" not in cluster.log()
+    early = pki.node(1, valid_in_seconds=2)
+    early.pem.replace(own)
+    cluster.wait_log("event=certificate_reloaded listener=CLIENT")
+    with cluster.connect() as connection:
+        assert int(connection.socket.getpeercert()["serialNumber"], 16) == early.certificate.serial_number
+    assert not cluster.status()["warnings"]
+
+
+def test_status_names_an_expired_certificate_until_it_is_replaced(new_cluster, pki):
+    expired = pki.node(2, days=-1).pem
+    cluster = new_cluster(nodes=3, start=False, settings={"kvorum.ssl.reload.interval.ms": 50})
+    cluster.configure(cluster.broker(2), {"listener.name.client.ssl.keystore.location": expired})
+    cluster.start()
+    cluster.wait_running()
+    assert "listener CLIENT on node 2 has expired" in str(cluster.status()["warnings"])
+
+    def status():
+        return kvorum("status", "--tls-ca", pki.cert, "-b", f"127.0.0.1:{cluster.broker(1).port}")
+    wait_for(lambda: "(TLS failed: its certificate was rejected: certificate has expired)" in status().stdout, "the reason")
+    pki.node(2).pem.replace(expired)
+    wait_for(lambda: status().returncode == 0 and not cluster.status()["warnings"], "the renewed certificate")
 
 
 def test_an_open_peer_port_is_reported(cluster):

@@ -109,12 +109,14 @@ bool cli_wire_is_locked_out(const struct cli_wire *w)
 static void on_close(void *arg, int result)
 {
     struct wire_peer *p = arg;
-    if (result == CLI_REFUSED)
-        wire_peer_refuse(
-            p, kb_asprintf("TLS failed: %s. Check --tls-ca and --tls-cert, or the ssl.* properties",
-                           cli_conn_tls_failure(p->conn)));
-    else
+    if (result != CLI_REFUSED) {
         wire_peer_close(p, result);
+        return;
+    }
+    (void)kb_free(p->tls_failure);
+    p->tls_failure = kb_asprintf("TLS failed: %s", cli_conn_tls_failure(p->conn));
+    wire_peer_refuse(p, kb_asprintf("%s. Check --tls-ca and --tls-cert, or the ssl.* properties",
+                                    p->tls_failure));
 }
 
 static int decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *scratch,
@@ -528,6 +530,7 @@ struct cli_wire *cli_wire_free(struct cli_wire *w)
             call_end(call, -ECANCELED, NULL);
         }
         (void)cli_conn_free(p->conn);
+        (void)kb_free(p->tls_failure);
         (void)kb_free(p->host);
         (void)kb_free(p);
     }

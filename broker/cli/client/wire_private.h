@@ -42,6 +42,7 @@ struct wire_peer {
     size_t versions_count;
     struct wire_calls calls;
     bool refused;
+    char *tls_failure;        /* why it was refused, if TLS failed; else NULL */
     bool served;              /* it has responded to a request after a handshake */
     struct wire_login *login; /* NULL: none is in progress */
     uint64_t renew_ms;        /* of the SASL session; 0 = never */

@@ -12,7 +12,8 @@ static const char *absence_text(const struct cli_node *n)
         return "not in this cluster";
     if (n->address_of >= 0)
         return "another node has its address";
-    return n->refusal != NULL ? "handshake failed" : cli_node_down_reason(n);
+    return n->refusal != NULL && n->tls_failure == NULL ? "handshake failed"
+                                                        : cli_node_down_reason(n);
 }
 
 static json_t *limits_json(const Kvorum__StatusResponse *s)

@@ -422,8 +422,10 @@ static void take_failures(struct cli_cluster *c)
         for (size_t k = 0; call->result < 0 && k < c->nodes_count; k++) {
             struct cli_node *n = &c->nodes[k];
             if (n->status == NULL && n->host != NULL && n->port == call->port &&
-                strcmp(n->host, call->host) == 0)
+                strcmp(n->host, call->host) == 0) {
                 n->result = call->result;
+                n->tls_failure = cli_call_tls_failure(call);
+            }
         }
     }
 }
@@ -549,6 +551,8 @@ const char *cli_node_state(const struct cli_node *n)
 
 const char *cli_node_down_reason(const struct cli_node *n)
 {
+    if (n->tls_failure != NULL)
+        return n->tls_failure;
     return n->controller_only && n->result == -ENOTCONN ? "its peers do not hear from it"
                                                         : cli_result_text(n->result);
 }

@@ -29,6 +29,7 @@ struct cli_node {
     int64_t seen_age_ms; /* -1 = nobody heard from it */
     const char *refusal; /* why the handshake of node refusal_by with it fails, or NULL */
     int32_t refusal_by;
+    const char *tls_failure; /* why this command's TLS handshake with it failed, or NULL */
     size_t leaders;
     size_t in_isr;
     size_t assigned;

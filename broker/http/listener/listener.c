@@ -10,6 +10,17 @@
 #include "broker/http/listener/private.h"
 #include "broker/server/base/thread.h"
 #include "broker/server/config/config_text.h"
+#include "broker/tls/trial.h"
+
+/* NULL, or a new sentence on why browsers would refuse the next certificate. */
+static char *check_renewal(const struct http_listener *l, SSL_CTX *next)
+{
+    const struct srv_http_setting *http = &l->config->http;
+    char *why = tls_trial_certificate(l->tls, next, NULL);
+    for (size_t i = 0; why == NULL && i < http->urls_count; i++)
+        why = tls_trial_certificate(l->tls, next, http->urls[i].host);
+    return why;
+}
 
 /* Loads the certificate if its files have changed. Returns NULL, or an error to be freed. */
 static char *load_certificate(struct http_listener *l)
@@ -19,12 +30,17 @@ static char *load_certificate(struct http_listener *l)
         return NULL;
     struct tls_settings settings = l->config->http.tls;
     uint64_t fingerprint = tls_settings_fingerprint(&settings);
-    if (l->tls != NULL && fingerprint == l->tls_fingerprint)
+    /* Refused files are tried again, because the result also depends on the time. */
+    if (l->tls != NULL && fingerprint == l->tls_fingerprint && l->tls_refusal == NULL)
         return NULL;
     l->tls_fingerprint = fingerprint;
     SSL_CTX *context = tls_context_new(&settings, TLS_SERVER, &why);
-    if (context == NULL)
+    if (context != NULL && l->tls != NULL)
+        why = check_renewal(l, context);
+    if (why != NULL) {
+        SSL_CTX_free(context);
         return why;
+    }
     /* libevent does not see records that OpenSSL has read ahead. */
     (void)SSL_CTX_set_read_ahead(context, 0);
     SSL_CTX_free(l->tls);
@@ -36,9 +52,12 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct http_listener *l = arg;
     char *why = load_certificate(l);
-    if (why != NULL)
+    if (why != NULL && (l->tls_refusal == NULL || strcmp(why, l->tls_refusal) != 0))
         kb_log_warn("http", "event=http_certificate_kept why=\"%s\"", why);
-    (void)kb_free(why);
+    (void)pthread_mutex_lock(&l->lock);
+    (void)kb_free(l->tls_refusal);
+    l->tls_refusal = why;
+    (void)pthread_mutex_unlock(&l->lock);
     http_jobs_expire(l, cli_now_ms());
     http_connections_trim(l);
     (void)evconnlistener_enable(l->acceptor);
@@ -189,6 +208,7 @@ struct http_listener *http_listener_close(struct http_listener *l)
     if (l->stop_fd >= 0)
         (void)close(l->stop_fd);
     SSL_CTX_free(l->tls);
+    (void)kb_free(l->tls_refusal);
     json_decref(l->snapshot.peers);
     (void)pthread_mutex_destroy(&l->lock);
     return kb_free(l);
@@ -205,4 +225,13 @@ void http_listener_publish(struct http_listener *l, enum node_state state,
     json_decref(l->snapshot.peers);
     l->snapshot = (struct http_snapshot){state, replicas_catching_up, peers, cli_now_ms()};
     (void)pthread_mutex_unlock(&l->lock);
+}
+
+bool http_listener_refusal(struct http_listener *l, char **ret_why)
+{
+    if (pthread_mutex_trylock(&l->lock) != 0)
+        return false;
+    *ret_why = l->tls_refusal != NULL ? kb_strdup(l->tls_refusal) : NULL;
+    (void)pthread_mutex_unlock(&l->lock);
+    return true;
 }

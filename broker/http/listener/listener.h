@@ -16,5 +16,8 @@ struct http_listener *http_listener_close(struct http_listener *l);
 /* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */
 void http_listener_publish(struct http_listener *l, enum node_state state,
                            uint32_t replicas_catching_up, json_t *peers);
+/* Why changed stores are not in use, in a new string, or NULL. Never waits: returns false, without
+ * a result, if the HTTP thread is in the way. */
+bool http_listener_refusal(struct http_listener *l, char **ret_why);
 
 #endif

@@ -45,6 +45,7 @@ struct http_listener {
     int stop_fd;
     pthread_mutex_t lock;
     struct http_snapshot snapshot; /* under lock */
+    char *tls_refusal;             /* may be NULL; the HTTP thread changes it under lock */
 
     /* The rest belongs to the HTTP thread. */
     struct event_base *base;
