@@ -223,8 +223,9 @@ static const char *decide(struct node_link *l, const Kvorum__PeerHello *h,
 {
     enum node_login_mode mode = security_of(l)->mode;
     enum node_certificate_verdict v = node_certificate_judge(l, h->node_id, h->advertised_host);
-    bool logged_in = has_login(l, NODE_LOGIN_SUCCEEDED) ||
-                     (has_login(l, NODE_LOGIN_FAILED) && KB_MUTANT("failed-peer-login-admitted"));
+    bool logged_in = has_login(l, NODE_LOGIN_SUCCEEDED);
+    if (KB_MUTANT("failed-peer-login-admitted") && has_login(l, NODE_LOGIN_FAILED))
+        logged_in = true;
     bool lacks_login = realm_of(l, h) != NODE_REALMS && !logged_in;
     if (v == NODE_CERTIFICATE_WRONG)
         return node_certificate_refusal(l, h->node_id, text);

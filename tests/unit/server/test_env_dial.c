@@ -217,7 +217,7 @@ START_TEST(dial__goes_to_the_last_address_while_nobody_knows_another)
     ck_assert_int_eq(dial_fails(&w, "one-server.test", port, 5000), KB_CLOSE_REFUSED);
     name_server_is_dead = true;
     ck_assert_int_eq(kb_env_listen(w.env, "127.0.0.1", port, &options, on_accept, &server, &l), 0);
-    ck_assert_int_eq(dial_fails(&w, "one-server.test", port, 200), KB_CLOSE_TIMEOUT);
+    ck_assert_int_eq(dial_fails(&w, "one-server.test", port, 200), KB_CLOSE_UNRESOLVED);
     client.conn = kb_env_connect(w.env, "one-server.test", port, 1000, &options, &handler, &client);
     while (!client.opened && !client.closed)
         srv_env_round(w.srv, 50);
