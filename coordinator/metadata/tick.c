@@ -177,6 +177,22 @@ static void visit_waits(struct meta_plan *plan)
  * ---------------------------------------------------------------------------
  */
 
+static bool had_link_election(const struct meta_controller *c, const struct meta_partition *p)
+{
+    for (size_t i = 0; i < c->link_elections_count; i++) {
+        const struct meta_link_election *e = &c->link_elections[i];
+        if (e->partition == p->index && kb_uuid_equal(&e->topic_id, &p->topic->id))
+            return true;
+    }
+    return false;
+}
+
+static void balance_again(struct meta_controller *c, uint64_t at_ms)
+{
+    if (at_ms < c->balance_ms)
+        c->balance_ms = at_ms;
+}
+
 static void visit_preferred(struct meta_plan *plan, const struct meta_partition *p, void *arg)
 {
     int32_t preferred = p->replicas[0];
@@ -190,12 +206,15 @@ static void visit_preferred(struct meta_plan *plan, const struct meta_partition 
     /* It just said that it cannot lead: try again later. */
     const struct meta_session *s = meta_session_find(plan->c, preferred);
     if (s != NULL && s->gave_up_ms != 0 && plan->now_ms < s->gave_up_ms + META_GAVE_UP_MS) {
-        plan->c->balance_ms = s->gave_up_ms + META_GAVE_UP_MS;
+        balance_again(plan->c, s->gave_up_ms + META_GAVE_UP_MS);
         return;
     }
-    /* Rule 4.8 would take it away again, half a minute later. */
+    /* Rule 4.8 would take it away again. A link that has caused an election may be unstable. Any
+     * other report is most likely about a broker that has just restarted, and ends soon. */
     if (!meta_isr_reaches(plan->c, p, preferred)) {
-        plan->c->balance_ms = plan->now_ms + META_GAVE_UP_MS;
+        enum { RESTARTED_MS = 2000 };
+        balance_again(plan->c, plan->now_ms + (had_link_election(plan->c, p) ? META_GAVE_UP_MS
+                                                                             : RESTARTED_MS));
         return;
     }
     struct meta_change ch;

@@ -239,6 +239,34 @@ START_TEST(balance__unreachable_leader_does_not_return)
 }
 END_TEST
 
+/* After a restart, the preferred leader can rejoin the ISR before a peer reports its new link. */
+START_TEST(balance__late_report_of_a_dead_link_delays_it_only_briefly)
+{
+    struct toy *t = toy_up(3);
+    int32_t preferred = 2;
+    int32_t all[] = {1, 2, 3};
+    (void)toy_topic(t, "a", "2,1,3", NULL);
+    toy_kill(t, preferred);
+    toy_tick(t);
+    toy_join(t, preferred);
+    ck_assert_int_eq(toy_alter(t, "a", 0, all, 3), KW_NONE);
+    for (int round = 0; round < 20; round++) {
+        for (int32_t id = 1; id <= 3; id++) {
+            struct meta_heartbeat_request r = toy_beat(t, id);
+            r.dead_links = &preferred;
+            r.dead_links_count = id == 3 && round < 10;
+            (void)toy_heartbeat(t, &r);
+        }
+        toy_tick(t);
+        if (round < 10)
+            toy_assert_state(t, "a", 0, "leader 1 isr 2,1,3 elr - known -");
+        t->now_ms += 300;
+    }
+    toy_assert_state(t, "a", 0, "leader 2 isr 2,1,3 elr - known -");
+    (void)toy_free(t);
+}
+END_TEST
+
 START_TEST(alter__one_complaint_of_three_changes_nothing)
 {
     struct toy *t = toy_up(3);
@@ -260,4 +288,5 @@ UNIT_MAIN("alter", alter__shrinks_and_grows, alter__checks_every_epoch, alter__i
           tick__unreachable_leader_is_replaced,
           tick__refused_election_of_an_unreachable_leader_is_repeated,
           balance__unreachable_leader_does_not_return,
+          balance__late_report_of_a_dead_link_delays_it_only_briefly,
           alter__one_complaint_of_three_changes_nothing)
