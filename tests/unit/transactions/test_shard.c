@@ -433,7 +433,7 @@ START_TEST(memory__evicts_the_dominant_family_first)
                                    .producer = p,
                                    .partitions = &(struct txn_partition){KW_STR("a"), 0},
                                    .partitions_count = 1});
-    pass(2 * HOUR_MS);
+    pass(2 * (int64_t)HOUR_MS);
     while (init_checkpoint(count) == KW_NONE)
         count++;
     reserve_bytes = 500; /* as for a client that adds few ids */
