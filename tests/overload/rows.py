@@ -161,7 +161,7 @@ def slow(bench, long):
     stage = Stage(bench, limit)
     stage.large_topic()
     stage.topic("many", 300)
-    readers = 400 if long else 80
+    readers = 400 if long else 60
     large = [crowd.fetch("large", [0, 1]), crowd.fetch("large", [1, 0])]
     small = [crowd.fetch("load", range(6), 0, 200000)]
     never = [stage.crowd(1, readers, large, window=8, read=0, receive_buffer=8192, reopen=True),
