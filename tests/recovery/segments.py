@@ -1,0 +1,53 @@
+"""Finds the batches in a node's segment files, and corrupts them."""
+import struct
+from dataclasses import dataclass
+from pathlib import Path
+
+HEADER = struct.Struct(">qiibIhi")  # base offset, length, leader epoch, magic, CRC, attributes, last offset delta
+LENGTH_END = 12
+
+
+@dataclass(frozen=True)
+class Batch:
+    path: Path
+    position: int
+    size: int
+    first: int
+    last: int
+
+    @property
+    def offsets(self):
+        return range(self.first, self.last + 1)
+
+
+def segments(node, topic, partition=0):
+    return sorted(Path(node.dir, f"{topic}-{partition}").glob("*.log"))
+
+
+def batches(path):
+    """Up to the first header that is not one, such as preallocated space."""
+    with open(path, "rb") as f:
+        position = 0
+        while len(header := f.read(HEADER.size)) == HEADER.size:
+            base, length, _, magic, _, _, delta = HEADER.unpack(header)
+            if magic != 2 or length <= 0:
+                return
+            yield Batch(Path(path), position, LENGTH_END + length, base, base + delta)
+            position = f.seek(position + LENGTH_END + length)
+
+
+def flip_bit(path, position, bit=0):
+    with open(path, "r+b") as f:
+        f.seek(position)
+        (byte,) = f.read(1)
+        f.seek(position)
+        f.write(bytes([byte ^ (1 << bit)]))
+
+
+def corrupt(node, topic, offset, partition=0, at=None):
+    """Flips a bit in the batch that holds the offset, and returns that Batch. `at` is a position in it; by default its last byte.
+
+    A running broker may serve the batch from its memory, and one that was killed may restore it from its journal."""
+    batch = next(b for path in segments(node, topic, partition) for b in batches(path) if offset in b.offsets)
+    flip_bit(batch.path, batch.position + (batch.size - 1 if at is None else at))
+    return batch
