@@ -4,7 +4,7 @@
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/offsets.h"
 #include "broker/node/request/quota.h"
 
 enum {
@@ -339,9 +339,10 @@ static bool redirect(struct fetch_item *it)
     if (nearest < 0 || api_broker_endpoint(op->rq, nearest) == NULL)
         return false;
     it->nearest = nearest;
-    it->read.high_watermark = rep_hw(p->rep);
-    it->read.last_stable_offset = node_partition_last_stable(p);
-    it->read.log_start_offset = rep_log_start(p->rep);
+    struct node_offsets offsets = node_partition_offsets(p);
+    it->read.high_watermark = offsets.high_watermark;
+    it->read.last_stable_offset = offsets.last_stable;
+    it->read.log_start_offset = offsets.log_start;
     op->answer_now = true;
     return true;
 }

@@ -3,26 +3,16 @@
 #include "broker/api/access.h"
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
-#include "broker/node/partition/partition.h"
-
-enum {
-    LATEST = -1,
-    EARLIEST = -2,
-    MAX_TIMESTAMP = -3,
-    EARLIEST_LOCAL = -4,
-    LATEST_TIERED = -5,
-    EARLIEST_PENDING_UPLOAD = -6,
-};
+#include "broker/node/partition/offsets.h"
 
 struct list_op;
 
 struct list_item {
-    struct log_time_query query;
+    struct node_list_offset_op lookup;
     struct list_op *op;
     struct kw_str topic;
     const struct kw_list_offsets_request_partition *request;
     struct kw_list_offsets_response_partition *answer;
-    bool pending;
 };
 
 struct list_op {
@@ -62,76 +52,46 @@ static void finish(struct list_op *op)
 static void cancel(struct node_request *rq)
 {
     struct list_op *op = rq->op;
-    for (size_t i = 0; i < op->count; i++) {
-        if (op->items[i].pending)
-            log_time_cancel(&op->items[i].query);
-    }
+    for (size_t i = 0; i < op->count; i++)
+        node_list_offset_cancel(&op->items[i].lookup);
     node_request_free(rq);
 }
 
-static void on_time(struct log_time_query *q, int result)
+static void on_found(struct node_list_offset_op *lookup)
 {
-    struct list_item *it = (struct list_item *)q;
-    it->pending = false;
+    struct list_item *it = (struct list_item *)lookup;
+    bool too_old = lookup->error == KW_OFFSET_NOT_AVAILABLE && it->op->rq->header.api_version < 5;
+    it->answer->error_code = (int16_t)(too_old ? KW_LEADER_NOT_AVAILABLE : lookup->error);
+    it->answer->timestamp = lookup->found_timestamp;
+    it->answer->offset = lookup->offset;
+    it->answer->leader_epoch = lookup->leader_epoch;
     it->op->pending--;
-    if (result < 0) {
-        it->answer->error_code = KW_KAFKA_STORAGE_ERROR;
-    } else {
-        it->answer->timestamp = q->found.timestamp;
-        it->answer->offset = q->found.offset;
-        if (q->found.offset >= 0)
-            it->answer->leader_epoch = q->found.leader_epoch;
-    }
     finish(it->op);
 }
 
 static bool timestamp_known(int64_t timestamp, int16_t version)
 {
     switch (timestamp) {
-    case LATEST:
-    case EARLIEST:
+    case NODE_OFFSET_LATEST:
+    case NODE_OFFSET_EARLIEST:
         return true;
-    case MAX_TIMESTAMP:
+    case NODE_OFFSET_MAX_TIMESTAMP:
         return version >= 7;
-    case EARLIEST_LOCAL:
+    case NODE_OFFSET_EARLIEST_LOCAL:
         return version >= 8;
-    case LATEST_TIERED:
+    case NODE_OFFSET_LATEST_TIERED:
         return version >= 9;
-    case EARLIEST_PENDING_UPLOAD:
+    case NODE_OFFSET_EARLIEST_PENDING_UPLOAD:
         return version >= 11;
     default:
         return timestamp >= 0;
     }
 }
 
-static enum kw_error latest_error(enum rep_read_result r, int16_t version)
-{
-    if (r == REP_READ_OK)
-        return KW_NONE;
-    if (r == REP_READ_NOT_AVAILABLE)
-        return version >= 5 ? KW_OFFSET_NOT_AVAILABLE : KW_LEADER_NOT_AVAILABLE;
-    return KW_NOT_LEADER_OR_FOLLOWER;
-}
-
-static void look_up(struct list_item *it, struct node_partition *p, int64_t timestamp,
-                    int64_t bound)
-{
-    it->query = (struct log_time_query){
-        .timestamp = timestamp == MAX_TIMESTAMP ? LOG_TIME_MAX : timestamp,
-        .bound_offset = bound,
-        .done = on_time,
-    };
-    it->pending = true;
-    it->op->pending++;
-    log_offset_for_time(p->log, &it->query);
-}
-
 static enum kw_error start_item(struct list_item *it, const struct meta_topic *t,
                                 const struct kw_list_offsets_request_partition *q)
 {
     struct node_request *rq = it->op->rq;
-    struct kw_list_offsets_response_partition *a = it->answer;
-    int64_t latest = -1;
     if (meta_topic_partition(t, q->partition_index) == NULL)
         return api_no_partition(rq->node);
     if (!timestamp_known(q->timestamp, rq->header.api_version))
@@ -139,39 +99,16 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);
     if (p == NULL)
         return KW_NOT_LEADER_OR_FOLLOWER;
-    bool debugging = it->op->req->replica_id == API_DEBUGGING_REPLICA_ID;
-    enum kw_error error = node_partition_check_leader(p, q->current_leader_epoch);
-    if (debugging && error == KW_NOT_LEADER_OR_FOLLOWER && p->state == NODE_PARTITION_OPEN &&
-        rep_check_epoch(p->rep, q->current_leader_epoch, true) == REP_READ_OK)
-        error = KW_NONE;
-    if (error != KW_NONE)
-        return error;
-    a->leader_epoch = rep_leader_epoch(p->rep);
-    if (q->timestamp == EARLIEST || q->timestamp == EARLIEST_LOCAL) {
-        a->offset = rep_log_start(p->rep);
-        a->leader_epoch = log_epoch_at(p->log, a->offset);
-        return KW_NONE;
-    }
-    if (q->timestamp == LATEST_TIERED || q->timestamp == EARLIEST_PENDING_UPLOAD) {
-        a->offset = -1;
-        a->leader_epoch = -1;
-        return KW_NONE;
-    }
-    enum rep_isolation isolation = it->op->req->isolation_level == 1 ? REP_READ_COMMITTED
-                                                                     : REP_READ_UNCOMMITTED;
-    if (debugging)
-        latest = rep_log_end(p->rep);
-    else
-        error = latest_error(rep_latest(p->rep, isolation, node_partition_last_stable(p), &latest),
-                             rq->header.api_version);
-    if (error != KW_NONE)
-        return error;
-    if (q->timestamp == LATEST) {
-        a->offset = latest;
-        return KW_NONE;
-    }
-    a->leader_epoch = -1;
-    look_up(it, p, q->timestamp, latest);
+    it->lookup = (struct node_list_offset_op){
+        .partition = p,
+        .timestamp = q->timestamp,
+        .current_leader_epoch = q->current_leader_epoch,
+        .read_committed = it->op->req->isolation_level == 1,
+        .whole_log = it->op->req->replica_id == API_DEBUGGING_REPLICA_ID,
+        .done = on_found,
+    };
+    it->op->pending++;
+    node_list_offset(&it->lookup);
     return KW_NONE;
 }
 
@@ -215,9 +152,11 @@ static void run_slice(struct node_request *rq)
     struct list_op *op = rq->op;
     for (int i = 0; i < NODE_SLICE_ITEMS && op->next < op->count; i++) {
         struct list_item *it = &op->items[op->next++];
-        if (it->answer->error_code == KW_NONE)
-            it->answer->error_code = (int16_t)start_item(it, api_topic(rq, it->topic, NULL),
-                                                         it->request);
+        if (it->answer->error_code != KW_NONE)
+            continue;
+        enum kw_error error = start_item(it, api_topic(rq, it->topic, NULL), it->request);
+        if (error != KW_NONE) /* otherwise on_found sets it */
+            it->answer->error_code = (int16_t)error;
     }
     op->started = op->next == op->count;
     if (op->started)

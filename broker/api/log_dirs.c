@@ -4,7 +4,7 @@
 
 #include "broker/api/access.h"
 #include "proto/cluster/status.pb-c.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/offsets.h"
 #include "coordinator/metadata/dynamic_config.h"
 
 enum {
@@ -106,7 +106,7 @@ static bool describe_topic(struct node_request *rq, const struct meta_topic *t, 
             &ret->partitions[ret->partitions_count++];
         kw_describe_log_dirs_response_partition_init(out);
         out->partition_index = p->index;
-        out->partition_size = (int64_t)log_size_bytes(p->log);
+        out->partition_size = (int64_t)node_partition_offsets(p).size_bytes;
     }
     return ret->partitions_count > 0;
 }

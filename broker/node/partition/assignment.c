@@ -48,7 +48,6 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
             return;
         }
         p = node_partition_new(n, topic, topic_id, index);
-        p->state = NODE_PARTITION_MISSING;
     }
     p->assigned = true;
     if (p->state == NODE_PARTITION_MISSING)

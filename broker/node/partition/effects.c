@@ -1,185 +1,14 @@
 /* Carrying out what a replica's state machine asks for, and feeding it what its log reports. */
 #include "proto/base/mutant.h"
+#include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/truncation.h"
 
 /* Effects that came up while others were being carried out. */
 struct node_pending_fx {
     struct rep_effects fx;
     TAILQ_ENTRY(node_pending_fx) entries;
 };
-
-/* Power took the end of a log, and its start with it. What comes there now would be hidden by the
- * former start after a restart. Not before the log goes on: till then it may be counted as what it
- * was. */
-static void start_fallen(struct node_partition *p)
-{
-    bool goes_on = rep_is_leader(p->rep) || rep_state(p->rep) == REP_FOLLOWER;
-    if (goes_on && p->log != NULL && p->dir_log != NULL &&
-        log_dir_mark_get(p->dir_log, LOG_DIR_START) > log_start_offset(p->log))
-        node_partition_start_moved(p);
-}
-
-/* ---- cutting and resetting
- * ------------------------------------------------------------------------------ */
-
-static void on_truncated(struct log *log, void *user, int result)
-{
-    struct node_partition *p = user;
-    struct rep_effects fx;
-    if (result < 0 || p->state != NODE_PARTITION_OPEN)
-        return; /* on_failed says so, or it leaves */
-    kb_log_info("partition", "event=truncated tp=%s-%d to=%lld", p->topic, p->index,
-                (long long)log_end_offset(log));
-    rep_on_truncated(p->rep, log_generation(log), log_end_offset(log), node_now(p->node), &fx);
-    node_partition_run(p, &fx);
-    start_fallen(p);
-}
-
-static void truncate_now(struct node_partition *p)
-{
-    log_truncate_to(p->log, p->cut_to, on_truncated, p);
-}
-
-static void on_reset(struct log *log, void *user, int result)
-{
-    struct node_partition *p = user;
-    struct rep_effects fx;
-    if (result < 0 || p->state != NODE_PARTITION_OPEN)
-        return;
-    node_partition_start_forget(p);
-    rep_on_reset(p->rep, log_generation(log), log_start_offset(log), node_now(p->node), &fx);
-    node_partition_run(p, &fx);
-}
-
-static void on_closed_to_reset(struct log *log, void *user, int result)
-{
-    struct node_partition *p = user;
-    (void)result;
-    p->log = log_free(log);
-    node_partition_set_aside(p);
-}
-
-/* Damaged files are evidence: they are renamed, and the log begins again beside them. */
-static void reset_now(struct node_partition *p)
-{
-    if (!p->cut_set_aside) {
-        log_reset(p->log, p->cut_to, kb_view_of(p->cut_producers.data, p->cut_producers.size),
-                  on_reset, p);
-        kb_buf_release(&p->cut_producers);
-        return;
-    }
-    p->resetting = true;
-    p->state = NODE_PARTITION_OPENING;
-    log_close(p->log, on_closed_to_reset, p);
-}
-
-/* One after the other; who finds no space begins again with all of them. */
-static void on_mark_lowered(void *arg, int result)
-{
-    struct node_partition *p = arg;
-    if (result < 0) { /* a full disk; after anything else the directory ends the process */
-        p->cut_lowers = UINT32_MAX;
-        p->cut_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
-        return;
-    }
-    for (uint32_t mark = 0; mark < LOG_DIR_MARK_COUNT_; mark++) {
-        if ((p->cut_lowers >> mark & 1) != 0) {
-            p->cut_lowers &= ~(1U << mark);
-            log_dir_mark_flush(p->node->dir, (enum log_dir_mark)mark, on_mark_lowered, p);
-            return;
-        }
-    }
-    if (p->state != NODE_PARTITION_OPEN)
-        return; /* its topic was deleted meanwhile */
-    if (p->cut_is_reset)
-        reset_now(p);
-    else
-        truncate_now(p);
-}
-
-static void lower_mark(struct node_partition *p, enum log_dir_mark mark)
-{
-    log_dir_mark_set(p->node->dir, p->dir_log, mark, p->cut_to);
-    p->cut_lowers |= 1U << mark;
-}
-
-/* Before the first byte goes. What is fetched anew is as dirty as the leader sends it: taken for
- * clean, it would lose tombstones and keep what they deleted. And a start above it would hide it
- * after a restart. */
-static void lower_marks(struct node_partition *p, bool lowers_hw)
-{
-    p->cut_lowers = 0;
-    /* Equal: a start may have lowered it, in memory only. */
-    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= p->cut_to)
-        lower_mark(p, LOG_DIR_CLEANER);
-    if (p->cut_is_reset && log_dir_mark_get(p->dir_log, LOG_DIR_START) > p->cut_to)
-        lower_mark(p, LOG_DIR_START);
-    if (lowers_hw)
-        lower_mark(p, LOG_DIR_HIGH_WATERMARK);
-    on_mark_lowered(p, 0);
-}
-
-/* Rule 2.7: a high watermark that falls does so durably before the first byte goes. */
-static void run_cut(struct node_partition *p, const struct rep_effects *fx, bool is_reset)
-{
-    p->cut_to = fx->to;
-    p->cut_is_reset = is_reset;
-    p->cut_set_aside = is_reset && fx->set_aside;
-    p->cut_producers.size = 0;
-    if (is_reset)
-        kb_buf_append(&p->cut_producers, p->told_producers.data, p->told_producers.size);
-    if (is_reset)
-        kb_log_warn("partition", "event=reset tp=%s-%d to=%lld set_aside=%d", p->topic, p->index,
-                    (long long)fx->to, (int)fx->set_aside);
-    lower_marks(p, fx->lower_hw);
-}
-
-/* The log began anew, maybe below a start that was durable before: that one says nothing of this
- * log, nor does one being flushed. */
-void node_partition_start_forget(struct node_partition *p)
-{
-    p->start_flushed = 0;
-    p->start_flushing_to = 0;
-}
-
-/* ---- the log's start
- * ------------------------------------------------------------------------------------------ */
-
-static void on_start_durable(void *arg, int result)
-{
-    struct node_partition *p = arg;
-    struct rep_effects fx;
-    p->start_flushing = false;
-    if (result < 0)
-        p->start_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
-    else
-        p->start_flushed = p->start_flushing_to;
-    if (result < 0 || p->state != NODE_PARTITION_OPEN)
-        return;
-    rep_on_log_start(p->rep, log_start_offset(p->log), p->start_flushed, node_now(p->node), &fx);
-    node_partition_run(p, &fx);
-    if (p->start_flushed < log_start_offset(p->log))
-        node_partition_start_moved(p);
-}
-
-/* The start rose (DeleteRecords, retention, the leader's start): what lies below is out of reach at
- * once, so nobody is told of it any more; make it durable, then count it (10.3). */
-void node_partition_start_moved(struct node_partition *p)
-{
-    struct node *n = p->node;
-    struct rep_effects fx;
-    int64_t start = log_start_offset(p->log);
-    if (p->cut_is_reset && rep_state(p->rep) == REP_TRUNCATING)
-        return; /* the log begins anew, and the mark has fallen for that */
-    log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_START, start);
-    rep_on_log_start(p->rep, start, p->start_flushed, node_now(n), &fx);
-    if (!p->start_flushing) {
-        p->start_flushing = true;
-        p->start_flushing_to = start;
-        log_dir_mark_flush(n->dir, LOG_DIR_START, on_start_durable, p);
-    }
-    node_partition_run(p, &fx);
-}
 
 /* ---- effects, in the order of their bits
  * -------------------------------------------------------------------- */
@@ -205,7 +34,7 @@ static void run_role(struct node_partition *p)
         p->led_epoch = rep_leader_epoch(p->rep);
         p->led_since_ms = node_now(p->node);
     }
-    start_fallen(p);
+    node_log_start_lower(p);
     node_fetcher_assign(p);
     node_replicate_forget(p);
     if (p->leading != leads) {
@@ -245,9 +74,9 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
     if ((flags & REP_FX_ASSIGN_EPOCH) != 0 && !KB_MUTANT("epoch-not-entered"))
         log_epoch_assign(p->log, fx->epoch_start.epoch);
     if (flags & REP_FX_TRUNCATE)
-        run_cut(p, fx, false);
+        node_truncate(p, fx);
     if (flags & REP_FX_RESET)
-        run_cut(p, fx, true);
+        node_reset(p, fx);
     if (flags & REP_FX_LOG_START) {
         log_set_start_offset(p->log, fx->log_start);
         node_partition_start_moved(p);
@@ -393,7 +222,7 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
     if (p->state == NODE_PARTITION_MISSING && p->assigned && p->retry_ms != 0 &&
         now_ms >= p->retry_ms) {
         p->retry_ms = 0;
-        kb_buf_release(&p->cut_producers); /* of a later start */
+        node_reset_forget_producers(p); /* of a later start */
         node_partition_create(p, 0);
         return;
     }
@@ -409,13 +238,10 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
     node_refused_expire(p, now_ms);
     if (!TAILQ_EMPTY(&p->delete_waits))
         node_deletes_check(p);
-    if (p->cut_retry_ms != 0 && now_ms >= p->cut_retry_ms) {
-        p->cut_retry_ms = 0;
-        on_mark_lowered(p, 0);
-    }
-    if (p->start_retry_ms != 0 && now_ms >= p->start_retry_ms) {
-        p->start_retry_ms = 0;
-        node_partition_start_moved(p);
+    if (p->checkpoint_retry_ms != 0 && now_ms >= p->checkpoint_retry_ms) {
+        p->checkpoint_retry_ms = 0;
+        node_truncation_retry(p);
+        node_log_start_retry(p);
     }
     if (p->rep_deadline_ms <= now_ms) {
         rep_tick(p->rep, now_ms, &fx);
@@ -471,7 +297,7 @@ void node_partitions_close(struct node *n, void (*done)(struct node *))
         if (p->state == NODE_PARTITION_CLOSING)
             continue;
         bool open = p->state == NODE_PARTITION_OPEN || p->state == NODE_PARTITION_CREATED;
-        p->state = NODE_PARTITION_CLOSING;
+        node_partition_set_state(p, NODE_PARTITION_CLOSING);
         node_produce_fail_all(p, REP_FAIL_EPOCH_ENDED);
         node_deletes_fail_all(p);
         node_partition_wake(p);

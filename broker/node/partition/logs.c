@@ -1,5 +1,7 @@
 /* Creates and removes the logs of local replicas, a bounded number at a time. */
+#include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/truncation.h"
 #include "broker/node/quorum/quorum.h"
 
 enum {
@@ -91,7 +93,9 @@ static void on_created(struct log *log, void *user, int result, const struct log
         if (result != -KB_ENOSPC)
             n->disk_failed(n, result);
         p->log = log_free(log);
-        p->state = NODE_PARTITION_MISSING;
+        if (p->state == NODE_PARTITION_CLOSING)
+            return; /* the broker stops */
+        node_partition_set_state(p, NODE_PARTITION_MISSING);
         p->retry_ms = node_now(n) + NODE_DISK_RETRY_MS; /* e.g. a full disk: again later */
         node_partition_settle(p);
         node_creations_record(n);
@@ -99,21 +103,21 @@ static void on_created(struct log *log, void *user, int result, const struct log
     }
     if (n->replicas->partitions_closed != NULL) {
         /* It stops. A record of this creation would cover those that will never have their turn. */
-        p->state = NODE_PARTITION_CLOSING;
+        node_partition_set_state(p, NODE_PARTITION_CLOSING);
         return;
     }
     p->log_state = LOG_WHOLE;
     if (p->resetting) {
         struct rep_effects fx;
         p->resetting = false;
-        kb_buf_release(&p->cut_producers);
-        p->state = NODE_PARTITION_OPEN;
-        node_partition_start_forget(p);
+        node_reset_forget_producers(p);
+        node_partition_set_state(p, NODE_PARTITION_OPEN);
+        node_log_start_forget(p);
         rep_on_reset(p->rep, log_generation(log), log_start_offset(log), node_now(n), &fx);
         node_partition_run(p, &fx);
         node_partition_settle(p);
     } else {
-        p->state = NODE_PARTITION_CREATED;
+        node_partition_set_state(p, NODE_PARTITION_CREATED);
         node_partition_settle(
             p); /* its topic may be gone, and the next one of that name waits for the place */
     }
@@ -135,7 +139,7 @@ static void create_now(struct node_partition *p)
     const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
     options.first_offset = p->first_offset;
     options.first_epoch = m != NULL ? m->leader_epoch : 0;
-    options.producers_below = kb_view_of(p->cut_producers.data, p->cut_producers.size);
+    options.producers_below = node_reset_producers(p);
     options.clean = false;
     p->log = log_create(n->env, &options, on_created, p);
 }
@@ -159,7 +163,7 @@ void node_partition_create(struct node_partition *p, int64_t first_offset)
     log_dir_log_renew(n->dir, p->dir_log);
     node_retention_forget(p);
     p->first_offset = first_offset;
-    p->state = NODE_PARTITION_CREATING;
+    node_partition_set_state(p, NODE_PARTITION_CREATING);
     n->replicas->partitions_creating++;
     node_partition_enqueue(p);
 }
@@ -206,12 +210,12 @@ static void on_damaged_aside(void *arg, int result)
     if (aside_must_wait(p, result)) {
         if (p->state == NODE_PARTITION_CLOSING)
             return; /* the broker stops */
-        p->state = NODE_PARTITION_FAILED;
+        node_partition_set_state(p, NODE_PARTITION_FAILED);
         node_partition_settle(p);
     } else if (result < 0) {
         node_panic_disk(p->node, "cannot set a damaged log aside", result);
-    } else {
-        node_partition_create(p, p->cut_to);
+    } else if (p->state != NODE_PARTITION_CLOSING) {
+        node_partition_create(p, node_reset_offset(p));
     }
 }
 
@@ -268,7 +272,7 @@ void node_partition_leave(struct node_partition *p, bool set_aside)
     p->leaving = true;
     p->retry_ms = 0;
     node_partition_run(p, &fx);
-    p->state = NODE_PARTITION_CLOSING;
+    node_partition_set_state(p, NODE_PARTITION_CLOSING);
     n->replicas->partitions_leaving++;
     if (p->log != NULL || p->dir_log != NULL) {
         node_partition_enqueue(p);

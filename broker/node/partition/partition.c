@@ -1,8 +1,10 @@
 /* A local replica: its allocation, the recovery of its log at a start, and the report of that. */
 #include "broker/node/base/hold.h"
+#include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/throttle.h"
+#include "broker/node/partition/truncation.h"
 
 /* ---- finding, making, freeing
  * ------------------------------------------------------------------------ */
@@ -90,7 +92,8 @@ void node_partition_free(struct node_partition *p)
     node_refused_free(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);
-    kb_buf_release(&p->cut_producers);
+    node_truncation_free(p);
+    node_log_start_free(p);
     (void)kb_free(p->topic);
     (void)kb_free(p);
 }
@@ -183,7 +186,7 @@ void node_partition_opened(struct node_partition *p)
         .lone_from = p->lone_from,
         .purged_below = log_dir_mark_get(p->dir_log, LOG_DIR_PURGED),
     };
-    p->state = NODE_PARTITION_OPEN;
+    node_partition_set_state(p, NODE_PARTITION_OPEN);
     node_producers_opened(p);
     /* What a start has cut off was not cleaned where it comes again. */
     if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > facts.log_end)
@@ -215,7 +218,7 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
             kb_log_error("partition", "event=recovery_failed tp=%s-%d error=%s", p->topic, p->index,
                          kb_err_name(result));
         p->log = log_free(log);
-        p->state = NODE_PARTITION_FAILED;
+        node_partition_set_state(p, NODE_PARTITION_FAILED);
         p->log_state = LOG_DAMAGED;
         if (result == -KB_ENOSPC) /* a reset that a crash cut short: the rest needs space */
             p->retry_ms = node_now(n) + NODE_DISK_RETRY_MS;
@@ -230,7 +233,7 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
     p->lone_from = found->lone_from;
     if (found->state == LOG_MISSING) {
         p->log = log_free(log);
-        p->state = NODE_PARTITION_MISSING;
+        node_partition_set_state(p, NODE_PARTITION_MISSING);
     } else {
         kb_log_at_(found->state == LOG_WHOLE ? KB_LOG_DEBUG : KB_LOG_WARN, "partition",
                    "event=recovered tp=%s-%d state=%s start=%lld end=%lld epoch=%d", p->topic,
@@ -244,7 +247,7 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
 static void recover(struct node_partition *p, const struct log_config *config)
 {
     struct log_options options = node_partition_log_options(p, config);
-    p->state = NODE_PARTITION_OPENING;
+    node_partition_set_state(p, NODE_PARTITION_OPENING);
     p->node->replicas->partitions_opening++;
     p->log = log_open(p->node->env, &options, on_recovered, p);
 }
@@ -257,7 +260,7 @@ void node_partition_try_again(struct node_partition *p)
     if (p->leaving) {
         node_partition_enqueue(p);
     } else if (p->resetting) {
-        p->state = NODE_PARTITION_OPENING;
+        node_partition_set_state(p, NODE_PARTITION_OPENING);
         node_partition_set_aside(p);
     } else {
         node_default_log_config(p->node, &config);

@@ -31,6 +31,8 @@ struct node_fetch_wait;
 struct node_delete_op;
 struct node_pending_fx;
 struct node_refused;
+struct node_log_start;
+struct node_truncation;
 struct follow;
 struct node_partition_key {
     uint8_t topic_id[16];
@@ -51,12 +53,12 @@ struct node_partition {
     struct kb_uuid topic_id;
     char *topic;
     int32_t index;
-    enum node_partition_state state;
-    struct log *log;          /* NULL while opening */
-    struct rep *rep;          /* NULL while opening */
-    bool assigned;            /* this broker is a replica by the committed image */
-    enum log_state log_state; /* what recovery found */
-    int64_t reported_end;     /* found end and epoch */
+    enum node_partition_state state; /* only node_partition_set_state changes it */
+    struct log *log;                 /* NULL while opening */
+    struct rep *rep;                 /* NULL while opening */
+    bool assigned;                   /* this broker is a replica by the committed image */
+    enum log_state log_state;        /* what recovery found */
+    int64_t reported_end;            /* found end and epoch */
     int32_t reported_epoch;
     int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
     struct log_dir_log *dir_log;
@@ -69,17 +71,10 @@ struct node_partition {
     uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
     bool no_space;     /* it failed on a full disk */
     uint64_t rep_deadline_ms;
-    struct kb_view told_producers; /* by the answer being taken: what a reset begins with */
-    int64_t cut_to;                /* a truncation or reset under way */
-    struct kb_buf cut_producers;   /* of a reset */
-    bool cut_is_reset;
-    uint32_t cut_lowers; /* marks that are not yet on the disk, as bits */
-    bool cut_set_aside;
-    bool start_flushing;
-    int64_t start_flushing_to;
-    int64_t start_flushed;   /* durable log start */
-    uint64_t start_retry_ms; /* a full disk: again then; 0 = no */
-    uint64_t cut_retry_ms;
+    struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
+    struct node_truncation *truncation; /* truncation.c; NULL before the first one */
+    struct node_log_start *log_start;   /* log_start.c; NULL until the start moves */
+    uint64_t checkpoint_retry_ms;       /* one of these two found no space: retry then; 0 = no */
     int32_t last_leader;
     int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
     uint64_t led_since_ms;

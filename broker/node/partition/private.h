@@ -57,12 +57,13 @@ void node_partition_refresh(struct node_partition *p);
 /* The image has changed this partition: create, update or remove the local replica. */
 void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, int32_t index);
 void node_partition_create(struct node_partition *p, int64_t first_offset);
-/* Its log is damaged and closed: rename it, then make another one that begins at cut_to. */
+/* Its log is corrupt and closed: rename it, then create one that begins at node_reset_offset. */
 void node_partition_set_aside(struct node_partition *p);
 /* Its log found no space to be recovered or set aside. */
 void node_partition_try_again(struct node_partition *p);
 void node_partition_start_moved(struct node_partition *p);
-void node_partition_start_forget(struct node_partition *p); /* its log was reset */
+/* state.c. Asserts that the transition is legal. */
+void node_partition_set_state(struct node_partition *p, enum node_partition_state next);
 /* A partition without a log, entered in the table. */
 struct node_partition *node_partition_new(struct node *n, const char *topic,
                                           const struct kb_uuid *topic_id, int32_t index);

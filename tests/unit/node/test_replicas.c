@@ -1,6 +1,7 @@
 /* Replicas whose disks stand still, are damaged, or had not been synced: what the controller's
  * records make of them, across all three brokers. */
 #include "tests/unit/node/scenario.h"
+#include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 
 #define LOG_FILE "/data/orders-0/00000000000000000000.log"
@@ -395,14 +396,14 @@ START_TEST(reset__forgets_the_durable_start)
     log_set_start_offset(p->log, 8); /* its own retention, ahead of the leader's */
     node_partition_start_moved(p);
     scenario_run_for(&s, 1500);
-    ck_assert_int_eq(p->start_flushed, 8);
+    ck_assert_int_eq(node_log_start_durable(p), 8);
     rep_on_damaged(p->rep, 9, node_now(n), &fx);
     node_partition_run(p, &fx);
     scenario_run_for(&s, 200);
     scenario_until(&s, running_in_sync, 20000, "the replica is in sync again");
     ck_assert_int_eq(log_start_offset(p->log), 0);
     ck_assert_int_eq(log_end_offset(p->log), 10);
-    ck_assert_int_eq(p->start_flushed, 0);
+    ck_assert_int_eq(node_log_start_durable(p), 0);
     scenario_end(&s);
 }
 END_TEST
@@ -447,10 +448,10 @@ START_TEST(start__that_waits_for_the_disk_is_told)
     rq.topics = &topic;
     rq.topics_count = 1;
     ck_assert(scenario_call(&s, leader, KW_API_LIST_OFFSETS, &rq, read_start, &told));
-    ck_assert_int_lt(p->start_flushed, 4);
+    ck_assert_int_lt(node_log_start_durable(p), 4);
     ck_assert_int_eq(told, 8);
     scenario_run_for(&s, 3000);
-    ck_assert_int_eq(p->start_flushed, 8);
+    ck_assert_int_eq(node_log_start_durable(p), 8);
     scenario_end(&s);
 }
 END_TEST

@@ -1,0 +1,18 @@
+#ifndef NODE_LOG_START_H
+#define NODE_LOG_START_H
+
+/* The checkpoint of a log's start offset (10.3). node_partition_start_moved begins a flush. */
+
+#include "broker/node/partition/partition.h"
+
+/* The start offset that the last flush made durable; 0 before the first one. */
+int64_t node_log_start_durable(const struct node_partition *p);
+/* Lower a checkpoint that lies above the log's start, if the replica leads or follows. */
+void node_log_start_lower(struct node_partition *p);
+/* The log was reset, so earlier flushes say nothing about it. */
+void node_log_start_forget(struct node_partition *p);
+/* Repeat a flush that found no space. Otherwise it does nothing. */
+void node_log_start_retry(struct node_partition *p);
+void node_log_start_free(struct node_partition *p);
+
+#endif

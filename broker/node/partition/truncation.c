@@ -1,0 +1,167 @@
+/* Truncates or resets a log, after lowering the checkpoints that lie above its new end. */
+#include "broker/node/partition/truncation.h"
+
+#include "broker/node/partition/log_start.h"
+#include "broker/node/partition/private.h"
+
+/* The latest truncation or reset. The replica asks for one at a time. */
+struct node_truncation {
+    int64_t offset;
+    bool is_reset;
+    bool set_aside;          /* rename the log instead of emptying it */
+    bool no_space;           /* waits for node_truncation_retry */
+    uint32_t unflushed;      /* lowered checkpoints, as bits by enum log_dir_mark */
+    struct kb_buf producers; /* the state that a reset log starts with */
+};
+
+static void on_truncated(struct log *log, void *user, int result)
+{
+    struct node_partition *p = user;
+    struct rep_effects fx;
+    if (result < 0 || p->state != NODE_PARTITION_OPEN)
+        return; /* on_failed reports the error, or the replica is being removed */
+    kb_log_info("partition", "event=truncated tp=%s-%d to=%lld", p->topic, p->index,
+                (long long)log_end_offset(log));
+    rep_on_truncated(p->rep, log_generation(log), log_end_offset(log), node_now(p->node), &fx);
+    node_partition_run(p, &fx);
+    node_log_start_lower(p);
+}
+
+static void on_reset(struct log *log, void *user, int result)
+{
+    struct node_partition *p = user;
+    struct rep_effects fx;
+    if (result < 0 || p->state != NODE_PARTITION_OPEN)
+        return;
+    node_log_start_forget(p);
+    rep_on_reset(p->rep, log_generation(log), log_start_offset(log), node_now(p->node), &fx);
+    node_partition_run(p, &fx);
+}
+
+static void on_closed_to_reset(struct log *log, void *user, int result)
+{
+    struct node_partition *p = user;
+    (void)result;
+    p->log = log_free(log);
+    node_partition_set_aside(p);
+}
+
+static void change_log(struct node_partition *p)
+{
+    struct node_truncation *t = p->truncation;
+    KB_ASSERT(t->unflushed == 0);
+    if (!t->is_reset) {
+        log_truncate_to(p->log, t->offset, on_truncated, p);
+    } else if (!t->set_aside) {
+        log_reset(p->log, t->offset, node_reset_producers(p), on_reset, p);
+        node_reset_forget_producers(p);
+    } else { /* corrupt files may hold the only copy of a record */
+        p->resetting = true;
+        node_partition_set_state(p, NODE_PARTITION_OPENING);
+        log_close(p->log, on_closed_to_reset, p);
+    }
+}
+
+/* Flushes the checkpoints one after the other. A full disk restarts the sequence with all of them.
+ * After any other error, the directory ends the process. */
+static void flush_next(void *arg, int result)
+{
+    struct node_partition *p = arg;
+    struct node_truncation *t = p->truncation;
+    if (result < 0) {
+        t->unflushed = (1U << LOG_DIR_MARK_COUNT_) - 1;
+        t->no_space = true;
+        p->checkpoint_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
+        return;
+    }
+    for (uint32_t mark = 0; mark < LOG_DIR_MARK_COUNT_; mark++) {
+        if ((t->unflushed >> mark & 1) != 0) {
+            t->unflushed &= ~(1U << mark);
+            log_dir_mark_flush(p->node->dir, (enum log_dir_mark)mark, flush_next, p);
+            return;
+        }
+    }
+    if (p->state == NODE_PARTITION_OPEN) /* otherwise its topic was deleted meanwhile */
+        change_log(p);
+}
+
+static void lower_mark(struct node_partition *p, enum log_dir_mark mark)
+{
+    log_dir_mark_set(p->node->dir, p->dir_log, mark, p->truncation->offset);
+    p->truncation->unflushed |= 1U << mark;
+}
+
+/* The checkpoints fall durably before the first byte is removed (2.7). Records that are fetched
+ * again are not compacted yet: treating them as clean would drop tombstones and keep the values
+ * that those deleted. A start offset above them would hide them after a restart. */
+static void begin(struct node_partition *p, const struct rep_effects *fx, bool is_reset)
+{
+    if (p->truncation == NULL)
+        p->truncation = kb_new(struct node_truncation);
+    struct node_truncation *t = p->truncation;
+    kb_buf_release(&t->producers);
+    t->offset = fx->to;
+    t->is_reset = is_reset;
+    t->set_aside = is_reset && fx->set_aside;
+    t->unflushed = 0;
+    if (is_reset)
+        kb_buf_append(&t->producers, p->told_producers.data, p->told_producers.size);
+    /* An equal offset may have been lowered by recovery, in memory only. */
+    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= t->offset)
+        lower_mark(p, LOG_DIR_CLEANER);
+    if (is_reset && log_dir_mark_get(p->dir_log, LOG_DIR_START) > t->offset)
+        lower_mark(p, LOG_DIR_START);
+    if (fx->lower_hw)
+        lower_mark(p, LOG_DIR_HIGH_WATERMARK);
+    flush_next(p, 0);
+}
+
+void node_truncate(struct node_partition *p, const struct rep_effects *fx)
+{
+    begin(p, fx, false);
+}
+
+void node_reset(struct node_partition *p, const struct rep_effects *fx)
+{
+    kb_log_warn("partition", "event=reset tp=%s-%d to=%lld set_aside=%d", p->topic, p->index,
+                (long long)fx->to, (int)fx->set_aside);
+    begin(p, fx, true);
+}
+
+void node_truncation_retry(struct node_partition *p)
+{
+    if (p->truncation == NULL || !p->truncation->no_space)
+        return;
+    p->truncation->no_space = false;
+    flush_next(p, 0);
+}
+
+void node_truncation_free(struct node_partition *p)
+{
+    node_reset_forget_producers(p);
+    p->truncation = kb_free(p->truncation);
+}
+
+bool node_reset_in_progress(const struct node_partition *p)
+{
+    return p->truncation != NULL && p->truncation->is_reset && rep_state(p->rep) == REP_TRUNCATING;
+}
+
+int64_t node_reset_offset(const struct node_partition *p)
+{
+    KB_ASSERT(p->truncation != NULL);
+    KB_ASSERT(p->truncation->is_reset);
+    return p->truncation->offset;
+}
+
+struct kb_view node_reset_producers(const struct node_partition *p)
+{
+    const struct node_truncation *t = p->truncation;
+    return t != NULL ? kb_view_of(t->producers.data, t->producers.size) : kb_view_of(NULL, 0);
+}
+
+void node_reset_forget_producers(struct node_partition *p)
+{
+    if (p->truncation != NULL)
+        kb_buf_release(&p->truncation->producers);
+}
