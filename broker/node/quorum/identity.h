@@ -5,11 +5,9 @@
 
 #include "broker/node/peer/link.h"
 #include "broker/node/base/state.h"
+#include "broker/node/quorum/files.h"
 
 #define NODE_FOUNDING_FILE LOG_DIR_FILE_FOUNDING
-/* Follows the name of a file or record. */
-#define NODE_NEWER_FORMAT                                                                          \
-    "was written by a newer release of Kvorum; run that release or a later one"
 
 struct node_founding_voter {
     int32_t id;

@@ -6,11 +6,9 @@
 
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/load.h"
+#include "broker/node/quorum/files.h"
 
-enum {
-    QUORUM_VOTE_BYTES_MAX = 64 << 10, /* leaves room to recognize a newer format */
-    QUORUM_APPLY_BYTES = 1 << 20,
-};
+enum { QUORUM_APPLY_BYTES = 1 << 20 };
 
 /* What the log must do, in order; the log may be busy. */
 enum quorum_op_kind { QUORUM_APPEND_OWN, QUORUM_APPEND_COPY, QUORUM_TRUNCATE, QUORUM_RESET };
@@ -67,12 +65,9 @@ struct quorum_job {
     uint64_t sequence, term;       /* of a vote */
     struct raft_position position; /* of a snapshot */
     bool installing;
+    char *older_name;          /* of the snapshot that it replaces */
     size_t snapshot_bytes_max; /* for the start job */
-    /* Found by the start job. */
-    struct kb_buf vote;
-    struct kb_buf snapshot, older;
-    char *snapshot_name, *older_name;
-    int vote_result;
+    struct quorum_files found; /* by that job */
     TAILQ_ENTRY(quorum_job) entries;
 };
 
@@ -92,6 +87,7 @@ struct node_quorum {
     struct raft_core *core; /* NULL before node_quorum_begin */
     struct log *log;
     struct log_dir_log *dir_log;
+    enum log_state log_found_state; /* by its recovery */
     enum raft_log_state log_state;
     int64_t damaged_from;  /* the log is good below this offset only; -1: all of it */
     uint64_t founding_id;  /* of the log's first entry, or of the cluster being joined */
@@ -103,8 +99,7 @@ struct node_quorum {
     bool stopping;
 
     struct raft_hard_state hard; /* as read at the start */
-    bool vote_missing;
-    bool vote_damaged;
+    bool vote_lost;
     struct raft_position snapshot;
     char *snapshot_path;
     uint64_t snapshot_size;
@@ -203,7 +198,7 @@ int quorum_message_read(const Kvorum__RaftMessage *w, struct raft_message *ret);
 /* quorum_file.c: vote file and snapshots */
 void quorum_save_hard(struct node_quorum *q, const struct raft_hard_state *hard, uint64_t sequence);
 void quorum_load(struct node_quorum *q); /* the start's job; then quorum_loaded */
-void quorum_loaded(struct node_quorum *q, int result, const char *what);
+void quorum_loaded(struct node_quorum *q, int result, enum quorum_vote_state vote);
 void quorum_snapshot_if_due(struct node_quorum *q);
 /* The reserve is given up for `what`; quorum_space_tick makes it again and repeats a vote's write.
  */

@@ -1,15 +1,6 @@
-/* The vote file and snapshots, beside the metadata log. */
-#include <stdio.h>
-#include <stdlib.h>
-
+/* Writes the vote file and snapshots while the node runs, and transfers snapshots. */
 #include "broker/node/quorum/private.h"
-#include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
-#include "replication/log/format/names.h"
-#include "broker/node/quorum/identity.h"
-
-#define VOTE_FILE "quorum-state"
-#define SNAPSHOT_SUFFIX ".checkpoint"
 
 enum { RESERVE_CHECK_MS = 5000 };
 
@@ -29,64 +20,13 @@ static void job_free(struct quorum_job *j)
 {
     TAILQ_REMOVE(&j->quorum->jobs, j, entries);
     kb_buf_release(&j->bytes);
-    kb_buf_release(&j->vote);
-    kb_buf_release(&j->snapshot);
-    kb_buf_release(&j->older);
     (void)kb_free(j->path);
-    (void)kb_free(j->snapshot_name);
+    quorum_files_release(&j->found);
     (void)kb_free(j->older_name);
     (void)kb_free(j);
 }
 
-/* ---- the vote: "kvorum vote 1", term, vote id and directory, commit index, barred, CRC of all
- * before it ---- */
-
-static void vote_format(const struct raft_hard_state *h, struct kb_buf *ret)
-{
-    char uuid[KB_UUID_TEXT_SIZE];
-    kb_uuid_format(&h->vote.directory, uuid);
-    kb_buf_printf(ret, "kvorum-vote 1\nterm=%llu\nvote=%d %s\ncommit=%llu\nbarred=%d\n",
-                  (unsigned long long)h->term, h->vote.id, uuid,
-                  (unsigned long long)h->commit_index, h->barred ? 1 : 0);
-    kb_buf_printf(ret, "crc=%08x\n", kb_crc32c(0, ret->data, ret->size));
-}
-
-static int vote_parse(const char *text, struct raft_hard_state *ret)
-{
-    unsigned long long term = 0;
-    unsigned long long commit = 0;
-    int id = 0;
-    int barred = 0;
-    unsigned crc = 0;
-    int body = 0;
-    char uuid[KB_UUID_TEXT_SIZE];
-    if (sscanf(text, "kvorum-vote 1\nterm=%llu\nvote=%d %22s\ncommit=%llu\nbarred=%d\n%ncrc=%8x",
-               &term, &id, uuid, &commit, &barred, &body, &crc) != 6)
-        return -KB_ECORRUPT;
-    if (crc != kb_crc32c(0, text, (size_t)body) || term > RAFT_TERM_MAX)
-        return -KB_ECORRUPT;
-    *ret = (struct raft_hard_state){
-        .term = term,
-        .vote = {.id = id},
-        .commit_index = commit,
-        .barred = barred != 0,
-    };
-    return kb_uuid_parse(uuid, &ret->vote.directory) < 0 ? -KB_ECORRUPT : 0;
-}
-
-/* A file that is valid with a 1 in place of its format number is corrupt, not newer. */
-static bool vote_is_newer(const char *text)
-{
-    unsigned format = 0;
-    int end = 0;
-    struct raft_hard_state hard;
-    if (sscanf(text, "kvorum-vote %9u%n", &format, &end) != 1 || format <= 1 || text[end] != '\n')
-        return false;
-    char *as_first = kb_asprintf("kvorum-vote 1%s", text + end);
-    bool newer = vote_parse(as_first, &hard) < 0;
-    (void)kb_free(as_first);
-    return newer;
-}
+/* ---- the vote ---- */
 
 static int vote_run(struct kb_job *job, struct kb_fs *fs)
 {
@@ -205,7 +145,7 @@ void quorum_space_tick(struct node_quorum *q, uint64_t now_ms)
 void quorum_save_hard(struct node_quorum *q, const struct raft_hard_state *hard, uint64_t sequence)
 {
     struct quorum_job *j = job_new(q, vote_run, vote_done);
-    j->path = kb_asprintf("%s/" VOTE_FILE, log_dir_log_path(q->dir_log));
+    j->path = kb_asprintf("%s/" QUORUM_VOTE_FILE, log_dir_log_path(q->dir_log));
     j->sequence = sequence;
     q->vote_newest = sequence;
     j->term = q->hard_term = hard->term;
@@ -214,116 +154,55 @@ void quorum_save_hard(struct node_quorum *q, const struct raft_hard_state *hard,
     if (q->vote_waiting != NULL)
         job_free(q->vote_waiting);
     q->vote_waiting = NULL;
-    vote_format(hard, &j->bytes);
+    quorum_vote_format(hard, &j->bytes);
     kb_lane_job(q->node->env, KB_LANE_RAFT, &j->job);
 }
 
 /* ---- the start
  * -------------------------------------------------------------------------------------------- */
 
-static bool is_snapshot(const char *name, enum kb_fs_type type)
-{
-    size_t size = strlen(name);
-    size_t suffix = strlen(SNAPSHOT_SUFFIX);
-    return type == KB_FS_FILE && log_file_is_ours(name) && size > suffix &&
-           strcmp(name + size - suffix, SNAPSHOT_SUFFIX) == 0;
-}
-
-/* Snapshot names sort by index: %020llu-%010llu.checkpoint. The newest two are kept: the older one
- * is there when a crash came before its removal, and stands in for a damaged newest one. */
-static int find_snapshot(void *arg, const char *name, enum kb_fs_type type)
-{
-    struct quorum_job *j = arg;
-    if (!is_snapshot(name, type))
-        return 0;
-    (void)kb_free(j->older_name);
-    j->older_name = j->snapshot_name;
-    j->snapshot_name = kb_strdup(name);
-    return 0;
-}
-
-static int read_snapshot(struct kb_fs *fs, const struct quorum_job *j, const char *name,
-                         struct kb_buf *ret)
-{
-    if (name == NULL)
-        return 0;
-    char *path = kb_asprintf("%s/%s", j->path, name);
-    int r = kb_fs_read_all(fs, path, j->snapshot_bytes_max, ret);
-    (void)kb_free(path);
-    return r;
-}
-
 static int load_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct quorum_job *j = (struct quorum_job *)job;
-    char *vote = kb_asprintf("%s/" VOTE_FILE, j->path);
-    j->vote_result = kb_fs_read_all(fs, vote, QUORUM_VOTE_BYTES_MAX, &j->vote);
-    kb_buf_append(&j->vote, "", 1);
-    (void)kb_free(vote);
-    int r = kb_fs_list(fs, j->path, find_snapshot, j);
-    if (r == 0)
-        r = read_snapshot(fs, j, j->snapshot_name, &j->snapshot);
-    if (r == 0)
-        r = read_snapshot(fs, j, j->older_name, &j->older);
-    return r;
+    return quorum_files_read(fs, j->path, j->snapshot_bytes_max, &j->found);
 }
 
-static bool load_snapshot(struct node_quorum *q, const struct quorum_job *j, const char *name,
-                          const struct kb_buf *bytes)
+static void take_snapshot(struct node_quorum *q, const char *dir, const struct quorum_stored *s)
 {
-    struct meta_image *image = NULL;
     struct raft_voters v = {0};
     const struct meta_voter *voters = NULL;
-    int r = meta_snapshot_read(kb_view_of(bytes->data, bytes->size), &image);
-    if (r == -KB_EUNSUPPORTED) {
-        q->refusal = kb_asprintf("%s " NODE_NEWER_FORMAT, name);
-        return false;
-    }
-    if (r < 0) {
-        kb_log_error("quorum", "event=snapshot_damaged file=%s error=%s", name, kb_err_name(r));
-        return false;
-    }
     q->node->image = meta_image_free(q->node->image);
-    q->node->image = image;
-    v.index = meta_image_last_index(image);
-    v.count = meta_image_voters(image, &voters);
+    q->node->image = s->image;
+    v.index = meta_image_last_index(s->image);
+    v.count = meta_image_voters(s->image, &voters);
     for (size_t i = 0; i < v.count && i < RAFT_VOTERS_MAX; i++)
         v.nodes[i] = (struct raft_node){.id = voters[i].id, .directory = voters[i].directory};
     quorum_set_snapshot(
-        q, (struct raft_position){.index = v.index, .term = meta_image_last_term(image)},
-        kb_asprintf("%s/%s", j->path, name), bytes->size);
+        q, (struct raft_position){.index = v.index, .term = meta_image_last_term(s->image)},
+        kb_asprintf("%s/%s", dir, s->snapshot_name), s->snapshot_bytes);
     kb_array_reserve(q->voters, q->voters_count, q->voters_capacity);
     q->voters[q->voters_count++] = v;
     q->voters_index = v.index;
-    return true;
 }
 
 static void load_done(struct kb_job *job, int result)
 {
     struct quorum_job *j = (struct quorum_job *)job;
     struct node_quorum *q = j->quorum;
-    const char *what = "snapshot";
-    q->hard = (struct raft_hard_state){.vote = {.id = RAFT_NOBODY}};
-    if (j->vote_result == -KB_ENOENT)
-        q->vote_missing = true;
-    else if (j->vote_result == 0 && vote_is_newer((const char *)j->vote.data))
-        q->refusal = kb_strdup(VOTE_FILE " " NODE_NEWER_FORMAT);
-    else if (j->vote_result < 0 || vote_parse((const char *)j->vote.data, &q->hard) < 0)
-        q->vote_damaged = true;
+    struct quorum_stored s = {0};
+    if (result == 0)
+        s = quorum_files_parse(&j->found);
+    q->hard = s.hard;
     if (KB_MUTANT("raft-forget-vote"))
         q->hard.vote.id = RAFT_NOBODY;
     q->bar_durable = q->hard.barred;
     q->hard_term = q->term_saved = q->hard.term;
-    if (q->vote_damaged)
-        kb_log_error("quorum", "event=vote_damaged");
-    if (result == 0 && q->refusal == NULL && j->snapshot_name != NULL &&
-        !load_snapshot(q, j, j->snapshot_name, &j->snapshot) && q->refusal == NULL &&
-        j->older_name != NULL)
-        (void)load_snapshot(q, j, j->older_name, &j->older);
-    if (q->refusal == NULL)
-        q->refusal = quorum_image_problem(q->node);
+    if (s.image != NULL)
+        take_snapshot(q, j->path, &s);
+    q->refusal = s.newer != NULL ? kb_asprintf("%s " NODE_NEWER_FORMAT, s.newer)
+                                 : quorum_image_problem(q->node);
     job_free(j);
-    quorum_loaded(q, result, what);
+    quorum_loaded(q, result, s.vote);
 }
 
 void quorum_load(struct node_quorum *q)
@@ -358,7 +237,8 @@ struct outdated {
 static int remove_outdated(void *arg, const char *name, enum kb_fs_type type)
 {
     const struct outdated *o = arg;
-    if (!is_snapshot(name, type) || strcmp(name, o->newest) > 0 || strcmp(name, o->kept) == 0)
+    if (!quorum_is_snapshot(name, type) || strcmp(name, o->newest) > 0 ||
+        strcmp(name, o->kept) == 0)
         return 0;
     char *path = kb_asprintf("%s/%s", o->dir, name);
     int r = kb_fs_unlink(o->fs, path);
@@ -455,8 +335,7 @@ static void snapshot_write(struct node_quorum *q, struct raft_position position,
     j->installing = installing;
     j->bytes = *bytes;
     *bytes = (struct kb_buf){0};
-    j->path = kb_asprintf("%s/%020llu-%010llu" SNAPSHOT_SUFFIX, log_dir_log_path(q->dir_log),
-                          (unsigned long long)position.index, (unsigned long long)position.term);
+    j->path = quorum_snapshot_path(log_dir_log_path(q->dir_log), position);
     if (q->snapshot_path != NULL)
         j->older_name = kb_strdup(strrchr(q->snapshot_path, '/') + 1);
     q->snapshotting = true;

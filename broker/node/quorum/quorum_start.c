@@ -3,6 +3,7 @@
 #include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
 #include "broker/node/quorum/identity.h"
+#include "broker/node/quorum/start_plan.h"
 
 /* ---- the log's reports
  * ----------------------------------------------------------------------------------------- */
@@ -122,8 +123,8 @@ static struct log_options raft_log_options(struct node_quorum *q)
         .durable_mark = log_dir_mark_get(q->dir_log, LOG_DIR_DURABLE),
         .start_offset = log_dir_mark_get(q->dir_log, LOG_DIR_START),
         .first_offset = 1,
+        .topic_id = QUORUM_TOPIC_ID,
     };
-    o.topic_id.bytes[sizeof(o.topic_id.bytes) - 1] = 1; /* Kafka's for this topic */
     log_config_init(&o.config);
     o.config.segment_bytes = 16U << 20;
     o.config.segment_ms = INT64_MAX;
@@ -163,20 +164,7 @@ static void on_log_open(struct log *log, void *user, int result, const struct lo
         start_failed(q, result, "log");
         return;
     }
-    q->log_state = found->state == LOG_CUT       ? RAFT_LOG_CUT
-                   : found->state == LOG_DAMAGED ? RAFT_LOG_DAMAGED
-                                                 : RAFT_LOG_WHOLE;
-    if (found->state == LOG_DAMAGED)
-        q->damaged_from = found->damaged_from;
-    /* The cluster id came from an entry: this log was removed, and with it what it acknowledged. */
-    if (!q->node->blank && log_end_offset(log) <= 1) {
-        q->log_state = RAFT_LOG_DAMAGED;
-        q->damaged_from = 1;
-    }
-    if (q->log_state != RAFT_LOG_WHOLE)
-        kb_log_error("quorum", "event=metadata_log_not_whole state=%s end=%lld",
-                     log_state_name(found->state == LOG_WHOLE ? LOG_MISSING : found->state),
-                     (long long)found->end_offset);
+    q->log_found_state = found->state;
     quorum_load(q);
 }
 
@@ -303,49 +291,53 @@ static void scan_more(struct node_quorum *q)
         on_scan(&q->scan, r);
 }
 
+static struct quorum_start_plan decide(const struct node_quorum *q, enum quorum_vote_state vote)
+{
+    struct quorum_start_facts f = {
+        .has_cluster_id = !q->node->blank,
+        .log_state = q->log_found_state,
+        .log_start = log_start_offset(q->log),
+        .log_end = log_end_offset(q->log),
+        .snapshot = q->snapshot,
+        .term_at_snapshot = log_epoch_at(q->log, (int64_t)q->snapshot.index),
+        .vote = vote,
+    };
+    struct quorum_start_plan plan = quorum_start_decide(&f);
+    bool lost_state = plan.action == QUORUM_START_REFETCH;
+    if (f.log_state != LOG_WHOLE || (plan.log_state != RAFT_LOG_WHOLE && !lost_state))
+        kb_log_error("quorum", "event=metadata_log_not_whole state=%s end=%lld",
+                     log_state_name(f.log_state == LOG_WHOLE ? LOG_MISSING : f.log_state),
+                     (long long)f.log_end);
+    if (lost_state)
+        kb_log_error("quorum", "event=metadata_state_lost snapshot=%llu log_start=%lld",
+                     (unsigned long long)f.snapshot.index, (long long)f.log_start);
+    return plan;
+}
+
 /* Vote file and snapshot are read: the committed image begins with the snapshot's. */
-void quorum_loaded(struct node_quorum *q, int result, const char *what)
+void quorum_loaded(struct node_quorum *q, int result, enum quorum_vote_state vote)
 {
     if (result < 0) {
-        start_failed(q, result, what);
+        start_failed(q, result, "snapshot");
         return;
     }
     if (start_refused(q))
         return;
     quorum_require_levels(q);
-    int64_t start = log_start_offset(q->log);
-    if (q->snapshot.index + 1 < (uint64_t)start) {
-        /* What the log begins behind is lost, so nothing in it can be applied: all of it comes
-         * anew from a leader, and until then this directory does not vote. */
-        kb_log_error("quorum", "event=metadata_state_lost snapshot=%llu log_start=%lld",
-                     (unsigned long long)q->snapshot.index, (long long)start);
-        q->log_state = RAFT_LOG_DAMAGED;
-        q->damaged_from = (int64_t)q->snapshot.index + 1;
-        q->damage_drops = true;
-        quorum_op_add(q, QUORUM_RESET)->index = q->snapshot.index;
-        q->handler->ready(q->node, 0, NULL);
-        return;
-    }
-    if (q->snapshot.index + 1 > (uint64_t)start &&
-        q->snapshot.index < (uint64_t)log_end_offset(q->log))
-        start = (int64_t)q->snapshot.index + 1;
-    q->scan.offset = start;
-    int32_t epoch = log_epoch_at(q->log, (int64_t)q->snapshot.index);
-    bool holds = q->snapshot.index + 1 <= (uint64_t)log_start_offset(q->log) ||
-                 epoch == (int32_t)q->snapshot.term;
-    if (q->snapshot.index > 0 &&
-        (q->snapshot.index >= (uint64_t)log_end_offset(q->log) || !holds)) {
-        /* The log ends before the snapshot, or is another one there: a crash during an install. It
-         * begins anew behind it. */
-        q->generation = 0;
-        q->damage_drops = q->log_state == RAFT_LOG_DAMAGED;
-        quorum_op_add(q, QUORUM_RESET)->index = q->snapshot.index;
+    struct quorum_start_plan plan = decide(q, vote);
+    q->log_state = plan.log_state;
+    q->damaged_from = plan.damaged_from;
+    q->vote_lost = plan.vote_lost;
+    if (plan.action == QUORUM_START_REPLAY) {
         q->scan.offset = (int64_t)q->snapshot.index + 1;
-        quorum_ops_run(q);
-        q->handler->ready(q->node, 0, NULL);
+        scan_more(q);
         return;
     }
-    scan_more(q);
+    q->damage_drops = plan.log_state == RAFT_LOG_DAMAGED;
+    quorum_op_add(q, QUORUM_RESET)->index = q->snapshot.index;
+    if (plan.action == QUORUM_START_RESET)
+        quorum_ops_run(q);
+    q->handler->ready(q->node, 0, NULL);
 }
 
 /* ---- taking part ---- */
@@ -412,7 +404,7 @@ void node_quorum_begin(struct node *n)
         .now_ms = node_now(n),
         .times = raft_times_default(),
         .hard = q->hard,
-        .vote_damaged = q->vote_damaged || (q->vote_missing && log_end_offset(q->log) > 1),
+        .vote_damaged = q->vote_lost,
         .log_state = q->log_state,
         .founding = n->blank && node_identity_founded(n),
         .snapshot = q->snapshot,

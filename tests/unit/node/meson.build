@@ -24,3 +24,5 @@ test('node_notices', executable('test_node_notices', 'test_notices.c',
   dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('node_frame', executable('test_node_frame', 'test_frame.c',
   dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+test('node_start_plan', executable('test_node_start_plan', 'test_start_plan.c',
+  dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
