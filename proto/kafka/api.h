@@ -104,6 +104,7 @@ enum kw_api_key {
     KW_API_KVORUM_STATUS = 32000,
     KW_API_KVORUM_STRAY_LOGS = 32001, /* likewise: list and remove its stray logs */
     KW_API_KVORUM_ACL_CHECK = 32002,  /* likewise: explain an authorization decision */
+    KW_API_KVORUM_ELECT = 32003,      /* likewise: plan or hold unclean elections */
 };
 
 /* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */

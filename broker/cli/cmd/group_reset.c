@@ -54,8 +54,8 @@ struct reset {
 
 static int read_kind(const struct cli_args *args, struct reset *ret)
 {
-    const uint64_t kinds[] = {CLI_BIT(TO_EARLIEST), CLI_BIT(TO_LATEST), CLI_BIT(TO_OFFSET),
-                              CLI_BIT(TO_DATETIME), CLI_BIT(SHIFT_BY)};
+    const cli_options kinds[] = {CLI_BIT(TO_EARLIEST), CLI_BIT(TO_LATEST), CLI_BIT(TO_OFFSET),
+                                 CLI_BIT(TO_DATETIME), CLI_BIT(SHIFT_BY)};
     size_t count = 0;
     *ret = (struct reset){0};
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {

@@ -199,7 +199,7 @@ static bool translate_reset(const struct compat_line *line, struct cli_args *arg
 {
     static const struct {
         const char *flag;
-        uint64_t option;
+        cli_options option;
     } targets[] = {{"to-earliest", CLI_BIT(TO_EARLIEST)},
                    {"to-latest", CLI_BIT(TO_LATEST)},
                    {"to-offset", CLI_BIT(TO_OFFSET)},

@@ -93,6 +93,9 @@ static const struct {
                           "move forward by N records, or back if negative"},
     [CLI_OPT_UNCLEAN] = {0, "unclean", NULL, SWITCH, AT(unclean), 0, 0,
                          "allow a leader that may lack acknowledged records"},
+    [CLI_OPT_ALL] = {0, "all", NULL, SWITCH, AT(all), 0, 0, "all partitions"},
+    [CLI_OPT_NODE] = {0, "node", "ID", NUMBER, AT(node_id), 0, INT32_MAX,
+                      "choose the replica on this node"},
     [CLI_OPT_CLIENT_HOST] = {0, "host", "ADDRESS", TEXT, AT(client_host), 0, 0,
                              "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8"},
     [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "print records as well as batches"},
@@ -329,7 +332,7 @@ static bool take(struct cli_args *a, enum cli_option o, const char *text)
 /* ---- the whole line ---------------------------------------------------------------------------
  */
 
-static uint64_t taken_by(const struct cli_command *command)
+static cli_options taken_by(const struct cli_command *command)
 {
     return command->options | CLI_ALWAYS;
 }
@@ -414,7 +417,7 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
         }
         while (got < LONGS_AT && (options[o].letter != got || (taken_by(command) >> o & 1) == 0))
             o++;
-        a->given |= UINT64_C(1) << o;
+        a->given |= (cli_options)1 << o;
         if (!take(a, (enum cli_option)o, optarg)) {
             cli_error("--%s: \"%s\" is not %s", options[o].name, optarg, options[o].value);
             return usage(command);
@@ -437,6 +440,7 @@ void cli_args_init(struct cli_args *args)
                               .partitions = -1,
                               .replication = -1,
                               .partition = -1,
+                              .node_id = -1,
                               .offset = -2,
                               .count = -1,
                               .acks = -1,
@@ -492,7 +496,7 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
     return CLI_OK;
 }
 
-void cli_args_print_options(uint64_t mask, bool markdown, FILE *out)
+void cli_args_print_options(cli_options mask, bool markdown, FILE *out)
 {
     if (markdown && mask != 0)
         (void)fputs("\n| Option | Meaning |\n|---|---|\n", out);

@@ -50,6 +50,8 @@ enum cli_option {
     CLI_OPT_TO_DATETIME,
     CLI_OPT_SHIFT_BY,
     CLI_OPT_UNCLEAN,
+    CLI_OPT_ALL,
+    CLI_OPT_NODE,
     CLI_OPT_CLIENT_HOST,
     CLI_OPT_DEEP,
     CLI_OPT_VERIFY,
@@ -87,17 +89,19 @@ enum cli_option {
     CLI_OPT_CANCEL,
     CLI_OPT_COUNT_,
 };
-_Static_assert(CLI_OPT_COUNT_ <= 64, "options are bits of a word");
-#define CLI_BIT(option) (UINT64_C(1) << CLI_OPT_##option)
+/* A set of options, with one bit for each. */
+__extension__ typedef unsigned __int128 cli_options;
+_Static_assert(CLI_OPT_COUNT_ <= 128, "each option is a bit of cli_options");
+#define CLI_BIT(option) ((cli_options)1 << CLI_OPT_##option)
 #define CLI_ALWAYS (CLI_BIT(OUTPUT) | CLI_BIT(NO_HEADERS) | CLI_BIT(NO_COLOR) | CLI_BIT(HELP))
 #define CLI_ONLINE (CLI_BIT(BOOTSTRAP) | CLI_BIT(TIMEOUT))
 
 struct cli_args {
-    uint64_t given;  /* CLI_BIT of each option on the command line */
-    FILE *out;       /* data goes here: stdout, or a buffer while watching */
-    bool color;      /* out is a terminal that wants it */
-    bool json;       /* json or jsonl */
-    bool json_lines; /* one object a line */
+    cli_options given; /* CLI_BIT of each option on the command line */
+    FILE *out;         /* data goes here: stdout, or a buffer while watching */
+    bool color;        /* out is a terminal that wants it */
+    bool json;         /* json or jsonl */
+    bool json_lines;   /* one object a line */
     bool no_headers;
     bool no_color;
     bool help;
@@ -127,6 +131,8 @@ struct cli_args {
     const char *to_datetime;
     int64_t shift_by;
     bool unclean;
+    bool all;
+    int64_t node_id; /* -1 = not given */
     const char *client_host;
     bool deep;
     bool verify;
@@ -174,7 +180,7 @@ struct cli_command {
     const char *verb;  /* NULL: the noun is the command */
     const char *alias; /* of the verb; may be NULL */
     int (*run)(const struct cli_args *args);
-    uint64_t options;     /* besides CLI_ALWAYS */
+    cli_options options;  /* besides CLI_ALWAYS */
     const char *operands; /* for people */
     size_t operands_min;
     size_t operands_max;
@@ -188,7 +194,7 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
                    struct cli_args *ret);
 void cli_args_help(const struct cli_command *command, FILE *out);
 /* The options whose CLI_BIT is in the mask, as help rows or as a Markdown table. */
-void cli_args_print_options(uint64_t mask, bool markdown, FILE *out);
+void cli_args_print_options(cli_options mask, bool markdown, FILE *out);
 
 enum cli_option_scope { CLI_SCOPE_ALWAYS, CLI_SCOPE_ONLINE, CLI_SCOPE_OWN };
 /* The strings are static. */

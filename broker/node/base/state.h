@@ -62,6 +62,7 @@ struct node_counters {
     uint64_t isr_shrinks;
     uint64_t isr_expands;
     uint64_t elections_seen;
+    uint64_t unclean_elections; /* committed while this node was the active controller */
     struct kb_histogram request_times[NODE_TIMED_APIS]; /* by API key */
     struct kb_histogram failover_times; /* seen as active controller, so each counts once */
 };
