@@ -4,6 +4,7 @@
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/request/isolation.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/request/quota.h"
 
@@ -271,9 +272,34 @@ static void round_over(struct fetch_op *op)
         park(op);
 }
 
+/* Rule 10.7: a reader that stops at the end of a partition needs a response without an error. */
+static bool show_end_if_isolated(struct fetch_item *it)
+{
+    struct node_request *rq = it->op->rq;
+    struct node_read_op *read = &it->read;
+    const struct node_partition *p = read->partition;
+    if (p == NULL || !node_isolated_leader_serves(
+                         rq, meta_image_partition(rq->node->image, &p->topic_id, p->index)))
+        return false;
+    int64_t high_watermark = rep_hw(p->rep);
+    int64_t last_stable = node_partition_last_stable(p);
+    if (read->offset != (read->read_committed ? last_stable : high_watermark) ||
+        !node_isolated_fetch_may_wait(rq))
+        return false;
+    read->error = KW_NONE;
+    read->high_watermark = high_watermark;
+    read->last_stable_offset = last_stable;
+    read->log_start_offset = rep_log_start(p->rep);
+    return true;
+}
+
 static void item_done(struct fetch_item *it)
 {
     struct fetch_op *op = it->op;
+    if (it->read.records.size > 0)
+        node_isolated_fetch_progressed(op->rq);
+    if (it->read.error == KW_NOT_LEADER_OR_FOLLOWER && !show_end_if_isolated(it))
+        node_isolated_note_refusal(op->rq);
     op->bytes += it->read.records.size;
     op->any_data = op->any_data || it->read.records.size > 0;
     op->no_memory = op->no_memory || it->read.no_memory;

@@ -3,6 +3,7 @@
 #include "broker/api/access.h"
 #include "proto/base/assert.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/request/isolation.h"
 #include "broker/node/partition/partition.h"
 
 enum {
@@ -104,20 +105,22 @@ static uint64_t wait_until(struct api_wait *w)
     return until;
 }
 
-/* Rule 10.5: a dead leader is -1 with LEADER_NOT_AVAILABLE. So is one that may lead no more. */
+/* Rule 10.5: a dead leader is -1 with LEADER_NOT_AVAILABLE. So is one that may lead no more,
+ * except for readers of this broker (10.7). */
 static void hide_leaders(struct node_request *rq, const struct meta_topic *topic,
                          struct kw_metadata_response_topic *t)
 {
     for (int32_t i = 0; i < t->partitions_count; i++) {
         struct kw_metadata_response_partition *p = &t->partitions[i];
-        if (p->leader_id >= 0 &&
-            (node_leader_dead(rq->node, p->leader_id) ||
-             node_leader_doubtful(rq->node, meta_topic_partition(topic, p->partition_index)))) {
+        const struct meta_partition *m = meta_topic_partition(topic, p->partition_index);
+        if (p->leader_id >= 0 && !node_leader_dead(rq->node, p->leader_id) &&
+            !node_leader_doubtful(rq->node, m))
+            continue;
+        node_request_note_no_leader(rq);
+        if (p->leader_id >= 0 && !node_isolated_leader_serves(rq, m)) {
             p->leader_id = -1;
             p->error_code = KW_LEADER_NOT_AVAILABLE;
         }
-        if (p->leader_id < 0)
-            node_request_note_no_leader(rq);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/request/isolation.h"
 #include "broker/node/partition/partition.h"
 
 /* Work is counted as in struct node_validation. */
@@ -151,6 +152,8 @@ static void on_appended(struct node_append_op *append)
         a->log_start_offset = append->log_start_offset;
     } else {
         a->error_message = kw_str_of(append->error_text);
+        if (append->error == KW_NOT_LEADER_OR_FOLLOWER)
+            node_isolated_note_refusal(op->rq);
         if (append->error == KW_NOT_LEADER_OR_FOLLOWER && op->rq->header.api_version >= 10)
             add_leader(it);
     }

@@ -91,6 +91,7 @@ node_lib = static_library('node', files(
     'request/client.c',
     'request/forward.c',
     'request/forwarded.c',
+    'request/isolation.c',
     'request/login.c',
     'request/pipeline.c',
     'request/quota.c',

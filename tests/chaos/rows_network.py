@@ -1,6 +1,7 @@
 """Rows 16 to 27: packets dropped, links slow, silent, reset, spoiled and repeated."""
 import itertools
 import random
+import subprocess
 import time
 
 from rows_process import SILENT_MS, judged, leader_rounds
@@ -43,6 +44,18 @@ def isolate_leaders(bench, times):
         judged(bench, samples, SILENT_MS, times), told, judged(bench, wholly, SILENT_MS, rounds, "failover_wholly_ms"), more, minority)
 
 
+def new_clients_leave(stage, victim, topic):
+    """By now the isolated leader offers itself to readers (rule 10.7). Clients that know only its address must find its successor."""
+    kcat = ["kcat", "-b", f"{victim.host}:{victim.port}", "-t", topic, "-p", "0", "-q", "-E"]
+    found = subprocess.run([*kcat, "-C", "-e", "-X", "client.id=reader"], capture_output=True, timeout=60, check=False)
+    expect(found.stdout.startswith(b"x\n"), "a reader of the isolated node %d gets %s", victim.id, found)
+    written = subprocess.run([*kcat, "-P", "-X", "client.id=writer"], input=b"moved\n", timeout=60, check=False)
+    expect(written.returncode == 0, "a producer stays with the isolated node %d", victim.id)
+    count = str(len(found.stdout.splitlines()) + 1)
+    followed = subprocess.run([*kcat, "-C", "-c", count, "-X", "client.id=follower"], capture_output=True, timeout=60, check=False)
+    expect(followed.stdout.endswith(b"moved\n"), "a consumer of the isolated node %d gets %s", victim.id, followed)
+
+
 def isolated_with_clients(bench, times):
     stage = bench.stage(network_cuts=True, client=ATTACHED_CLIENT)
     answers = {}
@@ -61,6 +74,7 @@ def isolated_with_clients(bench, times):
                 answers[error] = answers.get(error, 0) + 1
                 expect(error != wire.NONE, "node %d, cut off from all its peers, acknowledged a write of acks=all", victim.id)
                 time.sleep(0.02)
+        new_clients_leave(stage, victim, topic)
         stage.network.heal()
         stage.load.wait_full(90)
     bench.figures["answers_in_minority"] = answers

@@ -5,9 +5,8 @@
 
 enum {
     REPLACED_MS = 1000,
-    SILENT_MS = 600,       /* four pings */
-    FAILOVER_SESSIONS = 3, /* one until the others have fenced a broker, two for its clients */
-    DEAD_LINK_MS = 1000,   /* rule 4.8 */
+    SILENT_MS = 600,     /* four pings */
+    DEAD_LINK_MS = 1000, /* rule 4.8 */
 };
 
 bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms)
@@ -35,7 +34,7 @@ bool node_just_lost_all_peers(struct node *n)
 {
     uint64_t silent_ms = node_now(n) - n->network->ping_heard_ms;
     return n->network->ping_heard_ms != 0 && silent_ms > SILENT_MS &&
-           silent_ms < (uint64_t)FAILOVER_SESSIONS * n->config.times.broker_session;
+           silent_ms < (uint64_t)NODE_FAILOVER_SESSIONS * n->config.times.broker_session;
 }
 
 bool node_leader_unproven(struct node *n, int32_t leader, uint64_t since)
@@ -68,6 +67,12 @@ bool node_is_level_with_peers(struct node *n)
 {
     return n->network->ping_heard_ms != 0 && node_now(n) <= n->network->ping_heard_ms + SILENT_MS &&
            n->network->peers_index <= meta_image_last_index(n->image);
+}
+
+bool node_peers_have_controller(struct node *n)
+{
+    uint64_t heard_ms = n->network->controller_named_ms;
+    return heard_ms != 0 && node_now(n) <= heard_ms + SILENT_MS;
 }
 
 void node_liveness_applied(struct node *n)

@@ -7,6 +7,8 @@
 #include "broker/node/base/state.h"
 
 enum { NODE_HOLD_MS = 400 }; /* longest delay of a response that waits for the controller */
+/* Session timeouts: one until the others have fenced a broker, and two for its clients. */
+enum { NODE_FAILOVER_SESSIONS = 3 };
 
 /* Our link to this leader closed and the controller may still replace it: do not name it before
  * *ret_until_ms. */
@@ -27,6 +29,8 @@ bool node_leader_unproven(struct node *n, int32_t leader, uint64_t since);
 uint64_t node_proof_sequence(const struct node *n);
 /* Some peer is heard, and none has applied more metadata than this node. */
 bool node_is_level_with_peers(struct node *n);
+/* A peer has just reported that it knows an active controller. */
+bool node_peers_have_controller(struct node *n);
 /* A link to this broker closed: its leaderships are in doubt until the controller decides. */
 void node_peer_suspect(struct node *n, int32_t id);
 /* Its data link is open again. */

@@ -13,8 +13,9 @@ struct node_network {
     struct kb_listener *peer_listener;
     bool links_stopped;
     uint64_t pinged_ms;
-    uint64_t ping_heard_ms; /* of any peer; 0 = never */
-    uint64_t peers_index;   /* the furthest that the image of any has got, by their pings */
+    uint64_t ping_heard_ms;       /* of any peer; 0 = never */
+    uint64_t controller_named_ms; /* by such a ping; 0 = never */
+    uint64_t peers_index;         /* the furthest that the image of any has got, by their pings */
     uint64_t link_serial;
     struct kb_log_rate stranger_rate;   /* of refusals on the shared port */
     uint64_t proof_sequence;            /* of the last ping that asked for a sign of life */

@@ -30,6 +30,7 @@ struct node_client {
     uint64_t leaderless_ms;       /* has only asked for leaders since, in vain; 0 = no ... */
     uint64_t leaderless_index;    /* ... and of this image */
     bool send_away;               /* after the answer that is being made */
+    uint64_t at_end_ms;           /* isolation.c: has found no records since; 0 = no */
     struct node_host *counted_at; /* admission.c; NULL once it is no longer counted */
     LIST_HEAD(, node_close_watch) watches;
     TAILQ_ENTRY(node_client) entries;
@@ -43,6 +44,13 @@ struct node_denials {
     uint64_t suppressed;
 };
 
+/* isolation.c: a client that needs a real leader. A newer one may take its slot. */
+enum { NODE_REFUSALS = 256 };
+struct node_refusal {
+    uint32_t client; /* hash of its address and client id */
+    uint64_t until_ms;
+};
+
 struct node_client_table {
     struct node *node;
     struct node_listener *listeners;
@@ -52,6 +60,7 @@ struct node_client_table {
     uint64_t accepted;       /* ever */
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     struct node_forwards *forwards;
+    struct node_refusal refusals[NODE_REFUSALS];
     struct node_quotas *quotas; /* NULL until a quota applies */
     struct node_denials denials;
     struct node_denials failed_logins;

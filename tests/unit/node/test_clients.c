@@ -200,6 +200,87 @@ static void on_fetched(void *arg, const void *response)
     *(uint64_t *)arg = r->responses[0].partitions[0].records.size;
 }
 
+static void read_partition(void *arg, const void *response)
+{
+    const struct kw_fetch_response *r = response;
+    *(struct kw_fetch_response_partition *)arg = r->responses[0].partitions[0];
+}
+
+/* The records of the result are not valid, only their size. */
+static struct kw_fetch_response_partition fetch_at(struct scenario *s, int32_t broker,
+                                                   int64_t offset)
+{
+    struct kw_fetch_request rq;
+    struct kw_fetch_request_partition partition;
+    struct kw_fetch_request_topic topic = {.topic = KW_STR("orders"),
+                                           .topic_id = sim_client_topic_id(s->client, 0),
+                                           .partitions = &partition,
+                                           .partitions_count = 1};
+    struct kw_fetch_response_partition result = {0};
+    kw_fetch_request_init(&rq);
+    kw_fetch_request_partition_init(&partition);
+    partition.fetch_offset = offset;
+    partition.partition_max_bytes = rq.max_bytes = 1 << 20;
+    rq.max_wait_ms = 100;
+    rq.min_bytes = 1;
+    rq.topics = &topic;
+    rq.topics_count = 1;
+    ck_assert(scenario_call(s, broker, KW_API_FETCH, &rq, read_partition, &result));
+    return result;
+}
+
+/* Returns the leader, which has one committed record and has heard no peer for 5 s. */
+static int32_t isolate_leader(struct scenario *s, uint64_t seed)
+{
+    scenario_start(s, seed);
+    ck_assert_int_eq(scenario_produce(s, "committed"), KW_NONE);
+    int32_t leader = scenario_leader(s);
+    scenario_isolate(s, (uint32_t)leader - 1, true);
+    scenario_run_for(s, 5000);
+    ck_assert_int_eq(told_leader(s, (uint32_t)leader - 1), leader);
+    return leader;
+}
+
+START_TEST(isolated_leader__serves_a_reader_until_it_only_waits)
+{
+    struct scenario s;
+    int32_t leader = isolate_leader(&s, 41);
+    for (int round = 0; round < 4; round++) { /* records on the connection restart its time */
+        ck_assert_int_gt(fetch_at(&s, leader, 0).records.size, 0);
+        struct kw_fetch_response_partition end = fetch_at(&s, leader, 1);
+        ck_assert_int_eq(end.error_code, KW_NONE);
+        ck_assert_int_eq(end.high_watermark, 1);
+        scenario_run_for(&s, 1600);
+    }
+    ck_assert_int_eq(fetch_at(&s, leader, 1).error_code, KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(told_leader(&s, (uint32_t)leader - 1), -1);
+    scenario_end(&s);
+}
+END_TEST
+
+static void read_produce_error(void *arg, const void *response)
+{
+    const struct kw_produce_response *r = response;
+    *(int16_t *)arg = r->responses[0].partition_responses[0].error_code;
+}
+
+START_TEST(isolated_leader__hides_from_a_producer_on_all_its_connections)
+{
+    struct scenario s;
+    const struct scenario_record record = {.value = "late", .producer_id = -1, .acks = 1};
+    int16_t error = KW_NONE;
+    int32_t leader = isolate_leader(&s, 42);
+    scenario_send(&s, leader, &record, read_produce_error, &error);
+    scenario_run_for(&s, 500);
+    ck_assert_int_eq(error, KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(told_leader(&s, (uint32_t)leader - 1), -1);
+    scenario_run_for(&s, 4500);
+    (void)fetch_at(&s, leader, 0); /* a connection that only asks for metadata is closed */
+    ck_assert_int_eq(told_leader(&s, (uint32_t)leader - 1), leader);
+    scenario_end(&s);
+}
+END_TEST
+
 /* Who waits for more than there is holds nothing: what was read from the disk for it is read anew
  * when its time is up, and others need that memory meanwhile. */
 START_TEST(parked_fetch__keeps_no_records)
@@ -361,7 +442,9 @@ END_TEST
 
 UNIT_MAIN("node_clients", produce__append_time_of_a_recoded_batch,
           fetch__is_tried_again_when_there_is_memory, held_metadata__costs_no_more_each_time,
-          parked_fetch__keeps_no_records, out_of_touch__no_leader_is_named_that_may_be_none,
+          parked_fetch__keeps_no_records, isolated_leader__serves_a_reader_until_it_only_waits,
+          isolated_leader__hides_from_a_producer_on_all_its_connections,
+          out_of_touch__no_leader_is_named_that_may_be_none,
           out_of_date__leaders_that_answer_are_named, idle_connections__are_closed,
           idle_connections__active_after_the_tick_began,
           metadata__all_topics_as_librdkafka_encodes_it)

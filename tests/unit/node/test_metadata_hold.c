@@ -329,7 +329,7 @@ START_TEST(metadata__of_a_broker_that_hears_nobody_names_no_leader)
     struct stage s;
     stage_init(&s, 1, 2);
     isolate_asked(&s);
-    sim_world_run_for(s.world, 5000);
+    sim_world_run_for(s.world, 3000); /* later it names itself (10.7) */
     (void)ask(&s, ASKED);
     for (int i = 0; i < PARTITIONS; i++)
         ck_assert_int_eq(s.leaders[i], -1);
