@@ -16,11 +16,13 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/producers.h"
+#include "coordinator/metadata/dynamic_config.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
     SUMMARY_NAMES = 5,  /* as many as the admin command names in a sentence */
     SCAN_WAIT_MS = 100, /* a node whose disk hangs must still respond */
+    SCAN_REUSE_MS = 10000,
 };
 
 struct status_build {
@@ -75,6 +77,7 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
     SET(w, fenced, from->fenced);
     SET(w, stopping, from->stopping);
     SET(w, controller_only, from->controller_only);
+    SET(w, cordoned, meta_broker_cordoned(b->n->image, from->id));
     SET(w, epoch, from->epoch);
     w->rack = from->rack;
     w->endpoints = pointers(b, from->endpoints_count);
@@ -245,10 +248,12 @@ static uint64_t hash_ids(uint64_t hash, const int32_t *ids, size_t count)
     return hash;
 }
 
+/* Internal topics are kept apart, so that they cannot hide the names of the user's. */
 static uint64_t placement_hash(const struct status_build *b, const struct meta_partition *p)
 {
-    const int32_t head[] = {p->leader, meta_min_isr(b->n->image, p)};
-    uint64_t hash = hash_ids(hash_ids(0, head, 2), p->replicas, p->replicas_count);
+    const int32_t head[] = {p->leader, meta_min_isr(b->n->image, p),
+                            strncmp(p->topic->name, "__", 2) == 0};
+    uint64_t hash = hash_ids(hash_ids(0, head, 3), p->replicas, p->replicas_count);
     hash = hash_ids(hash, p->original, p->original_count);
     return hash_ids(hash_ids(hash, p->isr, p->isr_count), p->elr, p->elr_count);
 }
@@ -632,7 +637,13 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_partitions(&b);
     fill_counters(&b);
     fill_events(&b);
+    if (req->partitions || req->metrics) {
+        b.resp.transactions = api_status_open_transactions(rq);
+        b.refused |= b.resp.transactions == NULL;
+    }
     if (req->metrics) {
+        /* Monitors poll often, so they get the last scan instead of waiting for their own. */
+        node_storage_refresh(rq->node, SCAN_REUSE_MS);
         b.resp.metrics = api_status_metrics(rq, req);
         b.refused |= b.resp.metrics == NULL;
     }

@@ -6,5 +6,7 @@
 
 /* Fill in overdue_transactions, which borrows from the node. False: the request's arena is full. */
 bool api_status_transactions(struct node_request *rq, Kvorum__StatusResponse *ret);
+/* In the request's arena, and borrowing from the node. NULL: the arena is full. */
+Kvorum__StatusTransactions *api_status_open_transactions(struct node_request *rq);
 
 #endif

@@ -165,5 +165,7 @@ bool txn_shard_next(const struct txn_shard *s, const void **cursor, struct txn_r
 /* The unfinished transaction that is furthest past its timeout, and by how much; or NULL. */
 const struct txn_record *txn_shard_most_overdue(const struct txn_shard *s, uint64_t mono_ms,
                                                 uint64_t *ret_overdue_ms);
+/* The number of unfinished transactions. The first `capacity` producer ids go to ret. */
+size_t txn_shard_unfinished(const struct txn_shard *s, int64_t *ret, size_t capacity);
 
 #endif

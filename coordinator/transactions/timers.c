@@ -109,3 +109,18 @@ const struct txn_record *txn_shard_most_overdue(const struct txn_shard *s, uint6
     *ret_overdue_ms = mono_ms - oldest->deadline_ms;
     return &oldest->record;
 }
+
+size_t txn_shard_unfinished(const struct txn_shard *s, int64_t *ret, size_t capacity)
+{
+    const struct txn *t = NULL;
+    size_t count = 0;
+    for (int phase = TXN_OPEN; phase <= TXN_MARKED; phase++) {
+        TAILQ_FOREACH(t, &s->phases[phase], entries)
+        {
+            if (count < capacity)
+                ret[count] = t->record.producer.id;
+            count++;
+        }
+    }
+    return count;
+}

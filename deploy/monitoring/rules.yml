@@ -13,6 +13,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No controller is active, so leaders cannot move. Start a majority of the voters."
+      - alert: KvorumMajorityLost
+        expr: max by (env) (kafka_server_raft_metrics_current_leader) == -1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node has seen a controller for 5 minutes. Start the missing voters. If their disks are lost, run kvorum quorum recover."
       - alert: KvorumOfflinePartitions
         expr: sum by (env) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 15s
@@ -42,17 +48,47 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full. Free space or shorten retention."
       - alert: KvorumDiskAlmostFull
-        expr: kvorum_volume_free_bytes / kvorum_volume_bytes < 0.1
+        expr: kvorum_volume_free_bytes / kvorum_volume_bytes < 0.15
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left. kvorum topic ls shows the size of each topic."
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_sync_duration_seconds_bucket[5m])) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}. Check what else uses the disk."
+      - alert: KvorumHangingTransaction
+        expr: kvorum_hanging_transactions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A hanging transaction blocks read_committed consumers. Run kvorum txn find-hanging."
+      - alert: KvorumLateTransaction
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} is open past its timeout. Run kvorum status."
+      - alert: KvorumStrayLogs
+        expr: kvorum_stray_logs > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} keeps {{ $value }} stray logs. Run kvorum stray ls, then restore or remove them."
+      - alert: KvorumNodeCordoned
+        expr: kvorum_cordoned == 1
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} has been cordoned for a day. Remove it, or run kvorum node drain ID --cancel."
+      - alert: KvorumNodeProblem
+        expr: kvorum_node_problems > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem. kvorum health names it and the remedy."
       - alert: KvorumConsumerFallingBehind
         expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[10m]) > 0
         for: 15m

@@ -34,7 +34,9 @@ def admin(brokers, *args, code=0):
 
 
 def status(brokers):
-    return json.loads(admin(brokers, "status", "-o", "json"))
+    """Without warnings about the test machine's own disk."""
+    result = json.loads(admin(brokers, "status", "-o", "json"))
+    return result | {"warnings": [text for text in result["warnings"] if "% full" not in text]}
 
 
 def wait_for(probe, *parts):

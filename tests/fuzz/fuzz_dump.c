@@ -96,7 +96,7 @@ static void check_lines(char *text)
 
 static int dump(const char *path, uint8_t mode, bool json)
 {
-    struct cli_args args = {.operands = {path}, .operands_count = 1};
+    struct cli_args args = {.paths = &path, .paths_count = 1};
     char *text = NULL;
     size_t size = 0;
     args.out = open_memstream(&text, &size);

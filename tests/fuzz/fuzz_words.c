@@ -151,7 +151,7 @@ static void check_line(int argc, char **argv)
     KB_ASSERT(words <= argc);
     if (cli_args_parse(c, argc - words + 1, argv + words - 1, &args) != 0)
         return;
-    KB_ASSERT(args.help || args.operands_count >= c->operands_min);
+    KB_ASSERT(args.help || args.operands_count + args.paths_count >= c->operands_min);
     KB_ASSERT(args.help || args.operands_count <= c->operands_max);
 }
 

@@ -77,8 +77,9 @@ class SecuredCluster(Cluster):
             wait_for(lambda b=b: running(b), f"node {b.id} to run")
 
     def status(self, node=1):
-        """`kvorum status` through the plaintext listener."""
-        return json.loads(kvorum("status", "-o", "json", "-b", f"127.0.0.1:{self.broker(node).open_port}").stdout or "{}")
+        """`kvorum status` through the plaintext listener, without warnings about the test machine's own disk."""
+        result = json.loads(kvorum("status", "-o", "json", "-b", f"127.0.0.1:{self.broker(node).open_port}").stdout or "{}")
+        return result and result | {"warnings": [text for text in result["warnings"] if "% full" not in text]}
 
     def connect(self, node=1, identity=None, context=None, port=None):
         """A wire.Connection to CLIENT, after the TLS handshake if there is one."""

@@ -83,12 +83,13 @@ bool cli_retriable(int result);
 /* ---- offsets.c --------------------------------------------------------------------------------
  */
 
-enum { CLI_EARLIEST = -2, CLI_LATEST = -1 };
+/* The first two are Kafka's. A list may have CLI_LAST_STABLE in all of its entries or in none. */
+enum { CLI_EARLIEST = -2, CLI_LATEST = -1, CLI_LAST_STABLE = -100 };
 /* One question to the leader of a partition. */
 struct cli_offset {
     struct kw_str topic; /* not of c->metadata: that may be fetched anew */
     int32_t partition;
-    int64_t timestamp; /* CLI_EARLIEST, CLI_LATEST or ms */
+    int64_t timestamp; /* one of those, or ms */
     int result;        /* 0, negative errno, or a Kafka error */
     int64_t offset;    /* -1: no record is that young */
 };

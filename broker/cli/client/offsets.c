@@ -42,7 +42,8 @@ static struct kw_list_offsets_request *make_request(struct kb_arena *arena, stru
         }
         kw_list_offsets_request_partition_init(p);
         p->partition_index = list[i].partition;
-        p->timestamp = list[i].timestamp;
+        p->timestamp = list[i].timestamp == CLI_LAST_STABLE ? CLI_LATEST : list[i].timestamp;
+        r->isolation_level = (int8_t)(list[i].timestamp == CLI_LAST_STABLE);
         t->partitions_count++;
         p++;
     }

@@ -21,6 +21,7 @@ int cli_group_reset(const struct cli_args *args);
 int cli_group_rm(const struct cli_args *args);
 int cli_txn_ls(const struct cli_args *args);
 int cli_txn_describe(const struct cli_args *args);
+int cli_txn_find_hanging(const struct cli_args *args);
 int cli_txn_abort(const struct cli_args *args);
 int cli_quorum_status(const struct cli_args *args);
 int cli_quorum_replication(const struct cli_args *args);

@@ -59,23 +59,30 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
 static int health_cluster(const struct cli_args *args, const struct cli_cluster *c)
 {
     json_t *why = reasons(c);
+    json_t *warnings = cli_cluster_warnings(c);
     if (args->json && !args->quiet) {
         json_t *o = cli_cluster_json(c);
         (void)json_object_set_new(o, "healthy", json_boolean(c->verdict == CLI_HEALTHY));
         (void)json_object_set(o, "reasons", why);
+        (void)json_object_set(o, "warnings", warnings);
         cli_json_print(args, o);
     } else if (!args->quiet) {
         (void)fprintf(args->out, "%s\n", cli_verdict_name(c->verdict));
         for (size_t i = 0; i < json_array_size(why); i++)
             (void)fprintf(args->out, "  %s\n", json_string_value(json_array_get(why, i)));
+        (void)fflush(args->out);
+        /* stderr would be repeated with every redraw. */
+        for (size_t i = 0; !args->watch && i < json_array_size(warnings); i++)
+            cli_error("warning: %s", json_string_value(json_array_get(warnings, i)));
     }
+    json_decref(warnings);
     json_decref(why);
     return c->verdict == CLI_HEALTHY ? CLI_OK : CLI_UNHEALTHY;
 }
 
 static int render_health(const struct cli_args *args, FILE *key)
 {
-    struct cli_cluster c = {.summary = true};
+    struct cli_cluster c = {.summary = true, .storage = !args->quiet && !args->local};
     Kvorum__StatusResponse probed = KVORUM__STATUS_RESPONSE__INIT;
     bool in_sync = false;
     if (args->local)

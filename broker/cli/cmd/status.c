@@ -53,6 +53,7 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
                           (json_int_t)n->leaders, "in_isr", (json_int_t)n->in_isr, "assigned",
                           (json_int_t)n->assigned, "host", n->host, "port", (int)n->port);
     (void)json_object_set_new(o, "responded", json_boolean(s != NULL));
+    (void)json_object_set_new(o, "cordoned", json_boolean(n->cordoned));
     (void)json_object_set_new(o, "controller_only", json_boolean(n->controller_only));
     if (s == NULL) {
         if (!n->indirect)
@@ -121,18 +122,19 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
                        struct libscols_table *t, const struct cli_node *n)
 {
     char disk[16] = "-";
+    char left[16] = "-";
     char seen[32] = "now";
     const Kvorum__StatusResponse *s = n->status;
-    const char *kind = n->controller_only ? " (controller only)" : "";
+    const char *kind = n->controller_only ? " (controller only)" : n->cordoned ? " (cordoned)" : "";
     if (n->indirect || cli_node_denies(n)) {
-        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t%s:%u\t%s%s", n->id, cli_node_state(n),
+        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s%s", n->id, cli_node_state(n),
                       cli_node_role(c, n), n->host != NULL ? n->host : "?", n->port,
                       n->indirect ? "by its peers" : "now, but denied", kind);
         return;
     }
     if (s == NULL) {
         cli_age_text(n->seen_age_ms, seen);
-        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t%zu/%zu\t-\t%s:%u\t%s (%s)", n->id,
+        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t%zu/%zu\t-\t-\t%s:%u\t%s (%s)", n->id,
                       cli_node_state(n), n->leaders, n->in_isr, n->assigned,
                       n->host != NULL ? n->host : "?", n->port, seen, absence_text(n));
         cli_table_color(args, t, CLI_RED);
@@ -141,10 +143,12 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     uint64_t newest = c->best->commit_index;
     uint64_t lag = newest > s->applied_index ? newest - s->applied_index : 0;
     cli_bytes_text(s->disk_bytes, disk);
+    if (s->has_volume_free_bytes)
+        cli_bytes_text(s->volume_free_bytes, left);
     cli_table_row(
-        t, "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%zu\t%zu/%zu\t%s\t%s:%u\t%s%s",
+        t, "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%zu\t%zu/%zu\t%s\t%s\t%s:%u\t%s%s",
         n->id, cli_node_state(n), cli_node_role(c, n), s->term, s->commit_index, lag, n->leaders,
-        n->in_isr, n->assigned, disk, n->host, n->port, seen, kind);
+        n->in_isr, n->assigned, disk, left, n->host, n->port, seen, kind);
     if (strcmp(cli_node_state(n), "running") != 0)
         cli_table_color(args, t, CLI_YELLOW);
 }
@@ -156,7 +160,7 @@ static void print_counts(const struct cli_args *args, const struct cli_cluster *
     (void)fprintf(args->out, "under-replicated: %zu", c->under_replicated);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
-        if (n->in_isr == n->assigned && (n->status != NULL || n->assigned == 0))
+        if (n->in_isr == n->assigned && (cli_node_serves(n) || n->assigned == 0))
             continue;
         (void)fprintf(args->out, "%s%d", before, n->id);
         before = ", ";
@@ -170,9 +174,9 @@ static void print_counts(const struct cli_args *args, const struct cli_cluster *
 
 static void print_table(const struct cli_args *args, const struct cli_cluster *c)
 {
-    static const char *const columns[] = {">NODE",   "STATE",   "ROLE",      ">TERM",
-                                          ">COMMIT", ">LAG",    ">LEADERS",  ">ISR",
-                                          ">DISK",   "ADDRESS", "LAST SEEN", NULL};
+    static const char *const columns[] = {">NODE",   "STATE",     "ROLE", ">TERM", ">COMMIT",
+                                          ">LAG",    ">LEADERS",  ">ISR", ">DISK", ">FREE",
+                                          "ADDRESS", "LAST SEEN", NULL};
     static const char *const words[] = {"● HEALTHY", "● DEGRADED", "● UNAVAILABLE"};
     static const enum cli_color colors[] = {CLI_GREEN, CLI_YELLOW, CLI_RED};
     struct libscols_table *t = cli_table_new(args, columns);

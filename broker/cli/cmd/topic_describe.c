@@ -17,6 +17,7 @@ struct partition {
     const Kvorum__StatusPartition *status; /* its leader's, or else any replica's; NULL */
     int64_t log_start;                     /* -1: not known */
     int64_t high_watermark;                /* -1: not known */
+    int64_t last_stable;                   /* -1: not known */
     int32_t min_isr;                       /* -1: not known */
     const struct kw_list_partition_reassignments_response_partition *move;
     int32_t factor; /* without the replicas that are being added */
@@ -26,7 +27,8 @@ struct topic {
     const struct kw_metadata_response_topic *meta;
     const struct kw_describe_configs_response_result *configs; /* NULL: not told */
     struct partition *partitions;
-    size_t count; /* that the filters let through */
+    int64_t size_bytes; /* of all replicas that responded; -1: none did */
+    size_t count;       /* that the filters let through */
 };
 
 static struct cli_node *find_node(struct cli_cluster *cluster, int32_t id)
@@ -106,18 +108,18 @@ static void gather_elr(struct cli_client *c, struct kb_arena *arena, struct topi
 static void gather_offsets(struct cli_client *c, struct kb_arena *arena, struct topic *t)
 {
     struct cli_offset *list = kb_new_array(struct cli_offset, t->count);
-    static const int64_t kinds[] = {CLI_EARLIEST, CLI_LATEST};
-    for (size_t kind = 0; kind < 2; kind++) {
+    static const int64_t kinds[] = {CLI_EARLIEST, CLI_LAST_STABLE,
+                                    CLI_LATEST}; /* each is at most the next */
+    for (size_t kind = 0; kind < 3; kind++) {
         for (size_t i = 0; i < t->count; i++)
             list[i] = (struct cli_offset){.topic = t->meta->name,
                                           .partition = t->partitions[i].meta->partition_index,
                                           .timestamp = kinds[kind]};
         cli_offsets_fetch(c, arena, list, t->count, false);
         for (size_t i = 0; i < t->count; i++) {
-            if (list[i].result == 0 && kind == 0)
-                t->partitions[i].log_start = list[i].offset;
-            else if (list[i].result == 0)
-                t->partitions[i].high_watermark = list[i].offset;
+            struct partition *p = &t->partitions[i];
+            int64_t *fields[] = {&p->log_start, &p->last_stable, &p->high_watermark};
+            *fields[kind] = list[i].result == 0 ? list[i].offset : -1;
         }
     }
     (void)kb_free(list);
@@ -145,6 +147,27 @@ static void gather_status(struct cli_cluster *cluster, struct topic *t)
     }
 }
 
+static int64_t size_of(const Kvorum__StatusPartition *replica)
+{
+    return replica != NULL && replica->size_bytes <= INT64_MAX ? (int64_t)replica->size_bytes : -1;
+}
+
+static int64_t total_size(struct cli_cluster *cluster, const struct kw_metadata_response_topic *t)
+{
+    uint64_t sum = 0;
+    bool known = false;
+    for (int32_t i = 0; i < t->partitions_count; i++) {
+        const struct kw_metadata_response_partition *m = &t->partitions[i];
+        for (int32_t k = 0; k < m->replica_nodes_count; k++) {
+            int64_t size =
+                size_of(status_of(cluster, m->replica_nodes[k], t->name, m->partition_index));
+            sum += size > 0 ? (uint64_t)size : 0;
+            known = known || size >= 0;
+        }
+    }
+    return known && sum <= INT64_MAX ? (int64_t)sum : -1;
+}
+
 static bool passes(const struct cli_args *a, const struct partition *p)
 {
     const struct kw_metadata_response_partition *m = p->meta;
@@ -164,12 +187,12 @@ static void gather_topic(struct cli_client *c, struct kb_arena *arena, struct cl
     t->count = (size_t)t->meta->partitions_count;
     t->partitions = kb_new_array(struct partition, t->count);
     for (size_t i = 0; i < t->count; i++)
-        t->partitions[i] = (struct partition){
-            .meta = &t->meta->partitions[i], .log_start = -1, .high_watermark = -1, .min_isr = -1};
+        t->partitions[i] = (struct partition){.meta = &t->meta->partitions[i], .min_isr = -1};
     qsort(t->partitions, t->count, sizeof(t->partitions[0]), by_index);
     (void)cli_topic_configs(c, arena, name, &t->configs);
     (void)kb_free(name);
     gather_status(cluster, t);
+    t->size_bytes = total_size(cluster, t->meta);
     for (size_t i = 0; i < t->count; i++) {
         if (passes(c->args, &t->partitions[i]))
             t->partitions[kept++] = t->partitions[i];
@@ -320,9 +343,13 @@ static void print_partition(const struct cli_args *args, struct cli_cluster *clu
         list_ids(&row, m->offline_replicas, m->offline_replicas_count);
     }
     number_text(p->log_start, &row);
+    number_text(p->last_stable, &row);
     number_text(p->high_watermark, &row);
     if (with->ends) {
-        kb_buf_append_str(&row, "\t");
+        char size[16] = "-";
+        if (p->status != NULL)
+            cli_bytes_text(p->status->size_bytes, size);
+        kb_buf_printf(&row, "\t%s\t", size);
         log_ends_text(cluster, t, p, &row);
     }
     if (with->left) {
@@ -362,6 +389,11 @@ static void print_topic(const struct cli_args *args, struct cli_cluster *cluster
                       cli_moving_factor(t->moving, t->meta->name, &t->meta->partitions[0]));
     if (t->count > 0 && t->partitions[0].min_isr > 0)
         (void)fprintf(args->out, "  min ISR %d", t->partitions[0].min_isr);
+    if (t->size_bytes >= 0) {
+        char size[16];
+        cli_bytes_text((uint64_t)t->size_bytes, size);
+        (void)fprintf(args->out, "  size %s", size);
+    }
     (void)fprintf(args->out, "  id %s%s\n", id, t->meta->is_internal ? "  internal" : "");
     print_configs(args, t);
     names[n++] = ">PARTITION";
@@ -378,9 +410,12 @@ static void print_topic(const struct cli_args *args, struct cli_cluster *cluster
     if (with.offline)
         names[n++] = "OFFLINE";
     names[n++] = ">LOG-START";
+    names[n++] = ">LAST-STABLE";
     names[n++] = ">HIGH-WATERMARK";
-    if (with.ends)
+    if (with.ends) {
+        names[n++] = ">SIZE";
         names[n++] = "LOG-END(LAG)";
+    }
     if (with.left)
         names[n++] = "LEFT-ISR";
     names[n] = NULL;
@@ -435,6 +470,8 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
     (void)json_object_set_new(o, "min_isr", known_json(p->min_isr));
     (void)json_object_set_new(o, "log_start", known_json(p->log_start));
     (void)json_object_set_new(o, "high_watermark", known_json(p->high_watermark));
+    (void)json_object_set_new(o, "last_stable_offset", known_json(p->last_stable));
+    (void)json_object_set_new(o, "size_bytes", known_json(size_of(p->status)));
     (void)json_object_set_new(o, "log_ends", ends);
     return o;
 }
@@ -447,9 +484,10 @@ static json_t *topic_json(struct cli_cluster *cluster, const struct topic *t)
         (void)json_array_append_new(partitions, partition_json(cluster, t, &t->partitions[i]));
     for (int32_t i = 0; t->configs != NULL && i < t->configs->configs_count; i++)
         (void)json_array_append_new(configs, cli_config_json(&t->configs->configs[i]));
-    return json_pack("{s:o, s:o, s:b, s:o, s:o}", "name", cli_str_json(t->meta->name), "topic_id",
-                     cli_uuid_json(&t->meta->topic_id), "internal", t->meta->is_internal,
-                     "partitions", partitions, "configs", configs);
+    return json_pack("{s:o, s:o, s:b, s:o, s:o, s:o}", "name", cli_str_json(t->meta->name),
+                     "topic_id", cli_uuid_json(&t->meta->topic_id), "internal",
+                     t->meta->is_internal, "size_bytes", known_json(t->size_bytes), "partitions",
+                     partitions, "configs", configs);
 }
 
 /* ---- the command ------------------------------------------------------------------------------

@@ -128,6 +128,11 @@ int cli_txn_describe(const struct cli_args *args)
     return cli_with_client(args, args->topics_count > 0 ? cli_txn_describe_open : describe);
 }
 
+int cli_txn_find_hanging(const struct cli_args *args)
+{
+    return cli_with_client(args, cli_txn_list_hanging);
+}
+
 int cli_txn_abort(const struct cli_args *args)
 {
     bool by_id = args->topics_count == 0;
@@ -135,6 +140,7 @@ int cli_txn_abort(const struct cli_args *args)
         return CLI_USAGE;
     int r = cli_confirm(args,
                         by_id ? "This discards the open transactions and fences their producers."
-                              : "This discards the records of hanging transactions.");
+                              : "This discards the records of hanging transactions, even of those "
+                                "that were committed.");
     return r == CLI_OK ? cli_with_client(args, by_id ? abort_by_id : cli_txn_abort_hanging) : r;
 }

@@ -33,6 +33,8 @@ void cli_txn_print(const struct cli_args *args, struct libscols_table *t, json_t
 /* ---- txn_open.c: the open transactions of the partitions that --topic names ---- */
 
 int cli_txn_describe_open(struct cli_client *c, struct kb_arena *arena);
+/* In all partitions. */
+int cli_txn_list_hanging(struct cli_client *c, struct kb_arena *arena);
 int cli_txn_abort_hanging(struct cli_client *c, struct kb_arena *arena);
 
 #endif

@@ -1,13 +1,15 @@
-/* kvorum txn describe and abort with --topic. A transaction hangs if it is open in a partition
- * although no coordinator has it (KIP-664). Only such a one is aborted by a marker: any other may
- * still commit in its other partitions. */
+/* kvorum txn find-hanging, and describe and abort with --topic. A transaction hangs if it is open
+ * in a partition although no coordinator has it (KIP-664). Only such a one is aborted by a marker:
+ * any other may still commit in its other partitions. */
 #include "broker/cli/cmd/acl_requests.h"
+#include "broker/cli/cmd/topic.h"
 #include "broker/cli/cmd/txn.h"
 
 struct scan {
     struct cli_client *client;
     struct kb_arena *arena;
     bool aborts;
+    bool hides_open; /* omit the transactions that a coordinator has */
     struct libscols_table *table;
     json_t *list;
     int code; /* of the first failure */
@@ -165,7 +167,7 @@ static int scan_transaction(struct scan *s, const struct kw_describe_producers_r
     int r = find_owner(s, p->producer_id, &id, &tracked);
     if (r == CLI_OK && !tracked) /* it may have ended since the partition was asked */
         r = check_still_open(s, p, &open);
-    if (r != CLI_OK || !open)
+    if (r != CLI_OK || !open || (tracked && s->hides_open))
         return r;
     /* ListTransactions silently omits the ids that the user may not describe. The age of the
      * records proves nothing either, because the producer chooses their timestamps. */
@@ -235,11 +237,17 @@ static void scan_selected(void *arg, struct kw_str topic, int32_t partition)
     }
 }
 
-static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
+static void start_output(struct scan *s)
 {
     static const char *const columns[] = {"TOPIC",        ">PARTITION", ">FIRST-OFFSET",
                                           ">PRODUCER-ID", ">EPOCH",     "TRANSACTIONAL-ID",
                                           "STATUS",       NULL};
+    s->table = cli_table_new(s->client->args, columns);
+    s->list = json_array();
+}
+
+static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
+{
     const struct cli_args *args = c->args;
     struct scan s = {.client = c, .arena = arena, .aborts = aborts};
     s.code = cli_refresh_for(c, "cannot list partitions", NULL, 0);
@@ -251,8 +259,7 @@ static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
     }
     if (s.code != CLI_OK)
         return s.code;
-    s.table = cli_table_new(args, columns);
-    s.list = json_array();
+    start_output(&s);
     for (size_t i = 0; i < args->topics_count; i++)
         (void)cli_parse_topic(args->topics[i], scan_selected, &s);
     cli_txn_print(args, s.table, s.list);
@@ -267,4 +274,66 @@ int cli_txn_describe_open(struct cli_client *c, struct kb_arena *arena)
 int cli_txn_abort_hanging(struct cli_client *c, struct kb_arena *arena)
 {
     return scan(c, arena, true);
+}
+
+/* A new array, ordered by topic. The names are in the arena, since the metadata will change. */
+static struct cli_offset *list_partitions(struct scan *s, size_t *ret_count)
+{
+    size_t topics_count = 0, count = 0, capacity = 0;
+    const struct kw_metadata_response_topic **topics = cli_topics_sorted(s->client, true,
+                                                                         &topics_count);
+    struct cli_offset *list = NULL;
+    for (size_t i = 0; i < topics_count; i++) {
+        const struct kw_metadata_response_topic *t = topics[i];
+        const char *name = kb_arena_strndup(s->arena, t->name.data, (size_t)t->name.size);
+        for (int32_t k = 0; name != NULL && k < t->partitions_count; k++) {
+            kb_array_reserve(list, count, capacity);
+            list[count++] = (struct cli_offset){.topic = kw_str_of(name),
+                                                .partition = t->partitions[k].partition_index,
+                                                .timestamp = CLI_LATEST};
+        }
+    }
+    (void)kb_free(topics);
+    *ret_count = count;
+    return list;
+}
+
+/* Two requests per broker rule out most partitions: if the last stable offset has reached an
+ * earlier high watermark, nothing below it is open. */
+static void scan_unstable(struct scan *s, struct cli_offset *list, size_t count)
+{
+    struct cli_client *c = s->client;
+    int64_t *ends = kb_new_array(int64_t, count);
+    cli_offsets_fetch(c, s->arena, list, count, false);
+    for (size_t i = 0; i < count; i++) {
+        ends[i] = list[i].result == 0 ? list[i].offset : INT64_MAX;
+        list[i].timestamp = CLI_LAST_STABLE;
+    }
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_offsets_fetch(c, s->arena, list, count, false);
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].result == 0 && list[i].offset >= ends[i])
+            continue;
+        /* Each partition gets the whole timeout, until one has failed. */
+        if (s->code == CLI_OK || list[i].result == 0)
+            c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+        s->topic = list[i].topic;
+        scan_partition(s, list[i].partition);
+    }
+    (void)kb_free(ends);
+}
+
+int cli_txn_list_hanging(struct cli_client *c, struct kb_arena *arena)
+{
+    struct scan s = {.client = c, .arena = arena, .hides_open = true};
+    size_t count = 0;
+    int r = cli_refresh_for(c, "cannot list partitions", NULL, 0);
+    if (r != CLI_OK)
+        return r;
+    struct cli_offset *list = list_partitions(&s, &count);
+    start_output(&s);
+    scan_unstable(&s, list, count);
+    cli_txn_print(c->args, s.table, s.list);
+    (void)kb_free(list);
+    return s.code;
 }

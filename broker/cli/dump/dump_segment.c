@@ -1,19 +1,21 @@
 /* A segment: its batches, and what is in them. */
 #include "broker/cli/dump/dump.h"
 #include "proto/kafka/batch.h"
+#include "replication/log/format/head.h"
 
 enum {
-    BATCH_BYTES_MAX = 128 << 20,
+    WINDOW_BYTES = 4096,        /* a read error costs one page */
     OUTPUT_BYTES_MAX = 1 << 30, /* of one compressed batch */
 };
 
 struct segment {
     struct cli_dump *dump;
-    uint64_t position; /* of the batch at hand */
-    int64_t next;      /* offset that the next batch may begin with; -1: any */
-    int32_t epoch;     /* of the batch before */
+    const struct cli_dump_context *context;
+    struct kb_buf bytes; /* of the batch that was read last */
+    uint64_t position;   /* of the batch at hand */
+    int64_t next;        /* the offset after the last intact batch; -1: none yet */
+    int32_t epoch;       /* of the batch before */
     uint64_t batches;
-    uint64_t records;
     int64_t first; /* -1: no batch yet */
 };
 
@@ -133,85 +135,190 @@ static json_t *batch_json(const struct segment *s, const struct kw_batch *b, boo
     return line;
 }
 
-static void check_order(struct segment *s, const struct kw_batch *b)
+/* The lowest offset that the next batch may have; -1: any. */
+static int64_t expected_offset(const struct segment *s)
 {
-    struct cli_dump *d = s->dump;
-    if (s->next >= 0 && b->base_offset < s->next)
-        cli_dump_problem(d, s->position, "offset %" PRId64 " comes again, %" PRId64 " was expected",
-                         b->base_offset, s->next);
-    if (d->base_offset >= 0 && b->base_offset < d->base_offset)
-        cli_dump_problem(d, s->position,
-                         "offset %" PRId64 " is below the %" PRId64 " of the file's name",
-                         b->base_offset, d->base_offset);
-    if (b->leader_epoch < s->epoch)
-        cli_dump_problem(d, s->position, "leader epoch %d comes after %d", b->leader_epoch,
-                         s->epoch);
-    s->epoch = b->leader_epoch;
-    s->next = kw_batch_last_offset(b) + 1;
-    if (s->first < 0)
-        s->first = b->base_offset;
+    return s->next >= 0 ? s->next : s->dump->base_offset;
 }
 
-/* The batch at s->position, whose bytes are data. False: what follows cannot be found. */
-static bool take_batch(struct segment *s, const uint8_t *data, size_t size)
+/* NULL and *ret if a whole batch is at position, or else what is wrong. */
+static const char *read_batch(struct segment *s, uint64_t position, struct kw_batch *ret)
+{
+    uint8_t frame[KW_BATCH_FRAME_BYTES];
+    uint64_t left = s->dump->size - position;
+    if (left < sizeof(frame))
+        return "a batch is torn";
+    if (!cli_dump_read(s->dump, position, frame, sizeof(frame)))
+        return "the bytes cannot be read";
+    int64_t size = kw_batch_size(frame);
+    if (size < 0 || size > LOG_BATCH_BYTES_MAX + LOG_HEAD_BEFORE_LENGTH)
+        return "the length of a batch is invalid";
+    if ((uint64_t)size > left)
+        return "a batch is torn, or its length is wrong";
+    s->bytes.size = 0;
+    kb_buf_reserve(&s->bytes, (size_t)size + 1);
+    if (!cli_dump_read(s->dump, position, s->bytes.data, (size_t)size))
+        return "the bytes cannot be read";
+    int r = kw_batch_parse(s->bytes.data, (size_t)size, ret);
+    if (r == KW_BATCH_WHOLE)
+        return NULL;
+    return r == -KB_EUNSUPPORTED ? "the magic byte of a batch is not 2"
+                                 : "the header of a batch is invalid";
+}
+
+/* NULL if this header can follow the intact batches. after_loss: offsets may be missing. */
+static const char *check_header(const struct segment *s, const uint8_t *bytes, bool after_loss)
+{
+    const struct cli_dump_context *c = s->context;
+    int64_t expected = expected_offset(s);
+    struct log_head h;
+    if (!log_head_parse(bytes, LOG_HEAD_SIZE, &h) || h.base_offset < expected ||
+        (c->end_offset >= 0 && h.last_offset >= c->end_offset) ||
+        (!after_loss && h.base_offset > expected && h.base_offset >= c->gaps_below))
+        return "the base offset of a batch is wrong";
+    int32_t epoch = h.base_offset < c->synced ? log_epochs_at(c->epochs, h.base_offset) : -1;
+    if (h.epoch < s->epoch || (epoch >= 0 && h.epoch != epoch))
+        return "the leader epoch of a batch is wrong";
+    return NULL;
+}
+
+/* Where nothing else bounds them, a base offset or epoch that is too high shows in the next batch,
+ * which seems to go back. */
+static const char *check_successor(const struct segment *s, const struct kw_batch *b)
+{
+    uint8_t bytes[LOG_HEAD_SIZE];
+    struct log_head next;
+    int64_t expected = expected_offset(s);
+    if ((b->base_offset == expected && b->leader_epoch == s->epoch) ||
+        s->dump->size - s->position - b->size < sizeof(bytes) ||
+        !cli_dump_read(s->dump, s->position + b->size, bytes, sizeof(bytes)) ||
+        !log_head_parse(bytes, sizeof(bytes), &next))
+        return NULL;
+    int64_t last = kw_batch_last_offset(b);
+    if (b->base_offset > expected && next.base_offset <= last &&
+        next.base_offset > expected + (last - b->base_offset))
+        return "the base offset of a batch is wrong";
+    bool proved = b->base_offset < s->context->synced && s->context->epochs->count > 0;
+    if (!proved && next.epoch >= s->epoch && next.epoch < b->leader_epoch)
+        return "the leader epoch of a batch is wrong";
+    return NULL;
+}
+
+static bool resumes_at(struct segment *s, uint64_t position, struct kw_batch *ret)
+{
+    return position < s->dump->size && read_batch(s, position, ret) == NULL &&
+           kw_batch_crc_ok(ret) && check_header(s, s->bytes.data, true) == NULL;
+}
+
+/* The position of the first intact batch after s->position, and that batch; or the file's size.
+ * *ret_zeros: all bytes up to there are 0. */
+static uint64_t search_batch(struct segment *s, struct kw_batch *ret, bool *ret_zeros)
+{
+    uint8_t window[WINDOW_BYTES + LOG_HEAD_SIZE];
+    uint64_t size = s->dump->size;
+    *ret_zeros = true;
+    for (uint64_t start = s->position; start < size; start += WINDOW_BYTES) {
+        size_t count = size - start < sizeof(window) ? (size_t)(size - start) : sizeof(window);
+        if (!cli_dump_read(s->dump, start, window, count)) {
+            *ret_zeros = false;
+            continue;
+        }
+        for (size_t i = 0; i < count && i < WINDOW_BYTES; i++) {
+            *ret_zeros = *ret_zeros && window[i] == 0;
+            if (start + i > s->position && i + LOG_HEAD_SIZE <= count && window[i + 16] == 2 &&
+                check_header(s, window + i, true) == NULL && resumes_at(s, start + i, ret))
+                return start + i;
+        }
+    }
+    return size;
+}
+
+/* end_offset is the first offset after the range; -1: not known. */
+static void report_range(struct segment *s, uint64_t end_position, int64_t end_offset,
+                         const char *what)
+{
+    int64_t first = expected_offset(s);
+    bool has_offsets = first >= 0 && (end_offset < 0 || end_offset > first);
+    json_t *last = has_offsets && end_offset >= 0 ? json_integer(end_offset - 1) : json_null();
+    cli_dump_problem_with(s->dump, s->position, json_string(what),
+                          json_pack("{s:I, s:o, s:o}", "size",
+                                    (json_int_t)(end_position - s->position), "first_offset",
+                                    has_offsets ? json_integer(first) : json_null(), "last_offset",
+                                    last));
+}
+
+/* Reports the corrupt range at s->position and moves past it. bad is its first batch, or NULL if
+ * the bytes there are none. */
+static void skip_range(struct segment *s, const struct kw_batch *bad, const char *what)
+{
+    const struct cli_dump_context *c = s->context;
+    uint64_t end = bad != NULL ? s->position + bad->size : s->dump->size;
+    int64_t end_offset = -1;
+    struct kw_batch after = {0};
+    bool zeros = false;
+    /* The stated length comes first, because a record's value can look like a batch. */
+    if (bad != NULL && end == s->dump->size && bad->base_offset == expected_offset(s))
+        end_offset = kw_batch_last_offset(bad) + 1;
+    else if (!resumes_at(s, end, &after))
+        end = search_batch(s, &after, &zeros);
+    if (end < s->dump->size)
+        end_offset = after.base_offset;
+    else if (c->end_offset >= 0)
+        end_offset = c->end_offset;
+    else if (c->synced > expected_offset(s) && (!c->open || end_offset < c->synced))
+        end_offset = c->synced;
+    bool preallocated = c->open && zeros && end == s->dump->size && expected_offset(s) >= c->synced;
+    if (!preallocated)
+        report_range(s, end, end_offset, what);
+    if (end_offset > expected_offset(s))
+        s->next = end_offset;
+    s->position = end;
+}
+
+static void take_batch(struct segment *s)
 {
     struct cli_dump *d = s->dump;
     struct kw_batch b;
-    int r = kw_batch_parse(data, size, &b);
-    if (r != KW_BATCH_WHOLE) {
-        cli_dump_problem(d, s->position, "no record batch: %s",
-                         r == -KB_EUNSUPPORTED ? "its format is older than magic 2"
-                                               : "its head contradicts itself");
-        return false;
+    const char *problem = read_batch(s, s->position, &b);
+    if (problem != NULL) {
+        skip_range(s, NULL, problem);
+        return;
     }
     bool crc_ok = kw_batch_crc_ok(&b);
-    check_order(s, &b);
-    cli_dump_emit(d, batch_json(s, &b, crc_ok));
-    if (!crc_ok)
-        cli_dump_problem(d, s->position, "the CRC of the batch at offset %" PRId64 " is wrong",
-                         b.base_offset);
-    else if (d->args->deep || d->args->verify)
-        walk_records(s, &b);
+    if (!d->args->verify)
+        cli_dump_emit(d, batch_json(s, &b, crc_ok));
     s->batches++;
-    s->records += b.record_count > 0 ? (uint64_t)b.record_count : 0;
-    return true;
+    d->records += b.record_count > 0 ? (uint64_t)b.record_count : 0;
+    if (s->first < 0)
+        s->first = b.base_offset;
+    problem = crc_ok ? check_header(s, s->bytes.data, false) : "the CRC of a batch is wrong";
+    if (problem == NULL)
+        problem = check_successor(s, &b);
+    if (problem != NULL) {
+        skip_range(s, &b, problem);
+        return;
+    }
+    if (d->args->deep || d->args->verify)
+        walk_records(s, &b);
+    s->epoch = b.leader_epoch;
+    s->next = kw_batch_last_offset(&b) + 1;
+    s->position += b.size;
 }
 
 void cli_dump_segment(struct cli_dump *d)
 {
-    struct segment s = {.dump = d, .next = -1, .first = -1, .epoch = -1};
-    struct kb_buf bytes = {0};
-    bool good = true;
-    while (good && s.position < d->size) {
-        uint8_t frame[KW_BATCH_FRAME_BYTES];
-        uint64_t left = d->size - s.position;
-        int64_t size = 0;
-        if (left < sizeof(frame)) {
-            cli_dump_problem(d, s.position, "%" PRIu64 " bytes are left: a torn batch", left);
-            break;
-        }
-        good = cli_dump_read(d, s.position, frame, sizeof(frame));
-        size = good ? kw_batch_size(frame) : 0;
-        if (good && (size < 0 || size > BATCH_BYTES_MAX)) {
-            cli_dump_problem(d, s.position, "no record batch: its length is impossible");
-            break;
-        }
-        if (good && (uint64_t)size > left) {
-            cli_dump_problem(d, s.position,
-                             "a torn batch: %" PRIu64 " of its %" PRId64 " bytes are there", left,
-                             size);
-            break;
-        }
-        bytes.size = 0;
-        kb_buf_reserve(&bytes, (size_t)size + 1);
-        good = good && cli_dump_read(d, s.position, bytes.data, (size_t)size) &&
-               take_batch(&s, bytes.data, (size_t)size);
-        s.position += (uint64_t)size;
-    }
-    kb_buf_release(&bytes);
+    static const struct cli_dump_context alone = {.gaps_below = INT64_MAX, .end_offset = -1};
+    const struct cli_dump_context *c = d->context != NULL ? d->context : &alone;
+    struct segment s = {.dump = d, .context = c, .next = -1, .first = -1, .epoch = -1};
+    while (s.position < d->size)
+        take_batch(&s);
+    int64_t end = c->end_offset >= 0 ? c->end_offset : c->synced;
+    if (expected_offset(&s) < end && end >= c->gaps_below)
+        report_range(&s, s.position, end, "records are missing after the end of the file");
+    kb_buf_release(&s.bytes);
     cli_dump_emit(d, json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I}", "type", "summary", "path",
                                d->path, "batches", (json_int_t)s.batches, "records",
-                               (json_int_t)s.records, "first_offset", (json_int_t)s.first,
+                               (json_int_t)d->records, "first_offset", (json_int_t)s.first,
                                "next_offset", (json_int_t)s.next, "problems",
                                (json_int_t)d->problems));
 }

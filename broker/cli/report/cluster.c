@@ -283,13 +283,19 @@ static void merge_peers(struct cli_cluster *c)
     }
 }
 
+bool cli_node_serves(const struct cli_node *n)
+{
+    return n != NULL && n->status != NULL &&
+           (strcmp(n->status->state, "running") == 0 || strcmp(n->status->state, "stopping") == 0);
+}
+
 static void judge_partition(struct cli_cluster *c, const Kvorum__StatusPartition *p)
 {
     struct cli_node *leader = p->leader >= 0 ? find_node(c, p->leader) : NULL;
     size_t isr_up = 0;
     size_t count = (size_t)p->folded + 1;
     c->partitions += count;
-    c->leaderless += leader == NULL || leader->status == NULL ? count : 0;
+    c->leaderless += cli_node_serves(leader) ? 0 : count;
     if (leader != NULL)
         leader->leaders += count; /* not touched below: nodes that are added move the others */
     for (size_t i = 0; i < p->n_replicas; i++) {
@@ -301,7 +307,7 @@ static void judge_partition(struct cli_cluster *c, const Kvorum__StatusPartition
     for (size_t i = 0; i < p->n_isr; i++) {
         struct cli_node *n = get_node(c, p->isr[i]);
         n->in_isr += count;
-        isr_up += n->status != NULL;
+        isr_up += cli_node_serves(n);
     }
     c->moving += p->n_original > 0 ? count : 0;
     c->under_replicated += isr_up < (p->n_original > 0 ? p->n_original : p->n_replicas) ? count : 0;
@@ -377,6 +383,7 @@ static void judge(struct cli_cluster *c)
         struct cli_node *n = get_node(c, c->best->brokers[i]->node_id);
         n->registered = true;
         n->fenced = c->best->brokers[i]->fenced;
+        n->cordoned = c->best->brokers[i]->cordoned;
         n->controller_only = c->best->brokers[i]->controller_only;
     }
     take_voters(c);
@@ -487,9 +494,8 @@ static int tell_unreachable(const struct cli_args *args, const struct cli_cluste
     return CLI_NO_NODE;
 }
 
-int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_cluster *ret)
+static int gather_once(const struct cli_args *args, bool local, struct cli_cluster *c)
 {
-    struct cli_cluster *c = ret;
     const char *at = args->bootstrap;
     c->local_ = local;
     c->calls_.security = args->security;
@@ -525,7 +531,24 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
     take_failures(c);
     mark_foreign(c);
     qsort(c->nodes, c->nodes_count, sizeof(c->nodes[0]), by_id);
+    cli_hanging_suspect(c);
     return CLI_OK;
+}
+
+int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_cluster *ret)
+{
+    int r = gather_once(args, local, ret);
+    if (ret->hanging_count > 0) {
+        struct cli_cluster later = {.summary = true};
+        struct cli_args quiet = *args;
+        quiet.quiet = true;
+        (void)gather_once(&quiet, local, &later);
+        cli_hanging_confirm(ret, &later);
+        cli_cluster_release(&later);
+    }
+    if (ret->hanging_count > 0 && ret->verdict == CLI_HEALTHY)
+        ret->verdict = CLI_DEGRADED;
+    return r;
 }
 
 void cli_cluster_release(struct cli_cluster *c)
@@ -534,6 +557,7 @@ void cli_cluster_release(struct cli_cluster *c)
         (void)kb_free(c->nodes[i].host);
     (void)kb_free(c->nodes);
     (void)kb_free(c->responses);
+    (void)kb_free(c->hanging);
     cli_calls_release(&c->calls_);
     kb_arena_release(&c->arena_);
 }
@@ -580,17 +604,18 @@ json_t *cli_cluster_json(const struct cli_cluster *c)
 
 void cli_cluster_key(const struct cli_cluster *c, FILE *key)
 {
-    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
+    (void)fprintf(key, "%s %d %zu %zu %zu %zu %zu %zu %zu %zu\n", cli_verdict_name(c->verdict),
                   c->controller_id, c->partitions, c->leaderless, c->under_replicated,
-                  c->under_min_isr, c->voters_up, c->conflicts, c->moving);
+                  c->under_min_isr, c->voters_up, c->conflicts, c->moving, c->hanging_count);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
         (void)fprintf(key, "%d %s %s %zu %zu %zu %" PRIu64 "\n", n->id, cli_node_state(n),
                       cli_node_role(c, n), n->leaders, n->in_isr, n->assigned,
                       n->status != NULL ? n->status->term : 0);
         if (n->status != NULL)
-            (void)fprintf(key, "%zu %zu %u %d\n", n->status->n_limits, n->status->n_notices,
-                          n->status->stray_logs, n->status->disk_full);
+            (void)fprintf(key, "%zu %zu %u %d %d %d\n", n->status->n_limits, n->status->n_notices,
+                          n->status->stray_logs, n->status->disk_full,
+                          cli_disk_is_almost_full(n->status), n->cordoned);
     }
 }
 

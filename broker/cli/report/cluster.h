@@ -19,6 +19,7 @@ struct cli_node {
     bool voter;      /* in the best view */
     bool fenced;     /* in the best view */
     bool registered; /* in the best view */
+    bool cordoned;   /* in the best view */
     bool controller_only;
     bool indirect;       /* it has no client listener, and the others report that it runs */
     bool foreign;        /* the node with this id responded, but from another cluster */
@@ -45,6 +46,11 @@ struct cli_response {
     size_t cluster; /* 0 to clusters - 1 */
     bool shown;     /* false: it is of another cluster, or another process has its node id */
 };
+/* Open in a partition, although no coordinator has it. */
+struct cli_hanging {
+    int32_t leader_id;
+    const Kvorum__StatusTransaction *transaction;
+};
 /* Gathered once. Zero-initialise to start. */
 struct cli_cluster {
     struct cli_node *nodes; /* by id */
@@ -56,11 +62,13 @@ struct cli_cluster {
     size_t voters;
     size_t voters_up;
     size_t partitions;
-    size_t leaderless; /* or led by a node that is down */
+    size_t leaderless; /* or led by a node that does not serve */
     size_t under_replicated;
     size_t under_min_isr;
     size_t moving; /* their new replicas count for nothing until they are in sync */
     bool changes;  /* metadata can change: a controller is in office and has its majority */
+    struct cli_hanging *hanging;
+    size_t hanging_count;
     enum cli_verdict verdict;
     /* Everything above describes one cluster. The responses may come from several. */
     struct cli_response *responses;
@@ -91,6 +99,9 @@ static inline bool cli_node_is_up(const struct cli_node *n)
 {
     return n->status != NULL || n->indirect;
 }
+/* It responded and is in service. A node that has not joined, such as the empty replacement of a
+ * lost one, serves none of the replicas that the metadata gives it. NULL is allowed. */
+bool cli_node_serves(const struct cli_node *n);
 /* It responded, but told this user only its id and state. */
 static inline bool cli_node_denies(const struct cli_node *n)
 {
@@ -142,12 +153,29 @@ void cli_reach_problems(const struct cli_cluster *c, json_t *list);
  * one, and append a warning if that fails. Blocks for at most 0.1 s; silence is no failure. */
 void cli_reach_check_advertised(const struct cli_cluster *c, json_t *warnings);
 
+/* ---- hanging.c: transactions that no coordinator will end ---- */
+
+/* Set c->hanging to the suspects. One may just have ended between two nodes' responses. */
+void cli_hanging_suspect(struct cli_cluster *c);
+/* Keep the suspects that are suspects in a later gathering too. */
+void cli_hanging_confirm(struct cli_cluster *c, const struct cli_cluster *later);
+bool cli_hanging_includes(const struct cli_cluster *c, const Kvorum__StatusTransaction *t);
+/* Append a sentence for each of the first few. */
+void cli_hanging_problems(const struct cli_cluster *c, json_t *list);
+
 /* ---- notices.c: disks, limits and risky settings ---- */
 
 /* Append text, unless it is empty, with control characters replaced. Leaves text released. */
 void cli_sentence_add(json_t *list, struct kb_buf *text);
+/* Sentences name the user's topics before these. */
+static inline bool cli_topic_is_internal(const char *name)
+{
+    return strncmp(name, "__", 2) == 0;
+}
 /* It reports a problem, or has recently refused ordinary requests at a limit. */
 bool cli_node_has_problem(const Kvorum__StatusResponse *s);
+/* Less than 15 % of its volume is free. */
+bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s);
 /* One of its bootstrap servers responds but cannot be part of its cluster. */
 bool cli_node_refuses_server(const Kvorum__StatusResponse *s);
 /* Append a sentence for a full disk and for each such problem, limit or server. */
@@ -162,7 +190,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c);
  */
 void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret);
 /* An array of sentences: conflicts, disks, limits, the quorum, partitions without leader,
- * partitions that refuse writes. */
+ * partitions that refuse writes, hanging transactions. */
 json_t *cli_words_problems(const struct cli_cluster *c);
 
 #endif

@@ -8,7 +8,13 @@ enum {
     LIMIT_PROBLEM_MS = 30000, /* refused clients retry more often than this */
     LIMIT_WARNING_MS = 3600000,
     DAY_MS = 86400000,
+    FREE_PERCENT_MIN = 15,
 };
+
+#define SPACE_REMEDY                                                                               \
+    "Enlarge the volume, remove stray logs (kvorum stray ls), or find a large topic (kvorum "      \
+    "topic ls) and delete it or shorten its retention (kvorum config set topic NAME "              \
+    "retention.ms=MS). Never delete log segments."
 
 void cli_sentence_add(json_t *list, struct kb_buf *text)
 {
@@ -102,9 +108,8 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
     struct kb_buf text = {0};
     if (s->disk_full)
         kb_buf_printf(&text,
-                      "node %d %s: the disk of %s is full. Enlarge the volume, or remove unrelated "
-                      "files or stray logs (kvorum stray ls), never log segments. The node "
-                      "continues without a restart.",
+                      "node %d %s: the disk of %s is full. " SPACE_REMEDY
+                      " The node continues without a restart.",
                       s->node_id,
                       strcmp(s->state, "running") == 0 ? "cannot write" : "cannot join the cluster",
                       s->log_dir != NULL ? s->log_dir : "its data directory");
@@ -112,6 +117,35 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
     report_limits(s, true, list);
     report_notices(s, true, list);
     report_servers(s, list);
+}
+
+bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s)
+{
+    return (double)s->volume_free_bytes * 100 < (double)s->volume_bytes * FREE_PERCENT_MIN;
+}
+
+static void warn_of_space(const Kvorum__StatusResponse *s, json_t *list)
+{
+    struct kb_buf text = {0};
+    char left[16];
+    if (s->disk_full || !cli_disk_is_almost_full(s))
+        return;
+    cli_bytes_text(s->volume_free_bytes, left);
+    kb_buf_printf(&text, "the disk of node %d is %.0f %% full, with %s free. " SPACE_REMEDY,
+                  s->node_id, 100 - (double)s->volume_free_bytes * 100 / (double)s->volume_bytes,
+                  left);
+    cli_sentence_add(list, &text);
+}
+
+static void warn_of_cordon(const struct cli_node *n, json_t *list)
+{
+    struct kb_buf text = {0};
+    if (n->cordoned)
+        kb_buf_printf(&text,
+                      "node %d is cordoned and gets no new replicas. To uncordon it: kvorum node "
+                      "drain %d --cancel",
+                      n->id, n->id);
+    cli_sentence_add(list, &text);
 }
 
 static void warn_of_strays(const Kvorum__StatusResponse *s, json_t *list)
@@ -152,11 +186,14 @@ static void warn_of_listener(int32_t node_id, const Kvorum__StatusListener *l, j
     cli_sentence_add(list, &text);
 }
 
-static void warn_of_transactions(const Kvorum__StatusResponse *s, json_t *list)
+static void warn_of_transactions(const struct cli_cluster *c, const Kvorum__StatusResponse *s,
+                                 json_t *list)
 {
     for (size_t i = 0; i < s->n_overdue_transactions; i++) {
         const Kvorum__StatusTransaction *t = s->overdue_transactions[i];
         struct kb_buf text = {0};
+        if (cli_hanging_includes(c, t))
+            continue; /* the problems name it */
         if (t->topic != NULL)
             kb_buf_printf(&text,
                           "a transaction of producer %" PRId64
@@ -299,12 +336,14 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
         warn_of_different_default(c, c->best->cleanup_defaults[i]->key, list);
     for (size_t i = 0; i < c->nodes_count; i++) {
         warn_of_node(&c->nodes[i], list);
+        warn_of_cordon(&c->nodes[i], list);
         if (c->nodes[i].status == NULL)
             continue;
         report_limits(c->nodes[i].status, false, list);
         report_notices(c->nodes[i].status, false, list);
+        warn_of_space(c->nodes[i].status, list);
         warn_of_strays(c->nodes[i].status, list);
-        warn_of_transactions(c->nodes[i].status, list);
+        warn_of_transactions(c, c->nodes[i].status, list);
         for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)
             warn_of_listener(c->nodes[i].id, c->nodes[i].status->listeners[k], list);
     }

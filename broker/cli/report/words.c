@@ -5,23 +5,27 @@
 
 enum { NAMES_MAX = 5 };
 
-static bool is_up(const struct cli_cluster *c, int32_t id)
+static bool serves(const struct cli_cluster *c, int32_t id)
 {
-    const struct cli_node *n = cli_cluster_node(c, id);
-    return n != NULL && n->status != NULL;
+    return cli_node_serves(cli_cluster_node(c, id));
 }
 
-/* Can clients find its leader? Without a controller one that does not hear all who could have
- * replaced it is not named to them (replication rule 3.7): its partition may have another by now.
- */
-static bool is_named(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
+static bool is_down(const struct cli_cluster *c, int32_t id)
 {
-    bool all_up = is_up(c, p->leader);
+    const struct cli_node *n = cli_cluster_node(c, id);
+    return n == NULL || n->status == NULL;
+}
+
+/* Without a controller, a leader refuses writes unless it hears all who could have replaced it
+ * (replication rule 3.7). */
+static bool is_isolated(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
+{
+    bool hears_all = true;
     for (size_t i = 0; i < p->n_isr; i++)
-        all_up = all_up && is_up(c, p->isr[i]);
+        hears_all = hears_all && serves(c, p->isr[i]);
     for (size_t i = 0; i < p->n_elr; i++)
-        all_up = all_up && is_up(c, p->elr[i]);
-    return all_up || (c->controller_id >= 0 && is_up(c, p->leader));
+        hears_all = hears_all && serves(c, p->elr[i]);
+    return !hears_all && c->controller_id < 0;
 }
 
 /* ---- sets of nodes ----------------------------------------------------------------------------
@@ -71,62 +75,86 @@ static void down_since(const struct cli_cluster *c, const bool *marks, struct kb
 /* ---- the quorum -------------------------------------------------------------------------------
  */
 
-/* What partitions with a living leader still do. */
-static void still_works(const struct cli_cluster *c, struct kb_buf *ret)
+/* Nobody can shrink the ISR, so every member must be able to write. */
+static bool accepts_writes(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
 {
-    bool *leaders = kb_new_array(bool, c->nodes_count);
-    bool any = false;
-    bool unnamed = false;
-    int32_t min_isr = 0;
-    for (size_t i = 0; i < c->best->n_partitions; i++) {
-        const Kvorum__StatusPartition *p = c->best->partitions[i];
-        int32_t isr_up = 0;
-        if (p->leader < 0 || !is_up(c, p->leader))
-            continue;
-        if (!is_named(c, p)) {
-            unnamed = true;
-            continue;
-        }
-        mark(c, leaders, p->leader);
-        any = true;
-        for (size_t k = 0; k < p->n_isr; k++)
-            isr_up += is_up(c, p->isr[k]);
-        if (isr_up < p->min_isr && p->min_isr > min_isr)
-            min_isr = p->min_isr;
+    for (size_t i = 0; i < p->n_isr; i++) {
+        const struct cli_node *n = cli_cluster_node(c, p->isr[i]);
+        if (!cli_node_serves(n) || n->status->disk_full)
+            return false;
     }
-    if (any) {
-        kb_buf_append_str(ret, " Existing partitions led by ");
-        (void)list_nodes(c, leaders, "and", ret);
-        kb_buf_append_str(ret, " still serve reads; ");
-        if (min_isr > 0)
-            kb_buf_printf(ret, "writes with acks=all fail because min.insync.replicas=%d.",
-                          min_isr);
-        else
-            kb_buf_append_str(ret, "writes go on.");
-    }
-    if (unnamed)
-        kb_buf_append_str(ret, " Clients find no leader for partitions whose in-sync replicas are "
-                               "not all up.");
-    (void)kb_free(leaders);
+    return serves(c, p->leader) && !is_isolated(c, p) && (int32_t)p->n_isr >= p->min_isr;
 }
 
-/* Who has a voter's id and another data directory. */
-static void voteless(const struct cli_cluster *c, const char *before, struct kb_buf *ret)
+static void still_works(const struct cli_cluster *c, struct kb_buf *ret)
+{
+    size_t readable = 0;
+    size_t writable = 0;
+    for (size_t i = 0; i < c->best->n_partitions; i++) {
+        const Kvorum__StatusPartition *p = c->best->partitions[i];
+        readable += serves(c, p->leader) && !is_isolated(c, p) ? (size_t)p->folded + 1 : 0;
+        writable += accepts_writes(c, p) ? (size_t)p->folded + 1 : 0;
+    }
+    if (c->partitions == 0 || c->best->partitions_cut)
+        return;
+    if (readable == 0) {
+        kb_buf_append_str(ret, " No partition can be read or written.");
+        return;
+    }
+    kb_buf_printf(ret, " %zu of %zu partitions can be read, and ", readable, c->partitions);
+    if (writable == 0)
+        kb_buf_append_str(ret, "none can be written.");
+    else
+        kb_buf_printf(ret, "%zu can be written, but new producers may get no producer id.",
+                      writable);
+}
+
+/* Nodes with a voter's id and another data directory. */
+static void replaced_voters(const struct cli_cluster *c, bool continues, struct kb_buf *ret)
 {
     bool *marks = kb_new_array(bool, c->nodes_count);
     for (size_t i = 0; i < c->nodes_count; i++)
         marks[i] = c->nodes[i].voter && c->nodes[i].status != NULL && !c->nodes[i].unreachable &&
                    !cli_node_votes(&c->nodes[i]);
     if (memchr(marks, true, c->nodes_count) != NULL) {
-        kb_buf_append_str(ret, before);
-        kb_buf_append_str(ret, "without a vote, which another data directory has: ");
+        kb_buf_append_str(ret, continues ? " The " : "the ");
+        kb_buf_append_str(ret, "data directory has changed on ");
         (void)list_nodes(c, marks, "and", ret);
-        kb_buf_append_str(ret, c->changes
-                                   ? ". A new directory gets it within seconds, one that was "
-                                     "replaced has to be emptied first."
-                                   : ".");
+        kb_buf_append_str(
+            ret, c->changes ? ", which cannot vote yet. An empty directory gets the vote within "
+                              "seconds. One that was replaced before must be emptied first."
+                            : ", and only the original directory can vote.");
     }
     (void)kb_free(marks);
+}
+
+/* The voter with the newest metadata log. Without one, any node that has this log will do. */
+static int32_t survivor_of(const struct cli_cluster *c)
+{
+    const struct cli_node *best = NULL;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        if (cli_node_votes(n) &&
+            (best == NULL || (n->status != NULL && best->status != NULL &&
+                              n->status->last_index > best->status->last_index)))
+            best = n;
+    }
+    return best != NULL ? best->id : c->best->node_id;
+}
+
+/* A voter that runs under another identity or cannot be reached has not lost its disk. */
+static void advise_recovery(const struct cli_cluster *c, struct kb_buf *ret)
+{
+    size_t running = 0;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        running += cli_node_votes(n) || (n->voter && n->unreachable && cli_node_is_up(n));
+    }
+    if (c->conflicts == 0 && running <= c->voters / 2 && c->best->last_index > 0)
+        kb_buf_printf(ret,
+                      " Only if the other voters' disks are lost for good, stop node %d and run "
+                      "there: kvorum quorum recover --config FILE",
+                      survivor_of(c));
 }
 
 void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
@@ -174,7 +202,8 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
             (void)list_nodes(c, down, "or", ret);
             kb_buf_append_str(ret, ".");
         }
-        voteless(c, " Up, but ", ret);
+        replaced_voters(c, true, ret);
+        advise_recovery(c, ret);
     }
     (void)kb_free(up);
     (void)kb_free(down);
@@ -190,20 +219,22 @@ static enum trouble trouble_of(const struct cli_cluster *c, const Kvorum__Status
     int32_t isr_up = 0;
     if (p->leader < 0)
         return p->n_isr + p->n_elr > 0 ? NO_LEADER : NO_COMPLETE_REPLICA;
-    if (!is_up(c, p->leader))
+    if (!serves(c, p->leader))
         return LEADER_DOWN;
     for (size_t i = 0; i < p->n_isr; i++)
-        isr_up += is_up(c, p->isr[i]);
+        isr_up += serves(c, p->isr[i]);
     return isr_up < p->min_isr ? UNDER_MIN_ISR : TROUBLES_;
 }
 
 struct gathered {
     size_t count;
+    size_t named;
     struct kb_buf names;
     struct kb_buf topics; /* of --unclean */
     const char *topic;    /* last of topics */
-    bool unnamed;         /* clients find no leader for one of them */
-    bool *nodes;          /* to blame */
+    size_t topics_count;
+    bool isolated; /* the leader of one of them is */
+    bool *nodes;   /* to blame */
 };
 
 static void blame(const struct cli_cluster *c, enum trouble t, const Kvorum__StatusPartition *p,
@@ -216,7 +247,7 @@ static void blame(const struct cli_cluster *c, enum trouble t, const Kvorum__Sta
     for (size_t i = 0; t == NO_LEADER && i < p->n_elr; i++)
         mark(c, g->nodes, p->elr[i]);
     for (size_t i = 0; (t == UNDER_MIN_ISR || t == NO_COMPLETE_REPLICA) && i < p->n_replicas; i++) {
-        if (!is_up(c, p->replicas[i]))
+        if (is_down(c, p->replicas[i]))
             mark(c, g->nodes, p->replicas[i]);
     }
 }
@@ -225,32 +256,44 @@ static void blame(const struct cli_cluster *c, enum trouble t, const Kvorum__Sta
 static bool has_replica_up(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
 {
     for (size_t i = 0; i < p->n_replicas; i++) {
-        if (is_up(c, p->replicas[i]))
+        if (!is_down(c, p->replicas[i]))
             return true;
     }
     return false;
 }
 
+static void gather_partition(const struct cli_cluster *c, enum trouble t,
+                             const Kvorum__StatusPartition *p, struct gathered *g)
+{
+    if (g->named < NAMES_MAX)
+        kb_buf_printf(&g->names, "%s%s-%d", g->named++ > 0 ? ", " : "", p->topic, p->index);
+    if ((p->n_replicas > 1 || t == NO_COMPLETE_REPLICA) && has_replica_up(c, p) &&
+        (g->topic == NULL || strcmp(g->topic, p->topic) != 0)) {
+        g->topic = p->topic;
+        g->topics_count++;
+        kb_buf_printf(&g->topics, " %s", p->topic);
+    }
+    g->count += (size_t)p->folded + 1;
+    g->isolated |= is_isolated(c, p);
+    blame(c, t, p, g);
+}
+
 static void gather(const struct cli_cluster *c, enum trouble t, struct gathered *g)
 {
     *g = (struct gathered){.nodes = kb_new_array(bool, c->nodes_count)};
-    for (size_t i = 0; i < c->best->n_partitions; i++) {
-        const Kvorum__StatusPartition *p = c->best->partitions[i];
-        if (trouble_of(c, p) != t)
-            continue;
-        if (g->count < NAMES_MAX)
-            kb_buf_printf(&g->names, "%s%s-%d", g->count > 0 ? ", " : "", p->topic, p->index);
-        if ((p->n_replicas > 1 || t == NO_COMPLETE_REPLICA) && has_replica_up(c, p) &&
-            (g->topic == NULL || strcmp(g->topic, p->topic) != 0)) {
-            g->topic = p->topic;
-            kb_buf_printf(&g->topics, " %s", p->topic);
+    for (int internal = 0; internal <= 1; internal++) {
+        for (size_t i = 0; i < c->best->n_partitions; i++) {
+            const Kvorum__StatusPartition *p = c->best->partitions[i];
+            if (cli_topic_is_internal(p->topic) == (internal != 0) && trouble_of(c, p) == t)
+                gather_partition(c, t, p, g);
         }
-        g->count += (size_t)p->folded + 1;
-        g->unnamed |= !is_named(c, p);
-        blame(c, t, p, g);
     }
-    if (g->count > NAMES_MAX)
-        kb_buf_printf(&g->names, " and %zu more", g->count - NAMES_MAX);
+    if (g->count > g->named)
+        kb_buf_printf(&g->names, " and %zu more", g->count - g->named);
+    if (g->topics_count > CLI_OPERANDS_MAX) {
+        g->topics.size = 0;
+        kb_buf_append_str(&g->topics, " --all");
+    }
 }
 
 static void advise_start(const struct cli_cluster *c, const struct gathered *g, struct kb_buf *ret)
@@ -301,12 +344,12 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
         kb_buf_append_str(ret, ". They were led by ");
         (void)list_nodes(c, g->nodes, "and", ret);
         down_since(c, g->nodes, ret);
-        kb_buf_append_str(ret, c->controller_id >= 0 ? ". New leaders are being elected."
-                                                     : ". No controller can elect new leaders.");
+        kb_buf_append_str(ret, c->changes ? ". New leaders are being elected."
+                                          : ". No controller can elect new leaders.");
         break;
     default:
-        kb_buf_append_str(ret, g->unnamed
-                                   ? ". Without a controller clients find no leader for them."
+        kb_buf_append_str(ret, g->isolated
+                                   ? ". All writes to them fail."
                                    : ". Writes with acks=all to them fail (NOT_ENOUGH_REPLICAS), "
                                      "reads go on.");
         advise_start(c, g, ret);
@@ -331,7 +374,7 @@ json_t *cli_words_problems(const struct cli_cluster *c)
     if (!c->changes)
         cli_words_no_quorum(c, &text);
     else
-        voteless(c, "up, but ", &text);
+        replaced_voters(c, false, &text);
     if (text.size > 0)
         (void)json_array_append_new(list, json_stringn((const char *)text.data, text.size));
     for (int t = 0; t < TROUBLES_; t++) {
@@ -347,5 +390,6 @@ json_t *cli_words_problems(const struct cli_cluster *c)
         (void)kb_free(g.nodes);
     }
     kb_buf_release(&text);
+    cli_hanging_problems(c, list);
     return list;
 }

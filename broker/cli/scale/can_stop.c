@@ -20,7 +20,7 @@ static void check_partition(const struct scale *s, const struct cli_cluster *c,
         if (plan_has(s->nodes, p->isr[i]))
             stopping++;
         else
-            left += n != NULL && n->status != NULL;
+            left += cli_node_serves(n);
     }
     if (stopping == 0 || left >= p->min_isr)
         return;

@@ -72,7 +72,7 @@ static int refuse(struct scale *s, enum plan_result why, const struct scale_part
                           CLI_STR(p->topic), p->index, size);
     return scale_fail(s, CLI_FAILED,
                       "the last in-sync replica of %.*s-%d is down, so its records cannot be "
-                      "copied. Start that broker, or delete the topic. See: kvorum health",
+                      "copied. Start that broker. If its disk is lost, see: kvorum status",
                       CLI_STR(p->topic), p->index);
 }
 

@@ -100,7 +100,7 @@ static const struct {
                              "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8"},
     [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "print records as well as batches"},
     [CLI_OPT_VERIFY] = {0, "verify", NULL, SWITCH, AT(verify), 0, 0,
-                        "print only problems; exit with 1 if there are any"},
+                        "print only problems and totals; exit with 1 if there are problems"},
     [CLI_OPT_ITERATIONS] = {0, "iterations", "4096..16384", NUMBER, AT(iterations),
                             KS_ITERATIONS_MIN, KS_ITERATIONS_MAX,
                             "rounds of password hashing (default 4096)"},
@@ -463,7 +463,11 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
     int r = parse_options(command, argc, argv, &a);
     if (r != CLI_OK)
         return r;
-    for (int i = optind; i < argc; i++) {
+    if (command->operands_max == SIZE_MAX) {
+        a.paths = (const char *const *)argv + optind;
+        a.paths_count = (size_t)(argc - optind);
+    }
+    for (int i = optind; a.paths == NULL && i < argc; i++) {
         if (a.operands_count == CLI_OPERANDS_MAX) {
             cli_error("more than %d operands", CLI_OPERANDS_MAX);
             return usage(command);
@@ -474,7 +478,7 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
         cli_error("a name is longer than %d bytes", CLI_NAME_BYTES_MAX);
         return usage(command);
     }
-    if (!a.help && a.operands_count < command->operands_min) {
+    if (!a.help && a.operands_count + a.paths_count < command->operands_min) {
         cli_error("something is missing: kvorum %s%s%s %s", command->noun,
                   command->verb != NULL ? " " : "", command->verb != NULL ? command->verb : "",
                   command->operands);

@@ -171,6 +171,8 @@ struct cli_args {
     size_t topics_count;
     const char *operands[CLI_OPERANDS_MAX];
     size_t operands_count;
+    const char *const *paths; /* instead of operands, if operands_max is SIZE_MAX; borrowed */
+    size_t paths_count;
     char local_address[288]; /* where bootstrap points when the environment told the local broker */
 };
 #define CLI_GIVEN(args, option) (((args)->given & CLI_BIT(option)) != 0)

@@ -20,7 +20,7 @@ interface Peer { node_id: number; url: string }
 interface ServingNode { node_id: number; mechanisms: string | null; peers: Peer[] }
 
 interface NodeBase {
-  node_id: number; state: string; role: string; voter: boolean; host: string | null; port: number;
+  node_id: number; state: string; role: string; voter: boolean; cordoned: boolean; host: string | null; port: number;
   leaders: number; in_isr: number; assigned: number;
 }
 interface DownNode extends NodeBase { up: false; responded: false; error: string; seen_age_ms?: number }
@@ -29,7 +29,7 @@ interface IndirectNode extends NodeBase { up: true; responded: false; seen_age_m
 interface UpNode extends NodeBase {
   up: true; responded: true; version: string; uptime_ms: number; disk_bytes: number;
   term: number; leader_id: number; last_index: number; commit_index: number; applied_index: number;
-  counters: Record<string, number>;
+  counters: Record<string, number>; storage: { free_bytes: number | null };
   histograms: { produce: number[]; sync: number[] };
   view: { leaders: number; leaderless: number; peers: { node_id: number; connected: boolean }[] };
 }
@@ -65,6 +65,7 @@ interface Partition {
   partition: number; leader: number; leader_epoch: number; replicas: number[]; isr: number[]; offline: number[];
   adding: number[]; removing: number[];
   min_isr: number | null; log_start: number | null; high_watermark: number | null;
+  last_stable_offset: number | null; size_bytes: number | null;
   log_ends: { node_id: number; lag: number | null }[];
 }
 interface Config { name: string; value: string | null; source: string }

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "broker/cli/report/cluster.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 
@@ -125,6 +126,60 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
                 http_metric_single(out, f->name, f->type, f->help, (double)s->counters[k]->value);
         }
     }
+}
+
+static void print_conditions(FILE *out, const Kvorum__StatusResponse *s)
+{
+    int64_t cordoned = 0;
+    int64_t problems = 0;
+    for (size_t i = 0; i < s->n_brokers; i++)
+        cordoned += s->brokers[i]->node_id == s->node_id && s->brokers[i]->cordoned;
+    for (size_t i = 0; i < s->n_notices; i++)
+        problems += s->notices[i]->problem != 0;
+    gauge(out, "kvorum_cordoned", "1 if this broker gets no new replicas.", cordoned);
+    gauge(out, "kvorum_node_problems", "Conditions of this node that need an operator.", problems);
+    if (!s->has_stray_logs)
+        return;
+    gauge(out, "kvorum_stray_logs", "Logs that were renamed as stray.", s->stray_logs);
+    gauge(out, "kvorum_stray_bytes", "Size of the stray logs.", (int64_t)s->stray_bytes);
+}
+
+/* Only the coordinators know whether an old transaction hangs, so this may ask the cluster. */
+static int64_t count_hanging(const struct cli_args *args, const Kvorum__StatusResponse *s)
+{
+    struct cli_cluster c = {.summary = true};
+    struct cli_args quiet = *args;
+    int64_t count = 0;
+    if (s->transactions->n_old == 0)
+        return 0;
+    quiet.quiet = true;
+    (void)cli_cluster_gather(&quiet, false, &c);
+    for (size_t i = 0; i < c.hanging_count; i++)
+        count += c.hanging[i].leader_id == s->node_id;
+    cli_cluster_release(&c);
+    return count;
+}
+
+static void print_transactions(const struct cli_args *args, const Kvorum__StatusResponse *s)
+{
+    const Kvorum__StatusTransactions *t = s->transactions;
+    uint64_t oldest_ms = 0;
+    if (t == NULL)
+        return;
+    for (size_t i = 0; i < t->n_old; i++)
+        oldest_ms = t->old[i]->age_ms > oldest_ms ? t->old[i]->age_ms : oldest_ms;
+    gauge(args->out, "kvorum_open_transactions",
+          "Unfinished transactions that this node coordinates.",
+          (int64_t)t->n_unfinished_producer_ids);
+    gauge(args->out, "kvorum_oldest_transaction_seconds",
+          "The longest time that a transaction has held back a led partition.",
+          (int64_t)oldest_ms / 1000);
+    gauge(args->out, REPLICAS "partitionswithlatetransactionscount",
+          "Led partitions with a transaction that is open past the longest timeout.",
+          t->late_partitions);
+    gauge(args->out, "kvorum_hanging_transactions",
+          "Led partitions with a transaction that no coordinator will end.",
+          count_hanging(args, s));
 }
 
 static void print_controller(FILE *out, const Kvorum__StatusResponse *s)
@@ -290,6 +345,8 @@ static int print_all(const struct cli_args *args, const Kvorum__StatusResponse *
     print_node(args->out, s);
     print_resources(args->out, s);
     print_counters(args->out, s);
+    print_conditions(args->out, s);
+    print_transactions(args, s);
     print_controller(args->out, s);
     print_replicas(args->out, s);
     print_histograms(args->out, s->metrics);

@@ -15,7 +15,8 @@ struct scan_job {
 struct node_storage {
     struct node_storage_report report;
     struct scan_job *running;
-    uint64_t wanted; /* the highest scan number given out */
+    uint64_t wanted;     /* the highest scan number given out */
+    uint64_t started_ms; /* of the last scan */
 };
 
 static void scan_start(struct node *n);
@@ -102,6 +103,7 @@ static void scan_start(struct node *n)
         known->items[i].remove = false;
     }
     n->storage->running = j;
+    n->storage->started_ms = node_now(n);
     kb_env_job(n->env, &j->job);
 }
 
@@ -117,6 +119,13 @@ uint64_t node_storage_scan(struct node *n)
     if (s->running == NULL)
         scan_start(n);
     return s->wanted;
+}
+
+void node_storage_refresh(struct node *n, uint64_t max_age_ms)
+{
+    const struct node_storage *s = storage_of(n);
+    if (s->running == NULL && (s->report.scan == 0 || node_now(n) - s->started_ms > max_age_ms))
+        (void)node_storage_scan(n);
 }
 
 void node_storage_mark_for_removal(struct node *n, const char *name)

@@ -19,6 +19,8 @@ struct node_storage_report {
 const struct node_storage_report *node_storage_report(struct node *n);
 /* Ask for a scan that starts no earlier than now. Returns its number. */
 uint64_t node_storage_scan(struct node *n);
+/* Start a scan unless one runs or has started within max_age_ms. */
+void node_storage_refresh(struct node *n, uint64_t max_age_ms);
 /* The next scan first removes this stray log. A name that is not in the report is ignored. */
 void node_storage_mark_for_removal(struct node *n, const char *name);
 /* Only when the environment delivers no more events. */

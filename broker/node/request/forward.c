@@ -55,8 +55,8 @@ void node_request_time_out(struct node_request *rq)
                   "timeout. It may still take effect");
     else
         api->fail(rq, KW_REQUEST_TIMED_OUT,
-                  "metadata changes are stopped: no majority of the controllers is up. Partitions "
-                  "that have a leader still serve");
+                  "metadata changes are stopped: no majority of the controllers is up. See: "
+                  "kvorum status");
 }
 
 static void forward_free(struct forward *f)

@@ -129,10 +129,10 @@ START_TEST(voters__are_not_who_has_lost_its_directory)
     ck_assert_uint_eq(c.voters, 3);
     ck_assert_uint_eq(c.voters_up, 2);
     json_t *problems = cli_words_problems(&c);
-    ck_assert_str_eq(json_string_value(json_array_get(problems, 0)),
-                     "up, but without a vote, which another data directory has: node 3. A new "
-                     "directory gets it within seconds, one that was replaced has to be emptied "
-                     "first.");
+    ck_assert_str_eq(
+        json_string_value(json_array_get(problems, 0)),
+        "the data directory has changed on node 3, which cannot vote yet. An empty directory gets "
+        "the vote within seconds. One that was replaced before must be emptied first.");
     json_decref(problems);
     cli_cluster_release(&c);
 }

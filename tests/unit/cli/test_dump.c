@@ -94,7 +94,7 @@ struct lines {
 static struct lines dump(const char *path, bool deep, bool verify)
 {
     struct cli_args args = {
-        .json = true, .deep = deep, .verify = verify, .operands = {path}, .operands_count = 1};
+        .json = true, .deep = deep, .verify = verify, .paths = &path, .paths_count = 1};
     struct lines r = {.list = json_array()};
     char *text = NULL;
     size_t size = 0;
@@ -219,8 +219,35 @@ START_TEST(verify__finds_a_torn_end_and_a_bad_length)
     change_byte(c.first, 8); /* the length becomes huge */
     r = dump(c.first, false, true);
     ck_assert_int_eq(r.exit, CLI_FAILED);
-    ck_assert_int_eq(number(last(&r, "summary"), "batches"), 0);
+    /* The batches between the two ranges are still read. */
+    ck_assert_uint_eq(count(&r, "problem"), 2);
+    ck_assert_int_eq(number(json_array_get(r.list, 0), "first_offset"), 0);
+    ck_assert_int_eq(number(json_array_get(r.list, 0), "last_offset"), 0);
+    ck_assert_int_gt(number(last(&r, "summary"), "batches"), 5);
     json_decref(r.list);
+    remove_log(&c);
+}
+END_TEST
+
+/* No CRC covers these two, and a file that is named alone has no epoch table to compare with. */
+START_TEST(verify__finds_a_base_offset_or_epoch_that_is_too_high)
+{
+    static const off_t places[] = {6, 14};
+    struct copy c;
+    make_log(&c);
+    for (size_t i = 0; i < 2; i++) {
+        change_byte(c.first, places[i]);
+        struct lines r = dump(c.first, false, true);
+        ck_assert_uint_eq(count(&r, "problem"), 1);
+        ck_assert_int_eq(number(last(&r, "problem"), "first_offset"), 0);
+        ck_assert_int_eq(number(last(&r, "problem"), "last_offset"), 0);
+        json_decref(r.list);
+        change_byte(c.first, places[i]);
+    }
+    struct lines all = dump(c.dir, false, true);
+    ck_assert_int_eq(all.exit, CLI_OK);
+    ck_assert_int_eq(number(last(&all, "total"), "records"), 120);
+    json_decref(all.list);
     remove_log(&c);
 }
 END_TEST
@@ -372,6 +399,7 @@ START_TEST(group__record_in_words)
 END_TEST
 
 UNIT_MAIN("cli_dump", segment__every_batch_and_record, verify__finds_a_changed_byte,
-          verify__finds_a_torn_end_and_a_bad_length, index__points_to_batches, epochs__are_listed,
-          producers__a_damaged_snapshot, aborted__are_listed_and_verified, files__that_are_none,
-          metadata__record_in_words, group__record_in_words)
+          verify__finds_a_torn_end_and_a_bad_length,
+          verify__finds_a_base_offset_or_epoch_that_is_too_high, index__points_to_batches,
+          epochs__are_listed, producers__a_damaged_snapshot, aborted__are_listed_and_verified,
+          files__that_are_none, metadata__record_in_words, group__record_in_words)

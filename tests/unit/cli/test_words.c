@@ -21,6 +21,8 @@ static void world_init(struct world *w, size_t partitions)
     memset(w, 0, sizeof(*w));
     kvorum__status_response__init(&w->up);
     kvorum__status_response__init(&w->best);
+    w->up.state = kc_str("running");
+    w->best.last_index = 21;
     for (int i = 0; i < 3; i++) {
         w->all[i] = i + 1;
         w->nodes[i] = (struct cli_node){
@@ -114,39 +116,110 @@ START_TEST(problems__the_only_replica_was_replaced)
 }
 END_TEST
 
+#define NO_QUORUM                                                                                  \
+    "metadata changes are stopped: only 1 of 3 controllers is up (node 3), 2 are needed. "
+#define RECOVER                                                                                    \
+    "Only if the other voters' disks are lost for good, stop node 3 and run there: kvorum quorum " \
+    "recover --config FILE"
+
+static void lose_majority(struct world *w, size_t partitions)
+{
+    world_init(w, partitions);
+    node_down(w, 1, 5000);
+    node_down(w, 2, 4000);
+    w->c.controller_id = -1;
+}
+
 START_TEST(problems__no_quorum)
 {
     struct world w;
-    world_init(&w, 0);
-    node_down(&w, 1, 5000);
-    node_down(&w, 2, 4000);
-    w.c.controller_id = -1;
-    check(&w, 1, 0,
-          "metadata changes are stopped: only 1 of 3 controllers is up (node 3), 2 are needed. "
-          "Start node 1 or node 2.");
-    world_init(&w, 3);
-    node_down(&w, 1, 5000);
-    node_down(&w, 2, 4000);
-    w.c.controller_id = -1;
+    lose_majority(&w, 0);
+    check(&w, 1, 0, NO_QUORUM "Start node 1 or node 2. " RECOVER);
+    lose_majority(&w, 3);
     check(&w, 3, 0,
-          "metadata changes are stopped: only 1 of 3 controllers is up (node 3), 2 are needed. "
-          "Clients find no leader for partitions whose in-sync replicas are not all up. Start node "
-          "1 or node 2.");
+          NO_QUORUM "No partition can be read or written. Start node 1 or node 2. " RECOVER);
     check(&w, 3, 1,
           "2 of 3 partitions have no leader: payments-0, payments-1. They were led by nodes 1 and "
           "2 (down 5.0 s). No controller can elect new leaders.");
-    check(
-        &w, 3, 2,
-        "1 of 3 partitions is below min.insync.replicas: payments-2. Without a controller clients "
-        "find no leader for them. Start node 1 or node 2.");
+    check(&w, 3, 2,
+          "1 of 3 partitions is below min.insync.replicas: payments-2. All writes to them fail. "
+          "Start node 1 or node 2.");
     /* Its only replica is where it leads. */
     w.partitions[2].isr = w.partitions[2].replicas = &w.all[2];
     w.partitions[2].n_isr = w.partitions[2].n_replicas = 1;
     w.partitions[2].min_isr = 1;
     check(&w, 2, 0,
-          "metadata changes are stopped: only 1 of 3 controllers is up (node 3), 2 are needed. "
-          "Existing partitions led by node 3 still serve reads; writes go on. Start node 1 or node "
-          "2.");
+          NO_QUORUM "1 of 3 partitions can be read, and 1 can be written, but new producers may "
+                    "get no producer id. Start node 1 or node 2. " RECOVER);
+    w.up.disk_full = true;
+    check(
+        &w, 3, 1,
+        NO_QUORUM
+        "1 of 3 partitions can be read, and none can be written. Start node 1 or node 2. " RECOVER);
+}
+END_TEST
+
+START_TEST(problems__empty_replacements_serve_nothing)
+{
+    Kvorum__StatusResponse empty = KVORUM__STATUS_RESPONSE__INIT;
+    struct world w;
+    lose_majority(&w, 3);
+    empty.state = kc_str("joining");
+    empty.role = kc_str("observer");
+    w.nodes[0].status = w.nodes[1].status = &empty;
+    check(&w, 3, 0,
+          NO_QUORUM "No partition can be read or written. The data directory has changed on nodes "
+                    "1 and 2, and only the original directory can vote. " RECOVER);
+}
+END_TEST
+
+START_TEST(problems__name_the_users_topics_first)
+{
+    struct world w;
+    lose_majority(&w, PARTITIONS);
+    for (size_t i = 0; i < PARTITIONS; i++) {
+        w.partitions[i].leader = 1;
+        if (i < PARTITIONS - 2)
+            w.partitions[i].topic = kc_str("__consumer_offsets");
+    }
+    check(&w, 2, 1,
+          "24 of 24 partitions have no leader: orders-14, orders-15, __consumer_offsets-0, "
+          "__consumer_offsets-1, __consumer_offsets-2 and 19 more. They were led by node 1 (down "
+          "5.0 s). No controller can elect new leaders.");
+}
+END_TEST
+
+/* Node 1 leads the partition, and node 2 is the only coordinator. */
+START_TEST(hanging__needs_every_coordinator_and_a_second_look)
+{
+    Kvorum__StatusTransaction open = KVORUM__STATUS_TRANSACTION__INIT;
+    Kvorum__StatusTransaction *list[] = {&open};
+    Kvorum__StatusTransactions leader = KVORUM__STATUS_TRANSACTIONS__INIT;
+    Kvorum__StatusTransactions coordinator = KVORUM__STATUS_TRANSACTIONS__INIT;
+    struct cli_cluster later = {0};
+    struct world w;
+    world_init(&w, 0);
+    Kvorum__StatusResponse first = w.up, second = w.up;
+    w.nodes[0].status = &first;
+    w.nodes[1].status = &second;
+    first.transactions = w.best.transactions = &leader;
+    second.transactions = &coordinator;
+    open.topic = kc_str("orders");
+    leader.old = list;
+    leader.n_old = leader.coordinators_total = 1;
+    cli_hanging_suspect(&w.c); /* the coordinator is still loading */
+    ck_assert_uint_eq(w.c.hanging_count, 0);
+    coordinator.coordinators = 1;
+    coordinator.unfinished_producer_ids = &open.producer_id;
+    coordinator.n_unfinished_producer_ids = 1;
+    cli_hanging_suspect(&w.c);
+    ck_assert_uint_eq(w.c.hanging_count, 0);
+    coordinator.n_unfinished_producer_ids = 0;
+    cli_hanging_suspect(&w.c);
+    ck_assert_uint_eq(w.c.hanging_count, 1);
+    cli_hanging_confirm(&w.c, &later); /* it had just ended */
+    ck_assert_uint_eq(w.c.hanging_count, 0);
+    (void)kb_free(w.c.hanging);
 }
 END_TEST
 
@@ -164,4 +237,6 @@ START_TEST(problems__an_election_is_under_way)
 END_TEST
 
 UNIT_MAIN("cli_words", problems__none, problems__no_leader, problems__the_only_replica_was_replaced,
-          problems__no_quorum, problems__an_election_is_under_way)
+          problems__no_quorum, problems__empty_replacements_serve_nothing,
+          problems__name_the_users_topics_first, hanging__needs_every_coordinator_and_a_second_look,
+          problems__an_election_is_under_way)

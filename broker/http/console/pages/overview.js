@@ -15,7 +15,7 @@ export const VERDICT_TONES = { healthy: "good", degraded: "warn", unavailable: "
 function healthText(o) {
   const sentences = o.node_list.filter((n) => n.state !== "running").map((n) => `Node ${n.node_id} is ${n.state.toLowerCase()}.`);
   if (o.verdict === "healthy") sentences.push("All nodes are up and all replicas are in sync.");
-  if (o.verdict === "degraded") sentences.push("Every partition has a leader and enough replicas in sync.");
+  if (o.verdict === "degraded" && o.problems.length === 0) sentences.push("Every partition has a leader and enough replicas in sync.");
   if (o.metadata_changes && o.voters > 1) {
     sentences.push(spareVoters(o) > 0 ? `The quorum can lose ${plural(spareVoters(o), "node")}.` : "The quorum cannot lose another node.");
   }
@@ -42,13 +42,14 @@ function nodeCard(node) {
     h("header", {},
       h("h2", {}, `Node ${node.node_id}`),
       node.role === "controller" && badge("info", "Controller"),
+      node.cordoned && badge("plain", "Cordoned"),
       badge(tone, catchingUp ? "Catching up" : capital(node.state.toLowerCase()))),
     h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${detail}`),
     facts({
       Leaders: number(node.leaders),
       "In sync": `${short(node.up ? node.in_isr : 0)} / ${short(node.assigned)}`,
       ...(node.responded
-        ? { Data: bytes(node.disk_bytes), Uptime: duration(node.uptime_ms) }
+        ? { Data: bytes(node.disk_bytes), Free: bytes(node.storage.free_bytes ?? undefined), Uptime: duration(node.uptime_ms) }
         : { "Last seen": node.seen_age_ms === undefined ? "never" : `${duration(node.seen_age_ms)} ago` }),
     }));
 }

@@ -1,7 +1,7 @@
 // One topic: its records, partitions and configuration.
 import { get, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { capital, number, sum } from "../lib/format.js";
+import { bytes, capital, number, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, empty, facts, href, loaded } from "../lib/widgets.js";
 import { nodeName } from "./quorum.js";
@@ -43,7 +43,9 @@ function partitionsTab(signal, params) {
     { title: "ISR", value: (p) => p.isr.join(", ") },
     { title: "Leader epoch", numeric: true, value: (p) => p.leader_epoch },
     { title: "Log start", numeric: true, value: (p) => p.log_start },
+    { title: "Last stable", numeric: true, value: (p) => p.last_stable_offset },
     { title: "High watermark", numeric: true, value: (p) => p.high_watermark },
+    { title: "Size", numeric: true, value: (p) => p.size_bytes, cell: (p) => bytes(p.size_bytes ?? undefined) },
   ];
   const list = table("Partitions", columns);
   return () => loaded(topic, ({ topics: [{ partitions }] }) => [

@@ -1,0 +1,25 @@
+/* The disk space of each topic, for topic ls. */
+#include "broker/cli/cmd/topic.h"
+#include "broker/cli/report/cluster.h"
+
+json_t *cli_topic_sizes(const struct cli_args *args)
+{
+    struct cli_cluster c = {.summary = true, .metrics = true, .topic_metrics = true};
+    struct cli_args quiet = *args;
+    json_t *sizes = json_object();
+    quiet.quiet = true;
+    (void)cli_cluster_gather(&quiet, false, &c);
+    for (size_t i = 0; i < c.nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c.nodes[i].status;
+        for (size_t k = 0; s != NULL && s->metrics != NULL && k < s->metrics->n_topics; k++) {
+            const Kvorum__StatusTopic *t = s->metrics->topics[k];
+            if (t->name == NULL)
+                continue;
+            uint64_t sum = (uint64_t)json_integer_value(json_object_get(sizes, t->name));
+            (void)json_object_set_new(sizes, t->name,
+                                      json_integer((json_int_t)(sum + t->size_bytes)));
+        }
+    }
+    cli_cluster_release(&c);
+    return sizes;
+}

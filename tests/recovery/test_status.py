@@ -1,0 +1,178 @@
+"""What status, health and the metrics say in a disaster, and the procedure for a hanging transaction."""
+import http.client
+import os
+import re
+import shutil
+
+import pytest
+from admin_command import Admin
+from applications import Transactions
+from brokers import free_ports
+from load import wait_until
+from page import Procedure
+
+UNHEALTHY = 10
+
+
+def output(admin, command):
+    done = admin.run(command, code=None)
+    return done.stdout + done.stderr
+
+
+def wait_for_text(admin, command, *parts):
+    return wait_until(f"{command} says {parts}", lambda: output(admin, command), pause=0.3,
+                      accept=lambda text: all(part in text for part in parts))
+
+
+def with_metrics(bench, cluster, settings=None):
+    for broker, port in zip(cluster.brokers, free_ports(len(cluster.brokers)), strict=True):
+        broker.http_port = port
+        broker.write_config(bench.settings({"kvorum.http.listener": f"127.0.0.1:{port}", **(settings or {})}))
+    bench.start(cluster)
+    return cluster
+
+
+def metric(broker, name):
+    connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
+    try:
+        connection.request("GET", "/metrics?partitions=false")
+        found = re.search(rf"^{name} (\S+)$", connection.getresponse().read().decode(), re.MULTILINE)
+    finally:
+        connection.close()
+    return found and float(found[1])
+
+
+def partition(admin, topic):
+    return admin.json("topic", "describe", topic)["topics"][0]["partitions"][0]
+
+
+def lose_commit_marker(cluster, admin):
+    """A committed record stays without its marker, because the only replica that had the marker is replaced as leader."""
+    admin("topic", "create", "orders", "-p", "1", "-r", "2", "-c", "min.insync.replicas=1")
+    producer = Transactions(cluster, "orders", "billing")
+    admin("produce", "orders", lines=["before"])
+    producer.write("committed")
+    state = partition(admin, "orders")
+    leader = cluster.broker(state["leader"])
+    (follower,) = (cluster.broker(i) for i in state["replicas"] if i != leader.id)
+    follower.kill()
+    producer.end(commit=True)
+    wait_until("the commit is complete", lambda: "CompleteCommit" in admin.run("txn", "describe", "billing", code=None).stdout)
+    leader.kill()
+    follower.start()
+    wait_until("the follower is elected", lambda: admin.run("leader", "elect", "--unclean", "orders", "--yes", code=None)
+               and partition(admin, "orders")["leader"] == follower.id, pause=0.3)
+    leader.start()
+    admin("produce", "orders", lines=["after"])
+    return producer
+
+
+@pytest.mark.parametrize("layout", ["separate-mtls", pytest.param("combined-plaintext", marks=pytest.mark.long)])
+def test_a_hanging_transaction_is_named_and_aborted(new_cluster):
+    cluster = new_cluster()
+    admin = Admin(cluster.binary, cluster.brokers)
+    admin("topic", "create", "audit", "-p", "1")
+    live = Transactions(cluster, "audit", "slow")
+    live.write("still open")
+    producer = lose_commit_marker(cluster, admin)
+
+    text = wait_for_text(admin, "health", "degraded", f"producer {producer.id} hangs in orders-0", "stop at offset 1",
+                         "kvorum txn abort --topic orders:0")
+    assert "audit" not in "".join(line for line in text.splitlines() if "hangs" in line)
+    admin("health", code=UNHEALTHY)
+    assert "kvorum txn abort --topic orders:0" in admin("status")
+    state = partition(admin, "orders")
+    assert (state["last_stable_offset"], state["high_watermark"]) == (1, 3)
+    assert admin.read("orders", "--isolation", "read_committed") == ["before"]
+
+    steps = Procedure(cluster, "A hanging transaction", {"OFFSET": 1})
+    rows = steps.run("find-hanging").out.splitlines()[1:]
+    assert [row.split() for row in rows] == [["orders", "0", "1", str(producer.id), "0", "billing", "hanging"]]
+    assert "committed" in steps.run("consume").out
+    assert "even of those that were committed" in steps.run("abort").err
+    admin.wait_committed("orders", ["before", "after"])
+    assert admin.json("txn", "find-hanging")["transactions"] == []
+    admin("health", "--wait")
+    live.end(commit=True)
+    admin.wait_committed("audit", ["still open"])
+
+
+def test_metrics_tell_a_hanging_transaction_from_a_slow_one(bench):
+    cluster = with_metrics(bench, bench.cluster(1))
+    admin, broker = Admin(cluster.binary, cluster.brokers), cluster.broker(1)
+    admin("topic", "create", "orders", "-p", "1")
+    Transactions(cluster, "orders", "billing").write("open")
+    wait_until("the transaction is old", lambda: metric(broker, "kvorum_oldest_transaction_seconds") >= 5, pause=0.5)
+    assert (metric(broker, "kvorum_open_transactions"), metric(broker, "kvorum_hanging_transactions")) == (1, 0)
+    admin("health")
+    admin("topic", "rm", "__transaction_state", "--yes")
+    wait_until("it hangs", lambda: metric(broker, "kvorum_hanging_transactions") == 1, pause=0.2)
+    admin("health", code=UNHEALTHY)
+
+
+def test_a_lost_majority_points_to_the_recovery(new_cluster):
+    cluster = new_cluster(settings={"offsets.topic.num.partitions": 50})
+    admin = Admin(cluster.binary, cluster.brokers)
+    admin("topic", "create", "early", "-p", "1")
+    admin("produce", "early", lines=["a"])
+    admin("consume", "early", "-G", "billing", "-e")
+    admin("topic", "rm", "early", "--yes")
+    admin("topic", "create", "orders", "-p", "3")
+    wait_until("node 1 has the topic", lambda: os.path.isdir(f"{cluster.broker(1).dir}/orders-2"))
+    for node in cluster.brokers[1:]:
+        node.kill()
+    for node in cluster.brokers[1:]:
+        shutil.rmtree(node.dir)
+    advice = "stop node 1 and run there: kvorum quorum recover --config FILE"
+    text = wait_for_text(admin, "health", "unavailable", advice, "Start node 2 or node 3", "have no leader")
+    assert re.search(r"have no leader: orders-\d, orders-\d, __consumer_offsets", text), text
+
+    for node in cluster.brokers[1:]:
+        node.start()
+    text = wait_for_text(admin, "status", "3 of 3 nodes up", advice, "data directory has changed on nodes 2 and 3")
+    assert "none can be written" in text or "No partition can be read or written" in text, text
+    assert "partitions with a leader: 53/53" not in text
+    admin("health", code=UNHEALTHY)
+
+
+@pytest.mark.parametrize("layout", ["separate-plaintext"])
+def test_what_status_promises_without_controllers_is_true(new_cluster):
+    cluster = new_cluster()
+    admin = Admin(cluster.binary, cluster.brokers)
+    admin("topic", "create", "orders", "-p", "1")
+    admin("produce", "orders", lines=["a"])
+    for node in cluster.controllers[1:]:
+        node.kill()
+    wait_for_text(admin, "status", "1 of 1 partitions can be read, and 1 can be written", "stop node 101 and run there")
+    admin("produce", "orders", "--acks", "1", lines=["b"])
+    wait_until("both records are read", lambda: admin.read("orders") == ["a", "b"])
+
+
+def test_a_disk_that_fills_up_and_a_cordon_are_warnings(bench):
+    cluster, disks = bench.cluster_on_volumes([1], 1024)
+    with_metrics(bench, cluster)
+    admin = Admin(cluster.binary, cluster.brokers)
+    for topic, records in ("small", 1), ("large", 100):
+        admin("topic", "create", topic, "-p", "1", "-r", "2")
+        admin("produce", topic, lines=["x" * 1000] * records)
+    sizes = {topic["name"]: topic["size_bytes"] for topic in admin.json("topic", "ls")["topics"]}
+    assert 2000 < sizes["small"] < 3000 and 200000 < sizes["large"] < 220000
+    assert admin.json("topic", "describe", "large")["topics"][0]["size_bytes"] == sizes["large"]
+    assert partition(admin, "large")["size_bytes"] == sizes["large"] // 2
+    assert re.search(r"^large .* \d+(\.\d)? K$", admin("topic", "ls"), re.MULTILINE)
+    assert "disk of node 1" not in admin("status")
+
+    volume = shutil.disk_usage(disks[1].path)
+    with open(disks[1].ballast, "wb") as ballast:
+        os.posix_fallocate(ballast.fileno(), 0, volume.free - volume.total * 13 // 100)
+    admin("node", "drain", "3", "--yes")
+    for command in "status", "health":
+        text = wait_for_text(admin, command, "warning: the disk of node 1 is 8", "kvorum topic ls", "kvorum node drain 3 --cancel")
+    assert admin("health", "--wait") == "healthy\n"
+    assert re.search(r"^ +1 running .* 1\d\d(\.\d)? M 127", admin("status"), re.MULTILINE)
+    assert [node["cordoned"] for node in admin.json("status")["node_list"]] == [False, False, True]
+    assert [metric(broker, "kvorum_cordoned") for broker in cluster.brokers] == [0, 0, 1]
+
+    admin(*re.search(r"kvorum (node drain .*)", text)[1].split(), "--yes")
+    disks[1].relieve()
+    wait_until("the warnings end", lambda: not re.search("cordoned|disk of node 1", output(admin, "health")))
