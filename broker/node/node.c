@@ -9,6 +9,7 @@
 #include "broker/node/share/share.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
+#include "broker/node/quorum/history.h"
 #include "broker/node/quorum/identity.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/lifecycle/lifecycle.h"
@@ -71,12 +72,14 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     return n;
 }
 
-/* The founding file is read by a job of its own before anything may speak. */
+/* Reads the founding file and the recovery file, before the metadata log is opened. */
 struct founding_job {
     struct kb_job job;
     struct node *node;
     char *path;
     struct kb_buf text;
+    struct quorum_recovery_record recovery;
+    bool recovery_is_newer;
 };
 
 static void founding_job_free(struct founding_job *j)
@@ -270,7 +273,10 @@ void node_quorum_ready(struct node *n, int result, const char *reason)
 static int founding_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct founding_job *j = (struct founding_job *)job;
-    int r = kb_fs_read_all(fs, j->path, FOUNDING_BYTES_MAX, &j->text);
+    int r = quorum_recovery_read(fs, j->node->config.log_dir, &j->recovery);
+    j->recovery_is_newer = r == -KB_EUNSUPPORTED;
+    if (r == 0)
+        r = kb_fs_read_all(fs, j->path, FOUNDING_BYTES_MAX, &j->text);
     if (r == 0)
         kb_buf_append(&j->text, "", 1);
     return r == -KB_ENOENT ? 0 : r;
@@ -280,16 +286,22 @@ static void founding_done(struct kb_job *job, int result)
 {
     struct founding_job *j = (struct founding_job *)job;
     struct node *n = j->node;
-    if (result == 0)
+    const char *obstacle = quorum_recovery_obstacle(j->recovery.state);
+    const char *file = j->recovery_is_newer ? QUORUM_RECOVERY_FILE : NODE_FOUNDING_FILE;
+    if (result == 0 && obstacle == NULL) {
+        node_history_start(n, &j->recovery);
         result = node_identity_start(n, (const char *)j->text.data);
+    }
     n->process->founding_job = NULL;
     founding_job_free(j);
+    if (obstacle != NULL) {
+        start_failed(n, -KB_EINVAL, kb_strdup(obstacle));
+        return;
+    }
     if (result == 0)
         result = node_quorum_start(n);
     if (result == -KB_EUNSUPPORTED)
-        start_failed(
-            n, result,
-            kb_asprintf("%s/" NODE_FOUNDING_FILE " " NODE_NEWER_FORMAT, n->config.log_dir));
+        start_failed(n, result, kb_asprintf("%s/%s " NODE_NEWER_FORMAT, n->config.log_dir, file));
     else if (result < 0)
         start_failed(n, result,
                      kb_asprintf("cannot read the identity in %s: %s", n->config.log_dir,

@@ -5,6 +5,7 @@
 #include "broker/node/share/share.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/watch.h"
+#include "broker/node/quorum/history.h"
 #include "broker/node/quorum/identity.h"
 #include "broker/node/quorum/peers.h"
 #include "broker/node/lifecycle/lifecycle.h"
@@ -169,6 +170,8 @@ const struct node_peer_handler node_peer_wiring = {
     .quorum = quorum_summary,
     .connected = node_quorum_peer_accepting,
     .hello = node_identity_hello,
+    .describe = node_history_describe,
+    .crossed = node_history_crossed,
     .opened = on_opened,
     .heard = node_controller_heard,
     .message = on_message,

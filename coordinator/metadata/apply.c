@@ -31,10 +31,12 @@ static int apply_cluster(struct meta_image *image, const Kc__ClusterRecord *r,
         return -KB_ECORRUPT;
     if (image->cluster_id != NULL)
         return strcmp(image->cluster_id, r->cluster_id) == 0 ? 0 : -KB_ECORRUPT;
-    if (meta_deleted_topics_load(image, r) < 0)
+    if (r->n_previous_founding_ids > META_RECOVERIES_MAX || meta_deleted_topics_load(image, r) < 0)
         return -KB_ECORRUPT;
     image->cluster_id = kb_strdup(r->cluster_id);
     image->founding_id = r->founding_id;
+    for (size_t i = 0; i < r->n_previous_founding_ids; i++)
+        image->previous_founding_ids[image->recoveries++] = r->previous_founding_ids[i];
     if (delta != NULL)
         delta->cluster = true;
     return 0;

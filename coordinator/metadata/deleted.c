@@ -34,7 +34,10 @@ static void remove_at(struct meta_deleted_topics *d, size_t at)
 int32_t meta_first_leader_epoch(const struct meta_image *image, const char *topic)
 {
     size_t at = find(&image->deleted, hash_name(topic));
-    return at < image->deleted.count ? image->deleted.next_epochs[at] : 0;
+    int32_t next = at < image->deleted.count ? image->deleted.next_epochs[at] : 0;
+    /* A history that a recovery replaced may have had partitions that this image does not know. */
+    int32_t floor = image->recoveries > 0 ? meta_recovery_epoch(image) + 1 : 0;
+    return next > floor ? next : floor;
 }
 
 void meta_deleted_topic_add(struct meta_image *image, const struct meta_topic *topic)

@@ -4,6 +4,7 @@
 #include "coordinator/metadata/acl_private.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/quota_private.h"
+#include "coordinator/metadata/recover.h"
 #include "coordinator/metadata/scram_private.h"
 #include "proto/base/arena.h"
 #include "proto/cluster/metadata.pb-c.h"
@@ -33,6 +34,8 @@ struct meta_image {
     uint64_t digest;
     char *cluster_id; /* NULL before founding */
     uint64_t founding_id;
+    uint64_t previous_founding_ids[META_RECOVERIES_MAX];
+    size_t recoveries;
     struct meta_voter *voters;
     size_t voters_count;
     struct meta_voter *retired;

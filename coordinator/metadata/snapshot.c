@@ -146,6 +146,8 @@ static void emit_cluster(const struct meta_image *image, struct kb_arena *arena,
         cluster.cluster_id = image->cluster_id;
         cluster.has_founding_id = image->founding_id != 0;
         cluster.founding_id = image->founding_id;
+        cluster.n_previous_founding_ids = image->recoveries;
+        cluster.previous_founding_ids = (uint64_t *)(uintptr_t)image->previous_founding_ids;
         struct meta_deleted_topics deleted = image->deleted; /* protobuf-c takes no const arrays */
         cluster.n_deleted_name_hashes = cluster.n_deleted_next_epochs = deleted.count;
         cluster.deleted_name_hashes = deleted.name_hashes;

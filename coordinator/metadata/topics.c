@@ -88,6 +88,9 @@ void meta_emit_new_partition(struct meta_controller *c, struct meta_result *resu
         .replicas_count = count,
         .isr = isr,
     };
+    /* A lost history may have added this partition too. Its logs must give way (rule 2.7). */
+    if (meta_recovery_epoch(c->image) > 0 && meta_image_topic_by_id(c->image, topic_id) != NULL)
+        p.last_unclean_epoch = meta_recovery_epoch(c->image);
     for (size_t i = 0; i < count; i++) {
         const struct meta_broker *b = meta_image_broker(c->image, replicas[i]);
         directories[i] = b->directories[0];

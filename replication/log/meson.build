@@ -18,6 +18,7 @@ log_lib = static_library('log', files(
     'dir/dir_text.c',
     'dir/stray.c',
     'dir/dir_version.c',
+    'dir/offline.c',
     'files.c',
     'format/aborted.c',
     'format/epochs.c',

@@ -92,12 +92,18 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         kb_conn_close_after_send(l->conn);
         return;
     }
-    const char *why = node_hello_refusal(n, h, text);
+    /* Such a hello can stop a node, so both sides prove who they are before it is refused. */
+    bool crosses = !l->shared_port && node_hello_crosses_recovery(n, h);
+    const char *why = crosses ? NULL : node_hello_refusal(n, h, text);
     l->peer_id = h->has_node_id ? h->node_id : -1;
     if (why == NULL && node_peer_admission_defer(l, h))
         return;
     if (why == NULL)
         why = node_peer_admission_refusal(l, h, text);
+    if (why == NULL && crosses) {
+        n->network->handler->crossed(n, h);
+        why = node_hello_refusal(n, h, text);
+    }
     if (why == NULL && node_peers_count(n) >= NODE_BROKERS_MAX &&
         node_peer_find(n, h->node_id) == NULL) {
         node_limit_hit(n, NODE_LIMIT_BROKERS, NODE_BROKERS_MAX, NULL);
@@ -150,6 +156,9 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
 {
     struct node_peer *p = node_peer_find(l->node, l->peer_id);
     char text[NODE_HELLO_REFUSAL_SIZE];
+    if (!l->shared_port && h->node_id == l->peer_id && node_hello_crosses_recovery(l->node, h) &&
+        node_peer_admission_refusal(l, h, text) == NULL)
+        l->node->network->handler->crossed(l->node, h);
     const char *why = node_hello_refusal(l->node, h, text);
     if (why == NULL && h->node_id != l->peer_id)
         why = "another node id answers at this address";

@@ -2,6 +2,7 @@
 #include "broker/node/peer/login.h"
 #include "broker/node/peer/private.h"
 #include "broker/node/peer/shared_port.h"
+#include "coordinator/metadata/recover.h"
 
 #include <stdio.h>
 
@@ -125,6 +126,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.features = ret->features.list;
     fill_voters(n, ret);
     fill_identity(n, &ret->body);
+    n->network->handler->describe(n, &ret->body);
 }
 
 bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id)
@@ -133,8 +135,36 @@ bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id)
     return own != 0 && founding_id != 0 && own != founding_id;
 }
 
-const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
-                               char text[NODE_HELLO_REFUSAL_SIZE])
+static bool lists_id(const uint64_t *ids, size_t count, uint64_t id)
+{
+    for (size_t i = 0; i < count && id != 0; i++) {
+        if (ids[i] == id)
+            return true;
+    }
+    return false;
+}
+
+bool node_hello_replaces(const Kvorum__PeerHello *h, uint64_t founding_id)
+{
+    return h->founding_id != 0 && h->founding_id != founding_id &&
+           lists_id(h->previous_founding_ids, h->n_previous_founding_ids, founding_id);
+}
+
+/* Which of the two nodes has the history that the other's has replaced, or -1. */
+static int32_t obsolete_node(const struct node *n, const Kvorum__PeerHello *h)
+{
+    const uint64_t *replaced = NULL;
+    size_t count = meta_image_previous_founding_ids(n->image, &replaced);
+    if (!node_hello_is_other_founding(n, h->founding_id))
+        return -1;
+    if (lists_id(replaced, count, h->founding_id))
+        return h->node_id;
+    return node_hello_replaces(h, n->network->handler->quorum(n).founding_id) ? n->config.node_id
+                                                                              : -1;
+}
+
+static const char *identity_refusal(const struct node *n, const Kvorum__PeerHello *h,
+                                    char text[NODE_HELLO_REFUSAL_SIZE])
 {
     /* A blank node joins only the cluster it was told to. */
     const char *own = n->cluster_id != NULL ? n->cluster_id : n->config.cluster_id;
@@ -153,6 +183,28 @@ const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
         (void)snprintf(text, NODE_HELLO_REFUSAL_SIZE,
                        "another cluster id: node %d has %.64s, node %d has %.64s",
                        n->config.node_id, own, h->node_id, other);
+        return text;
+    }
+    return NULL;
+}
+
+bool node_hello_crosses_recovery(const struct node *n, const Kvorum__PeerHello *h)
+{
+    char text[NODE_HELLO_REFUSAL_SIZE];
+    return identity_refusal(n, h, text) == NULL && obsolete_node(n, h) >= 0;
+}
+
+const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
+                               char text[NODE_HELLO_REFUSAL_SIZE])
+{
+    const char *why = identity_refusal(n, h, text);
+    if (why != NULL)
+        return why;
+    if (obsolete_node(n, h) >= 0) {
+        (void)snprintf(text, NODE_HELLO_REFUSAL_SIZE,
+                       "node %d has the metadata from before a quorum recovery. Stop it, and run "
+                       "kvorum quorum rejoin there",
+                       obsolete_node(n, h));
         return text;
     }
     if (node_hello_is_other_founding(n, h->founding_id))

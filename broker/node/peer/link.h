@@ -195,6 +195,10 @@ struct node_peer_handler {
     struct node_quorum_summary (*quorum)(const struct node *n); /* changes nothing */
     void (*connected)(struct node *n, struct node_peer *p);     /* TCP accepted our control link */
     void (*hello)(struct node *n, struct node_peer *p, const Kvorum__PeerHello *h);
+    void (*describe)(struct node *n, Kvorum__PeerHello *h); /* adds what the quorum says in it */
+    /* An authenticated hello from the other side of a quorum recovery. No link follows, unless the
+     * callee changes this node's bootstrap id. */
+    void (*crossed)(struct node *n, const Kvorum__PeerHello *h);
     void (*opened)(struct node *n, struct node_peer *p, struct node_link *l);
     void (*heard)(struct node *n, struct node_peer *p); /* any frame on a control link */
     void (*message)(struct node *n, const struct node_message *msg); /* not hellos or responses */

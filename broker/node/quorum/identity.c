@@ -9,6 +9,7 @@
 
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/quorum/history.h"
 #include "broker/node/quorum/private.h"
 #include "broker/node/quorum/identity.h"
 
@@ -244,11 +245,11 @@ static char *listed_ids(const Kvorum__PeerHello *h)
 void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__PeerHello *h)
 {
     struct node_identity *d = n->identity;
+    if (d->joined || d->founding == FOUNDING_NONE)
+        node_history_hello(n, h);
     if (h->cluster_id != NULL && n->cluster_id == NULL && !d->joined &&
         d->founding == FOUNDING_NONE) {
         d->joined = true;
-        /* The listed nodes may be in different clusters, whose logs must not mix here. */
-        n->quorum->founding_id = h->founding_id;
         kb_log_info("identity", "event=joining cluster=%.40s through=%d", h->cluster_id, p->id);
         node_quorum_begin(n);
         return;
@@ -339,7 +340,7 @@ int node_identity_start(struct node *n, const char *founding_text)
         else
             d->founding = FOUNDING_DONE;
     }
-    if (!n->blank)
+    if (!n->blank || n->quorum->founding_id != 0) /* it has rejoined */
         d->joined = true;
     return 0;
 }

@@ -153,7 +153,9 @@ struct node_quorum {
     enum raft_role role;
     uint64_t term;
     struct raft_node leader;
-    uint64_t office_index; /* leader: its first own-term entry; in office once applied */
+    uint64_t leader_heard_ms;       /* its last append or snapshot chunk */
+    struct quorum_history *history; /* history.c */
+    uint64_t office_index;          /* leader: its first own-term entry; in office once applied */
     bool in_office;
     uint64_t proposed; /* leader: last index proposed */
     struct kb_timer *timer;
@@ -190,6 +192,9 @@ void quorum_send_free(struct quorum_send *s);
 void quorum_link_input(struct node_quorum *q, struct quorum_link *l);
 void quorum_close_now(struct node_quorum *q);
 void quorum_pass_voters(struct node_quorum *q, const uint8_t *data, size_t size);
+/* history.c */
+void quorum_history_tick(struct node_quorum *q, uint64_t now_ms);
+void quorum_history_free(struct node_quorum *q);
 /* quorum_wire.c: the protobuf form */
 void quorum_send_message(struct node_quorum *q, const struct raft_message *m,
                          struct kb_chain *payload);

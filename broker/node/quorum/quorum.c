@@ -248,6 +248,8 @@ void node_quorum_message(struct node *n, const struct node_message *msg)
             .message = &m,
         };
         quorum_step(q, &in, msg, entries);
+        if (l->id == q->leader.id && (m.kind == RAFT_MSG_APPEND || m.kind == RAFT_MSG_SNAPSHOT))
+            q->leader_heard_ms = node_now(n);
     }
     (void)kb_free(entries);
 }
@@ -482,6 +484,7 @@ void node_quorum_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
         q->stall_told = false;
     }
     node_peers_prune(n, now_ms);
+    quorum_history_tick(q, now_ms);
     quorum_space_tick(q, now_ms);
     quorum_waits_check(q);
     quorum_snapshot_if_due(q);
@@ -539,6 +542,7 @@ void node_quorum_free(struct node *n)
         log_read_cancel(&q->scan);
     quorum_apply_free(q);
     quorum_files_free(q);
+    quorum_history_free(q);
     while ((l = kb_map_next(&q->links, &cursor, NULL)) != NULL)
         (void)kb_free(l);
     kb_map_release(&q->links);
