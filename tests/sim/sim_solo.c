@@ -82,14 +82,19 @@ static void on_started(void *arg, int result, const char *reason)
     s->result = result;
 }
 
+void sim_solo_config(const struct sim_solo *s, struct node_config *ret)
+{
+    configure(s, ret);
+    if (s->adjust != NULL)
+        s->adjust(ret);
+}
+
 void sim_solo_start(struct sim_solo *s)
 {
     struct node_config config;
     s->env = sim_host_start(s->host);
     s->result = 1;
-    configure(s, &config);
-    if (s->adjust != NULL)
-        s->adjust(&config);
+    sim_solo_config(s, &config);
     s->node = node_new(sim_env_kb(s->env), &config);
     node_config_release(&config);
     node_start(s->node, on_started, s);

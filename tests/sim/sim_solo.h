@@ -33,6 +33,8 @@ struct sim_solo {
 void sim_solo_init(struct sim_solo *s, uint64_t seed, uint32_t voters);
 /* The host of another node in the world of first, which releases it. */
 void sim_solo_join(struct sim_solo *s, const struct sim_solo *first, uint32_t number);
+/* The configuration of its next start. The caller releases it. */
+void sim_solo_config(const struct sim_solo *s, struct node_config *ret);
 /* Start the node's next life on the same disk. */
 void sim_solo_start(struct sim_solo *s);
 /* Run until the node is in this state; false after limit_ms. */

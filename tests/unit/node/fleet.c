@@ -2,6 +2,7 @@
 
 #include "broker/api/api.h"
 #include "broker/node/quorum/quorum.h"
+#include "tests/sim/sim_logins.h"
 
 struct fleet_node fleet[FLEET_MAX + 1];
 static struct kb_buf warnings;
@@ -32,6 +33,8 @@ static void adjust(struct node_config *c)
         (void)kb_free(c->listeners[0].advertised_host);
         c->listeners[0].advertised_host = kb_strdup(f->client_host);
     }
+    if (f->password != NULL)
+        (void)sim_logins_set(c, NODE_REALM_CONTROLLER, "node", f->password);
     c->listeners[0].inter_broker = true;
     c->listeners[1].unbound = f->shares_port;
     if (f->servers == NULL)

@@ -9,7 +9,7 @@ foreach name : ['metadata_hold', 'stop', 'groups', 'coordinators', 'runtime', 'd
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
-foreach name : ['bootstrap', 'features', 'share_groups', 'membership', 'topology']
+foreach name : ['bootstrap', 'features', 'share_groups', 'membership', 'topology', 'quorum_recovery']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'fleet.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
