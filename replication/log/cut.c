@@ -4,7 +4,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
-#include "replication/log/impl.h"
+#include "replication/log/ranges_impl.h"
 
 struct cut_job {
     struct log_job j;
@@ -20,7 +20,11 @@ struct cut_job {
     int failure;
     struct log_epochs epochs;
     uint32_t generation;
+    bool keep_ranges;
+    struct log_ranges known;
     /* out */
+    struct log_ranges ranges;   /* those that stay in the segment */
+    bool rolled;                /* it ends in one, so a new segment follows */
     struct log_rebuild rebuild; /* of the segment that holds the cut */
     bool truncated;             /* its file ends where the rebuild does */
 };
@@ -30,14 +34,15 @@ static void cut_release(struct log_work *work)
     struct cut_job *c = (struct cut_job *)work;
     log_rebuild_release(&c->rebuild);
     log_epochs_release(&c->epochs);
+    log_ranges_release(&c->known);
+    log_ranges_release(&c->ranges);
     kb_buf_release(&c->producers);
     free(c->debt.segment);
     free(c->dir);
     free(c);
 }
 
-/* The next start reads all of the log. */
-static int report_damage(struct kb_fs *fs, const char *dir, int64_t from)
+int log_cut_meets_damage(struct kb_fs *fs, const char *dir, int64_t from)
 {
     kb_log_error("log", "event=cut_meets_damage dir=%s from=%lld", dir, (long long)from);
     int r = log_suspect_save(fs, dir);
@@ -57,10 +62,32 @@ static int refuse_damage(struct kb_fs *fs, struct kb_fd *fd, const struct cut_jo
                             .check_crc = true};
     log_scan_trust(&scan);
     scan.gaps_below = c->gaps_below;
-    int r = log_scan_run(fs, fd, &scan);
+    int r = log_scan_across(fs, fd, &scan, &(struct log_crossing){.known = &c->ranges});
     if (r < 0 || scan.next_offset >= c->offset || (!scan.bad && scan.position < scan.file_size))
         return r;
-    return report_damage(fs, c->dir, scan.next_offset);
+    return log_cut_meets_damage(fs, c->dir, scan.next_offset);
+}
+
+/* Up to the offset. The part of a corrupt range below it stays, because other replicas may have
+ * committed those offsets. */
+static int scan_kept(struct kb_fs *fs, struct kb_fd *fd, struct cut_job *c)
+{
+    struct log_scan *scan = &c->rebuild.scan;
+    struct log_crossing crossing = {
+        .known = &c->known, .bound = c->keep_ranges, .end_offset = c->offset, .met = &c->ranges};
+    log_rebuild_init(&c->rebuild, c->base_offset, c->rebuild.index.interval_bytes);
+    scan->stop_offset = c->offset;
+    scan->check_crc = c->check_crc || c->keep_ranges;
+    scan->gaps_below = c->gaps_below;
+    if (c->keep_ranges) {
+        scan->known = &c->epochs;
+        scan->known_below = c->offset;
+    }
+    int r = log_rebuild_across(fs, fd, &c->rebuild, &crossing);
+    c->rolled = crossing.ends_in_range;
+    if (r == 0 && c->keep_ranges && scan->bad && scan->next_offset < c->offset)
+        return log_cut_meets_damage(fs, c->dir, scan->next_offset);
+    return r == 0 && c->ranges.count != 0 ? log_suspect_save(fs, c->dir) : r;
 }
 
 static int cut_file(struct kb_fs *fs, struct cut_job *c)
@@ -71,12 +98,8 @@ static int cut_file(struct kb_fs *fs, struct cut_job *c)
     int flags = c->check_crc ? KB_FS_WRITE | KB_FS_CREATE : KB_FS_WRITE;
     int r = kb_fs_open(fs, path, flags, &fd);
     free(path);
-    log_rebuild_init(&c->rebuild, c->base_offset, c->rebuild.index.interval_bytes);
-    c->rebuild.scan.stop_offset = c->offset;
-    c->rebuild.scan.check_crc = c->check_crc;
-    c->rebuild.scan.gaps_below = c->gaps_below;
     if (r == 0)
-        r = log_rebuild_run(fs, fd, &c->rebuild);
+        r = scan_kept(fs, fd, c);
     /* A corrupt offset delta can make an early batch end at the offset. The next one looks bad
      * then. */
     if (r == 0 && !c->check_crc && (c->rebuild.scan.next_offset < c->offset || c->rebuild.scan.bad))
@@ -119,63 +142,8 @@ static int cut_run(struct kb_job *job, struct kb_fs *fs)
         log_epochs_truncate_end(&c->epochs, c->rebuild.scan.next_offset);
         r = log_epochs_save(fs, c->dir, &c->epochs);
     }
-    return r;
-}
-
-/* ---- producers that the undo journal cannot roll back ---- */
-
-struct replay_job {
-    struct log_job j;
-    char *dir;
-    int64_t end_offset;
-    int64_t gaps_below;
-    uint64_t interval_bytes;
-    struct log_producers *producers;
-};
-
-static void replay_release(struct log_work *work)
-{
-    struct replay_job *p = (struct replay_job *)work;
-    (void)log_producers_free(p->producers);
-    free(p->dir);
-    free(p);
-}
-
-static int replay_segment(struct kb_fs *fs, struct replay_job *p, int64_t base, int64_t end)
-{
-    char *path = log_segment_path(p->dir, base, ".log");
-    struct kb_fd *fd = NULL;
-    struct log_rebuild b;
-    log_rebuild_init(&b, base, p->interval_bytes);
-    b.scan.check_crc = true;
-    b.producers = p->producers;
-    b.now_ms = kb_fs_now_ms(fs);
-    int r = kb_fs_open(fs, path, KB_FS_READ, &fd);
-    if (r == 0)
-        r = log_rebuild_run(fs, fd, &b);
-    if (r == 0 && b.scan.next_offset < end)
-        r = report_damage(fs, p->dir, b.scan.next_offset);
-    (void)kb_fs_close(fs, fd);
-    log_rebuild_release(&b);
-    free(path);
-    return r;
-}
-
-static int replay_run(struct kb_job *job, struct kb_fs *fs)
-{
-    struct replay_job *p = (struct replay_job *)LOG_JOB_OF(job);
-    struct log_bases bases = {0};
-    int64_t from = 0;
-    int r = log_bases_list(fs, p->dir, ".log", &bases);
-    if (r == 0)
-        r = log_snapshot_load(fs, p->dir, p->end_offset, bases.count != 0 ? bases.bases[0] : 0,
-                              p->gaps_below, p->producers, &from);
-    for (size_t i = 0; r == 0 && i < bases.count; i++) {
-        int64_t next = i + 1 < bases.count ? bases.bases[i + 1] : INT64_MAX;
-        if (next > from)
-            r = replay_segment(fs, p, bases.bases[i], next < p->end_offset ? next : p->end_offset);
-    }
-    log_bases_release(&bases);
+    if (r == 0 && c->rolled)
+        r = log_segment_close_at(fs, c->dir, &c->rebuild);
     return r;
 }
 
@@ -183,10 +151,12 @@ static int replay_run(struct kb_job *job, struct kb_fs *fs)
 
 static void cut_again(void *arg);
 
-static void cut_complete(struct log *log)
+static void cut_complete(struct log *log, int result)
 {
     log->cutting = false;
-    if (log->failure != 0) { /* of other work, meanwhile */
+    if (result < 0)
+        log_fail(log, result);
+    if (log->failure != 0) { /* or of other work, meanwhile */
         log_step_done(log, log->failure);
         return;
     }
@@ -198,22 +168,6 @@ static void cut_complete(struct log *log)
     if (log->handler->on_durable != NULL && log->generation == generation)
         log->handler->on_durable(log, log->user, generation, end);
     log_step_done(log, 0);
-}
-
-static void replay_finish(struct log *log, struct log_job *j, int result)
-{
-    struct replay_job *p = (struct replay_job *)j;
-    if (result < 0) {
-        log->cutting = false;
-        log_fail(log, result);
-        log_step_done(log, result);
-        return;
-    }
-    (void)log_producers_free(log->producers);
-    log->producers = p->producers;
-    p->producers = NULL;
-    log_producers_advance(log->producers, log->end);
-    cut_complete(log);
 }
 
 static void adopt_cut(struct log *log, struct cut_job *c)
@@ -231,6 +185,14 @@ static void adopt_cut(struct log *log, struct cut_job *c)
     log_index_init(&b->index, 0);
     log_epochs_truncate_end(&log->epochs, log->end);
     log_cache_cut(log, log->end);
+    log_ranges_replace(&log->corrupt.ranges, s->base_offset, &c->ranges);
+    if (c->rolled) {
+        struct log_segment_facts next = {
+            .base_offset = log->end, .max_timestamp = -1, .first_timestamp = -1};
+        log_segments_push(log, log_segment_new(log, &next));
+        log_index_release(&log->index);
+        log_index_init(&log->index, log->config.index_interval_bytes);
+    }
 }
 
 /* A full disk is a state: what a cut has done so far, it can do again. */
@@ -274,17 +236,11 @@ static void cut_finish(struct log *log, struct log_job *j, int result)
     log_space_reset(log, log_active(log)->size_bytes);
     if (c->reset)
         kb_buf_release(&log->producers_below);
-    if (log->producers == NULL || c->reset || log_producers_truncate(log->producers, log->end)) {
-        cut_complete(log);
-        return;
-    }
-    struct replay_job *p = kb_new(struct replay_job);
-    p->dir = kb_strdup(log->dir);
-    p->end_offset = log->end;
-    p->gaps_below = log->gaps_below;
-    p->interval_bytes = log->config.index_interval_bytes;
-    p->producers = log_producers_make(log);
-    log_job_background(log, &p->j, replay_run, replay_finish, replay_release);
+    if (log->producers == NULL || c->reset ||
+        (!log_producers_are_incomplete(log) && log_producers_truncate(log->producers, log->end)))
+        cut_complete(log, 0);
+    else
+        log_producers_replay(log, cut_complete);
 }
 
 static void cut_begin(struct log *log, struct log_step *step)
@@ -301,6 +257,9 @@ static void cut_begin(struct log *log, struct log_step *step)
         kb_buf_append(&c->producers, log->producers_below.data, log->producers_below.size);
     c->debt = log_journal_debt(log->journal, log->dir);
     c->check_crc = log->damaged;
+    c->keep_ranges = log->corrupt.keep;
+    log_ranges_truncate(&log->corrupt.ranges, c->offset);
+    log_ranges_copy(&c->known, &log->corrupt.ranges);
     c->gaps_below = log->gaps_below;
     c->failure = log->failure;
     c->generation = log->generation;
@@ -334,6 +293,7 @@ static void cut_memory(struct log *log, int64_t offset)
     log->index_valid = false;
     log_hints_clear(log);
     log_cache_cut(log, offset);
+    log_ranges_truncate(&log->corrupt.ranges, offset);
 }
 
 void log_reset(struct log *log, int64_t start_offset, struct kb_view producers, log_done_fn *fn,
@@ -341,6 +301,7 @@ void log_reset(struct log *log, int64_t start_offset, struct kb_view producers, 
 {
     KB_ASSERT(log_is_open(log) && !log->cutting && start_offset >= 0);
     cut_memory(log, 0);
+    log->corrupt.gaps = (struct log_replay_gaps){0};
     for (size_t i = 0; i < log->segment_count; i++) {
         kb_file_bump(log->segments[i]->file);
         (void)log_segment_free(log->segments[i]);

@@ -306,6 +306,17 @@ static int first_segment_create(struct kb_fs *fs, const char *dir, int64_t base_
     return undone < 0 ? undone : r;
 }
 
+int log_segment_close_at(struct kb_fs *fs, const char *dir, const struct log_rebuild *b)
+{
+    struct kb_buf offsets = {0};
+    struct kb_buf times = {0};
+    log_index_format(&b->index, &offsets, &times);
+    int r = log_index_save(fs, dir, b->scan.segment_base, &offsets, &times);
+    kb_buf_release(&offsets);
+    kb_buf_release(&times);
+    return r == 0 ? first_segment_create(fs, dir, b->scan.next_offset, 0) : r;
+}
+
 int log_create_run(struct kb_fs *fs, const char *dir, int64_t first_offset,
                    const struct kb_uuid *topic_id, uint64_t allocate_bytes,
                    struct kb_view producers)

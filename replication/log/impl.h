@@ -8,6 +8,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "replication/log/format/range.h"
 #include "replication/log/journal/journal.h"
 #include "replication/log/log.h"
 #include "replication/log/recover.h"
@@ -77,6 +78,15 @@ struct log_doomed {
     uint64_t due_ms;
 };
 
+/* See ranges.h. */
+struct log_corruption {
+    bool keep; /* log_options.keep_ranges */
+    struct log_ranges ranges;
+    struct log_replay_gaps gaps; /* of the producer state; no snapshot is saved while it has any */
+    unsigned replays;            /* of the producer state, queued or under way; appends wait */
+    STAILQ_HEAD(, log_range_op) ops;
+};
+
 struct log {
     struct kb_env *env;
     char *dir;
@@ -127,6 +137,7 @@ struct log {
     struct log_epochs epochs;
     struct log_producers *producers;
     uint32_t aborted_removals;
+    struct log_corruption corrupt;
     struct kb_buf producers_below; /* of a reset under way: what its files get */
 
     LIST_HEAD(, log_work) works;
@@ -229,6 +240,14 @@ void log_steps_run(struct log *log);
 
 /* The durable mark moved: has it passed all marks of before the last cut? */
 void log_cut_limit_check(struct log *log);
+/* In a job: the next start reads all of the log. -KB_ECORRUPT, or an error of the file calls. */
+int log_cut_meets_damage(struct kb_fs *fs, const char *dir, int64_t from);
+
+/* ---- ranges.c, producer_replay.c ---- */
+
+void log_corruption_release(struct log *log);
+/* Within a step, while no append is under way: rebuild the producer state. done comes later. */
+void log_producers_replay(struct log *log, void (*done)(struct log *log, int result));
 
 /* ---- space.c ---- */
 

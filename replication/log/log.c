@@ -294,6 +294,8 @@ static void open_adopt(struct log *log, struct open_job *o)
     rc->epochs = (struct log_epochs){0};
     log->producers = rc->producers;
     rc->producers = NULL;
+    log_ranges_copy(&log->corrupt.ranges, &rc->ranges);
+    log->corrupt.gaps = rc->gaps;
     log->cut_limit = rc->cut_limit;
     log->gaps_below = rc->gaps_below;
     log->topic_id = f->topic_id;
@@ -366,6 +368,8 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
     LIST_INIT(&log->works);
     STAILQ_INIT(&log->steps);
     STAILQ_INIT(&log->doomed);
+    STAILQ_INIT(&log->corrupt.ops);
+    log->corrupt.keep = options->keep_ranges;
     log_hints_clear(log);
     struct open_job *o = kb_new(struct open_job);
     o->create = create;
@@ -374,6 +378,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
     o->topic_id = options->topic_id;
     o->rc.dir = log->dir;
     o->rc.clean = options->clean;
+    o->rc.keep_ranges = options->keep_ranges;
     o->rc.remember_cut = options->remember_cut;
     o->rc.must_remember = options->must_remember;
     o->rc.durable_mark = options->durable_mark;
@@ -421,6 +426,7 @@ struct log *log_free(struct log *log)
         STAILQ_REMOVE_HEAD(&log->doomed, link);
         free(d);
     }
+    log_corruption_release(log);
     log_proof_end(log);
     log_cache_drop(log);
     for (size_t i = 0; i < log->segment_count; i++) {

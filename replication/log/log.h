@@ -95,6 +95,7 @@ struct log_options {
     struct kb_budget *read_budget;       /* charged for those; may be NULL; used with a pool only */
     struct log_epoch_saves *epoch_saves; /* outlives the log; NULL: no limit */
     bool producers;                      /* keep idempotent producer state (not for the Raft log) */
+    bool keep_ranges; /* recovery and truncation continue past corruption (ranges.h) */
     /* log_open only: what the data directory's checkpoints say. */
     bool clean;         /* the clean marker was there: indexes and ends are trusted */
     bool remember_cut;  /* a cut that recovery makes is known to later starts, too … */
@@ -116,7 +117,8 @@ enum log_state {
     LOG_WHOLE,   /* everything is there, or only zeros lay behind the end */
     LOG_CUT,     /* bytes behind the last good batch were dropped, at or above the durable mark, at
                   * this start or (remember_cut) at one since the last log_forget_cut */
-    LOG_DAMAGED, /* bad below the mark or in an older segment: nothing was cut, see damaged_from */
+    LOG_DAMAGED, /* bad below the mark or in an older segment, and not kept as a corrupt range:
+                  * nothing was cut, see damaged_from */
     LOG_MISSING, /* no directory or no segment in it: log_create makes one */
 };
 const char *log_state_name(enum log_state state);

@@ -323,6 +323,9 @@ int log_proof_range(const struct log *log, const struct log_segment *segment, co
         size_t behind = at + h.size;
         bool more = behind < available && log_head_parse(p + behind, available - behind, &next);
         bool last = segment != NULL && g->position + behind == segment->size_bytes;
+        const struct log_range *corrupt = log_ranges_above(&log->corrupt.ranges, h.base_offset);
+        if (corrupt != NULL && corrupt->from == h.last_offset + 1) /* that proves its end */
+            more = last = false;
         if (!is_proved(&f, &h, more ? &next : NULL, last))
             break;
         if (at == 0)

@@ -119,6 +119,20 @@ static bool start_position(const struct log *log, size_t segment, int64_t offset
     return found;
 }
 
+static struct intact intact_around(const struct log *log, size_t segment, int64_t offset)
+{
+    const struct log_ranges *all = &log->corrupt.ranges;
+    const struct log_range *next = log_ranges_above(all, offset);
+    int64_t base = log->segments[segment]->base_offset;
+    size_t before = next != NULL ? (size_t)(next - all->items) : all->count;
+    struct intact intact = {0, UINT64_MAX};
+    if (before != 0 && all->items[before - 1].segment_base == base)
+        intact.position = log_range_end_position(&all->items[before - 1]);
+    if (next != NULL && next->segment_base == base)
+        intact.end = next->position;
+    return intact;
+}
+
 /* ---- blocks ---- */
 
 /* A budget that nothing is charged to lets one block through, however large the batch is. */
@@ -226,20 +240,31 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
     int64_t bound = r->bound_offset < log->written ? r->bound_offset : log->written;
     if (r->offset >= bound || log->segment_count == 0)
         return LOG_READ_OK;
+    const struct log_range *corrupt = log_ranges_above(&log->corrupt.ranges, r->offset);
+    if (corrupt != NULL && corrupt->from <= r->offset)
+        return -KB_ECORRUPT;
+    if (corrupt != NULL && corrupt->from < bound)
+        bound = corrupt->from;
     if (!r->as_files && !r->doubted && log_cache_read(log, r, bound))
         return LOG_READ_OK;
     size_t segment = log_segment_find(log, r->offset);
+    /* A truncation inside a corrupt range may have left later batches in a closed segment. */
+    if (segment + 1 < log->segment_count && log->segments[segment + 1]->base_offset < bound)
+        bound = log->segments[segment + 1]->base_offset;
     struct want w = {r->offset, bound, r->max_bytes, r->min_one};
     if (w.max_bytes > READ_RANGE_MAX)
         w.max_bytes = READ_RANGE_MAX;
     uint64_t position = 0;
     bool known = start_position(log, segment, r->offset, &position);
+    struct intact intact = intact_around(log, segment, r->offset);
+    if (position < intact.position)
+        position = intact.position;
     if (known && tries == 0 && !r->doubted) {
         int e = read_resident(log, r, segment, &w, position);
         if (e == LOG_READ_OK || e == -KB_ELIMIT)
             return e;
     }
-    struct cold_read c = {segment, known, position, tries, block_bytes};
+    struct cold_read c = {segment, known, position, intact, tries, block_bytes};
     return log_read_cold(log, r, &w, &c);
 }
 

@@ -18,6 +18,7 @@ struct log_read_op {
     int64_t segment_base;
     uint64_t segment_bytes; /* all that is wanted lies below */
     uint64_t position;
+    struct intact intact;
     uint32_t generation;
     uint32_t layout;
     unsigned tries;
@@ -39,6 +40,12 @@ static void read_op_release(struct log_work *work)
     free(op->path);
     free(op->index_path);
     free(op);
+}
+
+static size_t size_below(uint64_t end, uint64_t position, size_t size)
+{
+    uint64_t left = position < end ? end - position : 0;
+    return left < size ? (size_t)left : size;
 }
 
 /* The caller's request again, without the operation. */
@@ -221,7 +228,7 @@ static int start_fetch(struct log *log, struct log_read *r, struct log_read_op *
     op->fetch.file = kb_file_ref(file);
     op->fetch.position = op->position;
     op->fetch.buffer = op->block->data;
-    op->fetch.size = op->block->capacity;
+    op->fetch.size = size_below(op->intact.end, op->position, op->block->capacity);
     op->fetch.done = fetch_done;
     op->j.work.release = read_op_release;
     op->r = r;
@@ -263,7 +270,7 @@ static uint64_t index_file_lookup(struct kb_fs *fs, const char *path, uint32_t r
 
 static int64_t heads_pread(struct heads *hs, uint64_t position, void *ret, size_t size)
 {
-    return kb_fs_pread(hs->fs, hs->fd, ret, size, position);
+    return kb_fs_pread(hs->fs, hs->fd, ret, size_below(hs->end, position, size), position);
 }
 
 /* Find the range and bring it into the block, as far as it is sound. */
@@ -271,7 +278,7 @@ static int read_op_look(struct log_read_op *op, struct heads *hs, uint64_t posit
 {
     struct log_head h;
     int r = log_heads_at(hs, position, &h);
-    if (r == 0 && h.base_offset > op->want.offset && position != 0)
+    if (r == 0 && h.base_offset > op->want.offset && position != op->intact.position)
         r = -KB_ECORRUPT; /* the index pointed too far */
     if (r == 0)
         r = log_heads_find(hs, position, &op->want, &op->range);
@@ -283,7 +290,7 @@ static int read_op_look(struct log_read_op *op, struct heads *hs, uint64_t posit
     size_t size = (size_t)op->range.size + LOG_HEAD_SIZE;
     if (size > op->block->capacity)
         size = op->block->capacity;
-    int64_t n = kb_fs_pread(hs->fs, hs->fd, op->block->data, size, op->range.position);
+    int64_t n = heads_pread(hs, op->range.position, op->block->data, size);
     op->available = n > 0 ? (size_t)n : 0;
     return n < 0 ? (int)n : take_sound(op, op->block->data, (size_t)n);
 }
@@ -294,16 +301,19 @@ static int read_op_run(struct kb_job *job, struct kb_fs *fs)
     struct heads *hs = kb_new(struct heads);
     hs->read = heads_pread;
     hs->fs = fs;
+    hs->end = op->intact.end;
     int r = kb_fs_open(fs, op->path, KB_FS_READ, &hs->fd);
     if (r == 0) {
         uint64_t position = op->position;
         if (op->index_path != NULL)
             position = index_file_lookup(fs, op->index_path,
                                          (uint32_t)(op->want.offset - op->segment_base));
+        if (position < op->intact.position)
+            position = op->intact.position;
         r = read_op_look(op, hs, position);
-        if (r == -KB_ECORRUPT && position != 0) { /* a garbled index file? */
+        if (r == -KB_ECORRUPT && position != op->intact.position) { /* a garbled index file? */
             hs->size = 0;
-            r = read_op_look(op, hs, 0);
+            r = read_op_look(op, hs, op->intact.position);
         }
     }
     (void)kb_fs_close(fs, hs->fd);
@@ -366,6 +376,7 @@ int log_read_cold(struct log *log, struct log_read *r, const struct want *w,
     op->segment_base = s->base_offset;
     op->segment_bytes = s->size_bytes;
     op->position = c->position;
+    op->intact = c->intact;
     op->generation = log->generation;
     op->layout = log->layout;
     op->tries = c->tries;

@@ -16,6 +16,7 @@ struct heads {
     const struct log *log; /* on the loop: heads that contradict it end the search, -KB_EAGAIN */
     struct kb_fs *fs;      /* in a job */
     struct kb_fd *fd;
+    uint64_t end;        /* in a job: no byte from here on is read */
     unsigned fills_left; /* on the loop: how often it may go on */
     uint64_t start;
     size_t size;
@@ -50,12 +51,20 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
 /* These whole batches, next to others that are, were checked. */
 void log_segment_is_sound(struct log_segment *s, uint64_t position, uint64_t size);
 
+/* The bytes of a segment between the corrupt ranges around an offset. No walk from batch to batch
+ * can cross a range, and its sectors may be unreadable. */
+struct intact {
+    uint64_t position;
+    uint64_t end; /* UINT64_MAX: no range follows */
+};
+
 /* Fetch from the disk, checking CRCs (rule 10.4). known: position is a batch's start at or shortly
  * before the offset; else the index file is asked. LOG_READ_PENDING or -KB_ELIMIT. */
 struct cold_read {
     size_t segment;
     bool known;
     uint64_t position;
+    struct intact intact;
     unsigned tries;
     size_t block_bytes;
 };

@@ -9,12 +9,14 @@
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
+#include "replication/log/format/crossing.h"
 
 /* Order of work: leftovers → what the small files say → closed segments, oldest first → the newest
  * one → judgement. A first try trusts indexes and the clean marker (`trust`); whatever contradicts
  * itself makes a second try that reads the newest segment whole, with its CRCs. */
 
-enum { RECOVER_AGAIN = 1, RECOVER_NO_TABLE = 2 };
+/* Reasons for another try; each occurs at most once. */
+enum { RECOVER_AGAIN = 1, RECOVER_NO_TABLE = 2, RECOVER_NEW_SEGMENT = 4 };
 
 void log_recovery_release(struct log_recovery *rc)
 {
@@ -24,6 +26,7 @@ void log_recovery_release(struct log_recovery *rc)
     log_index_release(&rc->index);
     log_epochs_release(&rc->epochs);
     log_epochs_release(&rc->epochs_saved);
+    log_ranges_release(&rc->ranges);
 }
 
 /* One try. */
@@ -37,6 +40,7 @@ struct recover_try {
     bool table_bad;       /* the epoch file contradicts batches that agree with each other */
     bool epochs_bad;      /* to be rebuilt from the batches */
     bool closer;          /* file and batches contradict each other: read all of them */
+    bool end_hidden;      /* a corrupt range may hold batches above the mark */
     int64_t snapshot;     /* producer state holds what lies below */
     int32_t epoch;        /* of the last batch seen */
     int64_t damaged_from; /* -1 */
@@ -214,6 +218,14 @@ static void prepare_rebuild(struct recover_try *t, struct log_rebuild *b)
     b->now_ms = kb_fs_now_ms(t->fs);
 }
 
+static struct log_crossing crossing_up_to(const struct recover_try *t, int64_t end_offset)
+{
+    return (struct log_crossing){.bound = t->rc->keep_ranges,
+                                 .end_offset = end_offset,
+                                 .met = &t->rc->ranges,
+                                 .gaps = &t->rc->gaps};
+}
+
 /* A closed segment, read whole. */
 static int scan_closed(struct recover_try *t, struct kb_fd *fd, int64_t next_base,
                        struct log_rebuild *b)
@@ -221,7 +233,17 @@ static int scan_closed(struct recover_try *t, struct kb_fd *fd, int64_t next_bas
     prepare_rebuild(t, b);
     b->scan.known_below = INT64_MAX; /* a roll saves the table */
     b->scan.end_offset = next_base;
-    int r = log_rebuild_run(t->fs, fd, b);
+    b->scan.fills_unreadable = t->suspect && t->rc->keep_ranges;
+    struct log_crossing crossing = crossing_up_to(t, next_base);
+    struct log_index saved;
+    size_t ranges_before = t->rc->ranges.count;
+    int64_t size = crossing.bound ? kb_fs_size(t->fs, fd) : -1;
+    log_index_init(&saved, 0);
+    if (size >= 0 &&
+        log_index_load(t->fs, t->rc->dir, b->scan.segment_base, (uint64_t)size, &saved) == 0)
+        crossing.index = &saved;
+    int r = log_rebuild_across(t->fs, fd, b, &crossing);
+    log_index_release(&saved);
     if (r == 0 && b->scan.known_bad)
         r = RECOVER_NO_TABLE;
     if (r != 0)
@@ -232,6 +254,8 @@ static int scan_closed(struct recover_try *t, struct kb_fd *fd, int64_t next_bas
         t->damaged_from = b->scan.next_offset;
         return 0;
     }
+    if (crossing.index != NULL && t->rc->ranges.count != ranges_before)
+        return 0; /* the next start needs the same entries to find the same ranges */
     struct kb_buf offsets = {0};
     struct kb_buf times = {0};
     log_index_format(&b->index, &offsets, &times);
@@ -326,6 +350,25 @@ static int note_cut(struct recover_try *t)
     return r == -KB_ENOSPC && !t->rc->must_remember ? 0 : r;
 }
 
+/* No verified batch follows the last range, so the log is known to reach only the mark. The range
+ * keeps all of its bytes, and a new segment begins at the mark. */
+static int end_after_range(struct recover_try *t, const struct log_rebuild *b, bool end_hidden)
+{
+    struct log_recovery *rc = t->rc;
+    t->end_hidden = end_hidden;
+    t->suspect = true; /* the next try must read this segment although it is closed */
+    int r = end_hidden ? note_cut(t) : 0;
+    if (r == 0)
+        r = log_snapshots_unlink_above(t->fs, rc->dir, b->scan.next_offset);
+    if (r == 0)
+        r = log_segment_close_at(t->fs, rc->dir, b);
+    if (r == -KB_ENOSPC) {
+        t->damaged_from = rc->ranges.items[--rc->ranges.count].from;
+        return 0;
+    }
+    return r == 0 ? RECOVER_NEW_SEGMENT : r;
+}
+
 /* Everything from the segment's start, with CRCs; cuts a torn tail. */
 static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct log_rebuild *b)
 {
@@ -341,7 +384,8 @@ static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct 
     s->known_below = t->rc->gaps_below != INT64_MAX ? t->mark : s->segment_base;
     if (KB_MUTANT("recovery-cuts-at-mark"))
         s->stop_offset = t->mark;
-    int r = log_rebuild_run(t->fs, fd, b);
+    struct log_crossing crossing = crossing_up_to(t, t->mark);
+    int r = log_rebuild_across(t->fs, fd, b, &crossing);
     log_epochs_release(&known);
     s->known = NULL;
     size_t n = t->rc->epochs.count;
@@ -353,6 +397,8 @@ static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct 
     if (r != 0)
         return r;
     t->epoch = s->epoch;
+    if (crossing.ends_in_range && s->next_offset == t->mark)
+        return end_after_range(t, b, crossing.end_unproved || s->position < s->file_size);
     if (s->next_offset < t->mark && !KB_MUTANT("damage-taken-for-torn-tail")) {
         t->damaged_from = s->next_offset;
         return 0;
@@ -429,6 +475,8 @@ static int recover_once(struct recover_try *t)
     KB_ASSERT(t->bases->count > 0);
     int64_t newest = t->bases->bases[t->bases->count - 1];
     rc->segment_count = 0;
+    rc->ranges.count = 0;
+    rc->gaps = (struct log_replay_gaps){0};
     rc->found.lone_from = 0;
     rc->found.state = LOG_WHOLE;
     t->epoch = -1;
@@ -455,7 +503,7 @@ static void judge(struct log_recovery *rc, const struct recover_try *t)
     if (t->damaged_from >= 0) {
         f->state = LOG_DAMAGED;
         f->end_offset = t->damaged_from;
-    } else if (rc->cut_noted) {
+    } else if (rc->cut_noted || t->end_hidden) {
         f->state = LOG_CUT;
     }
     log_epochs_truncate_end(&rc->epochs, f->end_offset);
@@ -542,22 +590,20 @@ static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool susp
     }
     if (r == 0)
         r = recover_once(&t);
-    if (r == RECOVER_AGAIN) {
+    for (int done = 0; r > 0; r = r < 0 ? r : recover_once(&t)) {
+        KB_ASSERT((done & r) == 0);
+        done |= r;
         t.trust = false;
-        r = recover_once(&t);
-        KB_ASSERT(r != RECOVER_AGAIN);
+        t.table_bad = t.table_bad || r == RECOVER_NO_TABLE;
+        r = log_bases_list(fs, rc->dir, ".log", &bases);
     }
-    if (r == RECOVER_NO_TABLE) {
-        t.trust = false;
-        t.table_bad = true;
-        r = recover_once(&t);
-        KB_ASSERT(r <= 0);
-    }
+    if (r == 0 && !suspect && rc->ranges.count != 0)
+        r = log_suspect_save(fs, rc->dir);
     if (r == 0)
         r = read_write_times(fs, rc);
     if (r == 0)
         judge(rc, &t);
-    if (r == 0 && suspect && rc->found.state != LOG_DAMAGED)
+    if (r == 0 && suspect && rc->found.state != LOG_DAMAGED && rc->ranges.count == 0)
         r = suspect_forget(fs, rc->dir);
 out:
     log_bases_release(&bases);

@@ -2,6 +2,7 @@
 #define LOG_RECOVER_H
 
 #include "replication/log/format/names.h"
+#include "replication/log/format/range.h"
 #include "replication/log/log.h"
 #include "replication/log/format/scan.h"
 
@@ -41,6 +42,7 @@ struct log_recovery {
     uint64_t index_interval_bytes;
     bool remember_cut;
     bool must_remember;
+    bool keep_ranges;
     struct log_producers *producers; /* filled; may be NULL */
     /* out */
     struct log_found found;
@@ -52,6 +54,8 @@ struct log_recovery {
     int64_t gaps_below;             /* of partition.metadata; INT64_MAX: it does not say */
     struct log_epochs epochs_saved; /* as in the epoch file; none when it is not to be trusted */
     bool cut_noted;                 /* there is a cut-tail file */
+    struct log_ranges ranges;
+    struct log_replay_gaps gaps;
 };
 /* 0 and found, or an error of the file calls. */
 int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc);
@@ -77,6 +81,9 @@ int log_segments_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset)
 /* A new empty segment file, synced; the directory is not. */
 int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
                        uint64_t allocate_bytes);
+/* The newest segment ends in a corrupt range, whose end only a successor's name can record: save
+ * its index and create that successor, durably. -KB_ENOSPC leaves none. */
+int log_segment_close_at(struct kb_fs *fs, const char *dir, const struct log_rebuild *b);
 /* Of a segment that holds records. Never -KB_ENOSPC, which would be waited for: the pages that
  * found no space are given up, and the next sync succeeds without them (rule 9.3). */
 int log_segment_sync(struct kb_fs *fs, struct kb_fd *fd);

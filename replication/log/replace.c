@@ -6,6 +6,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/impl.h"
+#include "replication/log/ranges.h"
 
 struct replace {
     int64_t *bases;
@@ -210,7 +211,7 @@ static void commit_finish(struct log *log, struct log_job *job, int result)
 static bool is_fresh(const struct log *log, const struct log_step *step, size_t *ret_at)
 {
     size_t at = 0;
-    if (log->failure != 0 || log->cutting || log->damaged ||
+    if (log->failure != 0 || log->cutting || log->damaged || log_has_ranges(log) ||
         step->offset != (int64_t)log->generation)
         return false;
     while (at < log->segment_count && log->segments[at]->base_offset != step->bases[0])

@@ -4,6 +4,7 @@
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
 #include "replication/log/impl.h"
+#include "replication/log/ranges.h"
 
 /* What both leave on disk about the segment that ends. */
 struct seal {
@@ -31,7 +32,9 @@ static void seal_take(struct log *log, struct seal *s, bool sync)
     log_index_format(&log->index, &s->offsets, &s->times);
     log_epochs_copy(&s->epochs, &log->epochs);
     log_aborted_take(log, &s->aborted);
-    if (log->producers != NULL) {
+    /* Every snapshot is complete, so a start that lacks a range's batches notices it again. */
+    if (log->producers != NULL &&
+        (!log_producers_are_incomplete(log) || KB_MUTANT("incomplete-producers-saved"))) {
         s->has_snapshot = true;
         log_producers_serialize(log->producers, &s->snapshot);
     }

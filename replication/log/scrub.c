@@ -2,19 +2,15 @@
  * from the disk and judged as a start would judge them (rule 8.2). */
 #include <stdlib.h>
 
-#include "replication/log/impl.h"
-#include "replication/log/recover.h"
-#include "replication/log/format/scan.h"
+#include "replication/log/ranges_impl.h"
 
 struct log_scrub_op {
     struct log_job j;
     struct log_scrub *s; /* NULL: cancelled */
-    char *path;
+    struct log_view view;
     struct log_scan scan;
-    struct log_epochs epochs;
-    uint64_t segment_bytes;
+    struct log_crossing crossing;
     uint64_t begin, max_bytes;
-    uint32_t segment, generation, layout;
 };
 
 static void scrub_release(struct log_work *work)
@@ -22,8 +18,7 @@ static void scrub_release(struct log_work *work)
     struct log_scrub_op *op = (struct log_scrub_op *)work;
     if (op->s != NULL)
         op->s->op_ = NULL;
-    log_epochs_release(&op->epochs);
-    free(op->path);
+    log_view_release(&op->view);
     free(op);
 }
 
@@ -40,14 +35,14 @@ static int scrub_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_scrub_op *op = (struct log_scrub_op *)LOG_JOB_OF(job);
     struct kb_fd *fd = NULL;
-    int r = kb_fs_open(fs, op->path, KB_FS_READ, &fd);
+    int r = kb_fs_open(fs, op->view.segments[0].path, KB_FS_READ, &fd);
     if (r < 0)
         return r;
     if (op->begin == 0) /* what memory holds says nothing about the disk */
         kb_fs_drop_cache(fs, fd);
-    r = log_scan_run(fs, fd, &op->scan);
+    r = log_scan_across(fs, fd, &op->scan, &op->crossing);
     (void)kb_fs_close(fs, fd);
-    if (r == 0 && log_scan_is_damaged(&op->scan, op->segment_bytes))
+    if (r == 0 && log_scan_is_damaged(&op->scan, op->view.segments[0].size_bytes))
         r = -KB_ECORRUPT;
     return r;
 }
@@ -55,13 +50,10 @@ static int scrub_run(struct kb_job *job, struct kb_fs *fs)
 /* Is the file that was read still a segment of this log, and what it says a fact about it? */
 static bool is_present(const struct log *log, const struct log_scrub_op *op, int result)
 {
-    if (!log_is_open(log) || op->generation != log->generation ||
-        (result < 0 && op->layout != log->layout)) /* another file may have had its name */
+    size_t at = 0;
+    if (result < 0 && op->view.layout != log->layout) /* another file may have had its name */
         return false;
-    for (size_t i = 0; i < log->segment_count; i++)
-        if (log->segments[i]->serial == op->segment)
-            return true;
-    return false;
+    return log_is_open(log) && log_view_is_current(log, &op->view, 0, &at);
 }
 
 static void scrub_finish(struct log *log, struct log_job *j, int result)
@@ -83,8 +75,8 @@ static void scrub_finish(struct log *log, struct log_job *j, int result)
         s->offset = op->scan.next_offset;
         s->position_ = op->scan.position;
         s->epoch_ = op->scan.epoch;
-        s->segment_ = op->segment;
-        s->generation_ = op->generation;
+        s->segment_ = op->view.segments[0].serial;
+        s->generation_ = op->view.generation;
     }
     s->done(s, result);
 }
@@ -104,29 +96,16 @@ int log_scrub(struct log *log, struct log_scrub *s)
     struct log_scrub_op *op = kb_new(struct log_scrub_op);
     op->s = s;
     s->op_ = op;
-    op->path = kb_strdup(kb_file_path(segment->file));
-    op->segment = segment->serial;
-    op->segment_bytes = segment->size_bytes;
     op->begin = goes_on ? s->position_ : 0;
     op->max_bytes = s->max_bytes;
-    op->generation = log->generation;
-    op->layout = log->layout;
-    log_epochs_copy(&op->epochs, &log->epochs);
-    op->scan = (struct log_scan){
-        .segment_base = segment->base_offset,
-        .position = op->begin,
-        .limit = segment->size_bytes,
-        .next_offset = op->begin != 0 ? s->offset : segment->base_offset,
-        .stop_offset = INT64_MAX,
-        .epoch = op->begin != 0 ? s->epoch_ : -1,
-        .check_crc = true,
-        .gaps_below = log->gaps_below,
-        .end_offset = log->segments[i + 1]->base_offset,
-        .known = &op->epochs,
-        .known_below = INT64_MAX,
-        .fn = stop_when_read,
-        .arg = op,
-    };
+    op->scan = (struct log_scan){.fn = stop_when_read, .arg = op};
+    log_view_take(log, i, 1, &op->view);
+    log_view_prepare(&op->view, 0, &op->scan, &op->crossing);
+    if (op->begin != 0) {
+        op->scan.position = op->begin;
+        op->scan.next_offset = s->offset;
+        op->scan.epoch = s->epoch_;
+    }
     log_job_background(log, &op->j, scrub_run, scrub_finish, scrub_release);
     return LOG_SCRUB_PENDING;
 }

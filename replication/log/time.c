@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "proto/kafka/batch.h"
-#include "replication/log/impl.h"
+#include "replication/log/ranges_impl.h"
 
 enum { TIME_TRIES_MAX = 5 };
 
@@ -24,6 +24,7 @@ struct log_time_op {
     int64_t timestamp; /* LOG_TIME_MAX as in the query */
     int64_t bound;
     int64_t start_offset;
+    struct log_ranges ranges;
     uint32_t generation, layout;
     unsigned tries;
     struct log_time_offset found;
@@ -39,6 +40,7 @@ static void time_release(struct log_work *work)
         free(op->segments[i].dir);
     }
     free(op->segments);
+    log_ranges_release(&op->ranges);
     free(op);
 }
 
@@ -144,7 +146,7 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
                                 .fn = search_step,
                                 .arg = s};
         log_scan_trust(&scan);
-        r = log_scan_run(fs, fd, &scan);
+        r = log_scan_across(fs, fd, &scan, &(struct log_crossing){.known = &s->op->ranges});
         bool misled = scan.bad && scan.position == (uint64_t)position && position != 0;
         if (r == 0 && scan.bad && !misled && scan.next_offset < s->op->bound)
             r = -KB_ECORRUPT;
@@ -213,6 +215,25 @@ static int time_run(struct kb_job *job, struct kb_fs *fs)
 
 static void time_start(struct log *log, struct log_time_query *q, unsigned tries);
 
+/* A corrupt range may hold the answer. Its first offset then stands in for it, so that a consumer
+ * meets the range instead of skipping it. The largest timestamp has no such substitute. */
+static int mind_ranges(const struct log *log, struct log_time_op *op)
+{
+    bool maximum = op->timestamp == LOG_TIME_MAX;
+    int64_t end = maximum || op->found.offset < 0 ? op->bound : op->found.offset;
+    struct log_range range = {0};
+    while (log_range_next(log, range.to, &range) && range.from < end) {
+        if (maximum && range.max_timestamp > op->found.timestamp)
+            return -KB_ECORRUPT;
+        if (!maximum && range.max_timestamp >= op->timestamp) {
+            op->found = (struct log_time_offset){op->timestamp, range.from,
+                                                 log_epoch_at(log, range.from)};
+            break;
+        }
+    }
+    return 0;
+}
+
 static void time_finish(struct log *log, struct log_job *j, int result)
 {
     struct log_time_op *op = (struct log_time_op *)j;
@@ -221,13 +242,16 @@ static void time_finish(struct log *log, struct log_job *j, int result)
         return;
     op->q = NULL;
     q->op_ = NULL;
-    if (op->generation != log->generation || (result < 0 && op->layout != log->layout)) {
+    bool unsure = result < 0 || op->ranges.count != 0; /* a range may have been repaired */
+    if (op->generation != log->generation || (unsure && op->layout != log->layout)) {
         if (op->tries < TIME_TRIES_MAX && log->phase == LOG_OPEN) {
             time_start(log, q, op->tries + 1);
             return;
         }
         result = -KB_EIO;
     }
+    if (result == 0)
+        result = mind_ranges(log, op);
     if (result == 0)
         q->found = op->found;
     q->done(q, result);
@@ -260,6 +284,8 @@ static void time_start(struct log *log, struct log_time_query *q, unsigned tries
     op->generation = log->generation;
     op->layout = log->layout;
     op->tries = tries;
+    if (log_has_ranges(log))
+        log_ranges_copy(&op->ranges, &log->corrupt.ranges);
     op->segments = kb_new_array(struct time_segment, log->segment_count);
     for (size_t i = 0; i < log->segment_count; i++) {
         const struct log_segment *g = log->segments[i];

@@ -1,12 +1,16 @@
 /* What readers and compaction need to know about a log's transactions. */
 #include "proto/base/mutant.h"
 #include "replication/log/impl.h"
+#include "replication/log/ranges.h"
 
 int64_t log_last_stable_offset(struct log *log, int64_t high_watermark)
 {
     /* After recovery the high watermark of an idle partition may never move. */
     log_producers_settle(log->producers, high_watermark);
     int64_t offset = log_producers_first_unstable(log->producers);
+    int64_t in_doubt = log->corrupt.gaps.stable_offset;
+    if (log_producers_are_incomplete(log) && (offset < 0 || in_doubt < offset))
+        offset = in_doubt;
     if (offset < 0 || KB_MUTANT("txn-lso-is-hw"))
         return high_watermark;
     if (offset < log->start)

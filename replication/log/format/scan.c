@@ -9,8 +9,56 @@
 
 #define SCAN_WINDOW_BYTES (256u << 10)
 
+enum { SECTOR_BYTES = 4096, SECTOR_TRIES = 2, FILLER = 0xa5 };
+
+/* *ret_read: whether any sector could be read. */
+static int64_t read_sectors(struct kb_fs *fs, struct kb_fd *fd, uint8_t *ret, size_t size,
+                            uint64_t position, bool *ret_read)
+{
+    for (size_t at = 0; at < size;) {
+        size_t piece = SECTOR_BYTES - (size_t)((position + at) % SECTOR_BYTES);
+        int64_t n = -KB_EIO;
+        if (piece > size - at)
+            piece = size - at;
+        for (int i = 0; i < SECTOR_TRIES && n == -KB_EIO; i++)
+            n = kb_fs_pread(fs, fd, ret + at, piece, position + at);
+        if (n == -KB_EIO)
+            memset(ret + at, FILLER, piece);
+        else if (n != (int64_t)piece)
+            return n < 0 ? n : (int64_t)at + n;
+        else
+            *ret_read = true;
+        at += piece;
+    }
+    return (int64_t)size;
+}
+
+int64_t log_read_sectors(struct kb_fs *fs, struct kb_fd *fd, void *ret, size_t size,
+                         uint64_t position)
+{
+    bool read = false;
+    int64_t n = kb_fs_pread(fs, fd, ret, size, position);
+    return n == -KB_EIO ? read_sectors(fs, fd, ret, size, position, &read) : n;
+}
+
+int64_t log_scan_read(struct kb_fs *fs, struct kb_fd *fd, const struct log_scan *s, void *ret,
+                      size_t size, uint64_t position)
+{
+    bool read = false;
+    int64_t n = kb_fs_pread(fs, fd, ret, size, position);
+    if (n != -KB_EIO || !s->fills_unreadable)
+        return n;
+    n = read_sectors(fs, fd, ret, size, position, &read);
+    /* If nothing can be read, the whole disk may be failing, perhaps only for a moment. */
+    uint8_t byte = 0;
+    return n < 0 || read || (size <= 2 * SECTOR_BYTES && kb_fs_pread(fs, fd, &byte, 1, 0) == 1)
+               ? n
+               : -KB_EIO;
+}
+
 /* Bytes [start, start + size) of the file. */
 struct scan_window {
+    const struct log_scan *scan;
     uint8_t *data;
     size_t capacity;
     uint64_t start;
@@ -30,7 +78,7 @@ static int64_t window_fill(struct kb_fs *fs, struct kb_fd *fd, struct scan_windo
         }
         uint64_t left = limit > position ? limit - position : 0;
         size_t size = left < w->capacity ? (size_t)left : w->capacity;
-        int64_t got = kb_fs_pread(fs, fd, w->data, size, position);
+        int64_t got = log_scan_read(fs, fd, w->scan, w->data, size, position);
         if (got < 0)
             return got;
         w->start = position;
@@ -159,7 +207,7 @@ int log_scan_run(struct kb_fs *fs, struct kb_fd *fd, struct log_scan *s)
         s->limit = s->file_size;
     s->bad = s->bad_is_zero = s->known_bad = false;
     s->stopped = 0;
-    struct scan_window w = {0};
+    struct scan_window w = {.scan = s};
     int r = 0;
     while (s->position < s->limit) {
         struct log_head h;

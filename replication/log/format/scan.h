@@ -27,6 +27,7 @@ struct log_scan {
     int64_t stop_offset; /* stop before the batch that holds it or lies behind; INT64_MAX: none */
     int32_t epoch;       /* epochs do not fall below it; -1: any */
     bool check_crc;
+    bool fills_unreadable; /* a few unreadable sectors are bad bytes, and not -KB_EIO */
     /* What proves base offset and leader epoch, which no CRC covers. A batch that contradicts them,
      * or that the sound one behind it contradicts, is no good one. */
     int64_t
@@ -49,6 +50,12 @@ struct log_scan {
 void log_scan_trust(struct log_scan *s);
 /* 0, or an error of the file calls. */
 int log_scan_run(struct kb_fs *fs, struct kb_fd *fd, struct log_scan *s);
+/* As kb_fs_pread, with s->fills_unreadable applied. */
+int64_t log_scan_read(struct kb_fs *fs, struct kb_fd *fd, const struct log_scan *s, void *ret,
+                      size_t size, uint64_t position);
+/* As kb_fs_pread of bytes that the file has; filler takes the place of each unreadable sector. */
+int64_t log_read_sectors(struct kb_fs *fs, struct kb_fd *fd, void *ret, size_t size,
+                         uint64_t position);
 /* A closed segment of so many bytes was read, up to its end unless fn stopped the scan: did it lack
  * something of what was written? */
 bool log_scan_is_damaged(const struct log_scan *s, uint64_t segment_bytes);

@@ -15,3 +15,8 @@ test('log_compact', executable('test_log_compact', 'test_compact.c', 'compact_ki
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('log_owner', executable('test_log_owner', 'test_owner.c',
   dependencies: [log_dep, srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+foreach name : ['ranges', 'install', 'loss']
+  test('log_' + name, executable('test_log_' + name, 'test_' + name + '.c', 'range_kit.c',
+    link_with: log_world, dependencies: [log_dep, sim_dep, check_dep]),
+    suite: 'unit', protocol: 'exitcode')
+endforeach

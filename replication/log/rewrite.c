@@ -1,0 +1,236 @@
+/* Writes a copy of a segment in which other batches replace the first part of a corrupt range. The
+ * bytes of all other ranges are copied too, because they may still hold intact batches. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mutant.h"
+#include "replication/log/ranges_impl.h"
+
+enum { WRITE_BYTES = 256 << 10 };
+
+struct rewrite {
+    struct kb_fs *fs;
+    struct log_install *in;
+    struct kb_fd *old, *fresh;
+    struct kb_buf pending;
+    uint64_t position;  /* after pending */
+    int64_t keep_from;  /* earlier batches are below the log start offset and are left out */
+    int64_t batches_to; /* where the given batches end */
+};
+
+void log_empty_batch(int64_t from, int64_t to, int32_t epoch, struct kb_buf *ret)
+{
+    uint8_t p[LOG_HEAD_SIZE] = {0};
+    KB_ASSERT(from < to);
+    KB_ASSERT(to - from <= INT32_MAX);
+    kb_put_be64(p, (uint64_t)from);
+    kb_put_be32(p + 8, LOG_HEAD_SIZE - LOG_HEAD_BEFORE_LENGTH);
+    kb_put_be32(p + 12, (uint32_t)epoch);
+    p[16] = 2;
+    kb_put_be32(p + 23, (uint32_t)(to - from - 1));
+    memset(p + 27, 0xff, 30); /* no timestamps, producer or sequence */
+    kb_put_be32(p + 17, kb_crc32c(0, p + LOG_HEAD_CRC_FROM, LOG_HEAD_SIZE - LOG_HEAD_CRC_FROM));
+    kb_buf_append(ret, p, sizeof(p));
+}
+
+int log_copy_bytes(struct kb_fs *fs, struct kb_fd *from, uint64_t from_position, struct kb_fd *to,
+                   uint64_t to_position, uint64_t size)
+{
+    uint8_t *chunk = kb_alloc(WRITE_BYTES);
+    int r = 0;
+    for (uint64_t at = 0; r == 0 && at < size; at += WRITE_BYTES) {
+        size_t wanted = size - at < WRITE_BYTES ? (size_t)(size - at) : WRITE_BYTES;
+        int64_t n = log_read_sectors(fs, from, chunk, wanted, from_position + at);
+        if (n != (int64_t)wanted)
+            r = n < 0 ? (int)n : -KB_EIO;
+        else
+            r = kb_fs_pwrite(fs, to, chunk, wanted, to_position + at);
+    }
+    free(chunk);
+    return r;
+}
+
+/* ---- the given batches ---- */
+
+static int verify_batches(struct rewrite *w)
+{
+    struct log_install *in = w->in;
+    struct log_head h;
+    int64_t next = in->range.from;
+    for (size_t at = 0; at < in->batches.size; at += h.size) {
+        const uint8_t *p = in->batches.data + at;
+        struct log_producer_batch b;
+        if (!log_head_parse(p, in->batches.size - at, &h) || h.size > in->batches.size - at ||
+            !log_head_crc_holds(&h, p) || h.base_offset < next || h.last_offset >= in->to)
+            return -KB_ECORRUPT;
+        if (h.epoch != log_epochs_at(&in->view.epochs, h.base_offset) &&
+            !KB_MUTANT("install-ignores-epochs"))
+            return -KB_ECORRUPT;
+        in->has_gaps = in->has_gaps || h.base_offset != next;
+        next = h.last_offset + 1;
+        if (log_producer_batch_parse(p, h.size, &b) == 0 && b.marker == LOG_MARKER_ABORT) {
+            struct log_bases *markers = &in->abort_markers;
+            kb_array_reserve(markers->bases, markers->count, markers->capacity);
+            markers->bases[markers->count++] = h.base_offset;
+        }
+    }
+    in->has_gaps = in->has_gaps || next != in->to || w->keep_from > 0;
+    w->batches_to = next;
+    return 0;
+}
+
+/* ---- writing ---- */
+
+static int flush(struct rewrite *w)
+{
+    size_t size = w->pending.size;
+    w->pending.size = 0;
+    return size == 0 ? 0 : kb_fs_pwrite(w->fs, w->fresh, w->pending.data, size, w->position - size);
+}
+
+static int put_batch(struct rewrite *w, const struct log_head *h, const uint8_t *batch)
+{
+    struct log_install *in = w->in;
+    int64_t relative = h->last_offset - in->facts.base_offset;
+    if (w->position + h->size > INT32_MAX || relative > INT32_MAX)
+        return -KB_ETOOBIG;
+    if (w->position == 0)
+        in->facts.first_timestamp = h->max_timestamp;
+    log_index_add(&in->index, (uint32_t)relative, (uint32_t)w->position, h->size, h->max_timestamp);
+    kb_buf_append(&w->pending, batch, h->size);
+    if (in->has_gaps) /* next to a gap, only the check digit proves a base offset */
+        log_head_set_digit(w->pending.data + w->pending.size - h->size, h->size,
+                           log_head_digit(h->base_offset));
+    w->position += h->size;
+    return w->pending.size >= WRITE_BYTES ? flush(w) : 0;
+}
+
+static int put_batches(struct rewrite *w, struct kb_view batches)
+{
+    struct log_head h;
+    int r = 0;
+    for (size_t at = 0; r == 0 && log_head_parse(batches.data + at, batches.size - at, &h);
+         at += h.size)
+        r = put_batch(w, &h, batches.data + at);
+    return r;
+}
+
+static int put_repair(struct rewrite *w)
+{
+    const struct log_install *in = w->in;
+    int r = in->batches.size != 0 ? put_batches(w, in->batches) : 0;
+    /* Unless a verified batch follows, a scan would count a final gap as corrupt. */
+    bool followed = in->to == in->range.to && in->to < in->view.segments[0].end_offset;
+    if (r == 0 && w->batches_to < in->to && !followed) {
+        struct kb_buf last = {0};
+        log_empty_batch(in->to - 1, in->to, log_epochs_at(&in->view.epochs, in->to - 1), &last);
+        r = put_batches(w, kb_view_of(last.data, last.size));
+        kb_buf_release(&last);
+    }
+    return r;
+}
+
+static int on_batch(void *arg, const struct log_head *h, const uint8_t *batch, uint64_t position)
+{
+    struct rewrite *w = arg;
+    return h->base_offset < w->keep_from ? 0 : put_batch(w, h, batch);
+}
+
+static int on_range(void *arg, const struct log_range *range)
+{
+    struct rewrite *w = arg;
+    if (range->from == w->in->range.from)
+        return put_repair(w);
+    if (range->from < w->keep_from)
+        return 0;
+    struct log_range moved = *range;
+    moved.position = w->position;
+    int r = flush(w);
+    if (r == 0)
+        r = log_copy_bytes(w->fs, w->old, range->position, w->fresh, w->position,
+                           range->size_bytes);
+    w->position += range->size_bytes;
+    log_ranges_add(&w->in->ranges, &moved);
+    return r;
+}
+
+/* The known ranges, with ours split where the given batches end. If the range's bytes hold the
+ * batch at that offset, the copy resumes there; a later scan would. */
+static int split_range(struct rewrite *w, const struct log_scan *whole, struct log_ranges *ret)
+{
+    const struct log_install *in = w->in;
+    struct log_range first = in->range;
+    struct log_range rest = in->range;
+    first.to = rest.from = in->to;
+    if (rest.from < rest.to) {
+        struct log_scan scan = *whole;
+        struct log_crossing any = {.salvage = true};
+        struct log_resume resume;
+        scan.position = in->range.position;
+        scan.limit = log_range_end_position(&in->range);
+        scan.next_offset = in->to - 1;
+        scan.fills_unreadable = true;
+        int r = log_resume_find(w->fs, w->old, &scan, &any, in->to, &resume);
+        if (r < 0)
+            return r;
+        first.size_bytes = resume.epoch >= 0 ? resume.range.size_bytes : 0;
+        if (resume.epoch >= 0)
+            rest.from = rest.to;
+    }
+    for (size_t i = 0; i < in->view.ranges.count; i++) {
+        const struct log_range *range = &in->view.ranges.items[i];
+        log_ranges_add(ret, range->from == first.from ? &first : range);
+        if (range->from == first.from && rest.from < rest.to)
+            log_ranges_add(ret, &rest);
+    }
+    return 0;
+}
+
+static int copy_segment(struct rewrite *w)
+{
+    const struct log_view *v = &w->in->view;
+    struct log_scan scan = {.fn = on_batch, .arg = w};
+    struct log_crossing crossing;
+    struct log_ranges known = {0};
+    log_view_prepare(v, 0, &scan, &crossing);
+    crossing.known = &known;
+    crossing.bound = true;
+    crossing.fn = on_range;
+    int r = split_range(w, &scan, &known);
+    if (r == 0)
+        r = log_scan_across(w->fs, w->old, &scan, &crossing);
+    log_ranges_release(&known);
+    if (r == 0)
+        r = scan.stopped;
+    if (r == 0 && scan.next_offset != v->segments[0].end_offset)
+        r = -KB_EIO;
+    return r == 0 ? flush(w) : r;
+}
+
+int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
+{
+    /* A range that begins below the log start offset cannot be fetched whole. Earlier batches go
+     * with it, so that no transaction is left without its marker. */
+    struct rewrite w = {.fs = fs, .in = in, .keep_from = in->from > in->range.from ? in->from : 0};
+    int r = verify_batches(&w);
+    if (r < 0)
+        return r;
+    char *path = log_segment_path(in->view.dir, in->facts.base_offset, ".log.tmp");
+    r = kb_fs_open(fs, in->view.segments[0].path, KB_FS_READ, &w.old);
+    if (r == 0)
+        r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &w.fresh);
+    if (r == 0)
+        r = copy_segment(&w);
+    if (r == 0 && !KB_MUTANT("install-not-synced"))
+        r = kb_fs_sync(fs, w.fresh);
+    (void)kb_fs_close(fs, w.old);
+    (void)kb_fs_close(fs, w.fresh);
+    if (r < 0)
+        (void)kb_fs_unlink(fs, path);
+    free(path);
+    kb_buf_release(&w.pending);
+    in->facts.size_bytes = w.position;
+    in->facts.max_timestamp = in->index.max_timestamp;
+    in->facts.max_timestamp_offset = in->facts.base_offset + in->index.max_timestamp_relative;
+    return r;
+}

@@ -1,0 +1,251 @@
+/* Another replica's batches replace a corrupt range. A crash leaves the old or the new segment. */
+#include "proto/base/err.h"
+#include "replication/log/format/producers.h"
+#include "tests/unit/log/range_kit.h"
+#include "tests/unit/unit.h"
+
+/* Batches 22 to 24 and batch 29 of one segment are corrupt. */
+static void start(struct lw *l, uint64_t seed)
+{
+    rk_fill(l, seed);
+    struct rk_place wide = rk_place(l, 22);
+    struct rk_place narrow = rk_place(l, 29);
+    ck_assert_int_eq(wide.segment_base, narrow.segment_base);
+    rk_zero(l, &wide, l->batches[22].size + l->batches[23].size + 20);
+    rk_flip(l, &narrow, 63);
+    ck_assert_int_eq(rk_find(l, 0), 0);
+    rk_expect_range(l, 22, 25);
+    sim_disk_set_crash_mode(sim_host_disk(l->host), SIM_CRASH_SEEDED);
+}
+
+static void repair_rest(struct lw *l)
+{
+    for (size_t batch = 0; batch < l->batch_count; batch++)
+        if (log_range_at(l->log, l->batches[batch].base_offset, NULL))
+            ck_assert_int_eq(rk_install(l, batch, batch + 1), 0);
+    ck_assert(!log_has_ranges(l->log));
+    lw_check_all(l);
+    rk_reopen(l, LOG_WHOLE);
+    ck_assert(!log_has_ranges(l->log));
+    lw_check_all(l);
+}
+
+static int install_bytes(struct lw *l, int64_t from, int64_t to, struct kb_block *block)
+{
+    log_range_install(l->log, from, to, block, 0, block != NULL ? block->size : 0, lw_on_done, l);
+    (void)kb_block_unref(block);
+    return lw_wait_done(l);
+}
+
+static struct kb_block *copy_of(const struct lw *l, size_t batch)
+{
+    return kb_block_copy(l->bytes.data + l->batches[batch].position, l->batches[batch].size);
+}
+
+START_TEST(install__a_crash_at_any_call_leaves_the_old_or_the_new_segment)
+{
+    bool crashed = true;
+    for (uint64_t n = 2; crashed; n++) {
+        struct lw l;
+        size_t end = n % 2 == 0 ? 25 : 23;
+        start(&l, n);
+        sim_env_crash_after(l.env, n / 2, n % 3 != 0);
+        int r = rk_install(&l, 22, end);
+        crashed = sim_env_is_down(l.env) || n % 2 == 0;
+        rk_reopen(&l, LOG_WHOLE);
+        if (r != 0 && log_range_at(l.log, l.batches[22].base_offset, NULL))
+            rk_expect_range(&l, 22, 25);
+        else if (end < 25)
+            rk_expect_range(&l, end, 25);
+        else
+            ck_assert_uint_eq(rk_range_count(&l), 1);
+        rk_expect_range(&l, 29, 30);
+        rk_check_reads(&l);
+        repair_rest(&l);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+START_TEST(install__a_full_disk_changes_nothing)
+{
+    int refused = 0;
+    for (uint32_t n = 1; n < 40; n++) {
+        struct lw l;
+        start(&l, n);
+        struct sim_disk_settings *disk = sim_disk_settings(sim_host_disk(l.host));
+        disk->no_space_at = n;
+        int r = rk_install(&l, 22, 25);
+        disk->no_space_at = 0;
+        refused += r == -KB_ENOSPC;
+        if (l.failures == 0) {
+            ck_assert_uint_eq(rk_range_count(&l), r == 0 ? 1 : 2);
+            rk_check_reads(&l);
+        } else {
+            rk_reopen(&l, LOG_WHOLE);
+        }
+        repair_rest(&l);
+        lw_release(&l);
+    }
+    ck_assert_int_gt(refused, 1);
+}
+END_TEST
+
+START_TEST(install__refuses_batches_of_another_history)
+{
+    struct lw l;
+    start(&l, 1);
+    int64_t from = l.batches[22].base_offset;
+    int64_t to = l.batches[23].base_offset;
+    size_t bytes[] = {15, 62}; /* the epoch, and a record */
+    for (size_t i = 0; i < 2; i++) {
+        struct kb_block *block = copy_of(&l, 22);
+        block->data[bytes[i]] ^= 1;
+        ck_assert_int_eq(install_bytes(&l, from, to, block), -KB_ECORRUPT);
+    }
+    ck_assert_int_eq(install_bytes(&l, from, to, copy_of(&l, 21)), -KB_ECORRUPT);
+    ck_assert_int_eq(install_bytes(&l, from, to, copy_of(&l, 23)), -KB_ECORRUPT);
+    ck_assert_int_eq(rk_install(&l, 23, 24), -KB_EAGAIN);
+    ck_assert_int_eq(rk_install(&l, 22, 26), -KB_EAGAIN);
+    rk_expect_range(&l, 22, 25);
+    repair_rest(&l);
+    lw_release(&l);
+}
+END_TEST
+
+static int64_t first_offset_from(struct lw *l, int64_t offset)
+{
+    struct log_read r;
+    ck_assert_int_eq(lw_read(l, &r, offset, INT64_MAX, 1, true), LOG_READ_OK);
+    kb_chain_release(&r.records);
+    return r.first_offset;
+}
+
+START_TEST(install__takes_the_gaps_of_a_compacted_source)
+{
+    struct lw l;
+    start(&l, 1);
+    int64_t from = l.batches[22].base_offset;
+    int64_t middle = l.batches[23].base_offset;
+    int64_t to = l.batches[25].base_offset;
+    ck_assert_int_eq(install_bytes(&l, from, middle, NULL), 0);
+    rk_reopen(&l, LOG_WHOLE);
+    rk_expect_range(&l, 23, 25);
+    ck_assert_int_eq(install_bytes(&l, middle, to, copy_of(&l, 23)), 0);
+    rk_reopen(&l, LOG_WHOLE);
+    ck_assert_uint_eq(rk_range_count(&l), 1);
+    rk_expect_range(&l, 29, 30);
+    ck_assert_int_eq(first_offset_from(&l, from), middle - 1); /* an empty batch */
+    ck_assert_int_eq(first_offset_from(&l, middle), middle);
+    ck_assert_int_eq(first_offset_from(&l, l.batches[24].base_offset), to);
+    lw_release(&l);
+}
+END_TEST
+
+START_TEST(install__a_range_may_begin_below_the_log_start)
+{
+    struct lw l;
+    start(&l, 1);
+    int64_t from = l.batches[23].base_offset + 1;
+    log_set_start_offset(l.log, from);
+    ck_assert_int_eq(install_bytes(&l, from, l.batches[24].base_offset, copy_of(&l, 23)), 0);
+    l.options.start_offset = from;
+    lw_run(&l, 100);
+    rk_reopen(&l, LOG_WHOLE);
+    rk_expect_range(&l, 24, 25);
+    ck_assert_int_eq(first_offset_from(&l, from), from - 1);
+    lw_release(&l);
+}
+END_TEST
+
+START_TEST(install__keeps_intact_batches_that_the_range_hid)
+{
+    struct lw l;
+    lw_init(&l, 1);
+    l.options.keep_ranges = true;
+    lw_create(&l, 0);
+    for (int i = 0; i < 12; i++)
+        ck_assert_int_eq(lw_append(&l, 1, 2, 10, 1000 + i), 0);
+    lw_settle(&l);
+    for (size_t batch = 2; batch < 7; batch += 4) {
+        struct rk_place place = rk_place(&l, batch);
+        rk_zero(&l, &place, 61);
+    }
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    rk_expect_range(&l, 2, 7);
+    ck_assert_int_eq(rk_install(&l, 2, 3), 0);
+    rk_expect_range(&l, 6, 7);
+    repair_rest(&l);
+    lw_release(&l);
+}
+END_TEST
+
+static void on_other(struct log *log, void *user, int result)
+{
+    ck_assert_int_eq(result, 0);
+    *(bool *)user = true;
+}
+
+START_TEST(install__a_truncation_or_a_close_may_come_at_any_moment)
+{
+    for (int steps = 0; steps < 60; steps++) {
+        struct lw l;
+        bool done = false;
+        start(&l, (uint64_t)steps);
+        rk_install_start(&l, 22, 23);
+        for (int i = 0; i < steps / 3 && !l.done; i++)
+            (void)sim_world_step(l.world);
+        if (steps % 3 == 0) {
+            log_close(l.log, on_other, &done);
+        } else {
+            int64_t offset = l.batches[steps % 3 == 1 ? 24 : 10].base_offset;
+            log_truncate_to(l.log, offset, on_other, &done);
+            lw_model_cut(&l, offset);
+        }
+        ck_assert(sim_world_run_until_flag(l.world, &done, 60000));
+        ck_assert(l.done || steps % 3 != 0);
+        int r = lw_wait_done(&l);
+        ck_assert_msg(r == 0 || r == -KB_EAGAIN || r == -KB_ECLOSED, "%s", kb_err_name(r));
+        if (steps % 3 == 0)
+            rk_reopen(&l, LOG_WHOLE);
+        rk_check_reads(&l);
+        repair_rest(&l);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+START_TEST(install__rebuilds_producer_state_that_lacked_the_range)
+{
+    struct lw l;
+    struct kb_buf before = {0};
+    struct kb_buf after = {0};
+    rk_fill(&l, 1);
+    log_producers_serialize(log_producers(l.log), &before);
+    struct rk_place place = rk_place(&l, RK_BATCHES - 2);
+    rk_flip(&l, &place, 62);
+    rk_reopen(&l, LOG_WHOLE);
+    ck_assert(log_producers_are_incomplete(l.log));
+    lw_close(&l);
+    lw_open(&l, true, l.batches[RK_BATCHES - 1].last_offset + 1);
+    ck_assert_int_eq(rk_find(&l, 0), 0); /* it rolls */
+    rk_reopen(&l, LOG_WHOLE);
+    ck_assert(log_producers_are_incomplete(l.log));
+    ck_assert_int_eq(rk_install(&l, RK_BATCHES - 2, RK_BATCHES - 1), 0);
+    ck_assert(!log_producers_are_incomplete(l.log));
+    log_producers_serialize(log_producers(l.log), &after);
+    ck_assert_uint_eq(after.size, before.size);
+    ck_assert_mem_eq(after.data, before.data, before.size);
+    kb_buf_release(&before);
+    kb_buf_release(&after);
+    lw_release(&l);
+}
+END_TEST
+
+UNIT_MAIN("log_install", install__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
+          install__a_full_disk_changes_nothing, install__refuses_batches_of_another_history,
+          install__takes_the_gaps_of_a_compacted_source,
+          install__a_range_may_begin_below_the_log_start,
+          install__keeps_intact_batches_that_the_range_hid,
+          install__a_truncation_or_a_close_may_come_at_any_moment,
+          install__rebuilds_producer_state_that_lacked_the_range)
