@@ -61,6 +61,31 @@ def test_promtool_accepts_the_rules():
         assert result.returncode == 0, result.stderr
 
 
+# The alert, and the values of each metric while all is well and in the disaster, as series in promtool's notation.
+DISASTERS = {
+    "KvorumMajorityLost": {"kafka_server_raft_metrics_current_leader": ("2x1500", "-1x1500")},
+    "KvorumDiskAlmostFull": {"kvorum_volume_bytes": ("100x1500", "100x1500"), "kvorum_volume_free_bytes": ("16x1500", "14x1500")},
+    "KvorumHangingTransaction": {"kvorum_hanging_transactions": ("0x1500", "1x1500")},
+    "KvorumLateTransaction": {"kafka_server_replicamanager_partitionswithlatetransactionscount": ("0x1500", "1x1500")},
+    "KvorumStrayLogs": {"kvorum_stray_logs": ("0x1500", "1x1500")},
+    "KvorumNodeCordoned": {"kvorum_cordoned": ("0x1500", "1x1500")},
+    "KvorumNodeProblem": {"kvorum_node_problems": ("0x1500", "1x1500")},
+}
+
+
+def test_each_disaster_fires_its_alert_alone(tmp_path):
+    def case(metrics, fires, alert):
+        firing = [{"labels": f'{{alertname="{alert}"}}', "value": 1}] if fires else []
+        return {"interval": "1m", "input_series": [{"series": name, "values": values[fires]} for name, values in metrics.items()],
+                "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "25h",
+                                      "exp_samples": firing}]}
+    tests = [case(metrics, fires, alert) for alert, metrics in DISASTERS.items() for fires in (False, True)]
+    (tmp_path / "tests.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "rules.yml")], "evaluation_interval": "5m",
+                                                    "tests": tests}))
+    result = promtool("test", "rules", tmp_path / "tests.yml")
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
 def test_partition_series_can_be_left_out(cluster):
     assert 'partition="' in cluster.get("/metrics").text
     assert 'partition="' not in cluster.get("/metrics", partitions="false").text

@@ -24,8 +24,12 @@ def pytest_configure():
 
 def pytest_collection_modifyitems(config, items):
     left_out = [item for item in items if item.get_closest_marker("long") and not config.getoption("--long")]
+    # The check of the page needs all other tests before it.
+    last = [item for item in items if item.path.name == "test_page.py"]
+    if config.getoption("keyword") or config.getoption("markexpr") or config.getoption("deselect"):
+        left_out += last
     config.hook.pytest_deselected(items=left_out)
-    items[:] = [item for item in items if item not in left_out]
+    items[:] = [item for item in sorted(items, key=lambda item: item in last) if item not in left_out]
 
 
 @pytest.fixture

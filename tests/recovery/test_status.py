@@ -130,7 +130,9 @@ def test_a_lost_majority_points_to_the_recovery(new_cluster):
     for node in cluster.brokers[1:]:
         node.start()
     text = wait_for_text(admin, "status", "3 of 3 nodes up", advice, "data directory has changed on nodes 2 and 3")
-    assert "none can be written" in text or "No partition can be read or written" in text, text
+    assert "none can be written" in text, text
+    led = re.search(r"below min.insync.replicas: orders-(\d)", text)[1]
+    wait_until("the survivor can be read", lambda: admin.run("consume", "orders", "--partition", led, "-e", code=None).returncode == 0)
     assert "partitions with a leader: 53/53" not in text
     admin("health", code=UNHEALTHY)
 

@@ -4,7 +4,7 @@
 
 json_t *cli_topic_sizes(const struct cli_args *args)
 {
-    struct cli_cluster c = {.summary = true, .metrics = true, .topic_metrics = true};
+    struct cli_cluster c = {.nodes_only = true, .metrics = true, .topic_metrics = true};
     struct cli_args quiet = *args;
     json_t *sizes = json_object();
     quiet.quiet = true;

@@ -28,7 +28,7 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port, const ch
     Kvorum__StatusRequest q = KVORUM__STATUS_REQUEST__INIT;
     size_t order = c->calls_.count;
     q.has_partitions = q.has_events = q.has_storage = true;
-    q.partitions = q.events = !c->local_;
+    q.partitions = q.events = !c->local_ && !c->nodes_only;
     q.storage = c->storage;
     q.has_summary = q.summary = c->summary;
     q.has_metrics = q.metrics = c->metrics;

@@ -81,6 +81,7 @@ struct cli_cluster {
     /* Set before gathering, as in StatusRequest. A summary is cheap at any size and gives the same
      * counts and sentences, but no log ends. */
     bool summary, metrics, topic_metrics, log_metrics;
+    bool nodes_only; /* set before gathering: no partitions or events, and a denial is not logged */
     /* Private. */
     size_t listed_;
     struct kb_arena arena_;

@@ -92,7 +92,7 @@ static void still_works(const struct cli_cluster *c, struct kb_buf *ret)
     size_t writable = 0;
     for (size_t i = 0; i < c->best->n_partitions; i++) {
         const Kvorum__StatusPartition *p = c->best->partitions[i];
-        readable += serves(c, p->leader) && !is_isolated(c, p) ? (size_t)p->folded + 1 : 0;
+        readable += serves(c, p->leader) ? (size_t)p->folded + 1 : 0;
         writable += accepts_writes(c, p) ? (size_t)p->folded + 1 : 0;
     }
     if (c->partitions == 0 || c->best->partitions_cut)

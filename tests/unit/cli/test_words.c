@@ -135,9 +135,14 @@ START_TEST(problems__no_quorum)
     struct world w;
     lose_majority(&w, 0);
     check(&w, 1, 0, NO_QUORUM "Start node 1 or node 2. " RECOVER);
-    lose_majority(&w, 3);
-    check(&w, 3, 0,
+    lose_majority(&w, 2);
+    check(&w, 2, 0,
           NO_QUORUM "No partition can be read or written. Start node 1 or node 2. " RECOVER);
+    lose_majority(&w, 3);
+    check(
+        &w, 3, 0,
+        NO_QUORUM
+        "1 of 3 partitions can be read, and none can be written. Start node 1 or node 2. " RECOVER);
     check(&w, 3, 1,
           "2 of 3 partitions have no leader: payments-0, payments-1. They were led by nodes 1 and "
           "2 (down 5.0 s). No controller can elect new leaders.");
@@ -168,7 +173,8 @@ START_TEST(problems__empty_replacements_serve_nothing)
     empty.role = kc_str("observer");
     w.nodes[0].status = w.nodes[1].status = &empty;
     check(&w, 3, 0,
-          NO_QUORUM "No partition can be read or written. The data directory has changed on nodes "
+          NO_QUORUM "1 of 3 partitions can be read, and none can be written. The data directory "
+                    "has changed on nodes "
                     "1 and 2, and only the original directory can vote. " RECOVER);
 }
 END_TEST
