@@ -1,7 +1,8 @@
 /* Any bytes as a file that `kvorum log dump` is given, by a person, from any broker or disk. The
  * first byte: bits 0-2 choose what the file calls itself, bit 3 = --verify, bit 4 = --deep, bit 5 =
  * CRCs are made right, bit 6 = an index has a segment of the same bytes
- * beside it. In JSON each line must be an object with a type; the words must come too. */
+ * beside it, bit 7 = the bytes are also each file that a check of the directory reads. In JSON each
+ * line must be an object with a type; the words must come too. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -112,6 +113,28 @@ static int dump(const char *path, uint8_t mode, bool json)
     return r;
 }
 
+static void verify_directory(const struct kb_buf *bytes)
+{
+    static const char *const files[] = {"orders-0/partition.metadata",
+                                        "orders-0/journal-fence",
+                                        "orders-0/00000000000000000003.log",
+                                        "orders-0/00000000000000000009.log",
+                                        "kvorum.journal",
+                                        "kvorum.journal.0",
+                                        "kvorum.state",
+                                        "recovery-point-offset-checkpoint"};
+    char paths[sizeof(files) / sizeof(files[0])][PATH_MAX_];
+    char log[PATH_MAX_];
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        (void)snprintf(paths[i], sizeof(paths[i]), "%s/%s", root, files[i]);
+        put_file(paths[i], bytes->data, bytes->size);
+    }
+    (void)snprintf(log, sizeof(log), "%s/orders-0", root);
+    (void)dump(log, 8, true);
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+        (void)unlink(paths[i]);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char path[PATH_MAX_];
@@ -134,6 +157,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int in_json = dump(path, mode, true);
     int in_words = dump(path, mode, false);
     KB_ASSERT(in_json == in_words);
+    if ((mode & 128) != 0)
+        verify_directory(&bytes);
     kb_buf_release(&bytes);
     return 0;
 }

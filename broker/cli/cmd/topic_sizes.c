@@ -16,8 +16,8 @@ json_t *cli_topic_sizes(const struct cli_args *args)
             if (t->name == NULL)
                 continue;
             uint64_t sum = (uint64_t)json_integer_value(json_object_get(sizes, t->name));
-            (void)json_object_set_new(sizes, t->name,
-                                      json_integer((json_int_t)(sum + t->size_bytes)));
+            sum += t->size_bytes;
+            (void)json_object_set_new(sizes, t->name, json_integer((json_int_t)sum));
         }
     }
     cli_cluster_release(&c);
