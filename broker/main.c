@@ -15,6 +15,7 @@
 #include "broker/server/config/local.h"
 #include "broker/server/format.h"
 #include "broker/server/probe.h"
+#include "broker/server/recovery.h"
 #include "broker/server/server.h"
 
 /* The one binary: `kvorum server` is the broker, the other sub-commands administer a cluster. */
@@ -79,7 +80,7 @@ static char *local_address(void)
 }
 
 static const struct cli_local local = {local_address, srv_key_catalog, srv_config_env_key,
-                                       srv_probe_ask};
+                                       srv_probe_ask, srv_recovery_run};
 
 int main(int argc, char **argv)
 {

@@ -13,6 +13,7 @@
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"
 #include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/quorum/history.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/producers.h"
@@ -449,6 +450,7 @@ static void fill_counters(struct status_build *b)
         {"producer_ids_evicted", node_producers_stats(b->n)->evicted},
         {"producer_ids_evicted_early", node_producers_stats(b->n)->evicted_early},
         {"aborted_memory_bytes", node_producers_stats(b->n)->aborted_bytes},
+        {"unrejoined_nodes", node_history_unrejoined_count(b->n)},
     };
     size_t count = sizeof(all) / sizeof(all[0]);
     b->resp.counters = pointers(b, count);

@@ -43,6 +43,7 @@ cli_lib = static_library('cli', files(
     'cmd/perf.c',
     'cmd/produce.c',
     'cmd/quorum.c',
+    'cmd/quorum_recover.c',
     'cmd/quota.c',
     'cmd/status.c',
     'cmd/stray.c',

@@ -42,7 +42,8 @@ static struct meta_verdict check_unused(struct meta_plan *plan, struct kb_arena 
     if (h.last_copy != NULL)
         return meta_refuse(arena, KW_INVALID_REQUEST,
                            "Node %d has the last in-sync copy of " META_TP
-                           ". Run `kvorum node drain %d` while it is up, or delete the topic.",
+                           ". Run `kvorum node drain %d` while it is up. If its disk is lost, run "
+                           "`kvorum leader elect --unclean --all` first.",
                            b->id, META_TP_ARGS(h.last_copy), b->id);
     if (h.count > 0 && !KB_MUTANT("unregister-with-replicas"))
         return meta_refuse(arena, KW_INVALID_REQUEST,

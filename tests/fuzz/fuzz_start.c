@@ -1,6 +1,7 @@
 /* Any bytes in the data directory of a broker that starts: the disk of a cluster of one with two
  * topics, and some of its files changed. The first byte: bit 0 = the CRCs of the vote and of
- * kvorum.state are made right, and those of batches. Then changes, a byte for the file (a list
+ * kvorum.state and kvorum.recovery are made right, and those of batches; bits 1 and 2 = the offline
+ * command that runs first (none, recover, rejoin, undo). Then changes, a byte for the file (a list
  * below), one that chooses, and operands:
  *   0  size(2) bytes   its contents, whole
  *   1  at(2) value     one byte of it
@@ -12,6 +13,7 @@
 #include <string.h>
 
 #include "broker/api/api.h"
+#include "broker/node/quorum/recovery.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
 #include "tests/sim/sim_disk.h"
@@ -46,6 +48,7 @@ static const char *const paths[] = {
     ROOT "u-0.00000000000000000123456789abcdef-delete/" SEGMENT,
     ROOT "x-99999999999/" SEGMENT,
     ROOT "-1/partition.metadata",
+    ROOT "kvorum.recovery",
 };
 #define PATHS (sizeof(paths) / sizeof(paths[0]))
 
@@ -164,6 +167,29 @@ static void change(struct sim_disk *disk, struct kb_view *in, bool sealed)
 
 /* ---- lives ---- */
 
+static void on_recovery(void *finished, const struct node_recovery_report *report)
+{
+    *(bool *)finished = true;
+}
+
+static void run_offline(struct sim_solo *s, enum node_recovery_action action)
+{
+    struct node_config config;
+    struct node_recovery_options options = {.action = action};
+    bool finished = false;
+    struct sim_env *env = sim_host_start(s->host);
+    sim_solo_config(s, &config);
+    struct node_recovery *r = node_recovery_start(sim_env_kb(env), &config, &options, on_recovery,
+                                                  &finished);
+    node_config_release(&config);
+    sim_world_run_for(s->world, START_MS);
+    KB_ASSERT(finished);
+    sim_env_kill(env);
+    (void)node_recovery_free(r);
+    KB_ASSERT(sim_env_leaks(env) == 0);
+    (void)sim_env_free(env);
+}
+
 /* True when it came to serve. */
 static bool live(struct sim_solo *s)
 {
@@ -186,13 +212,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_quiet_log();
     if (origin.disk == NULL)
         origin_make();
-    bool sealed = (fuzz_take_byte(&in) & 1) != 0;
+    uint8_t flags = fuzz_take_byte(&in);
+    bool sealed = (flags & 1) != 0;
+    int command = flags >> 1 & 3;
     sim_solo_init(&s, SEED, 1);
     s.apis = origin.solo.apis;
     s.apis_count = origin.solo.apis_count;
     sim_disk_restore(sim_host_disk(s.host), origin.disk);
     for (int i = 0; i < CHANGES_MAX && in.size > 0; i++)
         change(sim_host_disk(s.host), &in, sealed);
+    if (command != 0)
+        run_offline(&s, (enum node_recovery_action)(command - 1));
     if (live(&s)) {
         bool again = live(&s);
         KB_ASSERT(again);

@@ -25,6 +25,8 @@ int cli_txn_find_hanging(const struct cli_args *args);
 int cli_txn_abort(const struct cli_args *args);
 int cli_quorum_status(const struct cli_args *args);
 int cli_quorum_replication(const struct cli_args *args);
+int cli_quorum_recover(const struct cli_args *args);
+int cli_quorum_rejoin(const struct cli_args *args);
 int cli_leader_elect(const struct cli_args *args);
 int cli_feature_ls(const struct cli_args *args);
 int cli_feature_upgrade(const struct cli_args *args);

@@ -59,6 +59,14 @@ static int refuse(struct scale *s, enum plan_result why, const struct scale_part
 {
     char size[16];
     cli_bytes_text((uint64_t)p->size_bytes, size);
+    /* Without a quorum the metadata is frozen, so the planner's reason would mislead. */
+    if (s->cluster.voters > 0 && s->cluster.voters_up <= s->cluster.voters / 2) {
+        struct kb_buf text = {0};
+        cli_words_no_quorum(&s->cluster, &text);
+        int code = scale_fail(s, CLI_FAILED, "%s", (const char *)text.data);
+        kb_buf_release(&text);
+        return code;
+    }
     if (why == PLAN_TOO_FEW_NODES)
         return scale_fail(
             s, CLI_FAILED,

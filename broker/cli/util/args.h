@@ -52,6 +52,10 @@ enum cli_option {
     CLI_OPT_UNCLEAN,
     CLI_OPT_ALL,
     CLI_OPT_NODE,
+    CLI_OPT_CONFIG_FILE,
+    CLI_OPT_SET,
+    CLI_OPT_UNDO,
+    CLI_OPT_FORCE,
     CLI_OPT_CLIENT_HOST,
     CLI_OPT_DEEP,
     CLI_OPT_VERIFY,
@@ -133,6 +137,9 @@ struct cli_args {
     bool unclean;
     bool all;
     int64_t node_id; /* -1 = not given */
+    const char *config_file;
+    bool undo;
+    bool force;
     const char *client_host;
     bool deep;
     bool verify;

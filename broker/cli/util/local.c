@@ -40,3 +40,11 @@ char *cli_local_key_name(const char *word)
     char *key = broker != NULL ? broker->variable_key(word) : NULL;
     return key != NULL ? key : kb_strdup(word);
 }
+
+json_t *cli_local_recover(const char *action, bool force, int argc, char *const *argv,
+                          bool (*approve)(void *arg, const json_t *plan), void *arg)
+{
+    if (broker == NULL || broker->recover == NULL)
+        return json_pack("{ss ss}", "outcome", "failed", "reason", "this program has no broker");
+    return broker->recover(action, force, argc, argv, approve, arg);
+}

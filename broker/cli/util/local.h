@@ -6,6 +6,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* As described for srv_recovery_run. */
+typedef json_t *cli_recover_fn(const char *action, bool force, int argc, char *const *argv,
+                               bool (*approve)(void *arg, const json_t *plan), void *arg);
+
 /* What the admin command needs to know about the broker in the same program. main supplies it, so
  * that this folder does not depend on the server. Every result is new and owned by the caller. */
 struct cli_local {
@@ -14,6 +18,7 @@ struct cli_local {
     char *(*variable_key)(const char *variable); /* NULL = it sets no key */
     const char *(*probe)(const char *host, uint16_t port, int32_t *ret_node_id,
                          bool *ret_in_sync); /* static */
+    cli_recover_fn *recover;
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);
@@ -27,5 +32,6 @@ const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *r
 json_t *cli_local_keys(void);
 /* A new string: the key that word sets if it is an environment variable, else word. */
 char *cli_local_key_name(const char *word);
+cli_recover_fn cli_local_recover;
 
 #endif

@@ -118,6 +118,9 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
         {"aborted_memory_bytes",
          {"kvorum_aborted_transactions_memory_bytes", "gauge",
           "Memory held by aborted transactions."}},
+        {"unrejoined_nodes",
+         {"kvorum_unrejoined_nodes", "gauge",
+          "Nodes refused because they have not rejoined after a quorum recovery."}},
     };
     for (size_t i = 0; i < COUNT(table); i++) {
         const struct family *f = &table[i].family;

@@ -116,11 +116,11 @@ int recovery_write(struct kb_fs *fs, const char *root, const struct recovery_cha
         .log_path = kb_asprintf("%s/" RECOVERY_LOG_NAME, root),
         .old_path = log_dir_offline_stray_path(root, RECOVERY_LOG_NAME, change->record.new_id),
     };
-    int (*write)(const struct writer *) = change->action == NODE_RECOVERY_UNDO ? undo
+    int (*steps)(const struct writer *) = change->action == NODE_RECOVERY_UNDO ? undo
                                                                                : change_history;
-    int r = write(&w);
+    int r = steps(&w);
     if (r == -KB_ENOSPC && log_dir_offline_release_reserve(fs, root) == 0)
-        r = write(&w);
+        r = steps(&w);
     (void)kb_free(w.record_path);
     (void)kb_free(w.log_path);
     (void)kb_free(w.old_path);
