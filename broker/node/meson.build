@@ -47,6 +47,7 @@ node_lib = static_library('node', files(
     'partition/replicate_response.c',
     'partition/replicate_stream.c',
     'partition/retention.c',
+    'partition/trim.c',
     'partition/scrub.c',
     'partition/state.c',
     'partition/table.c',

@@ -217,6 +217,7 @@ static void on_tick(void *arg)
     if (n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V2))
         log_dir_enable_journal(n->dir);
     (void)log_dir_due(n->dir, now_ms);
+    log_dir_space_tick(n->dir, now_ms);
 }
 
 /* ---- start

@@ -435,6 +435,12 @@ int kb_fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
     return fs->ops->volume(fs, path, ret);
 }
 
+void kb_fs_reclaim(struct kb_fs *fs, const char *path)
+{
+    if (fs->ops->reclaim != NULL)
+        fs->ops->reclaim(path);
+}
+
 int64_t kb_fs_wall_ms(struct kb_fs *fs)
 {
     return fs->ops->wall_ms(fs);

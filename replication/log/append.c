@@ -206,6 +206,12 @@ static int append_gate(struct log *log)
         return -KB_EIO;
     if (!log_is_open(log))
         return -KB_ECLOSED;
+    if (log_volume_is_full(log)) {
+        log->space_wanted = true;
+        if (log->space != LOG_SPACE_FULL)
+            log_space_full(log);
+        return LOG_APPEND_NO_SPACE;
+    }
     if (log->rolling || log->cutting || log->widening || log->corrupt.replays != 0) {
         log->space_wanted = true;
         return log->space == LOG_SPACE_FULL ? LOG_APPEND_NO_SPACE : LOG_APPEND_BUSY;

@@ -83,6 +83,18 @@ void log_doom(struct log *log, int64_t base_offset, uint32_t token)
         kb_timer_arm(log->doom_timer, delay > 0 ? (uint64_t)delay : 0);
 }
 
+void log_purge_deleted(struct log *log)
+{
+    struct log_doomed *d = NULL;
+    if (!log_is_open(log) || STAILQ_EMPTY(&log->doomed))
+        return;
+    STAILQ_FOREACH(d, &log->doomed, link)
+    {
+        d->due_ms = 0;
+    }
+    kb_timer_arm(log->doom_timer, 0);
+}
+
 /* ---- renaming the oldest segments ---- */
 
 struct clean_job {
@@ -141,6 +153,16 @@ static void clean_finish(struct log *log, struct log_job *j, int result)
         log_fail(log, result);
 }
 
+void log_front_moved(struct log *log)
+{
+    int64_t base = log->segments[0]->base_offset;
+    log->layout++;
+    if (log->start < base)
+        log->start = base;
+    log_epochs_truncate_start(&log->epochs, base);
+    log_aborted_trim(log, base);
+}
+
 /* Take the first `count` segments out. They are out of reach at once. */
 static void clean_front(struct log *log, size_t count)
 {
@@ -157,17 +179,12 @@ static void clean_front(struct log *log, size_t count)
         (void)log_segment_free(s);
     }
     log_segments_splice(log, 0, count);
-    log->layout++;
-    int64_t base = log->segments[0]->base_offset;
-    if (log->start < base)
-        log->start = base;
-    log_epochs_truncate_start(&log->epochs, base);
-    log_aborted_trim(log, base);
+    log_front_moved(log);
     log_job_lane(log, &c->j, clean_run, clean_finish, clean_release);
 }
 
 /* A cut or a swap rewrites the list of files; whoever cleans comes again. */
-static bool clean_allowed(const struct log *log)
+bool log_clean_allowed(const struct log *log)
 {
     return log_is_open(log) && log->failure == 0 && !log->cutting && !log->replacing &&
            !log->damaged;
@@ -175,7 +192,7 @@ static bool clean_allowed(const struct log *log)
 
 size_t log_clean_below_start(struct log *log)
 {
-    if (!clean_allowed(log))
+    if (!log_clean_allowed(log))
         return 0;
     size_t count = 0;
     while (count + 1 < log->segment_count && count < CLEAN_SEGMENTS_MAX &&
@@ -207,7 +224,7 @@ static bool is_expired(const struct log *log, const struct log_segment *s, int64
 
 /* What is written, or a little less: what waits for the disk may never come to be, and makes
  * nothing old superfluous. */
-static uint64_t written_bytes(const struct log *log)
+uint64_t log_written_bytes(const struct log *log)
 {
     const struct log_segment *last = log_active(log);
     uint64_t size = log_size_bytes(log);
@@ -221,11 +238,11 @@ static uint64_t written_bytes(const struct log *log)
 
 int log_clean_by_retention(struct log *log, int64_t wall_ms, int64_t bound)
 {
-    if (!clean_allowed(log))
+    if (!log_clean_allowed(log))
         return 0;
     if (log->producers != NULL)
         (void)log_producers_expire(log->producers, kb_env_now_ms(log->env));
-    uint64_t size = written_bytes(log);
+    uint64_t size = log_written_bytes(log);
     size_t count = 0;
     for (; count + 1 < log->segment_count && count < CLEAN_SEGMENTS_MAX; count++) {
         const struct log_segment *s = log->segments[count];

@@ -58,7 +58,9 @@ static struct kb_buf format_text(const struct log_creation *c, enum text_file fi
 
 static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
 {
-    int r = kb_fs_mkdir(fs, c->dir);
+    int r = log_volume_admit(fs, &c->limits, c->allocate_bytes);
+    if (r == 0)
+        r = kb_fs_mkdir(fs, c->dir);
     c->existed = r == -KB_EEXIST;
     for (enum text_file file = 0; file < TEXT_FILES && r == 0 && c->same_as == NULL; file++) {
         struct kb_buf text = format_text(c, file);
@@ -97,7 +99,10 @@ static int make_segment(struct kb_fs *fs, struct log_creation *c, struct paths *
 {
     struct kb_fd *fd = NULL;
     char *segment = log_segment_path(c->dir, c->first_offset, ".log");
-    int r = install(fs, c, METADATA);
+    /* Again, because the batch's earlier logs have taken space since. */
+    int r = log_volume_admit(fs, &c->limits, c->allocate_bytes);
+    if (r == 0)
+        r = install(fs, c, METADATA);
     if (r == 0)
         r = install(fs, c, EPOCHS);
     if (r == 0)

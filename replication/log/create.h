@@ -5,6 +5,7 @@
 
 #include "proto/base/env.h"
 #include "proto/base/uuid.h"
+#include "replication/log/format/volume.h"
 
 /* Creates the logs of one data directory in batches that share their syncs: all that are requested
  * while a batch runs form the next one. Owned by the state loop. */
@@ -17,6 +18,7 @@ struct log_creation {
     int64_t first_offset;
     int32_t first_epoch; /* for the epoch file */
     uint64_t allocate_bytes;
+    struct log_volume_limits limits;
     bool existed; /* out: the job's run took over */
     /* Private. */
     STAILQ_ENTRY(log_creation) link;

@@ -12,6 +12,8 @@
 #include "replication/log/journal/journal.h"
 #include "replication/log/log.h"
 #include "replication/log/recover.h"
+#include "replication/log/trim.h"
+#include "replication/log/format/volume.h"
 
 struct log_segment {
     int64_t base_offset;
@@ -99,6 +101,7 @@ struct log {
     void *open_user;
     enum kb_lane lane;
     struct log_journal *journal;
+    struct log_volume *volume; /* may be NULL */
     struct log_epoch_saves *epoch_saves;
 
     enum log_phase phase;
@@ -155,6 +158,7 @@ struct log {
     bool preallocated; /* the whole segment was requested */
     bool space_wanted; /* an append was refused */
 
+    struct log_trim trim;       /* the one that is queued */
     struct kb_timer *cut_timer; /* a cut that met a full disk */
 
     /* Weak logs. */
@@ -255,6 +259,9 @@ void log_producers_replay(struct log *log, void (*done)(struct log *log, int res
 enum log_append_result log_space_take(struct log *log, uint64_t size);
 /* The last segment changed: nothing is reserved but what is said. */
 void log_space_reset(struct log *log, uint64_t allocated_bytes);
+/* For a job that reserves space. */
+struct log_volume_limits log_space_limits(const struct log *log);
+bool log_volume_is_full(const struct log *log);
 /* A job met a full disk: appends are refused until it looks better. */
 void log_space_full(struct log *log);
 /* Appends are possible again, or it is known that the disk is full: tell who was refused. */
@@ -327,6 +334,11 @@ bool log_proof_blocked(const struct log *log, const struct log_segment *segment,
 
 /* These files carry .deleted now; unlink them later. token: see struct log_doomed. */
 void log_doom(struct log *log, int64_t base_offset, uint32_t token);
+/* segments[0] begins later than it did: forget what lies below. */
+void log_front_moved(struct log *log);
+/* The log's size, without what may not have been written yet. */
+uint64_t log_written_bytes(const struct log *log);
+bool log_clean_allowed(const struct log *log);
 /* Remove whole segments below the start offset. Returns how many. */
 size_t log_clean_below_start(struct log *log);
 

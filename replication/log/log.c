@@ -233,6 +233,7 @@ struct open_job {
     struct log_recovery rc;
     bool create;
     struct log_creation creation;
+    struct log_volume_limits limits;
     struct log_journal_debt debt; /* of an earlier log with this name */
     int64_t first_offset;
     struct kb_buf producers_below;
@@ -254,7 +255,9 @@ static int open_run(struct kb_job *job, struct kb_fs *fs)
     struct open_job *o = (struct open_job *)LOG_JOB_OF(job);
     if (!o->create)
         return log_recovery_run(fs, &o->rc);
-    int r = o->debt.segment != NULL ? kb_fs_mkdirs(fs, o->rc.dir) : 0;
+    int r = log_volume_admit(fs, &o->limits, LOG_CHUNK_MIN);
+    if (r == 0 && o->debt.segment != NULL)
+        r = kb_fs_mkdirs(fs, o->rc.dir);
     if (r == 0 && !KB_MUTANT("journal-outlives-deletion"))
         r = log_journal_debt_fence(fs, &o->debt, o->rc.dir);
     if (r == 0)
@@ -327,6 +330,7 @@ static void open_submit(struct log *log, struct open_job *o, const struct log_op
 {
     struct log_creator *creator = options->creator;
     job_prepare(log, &o->j, open_run, open_finish, open_release);
+    o->limits = log_space_limits(log);
     if (!o->create || creator == NULL || o->debt.segment != NULL || o->producers_below.size != 0 ||
         kb_uuid_is_zero(&o->topic_id)) {
         kb_env_job(log->env, &o->j.job);
@@ -337,7 +341,8 @@ static void open_submit(struct log *log, struct open_job *o, const struct log_op
                                         .topic_id = o->topic_id,
                                         .first_offset = o->first_offset,
                                         .first_epoch = options->first_epoch,
-                                        .allocate_bytes = LOG_CHUNK_MIN};
+                                        .allocate_bytes = LOG_CHUNK_MIN,
+                                        .limits = o->limits};
     log_creator_add(creator, log->env, &o->creation);
 }
 
@@ -350,6 +355,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
         .dir = kb_strdup(options->dir),
         .lane = options->lane,
         .journal = options->journal,
+        .volume = options->volume,
         .config = options->config,
         .handler = options->handler,
         .user = options->user,

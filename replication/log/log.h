@@ -76,6 +76,7 @@ struct log_handler {
 
 struct log_creator;
 struct log_journal;
+struct log_volume; /* format/volume.h */
 
 /* Shared by the logs of a lane, so that only a few write their epoch file at a time. */
 struct log_epoch_saves {
@@ -87,6 +88,7 @@ struct log_options {
     const char *dir; /* full path of the log's own directory; copied */
     enum kb_lane lane;
     struct log_journal *journal; /* of the parent directory, with KB_LANE_DATA; may be NULL */
+    struct log_volume *volume;   /* outlives the log; NULL: it may use the last free byte */
     struct log_config config;
     const struct log_handler *handler; /* borrowed for the log's life */
     void *user;
@@ -329,6 +331,8 @@ void log_set_start_offset(struct log *log, int64_t offset);
  * removed after file.delete.delay.ms; an active segment that is due too is rolled. Start moves up.
  * Returns how many segments went. wall_ms is the caller's: clamp jumps before. */
 int log_clean_by_retention(struct log *log, int64_t wall_ms, int64_t bound);
+/* Remove the files that wait for file.delete.delay.ms now. Their readers get an error. */
+void log_purge_deleted(struct log *log);
 /* Roll the active segment unless it is empty; fn (may be NULL) when done. */
 void log_roll(struct log *log, log_done_fn *fn, void *user);
 bool log_is_rolling(const struct log *log);

@@ -10,6 +10,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/crossing.h"
+#include "replication/log/trim.h"
 
 /* Order of work: leftovers → what the small files say → closed segments, oldest first → the newest
  * one → judgement. A first try trusts indexes and the clean marker (`trust`); whatever contradicts
@@ -633,6 +634,8 @@ int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc)
     r = rc->clean ? 0 : kb_fs_sync_dir(fs, rc->dir);
     if (r == 0)
         r = kb_fs_list(fs, rc->dir, leftover_entry, &left);
+    if (r == 0)
+        r = log_trim_recover(fs, rc->dir);
     if (r == 0)
         r = read_metadata(fs, rc);
     if (r == 0)

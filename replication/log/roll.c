@@ -87,6 +87,7 @@ struct roll_job {
     struct log_job j;
     struct seal seal;
     uint64_t allocate_bytes;
+    struct log_volume_limits limits;
     uint32_t generation;
 };
 
@@ -106,6 +107,9 @@ static int roll_run(struct kb_job *job, struct kb_fs *fs)
         r = seal_write(fs, s);
     if (r < 0)
         return r;
+    /* Retention must be able to roll on a full disk. */
+    if (log_volume_admit(fs, &j->limits, j->allocate_bytes) < 0)
+        j->allocate_bytes = 0;
     r = log_segment_create(fs, s->dir, s->end_offset, j->allocate_bytes);
     if (r == 0)
         r = kb_fs_sync_dir(fs, s->dir);
@@ -191,7 +195,8 @@ static void roll_begin(struct log *log, struct log_step *step)
     seal_take(log, &r->seal, !log_is_strong(log) || log->durable < log->end);
     r->seal.debt = log_journal_debt(log->journal, log->dir);
     r->generation = log->generation;
-    r->allocate_bytes = log->chunk_bytes;
+    r->limits = log_space_limits(log);
+    r->allocate_bytes = log_is_full(log) ? 0 : log->chunk_bytes;
     if (r->allocate_bytes > log->config.segment_bytes)
         r->allocate_bytes = log->config.segment_bytes;
     r->j.job.awaited = true;

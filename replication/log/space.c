@@ -16,6 +16,7 @@ struct space_job {
     uint64_t size;
     uint64_t wanted_size; /* instead of size, if the disk has plenty of space; or 0 */
     uint32_t layout;
+    struct log_volume_limits limits;
 };
 
 static void space_release(struct log_work *work)
@@ -34,7 +35,9 @@ static int space_run(struct kb_job *job, struct kb_fs *fs)
     if (s->wanted_size > s->size && kb_fs_free_bytes(fs, s->dir, &free_bytes) == 0 &&
         free_bytes / PREALLOCATE_FREE_FACTOR >= s->wanted_size)
         s->size = s->wanted_size;
-    int r = kb_fs_open(fs, s->path, KB_FS_WRITE, &fd);
+    int r = log_volume_admit(fs, &s->limits, s->size);
+    if (r == 0)
+        r = kb_fs_open(fs, s->path, KB_FS_WRITE, &fd);
     if (r == 0)
         r = kb_fs_allocate(fs, fd, s->position, s->size);
     (void)kb_fs_close(fs, fd);
@@ -49,11 +52,25 @@ static int space_run(struct kb_job *job, struct kb_fs *fs)
 
 static void space_start(struct log *log, uint64_t size);
 
+struct log_volume_limits log_space_limits(const struct log *log)
+{
+    return log->volume != NULL ? log->volume->limits : (struct log_volume_limits){0};
+}
+
+bool log_volume_is_full(const struct log *log)
+{
+    return log->volume != NULL && log->volume->full;
+}
+
 static void space_retry(void *arg)
 {
     struct log *log = arg;
     if (log->space != LOG_SPACE_FULL || !log_is_open(log) || log->failure != 0)
         return;
+    if (log_volume_is_full(log)) {
+        kb_timer_arm(log->space_timer, LOG_SPACE_RETRY_MS);
+        return;
+    }
     /* A roll or cut under way looks for space by itself. */
     if (log->rolling || log->cutting) {
         log->space = LOG_SPACE_IDLE;
@@ -65,6 +82,9 @@ static void space_retry(void *arg)
 void log_space_full(struct log *log)
 {
     log->space = LOG_SPACE_FULL;
+    /* The other logs stop too: on a copy-on-write file system their reservations are no promise. */
+    if (log_space_limits(log).reserve_bytes != 0)
+        log->volume->full = true;
     if (log->journal != NULL)
         log_journal_pause(log->journal);
     log->chunk_bytes = LOG_CHUNK_MIN;
@@ -125,6 +145,7 @@ static void space_start(struct log *log, uint64_t size)
         log->preallocated = true;
     }
     s->layout = log->layout;
+    s->limits = log_space_limits(log);
     s->j.job.any_order = true; /* it reserves behind all that is written; a cut makes it stale */
     s->j.job.awaited = true;
     if (log->space != LOG_SPACE_FULL)

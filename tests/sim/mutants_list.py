@@ -5,7 +5,8 @@ import re
 SIM = "sim"
 
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + [f"G{n}" for n in range(1, 13)]
+PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + ["P30", "P31"]
+            + [f"G{n}" for n in range(1, 13)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
 
@@ -15,6 +16,17 @@ MUTANTS = []
 def mutant(name, promises, what, killer=SIM, why=""):
     MUTANTS.append({"name": name, "promises": promises.split(), "what": what, "killer": killer, "why": why})
 
+
+# ---- a full disk
+mutant("records-take-reserve", "P30", "records take space without looking at the margin or the reserve")
+mutant("reserve-not-restored", "P31", "a running broker never restores its reserve")
+mutant("full-disk-waits-for-round", "P31", "a full broker waits for the periodic retention check and the deletion delay")
+mutant("full-disk-keeps-segment", "P31", "a full broker removes only whole segments")
+mutant("full-follower-waits", "P31", "a full follower fetches nothing until it has space",
+       "node_full_disk", "a follower's own retention usually frees it as well")
+mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of the segment", "log_trim", "few seeds trim a checked topic")
+mutant("trim-not-synced", "P20", "the copy replaces the segment before it is synced", "log_trim", "few seeds lose power after a trim")
+mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer snapshot", "log_trim", "few seeds truncate a trimmed segment")
 
 # ---- the quorum
 mutant("raft-vote-twice", "R1 R2", "a voter votes for whoever asks, though it has voted in this term")

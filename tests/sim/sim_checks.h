@@ -97,6 +97,8 @@ enum sim_check_id {
     /* Compaction keeps the last value of each key and all offsets, tombstones for their time and no
      * longer, and brings nothing back. */
     SIM_CHECK_P17,
+    SIM_CHECK_P30, /* records take neither the reserve nor the margin of free space */
+    SIM_CHECK_P31, /* full nodes join, and a deletion or retention restores writes within 10 s */
 
     SIM_CHECK_G9,  /* transactional offsets are visible from their commit on, and not before */
     SIM_CHECK_T1,  /* a transaction commits whole or not at all, and only if its producer asks */

@@ -268,6 +268,11 @@ void sim_cluster_damage_vote(struct sim_cluster *c, uint32_t i)
 
 /* ---- the heal ---- */
 
+void sim_cluster_faults_resume(struct sim_cluster *c)
+{
+    c->heal.healed_us = 0;
+}
+
 void sim_cluster_healed(struct sim_cluster *c)
 {
     for (uint32_t i = 0; i < sim_cluster_nodes(c); i++) {

@@ -126,6 +126,8 @@ struct sim_replica_check *sim_cluster_replicas(struct sim_cluster *c);
 
 /* The faults have just ended: R14 and P21 are judged from now on. */
 void sim_cluster_healed(struct sim_cluster *c);
+/* New faults follow, so R14 and P21 are judged no longer. */
+void sim_cluster_faults_resume(struct sim_cluster *c);
 const struct sim_heal_check *sim_cluster_heal(const struct sim_cluster *c);
 /* The run ends: every partition is whole now (P21). */
 void sim_cluster_check_whole(struct sim_cluster *c);

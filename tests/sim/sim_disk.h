@@ -18,6 +18,9 @@ struct sim_disk_settings {
      * systems need space for names and journals, too. Counts down; 0 = none. */
     uint32_t no_space_at;
     bool no_space_to_move; /* so does each rename of a directory */
+    /* Called after kb_fs_allocate has succeeded for a segment of a partition; may be NULL. */
+    void (*on_segment_allocated)(void *arg, struct sim_disk *d);
+    void *on_segment_allocated_arg;
     /* Virtual time of one call, uniform between both. */
     uint32_t write_us_min, write_us_max;
     uint32_t sync_us_min, sync_us_max;

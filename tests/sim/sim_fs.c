@@ -11,6 +11,7 @@ struct kb_fd {
     struct sim_env *env;
     struct sim_inode *inode;
     bool writable;
+    bool segment; /* of a partition */
 };
 
 static struct sim_fs *fs_from(struct kb_fs *fs)
@@ -76,6 +77,9 @@ static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd *
     fd->env = fs_from(fs)->env;
     fd->inode = sim_inode_ref(inode);
     fd->writable = (flags & KB_FS_WRITE) != 0;
+    const char *dot = strrchr(path, '.');
+    fd->segment = fd->writable && dot != NULL && strcmp(dot, ".log") == 0 &&
+                  strstr(path, "__cluster_metadata") == NULL;
     LIST_INSERT_HEAD(&fd->env->fds, fd, link);
     *ret = fd;
     return 0;
@@ -122,8 +126,13 @@ static int fs_truncate(struct kb_fs *fs, struct kb_fd *fd, uint64_t size)
 
 static int fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, uint64_t size)
 {
+    const struct sim_disk_settings *s = sim_disk_settings(disk_of(fs));
     int r = enter_change(fs, 20);
-    return r < 0 ? r : sim_inode_allocate(disk_of(fs), fd->inode, position + size);
+    if (r == 0)
+        r = sim_inode_allocate(disk_of(fs), fd->inode, position + size);
+    if (r == 0 && fd->segment && s->on_segment_allocated != NULL)
+        s->on_segment_allocated(s->on_segment_allocated_arg, disk_of(fs));
+    return r;
 }
 
 static int fs_sync(struct kb_fs *fs, struct kb_fd *fd)

@@ -13,6 +13,7 @@ struct reading {
     struct sim_dir dir;
     const char *from_segment; /* skip those before it; NULL = none */
     uint64_t from_position;   /* in from_segment */
+    int64_t trimmed_below;    /* segments below it wait for their removal */
     bool ended;               /* a bad batch: what follows does not count */
 };
 
@@ -99,6 +100,8 @@ static void read_entry(struct reading *r, const struct sim_dir_entry *e)
     if (dot[1] != 'l' || strcmp(dot, ".log") != 0 || r->ended)
         return;
     int64_t base = offset_of(e->name);
+    if (base < r->trimmed_below)
+        return;
     r->log->first_base = r->log->first_base < 0 ? base : r->log->first_base;
     r->log->last_base = r->log->base = base;
     int order = r->from_segment == NULL ? 1 : strcmp(e->name, r->from_segment);
@@ -124,15 +127,40 @@ static void drop_gone(struct sim_log *l, const struct sim_dir *dir)
     memmove(l->batches, l->batches + gone, l->count * sizeof(l->batches[0]));
 }
 
+/* BASE.trim after BASE.log says that this segment replaces the earlier ones. Returns the base, or
+ * 0. *ret_first is the first segment that counts and has bytes, or NULL. */
+static int64_t find_front(const struct sim_dir *dir, const char **ret_first)
+{
+    const char *segment = NULL;
+    int64_t below = 0;
+    *ret_first = NULL;
+    for (size_t i = 0; i < sim_dir_count(dir); i++) {
+        struct sim_dir_entry e = sim_dir_at(dir, i);
+        const char *dot = strrchr(e.name, '.');
+        if (dot != NULL && strcmp(dot, ".log") == 0 && e.bytes.size > 0) {
+            segment = e.name;
+            *ret_first = *ret_first != NULL ? *ret_first : segment;
+        } else if (dot != NULL && strcmp(dot, ".trim") == 0 && segment != NULL &&
+                   offset_of(segment) == offset_of(e.name)) {
+            *ret_first = segment;
+            below = offset_of(segment);
+        }
+    }
+    return below;
+}
+
 static void read_log(struct sim_log *l, const struct sim_dir *dir)
 {
-    struct reading r = {.log = l, .dir = *dir};
+    const char *first = NULL;
+    struct reading r = {.log = l, .dir = *dir, .trimmed_below = find_front(dir, &first)};
     struct sim_log_batch last;
     if (l->count > 0) {
         last = l->batches[l->count - 1];
         struct kb_view bytes = batch_bytes(&last, dir);
-        if (bytes.size > 0 && batch_crc(bytes.data, bytes.size) == last.crc) {
+        bool same = bytes.size > 0 && batch_crc(bytes.data, bytes.size) == last.crc;
+        if (same)
             drop_gone(l, dir);
+        if (same && first != NULL && strcmp(first, l->batches[0].segment) == 0) {
             l->fresh = l->count;
             r.from_segment = last.segment;
             r.from_position = last.position + last.size;

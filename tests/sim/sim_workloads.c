@@ -2,6 +2,7 @@
 
 #include "proto/base/mem.h"
 #include "tests/sim/sim_admin.h"
+#include "tests/sim/sim_full_disk.h"
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_logins.h"
 #include "tests/sim/sim_membership.h"
@@ -23,6 +24,7 @@ struct sim_workloads {
     uint64_t seed;
     struct sim_workloads_options o;
     struct sim_membership *membership;
+    struct sim_full_disk *full_disk; /* in all seeds */
     struct sim_groups *groups;
     struct sim_admin *admin;
     struct sim_security *security;
@@ -52,6 +54,14 @@ static bool membership_step(struct sim_workloads *w, enum sim_phase phase)
         sim_membership_check(w->membership);
     else if (phase == SIM_PHASE_END)
         w->membership = sim_membership_free(w->membership);
+    return true;
+}
+
+/* Voter changes end by taking nodes away. */
+static bool full_disk_step(struct sim_workloads *w, enum sim_phase phase)
+{
+    if (phase == SIM_PHASE_CHECK_LAST && w->membership == NULL)
+        sim_full_disk_run(w->full_disk, w->o.world, &w->o.client);
     return true;
 }
 
@@ -220,9 +230,9 @@ bool sim_workloads_step(struct sim_workloads *w, enum sim_phase phase)
 {
     typedef bool step_fn(struct sim_workloads *, enum sim_phase);
     /* The order decides what a seed does, so the regression seeds depend on both lists. */
-    static step_fn *const usual[] = {membership_step, groups_step, admin_step,  security_step,
-                                     mixed_step,      txns_step,   shares_step, life_step,
-                                     mover_step,      NULL};
+    static step_fn *const usual[] = {membership_step, groups_step,    admin_step,  security_step,
+                                     mixed_step,      txns_step,      shares_step, life_step,
+                                     mover_step,      full_disk_step, NULL};
     static step_fn *const preparing[] = {groups_step, life_step,  txns_step,
                                          shares_step, mixed_step, NULL};
     for (step_fn *const *step = phase == SIM_PHASE_IS_PREPARED ? preparing : usual; *step != NULL;
@@ -238,6 +248,7 @@ struct sim_workloads *sim_workloads_new(uint64_t seed, struct sim_cluster_option
     struct sim_workloads *w = kb_new(struct sim_workloads);
     w->seed = seed;
     w->membership = sim_membership_new(seed, cluster);
+    w->full_disk = sim_full_disk_new(seed, cluster->checks);
     cluster->offsets_retention_ms = sim_groups_retention_ms(seed);
     cluster->txn_ids_kept_ms = sim_txns_expiration_ms(seed);
     return w;
@@ -246,6 +257,7 @@ struct sim_workloads *sim_workloads_new(uint64_t seed, struct sim_cluster_option
 struct sim_workloads *sim_workloads_free(struct sim_workloads *w)
 {
     (void)sim_groups_free(w->groups);
+    (void)sim_full_disk_free(w->full_disk);
     return kb_free(w);
 }
 
@@ -257,6 +269,7 @@ bool sim_workloads_change_voters(const struct sim_workloads *w)
 void sim_workloads_configure(const struct sim_workloads *w, struct node_config *config)
 {
     sim_mixed_configure(config);
+    sim_full_disk_configure(w->full_disk, config);
     if (sim_shares_wanted(w->seed))
         sim_shares_configure(config);
     if (has_security(w) && config->kvorum_version_max != META_KVORUM_V1)
@@ -272,6 +285,7 @@ void sim_workloads_begin(struct sim_workloads *w, const struct sim_workloads_opt
         .client = o->client, .checks = o->checks, .cluster = o->cluster};
     struct sim_txns_options txns = {
         .client = o->client, .checks = o->checks, .cluster = o->cluster};
+    sim_full_disk_watch(w->full_disk, o->cluster);
     if (sim_groups_wanted(w->seed))
         w->groups = sim_groups_new(o->world, &groups);
     if (sim_txns_wanted(w->seed))

@@ -391,7 +391,7 @@ static bool disk_is_full(const struct node *n)
     const struct node_partition *p = NULL;
     if (!n->lifecycle->epoch_durable && n->lifecycle->epoch_retry_ms != 0)
         return true; /* it stays fenced, so that no log may ever ask for space */
-    if (node_quorum_is_full(n))
+    if (node_quorum_is_full(n) || log_dir_volume(n->dir)->full)
         return true;
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
         if (p->no_space || (p->log != NULL && log_is_full(p->log)))
@@ -418,6 +418,8 @@ static void note_full(struct node *n, bool full, uint64_t stall_ms)
                     n->config.node_id);
     else if (full != n->disk_full)
         kb_log_info("node", "event=disk_has_space node=%d", n->config.node_id);
+    if (n->disk_full && !full)
+        node_fetcher_resume(n);
     n->disk_full = full;
     if (stalled != n->disk_stalled) {
         n->disk_stalled = stalled;

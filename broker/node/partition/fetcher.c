@@ -27,6 +27,7 @@ struct node_fetcher_entry {
     bool report;       /* durable ends to be reported; in the fetcher's list of those */
     uint64_t retry_ms; /* not before; 0 = now */
     uint32_t backoff_ms;
+    bool without_records; /* as the latest request asked */
     int64_t asked_offset; /* where the leader continues, once it has all requests */
     uint64_t asked_in;    /* the number of the latest request that named it */
     struct node_throttle_ticket ticket;
@@ -88,17 +89,28 @@ static void set_report(struct node_fetcher_entry *e, bool report)
 /* ---- requests
  * -------------------------------------------------------------------------------------- */
 
+/* Rule 9.9: a full follower still needs its leader's high watermark and log start offset. */
+static bool can_decline_records(const struct node *n)
+{
+    return meta_kvorum_at_least(n->image, META_KVORUM_V6) && !KB_MUTANT("full-follower-waits");
+}
+
 static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct node_fetcher_entry *e)
 {
     struct node_partition *p = e->partition;
     struct rep_fetch_target t;
     if (!rep_fetch_position(p->rep, &t) || t.leader != e->fetcher->peer->id)
         return NULL;
+    bool without_records = p->node->disk_full && can_decline_records(p->node);
     /* The leader sends no more records until it gets the next position. */
-    size_t allowed = node_throttle_acquire(
-        p->follower_throttled ? p->node->replicas->follower_throttle : NULL, &e->ticket);
-    if (allowed == 0)
+    size_t allowed = without_records
+                         ? 0
+                         : node_throttle_acquire(
+                               p->follower_throttled ? p->node->replicas->follower_throttle : NULL,
+                               &e->ticket);
+    if (allowed == 0 && !without_records)
         return NULL;
+    e->without_records = without_records;
     Kvorum__FetchPartition *q = kb_arena_new(arena, Kvorum__FetchPartition);
     KB_ASSERT(q != NULL);
     kvorum__fetch_partition__init(q);
@@ -369,6 +381,8 @@ static bool entry_append(struct node_fetcher_entry *e)
         int r = log_append_follower(p->log, e->block, e->position, e->size, e->answer.leader_epoch,
                                     LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS | LOG_APPEND_UNCACHED,
                                     &appended);
+        if (r == LOG_APPEND_NO_SPACE && can_decline_records(n))
+            break;
         if (r == LOG_APPEND_BUSY || r == LOG_APPEND_NO_SPACE)
             return false;
         if (r != LOG_APPEND_OK) {
@@ -399,6 +413,7 @@ static void entry_finish(struct node_fetcher_entry *e, int64_t streamed_to)
     struct node_partition *p = e->partition;
     struct rep_effects fx;
     struct rep_answer answer = e->answer;
+    bool declined = e->size > 0 && log_is_full(p->log);
     entry_drop_records(e);
     rep_answer_end(p->rep, &answer, node_now(p->node), &fx);
     if (streamed_to == rep_log_end(p->rep)) {
@@ -408,7 +423,20 @@ static void entry_finish(struct node_fetcher_entry *e, int64_t streamed_to)
     int64_t purged = rep_purged_below(p->rep);
     if (p->dir_log != NULL)
         log_dir_mark_set(p->node->dir, p->dir_log, LOG_DIR_PURGED, purged > 0 ? purged : -1);
+    if (declined) { /* by then the broker knows that its disk is full */
+        fx.flags &= ~(uint32_t)REP_FX_FETCH;
+        entry_due(e, RETRY_MAX_MS);
+    }
     node_partition_run(p, &fx);
+}
+
+void node_fetcher_resume(struct node *n)
+{
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        if (p->fetch_entry != NULL && p->fetch_entry->without_records)
+            entry_due(p->fetch_entry, 0);
+    }
 }
 
 void node_fetcher_space(struct node_partition *p)

@@ -116,7 +116,11 @@ struct node_partition {
     uint64_t compaction_failed_ms;  /* when the last attempt ended without progress, or 0 */
     bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
     uint32_t retention_round;       /* likewise */
-    struct meta_log_config config;  /* the topic's, as of configs_changed == config_seen */
+    struct {
+        bool running;
+        uint64_t began_ms, next_ms;
+    } trim;                        /* trim.c */
+    struct meta_log_config config; /* the topic's, as of configs_changed == config_seen */
     bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */
     uint64_t config_seen;                      /* 0: look it up again */
     UT_hash_handle hh;                         /* by (topic id, index) */
@@ -300,6 +304,8 @@ void node_fetcher_streamed(const struct node_message *msg); /* FetchResponse (ru
 void node_fetcher_link_open(struct node *n, struct node_peer *peer);
 void node_fetcher_link_closed(struct node *n, struct node_peer *peer);
 void node_fetcher_disk(struct node *n); /* n->disk_stalled changed: tell the leaders */
+/* The disk has space again: followers ask for records. */
+void node_fetcher_resume(struct node *n);
 void node_fetcher_free(struct node *n);
 
 /* ---- proposals.c: ISR changes and election requests for the controller ---- */

@@ -99,6 +99,11 @@ void node_verify_note_marker(struct node_partition *p, const struct log_producer
 void node_verify_fail_all(struct node_partition *p);
 /* retention.c: retention and compaction */
 void node_retention_tick(struct node *n, uint64_t now_ms);
+/* The log is about to get this configuration. A shorter retention then applies at once. */
+void node_retention_configure(struct node_partition *p, const struct log_config *config);
+/* trim.c: retention inside a segment, on a full disk */
+void node_trim_next(struct node *n, int64_t wall_ms);
+void node_trim_clear_notice(struct node *n);
 /* p has a new log: a compaction under way is of the former one. */
 void node_retention_forget(struct node_partition *p);
 /* scrub.c: closed segments are read now and then, to find what has gone bad */

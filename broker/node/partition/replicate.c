@@ -91,7 +91,7 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
     if (q->has_leader_log_start) /* what was sent may have been dropped (seed 7622) */
         f->sent_start = q->leader_log_start;
     f->position = q->fetch_offset;
-    f->max_bytes = q->max_bytes > 0 ? q->max_bytes : SIZE_MAX;
+    f->max_bytes = q->has_max_bytes ? q->max_bytes : SIZE_MAX;
     f->fresh = true;
     f->in_flight = false;
     node_follow_ready(f);

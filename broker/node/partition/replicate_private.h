@@ -29,7 +29,7 @@ struct follow {
     struct log_read read;
     struct node_catch_up catch_up;
     struct node_throttle_ticket ticket;
-    size_t max_bytes; /* per read, if the follower throttles itself; otherwise SIZE_MAX */
+    size_t max_bytes; /* per read: the follower's throttle, 0 if its disk is full, or SIZE_MAX */
     bool paused;      /* in the paused list */
     TAILQ_ENTRY(follow) ready_entries, delayed_entries, paused_entries;
     struct follow *next_served;

@@ -397,7 +397,7 @@ static void send_news(struct follow *f, const struct rep_fetch_answer *a)
     bool hw_moved = a->high_watermark > f->sent_hw; /* it may know a higher one than we do */
     if (f->in_flight) /* it would discard a second response to the same position */
         return;
-    if (f->fetch.offset < rep_log_end(f->partition->rep) && read_for(f, a))
+    if (f->max_bytes != 0 && f->fetch.offset < rep_log_end(f->partition->rep) && read_for(f, a))
         return;
     if (a->log_start != f->sent_start || (hw_moved && f->hw_state == HW_DUE))
         take_records(f, a);

@@ -11,6 +11,8 @@
 enum {
     ROUND_TICKS_MS = 100,      /* two ticks: a round is through in half its time */
     RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
+    FULL_PAUSE_MS = 250,       /* between two passes over all logs of a full disk */
+    BUSY_LOGS_PER_TICK = 64,   /* that start to remove segments outside a round */
     WALL_JUMP_MS = 60000,      /* a larger difference to the wall clock is worth a word */
 };
 
@@ -37,6 +39,7 @@ struct node_retention {
     uint32_t round;
     size_t share;      /* logs looked at in one tick; 0: the round is over */
     uint64_t go_on_ms; /* with logs that have more to remove; 0: none */
+    uint64_t full_ms;  /* the next pass over all logs, if the disk is full */
     uint64_t compact_ms;
     struct cleaner *cleaner;
     struct kb_log_rate rate;
@@ -105,11 +108,55 @@ static void retain_share(struct node *n, int64_t wall_ms)
 static void retain_more(struct node *n, int64_t wall_ms)
 {
     struct node_partition *p = NULL;
+    size_t busy = 0;
     n->replicas->retention->go_on_ms = 0;
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-        if (p->retention_goes_on && p->state == NODE_PARTITION_OPEN && !p->leaving)
-            retain(p, wall_ms);
+        if (!p->retention_goes_on || p->state != NODE_PARTITION_OPEN || p->leaving)
+            continue;
+        if (busy == BUSY_LOGS_PER_TICK) {
+            n->replicas->retention->go_on_ms = node_now(n);
+            return;
+        }
+        retain(p, wall_ms);
+        busy += p->retention_goes_on;
     }
+}
+
+static bool is_lower(int64_t limit, int64_t before)
+{
+    return limit >= 0 && (before < 0 || limit < before);
+}
+
+/* Not at a start, when each log exchanges the defaults for its topic's settings: the first round
+ * waits, so that a wrong clock can be corrected. */
+void node_retention_configure(struct node_partition *p, const struct log_config *config)
+{
+    const struct log_config *old = log_get_config(p->log);
+    bool shorter = !old->cleanup_delete || is_lower(config->retention_ms, old->retention_ms) ||
+                   is_lower(config->retention_bytes, old->retention_bytes);
+    if (!shorter || !config->cleanup_delete || !p->node->caught_up)
+        return;
+    p->retention_goes_on = true;
+    p->trim.next_ms = 0;
+    retention_of(p->node)->go_on_ms = node_now(p->node);
+}
+
+/* Rule 9.8: a full broker does not wait for the round or for file.delete.delay.ms. */
+static void make_room(struct node *n, uint64_t now_ms)
+{
+    struct node_retention *t = n->replicas->retention;
+    if (now_ms < t->full_ms || KB_MUTANT("full-disk-waits-for-round"))
+        return;
+    t->full_ms = now_ms + FULL_PAUSE_MS;
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        p->retention_goes_on = true;
+        if (p->state == NODE_PARTITION_OPEN)
+            log_purge_deleted(p->log);
+    }
+    retain_more(n, old_wall_ms(n));
+    if (!KB_MUTANT("full-disk-keeps-segment"))
+        node_trim_next(n, old_wall_ms(n));
 }
 
 /* ---- compaction
@@ -391,6 +438,7 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
         .hash_seed = {kb_env_random_u64(n->env), kb_env_random_u64(n->env)},
         .epochs = &c->epochs,
         .gaps_below = log_gaps_below(p->log),
+        .limits = log_dir_volume(n->dir)->limits,
     };
     n->replicas->retention->cleaner = c;
     kb_env_job(n->env, &c->job);
@@ -438,6 +486,10 @@ static void clean_if_due(struct node *n, uint64_t now_ms)
         t->round++;
         t->share = node_partitions_count(n) / ticks + 1;
     }
+    if (n->disk_full)
+        make_room(n, now_ms);
+    else
+        node_trim_clear_notice(n);
     if (t->share > 0)
         retain_share(n, old_wall_ms(n));
     if (t->go_on_ms != 0 && now_ms >= t->go_on_ms)

@@ -166,8 +166,7 @@ struct node_quorum {
     bool stall_told;
     void (*closed)(struct node *);
     uint64_t close_deadline_ms;
-    bool reserve_asked; /* given up, and not there again */
-    uint64_t reserve_check_ms;
+    bool reserve_asked;              /* given up, and not there again */
     uint64_t vote_newest;            /* sequence of the newest vote on its way to the disk */
     uint64_t hard_term, term_saved;  /* of the newest vote, and of the file */
     struct quorum_job *vote_waiting; /* met a full disk: again at vote_retry_ms */
@@ -205,8 +204,7 @@ void quorum_save_hard(struct node_quorum *q, const struct raft_hard_state *hard,
 void quorum_load(struct node_quorum *q); /* the start's job; then quorum_loaded */
 void quorum_loaded(struct node_quorum *q, int result, enum quorum_vote_state vote);
 void quorum_snapshot_if_due(struct node_quorum *q);
-/* The reserve is given up for `what`; quorum_space_tick makes it again and repeats a vote's write.
- */
+/* The reserve is released for `what`. quorum_space_tick repeats a vote's write. */
 void quorum_no_space(struct node_quorum *q, const char *what);
 void quorum_space_tick(struct node_quorum *q, uint64_t now_ms);
 void quorum_take_chunk(struct node_quorum *q, const struct raft_message *m, struct kb_view chunk);

@@ -2,8 +2,6 @@
 #include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
 
-enum { RESERVE_CHECK_MS = 5000 };
-
 static struct quorum_job *job_new(struct node_quorum *q,
                                   int (*run)(struct kb_job *, struct kb_fs *),
                                   void (*done)(struct kb_job *, int))
@@ -96,7 +94,6 @@ static void vote_again(struct quorum_job *j)
 void quorum_no_space(struct node_quorum *q, const char *what)
 {
     q->reserve_asked = true;
-    q->reserve_check_ms = node_now(q->node) + RESERVE_CHECK_MS;
     kb_log_error("quorum", "event=no_space what=%s action=%s", what,
                  q->node->config.reserve_bytes != 0 ? "reserve_released" : "wait");
 }
@@ -107,15 +104,6 @@ bool node_quorum_is_full(const struct node *n)
     if (q == NULL)
         return false;
     return q->vote_full || q->unplaced_ms != 0 || (!TAILQ_EMPTY(&q->ops) && log_is_full(q->log));
-}
-
-static void reserve_restored(void *arg, int result)
-{
-    struct node_quorum *q = arg;
-    if (result < 0) /* still short of space */
-        return;
-    q->reserve_asked = false;
-    kb_log_info("quorum", "event=reserve_restored");
 }
 
 static void incoming_failed(struct node_quorum *q, struct raft_position position)
@@ -135,11 +123,8 @@ void quorum_space_tick(struct node_quorum *q, uint64_t now_ms)
         q->unplaced_ms = 0;
         incoming_failed(q, q->unplaced);
     }
-    if (q->reserve_asked && q->node->config.reserve_bytes != 0 && !q->stopping &&
-        now_ms >= q->reserve_check_ms) {
-        q->reserve_check_ms = now_ms + RESERVE_CHECK_MS;
-        log_dir_reserve_restore(q->node->dir, reserve_restored, q);
-    }
+    if (log_dir_reserve_present(q->node->dir))
+        q->reserve_asked = false;
 }
 
 void quorum_save_hard(struct node_quorum *q, const struct raft_hard_state *hard, uint64_t sequence)

@@ -402,6 +402,7 @@ static const struct kb_fs_ops ops = {
     .list = fs_list,
     .free_bytes = fs_free_bytes,
     .volume = fs_volume,
+    .reclaim = srv_volume_reclaim,
     .wall_ms = fs_wall_ms,
     .now_ms = fs_now_ms,
 };

@@ -75,3 +75,16 @@ int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
     }
     return r;
 }
+
+/* Btrfs frees extents when it commits a transaction, which an fsync does not force. */
+void srv_volume_reclaim(const char *path)
+{
+    struct statfs st;
+    if (statfs(path, &st) < 0 || (unsigned long)st.f_type != BTRFS_SUPER_MAGIC)
+        return;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)syncfs(fd); /* each file reports its own write errors to its own sync */
+    (void)close(fd);
+}

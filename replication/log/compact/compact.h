@@ -8,6 +8,7 @@
 #include "proto/base/env.h"
 #include "replication/log/format/epochs.h"
 #include "replication/log/format/producers.h"
+#include "replication/log/format/volume.h"
 
 /* Compaction of closed segments: the last value of each key stays. Two layers:
  *   - log_compact_run: the work itself, inside a background job, over files nobody writes any more;
@@ -78,6 +79,7 @@ struct log_compact_input {
     /* What proves offsets and epochs (scan.h); NULL: nothing does. */
     const struct log_epochs *epochs;
     int64_t gaps_below;
+    struct log_volume_limits limits; /* the output stays within them */
 };
 
 /* Neighbouring segments that one new segment replaces. */

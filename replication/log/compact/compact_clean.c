@@ -45,7 +45,9 @@ static int flush(struct compact_cleaner *cl)
     if (cl->pending.size == 0)
         return 0;
     uint64_t at = cl->position - cl->pending.size;
-    int r = compact_wrote(c, kb_fs_pwrite(c->fs, cl->fd, cl->pending.data, cl->pending.size, at));
+    int r = log_volume_admit_cleanup(c->fs, &c->in->limits, cl->pending.size);
+    if (r == 0)
+        r = compact_wrote(c, kb_fs_pwrite(c->fs, cl->fd, cl->pending.data, cl->pending.size, at));
     c->result->bytes_written += cl->pending.size;
     cl->pending.size = 0;
     return r;

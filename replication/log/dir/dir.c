@@ -211,63 +211,6 @@ struct log_journal *log_dir_journal(struct log_dir *dir)
     return dir->journal;
 }
 
-/* ---- space ---- */
-
-static int release_run(struct dir_op *op, struct kb_fs *fs)
-{
-    int r = kb_fs_unlink(fs, op->path);
-    return r == -KB_ENOENT ? 0 : r;
-}
-
-static void release_settle(struct dir_op *op, int result)
-{
-    if (result == 0)
-        op->dir->reserve_present = false;
-}
-
-void log_dir_reserve_release(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
-{
-    struct dir_op *op = dir_op_new(dir, DIR_FILE_RESERVE, release_run, fn, arg);
-    op->path = dir_join(dir->path, DIR_FILE_RESERVE);
-    op->settle = release_settle;
-    dir_op_submit(op);
-}
-
-static int restore_run(struct dir_op *op, struct kb_fs *fs)
-{
-    struct kb_fs_stat st;
-    uint64_t space = 0;
-    int r = kb_fs_stat(fs, op->path, &st);
-    if (r < 0 || st.type != KB_FS_NONE || op->size_bytes == 0)
-        return r;
-    /* As much again must stay, or it would be asked for at once. */
-    r = kb_fs_free_bytes(fs, op->parent, &space);
-    if (r == 0 && space < 2 * op->size_bytes)
-        r = -KB_ENOSPC;
-    return r < 0 ? r : dir_reserve_make(fs, op->path, op->size_bytes);
-}
-
-static void restore_settle(struct dir_op *op, int result)
-{
-    if (result == 0)
-        op->dir->reserve_present = true;
-}
-
-void log_dir_reserve_restore(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
-{
-    struct dir_op *op = dir_op_new(dir, DIR_FILE_RESERVE, restore_run, fn, arg);
-    op->path = dir_join(dir->path, DIR_FILE_RESERVE);
-    op->parent = kb_strdup(dir->path);
-    op->size_bytes = dir->reserve_bytes;
-    op->settle = restore_settle;
-    dir_op_submit(op);
-}
-
-bool log_dir_reserve_present(const struct log_dir *dir)
-{
-    return dir->reserve_present;
-}
-
 /* ---- stop ---- */
 
 /* The marker is the very last write (8.5); the lock goes even if there may be no marker. */
@@ -332,7 +275,7 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
 {
     dir->meta = s->meta;
     dir->state = s->state;
-    dir->reserve_present = s->reserve_present;
+    dir_space_adopt(dir, &s->space);
     for (size_t i = 0; i < s->log_count; i++)
         logs[i] = (struct log_dir_found_log){
             .topic = s->logs[i].topic,
@@ -359,7 +302,7 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
         .creations_index = s->state.creations_index,
         .logs = logs,
         .log_count = s->log_count,
-        .reserve_missing = dir->reserve_bytes != 0 && !s->reserve_present,
+        .reserve_missing = s->reserve_bytes != 0 && !s->space.reserve_present,
     };
 }
 
@@ -396,7 +339,7 @@ struct log_dir *log_dir_open(struct kb_env *env, const struct log_dir_options *o
     dir->env = env;
     dir->path = kb_strdup(options->path);
     dir->boot_id = kb_strdup(options->boot_id != NULL ? options->boot_id : "");
-    dir->reserve_bytes = options->reserve_bytes;
+    dir->space.volume.limits = (struct log_volume_limits){dir->path, options->reserve_bytes};
     dir->interval_ms = options->checkpoint_interval_ms;
     dir->on_failed = options->on_failed;
     dir->on_failed_arg = options->arg;

@@ -8,6 +8,7 @@
 #include "proto/base/env.h"
 #include "proto/base/uuid.h"
 #include "replication/log/journal/journal.h"
+#include "replication/log/format/volume.h"
 
 /* A data directory (one entry of log.dirs): its lock, identity and clean marker, the offsets each
  * log persists (checkpoints), and its list of logs. Owned by the state loop.
@@ -167,8 +168,11 @@ void log_dir_enable_journal(struct log_dir *dir);
 
 /* Give the reserve back to the volume (the Raft side met ENOSPC). 0 to fn also when it was gone. */
 void log_dir_reserve_release(struct log_dir *dir, log_dir_done_fn *fn, void *arg);
-/* Make it again. -KB_ENOSPC to fn when space is still short. */
-void log_dir_reserve_restore(struct log_dir *dir, log_dir_done_fn *fn, void *arg);
+/* Call it every tick. It measures the volume when that is due, and releases or restores the
+ * reserve. */
+void log_dir_space_tick(struct log_dir *dir, uint64_t now_ms);
+/* For log_options; owned by the directory. */
+struct log_volume *log_dir_volume(struct log_dir *dir);
 bool log_dir_reserve_present(const struct log_dir *dir);
 
 /* ---- logs leave ---- */

@@ -13,7 +13,6 @@
 #define DIR_FILE_META "meta.properties"
 #define DIR_FILE_STATE "kvorum.state"
 #define DIR_FILE_MARKER ".kafka_cleanshutdown"
-#define DIR_FILE_RESERVE "kvorum.reserve"
 #define DIR_SUFFIX_STRAY "-stray"
 #define DIR_STRAY_HINT                                                                             \
     "kept until you remove it, which you may while the broker runs; it may be the last copy of "   \
@@ -54,7 +53,8 @@ struct dir_start {
 
     struct dir_meta meta;
     struct dir_state state;
-    bool fresh, clean, reserve_present, has_journal;
+    struct log_volume_check space;
+    bool fresh, clean, has_journal;
     bool repaired; /* meta.properties was damaged and has been written again from its copy */
     int64_t clean_broker_epoch;
     char *reason; /* on failure */
@@ -90,8 +90,5 @@ int dir_log_remove_in_place(struct kb_fs *fs, const char *path);
 
 /* Of the files in a log's directory; for people, so what cannot be looked at counts as nothing. */
 uint64_t dir_log_bytes(struct kb_fs *fs, const char *path);
-
-/* 0, -KB_ENOSPC, … ; whole or not there. */
-int dir_reserve_make(struct kb_fs *fs, const char *path, uint64_t size_bytes);
 
 #endif

@@ -17,7 +17,6 @@ struct dir_op {
     char *path, *to;
     char *parent; /* directory to sync after a rename */
     struct kb_buf data;
-    uint64_t size_bytes;
     int result; /* what refuse_run answers; farewell_run: the error that forbids the marker */
     bool sole;  /* the end of log_dir_close: runs though the directory has failed */
     bool moves; /* renames the directory of a log */
@@ -47,11 +46,26 @@ struct dir_checkpoint {
     struct dir_waiter_list ready; /* being told */
 };
 
+struct dir_space {
+    struct log_volume volume;
+    bool reserve_present;
+    bool checking;
+    uint64_t releases;   /* how many were asked for or completed */
+    uint64_t checked_ms; /* the last measurement */
+    uint64_t restore_ms; /* the reserve is not restored before then */
+    uint64_t reclaim_ms;
+    struct {
+        struct log_volume_check check;
+        uint64_t releases;
+        bool reclaim;
+    } job; /* belongs to the worker while `checking` */
+};
+
 struct log_dir {
     struct kb_env *env;
     char *path;
     char *boot_id;
-    uint64_t reserve_bytes;
+    struct dir_space space;
     uint64_t interval_ms;
     void (*on_failed)(void *arg, int result, const char *what);
     void *on_failed_arg;
@@ -62,9 +76,8 @@ struct log_dir {
     struct dir_state state;
     struct log_journal *journal;
     uint64_t journal_retry_ms; /* no attempt to enable it before then */
-    bool reserve_present;
-    int failed;               /* first final error */
-    struct log_dir_log *logs; /* uthash by name */
+    int failed;                /* first final error */
+    struct log_dir_log *logs;  /* uthash by name */
     struct dir_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
     uint64_t last_checkpoint_ms;
     struct dir_op_list ops;    /* in flight, in order */
@@ -87,6 +100,8 @@ void dir_op_submit(struct dir_op *op);
 void dir_op_submit_background(struct dir_op *op);
 /* The work of an operation that replaces the file at its path by its data. */
 int dir_op_replace(struct dir_op *op, struct kb_fs *fs);
+
+void dir_space_adopt(struct log_dir *dir, const struct log_volume_check *check);
 
 void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark);
 /* Notes that the checkpoint file has a line that is no longer valid. */

@@ -340,54 +340,13 @@ static void tell_strays(const struct dir_start *s, struct kb_fs *fs)
 
 /* ---- the reserve ---- */
 
-static int fill_zeros(struct kb_fs *fs, struct kb_fd *fd, uint64_t size_bytes)
+/* A full disk is a state, not a failure (9.3). */
+static int check_space(struct dir_start *s, struct kb_fs *fs, bool may_restore)
 {
-    enum { PIECE = 64 << 10 };
-    uint8_t *zeros = kb_alloc(PIECE);
-    int r = 0;
-    for (uint64_t at = 0; at < size_bytes && r == 0; at += PIECE) {
-        uint64_t left = size_bytes - at;
-        r = kb_fs_pwrite(fs, fd, zeros, left < PIECE ? (size_t)left : PIECE, at);
-    }
-    (void)kb_free(zeros);
-    return r;
-}
-
-int dir_reserve_make(struct kb_fs *fs, const char *path, uint64_t size_bytes)
-{
-    struct kb_fd *fd = NULL;
-    char *tmp = kb_asprintf("%s.tmp", path);
-    int r = kb_fs_open(fs, tmp, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
-    if (r < 0)
-        goto out;
-    r = kb_fs_allocate(fs, fd, 0, size_bytes);
-    if (r == -KB_EUNSUPPORTED)
-        r = fill_zeros(fs, fd, size_bytes);
-    if (r == 0)
-        r = kb_fs_sync(fs, fd);
-    (void)kb_fs_close(fs, fd);
-    if (r == 0)
-        r = kb_fs_rename(fs, tmp, path);
-    if (r < 0)
-        (void)kb_fs_unlink(fs, tmp);
-out:
-    (void)kb_free(tmp);
-    return r;
-}
-
-static int check_reserve(struct dir_start *s, struct kb_fs *fs)
-{
-    struct kb_fs_stat st;
-    char *path = dir_join(s->path, DIR_FILE_RESERVE);
-    int r = kb_fs_stat(fs, path, &st);
-    if (r == 0 && s->reserve_bytes == 0 && st.type == KB_FS_FILE)
-        r = kb_fs_unlink(fs, path);
-    else if (r == 0 && s->reserve_bytes != 0 && st.type == KB_FS_NONE)
-        r = dir_reserve_make(fs, path, s->reserve_bytes);
-    (void)kb_free(path);
-    s->reserve_present = r == 0 && s->reserve_bytes != 0;
-    /* A full disk is a state, not a failure (9.3). */
-    return r < 0 && r != -KB_ENOSPC ? dir_start_fail(s, r, "the reserve file cannot be made") : 0;
+    const struct log_volume_limits limits = {s->path, s->reserve_bytes};
+    s->space = (struct log_volume_check){.was_full = true, .may_restore = may_restore};
+    int r = log_volume_check(fs, &limits, &s->space);
+    return r < 0 ? dir_start_fail(s, r, "the reserve file cannot be made") : 0;
 }
 
 /* ---- the journal ---- */
@@ -401,7 +360,7 @@ static int replay_journal(struct dir_start *s, struct kb_fs *fs)
             names[count++] = kb_asprintf("%s-%d", s->logs[i].topic, s->logs[i].partition);
     int r = log_journal_replay(fs, s->path, names, count);
     if (r == -KB_ENOSPC) { /* a power loss can undo the space reservations of segments */
-        char *reserve = dir_join(s->path, DIR_FILE_RESERVE);
+        char *reserve = dir_join(s->path, LOG_FILE_RESERVE);
         if (kb_fs_unlink(fs, reserve) == 0)
             r = log_journal_replay(fs, s->path, names, count);
         (void)kb_free(reserve);
@@ -432,6 +391,8 @@ int dir_start_run(struct dir_start *s, struct kb_fs *fs)
         r = load_meta(s, fs);
     if (r == 0) /* a refused start leaves what it refused as it was */
         r = take_marker(s, fs);
+    if (r == 0) /* a copy-on-write file system needs space even to overwrite */
+        r = check_space(s, fs, false);
     if (r == 0)
         r = sync_names(s, fs);
     if (r == 0)
@@ -443,7 +404,7 @@ int dir_start_run(struct dir_start *s, struct kb_fs *fs)
     if (r == 0 && s->has_journal)
         r = replay_journal(s, fs);
     if (r == 0)
-        r = check_reserve(s, fs);
+        r = check_space(s, fs, true);
     if (r < 0 && r != -KB_EBUSY) {
         char *path = dir_join(s->path, DIR_FILE_LOCK);
         kb_fs_unlock(fs, path);

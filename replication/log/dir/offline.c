@@ -111,7 +111,7 @@ int log_dir_offline_remove_log(struct kb_fs *fs, const char *path)
 
 int log_dir_offline_release_reserve(struct kb_fs *fs, const char *root)
 {
-    char *path = dir_join(root, DIR_FILE_RESERVE);
+    char *path = dir_join(root, LOG_FILE_RESERVE);
     int r = kb_fs_unlink(fs, path);
     (void)kb_free(path);
     return r;

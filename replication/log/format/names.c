@@ -25,8 +25,8 @@ static bool is_final_or_tmp(const char *rest)
 
 static bool is_segment_suffix(const char *suffix)
 {
-    static const char *const kinds[] = {".log",      ".index",    ".timeindex",
-                                        ".txnindex", ".snapshot", NULL};
+    static const char *const kinds[] = {".log",      ".index", ".timeindex", ".txnindex",
+                                        ".snapshot", ".trim",  NULL};
     const char *rest = skip_any(suffix, kinds);
     if (rest == NULL)
         return false;

@@ -556,39 +556,60 @@ START_TEST(set_aside__keeps_and_delete__removes)
 }
 END_TEST
 
+/* Leave this much free, and let the directory notice. */
+static void leave_free(struct life *l, uint64_t bytes)
+{
+    struct sim_disk *d = sim_host_disk(l->host);
+    sim_disk_settings(d)->capacity_bytes = sim_disk_used_bytes(d) + bytes;
+    for (int i = 0; i < 60; i++) {
+        log_dir_space_tick(l->dir, kb_env_now_ms(sim_env_kb(l->env)));
+        sim_world_run_for(l->world, 50);
+    }
+}
+
+/* The reserve has 40,000 bytes, and its margin 10,000. */
 START_TEST(reserve__gives_space_back_and_takes_it_again)
+{
+    static const uint8_t others[200000];
+    static const struct {
+        uint64_t free_bytes;
+        bool present, full;
+    } steps[] = {{10000, true, false}, {9999, true, true},  {14999, true, true},
+                 {15000, true, false}, {5000, true, true},  {4999, false, true},
+                 {54999, false, true}, {55000, true, false}};
+    struct life l;
+    life_init(&l, 12);
+    l.options.reserve_bytes = 40000;
+    sim_disk_settings(sim_host_disk(l.host))->no_allocate = true;
+    ck_assert(life_open(&l));
+    sim_disk_put(sim_host_disk(l.host), "/others", others, sizeof(others));
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        leave_free(&l, steps[i].free_bytes);
+        ck_assert_msg(log_dir_reserve_present(l.dir) == steps[i].present, "step %zu", i);
+        ck_assert_msg(log_dir_volume(l.dir)->full == steps[i].full, "step %zu", i);
+    }
+    struct answer a = {0};
+    log_dir_reserve_release(l.dir, on_done, &a);
+    ck_assert(log_dir_volume(l.dir)->full);
+    ck_assert(wait_for(&l, &a) && a.result == 0);
+    /* A crash has interrupted an attempt to restore it. */
+    sim_disk_put(sim_host_disk(l.host), "/data/kvorum/" LOG_FILE_RESERVE ".tmp", others, 40000);
+    leave_free(&l, 15000);
+    ck_assert(log_dir_reserve_present(l.dir) && !log_dir_volume(l.dir)->full);
+    ck_assert_int_eq(l.failures, 0);
+    life_release(&l);
+}
+END_TEST
+
+START_TEST(reserve__takes_a_quarter_of_a_small_volume)
 {
     struct life l;
     life_init(&l, 12);
-    struct sim_disk_settings *s = sim_disk_settings(sim_host_disk(l.host));
-    l.options.reserve_bytes = 100000;
-    s->no_allocate = true;
-    s->capacity_bytes = 110000;
+    l.options.reserve_bytes = LOG_DIR_RESERVE_BYTES;
+    sim_disk_settings(sim_host_disk(l.host))->capacity_bytes = 400000;
     ck_assert(life_open(&l));
-    ck_assert(log_dir_reserve_present(l.dir));
-    struct answer a = {0};
-    uint8_t *junk = kb_alloc(50000);
-    log_dir_write_file(l.dir, "junk", junk, 50000, on_done, &a);
-    ck_assert(wait_for(&l, &a));
-    ck_assert_int_eq(a.result, -KB_ENOSPC);
-    a.came = false;
-    log_dir_reserve_release(l.dir, on_done, &a);
-    ck_assert(wait_for(&l, &a) && a.result == 0);
-    ck_assert(!log_dir_reserve_present(l.dir));
-    a.came = false;
-    log_dir_write_file(l.dir, "junk", junk, 50000, on_done, &a);
-    ck_assert(wait_for(&l, &a) && a.result == 0);
-    a.came = false;
-    log_dir_reserve_restore(l.dir, on_done, &a);
-    ck_assert(wait_for(&l, &a));
-    ck_assert_int_eq(a.result, -KB_ENOSPC);
-    s->capacity_bytes = 1000000;
-    a.came = false;
-    log_dir_reserve_restore(l.dir, on_done, &a);
-    ck_assert(wait_for(&l, &a) && a.result == 0);
-    ck_assert(log_dir_reserve_present(l.dir));
-    ck_assert_int_eq(l.failures, 0);
-    kb_free(junk);
+    ck_assert(log_dir_reserve_present(l.dir) && !log_dir_volume(l.dir)->full);
+    ck_assert_uint_eq(sim_disk_used_bytes(sim_host_disk(l.host)) / 10000, 10);
     life_release(&l);
 }
 END_TEST
@@ -797,6 +818,7 @@ UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
           open__after_an_earlier_version_believes_no_gaps,
           open__makes_durable_what_a_killed_life_has_made, open__makes_its_own_name_durable,
           set_aside__keeps_and_delete__removes, reserve__gives_space_back_and_takes_it_again,
-          failure__is_final_and_leaves_no_marker, close__waits_for_what_is_under_way,
-          open__says_who_is_in_the_way, life__survives_a_crash_at_each_file_call,
+          reserve__takes_a_quarter_of_a_small_volume, failure__is_final_and_leaves_no_marker,
+          close__waits_for_what_is_under_way, open__says_who_is_in_the_way,
+          life__survives_a_crash_at_each_file_call,
           delete__interrupted_on_a_full_disk_leaves_no_partial_log)

@@ -63,6 +63,37 @@ START_TEST(follower__full_holds_no_write_back)
 }
 END_TEST
 
+static uint32_t full_node;
+
+static bool has_space(struct scenario *s)
+{
+    return !sim_cluster_node(s->cluster, full_node)->disk_full;
+}
+
+/* 9.9: only the leader can tell it that its records are deleted. */
+START_TEST(follower__full_follows_the_log_start)
+{
+    struct scenario s;
+    setup(&s, 1);
+    full_node = scenario_bystander(&s);
+    for (int i = 0; i < 60; i++)
+        ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    fill(&s, full_node);
+    for (int i = 0; i < 5; i++)
+        ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    scenario_run_for(&s, 3000);
+    ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    ck_assert(!has_space(&s) && !scenario_isr_full(&s));
+    struct kw_delete_records_request_partition partition = {.offset = 58};
+    struct kw_delete_records_request_topic topic = {
+        .name = KW_STR("orders"), .partitions = &partition, .partitions_count = 1};
+    struct kw_delete_records_request rq = {.topics = &topic, .topics_count = 1, .timeout_ms = 1000};
+    ck_assert(scenario_call(&s, scenario_leader(&s), KW_API_DELETE_RECORDS, &rq, NULL, NULL));
+    scenario_until(&s, running_in_sync, 10000, "the follower has space and is back in the ISR");
+    scenario_end(&s);
+}
+END_TEST
+
 static uint32_t old_leader;
 
 static bool led_by_another(struct scenario *s)
@@ -121,7 +152,7 @@ START_TEST(controller__full_makes_way)
             scenario_run_for(&s, 3000);
             relieve(&s, (uint32_t)old);
             scenario_until(&s, running_in_sync, 60000, "the former controller is back");
-            scenario_run_for(&s, 6000); /* the reserve is looked for every 5 s */
+            scenario_run_for(&s, 6000); /* the reserve is restored */
         }
         scenario_end(&s);
     }
@@ -229,6 +260,11 @@ static int64_t metadata_end(struct scenario *s)
     return n->state != NODE_STARTING ? log_end_offset(n->quorum->log) : -1;
 }
 
+static void without_reserve(uint32_t node, struct node_config *config)
+{
+    config->reserve_bytes = 0;
+}
+
 /* The metadata log has had the last space. The broker registers, cannot write its epoch and stays
  * fenced (8.4). Nothing but its own retention can make room. */
 START_TEST(restart__on_a_full_disk_gets_space_from_retention)
@@ -243,6 +279,7 @@ START_TEST(restart__on_a_full_disk_gets_space_from_retention)
         ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
     scenario_run_for(&s, 2500);
     int64_t end = metadata_end(&s);
+    s.adjust = without_reserve;
     sim_cluster_kill(s.cluster, 0, false);
     scenario_run_for(&s, 500);
     struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, 0));
@@ -412,7 +449,8 @@ START_TEST(stray__keeps_its_place_until_there_is_space)
 }
 END_TEST
 
-UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back, leader__full_refuses_and_hands_over,
+UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back,
+          follower__full_follows_the_log_start, leader__full_refuses_and_hands_over,
           controller__full_makes_way, restart__on_a_full_disk_then_space,
           creation__without_space_leaves_no_segment_to_the_next_start,
           reset__cut_short_goes_on_with_space, restart__on_a_full_disk_gets_space_from_retention,

@@ -1,0 +1,83 @@
+/* Chooses the log whose first segment a full broker trims next (rule 9.8). */
+#include "replication/log/trim.h"
+#include "broker/node/base/notices.h"
+#include "broker/node/partition/private.h"
+
+enum {
+    PAUSE_MS = 1000,
+    PAUSE_FACTOR = 4, /* a trim that freed nothing may have read a whole segment */
+};
+#define NOTICE_KEY "retention:no_room"
+
+static bool may_trim(const struct node_partition *p)
+{
+    return p->state == NODE_PARTITION_OPEN && !p->leaving && rep_state(p->rep) != REP_TRUNCATING;
+}
+
+/* An unclean election may have lowered the high watermark since the trim began. */
+static void on_expired(struct log *log, void *user, int64_t offset)
+{
+    struct node_partition *p = user;
+    if (!may_trim(p) || offset > node_partition_last_stable(p) || offset <= log_start_offset(log))
+        return;
+    log_set_start_offset(log, offset);
+    node_partition_start_moved(p);
+}
+
+static void report_no_room(const struct node_partition *p)
+{
+    if (node_notice_set(p->node, NOTICE_KEY, NODE_NOTICE_WARNING,
+                        "retention cannot free the oldest segment of %s-%d, because there is no "
+                        "space to copy the records that must stay. Shorten the retention further, "
+                        "or delete the topic.",
+                        p->topic, p->index))
+        kb_log_warn("retention", "event=trim_no_room tp=%s-%d", p->topic, p->index);
+}
+
+static void on_done(struct log *log, void *user, int result)
+{
+    struct node_partition *p = user;
+    uint64_t now_ms = node_now(p->node);
+    KB_ASSERT(p->trim.running);
+    p->trim.running = false;
+    if (result != LOG_TRIM_DONE)
+        p->trim.next_ms = now_ms + PAUSE_MS + PAUSE_FACTOR * (now_ms - p->trim.began_ms);
+    if (result == LOG_TRIM_NO_ROOM)
+        report_no_room(p);
+}
+
+/* One at a time, because they share the free space; the largest gain first. */
+void node_trim_next(struct node *n, int64_t wall_ms)
+{
+    struct node_partition *best = NULL;
+    uint64_t best_bytes = 0;
+    uint64_t now_ms = node_now(n);
+    if (!meta_kvorum_at_least(n->image, META_KVORUM_V6))
+        return;
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        if (p->trim.running)
+            return;
+        if (!may_trim(p) || now_ms < p->trim.next_ms)
+            continue;
+        uint64_t bytes = log_trim_estimate(p->log, wall_ms, node_partition_last_stable(p));
+        if (bytes > best_bytes) {
+            best = p;
+            best_bytes = bytes;
+        }
+    }
+    if (best == NULL)
+        return;
+    best->trim.running = true;
+    best->trim.began_ms = now_ms;
+    log_trim(best->log, &(struct log_trim){.wall_ms = wall_ms,
+                                           .bound = node_partition_last_stable(best),
+                                           .on_expired = on_expired,
+                                           .done = on_done,
+                                           .user = best});
+}
+
+void node_trim_clear_notice(struct node *n)
+{
+    (void)node_notice_clear(n, NOTICE_KEY);
+}

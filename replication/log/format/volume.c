@@ -1,0 +1,182 @@
+/* The reserve file and the margin of free space (rule 9.7). */
+#include "replication/log/format/volume.h"
+
+#include "proto/base/assert.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+
+enum {
+    RESERVES_PER_VOLUME_MIN = 4, /* or a small volume would have no space for records */
+    MARGINS_PER_RESERVE = 4,
+    ZEROS_BYTES = 64 << 10,
+};
+
+struct measurement {
+    uint64_t total_bytes;
+    uint64_t free_bytes;
+    uint64_t reserve_bytes; /* capped */
+    uint64_t margin_bytes;
+    bool reserve_present;
+};
+
+static char *reserve_path(const struct log_volume_limits *limits, const char *suffix)
+{
+    return kb_asprintf("%s/" LOG_FILE_RESERVE "%s", limits->root, suffix);
+}
+
+/* The file is looked up last: the space of a concurrent release is then never taken for free. */
+static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
+                   struct measurement *ret)
+{
+    struct kb_fs_volume volume = {0};
+    struct kb_fs_stat st = {0};
+    char *path = reserve_path(limits, "");
+    int r = kb_fs_volume(fs, limits->root, &volume);
+    if (r == 0)
+        r = kb_fs_stat(fs, path, &st);
+    (void)kb_free(volume.path);
+    (void)kb_free(path);
+    uint64_t cap = volume.total_bytes / RESERVES_PER_VOLUME_MIN;
+    uint64_t reserve_bytes = limits->reserve_bytes < cap ? limits->reserve_bytes : cap;
+    *ret = (struct measurement){.total_bytes = volume.total_bytes,
+                                .free_bytes = volume.free_bytes,
+                                .reserve_bytes = reserve_bytes,
+                                .margin_bytes = reserve_bytes / MARGINS_PER_RESERVE,
+                                .reserve_present = st.type == KB_FS_FILE};
+    return r;
+}
+
+/* Some network file systems report no size at all. */
+static bool leaves_free(const struct measurement *m, uint64_t bytes, uint64_t floor_bytes)
+{
+    return m->reserve_bytes == 0 || m->free_bytes >= bytes + floor_bytes;
+}
+
+static uint64_t records_floor(const struct measurement *m)
+{
+    return m->margin_bytes + (m->reserve_present ? 0 : m->reserve_bytes);
+}
+
+int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes)
+{
+    struct measurement m;
+    if (limits->reserve_bytes == 0 || KB_MUTANT("records-take-reserve"))
+        return 0;
+    int r = measure(fs, limits, &m);
+    return r == 0 && !leaves_free(&m, bytes, records_floor(&m)) ? -KB_ENOSPC : r;
+}
+
+int log_volume_admit_cleanup(struct kb_fs *fs, const struct log_volume_limits *limits,
+                             uint64_t bytes)
+{
+    struct measurement m;
+    if (limits->reserve_bytes == 0)
+        return 0;
+    int r = measure(fs, limits, &m);
+    return r == 0 && !leaves_free(&m, bytes, m.margin_bytes / 2) ? -KB_ENOSPC : r;
+}
+
+static int unlink_reserve(struct kb_fs *fs, const struct log_volume_limits *limits,
+                          const char *suffix)
+{
+    char *path = reserve_path(limits, suffix);
+    int r = kb_fs_unlink(fs, path);
+    (void)kb_free(path);
+    return r == -KB_ENOENT ? 0 : r;
+}
+
+int log_volume_release(struct kb_fs *fs, const struct log_volume_limits *limits)
+{
+    return unlink_reserve(fs, limits, "");
+}
+
+int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes)
+{
+    struct measurement m;
+    if (limits->reserve_bytes == 0)
+        return 0;
+    int r = measure(fs, limits, &m);
+    if (r < 0 || leaves_free(&m, bytes, m.margin_bytes / 2))
+        return r;
+    m.free_bytes += m.reserve_present ? m.reserve_bytes : 0;
+    return leaves_free(&m, bytes, m.margin_bytes / 2) ? log_volume_release(fs, limits) : -KB_ENOSPC;
+}
+
+/* ---- restoring the reserve ---- */
+
+static int fill_zeros(struct kb_fs *fs, struct kb_fd *fd, uint64_t size_bytes)
+{
+    uint8_t *zeros = kb_alloc(ZEROS_BYTES);
+    int r = 0;
+    for (uint64_t at = 0; at < size_bytes && r == 0; at += ZEROS_BYTES) {
+        uint64_t left = size_bytes - at;
+        r = kb_fs_pwrite(fs, fd, zeros, left < ZEROS_BYTES ? (size_t)left : ZEROS_BYTES, at);
+    }
+    (void)kb_free(zeros);
+    return r;
+}
+
+/* The file gets its name only with all of its space. */
+static int make_reserve(struct kb_fs *fs, const struct log_volume_limits *limits,
+                        uint64_t size_bytes)
+{
+    struct kb_fd *fd = NULL;
+    char *path = reserve_path(limits, "");
+    char *tmp = reserve_path(limits, ".tmp");
+    int r = kb_fs_open(fs, tmp, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
+    if (r == 0)
+        r = kb_fs_allocate(fs, fd, 0, size_bytes);
+    if (r == -KB_EUNSUPPORTED)
+        r = fill_zeros(fs, fd, size_bytes);
+    if (r == 0)
+        r = kb_fs_sync(fs, fd);
+    (void)kb_fs_close(fs, fd);
+    if (r == 0)
+        r = kb_fs_rename(fs, tmp, path);
+    if (r < 0 && kb_fs_unlink(fs, tmp) == -KB_EIO)
+        r = -KB_EIO;
+    (void)kb_free(tmp);
+    (void)kb_free(path);
+    return r;
+}
+
+static bool has_space(const struct measurement *m, bool was_full)
+{
+    return leaves_free(m, was_full ? m->margin_bytes / 2 : 0, records_floor(m));
+}
+
+static int adjust_reserve(struct kb_fs *fs, const struct log_volume_limits *limits,
+                          const struct measurement *m, struct log_volume_check *check)
+{
+    if (m->reserve_present) {
+        bool needed = limits->reserve_bytes == 0 || !leaves_free(m, 0, m->margin_bytes / 2);
+        return needed ? log_volume_release(fs, limits) : 0;
+    }
+    if (m->reserve_bytes == 0)
+        return 0;
+    /* What a crash left of an attempt holds the very space that the next one waits for. */
+    int r = unlink_reserve(fs, limits, ".tmp");
+    if (r < 0 || !check->may_restore || !has_space(m, true))
+        return r;
+    r = make_reserve(fs, limits, m->reserve_bytes);
+    check->restore_failed = r == -KB_ENOSPC;
+    return r;
+}
+
+int log_volume_check(struct kb_fs *fs, const struct log_volume_limits *limits,
+                     struct log_volume_check *check)
+{
+    struct measurement m;
+    int r = measure(fs, limits, &m);
+    if (r == 0)
+        r = adjust_reserve(fs, limits, &m, check);
+    if (r == 0 || r == -KB_ENOSPC)
+        r = measure(fs, limits, &m);
+    check->total_bytes = m.total_bytes;
+    check->free_bytes = m.free_bytes;
+    check->reserve_present = m.reserve_present;
+    check->full = m.reserve_bytes != 0 && (!m.reserve_present || !has_space(&m, check->was_full));
+    KB_ASSERT(!check->full || limits->reserve_bytes != 0);
+    return r;
+}

@@ -1,0 +1,61 @@
+#ifndef LOG_VOLUME_H
+#define LOG_VOLUME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/base/env.h"
+
+/* Decides who may use the last free space of the data directory's volume (rule 9.7).
+ *
+ * The *reserve* is a file that keeps space from other programs. The *margin* is free space, a
+ * quarter of the reserve's size, for the metadata log, small files and the blocks that a
+ * copy-on-write file system needs to rewrite others. Records take neither. Every decision reads the
+ * volume and the file afresh, so no crash can leave a wrong one behind. */
+
+#define LOG_FILE_RESERVE "kvorum.reserve"
+
+/* Constant, so a job may keep a copy. All zero: no limits. */
+struct log_volume_limits {
+    const char *root;       /* the data directory, which owns the string */
+    uint64_t reserve_bytes; /* as configured; 0: no reserve and no margin */
+};
+
+/* What the state loop knows. The data directory owns it and measures it every second. */
+struct log_volume {
+    struct log_volume_limits limits;
+    uint64_t total_bytes;
+    uint64_t free_bytes;
+    bool full; /* appends and new logs are refused; a log that finds no space sets it too */
+};
+
+/* The functions below run inside jobs. They return 0, -KB_ENOSPC or another file error. */
+
+/* May records, or a copy that replaces nothing, take this many bytes? */
+int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes);
+/* The same for a copy that frees more than it takes. It may use half of the margin, and the space
+ * of a reserve that has been released. */
+int log_volume_admit_cleanup(struct kb_fs *fs, const struct log_volume_limits *limits,
+                             uint64_t bytes);
+/* Like log_volume_admit_cleanup, but releases the reserve if the copy fits only then. */
+int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes);
+/* Remove the reserve file. 0 also if it was missing. */
+int log_volume_release(struct kb_fs *fs, const struct log_volume_limits *limits);
+
+struct log_volume_check {
+    /* in */
+    bool was_full; /* then it stays full until half a margin more is free */
+    bool may_restore;
+    /* out */
+    uint64_t total_bytes;
+    uint64_t free_bytes;
+    bool reserve_present;
+    bool restore_failed; /* the volume reported enough space, but a quota may apply */
+    bool full;
+};
+/* Measure the volume. Release the reserve if half of the margin is gone, and restore it if that
+ * leaves space for records. One call at a time. Never -KB_ENOSPC. */
+int log_volume_check(struct kb_fs *fs, const struct log_volume_limits *limits,
+                     struct log_volume_check *check);
+
+#endif
