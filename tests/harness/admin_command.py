@@ -12,10 +12,10 @@ class Admin:
         self.binary = binary
         self.brokers = brokers
 
-    def run(self, *words, lines=(), code=0):
+    def run(self, *words, lines=(), code=0, timeout="30s"):
         """The completed process. code is the expected exit code, or None for any."""
         flags = self.brokers[0].cluster.admin_flags(self.brokers)
-        done = subprocess.run([self.binary, *words, *flags, "--timeout", "30s"], capture_output=True,
+        done = subprocess.run([self.binary, *words, *flags, "--timeout", timeout], capture_output=True,
                               input="".join(line + "\n" for line in lines), text=True, timeout=120, check=False)
         expect(code in (None, done.returncode), "kvorum %s: exit code %d: %s", " ".join(words), done.returncode, done.stderr)
         return done

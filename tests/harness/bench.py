@@ -54,17 +54,17 @@ class Bench:
         """A program built beside the judge."""
         return os.path.join(os.path.dirname(self.judge), name)
 
-    def volume(self, name, size_mb):
-        volume = volumes.Volume(name, size_mb, self.keep)
+    def volume(self, name, size_mb, file_system="ext4"):
+        volume = volumes.Volume(name, size_mb, self.keep, file_system)
         self.volumes.append(volume)
         return volume
 
-    def cluster_on_volumes(self, nodes_on_volumes, size_mb, settings=None, nodes=3, **options):
+    def cluster_on_volumes(self, nodes_on_volumes, size_mb, settings=None, nodes=3, file_system="ext4", **options):
         """A cluster some of whose nodes have a small disk of their own; {node: volume}."""
         cluster = self.cluster(nodes, settings, **options)
         disks = {}
         for node in nodes_on_volumes:
-            disks[node] = self.volume("node%d" % node, size_mb)
+            disks[node] = self.volume("node%d" % node, size_mb, file_system)
             broker = cluster.broker(node)
             broker.dir = disks[node].path  # the root of the volume, lost+found beside the logs
             broker.write_config(self.settings(settings))

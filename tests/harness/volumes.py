@@ -1,4 +1,4 @@
-"""Small ext4 volumes in loop files: filled to the brim, or cut off from power."""
+"""Small volumes in loop files: filled to the brim, or cut off from power."""
 import atexit
 import errno
 import fcntl
@@ -12,6 +12,8 @@ import time
 EXT4_IOC_SHUTDOWN = 0x8004587D  # _IOR('X', 125, __u32)
 GOING_FLAGS_NOLOGFLUSH = 2      # nothing that lies in memory reaches the disk any more, not even the journal
 
+MKFS_OPTIONS = {"ext4": ["-F", "-m", "0"], "xfs": [], "btrfs": []}
+
 volumes = []
 
 
@@ -22,7 +24,7 @@ def run(*command):
 
 
 class Volume:
-    def __init__(self, name, size_mb, keep=False):
+    def __init__(self, name, size_mb, keep=False, file_system="ext4"):
         self.keep = keep
         self.base = tempfile.mkdtemp(prefix="kvorum-volume-%s-" % name)
         self.image = os.path.join(self.base, "image")
@@ -34,11 +36,11 @@ class Volume:
             os.mkdir(self.path)
             with open(self.image, "wb") as f:
                 f.truncate(size_mb << 20)
-            run("mkfs.ext4", "-q", "-F", "-m", "0", self.image)
+            run("mkfs." + file_system, "-q", *MKFS_OPTIONS[file_system], self.image)
             self.mount()
         except (OSError, RuntimeError) as e:
             self.remove()
-            raise RuntimeError("no ext4 volume in a loop file can be had here, and this test needs one (%s)" % e) from e
+            raise RuntimeError("no %s volume in a loop file can be had here, and this test needs one (%s)" % (file_system, e)) from e
 
     def mount(self):
         run("mount", "-o", "loop", self.image, self.path)

@@ -73,20 +73,42 @@ static void finish_connecting(struct cli_client *c, bool race)
         wire_peer_close(p, in_time ? -ECANCELED : -ETIMEDOUT);
 }
 
-/* Stays with one broker, so that a command sees its own changes. NULL: none can be reached. */
-static struct wire_peer *any_peer(struct cli_client *c)
+static bool is_usable(const struct wire_peer *p)
+{
+    return p->ready && !p->stuck;
+}
+
+static struct wire_peer *connect_to_any(struct cli_client *c)
 {
     struct wire_peer *p = NULL;
-    if (c->any_ != NULL && c->any_->ready)
-        return c->any_;
-    if (first_peer(c, is_ready) == NULL) {
+    if (first_peer(c, is_usable) == NULL) {
         TAILQ_FOREACH(p, &c->wire->peers, entries)
         {
-            wire_peer_open(p);
+            if (!p->stuck)
+                wire_peer_open(p);
         }
         finish_connecting(c, true);
     }
-    c->any_ = first_peer(c, is_ready);
+    return first_peer(c, is_usable);
+}
+
+/* Stays with one broker, so that a command sees its own changes. One that has failed a request gets
+ * another only if no other can be reached. NULL: none can be. */
+static struct wire_peer *any_peer(struct cli_client *c)
+{
+    struct wire_peer *p = NULL;
+    bool again = false;
+    if (c->any_ != NULL && c->any_->ready)
+        return c->any_;
+    c->any_ = connect_to_any(c);
+    if (c->any_ != NULL)
+        return c->any_;
+    TAILQ_FOREACH(p, &c->wire->peers, entries)
+    {
+        again |= p->stuck;
+        p->stuck = false;
+    }
+    c->any_ = again ? connect_to_any(c) : NULL;
     return c->any_;
 }
 
@@ -128,23 +150,27 @@ static void on_response(void *arg, int result, const void *response)
     r->response = response;
 }
 
-int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
-                    size_t count)
+/* Responses are awaited until the command's deadline, or for patience_ms if that is not 0. */
+static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
+                       size_t count, uint64_t patience_ms)
 {
     struct wire_peer *late = NULL;
     cli_client_prepare(c, requests, count);
+    uint64_t deadline_ms = cli_now_ms() + patience_ms;
+    if (patience_ms == 0 || deadline_ms > c->deadline_ms)
+        deadline_ms = c->deadline_ms;
     for (size_t i = 0; i < count; i++) {
         struct cli_request *r = &requests[i];
         const struct wire_call call = {.api_key = r->api_key,
                                        .version = r->version,
-                                       .deadline_ms = c->deadline_ms,
+                                       .deadline_ms = deadline_ms,
                                        .arena = arena,
                                        .fn = on_response,
                                        .arg = r};
         if (r->result == 0)
             r->result = wire_send(r->peer_, &call, r->request);
     }
-    while (first_peer(c, is_busy) != NULL && cli_loop_step(&c->loop_, c->deadline_ms))
+    while (first_peer(c, is_busy) != NULL && cli_loop_step(&c->loop_, deadline_ms))
         continue;
     while ((late = first_peer(c, is_busy)) != NULL)
         wire_peer_close(late, -ETIMEDOUT);
@@ -155,6 +181,21 @@ int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_req
     return 0;
 }
 
+int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
+                    size_t count)
+{
+    return call_within(c, arena, requests, count, 0);
+}
+
+/* A node that cannot join the cluster accepts connections but holds Metadata requests. Other
+ * requests may be slow for good reasons. */
+static uint64_t patience_ms(const struct cli_client *c, const struct cli_request *request)
+{
+    enum { PATIENCE_MS = 1500 };
+    bool has_choice = request->api_key == KW_API_METADATA && c->wire->peers_count > 1;
+    return has_choice ? PATIENCE_MS * (uint64_t)request->tries : 0;
+}
+
 int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_request *request)
 {
     int r = 0;
@@ -163,7 +204,9 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
     /* Each failure closes a connection; when none can be opened any more, that is the answer. */
     do {
         request->tries++;
-        r = cli_client_call(c, arena, request, 1);
+        r = call_within(c, arena, request, 1, patience_ms(c, request));
+        if (r < 0 && request->peer_ != NULL && !request->peer_->ready)
+            request->peer_->stuck = true;
     } while (r < 0 && r != -EPROTONOSUPPORT && r != -ENOMEM && r != -ENOTCONN &&
              cli_client_pause(c));
     return r;

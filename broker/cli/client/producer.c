@@ -28,6 +28,7 @@ static struct producer_batch *batch_free(struct producer_batch *b)
     kw_batch_builder_release(&b->builder);
     (void)kb_block_unref(b->block);
     (void)kb_free(b->tags);
+    (void)kb_free(b->text);
     return kb_free(b);
 }
 
@@ -195,6 +196,8 @@ void producer_part_answered(struct cli_producer *p, struct producer_part *part, 
         return;
     }
     b->error = result == 0 ? error : (int16_t)KW_NETWORK_EXCEPTION;
+    (void)kb_free(b->text);
+    b->text = text != NULL ? kb_strdup(text) : NULL;
     part->in_flight = false;
     part->attempt++;
     part->retry_at_ms = cli_now_ms() + PRODUCER_RETRY_MS;
@@ -231,7 +234,7 @@ static void expire(struct cli_producer *p, uint64_t now_ms)
         while ((b = TAILQ_FIRST(&part->batches)) != NULL && b->made_ms + limit_ms <= now_ms) {
             b->doubtful |= part->in_flight;
             finish(p, part, -ETIMEDOUT, b->error != KW_NONE ? b->error : KW_REQUEST_TIMED_OUT, -1,
-                   NULL);
+                   b->text);
         }
         if (b != NULL)
             cli_wire_poke_in(p->options.wire, b->made_ms + limit_ms - now_ms);

@@ -25,6 +25,7 @@ struct producer_batch {
     uint64_t made_ms;
     uint64_t sent_ms;
     int16_t error; /* of the last attempt */
+    char *text;    /* the broker's message with that error, or NULL */
     bool doubtful; /* an attempt had no answer, or one that leaves it open */
 };
 TAILQ_HEAD(producer_batches, producer_batch);

@@ -32,6 +32,7 @@ struct wire_peer {
     uint16_t port;
     const char *tls_name; /* borrowed; NULL = host */
     struct cli_conn *conn;
+    bool stuck;          /* client.c: it has failed a request that any broker could serve */
     bool ready;          /* open, and its versions are known */
     int result;          /* why it was lost last */
     int32_t correlation; /* of its next request */

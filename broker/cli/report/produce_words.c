@@ -148,6 +148,8 @@ static void tell_replicas(const struct cli_args *args, const struct cli_topic *t
     } else {
         kb_buf_printf(&text, "too few in-sync replicas (%s).", kw_error_name(d->error));
     }
+    if (d->text != NULL)
+        kb_buf_printf(&text, " %s.", d->text);
     cli_error("write to %s-%d not acknowledged: %.*s %s", t->name, d->partition, (int)text.size,
               (const char *)text.data, end);
     kb_buf_release(&text);
@@ -167,5 +169,6 @@ void cli_produce_tell(const struct cli_args *args, const struct cli_wire *wire,
     }
     cli_error("write to %s-%d not acknowledged: %s%s (%s). %s", t->name, d->partition,
               d->text != NULL ? d->text : kw_error_message(d->error),
-              d->result < 0 ? ", and its time is over" : "", kw_error_name(d->error), end);
+              d->result < 0 && d->text == NULL ? ", and its time is over" : "",
+              kw_error_name(d->error), end);
 }

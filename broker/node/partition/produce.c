@@ -14,9 +14,29 @@ static void finish(struct node_append_op *op, enum kw_error error)
     op->done(op);
 }
 
+#define DISK_REMEDY "Delete a topic, shorten its retention or enlarge the volume"
+
+static bool has_stalled_follower(const struct node_partition *p)
+{
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    for (size_t i = 0; m != NULL && i < m->replicas_count; i++) {
+        const struct meta_broker *b = meta_image_broker(p->node->image, m->replicas[i]);
+        if (b != NULL && b->stalled && !b->fenced)
+            return true;
+    }
+    return false;
+}
+
 /* The end for a reason that passes, of a batch that is not in the log or may be cut from it. */
 static void refuse(struct node_partition *p, struct node_append_op *op, enum kw_error error)
 {
+    /* Full brokers leave the ISR one by one, but the missing replicas are only a symptom. */
+    if (p->node->disk_full && error == KW_NOT_ENOUGH_REPLICAS && !op->internal)
+        error = KW_KAFKA_STORAGE_ERROR;
+    if (error == KW_KAFKA_STORAGE_ERROR && p->state == NODE_PARTITION_OPEN)
+        op->error_text = "The leader's disk is full. " DISK_REMEDY;
+    else if (error == KW_NOT_ENOUGH_REPLICAS && has_stalled_follower(p))
+        op->error_text = "A follower's disk is full or stalled";
     node_refused_add(p, &op->sequence_, error);
     finish(op, error);
 }

@@ -7,6 +7,7 @@
 enum {
     FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
     FORWARD_RETRY_MS = 50,
+    FORWARD_CHECK_MS = 1500, /* longer than the metadata log needs to get the reserve's space */
     FORWARDS_MAX = 1000,
 };
 
@@ -101,15 +102,38 @@ static void forward_deliver(void *arg, int result)
         node_request_time_out(rq);
 }
 
+static void arm_deadline(struct forward *f)
+{
+    uint64_t left_ms = node_request_time_left_ms(f->rq);
+    kb_timer_arm(f->deadline, left_ms < FORWARD_CHECK_MS ? left_ms : FORWARD_CHECK_MS);
+}
+
+/* A node without space for metadata could never apply the result (6.11), but another one can. */
+static bool should_go_elsewhere(struct node *n)
+{
+    int32_t leader = node_quorum_leader_id(n);
+    return node_quorum_is_full(n) && leader >= 0 && leader != n->config.node_id;
+}
+
 static void on_forward_deadline(void *arg)
 {
     struct forward *f = arg;
     struct node_request *rq = f->rq;
+    bool late = rq == NULL || node_request_time_left_ms(rq) == 0;
+    if (!late && !should_go_elsewhere(f->node)) {
+        arm_deadline(f);
+        return;
+    }
     f->rq = NULL;
     if (!f->sent) /* otherwise the response frees it */
         forward_free(f);
-    if (rq != NULL)
+    if (!late) {
+        rq->op = NULL;
+        rq->cancel = NULL;
+        node_request_reject(rq, "the disk is too full to apply metadata; use another broker");
+    } else if (rq != NULL) {
         node_request_time_out(rq);
+    }
 }
 
 static void forward_try(struct forward *f);
@@ -222,7 +246,7 @@ void node_forward_start(struct node_request *rq)
     f->node = n;
     f->rq = rq;
     f->deadline = kb_timer_new(n->env, on_forward_deadline, f);
-    kb_timer_arm(f->deadline, node_request_time_left_ms(rq));
+    arm_deadline(f);
     rq->op = f;
     rq->cancel = forward_cancel;
     TAILQ_INSERT_TAIL(&t->list, f, entries);

@@ -1,0 +1,150 @@
+"""Producers fill the volumes. A deletion or a shorter retention must restore writes, also after crashes.
+
+The simulator checks the 10 s. The deadline here allows for a busy machine, but ends before any periodic work could help."""
+import os
+import time
+from pathlib import Path
+
+import pytest
+from admin_command import Admin
+from load import wait_until
+from page import Procedure
+
+DEADLINE_S = 25
+SMALLEST_MB = {"ext4": 48, "xfs": 320, "btrfs": 320}
+FILE_SYSTEMS = ["ext4", pytest.param("xfs", marks=pytest.mark.long), pytest.param("btrfs", marks=pytest.mark.long)]
+
+
+class Site:
+    """A cluster whose brokers have a volume each, and the topic orders."""
+
+    def __init__(self, bench, nodes, file_system, size_mb=None, partitions=3):
+        self.bench, self.name = bench, f"{nodes} x {file_system}"
+        self.cluster, self.volumes = bench.cluster_on_volumes(range(1, nodes + 1), size_mb or SMALLEST_MB[file_system], nodes=nodes,
+                                                              file_system=file_system)
+        bench.start(self.cluster)
+        self.admin = Admin(self.cluster.binary, self.cluster.brokers)
+        self.admin("topic", "create", "orders", "-p", str(partitions))
+        self.admin("topic", "create", "other", "-p", "3")
+        self.admin("produce", "other", lines=["before"])
+
+    def run(self, *words, timeout="1s"):
+        return self.admin.run(*words, code=None, timeout=timeout)
+
+    def fill(self, acks="all", size=10000):
+        """Until a producer is told that a disk is full."""
+        def refused():
+            done = self.run("perf", "orders", "--rate", "0", "--size", str(size), "--acks", acks, "--duration", "1s", "-q")
+            assert all(node.alive() for node in self.cluster.nodes)
+            return done.stderr
+        return wait_until("perf names the full disk", refused, 60, accept=lambda text: "disk is full" in text)
+
+    def fill_all(self, size=10000):
+        """Without acks=1, the last broker would stop when the others have left the ISR."""
+        self.fill(size=size)
+        assert "KAFKA_STORAGE_ERROR" in self.fill("1", size)
+
+    def stored_bytes(self):
+        return [sum(f.stat().st_size for f in Path(v.path).glob("orders-*/*.log")) for v in self.volumes.values()]
+
+    def have_reserves(self):
+        return all(Path(v.path, "kvorum.reserve").exists() for v in self.volumes.values())
+
+    def crash_and_join(self):
+        for node in self.cluster.brokers:
+            node.kill()
+        self.cluster.start()
+        wait_until("all nodes have joined and serve reads", lambda: "before" in self.run("consume", "other", "-O", "beginning", "-e").stdout)
+
+    def expect_writes(self, remedy, topic):
+        began = time.monotonic()
+        wait_until("writes go on", lambda: self.run("perf", topic, "-n", "30", "--size", "20000", "-q").returncode == 0, DEADLINE_S)
+        print(f"{self.name}: writes {time.monotonic() - began:.1f} s after {remedy}")
+        wait_until("the cluster is healthy", lambda: self.bench.healthy(self.cluster), DEADLINE_S)
+        assert self.have_reserves()
+        assert all(node.alive() for node in self.cluster.nodes)
+        assert "before" in self.admin.read("other")
+
+
+@pytest.mark.parametrize("file_system", FILE_SYSTEMS)
+def test_shorter_retention_frees_three_full_nodes(bench, file_system):
+    site = Site(bench, 3, file_system)
+    site.fill_all()
+    assert all(len(list(Path(v.path).glob("orders-*/*.log"))) == 3 for v in site.volumes.values()), "one active segment each"
+    refused = site.admin.run("produce", "other", lines=["refused"], code=None, timeout="1s")
+    assert refused.returncode != 0 and "disk is full" in refused.stderr
+    steps = Procedure(site.cluster, "A full disk", {"3600000": 1000})
+    assert "is full" in steps.run("kvorum status").text
+    assert "orders" in steps.run("kvorum topic ls").out
+    steps.run("retention.ms")
+    site.expect_writes("retention.ms", "orders")
+    assert "refused" not in site.admin.read("other")
+
+
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+@pytest.mark.parametrize("file_system", FILE_SYSTEMS)
+def test_deletion_frees_three_full_nodes_after_a_crash(bench, file_system):
+    site = Site(bench, 3, file_system)
+    site.fill_all()
+    site.crash_and_join()
+    Procedure(site.cluster, "A full disk").run("kvorum topic rm")
+    site.expect_writes("the deletion", "other")
+
+
+@pytest.mark.parametrize("file_system", FILE_SYSTEMS)
+def test_retention_by_size_keeps_the_end_of_the_only_segment(bench, file_system):
+    site = Site(bench, 1, file_system, partitions=1)
+    site.fill()
+    last = site.admin("consume", "orders", "-O", "-100", "-e", "-f", r"%o %v\n")
+    assert len(last.splitlines()) == 100
+    site.admin("config", "set", "topic", "orders", "retention.bytes=2000000")
+    site.expect_writes("retention.bytes", "other")
+    assert 2000000 <= site.stored_bytes()[0] < 4000000
+    site.crash_and_join()
+    assert site.admin("consume", "orders", "-O", "-100", "-e", "-f", r"%o %v\n") == last
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("nodes", "file_system", "size_mb", "size"),
+                         [(1, "ext4", 150, 10000), (3, "ext4", 150, 10000), (1, "xfs", 320, 10000), (1, "btrfs", 500, 10000),
+                          (1, "btrfs", 200, 100)])
+def test_records_never_take_the_reserve(bench, nodes, file_system, size_mb, size):
+    site = Site(bench, nodes, file_system, size_mb)
+    for _ in range(4):
+        site.fill_all(size)
+        assert site.have_reserves()
+        site.crash_and_join()
+    site.admin("topic", "rm", "orders", "--yes")
+    site.expect_writes("the deletion", "other")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("file_system", list(SMALLEST_MB))
+def test_node_starts_after_another_program_has_taken_the_margin(bench, file_system):
+    site = Site(bench, 1, file_system)
+    site.fill()
+    site.cluster.broker(1).kill()
+    site.volumes[1].fill()
+    site.crash_and_join()
+    assert not site.have_reserves()
+    stored = site.stored_bytes()
+    site.fill()
+    assert site.stored_bytes() == stored
+    site.admin("config", "set", "topic", "orders", "retention.ms=1000")
+    site.expect_writes("retention.ms", "orders")
+
+
+def test_admin_command_moves_on_from_a_node_that_cannot_join(bench):
+    cluster, volumes = bench.cluster_on_volumes([1], 48, {"kvorum.reserve.bytes": 0})
+    bench.start(cluster)
+    admin, stuck = Admin(cluster.binary, cluster.brokers), cluster.broker(1)
+    admin("topic", "create", "orders")
+    stuck.kill()
+    for journal in Path(stuck.dir).glob("kvorum.journal.*"):  # a start removes them, which must not free their space
+        os.link(journal, Path(stuck.dir, "kept-" + journal.name))
+    volumes[1].fill()
+    stuck.start()
+    wait_until("the node says that its disk is full", lambda: "is full" in admin("status"))
+    admin("config", "set", "topic", "orders", "retention.ms=1000")
+    admin("topic", "rm", "orders", "--yes")
+    assert "orders" not in admin("topic", "ls")
