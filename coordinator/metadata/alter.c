@@ -137,6 +137,8 @@ static int16_t alter_one(struct meta_plan *plan, const struct meta_partition *p,
     for (size_t i = 0; i < item->isr_count; i++) {
         if (!eligible(plan, p, item->isr[i], item->isr_broker_epochs[i]))
             return KW_INELIGIBLE_REPLICA;
+        /* A stalled member stayed for lack of a better one, which may be joining now (9.4). */
+        plan->c->recheck_stall |= meta_session_stalled(plan->c, item->isr[i]);
     }
     bool shrinks = false;
     for (size_t i = 0; i < p->isr_count; i++)

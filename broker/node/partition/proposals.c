@@ -295,8 +295,22 @@ void node_report(struct node_partition *p, enum rep_report report)
         flush_soon(p->node);
 }
 
+/* A successor without space could only lose the records that it lacks. */
+static bool has_successor(const struct node_partition *p)
+{
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    for (size_t i = 0; m != NULL && i < m->isr_count; i++) {
+        const struct meta_broker *b = meta_image_broker(p->node->image, m->isr[i]);
+        if (m->isr[i] != p->node->config.node_id && b != NULL && !b->stalled)
+            return true;
+    }
+    return false;
+}
+
 void node_report_disk_full(struct node_partition *p)
 {
+    if (!has_successor(p))
+        return;
     kb_log_rate_warn(&p->node->replicas->proposals->rate, node_now(p->node), "partition",
                      "event=disk_full tp=%s-%d action=hand_over", p->topic, p->index);
     node_hand_over(p);

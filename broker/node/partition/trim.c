@@ -26,12 +26,13 @@ static void on_expired(struct log *log, void *user, int64_t offset)
 
 static void report_no_room(const struct node_partition *p)
 {
-    if (node_notice_set(p->node, NOTICE_KEY, NODE_NOTICE_WARNING,
-                        "retention cannot free the oldest segment of %s-%d, because there is no "
-                        "space to copy the records that must stay. Shorten the retention further, "
-                        "or delete the topic.",
-                        p->topic, p->index))
+    if (!node_notice_clear(p->node, NOTICE_KEY))
         kb_log_warn("retention", "event=trim_no_room tp=%s-%d", p->topic, p->index);
+    (void)node_notice_set(p->node, NOTICE_KEY, NODE_NOTICE_WARNING,
+                          "retention cannot free the oldest segment of %s-%d, because there is no "
+                          "space to copy the records that must stay. Shorten the retention "
+                          "further, or delete the topic.",
+                          p->topic, p->index);
 }
 
 static void on_done(struct log *log, void *user, int result)

@@ -345,7 +345,9 @@ static int check_space(struct dir_start *s, struct kb_fs *fs, bool may_restore)
 {
     const struct log_volume_limits limits = {s->path, s->reserve_bytes};
     s->space = (struct log_volume_check){.was_full = true, .may_restore = may_restore};
-    int r = log_volume_check(fs, &limits, &s->space);
+    int r = may_restore ? 0 : log_volume_refill(fs, &limits);
+    if (r == 0)
+        r = log_volume_check(fs, &limits, &s->space);
     return r < 0 ? dir_start_fail(s, r, "the reserve file cannot be made") : 0;
 }
 

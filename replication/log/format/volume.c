@@ -141,6 +141,23 @@ static int make_reserve(struct kb_fs *fs, const struct log_volume_limits *limits
     return r;
 }
 
+int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits)
+{
+    struct measurement m;
+    struct kb_fd *fd = NULL;
+    int r = measure(fs, limits, &m);
+    if (r < 0 || !m.reserve_present || m.reserve_bytes == 0)
+        return r;
+    char *path = reserve_path(limits, "");
+    r = kb_fs_open(fs, path, KB_FS_WRITE, &fd);
+    if (r == 0)
+        r = kb_fs_allocate(fs, fd, 0, m.reserve_bytes);
+    (void)kb_fs_close(fs, fd);
+    (void)kb_free(path);
+    /* XFS refuses on a nearly full volume even if the file has all its blocks. */
+    return r == -KB_ENOSPC || r == -KB_EUNSUPPORTED ? 0 : r;
+}
+
 static bool has_space(const struct measurement *m, bool was_full)
 {
     return leaves_free(m, was_full ? m->margin_bytes / 2 : 0, records_floor(m));

@@ -42,6 +42,10 @@ int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, 
 /* Remove the reserve file. 0 also if it was missing. */
 int log_volume_release(struct kb_fs *fs, const struct log_volume_limits *limits);
 
+/* At a start: give an existing reserve file its space again, if there is any. A copy of the
+ * directory holds none in it, and a power loss may undo the reservation. Never -KB_ENOSPC. */
+int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits);
+
 struct log_volume_check {
     /* in */
     bool was_full; /* then it stays full until half a margin more is free */

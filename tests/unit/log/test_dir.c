@@ -614,6 +614,18 @@ START_TEST(reserve__takes_a_quarter_of_a_small_volume)
 }
 END_TEST
 
+START_TEST(reserve__of_a_copied_directory_gets_its_space_again)
+{
+    struct life l;
+    life_init(&l, 12);
+    l.options.reserve_bytes = 100000;
+    sim_disk_put(sim_host_disk(l.host), "/data/kvorum/" LOG_FILE_RESERVE, "", 0);
+    ck_assert(life_open(&l));
+    ck_assert_uint_ge(sim_disk_used_bytes(sim_host_disk(l.host)), 100000);
+    life_release(&l);
+}
+END_TEST
+
 START_TEST(failure__is_final_and_leaves_no_marker)
 {
     struct life l;
@@ -818,7 +830,8 @@ UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
           open__after_an_earlier_version_believes_no_gaps,
           open__makes_durable_what_a_killed_life_has_made, open__makes_its_own_name_durable,
           set_aside__keeps_and_delete__removes, reserve__gives_space_back_and_takes_it_again,
-          reserve__takes_a_quarter_of_a_small_volume, failure__is_final_and_leaves_no_marker,
-          close__waits_for_what_is_under_way, open__says_who_is_in_the_way,
-          life__survives_a_crash_at_each_file_call,
+          reserve__takes_a_quarter_of_a_small_volume,
+          reserve__of_a_copied_directory_gets_its_space_again,
+          failure__is_final_and_leaves_no_marker, close__waits_for_what_is_under_way,
+          open__says_who_is_in_the_way, life__survives_a_crash_at_each_file_call,
           delete__interrupted_on_a_full_disk_leaves_no_partial_log)

@@ -398,6 +398,21 @@ START_TEST(stall__sound_members_take_over)
     toy_tick(t);
     toy_assert_state(t, "a", 0, "leader 3 isr 3,1 elr - known -");
     ck_assert_int_eq(toy_alter(t, "a", 0, all, 3), KW_INELIGIBLE_REPLICA);
+    /* A full sole member makes way as soon as a replica with space has joined. */
+    int32_t joined[] = {2, 1};
+    r.disk_full = false;
+    (void)toy_heartbeat(t, &r);
+    toy_tick(t);
+    (void)toy_topic(t, "b", "2,1", NULL);
+    ck_assert_int_eq(toy_alter(t, "b", 0, joined, 1), KW_NONE);
+    r.disk_full = true;
+    (void)toy_heartbeat(t, &r);
+    toy_tick(t);
+    toy_tick(t);
+    ck_assert_int_eq(toy_alter(t, "b", 0, joined, 2), KW_NONE);
+    toy_tick(t);
+    ck_assert_int_eq(toy_partition(t, "b", 0)->leader, 1);
+    ck_assert_uint_eq(toy_partition(t, "b", 0)->isr_count, 1);
     (void)toy_free(t);
 }
 END_TEST
