@@ -191,16 +191,6 @@ void api_incremental_alter_configs(struct node_request *rq)
     api_admin_submit(rq, r, &result, write_incremental, resp);
 }
 
-void api_elect_leaders(struct node_request *rq)
-{
-    BEGIN(elect_leaders)
-    if (out_of_time(rq, req->timeout_ms))
-        return;
-    int r = meta_controller_elect_leaders(c, node_now(rq->node), rq->header.api_version, req,
-                                          &rq->arena, &result, resp);
-    api_admin_submit(rq, r, &result, write_elect_leaders, resp);
-}
-
 void api_update_features(struct node_request *rq)
 {
     BEGIN(update_features)

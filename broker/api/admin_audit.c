@@ -75,7 +75,8 @@ static void audit_partition(const struct node_request *rq, const Kc__PartitionRe
     bool created = rq->header.api_key == KW_API_CREATE_PARTITIONS;
     if (rq->header.api_key == KW_API_ALTER_PARTITION_REASSIGNMENTS)
         audit_reassignment(rq, r);
-    if (created || rq->header.api_key == KW_API_ELECT_LEADERS)
+    if (created || rq->header.api_key == KW_API_ELECT_LEADERS ||
+        rq->header.api_key == KW_API_KVORUM_ELECT)
         node_audit(rq, created ? "create_partition" : "elect_leader",
                    "topic=%s partition=%d leader=%d", topic_name(rq, &r->topic_id, id),
                    r->partition, r->has_leader ? r->leader : -1);

@@ -12,6 +12,7 @@ api_lib = static_library('api', files(
     'delegation_tokens.c',
     'describe.c',
     'describe_producers.c',
+    'elect.c',
     'fetch.c',
     'fetch_session.c',
     'find_coordinator.c',

@@ -440,6 +440,7 @@ static void fill_counters(struct status_build *b)
         {"isr_shrinks", c->isr_shrinks},
         {"isr_expands", c->isr_expands},
         {"elections_seen", c->elections_seen},
+        {"unclean_elections", c->unclean_elections},
         {"client_memory_bytes", b->n->client_budget.used_bytes},
         {"client_memory_limit_bytes", b->n->client_budget.limit_bytes},
         {"data_memory_bytes", b->n->data_budget.used_bytes},

@@ -4,6 +4,7 @@
 #include "broker/api/configs.h"
 #include "broker/api/consumer_groups.h"
 #include "broker/api/delegation_tokens.h"
+#include "broker/api/elect.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/membership.h"
 #include "broker/api/quotas.h"
@@ -85,6 +86,13 @@ static struct node_api table[] = {
      .timeout_ms = api_elect_leaders_timeout_ms,
      .forward = true,
      .fail = api_admin_fail},
+    {.key = KW_API_KVORUM_ELECT,
+     .access = NEEDS_CLUSTER(DESCRIBE, "to elect, also Alter"),
+     .handle = api_elect,
+     .timeout_ms = api_elect_timeout_ms,
+     .forward = true,
+     .controller_level = META_KVORUM_V6,
+     .fail = api_elect_fail},
     {.key = KW_API_ALTER_PARTITION_REASSIGNMENTS,
      .access = NEEDS_CLUSTER(ALTER, NULL),
      .handle = api_alter_reassignments,

@@ -54,6 +54,8 @@ cli_lib = static_library('cli', files(
     'cmd/txn.c',
     'cmd/txn_load.c',
     'cmd/txn_open.c',
+    'cmd/unclean.c',
+    'cmd/unclean_plan.c',
     'cmd/user.c',
     'command.c',
     'compat/acls.c',

@@ -103,6 +103,7 @@ struct node *node_free(struct node *n)
         node_quorum_fail_waits(n);
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p))
         node_produce_fail_all(p, REP_FAIL_EPOCH_ENDED);
+    node_controller_free(n); /* its surveys hold requests */
     node_clients_free(n);
     node_holds_free(n);
     if (n->api != NULL)
@@ -119,7 +120,6 @@ struct node *node_free(struct node *n)
     node_share_free(n);
     node_fetcher_free(n);
     node_partitions_free(n);
-    node_controller_free(n);
     node_lifecycle_free(n);
     node_quorum_free(n);
     node_links_free(n);

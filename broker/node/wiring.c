@@ -10,6 +10,7 @@
 #include "broker/node/quorum/peers.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/partition/log_info.h"
 #include "broker/node/peer/liveness.h"
 
 /* ---- the peer layer ---- */
@@ -129,6 +130,9 @@ static void on_message(struct node *n, const struct node_message *msg)
     case KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST:
         node_controller_message(n, msg);
         break;
+    case KVORUM__PEER_MESSAGE__BODY_LOG_INFO_REQUEST:
+        node_log_info_serve(n, msg->m->log_info_request, &msg->reply);
+        break;
     case KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST:
         if (node_controller_get(n) != NULL)
             node_clients_take_forward(n, msg);
@@ -207,7 +211,7 @@ static void on_leader_changed(struct node *n, int32_t leader_id, uint64_t term)
 
 static void on_elected(struct node *n)
 {
-    node_controller_elected(n);
+    node_controller_elected(n, node_log_info_serve);
     node_lifecycle_leader(n);
 }
 

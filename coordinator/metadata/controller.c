@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/survey_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 
@@ -51,6 +51,7 @@ struct meta_controller *meta_controller_new(const struct meta_image *committed,
     c->recheck_moves = true;
     c->unbalanced = true;
     c->balance_ms = META_NEVER;
+    c->survey = meta_survey_new(c);
     take_evidence(c, now_ms, evidence, count);
     meta_controller_link(c, now_ms, config->node_id, META_LINK_UP, config->incarnation);
     return c;
@@ -62,6 +63,7 @@ struct meta_controller *meta_controller_free(struct meta_controller *c)
         return NULL;
     (void)meta_image_free(c->image);
     meta_sessions_free(c);
+    (void)meta_survey_free(c->survey);
     free(c->waits);
     free(c->link_elections);
     return kb_free(c);
@@ -70,6 +72,11 @@ struct meta_controller *meta_controller_free(struct meta_controller *c)
 const struct meta_image *meta_controller_image(const struct meta_controller *c)
 {
     return c->image;
+}
+
+struct meta_survey *meta_controller_survey(struct meta_controller *c)
+{
+    return c->survey;
 }
 
 bool meta_controller_scanning(const struct meta_controller *c)
@@ -83,6 +90,7 @@ void meta_result_clear(struct meta_result *r)
     r->notes.size = 0;
     r->limit = META_LIMIT_NONE;
     r->mutations.used = 0;
+    r->unclean_elections = 0;
 }
 
 void meta_result_release(struct meta_result *r)

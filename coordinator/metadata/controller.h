@@ -28,6 +28,7 @@
  * request or static storage; NULL = none. */
 
 struct meta_controller;
+struct meta_survey; /* survey.h */
 
 struct meta_controller_config {
     int32_t node_id;             /* the own node: its link is always up */
@@ -102,6 +103,7 @@ struct meta_result {
     struct kb_buf notes;         /* logfmt lines ("event=… …\n") to log loudly once committed */
     enum meta_limit limit;       /* part of the request was refused at this limit */
     struct meta_mutations mutations;
+    size_t unclean_elections; /* among the records */
 };
 void meta_result_clear(struct meta_result *r);
 void meta_result_release(struct meta_result *r);
@@ -297,7 +299,9 @@ int meta_controller_incremental_alter_configs(
     struct meta_controller *c, const struct kw_incremental_alter_configs_request *req,
     struct kb_arena *arena, struct meta_result *result,
     struct kw_incremental_alter_configs_response *ret);
+/* survey is the complete result of meta_survey_for_elect_leaders. */
 int meta_controller_elect_leaders(struct meta_controller *c, uint64_t now_ms, int16_t version,
+                                  const struct meta_survey *survey,
                                   const struct kw_elect_leaders_request *req,
                                   struct kb_arena *arena, struct meta_result *result,
                                   struct kw_elect_leaders_response *ret);

@@ -18,7 +18,8 @@ enum {
     META_RETURN_MS = 5000,         /* rule 7.5 */
     META_GRACE_DECAY_MS = 3600000, /* rule 7.5 */
     META_GAVE_UP_MS = 60000,       /* such a broker does not get its leaderships back before */
-    META_BALANCE_BATCH = 1000,     /* preferred leaders moved at once */
+    META_SURVEY_CHECK_MS = 50,
+    META_BALANCE_BATCH = 1000,           /* preferred leaders moved at once */
     META_REQUEST_PARTITIONS_MAX = 10000, /* made by one request */
 };
 
@@ -65,12 +66,14 @@ struct meta_controller {
     size_t sessions_capacity;
     bool scanning;
     uint64_t scan_until_ms;
-    bool recheck_all;    /* walk all partitions for members that are not live */
-    bool recheck_stall;  /* a disk began or ceased to stall */
-    bool recheck_links;  /* a broker does not reach another one (4.8) */
-    bool recheck_moves;  /* a reassignment may be ready to complete */
-    bool unbalanced;     /* some partition is not led by its preferred leader */
-    uint64_t balance_ms; /* when to move leaders back; META_NEVER = not planned */
+    bool recheck_all;           /* walk all partitions for members that are not live */
+    bool recheck_stall;         /* a disk began or ceased to stall */
+    bool recheck_links;         /* a broker does not reach another one (4.8) */
+    bool recheck_moves;         /* a reassignment may be ready to complete */
+    bool unbalanced;            /* some partition is not led by its preferred leader */
+    uint64_t balance_ms;        /* when to move leaders back; META_NEVER = not planned */
+    struct meta_survey *survey; /* before the unclean elections that nobody requests */
+    uint64_t survey_ms;         /* when to look at it next, unless it is empty */
     struct meta_wait *waits;
     size_t waits_count;
     size_t waits_capacity;
@@ -192,9 +195,8 @@ void meta_visit_moving(struct meta_plan *plan, const struct meta_partition *p, v
 
 /* Give the partition a leader if it has none that is live and a member (rules 4.5, 4.6). */
 void meta_elect(struct meta_change *ch, struct meta_plan *plan);
-/* Unclean election by name: any live replica, the one with the longest log known. False = nobody.
- */
-bool meta_elect_unclean(struct meta_change *ch, struct meta_plan *plan);
+/* Hold the unclean elections for which meta_elect began a survey, where that is complete. */
+void meta_elect_surveyed(struct meta_plan *plan);
 /* Deadline of the partitions that wait for members (rule 4.5). */
 uint64_t meta_waits_deadline(const struct meta_controller *c);
 

@@ -1,9 +1,12 @@
 /* Election (rules 4.5-4.7). From the ISR; if it is empty, from the ELR, whole logs at once, cut
  * ones after waiting for the others; a weak topic that lost all its members uncleanly from the last
- * known ones; nobody else, unless an unclean election is enabled or requested. */
+ * known ones; nobody else, unless an unclean election is enabled or requested. From
+ * kvorum.version 6, every unclean election waits for a survey of the live replicas (4.13). */
 #include <strings.h>
 
-#include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/survey_private.h"
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
@@ -121,9 +124,12 @@ static int32_t from_last_known(const struct meta_change *ch, const struct meta_p
     return best;
 }
 
-static void install_unclean(struct meta_change *ch, struct meta_plan *plan, int32_t id,
-                            const char *why)
+void meta_elect_install(struct meta_change *ch, struct meta_plan *plan, int32_t id, const char *why)
 {
+    KB_ASSERT(meta_partition_replica(ch->old, id) >= 0);
+    KB_ASSERT(meta_plan_live(plan, id));
+    KB_ASSERT(!meta_plan_live(plan, ch->leader));
+    plan->result->unclean_elections++;
     ch->isr_count = 0;
     ch->elr_count = 0;
     meta_change_set_isr(ch, plan, &id, 1);
@@ -137,6 +143,11 @@ static void install_unclean(struct meta_change *ch, struct meta_plan *plan, int3
               META_TP_ARGS(ch->old), id, why);
 }
 
+bool meta_partition_awaits_request(const struct meta_partition *p)
+{
+    return p->leader < 0 && p->isr_count == 0 && p->elr_count == 0 && p->last_known_elr_count == 0;
+}
+
 /* As in Kafka, the static default is that of the active controller's node. A live member of the ELR
  * is waited for. */
 static bool unclean_wanted(const struct meta_change *ch, const struct meta_plan *plan)
@@ -144,7 +155,7 @@ static bool unclean_wanted(const struct meta_change *ch, const struct meta_plan 
     const struct meta_controller *c = plan->c;
     const char *value = meta_topic_value(c->image, ch->old->topic, &c->config.statics,
                                          META_UNCLEAN_LEADER_ELECTION, NULL);
-    if (strcasecmp(value, "true") != 0)
+    if (strcasecmp(value, "true") != 0 || meta_partition_awaits_request(ch->old))
         return false;
     for (size_t i = 0; i < ch->elr_count; i++) {
         if (meta_plan_live(plan, ch->elr[i]))
@@ -155,16 +166,16 @@ static bool unclean_wanted(const struct meta_change *ch, const struct meta_plan 
 
 /* Any live replica, the longest log that is known. One that a reassignment is still filling may
  * hold almost nothing, so it counts only with `adding` (rule 4.12). */
-static int32_t from_anywhere(const struct meta_change *ch, const struct meta_plan *plan,
+static int32_t from_anywhere(const struct meta_partition *p, const struct meta_plan *plan,
                              bool adding)
 {
     int32_t best = -1;
     const struct meta_log_report *best_report = NULL;
-    for (size_t i = 0; i < ch->old->replicas_count; i++) {
-        int32_t id = ch->old->replicas[i];
-        if (!meta_plan_live(plan, id) || (meta_replica_adding(ch->old, i) && !adding))
+    for (size_t i = 0; i < p->replicas_count; i++) {
+        int32_t id = p->replicas[i];
+        if (!meta_plan_live(plan, id) || (meta_replica_adding(p, i) && !adding))
             continue;
-        const struct meta_log_report *r = meta_session_report(plan->c, ch->old, id);
+        const struct meta_log_report *r = meta_session_report(plan->c, p, id);
         if (best < 0 || (r != NULL && (best_report == NULL || report_larger(r, best_report)))) {
             best = id;
             best_report = r;
@@ -173,13 +184,78 @@ static int32_t from_anywhere(const struct meta_change *ch, const struct meta_pla
     return best;
 }
 
-void meta_elect(struct meta_change *ch, struct meta_plan *plan)
+/* ---- choosing by a survey (rule 4.13) ---- */
+
+/* Positive if log a is the better one, and 0 if they are equally good. */
+static int compare_logs(const struct meta_log_info *a, const struct meta_log_info *b)
+{
+    if (a->last_epoch != b->last_epoch && !KB_MUTANT("unclean-ignores-epochs"))
+        return a->last_epoch > b->last_epoch ? 1 : -1;
+    if (a->end_offset != b->end_offset && !KB_MUTANT("unclean-ignores-log-ends"))
+        return a->end_offset > b->end_offset ? 1 : -1;
+    if (a->corrupt_offsets != b->corrupt_offsets)
+        return a->corrupt_offsets < b->corrupt_offsets ? 1 : -1;
+    return (int)b->corrupt_end - (int)a->corrupt_end;
+}
+
+/* The best log among the replicas that responded; of equal ones a fit broker, then the preferred
+ * order. `adding` is as in from_anywhere. */
+static int32_t from_survey(const struct meta_plan *plan, const struct meta_survey *survey,
+                           const struct meta_partition *p, bool adding)
+{
+    int32_t best = -1;
+    const struct meta_log_info *best_info = NULL;
+    for (size_t i = 0; i < p->replicas_count; i++) {
+        int32_t id = p->replicas[i];
+        const struct meta_log_info *info = meta_survey_info(survey, p, id);
+        if (info == NULL || (meta_replica_adding(p, i) && !adding))
+            continue;
+        int order = best_info != NULL ? compare_logs(info, best_info) : 1;
+        if (order > 0 || (order == 0 && meta_plan_fit(plan, id) && !meta_plan_fit(plan, best))) {
+            best = id;
+            best_info = info;
+        }
+    }
+    return best;
+}
+
+int32_t meta_elect_best(const struct meta_plan *plan, const struct meta_survey *survey,
+                        const struct meta_partition *p)
+{
+    int32_t original = from_anywhere(p, plan, false);
+    if (meta_kvorum_at_least(plan->c->image, META_KVORUM_V6))
+        return from_survey(plan, survey, p, original < 0);
+    return original >= 0 ? original : from_anywhere(p, plan, true);
+}
+
+/* ---- elections that nobody requests ---- */
+
+static const char ALL_STOPPED[] = "all_members_stopped_uncleanly";
+
+/* Why the partition gets an unclean election without a request (rule 4.6), or NULL. *ret_id is the
+ * winner by the registration reports. */
+static const char *unclean_reason(const struct meta_change *ch, const struct meta_plan *plan,
+                                  int32_t *ret_id)
+{
+    *ret_id = -1;
+    if (ch->leader >= 0 || ch->isr_count > 0)
+        return NULL;
+    if (ch->elr_count == 0 && ch->known_count > 0)
+        *ret_id = from_last_known(ch, plan);
+    if (*ret_id >= 0)
+        return ALL_STOPPED;
+    if (unclean_wanted(ch, plan) || KB_MUTANT("elect-unclean"))
+        *ret_id = from_anywhere(ch->old, plan, false);
+    return *ret_id >= 0 ? "topic_config" : NULL;
+}
+
+void meta_elect_cleanly(struct meta_change *ch, struct meta_plan *plan)
 {
     if (ch->leader >= 0 && meta_plan_live(plan, ch->leader) && ch->leader != plan->avoiding)
         return;
     if (ch->isr_count > 0) {
         int32_t id = KB_MUTANT("elect-out-of-replicas")
-                         ? from_anywhere(ch, plan, false)
+                         ? from_anywhere(ch->old, plan, false)
                          : first_of(ch, plan, ch->isr, ch->isr_count);
         ch->leader = id;
         return;
@@ -189,28 +265,56 @@ void meta_elect(struct meta_change *ch, struct meta_plan *plan)
     if (id >= 0) {
         meta_change_set_isr(ch, plan, &id, 1);
         ch->leader = id;
-    } else if (ch->elr_count == 0 && ch->known_count > 0) {
-        id = from_last_known(ch, plan);
-        if (id >= 0)
-            install_unclean(ch, plan, id, "all_members_stopped_uncleanly");
-    }
-    if (ch->leader < 0 && (unclean_wanted(ch, plan) || KB_MUTANT("elect-unclean"))) {
-        id = from_anywhere(ch, plan, false);
-        if (id >= 0)
-            install_unclean(ch, plan, id, "topic_config");
     }
 }
 
-bool meta_elect_unclean(struct meta_change *ch, struct meta_plan *plan)
+void meta_elect(struct meta_change *ch, struct meta_plan *plan)
 {
-    meta_elect(ch, plan);
-    if (ch->leader >= 0)
-        return true;
-    int32_t best = from_anywhere(ch, plan, false);
-    if (best < 0)
-        best = from_anywhere(ch, plan, true);
-    if (best < 0)
-        return false;
-    install_unclean(ch, plan, best, "asked_for_by_name");
+    int32_t id = -1;
+    meta_elect_cleanly(ch, plan);
+    const char *why = unclean_reason(ch, plan, &id);
+    if (why == NULL)
+        return;
+    if (meta_kvorum_at_least(plan->c->image, META_KVORUM_V6) && !KB_MUTANT("unclean-asks-nobody"))
+        meta_survey_add(plan->c->survey, ch->old);
+    else
+        meta_elect_install(ch, plan, id, why);
+}
+
+/* Nobody has accepted a loss in that case, so no member may be passed over for its silence. */
+static bool all_known_responded(const struct meta_survey *survey, const struct meta_partition *p)
+{
+    for (size_t i = 0; i < p->last_known_elr_count; i++) {
+        if (meta_survey_info(survey, p, p->last_known_elr[i]) == NULL)
+            return false;
+    }
     return true;
+}
+
+/* The partition stays in the survey until its election is replayed: the log may refuse the batch.
+ */
+static bool elect_if_surveyed(struct meta_plan *plan, const struct meta_partition *p)
+{
+    const struct meta_survey *survey = plan->c->survey;
+    struct meta_change ch;
+    int32_t id = -1;
+    meta_change_begin(&ch, p);
+    const char *why = unclean_reason(&ch, plan, &id);
+    if (why == NULL)
+        return false;
+    if (meta_plan_full(plan) || !meta_survey_has_waited(survey, p, plan->now_ms) ||
+        (why == ALL_STOPPED && !unclean_wanted(&ch, plan) && !all_known_responded(survey, p)))
+        return true;
+    id = from_survey(plan, survey, p, false);
+    if (id >= 0) {
+        meta_elect_install(&ch, plan, id, why);
+        (void)meta_change_emit(&ch, plan);
+    }
+    return true;
+}
+
+void meta_elect_surveyed(struct meta_plan *plan)
+{
+    plan->c->survey_ms = plan->now_ms + META_SURVEY_CHECK_MS;
+    meta_survey_filter(plan->c->survey, plan, elect_if_surveyed);
 }

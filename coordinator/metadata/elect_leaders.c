@@ -1,7 +1,7 @@
-/* ElectLeaders: preferred leaders, and unclean elections, which need their partitions named. */
+/* ElectLeaders: preferred leaders and unclean elections, of named partitions or of all. */
 #include <stdlib.h>
 
-#include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/survey_private.h"
 #include "proto/base/err.h"
 #include "proto/base/map.h"
 
@@ -9,6 +9,7 @@ enum { ELECT_PREFERRED = 0, ELECT_UNCLEAN = 1 };
 
 struct election {
     struct meta_plan plan;
+    const struct meta_survey *survey;
     struct kb_arena *arena;
     int8_t type;
     struct kb_map seen; /* verdicts (arena) on partitions already taken, by address */
@@ -43,16 +44,11 @@ static struct meta_verdict elect_preferred(struct election *e, const struct meta
 static struct meta_verdict elect_unclean(struct election *e, const struct meta_partition *p)
 {
     struct meta_change ch;
-    if (p->leader >= 0 && meta_plan_live(&e->plan, p->leader))
-        return meta_refuse(
-            e->arena, KW_ELECTION_NOT_NEEDED,
-            "Leader election not needed for topic partition. Broker %d is the leader.", p->leader);
     meta_change_begin(&ch, p);
-    if (!meta_elect_unclean(&ch, &e->plan))
-        return meta_refuse(e->arena, KW_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                           "none of its replicas is running");
-    (void)meta_change_emit(&ch, &e->plan);
-    return meta_fine();
+    struct meta_verdict v = meta_elect_requested(&ch, &e->plan, e->survey, e->arena);
+    if (v.error == KW_NONE)
+        (void)meta_change_emit(&ch, &e->plan);
+    return v;
 }
 
 static struct meta_verdict elect_one(struct election *e, const struct meta_partition *p)
@@ -152,7 +148,8 @@ static int elect_everywhere(struct election *e, struct kw_elect_leaders_response
             return -KB_ENOMEM;
         for (size_t k = 0; k < t->partitions_count; k++) {
             const struct meta_partition *p = t->partitions[k];
-            if (p->leader == p->replicas[0])
+            if (e->type == ELECT_UNCLEAN ? meta_plan_live(&e->plan, p->leader)
+                                         : p->leader == p->replicas[0])
                 continue;
             answer(&out.partition_result[out.partition_result_count++], p->index, elect_one(e, p));
         }
@@ -162,26 +159,47 @@ static int elect_everywhere(struct election *e, struct kw_elect_leaders_response
     return 0;
 }
 
+static bool is_for_all(const struct kw_elect_leaders_request *req)
+{
+    return req->topic_partitions_count < 0;
+}
+
+struct meta_survey *meta_survey_for_elect_leaders(const struct meta_controller *c, int16_t version,
+                                                  const struct kw_elect_leaders_request *req)
+{
+    struct meta_survey *s = NULL;
+    if (version < 1 || req->election_type != ELECT_UNCLEAN)
+        return NULL;
+    for (size_t i = 0; is_for_all(req) && i < c->image->topics_count; i++) {
+        const struct meta_topic *t = c->image->topics[i];
+        for (size_t k = 0; k < t->partitions_count; k++)
+            meta_survey_add_leaderless(&s, c, t->partitions[k]);
+    }
+    for (int32_t i = 0; !is_for_all(req) && i < req->topic_partitions_count; i++) {
+        const struct kw_elect_leaders_request_topic_partition *q = &req->topic_partitions[i];
+        const struct meta_topic *t = meta_find_topic(c->image, q->topic);
+        for (int32_t k = 0; k < q->partitions_count; k++)
+            meta_survey_add_leaderless(&s, c, meta_topic_partition(t, q->partitions[k]));
+    }
+    return s;
+}
+
 int meta_controller_elect_leaders(struct meta_controller *c, uint64_t now_ms, int16_t version,
+                                  const struct meta_survey *survey,
                                   const struct kw_elect_leaders_request *req,
                                   struct kb_arena *arena, struct meta_result *result,
                                   struct kw_elect_leaders_response *ret)
 {
     struct election e = {.plan = meta_plan_make(c, now_ms, result),
+                         .survey = survey,
                          .arena = arena,
                          .type = version >= 1 ? req->election_type : ELECT_PREFERRED};
     int r = 0;
     kw_elect_leaders_response_init(ret);
-    bool all = req->topic_partitions == NULL || req->topic_partitions_count < 0;
-    if ((e.type != ELECT_PREFERRED && e.type != ELECT_UNCLEAN) ||
-        (all && e.type == ELECT_UNCLEAN)) {
-        /* Losing data needs the partitions' names (R16). */
+    if (e.type != ELECT_PREFERRED && e.type != ELECT_UNCLEAN)
         return meta_refuse_elections(req, arena, KW_INVALID_REQUEST,
-                                     all ? "an unclean election needs its partitions named"
-                                         : "the type of election is not known",
-                                     ret);
-    }
-    if (all) {
+                                     "the type of election is not known", ret);
+    if (is_for_all(req)) {
         r = elect_everywhere(&e, ret);
     } else {
         size_t count = (size_t)req->topic_partitions_count;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/survey.h"
 #include "proto/base/mem.h"
 
 static size_t session_lower_bound(const struct meta_controller *c, int32_t broker_id)
@@ -182,6 +183,8 @@ uint64_t meta_controller_deadline(const struct meta_controller *c)
     }
     if (!c->scanning) {
         deadline = earlier(deadline, meta_waits_deadline(c));
+        if (!meta_survey_is_empty(c->survey))
+            deadline = earlier(deadline, c->survey_ms);
         if (c->config.auto_leader_rebalance)
             deadline = earlier(deadline, c->unbalanced ? 0 : c->balance_ms);
     }

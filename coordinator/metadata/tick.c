@@ -282,6 +282,9 @@ void meta_controller_tick(struct meta_controller *c, uint64_t now_ms, struct met
         visit_waits(&plan);
     if (result->records.count > 0)
         return;
+    meta_elect_surveyed(&plan);
+    if (result->records.count > 0)
+        return;
     if (c->recheck_moves)
         c->recheck_moves = !meta_walk(&plan, -1, meta_visit_moving, NULL) ||
                            result->records.count > 0;

@@ -187,7 +187,7 @@ static void clean_front(struct log *log, size_t count)
 bool log_clean_allowed(const struct log *log)
 {
     return log_is_open(log) && log->failure == 0 && !log->cutting && !log->replacing &&
-           !log->damaged;
+           !log->saving_tail && !log->damaged;
 }
 
 size_t log_clean_below_start(struct log *log)

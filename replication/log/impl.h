@@ -111,6 +111,7 @@ struct log {
     bool rolling;     /* a roll is queued or under way */
     bool cutting;     /* a cut or reset is */
     bool replacing;   /* closed segments are being swapped */
+    bool saving_tail; /* a job reads the segment files (tail.c) */
     bool index_valid; /* false while a cut rebuilds the index */
 
     int64_t start, end, written, durable;

@@ -12,6 +12,7 @@ static void start_cut(struct rep *r, enum rep_fx_flag how, int64_t to, struct re
     rep_move(r, REP_TRUNCATING, fx);
     fx->flags |= how;
     fx->to = to;
+    fx->set_aside = rep_may_hold_lost_records(r) && !KB_MUTANT("tail-not-saved");
     fx->lower_hw = to < r->hw;
     if (fx->lower_hw) /* at once, so that no checkpoint written meanwhile is higher (2.7) */
         r->hw = rep_max(to, r->log_start);
@@ -38,6 +39,7 @@ void rep_follower_refetch(struct rep *r, struct rep_effects *fx)
 void rep_cut_damage(struct rep *r, struct rep_effects *fx)
 {
     start_cut(r, REP_FX_TRUNCATE, r->damaged_from, fx);
+    fx->set_aside = true;
 }
 
 void rep_follower_note_whole(struct rep *r)
@@ -94,6 +96,20 @@ static bool may_cut_below_hw(const struct rep *r)
     return last_epoch(r) < r->image.last_unclean_epoch;
 }
 
+bool rep_may_hold_lost_records(const struct rep *r)
+{
+    return r->log_end > r->log_start && may_cut_below_hw(r) &&
+           r->matched_epoch < r->image.last_unclean_epoch;
+}
+
+/* What would remain could lack a key whose later value is truncated, so the log is fetched again.
+ */
+static bool is_compacted_beyond(const struct rep *r, int64_t offset)
+{
+    return rep_may_hold_lost_records(r) && r->view.compacted_beyond != NULL &&
+           r->view.compacted_beyond(r->view.arg, offset) && !KB_MUTANT("compacted-loser-truncates");
+}
+
 /* Where the logs part, as far as this answer tells (KIP-101, KIP-279). */
 static int64_t divergence_point(const struct rep *r, struct rep_epoch_offset leader)
 {
@@ -123,21 +139,6 @@ static enum rep_answer_result drop(struct rep_effects *fx)
     return REP_ANSWER_DROP;
 }
 
-static enum rep_answer_result handle_diverging(struct rep *r, const struct rep_answer *a,
-                                               struct rep_effects *fx)
-{
-    int64_t to = KB_MUTANT("cut-below-hw") ? r->log_start : divergence_point(r, a->diverging);
-
-    if (KB_MUTANT("hw-raised-before-cut"))
-        r->hw = rep_max(r->hw, rep_min(a->high_watermark, r->log_end));
-    if (to < 0 || to >= r->log_end)
-        return drop(fx); /* no progress: the leader contradicts itself */
-    if (to < r->hw && !may_cut_below_hw(r) && !KB_MUTANT("cut-below-hw"))
-        return refuse_cut(r, to, fx); /* 2.6 */
-    start_cut(r, to < r->log_start ? REP_FX_RESET : REP_FX_TRUNCATE, to, fx);
-    return REP_ANSWER_DONE;
-}
-
 static enum rep_answer_result start_over(struct rep *r, int64_t to, struct rep_effects *fx)
 {
     const struct rep_peer *self = rep_peer_find(r, r->config.node_id);
@@ -150,6 +151,23 @@ static enum rep_answer_result start_over(struct rep *r, int64_t to, struct rep_e
         return REP_ANSWER_DONE;
     }
     start_cut(r, REP_FX_RESET, to, fx);
+    return REP_ANSWER_DONE;
+}
+
+static enum rep_answer_result handle_diverging(struct rep *r, const struct rep_answer *a,
+                                               struct rep_effects *fx)
+{
+    int64_t to = KB_MUTANT("cut-below-hw") ? r->log_start : divergence_point(r, a->diverging);
+
+    if (KB_MUTANT("hw-raised-before-cut"))
+        r->hw = rep_max(r->hw, rep_min(a->high_watermark, r->log_end));
+    if (to < 0 || to >= r->log_end)
+        return drop(fx); /* no progress: the leader contradicts itself */
+    if (to < r->hw && !may_cut_below_hw(r) && !KB_MUTANT("cut-below-hw"))
+        return refuse_cut(r, to, fx); /* 2.6 */
+    if (is_compacted_beyond(r, to))
+        return start_over(r, 0, fx);
+    start_cut(r, to < r->log_start ? REP_FX_RESET : REP_FX_TRUNCATE, to, fx);
     return REP_ANSWER_DONE;
 }
 
@@ -170,6 +188,7 @@ static enum rep_answer_result handle_reset(struct rep *r, const struct rep_answe
 static enum rep_answer_result handle_data(struct rep *r, const struct rep_answer *a,
                                           struct rep_effects *fx)
 {
+    r->matched_epoch = a->leader_epoch;
     if (r->log_end == r->log_start)
         r->copy_epoch = a->leader_epoch;
     /* From 0, so that the leader sends its log start offset with the producer state below it. */

@@ -62,6 +62,7 @@ struct rep {
     int32_t copy_epoch;        /* follower: the whole log was fetched in this leader epoch; -1 */
     bool purging;              /* between rep_purge_begin and rep_purge_end */
 
+    int32_t matched_epoch;     /* the last one whose leader had all of this log, in this life; -1 */
     int64_t epoch_start;       /* leader: first offset of the epoch */
     int64_t leader_start;      /* follower: the same, as the leader said in this epoch; -1 */
     int64_t start_wanted;      /* follower: where the leader's log begins, as it said last; -1 */

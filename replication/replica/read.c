@@ -149,6 +149,11 @@ int32_t rep_leader(const struct rep *r)
 {
     return r->image.leader;
 }
+int64_t rep_usable_end(const struct rep *r)
+{
+    return r->log_state == REP_LOG_DAMAGED ? rep_min(r->damaged_from, r->log_end) : r->log_end;
+}
+
 int32_t rep_leader_epoch(const struct rep *r)
 {
     return r->image.leader_epoch;

@@ -222,6 +222,7 @@ struct rep *rep_new(const struct rep_config *config, const struct rep_view *view
     r->opened_epoch = -1;
     r->damaged_at = -1;
     r->copy_epoch = -1;
+    r->matched_epoch = -1;
     r->low_watermark = -1;
     r->sync_mark = -1;
     r->leader_start = -1;

@@ -54,6 +54,9 @@ struct rep_view {
      * link on which this partition's epoch was checked counts as in-epoch (3.6, 3.7). May be NULL:
      * only rep_follower_* calls count. */
     uint64_t (*link_heard_ms)(void *arg, int32_t follower, uint64_t link);
+    /* Whether compaction may have removed a record in favour of one at or above offset. May be
+     * NULL: never. */
+    bool (*compacted_beyond)(void *arg, int64_t offset);
 };
 
 /* ---- committed metadata of the partition ----------------------------------------------------- */
@@ -127,7 +130,8 @@ enum rep_fx_flag {
                               the new role */
     REP_FX_ASSIGN_EPOCH = 1u << 2, /* enter epoch_start into the log's epoch table (1.6) */
     REP_FX_TRUNCATE = 1u << 3,  /* cut the log to `to`, then rep_on_truncated. With lower_hw: the HW
-                                   checkpoint is lowered durably before the cut (2.7) */
+                                   checkpoint is lowered durably before the cut (2.7). With
+                                   set_aside: what goes is first saved as a stray log (2.17) */
     REP_FX_RESET = 1u << 4,     /* empty the log so that it starts at `to` (set_aside: keep the old
                                    files aside, they are evidence), then rep_on_reset; lower_hw as
                                    above */
@@ -470,6 +474,11 @@ enum rep_state rep_state(const struct rep *r);
 /* What the log is worth by now: a cut one is whole again when it has led, or holds durably all
  * that its leader began its epoch with (4.5). */
 enum rep_log_state rep_log_state(const struct rep *r);
+/* The log end that it would lead with: a corrupt log is truncated where the corruption begins. */
+int64_t rep_usable_end(const struct rep *r);
+/* It has records from before the last unclean election, and no leader since has confirmed that it
+ * has them too. They may be the only copy (2.17). */
+bool rep_may_hold_lost_records(const struct rep *r);
 bool rep_is_leader(const struct rep *r);
 /* What the controller must know; sent again to each new controller. NONE most of the time. */
 enum rep_report rep_standing_report(const struct rep *r, int32_t *ret_report_epoch);

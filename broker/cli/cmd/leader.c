@@ -1,10 +1,14 @@
 /* kvorum leader elect. */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/unclean.h"
 
 enum { PREFERRED = 0, UNCLEAN = 1 };
+
+static const char FAILURE[] = "cannot elect leaders";
 
 struct chosen {
     struct kb_arena *arena;
@@ -56,11 +60,47 @@ static void choose(void *arg, struct kw_str topic, int32_t partition)
     }
 }
 
+/* With --node, only the partitions that have a replica there. */
+static bool needs_election(const struct cli_args *args,
+                           const struct kw_metadata_response_partition *p)
+{
+    bool is_replica = args->node_id < 0;
+    for (int32_t i = 0; i < p->replica_nodes_count; i++)
+        is_replica |= p->replica_nodes[i] == args->node_id;
+    return p->leader_id < 0 && is_replica;
+}
+
+/* They are named, because controllers before 0.4.0 refuse an unclean election of all. */
+static void choose_leaderless(const struct cli_client *c, struct kb_arena *arena,
+                              struct kw_elect_leaders_request *request)
+{
+    const struct kw_metadata_response *m = c->metadata;
+    request->topic_partitions = kb_arena_new_array(
+        arena, struct kw_elect_leaders_request_topic_partition, (size_t)m->topics_count + 1);
+    for (int32_t i = 0; !arena->failed && i < m->topics_count; i++) {
+        const struct kw_metadata_response_topic *from = &m->topics[i];
+        struct kw_elect_leaders_request_topic_partition t;
+        kw_elect_leaders_request_topic_partition_init(&t);
+        t.topic = kw_str_of(kb_arena_printf(arena, "%.*s", CLI_STR(from->name)));
+        t.partitions = kb_arena_new_array(arena, int32_t, (size_t)from->partitions_count + 1);
+        for (int32_t k = 0; !arena->failed && k < from->partitions_count; k++) {
+            if (needs_election(c->args, &from->partitions[k]))
+                t.partitions[t.partitions_count++] = from->partitions[k].partition_index;
+        }
+        if (t.partitions_count > 0)
+            request->topic_partitions[request->topic_partitions_count++] = t;
+    }
+}
+
 static int choose_all(struct cli_client *c, struct kb_arena *arena,
                       struct kw_elect_leaders_request *request)
 {
     const struct cli_args *args = c->args;
     struct chosen ch = {.arena = arena, .client = c, .request = request};
+    if (args->all && args->unclean) {
+        choose_leaderless(c, arena, request);
+        return CLI_OK;
+    }
     if (args->operands_count == 0) {
         request->topic_partitions_count = -1;
         return CLI_OK;
@@ -134,34 +174,87 @@ static int print_results(struct cli_client *c, const struct kw_elect_leaders_res
     return r;
 }
 
-static int elect(struct cli_client *c, struct kb_arena *arena)
+static int elect_with_plan(struct cli_client *c, struct kb_arena *arena,
+                           const struct kw_elect_leaders_request *request)
 {
-    struct kw_elect_leaders_request request;
-    struct cli_request r = {.api_key = KW_API_ELECT_LEADERS, .request = &request};
-    kw_elect_leaders_request_init(&request);
-    request.election_type = c->args->unclean ? UNCLEAN : PREFERRED;
-    int result = cli_refresh_for(c, "cannot elect leaders", NULL, 0);
-    if (result == CLI_OK)
-        result = choose_all(c, arena, &request);
-    if (result == CLI_OK && c->args->unclean)
-        result = cli_confirm(c->args,
-                             "An unclean election may lose acknowledged records for good.");
+    struct cli_unclean_item *items = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    for (int32_t i = 0; i < request->topic_partitions_count; i++) {
+        const struct kw_elect_leaders_request_topic_partition *t = &request->topic_partitions[i];
+        for (int32_t k = 0; k < t->partitions_count; k++) {
+            kb_array_reserve(items, count, capacity);
+            /* Both ways of choosing copy the name as a C string. */
+            items[count++] = (struct cli_unclean_item){t->topic.data, t->partitions[k],
+                                                       (int32_t)c->args->node_id};
+        }
+    }
+    int r = cli_unclean_elect(c, arena, &(struct cli_unclean){.items = items, .count = count},
+                              NULL);
+    (void)kb_free(items);
+    return r;
+}
+
+static int elect_by_kafka_request(struct cli_client *c, struct kb_arena *arena,
+                                  struct kw_elect_leaders_request *request)
+{
+    static const struct kw_elect_leaders_response nothing;
+    struct cli_request r = {.api_key = KW_API_ELECT_LEADERS, .request = request};
+    if (request->topic_partitions_count == 0)
+        return print_results(c, &nothing);
+    int result = c->args->unclean
+                     ? cli_confirm(c->args,
+                                   "An unclean election may lose acknowledged records for good.")
+                     : CLI_OK;
     if (result != CLI_OK)
         return result;
     c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the question took its time */
-    request.timeout_ms = cli_server_timeout_ms(c);
-    result = cli_admin(c, arena, "cannot elect leaders", &r);
+    request->timeout_ms = cli_server_timeout_ms(c);
+    result = cli_admin(c, arena, FAILURE, &r);
     if (result != CLI_OK)
         return result;
     const struct kw_elect_leaders_response *got = r.response;
     if (got->error_code != KW_NONE)
-        return cli_kafka_fail("cannot elect leaders", got->error_code, kw_str_null());
+        return cli_kafka_fail(FAILURE, got->error_code, kw_str_null());
     (void)cli_client_pause(c); /* until the nodes have heard of it */
     (void)cli_client_refresh(c, NULL, -1);
     return print_results(c, got);
 }
 
+static int elect(struct cli_client *c, struct kb_arena *arena)
+{
+    const struct cli_args *args = c->args;
+    struct kw_elect_leaders_request request;
+    kw_elect_leaders_request_init(&request);
+    request.election_type = args->unclean ? UNCLEAN : PREFERRED;
+    int r = cli_refresh_for(c, FAILURE, NULL, 0);
+    if (r == CLI_OK)
+        r = choose_all(c, arena, &request);
+    if (r != CLI_OK)
+        return r;
+    int has_plans = args->unclean ? cli_unclean_has_plans(c, arena) : 0;
+    if (has_plans > 0)
+        return elect_with_plan(c, arena, &request);
+    if (!args->dry_run && args->node_id < 0)
+        return elect_by_kafka_request(c, arena, &request);
+    if (has_plans == -EACCES)
+        return cli_kafka_fail(FAILURE, KW_CLUSTER_AUTHORIZATION_FAILED,
+                              KW_STR("a plan needs the Describe permission on the cluster"));
+    cli_error("%s: --dry-run and --node need kvorum.version 6. See: kvorum feature ls", FAILURE);
+    return CLI_FAILED;
+}
+
 int cli_leader_elect(const struct cli_args *args)
 {
-    return cli_with_client(args, elect);
+    const char *problem = NULL;
+    if (args->all && args->operands_count > 0)
+        problem = "give either topics or --all, not both";
+    else if (args->unclean && !args->all && args->operands_count == 0)
+        problem = "an unclean election needs its topics: name them as TOPIC[:P,…], or give --all";
+    else if (!args->unclean && (args->dry_run || args->node_id >= 0))
+        problem = "--dry-run and --node need --unclean";
+    if (problem == NULL)
+        return cli_with_client(args, elect);
+    cli_error("%s", problem);
+    return CLI_USAGE;
 }

@@ -97,6 +97,9 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
     } table[] = {
         {"isr_shrinks", {REPLICAS "isrshrinkspersec", "counter", "Replicas that left an ISR."}},
         {"isr_expands", {REPLICAS "isrexpandspersec", "counter", "Replicas that joined an ISR."}},
+        {"unclean_elections",
+         {"kvorum_unclean_elections_total", "counter",
+          "Unclean elections that this node held as the controller."}},
         {"requests_rejected",
          {"kvorum_requests_rejected_total", "counter", "Requests that closed their connection."}},
         {"client_memory_bytes",

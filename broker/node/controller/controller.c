@@ -3,6 +3,7 @@
 #include "broker/node/base/sasl.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
+#include "broker/node/controller/log_survey.h"
 #include "broker/node/base/image.h"
 #include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
@@ -14,6 +15,8 @@ enum { COMMAND_ARENA_BYTES = 16 << 20 };
  * ---------------------------------------------------------------------------------- */
 
 struct submission {
+    struct node *node;
+    size_t unclean_elections;
     node_command_fn *fn;
     void *arg;
     uint64_t index;
@@ -41,8 +44,10 @@ static void log_notes(struct kb_buf *notes)
 static void on_committed(void *arg, int result)
 {
     struct submission *s = arg;
-    if (result == 0)
+    if (result == 0) {
         log_notes(&s->notes);
+        s->node->counters.unclean_elections += s->unclean_elections;
+    }
     if (s->fn != NULL)
         s->fn(s->arg, result, s->index);
     kb_buf_release(&s->notes);
@@ -66,6 +71,8 @@ static int submit(struct node *n, struct meta_result *result, bool confirm, node
         return -KB_EPERM;
     }
     struct submission *s = kb_new(struct submission);
+    s->node = n;
+    s->unclean_elections = result->unclean_elections;
     s->fn = fn;
     s->arg = arg;
     if (result->notes.size > 0) {
@@ -136,7 +143,7 @@ static const char *static_setting(const void *n, const char *name)
     return line != NULL ? line->value : NULL;
 }
 
-void node_controller_elected(struct node *n)
+void node_controller_elected(struct node *n, node_log_info_fn *local_log_info)
 {
     struct node_control *ctl = kb_new(struct node_control);
     struct meta_controller_config config;
@@ -177,6 +184,7 @@ void node_controller_elected(struct node *n)
         e->heard_ms = p->heard_ms;
     }
     ctl->term = node_quorum_term(n);
+    ctl->local_log_info = local_log_info;
     ctl->elected_ms = node_now(n);
     ctl->c = meta_controller_new(n->image, &config, kb_env_random_u64(n->env), node_now(n),
                                  evidence, count);
@@ -197,8 +205,11 @@ void node_controller_free(struct node *n)
     while ((newest = kb_map_next(&n->control->newest_alters, &cursor, NULL)) != NULL)
         (void)kb_free(newest);
     kb_map_release(&n->control->newest_alters);
-    (void)meta_controller_free(n->control->c);
-    n->control = kb_free(n->control);
+    struct node_control *ctl = n->control;
+    n->control = NULL; /* the requests that wait for a survey go to the next controller */
+    (void)node_log_surveys_free(ctl->surveys);
+    (void)meta_controller_free(ctl->c);
+    (void)kb_free(ctl);
 }
 
 void node_controller_resigned(struct node *n)
@@ -247,6 +258,8 @@ static void create_initial_users(struct node *n)
 
 void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 {
+    if (n->control != NULL)
+        node_log_surveys_tick(n, now_ms);
     if (n->control == NULL)
         return;
     if (gap_ms > 0)

@@ -7,8 +7,11 @@
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/controller.h"
 
-void node_controller_elected(
-    struct node *n); /* first own-term entry applied: make the speculative image */
+/* How the controller asks the replicas of its own node. It responds before it returns. */
+typedef void node_log_info_fn(struct node *n, const Kvorum__LogInfoRequest *request,
+                              const struct node_reply *reply);
+/* The first entry of its own term is applied: make the speculative image. */
+void node_controller_elected(struct node *n, node_log_info_fn *local_log_info);
 void node_controller_resigned(struct node *n);
 void node_controller_message(
     struct node *n, const struct node_message *msg); /* Register, Heartbeat, AlterPartition, … */

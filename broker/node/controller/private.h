@@ -9,7 +9,9 @@ struct node_control {
     struct meta_controller *c;
     uint64_t term;
     bool ticking;
-    struct kb_map newest_alters; /* broker id -> struct newest_alter */
+    struct kb_map newest_alters;      /* broker id -> struct newest_alter */
+    struct node_log_surveys *surveys; /* NULL until it is needed */
+    node_log_info_fn *local_log_info;
     uint64_t elected_ms;
     struct kb_log_rate voters_rate;
 };

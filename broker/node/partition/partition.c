@@ -30,6 +30,15 @@ static int64_t view_first_base(void *arg)
     return log_segment_info(p->log, 0).base_offset;
 }
 
+/* A log that was copied from a compacted one has gaps, but no cleaner offset of its own yet. */
+static bool view_compacted_beyond(void *arg, int64_t offset)
+{
+    const struct node_partition *p = arg;
+    int64_t gaps_below = log_gaps_below(p->log);
+    return log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > offset ||
+           (gaps_below != INT64_MAX && gaps_below > offset);
+}
+
 static uint64_t view_controller_heard(void *arg)
 {
     struct node_partition *p = arg;
@@ -56,6 +65,7 @@ struct node_partition *node_partition_new(struct node *n, const char *topic,
         .end_offset_for_epoch = view_end_offset,
         .first_base = view_first_base,
         .epoch_before = view_epoch_before,
+        .compacted_beyond = view_compacted_beyond,
         .controller_heard_ms = view_controller_heard,
         .link_heard_ms = view_link_heard,
     };

@@ -1,14 +1,19 @@
-/* Truncates or resets a log, after lowering the checkpoints that lie above its new end. */
+/* Truncates or resets a log, after saving what an unclean election removes and lowering the
+ * checkpoints that lie above its new end. */
 #include "broker/node/partition/truncation.h"
 
+#include "broker/node/base/notices.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "replication/log/tail.h"
 
 /* The latest truncation or reset. The replica asks for one at a time. */
 struct node_truncation {
     int64_t offset;
     bool is_reset;
-    bool set_aside;          /* rename the log instead of emptying it */
+    bool set_aside; /* rename the log instead of emptying it */
+    bool lower_hw;
+    bool must_save;          /* the tail is not in a stray log yet (2.17) */
     bool no_space;           /* waits for node_truncation_retry */
     uint32_t unflushed;      /* lowered checkpoints, as bits by enum log_dir_mark */
     struct kb_buf producers; /* the state that a reset log starts with */
@@ -50,12 +55,13 @@ static void change_log(struct node_partition *p)
 {
     struct node_truncation *t = p->truncation;
     KB_ASSERT(t->unflushed == 0);
+    KB_ASSERT(!t->must_save);
     if (!t->is_reset) {
         log_truncate_to(p->log, t->offset, on_truncated, p);
     } else if (!t->set_aside) {
         log_reset(p->log, t->offset, node_reset_producers(p), on_reset, p);
         node_reset_forget_producers(p);
-    } else { /* corrupt files may hold the only copy of a record */
+    } else { /* the files may hold the only copy of a record */
         p->resetting = true;
         node_partition_set_state(p, NODE_PARTITION_OPENING);
         log_close(p->log, on_closed_to_reset, p);
@@ -94,6 +100,54 @@ static void lower_mark(struct node_partition *p, enum log_dir_mark mark)
 /* The checkpoints fall durably before the first byte is removed (2.7). Records that are fetched
  * again are not compacted yet: treating them as clean would drop tombstones and keep the values
  * that those deleted. A start offset above them would hide them after a restart. */
+static void lower_marks(struct node_partition *p)
+{
+    const struct node_truncation *t = p->truncation;
+    /* An equal offset may have been lowered by recovery, in memory only. */
+    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= t->offset)
+        lower_mark(p, LOG_DIR_CLEANER);
+    if (t->is_reset && log_dir_mark_get(p->dir_log, LOG_DIR_START) > t->offset)
+        lower_mark(p, LOG_DIR_START);
+    if (t->lower_hw)
+        lower_mark(p, LOG_DIR_HIGH_WATERMARK);
+    flush_next(p, 0);
+}
+
+static void set_notice(struct node_partition *p, bool waiting)
+{
+    char *key = kb_asprintf("tail:%s-%d", p->topic, p->index);
+    if (!waiting)
+        (void)node_notice_clear(p->node, key);
+    else if (node_notice_set(p->node, key, NODE_NOTICE_PROBLEM,
+                             "%s-%d waits for space to save the records that an unclean election "
+                             "truncates. Free space on its disk, for example with: kvorum stray ls",
+                             p->topic, p->index))
+        kb_log_warn("partition", "event=tail_not_saved tp=%s-%d error=%s action=\"%s\"", p->topic,
+                    p->index, kb_err_name(-KB_ENOSPC), "trying again each second");
+    (void)kb_free(key);
+}
+
+static void on_saved(struct log *log, void *user, int result)
+{
+    struct node_partition *p = user;
+    struct node_truncation *t = p->truncation;
+    if (p->state != NODE_PARTITION_OPEN)
+        return; /* the replica is being removed, or the broker stops */
+    set_notice(p, result == -KB_ENOSPC);
+    if (result == -KB_ENOSPC) {
+        t->no_space = true;
+        p->checkpoint_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
+    } else if (result == 0) { /* on_failed reports any other error */
+        t->must_save = false;
+        lower_marks(p);
+    }
+}
+
+static void save_tail(struct node_partition *p)
+{
+    log_save_tail(p->log, p->truncation->offset, on_saved, p);
+}
+
 static void begin(struct node_partition *p, const struct rep_effects *fx, bool is_reset)
 {
     if (p->truncation == NULL)
@@ -103,17 +157,15 @@ static void begin(struct node_partition *p, const struct rep_effects *fx, bool i
     t->offset = fx->to;
     t->is_reset = is_reset;
     t->set_aside = is_reset && fx->set_aside;
+    t->must_save = !is_reset && fx->set_aside;
+    t->lower_hw = fx->lower_hw;
     t->unflushed = 0;
     if (is_reset)
         kb_buf_append(&t->producers, p->told_producers.data, p->told_producers.size);
-    /* An equal offset may have been lowered by recovery, in memory only. */
-    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= t->offset)
-        lower_mark(p, LOG_DIR_CLEANER);
-    if (is_reset && log_dir_mark_get(p->dir_log, LOG_DIR_START) > t->offset)
-        lower_mark(p, LOG_DIR_START);
-    if (fx->lower_hw)
-        lower_mark(p, LOG_DIR_HIGH_WATERMARK);
-    flush_next(p, 0);
+    if (t->must_save)
+        save_tail(p);
+    else
+        lower_marks(p);
 }
 
 void node_truncate(struct node_partition *p, const struct rep_effects *fx)
@@ -133,11 +185,16 @@ void node_truncation_retry(struct node_partition *p)
     if (p->truncation == NULL || !p->truncation->no_space)
         return;
     p->truncation->no_space = false;
-    flush_next(p, 0);
+    if (p->truncation->must_save)
+        save_tail(p);
+    else
+        flush_next(p, 0);
 }
 
 void node_truncation_free(struct node_partition *p)
 {
+    if (p->truncation != NULL && p->truncation->must_save)
+        set_notice(p, false);
     node_reset_forget_producers(p);
     p->truncation = kb_free(p->truncation);
 }

@@ -127,7 +127,15 @@ static const struct kafka_api {
 };
 enum { KAFKA_COUNT = sizeof(kafka) / sizeof(kafka[0]) };
 
-static const char *const own[] = {"node status", "stray logs", "ACL check"};
+static const struct {
+    int16_t key;
+    const char *name;
+} own[] = {
+    {KW_API_KVORUM_STATUS, "node status"},
+    {KW_API_KVORUM_STRAY_LOGS, "stray logs"},
+    {KW_API_KVORUM_ACL_CHECK, "ACL check"},
+    {KW_API_KVORUM_ELECT, "unclean election"},
+};
 
 static const char introduction[] =
     "# Kafka APIs\n\n"
@@ -204,9 +212,10 @@ static void put_supported(struct kb_buf *page)
         put_access(page, api);
     }
     for (int i = 0; i < (int)(sizeof(own) / sizeof(own[0])); i++, unlisted--) {
-        kb_buf_printf(page, "| (%s) | %d | 0 | absent | each broker | ", own[i],
-                      KW_API_KVORUM_STATUS + i);
-        put_access(page, find_served(KW_API_KVORUM_STATUS + i));
+        const struct node_api *api = find_served(own[i].key);
+        kb_buf_printf(page, "| (%s) | %d | 0 | absent | %s | ", own[i].name, own[i].key,
+                      api->forward ? "controller" : "each broker");
+        put_access(page, api);
     }
     KB_ASSERT(unlisted == 0); /* add a new API to one of the lists above */
 }

@@ -185,7 +185,8 @@ START_TEST(unclean_election__takes_an_unfinished_copy_only_on_request)
     struct kw_elect_leaders_response resp;
     t->allow_any = true;
     ck_assert_int_eq(
-        meta_controller_elect_leaders(t->c, t->now_ms, 2, &req, &t->arena, &t->result, &resp), 0);
+        meta_controller_elect_leaders(t->c, t->now_ms, 2, NULL, &req, &t->arena, &t->result, &resp),
+        0);
     (void)toy_commit(t);
     toy_tick(t);
     ck_assert_str_eq(listed(), "3");

@@ -529,7 +529,8 @@ static int16_t elect(struct toy *t, int8_t type, const char *topic, int32_t part
     req.topic_partitions = topic != NULL ? &named : NULL;
     req.topic_partitions_count = topic != NULL ? 1 : -1;
     ck_assert_int_eq(
-        meta_controller_elect_leaders(t->c, t->now_ms, 2, &req, &t->arena, &t->result, &resp), 0);
+        meta_controller_elect_leaders(t->c, t->now_ms, 2, NULL, &req, &t->arena, &t->result, &resp),
+        0);
     if (t->result.notes.size > 0)
         t->allow_any = true;
     (void)toy_commit(t);
@@ -575,7 +576,8 @@ START_TEST(elect_leaders__answer_outlives_a_deleted_topic)
     req.topic_partitions = NULL;
     req.topic_partitions_count = -1;
     ck_assert_int_eq(
-        meta_controller_elect_leaders(t->c, t->now_ms, 2, &req, &arena, &t->result, &resp), 0);
+        meta_controller_elect_leaders(t->c, t->now_ms, 2, NULL, &req, &arena, &t->result, &resp),
+        0);
     (void)toy_commit(t);
     ck_assert_int_eq(drop(t, "doomed", NULL), KW_NONE);
     ck_assert_int_eq(resp.replica_election_results_count, 1);
@@ -607,9 +609,9 @@ START_TEST(elect_leaders__repeated)
             toy_join(t, 2);
             ck_assert_int_eq(toy_alter(t, "a", 0, all, 3), KW_NONE);
         }
-        ck_assert_int_eq(
-            meta_controller_elect_leaders(t->c, t->now_ms, 2, &req, &t->arena, &t->result, &resp),
-            0);
+        ck_assert_int_eq(meta_controller_elect_leaders(t->c, t->now_ms, 2, NULL, &req, &t->arena,
+                                                       &t->result, &resp),
+                         0);
         ck_assert_uint_eq(toy_commit(t), needed ? 1 : 0);
         for (int i = 0; i < 2; i++)
             ck_assert_int_eq(resp.replica_election_results[0].partition_result[i].error_code,
@@ -620,8 +622,8 @@ START_TEST(elect_leaders__repeated)
 }
 END_TEST
 
-/* R16: losing acknowledged records needs the partition's name. */
-START_TEST(elect_leaders__unclean_by_name_only)
+/* R16: losing acknowledged records needs a request. */
+START_TEST(elect_leaders__unclean_on_request)
 {
     struct toy *t = toy_up(3);
     (void)toy_topic(t, "a", "2,3", "min.insync.replicas=1");
@@ -633,7 +635,6 @@ START_TEST(elect_leaders__unclean_by_name_only)
     ck_assert_int_eq(elect(t, 1, "a", 0), KW_ELIGIBLE_LEADERS_NOT_AVAILABLE);
     toy_join(t, 2);
     toy_assert_state(t, "a", 0, "leader -1 isr - elr 3 known -");
-    ck_assert_int_eq(elect(t, 1, NULL, 0), KW_INVALID_REQUEST);
     const struct meta_partition *p = toy_partition(t, "a", 0);
     int32_t epoch = p->leader_epoch;
     ck_assert_int_eq(elect(t, 1, "a", 0), KW_NONE);
@@ -708,5 +709,5 @@ UNIT_MAIN("topics", create__starts_above_the_epochs_of_a_deleted_topic,
           create__manual_assignments_are_checked, create_partitions__only_grows,
           create_partitions__repeated, delete__by_name_or_id, delete__repeated, delete__disabled,
           elect_leaders__preferred, elect_leaders__answer_outlives_a_deleted_topic,
-          elect_leaders__repeated, elect_leaders__unclean_by_name_only,
+          elect_leaders__repeated, elect_leaders__unclean_on_request,
           create__no_more_replicas_than_a_broker_can_report)

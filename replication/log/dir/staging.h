@@ -1,0 +1,22 @@
+#ifndef LOG_STAGING_H
+#define LOG_STAGING_H
+
+#include "proto/base/env.h"
+
+/* A stray log under construction. It has the name of a deleted log, which the next start removes
+ * after a crash. Functions that take a kb_fs run inside jobs. The struct owns its strings. */
+struct log_staging {
+    char *parent; /* the data directory */
+    char *path;   /* to create and fill */
+    char *stray;  /* its final path */
+};
+
+/* For the log at this path. random makes the names unique. */
+void log_staging_init(struct log_staging *s, const char *log_path, uint64_t random);
+void log_staging_release(struct log_staging *s);
+/* Durably rename the directory, whose files are synced, and log a warning. 0 or a file error. */
+int log_staging_commit(struct kb_fs *fs, const struct log_staging *s);
+/* Remove the directory, if it exists. */
+void log_staging_discard(struct kb_fs *fs, const struct log_staging *s);
+
+#endif
