@@ -10,6 +10,7 @@
 void log_install_release(struct log_install *in)
 {
     free(in->stray_dir);
+    log_staging_release(&in->staging);
     (void)kb_block_unref(in->block);
     (void)kb_file_unref(in->old_file);
     log_view_release(&in->view);
@@ -28,11 +29,13 @@ static int unlink_file(struct kb_fs *fs, const struct log_install *in, const cha
     return r == -KB_ENOENT ? 0 : r;
 }
 
-static int copy_file(struct kb_fs *fs, const char *from_path, const char *to_path)
+static int copy_segment(struct kb_fs *fs, const struct log_install *in, const char *to_path)
 {
     struct kb_fd *from = NULL;
     struct kb_fd *to = NULL;
-    int r = kb_fs_open(fs, from_path, KB_FS_READ, &from);
+    int r = log_volume_admit(fs, &in->limits, in->view.segments[0].size_bytes);
+    if (r == 0)
+        r = kb_fs_open(fs, in->view.segments[0].path, KB_FS_READ, &from);
     int64_t size = r == 0 ? kb_fs_size(fs, from) : r;
     r = size < 0 ? (int)size : kb_fs_open(fs, to_path, KB_FS_WRITE | KB_FS_CREATE, &to);
     if (r == 0)
@@ -46,24 +49,30 @@ static int copy_file(struct kb_fs *fs, const char *from_path, const char *to_pat
 
 static int keep_as_stray(struct kb_fs *fs, const struct log_install *in)
 {
-    const char *segment = in->view.segments[0].path;
-    char *path = log_segment_path(in->stray_dir, in->facts.base_offset, ".log");
-    int r = kb_fs_mkdirs(fs, in->stray_dir);
+    const char *dir = in->staging.path;
+    char *path = log_segment_path(dir, in->facts.base_offset, ".log");
+    int r = kb_fs_mkdir(fs, dir);
     if (r == 0)
-        r = log_metadata_save(fs, in->stray_dir, &in->topic_id, in->view.gaps_below);
+        r = log_metadata_save(fs, dir, &in->topic_id, in->view.gaps_below);
     if (r == 0)
-        r = log_epochs_save(fs, in->stray_dir, &in->view.epochs);
+        r = log_epochs_save(fs, dir, &in->view.epochs);
     /* A linked partition may be on another volume, and some file systems have no links. */
-    if (r == 0 && (r = kb_fs_link(fs, segment, path)) < 0 && r != -KB_EEXIST)
-        r = copy_file(fs, segment, path);
+    if (r == 0 && kb_fs_link(fs, in->view.segments[0].path, path) < 0)
+        r = copy_segment(fs, in, path);
+    if (r == 0)
+        r = log_staging_commit(fs, &in->staging);
+    if (r < 0)
+        log_staging_discard(fs, &in->staging);
     free(path);
-    return r == 0 ? kb_fs_sync_dir(fs, in->stray_dir) : r;
+    return r;
 }
 
 static int build_run(struct log_range_op *op, struct kb_fs *fs)
 {
     struct log_install *in = (struct log_install *)op;
-    int r = log_rewrite_run(fs, in);
+    int r = log_volume_admit(fs, &in->limits, in->view.segments[0].size_bytes + in->batches.size);
+    if (r == 0)
+        r = log_rewrite_run(fs, in);
     return r == 0 && in->stray_dir != NULL ? keep_as_stray(fs, in) : r;
 }
 
@@ -282,6 +291,12 @@ void log_install_start(struct log_range_op *op)
     }
     in->range = *log_ranges_above(&log->corrupt.ranges, in->from);
     in->topic_id = log->topic_id;
+    in->limits = log_space_limits(log);
+    if (in->stray_dir != NULL) {
+        log_staging_init(&in->staging, log->dir, kb_env_random_u64(log->env));
+        free(in->staging.stray);
+        in->staging.stray = kb_strdup(in->stray_dir);
+    }
     in->facts = (struct log_segment_facts){.base_offset = listed.segment_base,
                                            .first_timestamp = -1};
     log_index_init(&in->index, log->config.index_interval_bytes);

@@ -59,8 +59,9 @@ struct log_lost_txn {
 };
 enum { LOG_LOST_TXNS_MAX = 1024 };
 struct log_loss {
-    int64_t from, to;      /* a whole range */
-    const char *stray_dir; /* full path of the stray log to create; NULL: only fill in txns */
+    int64_t from, to; /* a whole range */
+    const char
+        *stray_dir; /* full path of a new stray log beside the log; NULL: only fill in txns */
     /* In: the operator's decisions, by producer id. Out: the transactions that the range affects.
      * A decision counts only where the log does not know the outcome. */
     struct log_lost_txn txns[LOG_LOST_TXNS_MAX];

@@ -3,6 +3,7 @@
 
 /* Shared by the files that act on corrupt ranges. */
 
+#include "replication/log/dir/staging.h"
 #include "replication/log/format/crossing.h"
 #include "replication/log/impl.h"
 #include "replication/log/ranges.h"
@@ -99,6 +100,8 @@ struct log_install {
     struct kb_block *block;
     struct log_view view;
     struct kb_uuid topic_id;
+    struct log_volume_limits limits;
+    struct log_staging staging; /* with stray_dir */
     struct kb_file *old_file;
     uint32_t token;
     bool linked;

@@ -3,7 +3,8 @@
  * made right, bit 2 = the log is closed in between instead of losing power. Then the durable mark
  * and the start offset (a byte each) and files: kind, base offset (a byte each), size (2), bytes.
  * Whatever lies there, the log must not die; what an unclean start has made of it, the next start
- * must find whole, with the same end. */
+ * must find whole, with the same end. Each input also runs with corrupt ranges kept; their loss is
+ * then accepted, after which the offsets must be readable. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/log.h"
+#include "replication/log/ranges.h"
 #include "replication/log/recover.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_env.h"
@@ -18,7 +20,7 @@
 
 #define DIR "/data/orders-0"
 
-enum { FILES_MAX = 12, WAIT_MS = 60000, READS_MAX = 64, EPOCH = 40 };
+enum { FILES_MAX = 12, WAIT_MS = 60000, READS_MAX = 64, LOSSES_MAX = 4, EPOCH = 40 };
 
 struct bench {
     struct sim_world *world;
@@ -138,9 +140,12 @@ static void read_all(struct bench *w)
         int result = log_read(w->log, &r);
         if (result == LOG_READ_PENDING)
             result = wait_done(w);
-        int64_t next = r.next_offset;
+        struct log_range range;
+        bool corrupt = log_range_at(w->log, offset, &range);
+        int64_t next = corrupt ? range.to : r.next_offset;
+        KB_ASSERT(!corrupt || result == -KB_ECORRUPT);
         kb_chain_release(&r.records);
-        if (result != LOG_READ_OK || next <= offset)
+        if ((result != LOG_READ_OK && !corrupt) || next <= offset)
             return;
         offset = next;
     }
@@ -164,6 +169,24 @@ static void search_and_scrub(struct bench *w)
         if (wait_done(w) != LOG_SCRUB_OK)
             return;
     }
+}
+
+static void accept_losses(struct bench *w, uint32_t find_flags)
+{
+    static struct log_loss loss;
+    struct log_range range = {0};
+    log_ranges_find(w->log, 0, INT64_MAX, find_flags, on_done, w);
+    (void)wait_done(w);
+    for (int i = 0; i < LOSSES_MAX && log_range_next(w->log, range.to, &range); i++) {
+        char stray[32];
+        (void)snprintf(stray, sizeof(stray), "/data/stray-%d", i);
+        KB_ASSERT(range.to <= log_end_offset(w->log));
+        loss = (struct log_loss){.from = range.from, .to = range.to, .stray_dir = stray};
+        log_range_accept_loss(w->log, &loss, on_done, w);
+        if (wait_done(w) == 0)
+            KB_ASSERT(!log_range_at(w->log, range.from, NULL));
+    }
+    read_all(w);
 }
 
 /* As a follower whose leader has half of it; then retention takes what is old. */
@@ -229,14 +252,15 @@ static void run(struct bench *w, bool clean, bool close_between)
     if (!open_log(w, close_between))
         return;
     read_all(w);
+    if (w->options.keep_ranges && close_between)
+        accept_losses(w, clean ? LOG_FIND_SALVAGE : 0);
     if (w->found.state != LOG_DAMAGED && log_failure(w->log) == 0)
         shorten(w);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void run_input(struct kb_view in, bool keep_ranges)
 {
     static const struct log_handler handler = {0};
-    struct kb_view in = {data, size};
     struct bench w = {.world = sim_world_new(1)};
     fuzz_quiet_log();
     uint8_t mode = fuzz_take_byte(&in);
@@ -245,6 +269,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     w.options = (struct log_options){
         .dir = DIR, .lane = KB_LANE_DATA, .handler = &handler, .user = &w, .producers = true};
     log_config_init(&w.options.config);
+    w.options.keep_ranges = keep_ranges;
     w.options.durable_mark = fuzz_take_byte(&in);
     w.options.start_offset = fuzz_take_byte(&in);
     for (int i = 0; i < FILES_MAX && in.size > 4; i++)
@@ -252,5 +277,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     run(&w, (mode & 1) != 0, (mode & 4) != 0);
     next_life(&w);
     (void)sim_world_free(w.world);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    run_input(kb_view_of(data, size), false);
+    run_input(kb_view_of(data, size), true);
     return 0;
 }

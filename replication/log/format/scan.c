@@ -51,7 +51,8 @@ int64_t log_scan_read(struct kb_fs *fs, struct kb_fd *fd, const struct log_scan 
     n = read_sectors(fs, fd, ret, size, position, &read);
     /* If nothing can be read, the whole disk may be failing, perhaps only for a moment. */
     uint8_t byte = 0;
-    return n < 0 || read || (size <= 2 * SECTOR_BYTES && kb_fs_pread(fs, fd, &byte, 1, 0) == 1)
+    return n < 0 || read ||
+                   (size <= (size_t)2 * SECTOR_BYTES && kb_fs_pread(fs, fd, &byte, 1, 0) == 1)
                ? n
                : -KB_EIO;
 }
