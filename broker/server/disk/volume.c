@@ -1,7 +1,9 @@
 #include "broker/server/disk/volume_private.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
@@ -12,6 +14,7 @@
 
 enum {
     PATHS_MIN = 128,
+    ERROR_DIVISOR = 8,         /* free space is overstated by at most this part */
     DIRTY_KIB_PER_PATH = 1024, /* a disk writes about this much in the time of a few syncs */
 };
 
@@ -76,15 +79,42 @@ int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
     return r;
 }
 
-/* Btrfs frees extents when it commits a transaction, which an fsync does not force. */
+/* ---- free space ---- */
+
+/* Btrfs counts allocations and removals in statfs only when it commits a transaction, which an
+ * fsync does not force. This is what the process has taken since it last forced one. The first
+ * value stands for an earlier process. */
+static _Atomic uint64_t uncounted_bytes = UINT64_C(1) << 30;
+
+void srv_volume_note_taken(uint64_t bytes)
+{
+    atomic_fetch_add_explicit(&uncounted_bytes, bytes, memory_order_relaxed);
+}
+
 void srv_volume_reclaim(const char *path)
 {
     struct statfs st;
-    if (statfs(path, &st) < 0 || (unsigned long)st.f_type != BTRFS_SUPER_MAGIC)
+    uint64_t before = atomic_load(&uncounted_bytes);
+    if (statfs(path, &st) < 0)
         return;
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    (void)syncfs(fd); /* each file reports its own write errors to its own sync */
-    (void)close(fd);
+    if ((unsigned long)st.f_type == BTRFS_SUPER_MAGIC) {
+        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd < 0)
+            return;
+        (void)syncfs(fd); /* each file reports its own write errors to its own sync */
+        (void)close(fd);
+    }
+    uint64_t now = atomic_load(&uncounted_bytes);
+    while (!atomic_compare_exchange_weak(&uncounted_bytes, &now, now > before ? now - before : 0))
+        continue;
+}
+
+int srv_volume_stat(const char *path, struct statvfs *ret)
+{
+    if (statvfs(path, ret) < 0)
+        return kb_err_from_errno(errno);
+    if (atomic_load(&uncounted_bytes) <= (uint64_t)ret->f_bavail * ret->f_frsize / ERROR_DIVISOR)
+        return 0;
+    srv_volume_reclaim(path);
+    return statvfs(path, ret) < 0 ? kb_err_from_errno(errno) : 0;
 }

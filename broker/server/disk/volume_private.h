@@ -1,6 +1,8 @@
 #ifndef SRV_VOLUME_PRIVATE_H
 #define SRV_VOLUME_PRIVATE_H
 
+#include <sys/statvfs.h>
+
 #include "proto/base/env.h"
 
 /* Makes many new files and directories durable with one syncfs. No append to an existing log waits
@@ -9,5 +11,10 @@
 int srv_volume_sync(const struct kb_fs_path *paths, size_t count);
 /* Implements kb_fs_reclaim for the directory at path. */
 void srv_volume_reclaim(const char *path);
+/* Call it, from any thread, for space that a job has written or reserved. */
+void srv_volume_note_taken(uint64_t bytes);
+/* statvfs of a directory, whose free space reflects nearly all that was noted. To get that, it may
+ * sync the volume, more often the fuller that is. 0 or a file error. */
+int srv_volume_stat(const char *path, struct statvfs *ret);
 
 #endif
