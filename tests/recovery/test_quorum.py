@@ -65,7 +65,7 @@ def check_kept(cluster, admin: Admin) -> None:
     assert admin.read("orders") == RECORDS
     assert "123456789" in admin("config", "get", "topic", "orders")
     assert "alice" in admin("user", "ls")
-    assert [p["committed"] for p in admin.json("group", "describe", "billing")["groups"][0]["offsets"]] == [77]
+    assert [p["committed"] for p in admin.json("group", "describe", "billing")["groups"][0]["partitions"]] == [77]
     if cluster.layout.has_acls:
         assert "User:alice" in admin("acl", "ls")
     admin("produce", "orders", lines=["after"])

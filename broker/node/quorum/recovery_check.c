@@ -129,6 +129,9 @@ enum node_recovery_outcome recovery_check_disk(const struct recovery_case *c)
     const char *obstacle = quorum_recovery_obstacle(c->disk->record.state);
     if (c->options.action == NODE_RECOVERY_UNDO)
         return check_undo(c);
+    if (c->options.action == NODE_RECOVER && c->disk->record.state == QUORUM_SUPERSEDED)
+        return REFUSE(c, "%s. If that cluster is gone too, run this command with --undo first",
+                      obstacle);
     if (obstacle != NULL && !continues(c->options.action, c->disk->record.state))
         return REFUSE(c, "%s", obstacle);
     c->report->old_bootstrap_id = meta_image_founding_id(c->disk->image);
