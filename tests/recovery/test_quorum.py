@@ -115,11 +115,15 @@ def test_two_of_three_disks_are_lost_under_load(bench, new_cluster) -> None:
     load = bench.load(cluster, replicas=3)
     load.start()
     lose(two, three)
-    two.start()  # an empty replacement that has already met the old cluster
+    wait_until("the quorum is gone", lambda: admin.json("status", code=None).get("controller_id", 0) < 0)
+    log_size = len(Path(two.log).read_text())
+    two.start()  # an empty replacement that meets the old cluster first
     remove = [cluster.binary, "node", "remove", "3", "--yes", "--timeout", "1s", *cluster.admin_flags()]
     wait_until("node remove names the remedy", lambda: subprocess.run(remove, capture_output=True, text=True, check=False).stderr,
                accept=lambda text: "kvorum quorum recover" in text and "delete" not in text)
-    cluster.stop_nodes([one], 30)
+    wait_until("the replacement has met node 1", lambda: "through=1" in Path(two.log).read_text()[log_size:])
+    assert cluster.stop_nodes([one], 60)
+    assert "event=stop_deadline" not in Path(one.log).read_text()
 
     steps = Procedure(cluster, HEADING)
     assert "Node 1 becomes the only voter" in recover(steps, one)
@@ -229,6 +233,7 @@ def test_refusals_and_plans_change_nothing(new_cluster, tmp_path) -> None:
     assert contents(one) == before
 
 
+@pytest.mark.long
 def test_the_command_can_be_killed_at_each_step(new_cluster) -> None:
     cluster = new_cluster(1, {"kvorum.reserve.bytes": 0})
     node = cluster.broker(1)

@@ -642,6 +642,7 @@ void node_lifecycle_producer_ids(struct node *n, node_producer_ids_fn *fn, void 
  * ----------------------------------------------------------------------------------------------------
  */
 
+/* A voter's node that runs on another directory has no vote (rule 5.5). */
 static bool majority_linked(struct node *n)
 {
     const struct meta_voter *voters = NULL;
@@ -650,7 +651,8 @@ static bool majority_linked(struct node *n)
     for (size_t i = 0; i < count; i++) {
         struct node_peer *p = node_peer_find(n, voters[i].id);
         linked += voters[i].id == n->config.node_id ||
-                  (p != NULL && !p->dead && node_peer_link(p, NODE_CONTROL) != NULL);
+                  (p != NULL && !p->dead && node_peer_link(p, NODE_CONTROL) != NULL &&
+                   kb_uuid_equal(&p->directory, &voters[i].directory));
     }
     return linked > count / 2;
 }
