@@ -59,6 +59,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}. Check what else uses the disk."
+      - alert: KvorumUncleanElection
+        expr: increase(kvorum_unclean_elections_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "An unclean election may have lost records. kvorum stray ls shows what replicas have truncated."
+      - alert: KvorumNodeNotRejoined
+        expr: kvorum_unrejoined_nodes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node from before the quorum's recovery tries to connect. Stop it and run kvorum quorum rejoin there."
       - alert: KvorumHangingTransaction
         expr: kvorum_hanging_transactions > 0
         for: 1m

@@ -67,6 +67,8 @@ DISASTERS = {
     "KvorumDiskAlmostFull": {"kvorum_volume_bytes": ("100x1500", "100x1500"), "kvorum_volume_free_bytes": ("16x1500", "14x1500")},
     "KvorumHangingTransaction": {"kvorum_hanging_transactions": ("0x1500", "1x1500")},
     "KvorumLateTransaction": {"kafka_server_replicamanager_partitionswithlatetransactionscount": ("0x1500", "1x1500")},
+    "KvorumUncleanElection": {"kvorum_unclean_elections_total": ("3x1500", "3x1480 4x20")},
+    "KvorumNodeNotRejoined": {"kvorum_unrejoined_nodes": ("0x1500", "1x1500")},
     "KvorumStrayLogs": {"kvorum_stray_logs": ("0x1500", "1x1500")},
     "KvorumNodeCordoned": {"kvorum_cordoned": ("0x1500", "1x1500")},
     "KvorumNodeProblem": {"kvorum_node_problems": ("0x1500", "1x1500")},

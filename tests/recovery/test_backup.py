@@ -1,4 +1,5 @@
 """`log dump --verify` on copies of data directories."""
+import itertools
 import json
 import os
 import shutil
@@ -76,10 +77,15 @@ def test_the_procedure_checks_every_node(new_cluster):
 
 
 def test_each_kind_of_loss_is_named_with_its_offsets(new_cluster, tmp_path):
-    cluster = new_cluster(1)
-    fill(cluster)
+    cluster = new_cluster(1, {"metadata.log.max.record.bytes.between.snapshots": 4096})
+    admin, node = fill(cluster), cluster.broker(1)
+    values = itertools.count(1 << 30)
+
+    def change_metadata():
+        admin("config", "set", "topic", "orders", f"retention.ms={next(values)}")
+        return any(Path(node.dir, "__cluster_metadata-0").glob("*.checkpoint"))
+    wait_until("the metadata log needs its snapshot", change_metadata, pause=0)
     assert cluster.stop(60)
-    node = cluster.broker(1)
     first, second, *_, last = segments(node, "orders")
 
     def check(name, damage):
@@ -110,6 +116,11 @@ def test_each_kind_of_loss_is_named_with_its_offsets(new_cluster, tmp_path):
         shutil.rmtree(Path(copy.dir, "orders-0"))
         return [("orders-0", None, None)]
 
+    def drop_snapshot(copy):
+        for path in Path(copy.dir, "__cluster_metadata-0").glob("*.checkpoint"):
+            path.unlink()
+        return [("__cluster_metadata-0", None, None)]
+
     # The base offset, length, leader epoch, magic byte and CRC. No index entry points to the first batch of a segment.
     for at in 2, 7, 8, 11, 13, 16, 18:
         check(f"header{at}", lambda copy, at=at: [range_of(corrupt(copy, "orders", int(second.stem), at=at))])
@@ -118,6 +129,7 @@ def test_each_kind_of_loss_is_named_with_its_offsets(new_cluster, tmp_path):
     check("newest", drop_last_batch(last))
     check("segment", drop_segment)
     check("partition", drop_partition)
+    check("snapshot", drop_snapshot)
     verify(cluster, tmp_path, code=3)
 
 

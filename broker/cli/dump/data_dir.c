@@ -256,6 +256,4 @@ void cli_data_dir_check_complete(struct cli_verify *v, const struct cli_data_dir
         if (!has_entry(d, name))
             report_corrupt(v, d, name, "the partition's directory is missing");
     }
-    if (json_object_size(d->recovery_points) > 0 && !has_entry(d, "__cluster_metadata-0"))
-        report_corrupt(v, d, "__cluster_metadata-0", "the metadata log is missing");
 }

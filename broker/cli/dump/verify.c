@@ -174,6 +174,9 @@ static void check_log(struct cli_verify *v, const struct listing *l, const char 
         cli_verify_problem(v, l->path,
                            "the segments with offsets %" PRId64 " to %" PRId64 " are missing",
                            start, first - 1);
+    if (strcmp(log, "__cluster_metadata-0") == 0 && (first > 1 || start > 1) &&
+        !lists(l, ".checkpoint"))
+        cli_verify_problem(v, l->path, "the metadata snapshot is missing");
     check_files(v, l, log, &c);
     v->logs++;
     log_epochs_release(&epochs);

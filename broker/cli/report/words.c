@@ -290,7 +290,7 @@ static void gather(const struct cli_cluster *c, enum trouble t, struct gathered 
     }
     if (g->count > g->named)
         kb_buf_printf(&g->names, " and %zu more", g->count - g->named);
-    if (g->topics_count > CLI_OPERANDS_MAX) {
+    if (g->topics_count > NAMES_MAX) {
         g->topics.size = 0;
         kb_buf_append_str(&g->topics, " --all");
     }
