@@ -18,6 +18,7 @@
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/producers.h"
 #include "coordinator/metadata/dynamic_config.h"
+#include "broker/node/partition/repair.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
@@ -428,6 +429,7 @@ static void fill_features(struct status_build *b)
 static void fill_counters(struct status_build *b)
 {
     const struct node_counters *c = &b->n->counters;
+    const struct node_repair_stats repair = node_repair_stats(b->n);
     const struct {
         const char *name;
         uint64_t value;
@@ -441,6 +443,12 @@ static void fill_counters(struct status_build *b)
         {"isr_expands", c->isr_expands},
         {"elections_seen", c->elections_seen},
         {"unclean_elections", c->unclean_elections},
+        {"corrupt_ranges", repair.corrupt_ranges},
+        {"corrupt_offsets", repair.corrupt_offsets},
+        {"repairs", repair.repairs},
+        {"repaired_bytes", repair.repaired_bytes},
+        {"scrub_bytes", repair.scrub_bytes},
+        {"scrub_percent", repair.scrub_percent},
         {"client_memory_bytes", b->n->client_budget.used_bytes},
         {"client_memory_limit_bytes", b->n->client_budget.limit_bytes},
         {"data_memory_bytes", b->n->data_budget.used_bytes},

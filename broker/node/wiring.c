@@ -11,6 +11,7 @@
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/log_info.h"
+#include "broker/node/partition/repair.h"
 #include "broker/node/peer/liveness.h"
 
 /* ---- the peer layer ---- */
@@ -66,6 +67,7 @@ static bool on_its_link(const struct node_message *msg)
     case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
+    case KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST:
         return l->purpose == NODE_DATA && !l->dialled && !l->from_controller;
     case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE: /* streamed, on the link of its fetch */
         return l == msg->peer->dialled[NODE_DATA];
@@ -147,6 +149,9 @@ static void on_message(struct node *n, const struct node_message *msg)
         break;
     case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
         node_replicate_durable(n, msg);
+        break;
+    case KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST:
+        node_repair_serve(n, msg);
         break;
     case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
     case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:

@@ -43,14 +43,38 @@ static int replay_segment(struct kb_fs *fs, const struct log_view *v, size_t i,
     return r;
 }
 
+/* The roll at this offset saved no snapshot, because the state was incomplete. Without one, a start
+ * would forget the producers once the segments before it are deleted. */
+static int save_snapshot(struct kb_fs *fs, const char *dir, int64_t offset,
+                         struct log_producers *producers)
+{
+    struct kb_buf aborted = {0};
+    struct kb_buf snapshot = {0};
+    log_producers_advance(producers, offset);
+    if (log_producers_aborted(producers)->has_file)
+        log_aborted_format(log_producers_aborted(producers), offset, &aborted);
+    log_producers_serialize(producers, &snapshot);
+    int r = log_aborted_save(fs, dir, &aborted);
+    if (r == 0)
+        r = log_snapshot_save(fs, dir, offset, kb_view_of(snapshot.data, snapshot.size));
+    kb_buf_release(&aborted);
+    kb_buf_release(&snapshot);
+    return r == -KB_ENOSPC ? 0 : r;
+}
+
 int log_replay_run(struct kb_fs *fs, const struct log_view *v, struct log_replay *p)
 {
     int64_t from = 0;
     int r = log_snapshot_load(fs, v->dir, p->end_offset, v->segments[0].base_offset, v->gaps_below,
                               p->producers, &from);
-    for (size_t i = 0; r == 0 && i < v->segment_count; i++)
-        if (v->segments[i].end_offset > from && v->segments[i].base_offset < p->end_offset)
-            r = replay_segment(fs, v, i, p);
+    for (size_t i = 0; r == 0 && i < v->segment_count; i++) {
+        int64_t end = v->segments[i].end_offset;
+        if (end <= from || v->segments[i].base_offset >= p->end_offset)
+            continue;
+        r = replay_segment(fs, v, i, p);
+        if (r == 0 && p->saves && i + 1 < v->segment_count && p->gaps.end_offset == 0)
+            r = save_snapshot(fs, v->dir, end, p->producers);
+    }
     return r;
 }
 
@@ -109,6 +133,7 @@ void log_producers_replay(struct log *log, void (*done)(struct log *log, int res
     p->view.segments[log->segment_count - 1].end_offset = log->end;
     p->replay.end_offset = log->end;
     p->replay.bound = log->corrupt.keep;
+    p->replay.saves = !log->cutting;
     p->replay.producers = log_producers_make(log);
     p->done = done;
     log_job_background(log, &p->j, replay_run, replay_finish, replay_release);

@@ -76,6 +76,7 @@ void log_ranges_adopt(struct log *log, int64_t segment_base, const struct log_ra
 struct log_replay {
     int64_t end_offset; /* batches below it are replayed */
     bool bound;         /* new corruption becomes a range, and not -KB_ECORRUPT */
+    bool saves;         /* a snapshot after each closed segment, while the state is complete */
     struct log_producers *producers;
     struct log_replay_gaps gaps;
     struct log_ranges met;

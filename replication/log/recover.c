@@ -221,7 +221,8 @@ static void prepare_rebuild(struct recover_try *t, struct log_rebuild *b)
 
 static struct log_crossing crossing_up_to(const struct recover_try *t, int64_t end_offset)
 {
-    return (struct log_crossing){.bound = t->rc->keep_ranges,
+    return (struct log_crossing){.bound = t->rc->keep_ranges &&
+                                          !KB_MUTANT("damage-taken-for-torn-tail"),
                                  .end_offset = end_offset,
                                  .met = &t->rc->ranges,
                                  .gaps = &t->rc->gaps};

@@ -45,6 +45,8 @@ void log_aborted_trim(struct log *log, int64_t offset)
 
 void log_aborted_take(const struct log *log, struct kb_buf *ret)
 {
-    if (log->producers != NULL && log_aborted(log)->has_file)
+    /* Earlier snapshots rely on the file. Without a range's markers, entries may begin too early.
+     */
+    if (log->producers != NULL && log_aborted(log)->has_file && !log_producers_are_incomplete(log))
         log_aborted_format(log_aborted(log), log->end, ret);
 }

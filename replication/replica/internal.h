@@ -47,6 +47,7 @@ struct rep {
 
     bool log_open;
     enum rep_log_state log_state;
+    bool end_hidden;    /* of the facts, until the first image */
     int32_t damaged_at; /* partition epoch when damage was found in this life; -1 = at the start */
     int64_t damaged_from; /* damaged: the log is good below this offset, as far as known */
     uint64_t generation;

@@ -265,6 +265,17 @@ static bool judge_lone_epoch(struct rep *r, uint64_t now_ms, struct rep_effects 
     return true;
 }
 
+/* 4.4: a log that may lack committed records is treated like a missing one. It loses its
+ * eligibility, but keeps what it has. The only replica has nothing to wait for. */
+static void check_hidden_end(struct rep *r)
+{
+    if (!r->end_hidden || !r->has_image)
+        return;
+    r->end_hidden = false;
+    if (r->n_peers > 1 && r->log_state == REP_LOG_CUT && !KB_MUTANT("hidden-end-stays-eligible"))
+        r->log_state = REP_LOG_MISSING;
+}
+
 int rep_apply_image(struct rep *r, const struct rep_image *image, uint64_t now_ms,
                     struct rep_effects *fx)
 {
@@ -292,6 +303,7 @@ int rep_apply_image(struct rep *r, const struct rep_image *image, uint64_t now_m
         r->backwards = false;
         rep_image_adopt(r, image, now_ms);
     }
+    check_hidden_end(r);
     if (judge_lone_epoch(r, now_ms, fx))
         new_epoch = true; /* it may have halted before it was registered */
     rep_judge_role(r, new_epoch, now_ms, fx);
@@ -334,6 +346,8 @@ void rep_log_opened(struct rep *r, const struct rep_log_facts *facts, uint64_t n
     r->lone_from = facts->lone_from;
     r->purged_below = rep_max(0, rep_min(facts->purged_below, facts->log_end));
     r->damaged_from = r->log_end;
+    r->end_hidden = facts->end_hidden;
+    check_hidden_end(r);
     if (facts->state == REP_LOG_DAMAGED || facts->state == REP_LOG_MISSING)
         rep_set_report(r, REP_REPORT_DAMAGED, fx);
     (void)judge_lone_epoch(r, now_ms, fx);

@@ -100,6 +100,7 @@ struct rep_log_facts {
      * epoch file does not know it yet, or a bit has turned (1.8). <= 0 = otherwise. */
     int64_t lone_from;
     int64_t purged_below; /* checkpoint of rep_purged_below; <= 0 = none */
+    bool end_hidden;      /* a corrupt range may hide committed records behind log_end (4.4) */
 };
 
 /* ---- states ----------------------------------------------------------------------------------

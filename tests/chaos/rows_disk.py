@@ -376,6 +376,10 @@ def below_mark(victim, partition):
     return newest, max([b[9] for b in found if b[0] <= mark] + [0])
 
 
+def repairs(stage, victim, partition):
+    return stage.said(victim, "tp=load-%d " % partition, "event=repaired")
+
+
 def flipped(bench, stage, victim, partition, closed=False):
     def change():
         found = segments_of(victim, partition)
@@ -388,13 +392,11 @@ def flipped(bench, stage, victim, partition, closed=False):
         wait_until("load-%d has a durable mark at node %d" % (partition, victim.id),
                    lambda: below_mark(victim, partition)[1] > 1000, 30, 0.2)
 
-    def told():
-        tp = "tp=load-%d " % partition
-        return stage.said(victim, tp, "state=damaged") + stage.said(victim, tp, "what=damaged")
-    before = told()
+    before = repairs(stage, victim, partition)
     changed(bench, stage, victim, change)
     if not closed:  # that all is whole may be what was said before the kill
-        wait_until("node %d notices a flipped bit in load-%d" % (victim.id, partition), lambda: told() > before, 30, 0.1)
+        wait_until("node %d repairs a flipped bit in load-%d" % (victim.id, partition),
+                   lambda: repairs(stage, victim, partition) > before, 30, 0.1)
         stage.load.wait_full(90)
 
 
@@ -405,7 +407,7 @@ def flip_follower(bench, times):
     for number in range(times):
         time.sleep(1)
         flipped(bench, stage, stage.cluster.broker(3), number % 6)
-    return "%d bits, each found and said; %s" % (times, stage.verdict())
+    return "%d bits, each found and repaired; %s" % (times, stage.verdict())
 
 
 @row(40, "a flipped bit below the high watermark of a leader", times=4, long=20)
@@ -416,7 +418,7 @@ def flip_leader(bench, times):
         leaders = stage.ready()["leaders"]
         partition = random.randrange(6)
         flipped(bench, stage, stage.cluster.broker(leaders[partition]), partition)
-    return "%d bits, each found and said; %s" % (times, stage.verdict())
+    return "%d bits, each found and repaired; %s" % (times, stage.verdict())
 
 
 @row(41, "a flipped bit in a closed segment, found by its first reader, and by the scrub where nobody reads", times=4, long=16)
@@ -433,32 +435,31 @@ def flip_closed(bench, times):
 
 
 def flip_and_find(stage, bench, number, scrub_ms):
-    """Seconds from the start of the broker, or of its reader, until it said so."""
-    # The preferred leader, so that it is read from; another one each time, for who has given up leads nothing for a minute.
+    """Seconds from the start of the broker, or of its reader, until it has repaired the batch."""
+    # The preferred leader, so that it is read from.
     node = number % 3 + 1
     partition = stage.preferred.index(node)
     victim = stage.cluster.broker(node)
-    before = stage.said(victim, "tp=load-%d " % partition, "what=damaged")
+    before = repairs(stage, victim, partition)
     began = time.monotonic()
     flipped(bench, stage, victim, partition, closed=True)
     if scrub_ms == 0:
         wait_until("node %d leads load-%d again" % (victim.id, partition),
                    lambda: stage.leader_of("load", partition) == victim.id, 90, 0.2)
         began = time.monotonic()
-        read_to_damage(stage, victim, partition)
+        read_to_damage(stage, victim, partition, before)
     else:
         wait_until("node %d finds the flipped bit in load-%d" % (victim.id, partition),
-                   lambda: stage.said(victim, "tp=load-%d " % partition, "what=damaged") > before, 2 * scrub_ms / 1000, 0.1)
+                   lambda: repairs(stage, victim, partition) > before, 2 * scrub_ms / 1000, 0.1)
     took = time.monotonic() - began
     stage.load.wait_full(90)
     return took
 
 
-def read_to_damage(stage, victim, partition):
-    """A consumer reads the partition from its start until the replica's owner has said that it is damaged."""
+def read_to_damage(stage, victim, partition, repairs_before):
+    """A consumer reads the partition from its start until the replica's owner has repaired it."""
     def said():
-        with open(victim.log, errors="replace") as f:
-            return "tp=load-%d what=damaged" % partition in f.read()
+        return repairs(stage, victim, partition) > repairs_before
     until = time.monotonic() + 30
     offset = 0
     with stage.connect(victim) as c:
@@ -514,7 +515,7 @@ def flip_voter(bench, times):
     return "%s; %s" % ("; ".join(told), stage.verdict())
 
 
-@row(43, "the same flipped bit on all replicas", exempt="all copies of a record are damaged: the expected ending is offline and loud")
+@row(43, "the same flipped bit on all replicas", exempt="all copies of a record are damaged: only an operator can give it up")
 def flip_all(bench, times):
     stage = bench.stage(start=False)
     stage.cluster.start()
@@ -536,6 +537,7 @@ def flip_all(bench, times):
     for b in stage.cluster.brokers:
         b.kill()
     at = os.path.getsize(segments_of(stage.cluster.brokers[0], 0, "doomed")[-1]) // 2
+    layout = logs.batches(os.path.dirname(segments_of(stage.cluster.brokers[0], 0, "doomed")[-1]))
     for b in stage.cluster.brokers:
         path = segments_of(b, 0, "doomed")[-1]
         with open(path, "r+b") as f:
@@ -544,28 +546,17 @@ def flip_all(bench, times):
             f.seek(at)
             f.write(bytes([byte ^ 4]))
     stage.cluster.start()
-    time.sleep(8)
-    served = stage.leader_of("doomed", 0)
-    loud = 0
-    for b in stage.cluster.brokers:
-        with open(b.log, errors="replace") as f:
-            loud += sum("doomed-0" in line and ("damaged" in line or "ERROR" in line or "WARN" in line) for line in f)
-    expect(loud > 0, "no log says that doomed-0 is damaged")
-    if served > 0:
-        with stage.connect(stage.cluster.broker(served)) as c:
-            offset = 0
-            error = wire.NONE
-            while offset < 51 and error == wire.NONE:
-                error, high, records = c.fetch("doomed", 0, offset, 4096)
-                if not records:
-                    break
-                offset += 1
-            expect(error != wire.NONE or high >= 51, "doomed-0 is led by node %d with a high watermark of %d of 51: a silent loss",
-                   served, high)
-            return "led by node %d, reading ends with error %d at %d; %d log lines" % (served, error, offset, loud)
-    health = stage.bench.healthy(stage.cluster)
-    expect(not health, "kvorum health says all is well")
-    return "no leader, kvorum health says so, %d log lines" % loud
+    bad = next(b for b in layout if b[9] > at)
+    leader = stage.cluster.broker(wait_until("doomed is led again", lambda: max(0, stage.leader_of("doomed", 0)), 30, 0.1))
+    with stage.connect(leader) as c:
+        wait_until("a write succeeds", lambda: c.produce("doomed", 0, wire.batch([b"last"]))[0] == wire.NONE, 30)
+        lost = bad[0] - 1
+        wait_until("a fetch of the lost record fails", lambda: c.fetch("doomed", 0, lost)[0] == wire.CORRUPT_MESSAGE, 60)
+        before, after = ([offset for offset, _ in wire.values(c.fetch("doomed", 0, start)[2])] for start in (0, lost + 1))
+    expect(before == list(range(lost)), "offset %d is lost, and a fetch from 0 returns %s", lost, before)
+    expect(after[:51 - lost] == list(range(lost + 1, 52)), "offset %d is lost, and a fetch behind it returns %s", lost, after)
+    expect(not stage.bench.healthy(stage.cluster), "kvorum health says all is well")
+    return "led by node %d, only offset %d cannot be read, and kvorum health says so" % (leader.id, lost)
 
 
 GARBLED = ("*.index", "*.timeindex", "leader-epoch-checkpoint", "*.snapshot")

@@ -1,6 +1,6 @@
 # The simulated world alone, for unit tests of any room.
 sim_lib = static_library('sim',
-  files('sim_conn.c', 'sim_disk.c', 'sim_disk_cut.c', 'sim_env.c', 'sim_fs.c', 'sim_image.c',
+  files('sim_conn.c', 'sim_disk.c', 'sim_disk_cut.c', 'sim_disk_rot.c', 'sim_env.c', 'sim_fs.c', 'sim_image.c',
     'sim_journal.c', 'sim_lane.c', 'sim_lookup.c', 'sim_net.c', 'sim_world.c'),
   include_directories: root_inc, dependencies: [kb_dep, log_dep])
 sim_dep = declare_dependency(link_with: sim_lib, include_directories: root_inc,
@@ -21,6 +21,7 @@ sim_clients_dep = declare_dependency(link_with: sim_clients_lib, include_directo
 # Whole brokers in it.
 sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_cluster_ask.c', 'sim_cluster_watch.c', 'sim_faults.c', 'sim_faults_disk.c', 'sim_faults_net.c',
     'sim_faults_late.c', 'sim_faults_race.c', 'sim_faults_stop.c', 'sim_group_log.c', 'sim_group_outsider.c', 'sim_group_run.c', 'sim_group_watch.c', 'sim_impostor.c', 'sim_keyed.c', 'sim_life.c', 'sim_membership.c', 'sim_mover.c', 'sim_probe.c', 'sim_remade.c', 'sim_upgrade.c',
+    'sim_corrupt.c', 'sim_loss.c', 'sim_repair_probe.c',
     'sim_mixed_classic.c', 'sim_mixed_member.c', 'sim_mixed_run.c',
     'sim_share_member.c', 'sim_share_producer.c', 'sim_share_run.c', 'sim_share_session.c',
     'sim_logins.c', 'sim_report.c', 'sim_run.c', 'sim_security.c', 'sim_solo.c', 'sim_txn_probe.c', 'sim_txn_run.c', 'sim_txn_watch.c',

@@ -5,7 +5,7 @@ import re
 SIM = "sim"
 
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 23)] + ["P30", "P31"]
+PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 25)] + ["P30", "P31"]
             + [f"G{n}" for n in range(1, 13)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -252,6 +252,22 @@ mutant("consumer-upgrade-forgets-owners", "G4", "a converted group forgets the c
 mutant("consumer-stale-epoch-commits", "G5", "any member epoch may commit")
 mutant("consumer-never-expires", "G7", "a dead member keeps its partitions")
 mutant("consumer-misses-new-partitions", "G10", "new partitions cause no rebalance")
+
+# ---- repairing corrupt ranges
+mutant("repair-never-starts", "P23", "a replica keeps its corrupt ranges")
+mutant("repair-only-from-intact-logs", "P23", "a replica that is corrupt elsewhere serves no range")
+mutant("repair-takes-missing-for-gap", "P24", "offsets that the source cannot read are installed as a gap")
+mutant("read-skips-corrupt-range", "P24", "a fetch inside a corrupt range gets later records")
+mutant("repair-discards-without-copy", "P23", "a replica discards its log whenever a repair fails", "node_repair",
+       "the seeds fail too, but by losing a leader")
+mutant("repair-ignores-purge", "P17", "a range is repaired from a log that has purged its tombstone", "node_repair",
+       "few seeds corrupt a tombstone on a replica that has not compacted its value")
+mutant("repair-keeps-cleaner-offset", "P17", "repaired batches count as compacted", "node_repair",
+       "few seeds repair a compacted range from a replica that has not compacted it")
+mutant("hidden-end-stays-eligible", "P1", "a log whose end is corrupt may be elected", "node_repair",
+       "the other eligible replica must stay down for over 10 s")
+mutant("lead-with-incomplete-producers", "P12", "a leader appends a retry of a batch in its corrupt range", "node_repair",
+       "producers rarely retry a batch below the recovery point")
 
 # ---- share groups
 mutant("share-acquires-locked", "S1", "a fetch acquires records that another consumer holds")

@@ -33,6 +33,7 @@ static const char *const names[SIM_CHECK_MAX_] = {
     [SIM_CHECK_P18] = "P18", [SIM_CHECK_P19] = "P19",
     [SIM_CHECK_P20] = "P20", [SIM_CHECK_P16] = "P16",
     [SIM_CHECK_P17] = "P17", [SIM_CHECK_RETENTION] = "retention",
+    [SIM_CHECK_P23] = "P23", [SIM_CHECK_P24] = "P24",
     [SIM_CHECK_P30] = "P30", [SIM_CHECK_P31] = "P31",
     [SIM_CHECK_G9] = "G9",   [SIM_CHECK_T1] = "T1",
     [SIM_CHECK_T2] = "T2",   [SIM_CHECK_T3] = "T3",

@@ -97,6 +97,8 @@ enum sim_check_id {
     /* Compaction keeps the last value of each key and all offsets, tombstones for their time and no
      * longer, and brings nothing back. */
     SIM_CHECK_P17,
+    SIM_CHECK_P23, /* a committed record that is intact on a live replica becomes readable again */
+    SIM_CHECK_P24, /* no consumer passes a lost record before an operator accepts the loss */
     SIM_CHECK_P30, /* records take neither the reserve nor the margin of free space */
     SIM_CHECK_P31, /* full nodes join, and a deletion or retention restores writes within 10 s */
 

@@ -469,6 +469,22 @@ static int64_t forgotten_ms(const struct sim_cluster *c, uint32_t partition)
     return expired_ms > damaged_ms ? expired_ms : damaged_ms;
 }
 
+/* A batch that is corrupt and deleted cannot be repaired, so a start that replays it lacks it. A
+ * replica that is reset gets its producers from the leader, so any disk counts. */
+static bool lost_deleted_batch(const struct sim_cluster *c, uint32_t partition,
+                               const struct member *leader, int64_t producer_id)
+{
+    struct sim_start_probe probe;
+    struct sim_metadata_partition now;
+    bool lost = false;
+    if (!sim_member_probe_start(leader, partition, &probe, &now))
+        return false;
+    for (uint32_t i = 0; i < c->options.nodes; i++)
+        lost |= sim_disk_corrupted_producer(sim_host_disk(c->members[i].host), producer_id,
+                                            probe.start);
+    return lost;
+}
+
 static void check_producers(struct sim_cluster *c, uint32_t partition, const struct member *leader,
                             const struct member *m)
 {
@@ -480,7 +496,7 @@ static void check_producers(struct sim_cluster *c, uint32_t partition, const str
     bool differ = sim_probe_producers_differ(leader->node, m->node,
                                              c->options.topics->topic[topic].name, index,
                                              forgotten_ms(c, partition), &count, &pair);
-    if (differ)
+    if (differ && !lost_deleted_batch(c, partition, leader, pair.id))
         sim_check(c->options.checks, SIM_CHECK_P11, false,
                   "partition %u: node %u, the leader, knows producer %lld at epoch %d sequence %d, "
                   "node %u at epoch %d sequence %d",

@@ -72,6 +72,10 @@ static void take_batch(struct sim_consumer *c, uint32_t partition, const struct 
         pos->last_epoch = b->leader_epoch;
     }
     (void)kw_records_close(it);
+    if (c->options.gaps) { /* the batch may be empty */
+        pos->offset = kw_batch_last_offset(b) + 1;
+        pos->last_epoch = b->leader_epoch;
+    }
     sim_check(c->options.checks, SIM_CHECK_P10, r == 0 && kw_batch_crc_ok(b),
               "partition %u consumer %u: bad batch at %lld", partition, c->options.number,
               (long long)b->base_offset);

@@ -100,6 +100,7 @@ struct sim_disk *sim_disk_free(struct sim_disk *d)
     sim_disk_ops_clear(d);
     free(d->ops);
     free(d->foreign_lock);
+    sim_disk_forget_batches(d);
     (void)sim_inode_unref(d, d->root);
     free(d);
     return NULL;
@@ -584,6 +585,7 @@ int sim_inode_write(struct sim_disk *d, struct sim_inode *i, const void *data, s
     }
     if (size > 0)
         sim_inode_put(i, data, size, position);
+    sim_disk_recognize_batches(d, i, position, size);
     tell(d, &(struct sim_disk_change){.kind = SIM_CHANGE_WRITE,
                                       .inode = i->id,
                                       .position = position,
@@ -644,9 +646,12 @@ int sim_inode_sync(struct sim_disk *d, struct sim_inode *i)
 void sim_inode_drop_cache(struct sim_disk *d, struct sim_inode *i)
 {
     uint64_t before = sim_inode_charge(i);
+    bool active = i->dirty.from < i->dirty.to && i->lost.from >= i->lost.to;
     sim_inode_forget_lost(i);
-    i->durable_changes += i->journaled.size > 0;
-    i->journaled.size = 0; /* recovery reads it next, so the replay is over */
+    if (!active) { /* recovery has synced it and reads it next, so the replay is over */
+        i->durable_changes += i->journaled.size > 0;
+        i->journaled.size = 0;
+    }
     sim_inode_rot_uncache(i);
     sim_disk_recharge(d, i, before);
 }

@@ -110,6 +110,8 @@ void sim_disk_read_ahead(struct sim_disk *d, const char *path);
 /* A bad sector: reads that touch the page of this byte fail with -KB_EIO, until it is written
  * again. The images of this header go on showing it. */
 int sim_disk_spoil(struct sim_disk *d, const char *path, uint64_t position);
+/* A bit has flipped in a batch of this producer that begins below this offset, in any log. */
+bool sim_disk_corrupted_producer(const struct sim_disk *d, int64_t producer_id, int64_t below);
 /* How many bits have turned at rest. */
 uint64_t sim_disk_rotten(const struct sim_disk *d);
 int sim_disk_remove(struct sim_disk *d, const char *path); /* a file */

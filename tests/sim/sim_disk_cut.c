@@ -213,6 +213,8 @@ int sim_disk_rot_bit(struct sim_disk *d, const char *path, uint64_t position, un
     if (i == NULL || i->dir || position >= i->now.size)
         return -KB_ENOENT;
     sim_inode_rot_add(i, position, (uint8_t)(1U << (bit % 8)));
+    if (strstr(path, ".log") != NULL)
+        sim_disk_remember_batch(d, i, position);
     d->rotten++;
     return 0;
 }

@@ -20,6 +20,12 @@ struct sim_dir_op {
     char *from_name;
 };
 
+/* A batch of a segment in which bits have flipped. */
+struct sim_corrupt_batch {
+    uint8_t *written, *read;
+    size_t size;
+};
+
 struct sim_disk {
     struct sim_world *world;
     struct kb_prng prng;
@@ -32,6 +38,8 @@ struct sim_disk {
         failed_us; /* calls answered with -KB_EIO; the first since it was forgotten */
     uint64_t inode_ids;
     uint64_t rotten; /* bits that turned at rest */
+    struct sim_corrupt_batch *corrupt;
+    size_t corrupt_count, corrupt_capacity;
     struct sim_inode *root;
     struct sim_dir_op *ops; /* in the order they were made */
     size_t op_count, op_capacity;
@@ -67,6 +75,13 @@ void sim_disk_name_set(struct sim_disk *d, struct sim_inode *dir, const char *na
 /* This range of the file at path was written and synced. Ignores all but journal files. */
 void sim_journal_synced(struct sim_disk *d, const char *path, const struct sim_inode *file,
                         uint64_t position, uint64_t size);
+
+/* sim_disk_rot.c. A bit has flipped at this position of a segment. */
+void sim_disk_remember_batch(struct sim_disk *d, const struct sim_inode *i, uint64_t position);
+/* These bytes were just written. A corrupt batch that ends in them keeps its flips as flips. */
+void sim_disk_recognize_batches(const struct sim_disk *d, struct sim_inode *i, uint64_t position,
+                                uint64_t size);
+void sim_disk_forget_batches(struct sim_disk *d);
 
 /* Carry one change over to the durable image. */
 void sim_disk_op_apply(struct sim_disk *d, const struct sim_dir_op *op);

@@ -55,6 +55,8 @@ static const struct {
     [SIM_FAULT_MOVE] = {"move_all", 0},
     [SIM_FAULT_REMADE] = {"topic_remade", 0},
     [SIM_FAULT_FORGOTTEN] = {"producer_forgotten", 0},
+    [SIM_FAULT_REPLICAS_ROT] = {"replicas_flip", 0},
+    [SIM_FAULT_LOSS_ACCEPTED] = {"loss_accepted", 0},
 };
 
 /* Counted by those who do it: it may come to nothing. */

@@ -55,6 +55,8 @@ enum sim_fault {
     SIM_FAULT_MOVE,      /* all nodes come back at other addresses; one run in ten */
     SIM_FAULT_REMADE,    /* a topic is deleted and made anew under its name: sim_remade.h does it */
     SIM_FAULT_FORGOTTEN, /* a producer is silent until no partition knows it; sim_run.c does it */
+    SIM_FAULT_REPLICAS_ROT,  /* bits flip in several replicas; sim_corrupt.h does it */
+    SIM_FAULT_LOSS_ACCEPTED, /* ... in all of them, and an operator gives the batch up */
     SIM_FAULT_MAX_
 };
 const char *sim_fault_name(enum sim_fault fault);

@@ -178,12 +178,23 @@ static void on_tick(void *arg)
         tell_holders(m, image);
 }
 
+static bool draw_wanted(struct kb_prng *prng, uint64_t seed)
+{
+    kb_prng_init(prng, seed ^ UINT64_C(0x7265617373));
+    return kb_prng_range(prng, 1, MOVES_EVERY) == 1;
+}
+
+bool sim_mover_wanted(uint64_t seed)
+{
+    struct kb_prng prng;
+    return draw_wanted(&prng, seed);
+}
+
 struct sim_mover *sim_mover_new(struct sim_world *world, struct sim_cluster *cluster,
                                 const struct sim_client_options *client)
 {
     struct kb_prng prng;
-    kb_prng_init(&prng, sim_world_seed(world) ^ UINT64_C(0x7265617373));
-    if (kb_prng_range(&prng, 1, MOVES_EVERY) != 1)
+    if (!draw_wanted(&prng, sim_world_seed(world)))
         return NULL;
     struct sim_mover *m = kb_new(struct sim_mover);
     m->prng = prng;

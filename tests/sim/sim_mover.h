@@ -7,6 +7,7 @@
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_cluster.h"
 
+bool sim_mover_wanted(uint64_t seed);
 /* NULL in the seeds without moves. Borrows its arguments. */
 struct sim_mover *sim_mover_new(struct sim_world *world, struct sim_cluster *cluster,
                                 const struct sim_client_options *client);

@@ -675,6 +675,7 @@ static void fill_result(struct run *run, struct sim_result *ret)
         ret->faults[i] = sim_faults_count(run->faults, (enum sim_fault)i);
     ret->faults[SIM_FAULT_REMADE] = sim_life_remade(run->life);
     ret->faults[SIM_FAULT_FORGOTTEN] = run->forgotten;
+    sim_workloads_count_faults(run->workloads, ret->faults);
 }
 
 static void fill_checks(const struct run *run, struct sim_result *ret)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/repair.h"
 #include "proto/base/mem.h"
 #include "replication/log/impl.h"
 #include "replication/replica/internal.h"
@@ -58,7 +58,8 @@ bool sim_txn_probe_replica(const struct node *n, struct kb_arena *arena,
     while (p != NULL &&
            !(is_open(p) && strcmp(p->topic, sim_txn_topics.topic[replica->topic].name) == 0))
         p = node_partition_next(p);
-    if (p == NULL || p->log->cutting || rs->high_watermark != p->rep->hw)
+    if (p == NULL || p->log->cutting || node_repair_awaits_producers(p) ||
+        rs->high_watermark != p->rep->hw)
         return false;
     replica->start = rs->log_start_offset = log_start_offset(p->log);
     replica->end = log_end_offset(p->log);

@@ -2,6 +2,7 @@
 
 #include "proto/base/mem.h"
 #include "tests/sim/sim_admin.h"
+#include "tests/sim/sim_corrupt.h"
 #include "tests/sim/sim_full_disk.h"
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_logins.h"
@@ -32,6 +33,7 @@ struct sim_workloads {
     struct sim_txns *txns;
     struct sim_shares *shares;
     struct sim_mover *mover;
+    struct sim_corrupt *corrupt;
 };
 
 static bool has_security(const struct sim_workloads *w)
@@ -226,15 +228,20 @@ static bool mover_step(struct sim_workloads *w, enum sim_phase phase)
     return true;
 }
 
+static bool corrupt_step(struct sim_workloads *w, enum sim_phase phase)
+{
+    return sim_corrupt_step(w->corrupt, phase);
+}
+
 bool sim_workloads_step(struct sim_workloads *w, enum sim_phase phase)
 {
     typedef bool step_fn(struct sim_workloads *, enum sim_phase);
     /* The order decides what a seed does, so the regression seeds depend on both lists. */
-    static step_fn *const usual[] = {membership_step, groups_step,    admin_step,  security_step,
-                                     mixed_step,      txns_step,      shares_step, life_step,
-                                     mover_step,      full_disk_step, NULL};
-    static step_fn *const preparing[] = {groups_step, life_step,  txns_step,
-                                         shares_step, mixed_step, NULL};
+    static step_fn *const usual[] = {membership_step, groups_step,  admin_step,     security_step,
+                                     mixed_step,      txns_step,    shares_step,    life_step,
+                                     mover_step,      corrupt_step, full_disk_step, NULL};
+    static step_fn *const preparing[] = {groups_step, life_step,    txns_step, shares_step,
+                                         mixed_step,  corrupt_step, NULL};
     for (step_fn *const *step = phase == SIM_PHASE_IS_PREPARED ? preparing : usual; *step != NULL;
          step++) {
         if (!(*step)(w, phase))
@@ -249,6 +256,7 @@ struct sim_workloads *sim_workloads_new(uint64_t seed, struct sim_cluster_option
     w->seed = seed;
     w->membership = sim_membership_new(seed, cluster);
     w->full_disk = sim_full_disk_new(seed, cluster->checks);
+    cluster->disks_keep_data |= sim_corrupt_wanted(seed);
     cluster->offsets_retention_ms = sim_groups_retention_ms(seed);
     cluster->txn_ids_kept_ms = sim_txns_expiration_ms(seed);
     return w;
@@ -258,6 +266,7 @@ struct sim_workloads *sim_workloads_free(struct sim_workloads *w)
 {
     (void)sim_groups_free(w->groups);
     (void)sim_full_disk_free(w->full_disk);
+    (void)sim_corrupt_free(w->corrupt);
     return kb_free(w);
 }
 
@@ -294,6 +303,13 @@ void sim_workloads_begin(struct sim_workloads *w, const struct sim_workloads_opt
         w->shares = sim_shares_new(o->world, o->cluster, o->checks, &o->client);
     w->mixed = sim_mixed_new(o->world, &o->client, o->checks, !o->upgrades);
     sim_life_begin(o->life, o->world, o->cluster, &o->client);
+    if (sim_corrupt_wanted(w->seed))
+        w->corrupt = sim_corrupt_new(o);
+}
+
+void sim_workloads_count_faults(const struct sim_workloads *w, uint64_t *faults)
+{
+    sim_corrupt_count(w->corrupt, faults);
 }
 
 void sim_workloads_describe(struct sim_workloads *w, FILE *out)

@@ -51,6 +51,8 @@ void sim_workloads_configure(const struct sim_workloads *w, struct node_config *
 void sim_workloads_begin(struct sim_workloads *w, const struct sim_workloads_options *options);
 /* Returns false if the phase is a question and a workload denies it. */
 bool sim_workloads_step(struct sim_workloads *w, enum sim_phase phase);
+/* Add the faults that workloads caused, by enum sim_fault. */
+void sim_workloads_count_faults(const struct sim_workloads *w, uint64_t *faults);
 /* For people, after a failure. */
 void sim_workloads_describe(struct sim_workloads *w, FILE *out);
 

@@ -2,6 +2,7 @@
 #include "proto/base/mutant.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/repair.h"
 #include "broker/node/partition/truncation.h"
 
 /* Effects that came up while others were being carried out. */
@@ -268,6 +269,7 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
     watch_unstable(n, now_ms);
     node_retention_tick(n, now_ms);
     node_scrub_tick(n, now_ms);
+    node_repair_tick(n, now_ms);
 }
 
 /* ---- closing

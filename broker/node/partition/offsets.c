@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "broker/node/base/state.h"
+#include "broker/node/partition/repair.h"
 
 struct node_offsets node_partition_offsets(const struct node_partition *p)
 {
@@ -37,6 +38,8 @@ static enum kw_error find_end(const struct node_list_offset_op *op, int64_t *ret
         *ret = rep_log_end(p->rep);
         return KW_NONE;
     }
+    if (op->read_committed && node_repair_awaits_producers(p))
+        return KW_OFFSET_NOT_AVAILABLE;
     enum rep_read_result r = rep_latest(p->rep, isolation, node_partition_last_stable(p), ret);
     if (r == REP_READ_OK)
         return KW_NONE;

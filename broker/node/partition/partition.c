@@ -3,7 +3,9 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
+#include "broker/node/partition/repair.h"
 #include "broker/node/partition/throttle.h"
+#include "replication/log/ranges.h"
 #include "broker/node/partition/truncation.h"
 
 /* ---- finding, making, freeing
@@ -100,6 +102,7 @@ void node_partition_free(struct node_partition *p)
     node_fetcher_forget(p);
     node_verify_fail_all(p);
     node_refused_free(p);
+    node_repair_forget(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);
     node_truncation_free(p);
@@ -117,6 +120,7 @@ void node_partitions_free(struct node *n)
         node_partition_free(p);
     }
     node_proposals_free(n);
+    node_repair_free(n);
     (void)node_throttle_free(n->replicas->leader_throttle);
     (void)node_throttle_free(n->replicas->follower_throttle);
     n->replicas = kb_free(n->replicas);
@@ -144,6 +148,7 @@ struct log_options node_partition_log_options(struct node_partition *p,
         .producers = true,
         .clean = n->clean_start,
         .remember_cut = true,
+        .keep_ranges = true,
         .durable_mark = log_dir_mark_get(p->dir_log, LOG_DIR_DURABLE),
         .start_offset = log_dir_mark_get(p->dir_log, LOG_DIR_START),
         .topic_id = p->topic_id,
@@ -196,12 +201,15 @@ void node_partition_opened(struct node_partition *p)
         .last_epoch = log_last_epoch(p->log),
         .lone_from = p->lone_from,
         .purged_below = log_dir_mark_get(p->dir_log, LOG_DIR_PURGED),
+        .end_hidden = p->log_state == LOG_CUT &&
+                      log_range_at(p->log, log_end_offset(p->log) - 1, NULL),
     };
     node_partition_set_state(p, NODE_PARTITION_OPEN);
     node_producers_opened(p);
     /* What a start has cut off was not cleaned where it comes again. */
     if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > facts.log_end)
         log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_CLEANER, facts.log_end);
+    node_repair_changed(p);
     rep_log_opened(p->rep, &facts, node_now(n), &fx);
     node_partition_run(p, &fx);
     node_holds_run(n); /* requests may be waiting for this log */

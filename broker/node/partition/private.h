@@ -42,6 +42,7 @@ struct node_replicas {
     struct node_producers *producers;
     struct node_retention *retention;
     struct node_scrub *scrub;
+    struct node_repairs *repairs;
     struct node_throttle *leader_throttle, *follower_throttle;
 };
 
@@ -106,8 +107,16 @@ void node_trim_next(struct node *n, int64_t wall_ms);
 void node_trim_clear_notice(struct node *n);
 /* p has a new log: a compaction under way is of the former one. */
 void node_retention_forget(struct node_partition *p);
+bool node_retention_is_compacting(const struct node_partition *p);
 /* scrub.c: closed segments are read now and then, to find what has gone bad */
 void node_scrub_tick(struct node *n, uint64_t now_ms);
+void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent);
+/* A checksum failed at this offset, in this generation of the log. p may be NULL. */
+void node_partition_corrupt(struct node_partition *p, uint32_t generation, int64_t offset);
+/* Reads keep failing there, and no range can be fetched instead. */
+void node_scrub_unreadable(struct node_partition *p, int64_t from);
+/* How many other ISR members are live. */
+size_t node_partition_other_copies(const struct node_partition *p);
 void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
                       enum kw_error error);
 /* When this very batch was refused here, if that was not long ago; else 0. */

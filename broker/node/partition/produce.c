@@ -3,6 +3,7 @@
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/repair.h"
 #include "broker/node/partition/producers.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
@@ -332,6 +333,10 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     }
     if (b.producer_id < 0)
         return true;
+    if (node_repair_awaits_producers(p)) { /* it could take a retry for a new batch */
+        refuse(p, op, KW_KAFKA_STORAGE_ERROR);
+        return false;
+    }
     enum log_producers_verdict v = log_producers_check(log_producers(p->log), &b, &rules,
                                                        &original);
     if (v == LOG_PRODUCERS_OUT_OF_ORDER || v == LOG_PRODUCERS_OK) {

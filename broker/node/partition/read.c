@@ -1,6 +1,8 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes. */
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/repair.h"
 #include "proto/base/mutant.h"
+#include "replication/log/ranges.h"
 
 static enum kw_error read_error(enum rep_read_result r)
 {
@@ -81,7 +83,7 @@ static void log_result(struct node_read_op *op, int result)
         finish(op, KW_NONE);
         return;
     default:
-        finish(op, KW_KAFKA_STORAGE_ERROR);
+        finish(op, node_repair_read_error(p, op->offset));
         return;
     }
 }
@@ -124,6 +126,10 @@ void node_read(struct node_read_op *op)
     enum rep_read_result r = rep_consumer_read(p->rep, &read, node_now(p->node), &answer);
     if (r == REP_READ_NOT_LEADER && op->from_follower)
         r = node_follower_read(p, read, &answer);
+    if (r != REP_READ_NOT_LEADER && op->read_committed && node_repair_awaits_producers(p)) {
+        finish(op, KW_KAFKA_STORAGE_ERROR);
+        return;
+    }
     if (r != REP_READ_NOT_LEADER) {
         op->high_watermark = answer.high_watermark;
         op->last_stable_offset = read.last_stable;
@@ -148,6 +154,8 @@ void node_read(struct node_read_op *op)
         .done = on_log_read,
         .user = op,
     };
+    if (KB_MUTANT("read-skips-corrupt-range") && log_range_at(p->log, op->offset, NULL))
+        op->log_read.offset = answer.bound - 1;
     op->aborted_version_ = log_aborted_version(p->log);
     int result = log_read(p->log, &op->log_read);
     if (result == LOG_READ_PENDING)

@@ -3,6 +3,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/index.h"
+#include "replication/log/ranges.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/image.h"
@@ -272,7 +273,7 @@ static void cleaner_next_group(struct cleaner *c)
 {
     struct node_partition *p = node_partition_find(c->node, &c->topic_id, c->index);
     if (p == NULL || p->state != NODE_PARTITION_OPEN || p->log == NULL ||
-        log_generation(p->log) != c->generation) {
+        log_generation(p->log) != c->generation || log_has_ranges(p->log)) {
         cleaner_end(c, false);
         return;
     }
@@ -299,7 +300,7 @@ static void cleaner_done(struct kb_job *job, int result)
         kb_log_warn("cleaner", "event=compaction_failed dir=%s error=%s", c->dir,
                     kb_err_name(result));
         if (result == -KB_ECORRUPT && c->result.damaged_from >= 0)
-            node_partition_damaged(node_partition_find(c->node, &c->topic_id, c->index),
+            node_partition_corrupt(node_partition_find(c->node, &c->topic_id, c->index),
                                    c->generation, c->result.damaged_from);
         cleaner_end(c, false);
         if (disk_failed) /* what a failed sync says of one file it says of the disk (9.3) */
@@ -389,7 +390,7 @@ static void consider(struct node_partition *p, int64_t wall_ms, struct candidate
     struct log_compact_plan plan;
     int64_t end = 0;
     node_topic_log_config(p->node, &p->topic_id, &m);
-    if (!m.cleanup_compact)
+    if (!m.cleanup_compact || log_has_ranges(p->log))
         return;
     compact_config(p->node, &m, &config);
     if (p->compaction_unfinished) /* the result must not depend on the size of the map */
@@ -509,6 +510,13 @@ void node_retention_tick(struct node *n, uint64_t now_ms)
     (void)retention_of(n);
     if (knows_configs(n, now_ms))
         clean_if_due(n, now_ms);
+}
+
+bool node_retention_is_compacting(const struct node_partition *p)
+{
+    const struct node_retention *t = p->node->replicas->retention;
+    return t != NULL && t->cleaner != NULL &&
+           node_partition_find(p->node, &t->cleaner->topic_id, t->cleaner->index) == p;
 }
 
 /* Each log counts its generations from 1. */

@@ -2,6 +2,7 @@
  * found while others still have what it took (fault row 41). Which log comes next is left to
  * chance: brokers that restart often get round, too. What readers meet is judged here as well. */
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/repair.h"
 
 enum {
     PIECE_BYTES = 1 << 20,
@@ -25,6 +26,7 @@ struct node_scrub {
     uint32_t round;
     uint64_t closed_bytes; /* of all logs, when the round began */
     uint64_t read_bytes;
+    uint64_t total_bytes; /* of all rounds */
 };
 
 static uint64_t closed_bytes(const struct node_partition *p)
@@ -87,7 +89,7 @@ static uint64_t pause_ms(const struct node_scrub *s)
 }
 
 /* How many in the ISR live who have what this replica would have to drop? */
-static size_t other_copies(const struct node_partition *p)
+size_t node_partition_other_copies(const struct node_partition *p)
 {
     size_t count = 0;
     struct rep_image image;
@@ -101,12 +103,21 @@ static size_t other_copies(const struct node_partition *p)
     return count;
 }
 
-static void tell_only_copy(const struct node_partition *p, int64_t from, int error)
+/* Below kvorum.version 6 no range can be fetched, so a replica copies its whole log if it can. */
+static bool must_copy_all(const struct node_partition *p)
 {
-    kb_log_error("scrub",
-                 "event=damaged_only_copy tp=%s-%d from=%lld error=%s action=\"no other replica is "
-                 "in sync; copy what can be read\"",
-                 p->topic, p->index, (long long)from, kb_err_name(error));
+    return !meta_kvorum_at_least(p->node->image, META_KVORUM_V6) && p->node->broker_epoch != 0 &&
+           node_partition_other_copies(p) > 0;
+}
+
+void node_partition_corrupt(struct node_partition *p, uint32_t generation, int64_t offset)
+{
+    if (p == NULL || p->state != NODE_PARTITION_OPEN || log_generation(p->log) != generation)
+        return;
+    if (must_copy_all(p) || rep_log_state(p->rep) == REP_LOG_DAMAGED)
+        node_partition_damaged(p, generation, offset);
+    else
+        node_repair_suspect(p, offset);
 }
 
 /* Bad bytes, seen twice: once may be the disk's bad moment. An error only when it stays, for all
@@ -118,8 +129,15 @@ static bool is_damage(const struct node_scrub *s, int result)
     return result == -KB_ECORRUPT || node_now(s->node) >= s->suspect_ms + UNREADABLE_MS;
 }
 
-/* A replica that nobody could make whole again keeps what it has: readers are told where they meet
- * it (10.4). */
+/* The repair reads the rest of the segment that holds this offset. */
+static int64_t next_segment(const struct node_partition *p, int64_t offset)
+{
+    size_t i = 0;
+    while (i + 1 < log_segment_count(p->log) && log_segment_info(p->log, i).base_offset <= offset)
+        i++;
+    return log_segment_info(p->log, i).base_offset;
+}
+
 static void found(struct node_scrub *s, struct node_partition *p, int result)
 {
     int64_t from = s->read.damaged_from;
@@ -133,11 +151,9 @@ static void found(struct node_scrub *s, struct node_partition *p, int result)
             s->due_ms = node_now(s->node) + PAUSE_MS_MAX;
         return;
     }
-    s->begun = false;
-    if (other_copies(p) > 0)
-        node_partition_damaged(p, log_generation(p->log), from);
-    else
-        tell_only_copy(p, from, result);
+    s->read.offset = next_segment(p, from);
+    s->begun = !must_copy_all(p);
+    node_partition_corrupt(p, log_generation(p->log), from);
 }
 
 static void on_read(struct log_scrub *read, int result)
@@ -146,6 +162,7 @@ static void on_read(struct log_scrub *read, int result)
     struct node_partition *p = node_partition_find(s->node, &s->topic_id, s->index);
     s->reading = false;
     s->read_bytes += read->bytes_read;
+    s->total_bytes += read->bytes_read;
     s->due_ms = node_now(s->node) + pause_ms(s);
     if (p == NULL || !can_be_read(p))
         s->begun = false;
@@ -200,6 +217,14 @@ void node_scrub_tick(struct node *n, uint64_t now_ms)
     go_on(s, now_ms);
 }
 
+void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent)
+{
+    const struct node_scrub *s = n->replicas->scrub;
+    bool unfinished = s != NULL && s->round_ms != 0 && s->read_bytes < s->closed_bytes;
+    *ret_bytes = s != NULL ? s->total_bytes : 0;
+    *ret_percent = unfinished ? s->read_bytes * 100 / s->closed_bytes : 100;
+}
+
 void node_scrub_free(struct node *n)
 {
     if (n->replicas->scrub != NULL)
@@ -229,18 +254,21 @@ static bool stays_unreadable(struct node_partition *p, int64_t offset)
 }
 
 /* An error, unlike a bad CRC, does not prove that the bytes are lost, and the next leader may meet
- * one too: they are dropped only where two copies are left. Only leaders judge, one after the
- * other, so that no two count on each other. */
-static void unreadable(struct node_partition *p, int64_t from)
+ * one too: a leader drops them only where two copies are left. */
+void node_scrub_unreadable(struct node_partition *p, int64_t from)
 {
-    size_t copies = other_copies(p);
+    size_t copies = node_partition_other_copies(p);
     if (copies == 0) {
-        tell_only_copy(p, from, -KB_EIO);
+        kb_log_error("scrub",
+                     "event=damaged_only_copy tp=%s-%d from=%lld error=%s action=\"no other "
+                     "replica is in sync; copy what can be read\"",
+                     p->topic, p->index, (long long)from, kb_err_name(-KB_EIO));
         return;
     }
+    bool copy = copies > 1 || !rep_is_leader(p->rep);
     kb_log_error("scrub", "event=unreadable tp=%s-%d from=%lld action=%s", p->topic, p->index,
-                 (long long)from, copies > 1 ? "copy_anew" : "hand_over");
-    if (copies > 1)
+                 (long long)from, copy ? "copy_anew" : "hand_over");
+    if (copy)
         node_partition_damaged(p, log_generation(p->log), from);
     else
         node_hand_over(p);
@@ -252,8 +280,11 @@ void node_scrub_read_ended(struct node_partition *p, const struct log_read *r, i
         if (r->offset <= p->unreadable.offset && p->unreadable.offset < r->next_offset)
             p->unreadable.last_ms = 0;
     } else if (result == -KB_ECORRUPT) {
-        node_partition_damaged(p, log_generation(p->log), r->offset);
+        node_partition_corrupt(p, log_generation(p->log), r->offset);
     } else if (result == -KB_EIO && rep_is_leader(p->rep) && stays_unreadable(p, r->offset)) {
-        unreadable(p, r->offset);
+        if (must_copy_all(p))
+            node_scrub_unreadable(p, r->offset);
+        else
+            node_repair_suspect(p, r->offset);
     }
 }

@@ -5,6 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/repair.h"
 #include "replication/log/tail.h"
 
 /* The latest truncation or reset. The replica asks for one at a time. */
@@ -27,6 +28,7 @@ static void on_truncated(struct log *log, void *user, int result)
         return; /* on_failed reports the error, or the replica is being removed */
     kb_log_info("partition", "event=truncated tp=%s-%d to=%lld", p->topic, p->index,
                 (long long)log_end_offset(log));
+    node_repair_changed(p); /* the truncation may have met corruption */
     rep_on_truncated(p->rep, log_generation(log), log_end_offset(log), node_now(p->node), &fx);
     node_partition_run(p, &fx);
     node_log_start_lower(p);

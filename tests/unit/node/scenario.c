@@ -226,10 +226,11 @@ static struct kb_block *record_batch(struct scenario *s, const struct scenario_r
     builder.producer_id = record->producer_id;
     builder.producer_epoch = record->producer_epoch;
     builder.base_sequence = record->sequence;
-    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(sim_env_kb(s->client_env)),
-                                          kw_bytes_of(key, strlen(key)),
-                                          kw_bytes_of(record->value, strlen(record->value))),
-                     0);
+    ck_assert_int_eq(
+        kw_batch_builder_add(
+            &builder, kb_env_wall_ms(sim_env_kb(s->client_env)), kw_bytes_of(key, strlen(key)),
+            kw_bytes_of(record->value, record->value != NULL ? strlen(record->value) : 0)),
+        0);
     ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
     kw_batch_builder_release(&builder);
     return batch;

@@ -75,8 +75,8 @@ int scenario_produce_sequence(struct scenario *s, const char *value, int64_t pro
                               int32_t sequence);
 /* One record for orders-0, to whom and when the test likes. */
 struct scenario_record {
-    const char *key; /* NULL: all have the same */
-    const char *value;
+    const char *key;     /* NULL: all have the same */
+    const char *value;   /* NULL: a tombstone */
     int64_t producer_id; /* -1: not idempotent */
     int16_t producer_epoch;
     int32_t sequence;

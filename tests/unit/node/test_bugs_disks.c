@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/node/base/state.h"
+#include "broker/node/partition/repair.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 
@@ -225,12 +226,24 @@ static void turn_a_bit(struct scenario *s, uint32_t victim)
     scenario_run_for(s, 1000);
     ck_assert_int_eq(sim_disk_view(disk_of(s, victim), SCENARIO_LOG, false, &log), 0);
     uint64_t first = kb_get_be32(log.data + 8) + 12;
-    ck_assert_int_eq(sim_disk_flip_bit(disk_of(s, victim), SCENARIO_LOG, first + 64, 3), 0);
+    ck_assert_int_eq(sim_disk_rot_bit(disk_of(s, victim), SCENARIO_LOG, first + 64, 3), 0);
+}
+
+static void await_repair(struct scenario *s, uint32_t victim)
+{
+    for (int i = 0; node_repair_stats(sim_cluster_node(s->cluster, victim)).repairs == 0; i++) {
+        ck_assert_int_lt(i, 300);
+        scenario_run_for(s, 100);
+    }
+    scenario_until(s, scenario_whole, 30000, "whole again");
+    for (uint32_t i = 0; i < 3; i++)
+        ck_assert_int_eq(log_end_of(s, i), 4);
+    same_bytes(s);
 }
 
 /* LogSegment.recover: any bad batch was taken for a torn tail: the log was cut there, later
- * segments were deleted, and the replica counted as sound. Here it cuts nothing before it is out of
- * ISR and ELR, and then fetches everything anew. */
+ * segments were deleted, and the replica counted as sound. Here it cuts nothing, and fetches that
+ * batch. */
 START_TEST(log_segment_recover__damage_is_no_torn_tail)
 {
     struct kb_view log;
@@ -241,31 +254,15 @@ START_TEST(log_segment_recover__damage_is_no_torn_tail)
         ck_assert(produces(&s));
     scenario_run_for(&s, 4000); /* the durable mark is written down */
     turn_a_bit(&s, victim);
-    uint32_t controller = (uint32_t)sim_cluster_controller(s.cluster);
     ck_assert_int_eq(sim_disk_view(disk_of(&s, victim), SCENARIO_LOG, false, &log), 0);
     uint64_t size = log.size;
-    for (uint32_t i = 0; i < 3; i++) /* nobody tells it to start over yet */
-        if (i != controller && i != victim)
-            sim_cluster_kill(s.cluster, i, false);
     sim_cluster_start(s.cluster, victim);
-    bool out = false;
     for (int i = 0; i < 3000; i++) {
-        struct node *n = sim_cluster_node(s.cluster, controller);
-        const struct meta_partition *p = meta_topic_partition(meta_image_topic(n->image, "orders"),
-                                                              0);
-        out = out || (!meta_partition_in_isr(p, (int32_t)victim + 1) &&
-                      !meta_partition_in_elr(p, (int32_t)victim + 1));
-        int r = sim_disk_view(disk_of(&s, victim), SCENARIO_LOG, false, &log);
-        ck_assert(out || (r == 0 && log.size == size));
+        ck_assert_int_eq(sim_disk_view(disk_of(&s, victim), SCENARIO_LOG, false, &log), 0);
+        ck_assert_uint_eq(log.size, size);
         scenario_run_for(&s, 1);
     }
-    ck_assert(out);
-    for (uint32_t i = 0; i < 3; i++)
-        sim_cluster_start(s.cluster, i);
-    scenario_run_for(&s, 500);
-    scenario_until(&s, scenario_whole, 30000, "whole again");
-    ck_assert_int_eq(log_end_of(&s, victim), 4);
-    same_bytes(&s);
+    await_repair(&s, victim);
     scenario_end(&s);
 }
 END_TEST
@@ -277,8 +274,8 @@ static bool isr_of_two(struct scenario *s)
 
 /* NATS 2025: a bit flipped on one node of a minority; that node was elected, and the others deleted
  * what it did not have. Here it and the leader alone hold what was acknowledged, and the leader is
- * away: the damaged one leads nothing, however long, with somebody there who would follow it. */
-START_TEST(nats_2025__damaged_minority_is_not_elected)
+ * away: the damaged one leads with all its offsets, and its follower waits before the bad batch. */
+START_TEST(nats_2025__damaged_minority_deletes_nothing)
 {
     struct scenario s;
     scenario_start(&s, 305);
@@ -294,16 +291,11 @@ START_TEST(nats_2025__damaged_minority_is_not_elected)
     sim_cluster_kill(s.cluster, leader, false);
     sim_cluster_start(s.cluster, victim);
     sim_cluster_start(s.cluster, other);
-    for (int i = 0; i < 200; i++) {
-        scenario_run_for(&s, 100);
-        ck_assert(scenario_nobody_leads(&s));
-    }
+    scenario_run_for(&s, 20000);
+    ck_assert_int_eq(log_end_of(&s, victim), 4);
+    ck_assert_int_eq(log_end_of(&s, other), 1);
     sim_cluster_start(s.cluster, leader);
-    scenario_run_for(&s, 500);
-    scenario_until(&s, scenario_whole, 30000, "whole again");
-    for (uint32_t i = 0; i < 3; i++)
-        ck_assert_int_eq(log_end_of(&s, i), 4);
-    same_bytes(&s);
+    await_repair(&s, victim);
     scenario_end(&s);
 }
 END_TEST
@@ -460,6 +452,6 @@ END_TEST
 UNIT_MAIN("node_bugs_disks", etcd_14370__one_node_loses_power_behind_each_answer,
           dqlite_190__full_disk_then_power_cut_then_space, fsyncgate__a_failed_sync_is_the_last,
           fsyncgate__syncs_nobody_waits_for_count, log_segment_recover__damage_is_no_torn_tail,
-          nats_2025__damaged_minority_is_not_elected, etcd_5230__metadata_log_torn_at_every_byte,
+          nats_2025__damaged_minority_deletes_nothing, etcd_5230__metadata_log_torn_at_every_byte,
           alice__power_fails_before_each_file_call,
           kafka_10101__power_fails_before_each_file_call_of_a_start)

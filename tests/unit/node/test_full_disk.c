@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/node/quorum/private.h"
+#include "broker/node/partition/private.h"
 #include "tests/unit/node/scenario.h"
 
 enum { SEEDS = 5, VALUE_BYTES = 2000, NO_STALL_MS = 12000 };
@@ -408,8 +409,11 @@ START_TEST(damage__waits_for_space_to_be_set_aside)
     struct kb_view marks;
     uint32_t full = setup_unmovable(&s);
     struct sim_disk *d = disk_of(&s, full);
-    ck_assert_int_eq(sim_disk_rot_bit(d, SCENARIO_LOG, VALUE_BYTES / 2, 3), 0);
     sim_cluster_start(s.cluster, full);
+    scenario_until(&s, running_in_sync, 30000, "the follower is in the ISR");
+    struct node_partition *p = node_partition_find_named(sim_cluster_node(s.cluster, full),
+                                                         KW_STR("orders"), 0);
+    node_partition_damaged(p, log_generation(p->log), 0); /* as when no range can be fetched */
     scenario_run_for(&s, 5000);
     ck_assert(scenario_all_running(&s));
     ck_assert(sim_cluster_node(s.cluster, full)->disk_full);

@@ -1,5 +1,6 @@
 /* Replicas whose disks stand still, are damaged, or had not been synced: what the controller's
  * records make of them, across all three brokers. */
+#include "broker/node/partition/repair.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
@@ -110,14 +111,21 @@ static int elect_uncleanly(struct scenario *s)
     return s->errors[0];
 }
 
-/* Row 43: the same damage everywhere. Nobody leads until somebody asks for it by name; then what
- * lies before the damage is kept, and the others follow. */
+/* The same damage everywhere, and with the epoch file lost no replica can keep it as a range.
+ * Nobody leads until somebody asks for it by name; then what lies before the damage is kept, and
+ * the others follow. */
 START_TEST(damage_everywhere__led_again_by_name_up_to_the_damage)
 {
     struct scenario s;
     struct kb_view log;
     scenario_start(&s, 22);
-    for (int i = 0; i < 3; i++)
+    ck_assert(produces(&s));
+    uint32_t leader = (uint32_t)scenario_leader(&s) - 1;
+    sim_cluster_kill(s.cluster, leader, false);
+    scenario_run_for(&s, 1000);
+    sim_cluster_start(s.cluster, leader);
+    scenario_until(&s, running_in_sync, 20000, "another epoch begins");
+    for (int i = 0; i < 2; i++)
         ck_assert(produces(&s));
     ck_assert_int_eq(s.base_offset, 2);
     scenario_run_for(&s, 4000); /* the durable mark is written down */
@@ -127,8 +135,11 @@ START_TEST(damage_everywhere__led_again_by_name_up_to_the_damage)
     ck_assert_int_eq(
         sim_disk_view(sim_host_disk(sim_cluster_host(s.cluster, 0)), LOG_FILE, false, &log), 0);
     uint64_t first = kb_get_be32(log.data + 8) + 12;
-    for (uint32_t i = 0; i < 3; i++)
+    for (uint32_t i = 0; i < 3; i++) {
+        struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, i));
         flip(&s, i, first + 64); /* in the second batch */
+        ck_assert_int_eq(sim_disk_remove(disk, "/data/orders-0/leader-epoch-checkpoint"), 0);
+    }
     for (uint32_t i = 0; i < 3; i++)
         sim_cluster_start(s.cluster, i);
     scenario_until(&s, scenario_all_running, 20000, "three brokers run");
@@ -749,7 +760,7 @@ START_TEST(damage__that_a_follower_meets)
     flip(&s, leader, 64);
     sim_cluster_start(s.cluster, victim);
     scenario_until(&s, running_in_sync, 30000, "all replicas are in sync");
-    ck_assert_int_ne(scenario_leader(&s), (int32_t)leader + 1);
+    ck_assert_uint_eq(node_repair_stats(sim_cluster_node(s.cluster, leader)).repairs, 1);
     ck_assert(produces(&s));
     ck_assert_int_eq(s.base_offset, 3);
     scenario_end(&s);

@@ -1,6 +1,7 @@
 /* Fault row 41 without a reader: a bit turns in a closed segment, and the broker finds it by itself
  * while the others have what it took. Where nobody else has it, the replica keeps what it has. */
 #include "broker/node/base/state.h"
+#include "replication/log/ranges.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 
@@ -49,7 +50,7 @@ START_TEST(damage__is_found_within_a_round)
         int32_t leader = scenario_leader(&s);
         ck_assert_int_gt(leader, 0);
         flip(&s, seed == 1 ? scenario_bystander(&s) : (uint32_t)leader - 1);
-        scenario_until(&s, repaired, 12000, "the damaged segment is copied anew");
+        scenario_until(&s, repaired, 12000, "the damaged segment is repaired");
         ck_assert_int_eq(scenario_produce(&s, "after"), KW_NONE);
         ck_assert_int_eq(s.base_offset, 6);
         scenario_end(&s);
@@ -90,6 +91,7 @@ START_TEST(errors__that_pass_are_no_damage)
 }
 END_TEST
 
+/* No byte of the segment can be read, so there is no range to fetch. */
 START_TEST(error__that_stays_is_damage)
 {
     struct scenario s;
@@ -111,7 +113,7 @@ static bool is_known(struct scenario *s)
 {
     struct node *n = sim_cluster_node(s->cluster, victim);
     const struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
-    return p != NULL && rep_log_state(p->rep) == REP_LOG_DAMAGED;
+    return p != NULL && p->log != NULL && log_has_ranges(p->log);
 }
 
 static void on_stopped(void *arg)
@@ -140,7 +142,7 @@ START_TEST(damage__is_known_to_the_next_life)
         for (uint32_t i = 0; i < 3; i++)
             sim_cluster_start(s.cluster, i);
         sim_cluster_node(s.cluster, victim)->config.scrub_interval_ms = 0;
-        scenario_until(&s, repaired, 30000, "the damaged segment is copied anew");
+        scenario_until(&s, repaired, 30000, "the damaged segment is repaired");
         scenario_end(&s);
     }
 }

@@ -292,7 +292,7 @@ START_TEST(turned_strong__does_not_vouch_for_an_absent_member)
     sim_cluster_kill(s.cluster, whole, false);
     scenario_run_for(&s, 100);
     struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, damaged));
-    ck_assert_int_eq(sim_disk_flip_bit(disk, SCENARIO_LOG, 64, 3), 0);
+    ck_assert_int_eq(sim_disk_remove(disk, SCENARIO_LOG), 0);
     sim_cluster_start(s.cluster, absent);
     sim_cluster_start(s.cluster, damaged);
     scenario_run_for(&s, 15000);

@@ -1,0 +1,332 @@
+/* One attempt to repair a replica: each other replica in turn is asked for each corrupt range, and
+ * what fits the local log is installed (rules 2.14, 2.15). */
+#include "broker/node/partition/repair_private.h"
+
+#include "proto/base/mutant.h"
+
+enum {
+    RESPONSE_TIMEOUT_MS = 3000,
+    INSTALL_BYTES = 16 << 20, /* responses are collected, because each install rewrites a segment */
+};
+
+enum phase {
+    PHASE_REQUESTING,
+    PHASE_AWAITING_COMPACTION, /* it writes the same files, and raises the cleaner offset */
+    PHASE_LOWERING_CLEANER,
+    PHASE_INSTALLING,
+};
+
+struct node_repair_attempt {
+    struct node_repair *repair;
+    struct node_partition *partition;
+    const struct log *log; /* only compared: it and its generation must stay the same */
+    uint32_t generation;
+    enum phase phase;
+    int32_t sources[REP_REPLICAS_MAX];
+    size_t sources_count, source; /* the current one, as an index */
+    int32_t forced_source;
+    bool source_intact; /* an ISR member with a verified log, by its last response */
+    bool scrub;         /* the last attempt found only incompatible copies */
+    uint64_t link_serial;
+    uint64_t deadline_ms;
+    struct node_offset_span range;
+    int64_t next;           /* the batches are all that the source has in [range.from, next) */
+    struct kb_buf batches;  /* charged to the data budget */
+    size_t installed_bytes; /* of the install in progress */
+    struct node_repair_outcome outcome;
+};
+
+static bool try_request(struct node_repair_attempt *a);
+static void request_from(struct node_repair_attempt *a, int64_t offset);
+
+static void drop_batches(struct node_repair_attempt *a)
+{
+    kb_budget_give(&a->partition->node->data_budget, a->batches.size);
+    kb_buf_release(&a->batches);
+}
+
+static struct node_peer *source_peer(const struct node_repair_attempt *a)
+{
+    return node_peer_find(a->partition->node, a->sources[a->source]);
+}
+
+static void forget_request(struct node_repair_attempt *a)
+{
+    struct node_peer *peer = a->link_serial != 0 ? source_peer(a) : NULL;
+    struct node_link *l = peer != NULL ? node_peer_link_by_serial(peer, a->link_serial) : NULL;
+    if (l != NULL)
+        node_link_forget(l, a);
+    a->link_serial = 0;
+}
+
+void node_repair_attempt_free(struct node_repair_attempt *a)
+{
+    forget_request(a);
+    drop_batches(a);
+    a->partition->node->replicas->repairs->attempt = kb_free(a);
+}
+
+static void finish(struct node_repair_attempt *a, struct node_repair_outcome outcome)
+{
+    struct node_repair *r = a->repair;
+    node_repair_attempt_free(a);
+    node_repair_attempt_ended(r, outcome);
+}
+
+/* Ends the attempt if its log was truncated, replaced or closed. */
+static bool is_interrupted(struct node_repair_attempt *a)
+{
+    const struct node_partition *p = a->partition;
+    if (node_repair_is_stable(p) && p->log == a->log && log_generation(p->log) == a->generation &&
+        rep_log_state(p->rep) != REP_LOG_DAMAGED)
+        return false;
+    finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NONE});
+    return true;
+}
+
+static void note(struct node_repair_attempt *a, enum node_repair_obstacle obstacle)
+{
+    if (obstacle > a->outcome.obstacle)
+        a->outcome.obstacle = obstacle;
+}
+
+static void skip_source(struct node_repair_attempt *a)
+{
+    note(a, NODE_REPAIR_UNREACHABLE);
+    request_from(a, INT64_MAX);
+}
+
+static bool source_is_in_sync(const struct node_repair_attempt *a)
+{
+    const struct node_partition *p = a->partition;
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    return m != NULL && meta_partition_in_isr(m, a->sources[a->source]);
+}
+
+/* ---- installing ---- */
+
+static void on_installed(struct log *log, void *user, int result)
+{
+    struct node_repair_attempt *a = user;
+    struct node_partition *p = a->partition;
+    (void)log;
+    KB_ASSERT(a->phase == PHASE_INSTALLING);
+    if (result == 0) {
+        p->node->replicas->repairs->repairs++;
+        p->node->replicas->repairs->repaired_bytes += a->installed_bytes;
+        kb_log_info("repair", "event=repaired tp=%s-%d from=%lld to=%lld source=%d bytes=%zu",
+                    p->topic, p->index, (long long)a->range.from, (long long)a->next,
+                    a->sources[a->source], a->installed_bytes);
+    }
+    if (is_interrupted(a))
+        return;
+    if (result == 0) {
+        node_repair_changed(p);
+        request_from(a, a->next);
+    } else if (result == -KB_EAGAIN) {
+        finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NONE});
+    } else if (result == -KB_ECORRUPT || result == -KB_ETOOBIG) {
+        note(a, NODE_REPAIR_INCOMPATIBLE);
+        a->outcome.intact_copy |= a->source_intact;
+        request_from(a, a->range.to);
+    } else {
+        finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NOT_WRITTEN});
+    }
+}
+
+/* The argument is the partition, so that freeing it cancels this callback. */
+static void on_cleaner_lowered(void *arg, int result)
+{
+    struct node_partition *p = arg;
+    struct node_repair_attempt *a = p->node->replicas->repairs->attempt;
+    KB_ASSERT(a->partition == p);
+    KB_ASSERT(a->phase == PHASE_LOWERING_CLEANER);
+    if (is_interrupted(a))
+        return;
+    if (result < 0) {
+        finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NOT_WRITTEN});
+        return;
+    }
+    struct kb_block *block = kb_block_copy(a->batches.data, a->batches.size);
+    a->phase = PHASE_INSTALLING;
+    a->installed_bytes = block->size;
+    drop_batches(a);
+    block->budget = &p->node->data_budget;
+    kb_budget_charge(block->budget, block->capacity);
+    log_range_install(p->log, a->range.from, a->next, block, 0, block->size, on_installed, a);
+    (void)kb_block_unref(block);
+}
+
+/* The source may have compacted less. If its batches counted as clean, compaction would purge
+ * tombstones and keep the values that those deleted. */
+static void install(struct node_repair_attempt *a)
+{
+    struct node_partition *p = a->partition;
+    KB_ASSERT(a->range.from < a->next);
+    KB_ASSERT(a->next <= a->range.to);
+    a->phase = PHASE_AWAITING_COMPACTION;
+    if (node_retention_is_compacting(p))
+        return;
+    a->phase = PHASE_LOWERING_CLEANER;
+    /* An equal offset may have been lowered in memory only. */
+    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= a->range.from &&
+        !KB_MUTANT("repair-keeps-cleaner-offset")) {
+        log_dir_mark_set(p->node->dir, p->dir_log, LOG_DIR_CLEANER, a->range.from);
+        log_dir_mark_flush(p->node->dir, LOG_DIR_CLEANER, on_cleaner_lowered, p);
+    } else {
+        on_cleaner_lowered(p, 0);
+    }
+}
+
+/* ---- responses ---- */
+
+/* Rule 2.15. The source may lack a tombstone or marker for records that this log has before the
+ * range, or it may have records whose tombstone or marker this log has purged. */
+static bool purge_forbids(const struct node_repair_attempt *a, const Kvorum__ReadRangeResponse *rs)
+{
+    if (a->sources[a->source] == a->forced_source || KB_MUTANT("repair-ignores-purge"))
+        return false;
+    return rs->purged_below > a->range.from || rep_purged_below(a->partition->rep) > a->range.from;
+}
+
+/* Whether the response continues the batches collected so far. */
+static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse *rs)
+{
+    const struct node_partition *p = a->partition;
+    if (rs->to_offset == rs->from_offset)
+        return false;
+    /* Logs that have the same epoch at an offset are the same up to there (1.1). The epochs of the
+     * batches would not show this for a gap. */
+    bool diverges = rs->last_epoch != log_epoch_at(p->log, rs->to_offset - 1);
+    bool in_sync = source_is_in_sync(a);
+    a->source_intact = in_sync && rs->intact;
+    if (!diverges && !purge_forbids(a, rs))
+        return true;
+    /* If an ISR member differs on committed records, the local epochs are wrong. */
+    if (!diverges || (in_sync && rs->to_offset <= rep_hw(p->rep))) {
+        note(a, NODE_REPAIR_INCOMPATIBLE);
+        a->outcome.intact_copy |= a->source_intact;
+    }
+    return false;
+}
+
+static bool has_room(const struct node_repair_attempt *a)
+{
+    return a->batches.size < INSTALL_BYTES && !kb_budget_above(&a->partition->node->data_budget, 2);
+}
+
+static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
+                        struct kb_view payload)
+{
+    struct node_repair_attempt *a = arg;
+    const Kvorum__ReadRangeResponse *rs = NULL;
+    (void)frame;
+    KB_ASSERT(a->phase == PHASE_REQUESTING);
+    a->link_serial = 0;
+    if (is_interrupted(a))
+        return;
+    if (m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_READ_RANGE_RESPONSE)
+        rs = m->read_range_response;
+    bool valid = rs != NULL && rs->error == KW_NONE && rs->from_offset == a->next &&
+                 rs->to_offset >= a->next && rs->to_offset <= a->range.to;
+    if (valid && fits(a, rs)) {
+        kb_buf_append(&a->batches, payload.data, payload.size);
+        kb_budget_charge(&a->partition->node->data_budget, payload.size);
+        a->next = rs->to_offset;
+        if (a->next < a->range.to && has_room(a) && try_request(a))
+            return;
+    }
+    if (KB_MUTANT("repair-takes-missing-for-gap") && valid && rs->to_offset == rs->from_offset)
+        a->next = a->range.to;
+    if (a->next > a->range.from)
+        install(a);
+    else if (valid)
+        request_from(a, a->range.to);
+    else
+        skip_source(a);
+}
+
+/* ---- requests ---- */
+
+static bool try_request(struct node_repair_attempt *a)
+{
+    struct node_partition *p = a->partition;
+    struct node_peer *peer = source_peer(a);
+    struct node_link *l = peer != NULL ? peer->dialled[NODE_DATA] : NULL;
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__ReadRangeRequest rq = KVORUM__READ_RANGE_REQUEST__INIT;
+    KB_ASSERT(meta_kvorum_at_least(p->node->image, META_KVORUM_V6));
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST;
+    m.read_range_request = &rq;
+    rq.has_topic_id = rq.has_partition = rq.has_from_offset = rq.has_to_offset = rq.has_scrub = 1;
+    rq.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id.bytes), p->topic_id.bytes};
+    rq.partition = p->index;
+    rq.from_offset = a->next;
+    rq.to_offset = a->range.to;
+    rq.scrub = a->scrub && source_is_in_sync(a);
+    a->phase = PHASE_REQUESTING;
+    if (l == NULL || node_link_call(l, &m, NULL, on_response, a) < 0)
+        return false;
+    a->link_serial = l->serial;
+    a->deadline_ms = node_now(p->node) + RESPONSE_TIMEOUT_MS;
+    return true;
+}
+
+/* Ask the current source for the first range that ends above offset, or else the next source for
+ * the first range of all. */
+static void request_from(struct node_repair_attempt *a, int64_t offset)
+{
+    struct log_range range;
+    drop_batches(a);
+    for (; a->source < a->sources_count; a->source++, offset = 0) {
+        if (!log_range_next(a->partition->log, offset, &range))
+            continue;
+        a->range = (struct node_offset_span){range.from, range.to};
+        a->next = range.from;
+        if (try_request(a))
+            return;
+        note(a, NODE_REPAIR_UNREACHABLE);
+    }
+    finish(a, a->outcome);
+}
+
+void node_repair_attempt_start(struct node_repair *r)
+{
+    struct node_partition *p = r->partition;
+    struct node *n = p->node;
+    const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
+    struct node_repair_attempt *a = kb_new(struct node_repair_attempt);
+    KB_ASSERT(n->replicas->repairs->attempt == NULL);
+    *a = (struct node_repair_attempt){.repair = r,
+                                      .partition = p,
+                                      .log = p->log,
+                                      .generation = log_generation(p->log),
+                                      .forced_source = r->forced_source,
+                                      .scrub = r->obstacle == NODE_REPAIR_INCOMPATIBLE,
+                                      .outcome = {.obstacle = NODE_REPAIR_NO_COPY}};
+    n->replicas->repairs->attempt = a;
+    r->forced_source = -1;
+    for (size_t i = 0; m != NULL && i < m->replicas_count && i < REP_REPLICAS_MAX; i++) {
+        if (m->replicas[i] != n->config.node_id)
+            a->sources[a->sources_count++] = m->replicas[i];
+    }
+    if (a->sources_count > 0 && !meta_kvorum_at_least(n->image, META_KVORUM_V6))
+        finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NEEDS_LEVEL});
+    else
+        request_from(a, 0);
+}
+
+void node_repair_attempt_tick(struct node_repair_attempt *a, uint64_t now_ms)
+{
+    if (a->phase == PHASE_REQUESTING && now_ms >= a->deadline_ms) {
+        forget_request(a);
+        on_response(a, NULL, NULL, (struct kb_view){0});
+    } else if (a->phase == PHASE_AWAITING_COMPACTION && !is_interrupted(a)) {
+        install(a);
+    }
+}
+
+struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a)
+{
+    return a != NULL ? a->repair : NULL;
+}

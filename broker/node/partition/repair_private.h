@@ -1,0 +1,74 @@
+#ifndef NODE_PARTITION_REPAIR_PRIVATE_H
+#define NODE_PARTITION_REPAIR_PRIVATE_H
+
+/* repair.c tracks the replicas with corrupt ranges and decides what to do about them,
+ * repair_fetch.c asks the other replicas, and repair_serve.c responds to them. */
+
+#include "broker/node/partition/private.h"
+#include "broker/node/partition/repair.h"
+#include "replication/log/ranges.h"
+
+/* Offsets [from, to); empty if they are equal. */
+struct node_offset_span {
+    int64_t from, to;
+};
+
+/* A replica that has corrupt ranges, is being searched for them, or was a moment ago. */
+struct node_repair {
+    struct node_partition *partition;
+    struct node_offset_span suspect;   /* waits to be searched */
+    struct node_offset_span searching; /* the log is reading it */
+    uint64_t search_after_ms;
+    uint64_t scrubbed_ms; /* when a search of the whole log last ended; 0: never */
+
+    uint64_t ranges, offsets; /* as last counted */
+    uint64_t found_ms;        /* when it last went from no range to some */
+    uint64_t attempt_ms;      /* when the next attempt is due */
+    uint64_t recheck_ms;      /* when the ranges are read again, since a read error may pass */
+    enum node_repair_obstacle obstacle;
+    int32_t forced_source; /* -1: none */
+    TAILQ_ENTRY(node_repair) entries;
+};
+
+struct node_repairs {
+    TAILQ_HEAD(, node_repair) replicas; /* the next to be attempted first */
+    struct node_repair_attempt *attempt;
+    LIST_HEAD(, node_range_read) reads;
+    size_t reads_count;
+    uint64_t repairs, repaired_bytes;
+};
+/* Created on first use. */
+struct node_repairs *node_repairs_of(struct node *n);
+
+static inline bool node_repair_is_open(const struct node_partition *p)
+{
+    return p->state == NODE_PARTITION_OPEN && !p->leaving && !p->node->freeing;
+}
+/* The log is not about to be truncated or discarded. */
+static inline bool node_repair_is_stable(const struct node_partition *p)
+{
+    return node_repair_is_open(p) && rep_state(p->rep) != REP_TRUNCATING &&
+           rep_state(p->rep) != REP_FAILED;
+}
+
+struct node_repair_outcome {
+    enum node_repair_obstacle obstacle; /* NONE: interrupted, so try again */
+    bool intact_copy; /* a live ISR member that holds the offsets has just scrubbed its log */
+};
+/* The attempt for r is over and freed. */
+void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome outcome);
+/* Whether a recent search of the whole log found no range. Starts one if there was none. */
+bool node_repair_scrub(struct node_partition *p);
+
+/* Ask each other replica for each range. No other attempt may be running. */
+void node_repair_attempt_start(struct node_repair *r);
+void node_repair_attempt_tick(struct node_repair_attempt *a, uint64_t now_ms);
+/* The replica that is being repaired, or NULL. a may be NULL. */
+struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a);
+/* Only when its log and its checkpoints call back no more. */
+void node_repair_attempt_free(struct node_repair_attempt *a);
+
+/* Stop reading this replica's log for other brokers. */
+void node_repair_cancel_reads(struct node_partition *p);
+
+#endif

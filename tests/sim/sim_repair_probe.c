@@ -1,0 +1,76 @@
+#include "tests/sim/sim_repair_probe.h"
+
+#include <stdio.h>
+
+#include "broker/node/partition/repair.h"
+#include "proto/base/assert.h"
+#include "proto/base/mem.h"
+#include "replication/log/ranges.h"
+
+struct sim_repair_accept {
+    struct sim_cluster *cluster; /* NULL: none is running */
+    uint32_t node;
+    uint64_t life;
+    struct node_partition *partition;
+    struct log_loss loss;
+    char stray_dir[128];
+    uint64_t started, count;
+};
+
+bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_view *ret)
+{
+    const struct node_partition *p = n != NULL ? node_partition_find_named(n, kw_str_of(topic), 0)
+                                               : NULL;
+    struct log_range range;
+    if (p == NULL || p->state != NODE_PARTITION_OPEN || !log_range_next(p->log, 0, &range))
+        return false;
+    *ret = (struct sim_range_view){range.from, range.to,
+                                   node_repair_obstacle(p) == NODE_REPAIR_NO_COPY};
+    return true;
+}
+
+struct sim_repair_accept *sim_repair_accept_new(void)
+{
+    return kb_new(struct sim_repair_accept);
+}
+
+struct sim_repair_accept *sim_repair_accept_free(struct sim_repair_accept *a)
+{
+    return kb_free(a);
+}
+
+static void on_accepted(struct log *log, void *user, int result)
+{
+    struct sim_repair_accept *a = user;
+    (void)log;
+    a->cluster = NULL;
+    a->count += result == 0;
+    node_repair_changed(a->partition);
+}
+
+void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
+                             uint32_t node, const char *topic)
+{
+    struct log_range range;
+    a->partition = node_partition_find_named(sim_cluster_node(cluster, node), kw_str_of(topic), 0);
+    bool found = log_range_next(a->partition->log, 0, &range);
+    KB_ASSERT(found);
+    a->cluster = cluster;
+    a->node = node;
+    a->life = sim_env_life(sim_cluster_env(cluster, node));
+    (void)snprintf(a->stray_dir, sizeof(a->stray_dir), "/data/%s-0.%032llx-stray", topic,
+                   (unsigned long long)++a->started);
+    a->loss = (struct log_loss){.from = range.from, .to = range.to, .stray_dir = a->stray_dir};
+    log_range_accept_loss(a->partition->log, &a->loss, on_accepted, a);
+}
+
+bool sim_repair_accept_is_running(const struct sim_repair_accept *a)
+{
+    const struct sim_env *env = a->cluster != NULL ? sim_cluster_env(a->cluster, a->node) : NULL;
+    return env != NULL && sim_env_life(env) == a->life;
+}
+
+uint64_t sim_repair_accept_count(const struct sim_repair_accept *a)
+{
+    return a->count;
+}

@@ -1,0 +1,26 @@
+#ifndef SIM_REPAIR_PROBE_H
+#define SIM_REPAIR_PROBE_H
+
+/* Looks at the corrupt ranges inside a node, and accepts their loss as `log repair` does. Both
+ * concern partition 0 of a topic. */
+
+#include "tests/sim/sim_cluster.h"
+
+struct sim_range_view {
+    int64_t from, to;
+    bool no_copy; /* the broker says that no other replica has it */
+};
+/* The replica's first range. False if it has none, or n is NULL. */
+bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_view *ret);
+
+/* One acceptance at a time. Free it only after the nodes. */
+struct sim_repair_accept;
+struct sim_repair_accept *sim_repair_accept_new(void);
+struct sim_repair_accept *sim_repair_accept_free(struct sim_repair_accept *a);
+/* Give up the first range of the replica, which must have one and no transactions. */
+void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
+                             uint32_t node, const char *topic);
+bool sim_repair_accept_is_running(const struct sim_repair_accept *a);
+uint64_t sim_repair_accept_count(const struct sim_repair_accept *a); /* that succeeded */
+
+#endif
