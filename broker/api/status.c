@@ -1,6 +1,7 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/status_corrupt.h"
 #include "broker/api/status_metrics.h"
 #include "broker/api/txn_status.h"
 #include "broker/node/base/image.h"
@@ -658,7 +659,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
         b.resp.metrics = api_status_metrics(rq, req);
         b.refused |= b.resp.metrics == NULL;
     }
-    if (b.refused || !api_status_transactions(rq, &b.resp))
+    if (b.refused || !api_status_transactions(rq, &b.resp) || !api_status_corrupt_logs(rq, &b.resp))
         node_request_reject(rq, "its answer needs too much memory");
     else
         node_request_reply(rq, api_write_protobuf, &b.resp);

@@ -59,6 +59,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}. Check what else uses the disk."
+      - alert: KvorumCorruptRecords
+        expr: kvorum_corrupt_ranges + kvorum_corrupt_logs > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair corrupt records. kvorum health names the file, the offsets and the remedy."
+      - alert: KvorumRecordsRepaired
+        expr: increase(kvorum_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired corrupt records. Nothing is lost, but check its disk."
+      - alert: KvorumScrubStalled
+        expr: kvorum_scrub_progress_percent < 100 and increase(kvorum_scrub_bytes_total[1h]) == 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub on {{ $labels.instance }} makes no progress, so corruption may go unnoticed. Check its disk."
       - alert: KvorumUncleanElection
         expr: increase(kvorum_unclean_elections_total[1h]) > 0
         labels: {severity: warning}

@@ -3,6 +3,7 @@ import http.client
 import os
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 from admin_command import Admin
@@ -10,6 +11,7 @@ from applications import Transactions
 from brokers import free_ports
 from load import wait_until
 from page import Procedure
+from segments import corrupt
 
 UNHEALTHY = 10
 
@@ -108,6 +110,25 @@ def test_metrics_tell_a_hanging_transaction_from_a_slow_one(bench):
     admin("topic", "rm", "__transaction_state", "--yes")
     wait_until("it hangs", lambda: metric(broker, "kvorum_hanging_transactions") == 1, pause=0.2)
     admin("health", code=UNHEALTHY)
+
+
+def test_a_log_that_is_corrupt_to_its_end_is_named(bench):
+    """Without the epoch file, a corrupt batch between two leader epochs cannot be bounded to a range."""
+    cluster = with_metrics(bench, bench.cluster(1))
+    admin, broker = Admin(cluster.binary, cluster.brokers), cluster.broker(1)
+    admin("topic", "create", "orders", "-p", "1")
+    for value in "abc":
+        admin("produce", "orders", lines=[value])
+        assert cluster.stop(60)
+        if value != "c":
+            bench.start(cluster)
+    batch = corrupt(broker, "orders", 1)
+    batch.path.with_name("leader-epoch-checkpoint").unlink()
+    Path(broker.dir, ".kafka_cleanshutdown").unlink()
+    cluster.start()
+    wait_for_text(admin, "health", "unavailable", f"orders-0 is corrupt from offset 1 on, in {batch.path}",
+                  "kvorum leader elect --unclean orders:0 --dry-run")
+    assert metric(broker, "kvorum_corrupt_logs") == metric(broker, "kvorum_node_problems") == 1
 
 
 def test_a_lost_majority_points_to_the_recovery(new_cluster):

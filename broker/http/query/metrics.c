@@ -144,10 +144,14 @@ static void print_conditions(FILE *out, const Kvorum__StatusResponse *s)
 {
     int64_t cordoned = 0;
     int64_t problems = 0;
+    int64_t corrupt = 0;
     for (size_t i = 0; i < s->n_brokers; i++)
         cordoned += s->brokers[i]->node_id == s->node_id && s->brokers[i]->cordoned;
-    for (size_t i = 0; i < s->n_notices; i++)
+    for (size_t i = 0; i < s->n_notices; i++) {
         problems += s->notices[i]->problem != 0;
+        corrupt += kw_str_is(kw_str_of(s->notices[i]->key), "corrupt-log");
+    }
+    gauge(out, "kvorum_corrupt_logs", "Local replicas that are corrupt up to their end.", corrupt);
     gauge(out, "kvorum_cordoned", "1 if this broker gets no new replicas.", cordoned);
     gauge(out, "kvorum_node_problems", "Conditions of this node that need an operator.", problems);
     if (!s->has_stray_logs)
