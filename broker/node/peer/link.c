@@ -111,8 +111,10 @@ void node_peer_registered(struct node *n, const struct meta_broker *b)
                                         b->peer_endpoints[0].port);
     (void)kb_free(p->fallback_host);
     p->fallback_host = b->peer_endpoints_count > 1 ? kb_strdup(b->peer_endpoints[1].host) : NULL;
-    /* A shared port is dialled only once this node is registered too. */
-    if (p->dialled[NODE_DATA] == NULL && node_shared_port_of(n, b->id) != NULL)
+    /* A shared port is dialled only once this node is registered too. The attempt that was
+     * given up for that reason is also due if the peer has got a controller listener since. */
+    if (p->dialled[NODE_DATA] == NULL &&
+        (node_shared_port_of(n, b->id) != NULL || !kb_timer_armed(p->redial[NODE_DATA])))
         kb_timer_arm(p->redial[NODE_DATA], 0);
 }
 
