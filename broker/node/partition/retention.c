@@ -1,4 +1,5 @@
 /* What logs need from time to time: retention, and compaction one log at a time. */
+#include "coordinator/metadata/survey.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
@@ -72,8 +73,21 @@ static int64_t old_wall_ms(struct node *n)
     return node_due_ms(n);
 }
 
+/* After a recovery of the quorum the settings may be stale, and the operator checks them before the
+ * election. An emptied log would also lose that election to a shorter one. */
+static bool awaits_election(const struct node_partition *p)
+{
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    return m != NULL && meta_partition_awaits_request(m) && !p->node->disk_full &&
+           !KB_MUTANT("retention-before-election");
+}
+
 static void retain(struct node_partition *p, int64_t wall_ms)
 {
+    if (awaits_election(p)) {
+        p->retention_goes_on = false;
+        return;
+    }
     int64_t start = log_start_offset(p->log);
     int removed = log_clean_by_retention(p->log, wall_ms, node_partition_last_stable(p));
     p->retention_goes_on = removed > 0 || log_is_rolling(p->log);
@@ -390,7 +404,7 @@ static void consider(struct node_partition *p, int64_t wall_ms, struct candidate
     struct log_compact_plan plan;
     int64_t end = 0;
     node_topic_log_config(p->node, &p->topic_id, &m);
-    if (!m.cleanup_compact || log_has_ranges(p->log))
+    if (!m.cleanup_compact || log_has_ranges(p->log) || awaits_election(p))
         return;
     compact_config(p->node, &m, &config);
     if (p->compaction_unfinished) /* the result must not depend on the size of the map */
