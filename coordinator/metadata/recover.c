@@ -106,8 +106,9 @@ void meta_image_recover(struct meta_image *image, const struct meta_recovery *r)
     recover_topics(image);
     if (!KB_MUTANT("recover-keeps-producer-ids"))
         image->next_producer_id += META_RECOVERY_PRODUCER_ID_STEP;
-    image->last_index += META_RECOVERY_INDEX_STEP;
+    if (!KB_MUTANT("recover-reuses-entries"))
+        image->last_index += META_RECOVERY_INDEX_STEP;
     image->last_term = (r->term > image->last_term ? r->term : image->last_term) +
-                       META_RECOVERY_EPOCH_STEP;
+                       (KB_MUTANT("recover-reuses-entries") ? 0 : META_RECOVERY_EPOCH_STEP);
     image->digest ^= r->founding_id;
 }

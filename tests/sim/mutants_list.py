@@ -5,7 +5,7 @@ import re
 SIM = "sim"
 
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 20)] + [f"P{n}" for n in range(1, 25)] + ["P30", "P31"]
+PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 25)] + ["P27", "P30", "P31"]
             + [f"G{n}" for n in range(1, 13)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -71,6 +71,14 @@ mutant("unregister-with-replicas", "R17", "a broker that has replicas is unregis
 mutant("controller-gets-replicas", "R17", "replicas are placed on controller-only nodes")
 mutant("raft-damaged-log-votes", "R5 R15", "a directory with a damaged log or vote file votes")
 mutant("raft-cut-forgotten", "R5 R8", "a cut that a start made in the metadata log is forgotten by the next one")
+
+# ---- a lost majority
+mutant("recover-reuses-entries", "R4 R18", "a recovered quorum continues with the indexes and terms that the lost voters have used")
+mutant("recover-keeps-bootstrap-id", "R20", "a recovered quorum takes the old nodes for its own")
+mutant("recover-keeps-leader-epochs", "R16 P8", "a recovered quorum issues leader epochs again that the lost voters have issued")
+mutant("recover-keeps-producer-ids", "R18", "a recovered quorum issues producer ids again")
+mutant("recover-keeps-isr", "P27", "a recovered quorum trusts its stale ISRs")
+mutant("retention-before-election", "P27", "retention applies recovered settings before the operator has elected a leader")
 
 # ---- metadata
 mutant("elect-out-of-replicas", "R16", "leaders are elected among all replicas")

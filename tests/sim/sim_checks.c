@@ -25,6 +25,7 @@ static const char *const names[SIM_CHECK_MAX_] = {
     [SIM_CHECK_G7] = "G7",   [SIM_CHECK_G8] = "G8",
     [SIM_CHECK_R9] = "R9",   [SIM_CHECK_R14] = "R14",
     [SIM_CHECK_R15] = "R15", [SIM_CHECK_R17] = "R17",
+    [SIM_CHECK_R20] = "R20", [SIM_CHECK_P27] = "P27",
     [SIM_CHECK_R18] = "R18", [SIM_CHECK_R19] = "R19",
     [SIM_CHECK_P21] = "P21", [SIM_CHECK_G10] = "G10",
     [SIM_CHECK_G11] = "G11", [SIM_CHECK_G12] = "G12",

@@ -20,7 +20,7 @@ static void configure_roles(const struct member *m, struct node_config *c)
     const struct sim_cluster *cluster = m->cluster;
     const char *name = sim_host_name(m->host);
     uint16_t port = (uint16_t)(CONTROLLER_PORT + cluster->moved);
-    c->observer = m->index >= sim_cluster_voters(cluster);
+    c->observer = m->index >= sim_cluster_voters(cluster) && !m->promoted;
     c->controller_only = m->index >= sim_cluster_brokers(cluster);
     c->listeners = kb_new_array(struct node_listener_config, 2);
     if (!c->controller_only)
@@ -32,10 +32,16 @@ static void configure_roles(const struct member *m, struct node_config *c)
     }
     /* When all addresses change, only the configuration can tell the new ones. */
     c->voters_count = cluster->moved > 0 ? sim_cluster_voters(cluster) : cluster->options.voters;
+    uint32_t first_id = 1;
+    if (cluster->histories.only_listed != 0 && (!m->old || m->held)) {
+        first_id = cluster->histories.only_listed;
+        c->voters_count = 1;
+    }
     c->voters = kb_new_array(struct node_voter_config, c->voters_count);
     for (uint32_t i = 0; i < c->voters_count; i++)
-        c->voters[i] = (struct node_voter_config){
-            .id = (int32_t)i + 1, .host = kb_asprintf("node%u", i + 1), .port = port};
+        c->voters[i] = (struct node_voter_config){.id = (int32_t)(first_id + i),
+                                                  .host = kb_asprintf("node%u", first_id + i),
+                                                  .port = port};
 }
 
 static void configure_idle_ids(const struct sim_cluster_options *o, struct node_config *c)
@@ -54,7 +60,7 @@ static void configure_idle_ids(const struct sim_cluster_options *o, struct node_
         c->transactional_id_min_idle_ms = (uint32_t)o->txn_ids_kept_ms / 100;
 }
 
-static void configure(const struct member *m, struct node_config *c)
+void sim_member_configure(const struct member *m, struct node_config *c)
 {
     const struct sim_cluster *cluster = m->cluster;
     node_config_init(c);
@@ -84,6 +90,8 @@ static void configure(const struct member *m, struct node_config *c)
     configure_roles(m, c);
     c->apis = cluster->options.apis;
     c->apis_count = cluster->options.apis_count;
+    if (cluster->options.adjust != NULL)
+        cluster->options.adjust(cluster->options.adjust_arg, m->index, c);
 }
 
 /* Its disk has failed a call in this life: it may leave. */
@@ -99,9 +107,10 @@ static void on_started(void *arg, int result, const char *reason)
     /* A start may need space: then the process exits cleanly and comes back later (row 29). */
     m->no_space = result == -KB_ENOSPC &&
                   sim_disk_settings(sim_host_disk(m->host))->capacity_bytes != 0;
+    bool must_rejoin = m->old && result == -KB_EINVAL;
     sim_check(m->cluster->options.checks, SIM_CHECK_RUN,
-              result == 0 || m->no_space || sim_member_failed_us(m) != 0, "%s cannot start: %s",
-              sim_host_name(m->host), why);
+              result == 0 || m->no_space || must_rejoin || sim_member_failed_us(m) != 0,
+              "%s cannot start: %s", sim_host_name(m->host), why);
     if (result < 0)
         kb_env_exit(sim_env_kb(m->env), 1, why); /* as the server does */
 }
@@ -145,7 +154,7 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
 {
     struct member *m = &c->members[i];
     struct node_config config;
-    if (m->env != NULL)
+    if (m->env != NULL || m->held)
         return;
     c->counts.starts++;
     sim_world_note(c->world, "start %s", sim_host_name(m->host));
@@ -159,9 +168,7 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
     if (c->options.right_clocks)
         sim_host_set_clock_skew(m->host, 0);
     m->env = sim_host_start(m->host);
-    configure(m, &config);
-    if (c->options.adjust != NULL)
-        c->options.adjust(c->options.adjust_arg, i, &config);
+    sim_member_configure(m, &config);
     m->node = node_new(sim_env_kb(m->env), &config);
     node_config_release(&config);
     node_start(m->node, on_started, m);
@@ -188,7 +195,8 @@ static void on_down(void *arg, struct sim_env *env)
         c->counts.crashes += sim_env_exit_status(env) < 0;
         if (sim_env_exit_status(env) >= 0) {
             c->counts.exits++;
-            bool superseded = strcmp(sim_env_exit_reason(env), NODE_SUPERSEDED) == 0;
+            bool superseded = strcmp(sim_env_exit_reason(env), NODE_SUPERSEDED) == 0 ||
+                              (m->old && strstr(sim_env_exit_reason(env), "quorum rejoin") != NULL);
             bool rotten = sim_disk_rotten(sim_host_disk(m->host)) != 0 && m->node != NULL &&
                           sim_probe_cut_met_damage(m->node);
             sim_check(c->options.checks, SIM_CHECK_RUN,
@@ -410,6 +418,7 @@ struct sim_cluster *sim_cluster_free(struct sim_cluster *c)
     c->replicas = sim_replica_check_free(c->replicas);
     c->epochs = sim_epoch_check_free(c->epochs);
     c->peers = sim_peer_check_free(c->peers);
+    kb_map_release(&c->histories.crossings);
     free(c);
     return NULL;
 }

@@ -76,6 +76,8 @@ void sim_cluster_move(struct sim_cluster *c);
 void sim_cluster_damage_vote(struct sim_cluster *c, uint32_t i);
 /* Every running node's ring of events agrees with what it believes now. */
 void sim_cluster_check_events(struct sim_cluster *c);
+/* Its quorum has been recovered (sim_cluster_history.h). */
+bool sim_cluster_is_recovered(const struct sim_cluster *c);
 /* The node says it is unfenced and running. */
 bool sim_cluster_is_running(const struct sim_cluster *c, uint32_t i);
 /* ... and that it has a vote. */

@@ -102,7 +102,7 @@ int32_t sim_cluster_controller(const struct sim_cluster *c)
     for (uint32_t i = 0; i < c->options.nodes; i++) {
         struct sim_raft_view view;
         const struct member *m = &c->members[i];
-        if (m->env == NULL || sim_env_is_down(m->env) || !sim_probe_raft(m->node, &view))
+        if (m->env == NULL || sim_env_is_down(m->env) || m->old || !sim_probe_raft(m->node, &view))
             continue;
         if (view.leader && view.term >= term) {
             term = view.term;

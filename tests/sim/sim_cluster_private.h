@@ -9,6 +9,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/base/map.h"
 #include "proto/base/mem.h"
 #include "tests/sim/sim_cluster.h"
 #include "tests/sim/sim_disk.h"
@@ -51,6 +52,19 @@ struct member {
     struct led led[LED_MAX];
     int64_t recovered[LED_MAX]; /* what was durable at its start; -1: looked at, or nothing to be */
     int64_t durable[LED_MAX];   /* reports up to here were looked at, by partition */
+
+    /* sim_cluster_history.c */
+    bool held, promoted;
+    bool old;          /* of the history that a recovery has replaced */
+    bool empty;        /* its disk was new at the recovery */
+    uint64_t followed; /* partitions in whose ISR it has been since, as a mask */
+};
+
+/* sim_cluster_history.c */
+struct histories {
+    uint64_t first_index;    /* of the new one; 0 = there is only one */
+    uint32_t only_listed;    /* the id of the only configured voter; 0 = as before */
+    struct kb_map crossings; /* connections between them */
 };
 
 struct sim_cluster {
@@ -74,10 +88,13 @@ struct sim_cluster {
         uint32_t frames;
     } said[SIM_CLUSTER_NODES_MAX][SIM_CLUSTER_NODES_MAX]; /* by one node to another */
     uint16_t moved;                                       /* times the nodes got other addresses */
+    struct histories histories;
     sim_node_event_fn *event_fn;
     void *event_arg;
 };
 
+/* Its configuration for a start; the caller releases it. */
+void sim_member_configure(const struct member *m, struct node_config *ret);
 /* When the first call of its disk failed in this life; 0 none. */
 uint64_t sim_member_failed_us(const struct member *m);
 /* -1 without such a replica. */
@@ -85,6 +102,14 @@ int64_t sim_member_high_watermark(const struct member *m, uint32_t partition);
 /* Where its replica begins, and the partition as committed; false without an open replica. */
 bool sim_member_probe_start(const struct member *m, uint32_t partition, struct sim_start_probe *ret,
                             struct sim_metadata_partition *ret_committed);
+
+/* ---- sim_cluster_history.c ---- */
+
+/* False while its high watermark may be one that the election after a recovery has voided. */
+bool sim_member_has_followed(struct member *m, uint32_t partition);
+/* R20, for each frame between two members after a recovery. */
+void sim_cluster_check_crossing(struct sim_cluster *c, const struct member *from,
+                                const struct member *to, const struct sim_frame *frame);
 
 /* ---- sim_cluster_watch.c: callbacks, with the cluster as arg ---- */
 

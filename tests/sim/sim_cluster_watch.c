@@ -174,7 +174,11 @@ void sim_cluster_on_frame(void *arg, const struct sim_frame *frame)
         return;
     if (frame->sent)
         check_pace(c, from->index, to->index);
-    else
+    if (sim_cluster_is_recovered(c))
+        sim_cluster_check_crossing(c, from, to, frame);
+    if (from->old || to->old)
+        return;
+    if (!frame->sent)
         sim_wire_check_frame(c->wire, end_of(frame, to, from), end_of(frame, from, to),
                              frame->head);
     sim_peer_check_frame(c->peers, from->index, to->index, frame->conn, frame->sent, frame->head);
@@ -215,7 +219,7 @@ static void check_all_led(struct sim_cluster *c)
 {
     for (uint32_t i = 0; i < c->options.nodes; i++) {
         struct member *m = &c->members[i];
-        if (m->env == NULL || sim_env_is_down(m->env))
+        if (m->env == NULL || sim_env_is_down(m->env) || m->old)
             continue;
         sim_replicas_find(&m->replicas, m->node, c->options.topics);
         check_led(c, m);
@@ -260,7 +264,7 @@ bool sim_member_probe_start(const struct member *m, uint32_t partition, struct s
 
 static bool is_member(const struct member *m, const struct sim_metadata_partition *committed)
 {
-    return (committed->isr >> (m->index + 1) & 1) != 0 && !m->replaced;
+    return (committed->isr >> (m->index + 1) & 1) != 0 && !m->replaced && !m->old;
 }
 
 static int64_t clock_ms(const struct sim_cluster *c)
@@ -339,7 +343,7 @@ void sim_cluster_on_step(void *arg)
             check_leaves(m);
         /* A broker without a vote as well: it may be the first to apply. A leader counts durable
          * copies, and while its own disk lags it applies later than others (rule 5.2). */
-        if (!sim_env_is_down(env) && sim_probe_raft(m->node, &view)) {
+        if (!sim_env_is_down(env) && !m->old && sim_probe_raft(m->node, &view)) {
             view.life = sim_env_life(env);
             uint64_t committed = sim_raft_check_committed(c->raft);
             sim_raft_check_step(c->raft, i, &view);
@@ -349,7 +353,7 @@ void sim_cluster_on_step(void *arg)
         sim_replicas_find(&m->replicas, m->node, c->options.topics);
         check_replicas(c, m); /* also the last thing it did */
         check_damaged(c, m);
-        if (!sim_env_is_down(env))
+        if (!sim_env_is_down(env) && !m->old)
             check_led(c, m);
         if (c->options.starts != NULL && syncs != m->start_syncs) {
             m->start_syncs = syncs;
@@ -412,7 +416,8 @@ static void compare_images(struct sim_cluster *c)
     for (uint32_t i = 0; i < c->options.nodes; i++) {
         const struct member *m = &c->members[i];
         uint64_t index = 0, image = 0;
-        if (m->env != NULL && !sim_env_is_down(m->env) && sim_probe_image(m->node, &index, &image))
+        if (m->env != NULL && !sim_env_is_down(m->env) && !m->old &&
+            sim_probe_image(m->node, &index, &image))
             sim_raft_check_image(c->raft, i, index, image);
     }
 }
@@ -441,7 +446,9 @@ void sim_cluster_compare(struct sim_cluster *c)
     for (uint32_t p = 0; p < sim_topics_partitions(c->options.topics); p++) {
         int64_t high_watermarks[SIM_CLUSTER_NODES_MAX];
         for (uint32_t i = 0; i < c->options.nodes; i++)
-            high_watermarks[i] = sim_member_high_watermark(&c->members[i], p);
+            high_watermarks[i] = sim_member_has_followed(&c->members[i], p)
+                                     ? sim_member_high_watermark(&c->members[i], p)
+                                     : -1;
         sim_replica_check_compare(c->replicas, p, high_watermarks);
         if (c->options.starts != NULL)
             sim_cluster_check_durable_starts(c, p);

@@ -16,7 +16,7 @@ struct range {
 
 /* An epoch that somebody led. */
 struct led {
-    bool known;
+    int32_t epoch;
     uint32_t node, life;
     int64_t start, end; /* what was appended in it */
     int64_t high_watermark;
@@ -35,8 +35,9 @@ struct replica {
 };
 
 struct partition {
-    struct led *led; /* by leader epoch */
+    struct led *led; /* in the order in which they were seen */
     size_t count, capacity;
+    int32_t recovered_epoch; /* an unclean election follows it; 0 = none */
 };
 
 struct sim_epoch_check {
@@ -112,18 +113,24 @@ static int32_t epoch_at(const struct epochs *e, int64_t offset)
 static struct led *led_of(struct sim_epoch_check *c, uint32_t partition, int32_t epoch)
 {
     struct partition *p = &c->partition[partition];
-    return epoch >= 0 && (size_t)epoch < p->count && p->led[epoch].known ? &p->led[epoch] : NULL;
+    for (size_t i = p->count; i-- > 0;) {
+        if (p->led[i].epoch == epoch)
+            return &p->led[i];
+    }
+    return NULL;
 }
 
 static struct led *led_add(struct sim_epoch_check *c, uint32_t partition, int32_t epoch)
 {
     struct partition *p = &c->partition[partition];
-    while (p->count <= (size_t)epoch) {
-        kb_array_reserve(p->led, p->count, p->capacity);
-        p->led[p->count++] = (struct led){0};
-    }
-    p->led[epoch].known = true;
-    return &p->led[epoch];
+    kb_array_reserve(p->led, p->count, p->capacity);
+    p->led[p->count] = (struct led){.epoch = epoch};
+    return &p->led[p->count++];
+}
+
+void sim_epoch_check_recovered(struct sim_epoch_check *c, uint32_t partition, int32_t epoch)
+{
+    c->partition[partition].recovered_epoch = epoch;
 }
 
 /* The epoch of what the leader of this one has there; -1 nothing. */
@@ -291,8 +298,12 @@ static void step_follower(struct sim_epoch_check *c, uint32_t node, uint32_t par
     bool empty = before->open && before->start == before->end;
     bool excused = (r->excused || before->damaged || empty) && !view->member;
     excused = excused || c->checks->unclean_asked; /* 2.7 */
+    /* 2.7 after a recovery of the quorum. It must still truncate only what diverges. */
+    int32_t recovered = c->partition[partition].recovered_epoch;
+    bool voided = recovered > 0 && view->leader_epoch > recovered &&
+                  epoch_at(&r->epochs, before->end - 1) < recovered;
     if (view->high_watermark < before->high_watermark)
-        sim_check(c->checks, SIM_CHECK_P6, excused,
+        sim_check(c->checks, SIM_CHECK_P6, excused || voided,
                   "partition %u: node %u cuts below its high watermark of %lld, to %lld%s",
                   partition, node + 1, (long long)before->high_watermark,
                   (long long)view->high_watermark, view->member ? ", as a member" : "");

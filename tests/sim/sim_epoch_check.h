@@ -50,6 +50,8 @@ struct sim_epoch_check *sim_epoch_check_new(struct sim_checks *checks, uint32_t 
                                             uint32_t partitions);
 /* NULL accepted; returns NULL. */
 struct sim_epoch_check *sim_epoch_check_free(struct sim_epoch_check *c);
+/* A recovery of the quorum has left the partition in this epoch, without a leader. */
+void sim_epoch_check_recovered(struct sim_epoch_check *c, uint32_t partition, int32_t epoch);
 /* After an event of this node. */
 void sim_epoch_check_step(struct sim_epoch_check *c, uint32_t node, uint32_t partition,
                           const struct sim_replica_view *view);

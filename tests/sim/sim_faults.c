@@ -53,6 +53,7 @@ static const struct {
     [SIM_FAULT_STOP] = {"stop", 0},
     [SIM_FAULT_STOP_ALL] = {"stop_all", 0},
     [SIM_FAULT_MOVE] = {"move_all", 0},
+    [SIM_FAULT_MAJORITY] = {"majority_lost", 0},
     [SIM_FAULT_REMADE] = {"topic_remade", 0},
     [SIM_FAULT_FORGOTTEN] = {"producer_forgotten", 0},
     [SIM_FAULT_REPLICAS_ROT] = {"replicas_flip", 0},
@@ -334,7 +335,7 @@ static void plan_stops(struct sim_faults *f, uint64_t start_us, uint64_t end_us)
         plan_stop(f, &prng, all ? SIM_FAULT_STOP_ALL : SIM_FAULT_STOP, start_us, end_us);
     }
     kb_prng_init(&prng, sim_world_seed(f->world) ^ UINT64_C(0x6d6f7665));
-    if (kb_prng_range(&prng, 0, 9) == 0)
+    if (kb_prng_range(&prng, 0, 9) == 0 && !sim_cluster_is_recovered(f->cluster))
         plan_stop(f, &prng, SIM_FAULT_MOVE, start_us, end_us);
 }
 

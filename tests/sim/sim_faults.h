@@ -53,6 +53,7 @@ enum sim_fault {
     SIM_FAULT_STOP,      /* a node is stopped in good order, also while it starts */
     SIM_FAULT_STOP_ALL,  /* all nodes are, at once */
     SIM_FAULT_MOVE,      /* all nodes come back at other addresses; one run in ten */
+    SIM_FAULT_MAJORITY,  /* most voters are lost, and the quorum is recovered: sim_majority.h */
     SIM_FAULT_REMADE,    /* a topic is deleted and made anew under its name: sim_remade.h does it */
     SIM_FAULT_FORGOTTEN, /* a producer is silent until no partition knows it; sim_run.c does it */
     SIM_FAULT_REPLICAS_ROT,  /* bits flip in several replicas; sim_corrupt.h does it */

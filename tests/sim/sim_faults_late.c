@@ -178,7 +178,7 @@ static void elect_preferred(struct episode *e)
     struct kw_elect_leaders_request rq;
     if (e->client == NULL) {
         char name[24];
-        (void)snprintf(name, sizeof(name), "elector%zu", (size_t)(e - e->faults->episodes));
+        (void)snprintf(name, sizeof(name), "elector%zu", sim_world_host_count(e->faults->world));
         e->asked = sim_host_name(sim_episode_host(e, (uint32_t)e->mark));
         struct sim_client_options options = {.topics = &none,
                                              .bootstrap = &e->asked,

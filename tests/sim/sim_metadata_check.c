@@ -23,6 +23,7 @@ struct partition {
     uint32_t replicas, isr, elr;
     uint32_t original; /* the replicas before a reassignment in progress, or 0 */
     bool shared;       /* two were eligible once */
+    bool unelected;    /* it has had no leader since a recovery of the quorum */
 };
 
 struct broker {
@@ -52,6 +53,7 @@ struct sim_metadata_check {
     struct sim_votes votes;
     uint32_t without_replicas; /* controller-only and unregistered nodes */
     int32_t level;             /* of kvorum.version; 0 = no record */
+    bool in_snapshot;
     /* Of the batch under way: who joined an ISR, and what lies in an ISR somebody wrote. */
     uint32_t joined, members;
     int32_t example; /* the number of a partition that has them */
@@ -136,7 +138,7 @@ static void check_move(struct sim_metadata_check *c, const struct partition *fro
     /* From the ISR; from the ELR only when no member of that ISR is left. */
     bool legal = (from->isr & bit_of(to->leader)) != 0 ||
                  ((from->elr & bit_of(to->leader)) != 0 && (to->isr & from->isr) == 0) ||
-                 c->checks->unclean_asked;
+                 from->unelected || c->checks->unclean_asked;
     sim_check(c->checks, SIM_CHECK_R16, legal,
               "partition %d epoch %d: %d is elected out of ISR %x and ELR %x", to->index,
               to->leader_epoch, to->leader, from->isr, from->elr);
@@ -174,6 +176,7 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
                           .isr = mask_of(r->isr, r->n_isr),
                           .elr = mask_of(r->elr, r->n_elr)};
     p.shared = __builtin_popcount(p.isr | p.elr) > 1;
+    p.unelected = c->in_snapshot;
     if (!sim_check(c->checks, SIM_CHECK_R16, r->topic_id.len == sizeof(p.topic_id),
                    "partition %d: a record without a topic id", p.index))
         return;
@@ -193,6 +196,7 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
             /* Who is elected out of the ELR did not join: nobody else lives (4.5). */
             c->joined |= p.isr & ~old->isr & ~(p.leader >= 0 ? old->elr & bit_of(p.leader) : 0);
             p.shared = p.shared || old->shared;
+            p.unelected = old->unelected && p.leader < 0;
             *old = p;
             return;
         }
@@ -227,7 +231,7 @@ static void take_broker(struct sim_metadata_check *c, int64_t index, const Kc__B
     sim_check(c->checks, SIM_CHECK_R17, !b->known || epoch > b->epoch,
               "broker %d registers with epoch %llu after %llu", r->broker_id,
               (unsigned long long)epoch, (unsigned long long)b->epoch);
-    sim_check(c->checks, SIM_CHECK_R18, epoch > c->newest_epoch,
+    sim_check(c->checks, SIM_CHECK_R18, epoch > c->newest_epoch || c->in_snapshot,
               "broker %d gets epoch %llu, and %llu was given before", r->broker_id,
               (unsigned long long)epoch, (unsigned long long)c->newest_epoch);
     c->newest_epoch = epoch > c->newest_epoch ? epoch : c->newest_epoch;
@@ -558,6 +562,47 @@ void sim_metadata_check_batch(struct sim_metadata_check *c, struct kb_view batch
         return;
     check_members(c);
     check_returns(c);
+}
+
+void sim_metadata_check_snapshot(struct sim_metadata_check *c, struct kb_view snapshot)
+{
+    enum { FRAME_HEAD = 8 }; /* size and checksum */
+    struct kb_arena arena;
+    int64_t index = 0;
+    kb_arena_init(&arena, 16 << 20);
+    c->in_snapshot = true;
+    for (size_t at = 0; at + FRAME_HEAD <= snapshot.size;) {
+        ProtobufCMessage *m = NULL;
+        struct kb_view bytes = kb_view_of(snapshot.data + at + FRAME_HEAD,
+                                          kb_get_be32(snapshot.data + at));
+        at += FRAME_HEAD + bytes.size;
+        bool read = at <= snapshot.size &&
+                    kc_unpack(&kc__record__descriptor, &arena, bytes, 8 << 20, &m) == 0;
+        const Kc__Record *r = read ? (const Kc__Record *)m : NULL;
+        if (r != NULL && r->kind_case == KC__RECORD__KIND_SNAPSHOT_HEADER)
+            index = (int64_t)r->snapshot_header->last_index;
+        visit_committed(c, index, r);
+    }
+    c->in_snapshot = false;
+    kb_arena_release(&arena);
+    for (size_t i = 0; i < c->count; i++) {
+        const struct partition *p = &c->partitions[i];
+        sim_check(c->checks, SIM_CHECK_P27, p->leader < 0 && (p->isr | p->elr) == 0,
+                  "partition %d is recovered with leader %d, ISR %x and ELR %x", p->index,
+                  p->leader, p->isr, p->elr);
+    }
+    check_members(c);
+    sim_return_check_end(c->returns);
+}
+
+size_t sim_metadata_check_unelected(const struct sim_metadata_check *c)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct topic *t = topic_of(c, c->partitions[i].topic_id);
+        count += c->partitions[i].unelected && t != NULL && t->removed == 0;
+    }
+    return count;
 }
 
 struct alone_search {

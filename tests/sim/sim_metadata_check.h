@@ -28,6 +28,10 @@ bool sim_metadata_check_has_topic(const struct sim_metadata_check *c, const uint
 const uint8_t *sim_metadata_check_any_topic(const struct sim_metadata_check *c, uint64_t chance);
 /* One committed batch of the metadata log, whole; batches come in order, each once. */
 void sim_metadata_check_batch(struct sim_metadata_check *c, struct kb_view batch);
+/* For a new checker: the snapshot file that a recovery of the quorum has written. */
+void sim_metadata_check_snapshot(struct sim_metadata_check *c, struct kb_view snapshot);
+/* Partitions of that snapshot that have had no leader since. */
+size_t sim_metadata_check_unelected(const struct sim_metadata_check *c);
 /* What it knows of returning brokers; to be told what they ask for. */
 struct sim_return_check *sim_metadata_check_returns(const struct sim_metadata_check *c);
 /* Producer ids below this one are given. */

@@ -65,6 +65,7 @@ struct sim_raft_check {
     struct sim_voters_check *voter_sets; /* NULL: R15 is not judged */
     uint64_t leader_terms;
     uint64_t newest_term; /* that had a leader */
+    uint32_t excluded;    /* nodes, as a mask */
 };
 
 struct sim_raft_check *sim_raft_check_new(const struct sim_raft_options *options)
@@ -111,6 +112,27 @@ struct sim_raft_check *sim_raft_check_free(struct sim_raft_check *c)
     free(c->committed);
     free(c);
     return NULL;
+}
+
+struct sim_raft_check *sim_raft_check_recovered(struct sim_raft_check *old, struct kb_view snapshot)
+{
+    struct sim_raft_options options = old->options;
+    options.voters_change = true;
+    options.voter_count = options.disk_count;
+    struct sim_raft_check *c = sim_raft_check_new(&options);
+    c->entries = old->entries; /* R4 holds across both histories */
+    old->entries = (struct kb_map){0};
+    c->leader_terms = old->leader_terms;
+    for (size_t v = 0; v < VOTERS_MAX; v++)
+        c->voters[v].voted_for = -1;
+    sim_metadata_check_snapshot(c->metadata, snapshot);
+    (void)sim_raft_check_free(old);
+    return c;
+}
+
+void sim_raft_check_exclude(struct sim_raft_check *c, uint32_t nodes)
+{
+    c->excluded = nodes;
 }
 
 /* The same term before an entry everywhere: by induction all before it is the same. */
@@ -213,6 +235,8 @@ static int32_t leader_of(void *arg, uint64_t term)
 
 void sim_raft_check_votes(struct sim_raft_check *c, uint32_t node)
 {
+    if ((c->excluded >> node & 1) != 0)
+        return;
     if (node < c->options.voter_count)
         check_votes_of(c, node);
     if (c->voter_sets != NULL)

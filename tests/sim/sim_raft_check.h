@@ -53,6 +53,11 @@ struct sim_raft_view {
 
 struct sim_raft_check *sim_raft_check_new(const struct sim_raft_options *options);
 struct sim_raft_check *sim_raft_check_free(struct sim_raft_check *c);
+/* Frees `old`, and returns the checker of the history that begins with this snapshot. */
+struct sim_raft_check *sim_raft_check_recovered(struct sim_raft_check *old,
+                                                struct kb_view snapshot);
+/* These nodes (a mask) are of another history: their votes are not read. */
+void sim_raft_check_exclude(struct sim_raft_check *c, uint32_t nodes);
 /* After an event of this voter's process. Those without a vote have numbers behind the voters':
  * their commits are commits, their copies count for nothing. */
 void sim_raft_check_step(struct sim_raft_check *c, uint32_t voter,

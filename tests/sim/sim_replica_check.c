@@ -91,7 +91,7 @@ static void know(struct sim_replica_check *c, uint32_t node, uint32_t partition,
 {
     if (c->options.starts != NULL)
         sim_start_check_batch(c->options.starts, partition, b->first, b->last, b->max_timestamp);
-    uint64_t key = (uint64_t)partition << 56 ^ (uint64_t)(uint32_t)b->epoch << 36 ^
+    uint64_t key = (uint64_t)partition << 56 ^ (uint64_t)(uint32_t)b->epoch << 32 ^
                    (uint64_t)b->first;
     struct known *k = kb_map_get(&c->known, key);
     if (c->options.epochs != NULL)
@@ -154,6 +154,14 @@ static bool begins_anew(struct sim_replica_check *c, uint32_t node, uint32_t par
 void sim_replica_check_replaced(struct sim_replica_check *c, uint32_t node)
 {
     c->replaced[node] = true;
+}
+
+void sim_replica_check_recovered(struct sim_replica_check *c)
+{
+    kb_map_release(&c->committed);
+    c->committed = (struct kb_map){0};
+    memset(c->judged, 0, sizeof(c->judged[0]) * c->options.disk_count * c->options.partitions);
+    memset(c->replaced, 0, sizeof(c->replaced));
 }
 
 void sim_replica_check_ack(struct sim_replica_check *c, uint32_t partition, int64_t first,

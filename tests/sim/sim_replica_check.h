@@ -48,6 +48,9 @@ void sim_replica_check_epochs(struct sim_replica_check *c, uint32_t node, uint32
 /* This node's disk was replaced. What was acknowledged may have lain there: it counts as a copy of
  * every record from now on. */
 void sim_replica_check_replaced(struct sim_replica_check *c, uint32_t node);
+/* The quorum has been recovered: its elections decide again what is committed, and no response of
+ * a replaced disk is on its way. */
+void sim_replica_check_recovered(struct sim_replica_check *c);
 /* The nodes that are to hold this partition, as a mask; all of them at first. */
 void sim_replica_check_assign(struct sim_replica_check *c, uint32_t partition, uint32_t nodes);
 /* Compare the visible replicas of a partition. high_watermarks by node, none above what the node

@@ -13,6 +13,7 @@
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_impostor.h"
 #include "tests/sim/sim_life.h"
+#include "tests/sim/sim_majority.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/sim/sim_upgrade.h"
@@ -47,6 +48,7 @@ struct run {
     struct sim_faults *faults;
     struct sim_upgrade upgrade;
     struct sim_workloads *workloads;
+    struct sim_majority *majority;
     struct sim_env *clients[2];
     struct sim_client *admin;
     uint32_t nodes, voters;
@@ -645,12 +647,23 @@ static void end_clients(struct run *run)
     (void)sim_workloads_step(run->workloads, SIM_PHASE_END);
 }
 
+static void lose_majority(struct run *run)
+{
+    const struct sim_majority_options options = {.world = run->world,
+                                                 .cluster = run->cluster,
+                                                 .checks = &run->checks,
+                                                 .starts = sim_life_starts(run->life),
+                                                 .client = client_options(run),
+                                                 .story = run->options->story};
+    if (sim_checks_failures(&run->checks) == 0)
+        run->majority = sim_majority_run(&options);
+}
+
 static void fill_result(struct run *run, struct sim_result *ret)
 {
     struct sim_net_counts net = sim_net_counts(run->world);
     struct sim_cluster_counts counts = sim_cluster_counts(run->cluster);
     ret->seed = run->options->seed;
-    ret->hash = sim_world_trace_hash(run->world);
     ret->events = sim_world_event_count(run->world);
     ret->virtual_ms = sim_world_now_us(run->world) / 1000;
     ret->sent = sim_history_sent(run->history);
@@ -713,11 +726,15 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
     }
     end_clients(&run);
     fill_result(&run, ret);
+    lose_majority(&run);
+    ret->faults[SIM_FAULT_MAJORITY] = sim_cluster_is_recovered(run.cluster);
+    ret->hash = sim_world_trace_hash(run.world);
     run.cluster = sim_cluster_free(run.cluster);
     run.history = sim_history_free(run.history);
     run.audit = sim_audit_check_free(run.audit);
     run.world = sim_world_free(run.world);
     run.faults = sim_faults_free(run.faults);
+    run.majority = sim_majority_free(run.majority);
     run.workloads = sim_workloads_free(run.workloads);
     run.life = sim_life_free(run.life);
     free(run.ends);

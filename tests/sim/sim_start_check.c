@@ -161,6 +161,13 @@ int64_t sim_start_check_gone(struct sim_start_check *c, uint32_t partition, int6
     return gone > p->aged ? aged_from(p, gone, now_ms) : p->aged;
 }
 
+void sim_start_check_lost(struct sim_start_check *c, uint32_t partition)
+{
+    struct partition *p = &c->partitions[partition];
+    p->possible = larger(p->possible, p->floor);
+    p->floor = 0;
+}
+
 int64_t sim_start_check_floor(const struct sim_start_check *c, uint32_t partition)
 {
     return c->partitions[partition].floor;

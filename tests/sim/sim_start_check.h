@@ -79,6 +79,9 @@ void sim_start_check_read(struct sim_start_check *c, uint32_t partition,
 void sim_start_check_out_of_range(struct sim_start_check *c, uint32_t partition, int64_t offset,
                                   int64_t now_ms);
 
+/* An empty replica may win an unclean election, and start again at offset 0. */
+void sim_start_check_lost(struct sim_start_check *c, uint32_t partition);
+
 struct sim_start_counts {
     uint64_t deleted, refused, unknown; /* calls */
     uint64_t moved;                     /* starts that rose without a call that asked for it */
