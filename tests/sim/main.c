@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -134,6 +135,31 @@ static void add(struct sim_report *report, const struct sim_result *r)
     sim_report_add(report, r);
 }
 
+static void take(const struct arguments *a, const struct message *m, struct worker *workers,
+                 struct sim_report *report)
+{
+    struct worker *w = &workers[m->worker];
+    w->busy = !m->done;
+    w->running = m->result.seed;
+    if (!m->done)
+        return;
+    add(report, &m->result);
+    if (a->digests != NULL)
+        (void)fprintf(a->digests, "%llu %016llx\n", (unsigned long long)m->result.seed,
+                      (unsigned long long)m->result.hash);
+}
+
+/* A worker may have reported its result and ended since the last read. */
+static void take_waiting(const struct arguments *a, int pipe_fd, struct worker *workers,
+                         struct sim_report *report)
+{
+    struct message m;
+    int bytes = 0;
+    while (ioctl(pipe_fd, FIONREAD, &bytes) == 0 && bytes >= (int)sizeof(m) &&
+           read(pipe_fd, &m, sizeof(m)) == (ssize_t)sizeof(m))
+        take(a, &m, workers, report);
+}
+
 /* A worker died in a run: that seed failed, the next process goes on behind it. */
 static void bury(const struct arguments *a, struct worker *workers, const int pipe_fds[2],
                  struct sim_report *report)
@@ -141,6 +167,7 @@ static void bury(const struct arguments *a, struct worker *workers, const int pi
     int status = 0;
     pid_t pid;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+        take_waiting(a, pipe_fds[0], workers, report);
         for (uint32_t i = 0; i < a->jobs; i++) {
             struct worker *w = &workers[i];
             if (w->pid != pid)
@@ -169,20 +196,6 @@ static bool any_alive(const struct arguments *a, const struct worker *workers)
             return true;
     }
     return false;
-}
-
-static void take(const struct arguments *a, const struct message *m, struct worker *workers,
-                 struct sim_report *report)
-{
-    struct worker *w = &workers[m->worker];
-    w->busy = !m->done;
-    w->running = m->result.seed;
-    if (!m->done)
-        return;
-    add(report, &m->result);
-    if (a->digests != NULL)
-        (void)fprintf(a->digests, "%llu %016llx\n", (unsigned long long)m->result.seed,
-                      (unsigned long long)m->result.hash);
 }
 
 static void on_alarm(int signal_number)
