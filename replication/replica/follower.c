@@ -165,9 +165,10 @@ static enum rep_answer_result handle_diverging(struct rep *r, const struct rep_a
         return drop(fx); /* no progress: the leader contradicts itself */
     if (to < r->hw && !may_cut_below_hw(r) && !KB_MUTANT("cut-below-hw"))
         return refuse_cut(r, to, fx); /* 2.6 */
-    if (is_compacted_beyond(r, to))
+    /* From 0: the leader may have records below this log's start, and sends their producers. */
+    if (to < r->log_start || is_compacted_beyond(r, to))
         return start_over(r, 0, fx);
-    start_cut(r, to < r->log_start ? REP_FX_RESET : REP_FX_TRUNCATE, to, fx);
+    start_cut(r, REP_FX_TRUNCATE, to, fx);
     return REP_ANSWER_DONE;
 }
 

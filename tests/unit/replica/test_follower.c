@@ -261,12 +261,13 @@ START_TEST(diverging__below_the_log_start_begins_again)
     rep_on_log_start(t.rep, 7, 7, 1001, &t.fx);
     toy_image_elect(&m, 1);
     m.image.last_unclean_epoch = 6;
+    toy_image_isr(&m, 1, 0);
     toy_node_image(&t, &m.image, 1001);
     handle(diverging(2, 5), 1002);
-    ck_assert_int_eq(t.reset_to, 5);
+    ck_assert_int_eq(t.reset_to, 0); /* not 5: the leader may have earlier records and producers */
     ck_assert(t.lowered_hw);
-    ck_assert_int_eq(rep_hw(t.rep), 5);
-    ck_assert_int_eq(rep_log_start(t.rep), 5);
+    ck_assert_int_eq(rep_hw(t.rep), 0);
+    ck_assert_int_eq(rep_log_start(t.rep), 0);
 }
 END_TEST
 
