@@ -1,7 +1,16 @@
 """The recovery from a lost majority with deploy/docker-compose.yml."""
 
 from containers import run
-from setup_tools import inspect, kvorum, logs, output, project, up, wait_ready, wait_until
+from setup_tools import (
+    inspect,
+    kvorum,
+    logs,
+    output,
+    project,
+    up,
+    wait_ready,
+    wait_until,
+)
 
 SERVICES = ["kvorum-1", "kvorum-2", "kvorum-3"]
 
