@@ -79,6 +79,34 @@ START_TEST(recover__counts_replicas_that_were_being_added)
 }
 END_TEST
 
+/* The lost voters may have added the same partition, and a broker may return with its log. */
+START_TEST(added_partition__outranks_the_logs_of_the_old_history)
+{
+    struct kw_create_partitions_request_topic topic = {
+        .name = kw_str_of("a"), .count = 2, .assignments_count = -1};
+    struct kw_create_partitions_request request = {.topics = &topic, .topics_count = 1};
+    struct kw_create_partitions_response response;
+    t = toy_up(3);
+    (void)toy_topic(t, "a", "2", NULL);
+    struct meta_image *image = recovered();
+    (void)meta_image_free(t->committed);
+    t->committed = image;
+    t->term = meta_image_last_term(image);
+    toy_kill(t, 2);
+    toy_kill(t, 3);
+    toy_take_over(t, NULL, 0);
+    toy_run(t, 1000);
+    toy_join(t, 2);
+    (void)meta_controller_create_partitions(t->c, &request, &t->arena, &t->result, &response);
+    (void)toy_commit(t);
+    ck_assert_int_eq(response.results[0].error_code, KW_NONE);
+    ck_assert_int_eq(toy_partition(t, "a", 1)->last_unclean_epoch, 1 << 20);
+    ck_assert_int_gt(toy_partition(t, "a", 1)->leader_epoch, 1 << 20);
+    ck_assert_int_eq(toy_topic(t, "b", "2", NULL)->partitions[0]->last_unclean_epoch, -1);
+    (void)toy_free(t);
+}
+END_TEST
+
 START_TEST(recover__is_impossible_without_room_for_the_steps)
 {
     t = toy_up(1);
@@ -98,4 +126,5 @@ END_TEST
 
 UNIT_MAIN("recover", recover__trusts_no_replica_and_skips_all_numbers,
           recover__counts_replicas_that_were_being_added,
+          added_partition__outranks_the_logs_of_the_old_history,
           recover__is_impossible_without_room_for_the_steps)
