@@ -469,7 +469,8 @@ static const struct meta_key settings[] = {
     {NUMBER("kvorum.stop.timeout.ms", LONG, "30000", 0, 3600000,
             "The longest time that a controlled shutdown may take.")},
     {NUMBER("kvorum.reserve.bytes", LONG, "67108864", 0, 4294967295,
-            "Disk space reserved so that the metadata log can still be written on a full disk.")},
+            "Disk space that records never use, so that a full broker can still start and free "
+            "space. At most a quarter of the volume.")},
     {NUMBER("kvorum.scrub.interval.ms", LONG, "604800000", 0, INT64_MAX,
             "Time between scans of all closed segments for corruption. 0 turns them off.")},
     {KEY("kvorum.http.listener", STRING, NULL,

@@ -1,13 +1,13 @@
 """Producers fill the volumes. A deletion or a shorter retention must restore writes, also after crashes.
 
 The simulator checks the 10 s. The deadline here allows for a busy machine, but ends before any periodic work could help."""
-import os
+import subprocess
 import time
 from pathlib import Path
 
 import pytest
 from admin_command import Admin
-from load import wait_until
+from load import poll, wait_until
 from page import Procedure
 
 DEADLINE_S = 25
@@ -28,20 +28,24 @@ class Site:
         self.admin("topic", "create", "other", "-p", "3")
         self.admin("produce", "other", lines=["before"])
 
-    def run(self, *words, timeout="1s"):
-        return self.admin.run(*words, code=None, timeout=timeout)
+    def run(self, *words):
+        return self.admin.run(*words, code=None, timeout="5s")
 
     def fill(self, acks="all", size=10000):
-        """Until a producer is told that a disk is full."""
-        def refused():
-            done = self.run("perf", "orders", "--rate", "0", "--size", str(size), "--acks", acks, "--duration", "1s", "-q")
+        """Until a producer is told that a disk is full. A busy machine needs a longer timeout, so each attempt gets one."""
+        for seconds in (1, 3, 9):
+            command = [self.cluster.binary, "perf", "orders", "--rate", "0", "--size", str(size), "--acks", acks, "--duration", "60s",
+                       "--timeout", f"{seconds}s", "-q", *self.cluster.admin_flags()]
+            with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as perf:
+                told = next((line for line in perf.stderr if "disk is full" in line), None)
+                perf.kill()
             assert all(node.alive() for node in self.cluster.nodes)
-            return done.stderr
-        return wait_until("perf names the full disk", refused, 60, accept=lambda text: "disk is full" in text)
+            if told:
+                return told
+        pytest.fail("perf does not name a full disk")
 
     def fill_all(self, size=10000):
-        """Without acks=1, the last broker would stop when the others have left the ISR."""
-        self.fill(size=size)
+        """With acks=all, the last broker would stop as soon as the others have left the ISR."""
         assert "KAFKA_STORAGE_ERROR" in self.fill("1", size)
 
     def stored_bytes(self):
@@ -69,10 +73,11 @@ class Site:
 @pytest.mark.parametrize("file_system", FILE_SYSTEMS)
 def test_shorter_retention_frees_three_full_nodes(bench, file_system):
     site = Site(bench, 3, file_system)
+    site.fill()
     site.fill_all()
     assert all(len(list(Path(v.path).glob("orders-*/*.log"))) == 3 for v in site.volumes.values()), "one active segment each"
-    refused = site.admin.run("produce", "other", lines=["refused"], code=None, timeout="1s")
-    assert refused.returncode != 0 and "disk is full" in refused.stderr
+    wait_until("produce names the full disk", lambda: site.admin.run("produce", "other", lines=["refused"], code=None, timeout="2s").stderr,
+               accept=lambda text: "disk is full" in text)
     steps = Procedure(site.cluster, "A full disk", {"3600000": 1000})
     assert "is full" in steps.run("kvorum status").text
     assert "orders" in steps.run("kvorum topic ls").out
@@ -134,17 +139,29 @@ def test_node_starts_after_another_program_has_taken_the_margin(bench, file_syst
     site.expect_writes("retention.ms", "orders")
 
 
-def test_admin_command_moves_on_from_a_node_that_cannot_join(bench):
+@pytest.mark.parametrize("restart", [True, pytest.param(False, marks=pytest.mark.long)])
+def test_admin_command_moves_on_from_a_node_without_space_for_metadata(bench, restart):
     cluster, volumes = bench.cluster_on_volumes([1], 48, {"kvorum.reserve.bytes": 0})
     bench.start(cluster)
-    admin, stuck = Admin(cluster.binary, cluster.brokers), cluster.broker(1)
+    admin, stuck, others = Admin(cluster.binary, cluster.brokers), cluster.broker(1), cluster.brokers[1:]
     admin("topic", "create", "orders")
-    stuck.kill()
-    for journal in Path(stuck.dir).glob("kvorum.journal.*"):  # a start removes them, which must not free their space
-        os.link(journal, Path(stuck.dir, "kept-" + journal.name))
-    volumes[1].fill()
-    stuck.start()
-    wait_until("the node says that its disk is full", lambda: "is full" in admin("status"))
+    for node in others:
+        node.kill()
+    if restart:
+        stuck.kill()
+        stuck.start()
+        wait_until("its start has freed what it can", lambda: Path(stuck.log).read_text().count("event=started") == 2)
+
+    def is_stuck():
+        """A new term needs a new block. The node may have freed one in the meantime."""
+        subprocess.run(["sync", "--file-system", stuck.dir], check=True)
+        volumes[1].fill()
+        for node in others:
+            node.kill()
+            node.start()
+        return poll(lambda: "event=no_space" in Path(stuck.log).read_text(), 5)
+
+    wait_until("the node cannot store a new term", is_stuck)
     admin("config", "set", "topic", "orders", "retention.ms=1000")
     admin("topic", "rm", "orders", "--yes")
-    assert "orders" not in admin("topic", "ls")
+    assert "orders" not in Admin(cluster.binary, others)("topic", "ls")

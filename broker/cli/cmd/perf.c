@@ -41,6 +41,7 @@ struct perf {
     char *pool;
     char run[20]; /* "RUN:" */
     uint64_t sent, failed, retries;
+    bool explained;          /* a failure with a message from the broker was printed */
     uint64_t progress_ms;    /* when a record was last acknowledged or read */
     uint64_t interrupted_ms; /* 0 = not yet */
     struct period total, interval;
@@ -69,8 +70,11 @@ static void on_delivery(void *arg, const struct cli_delivery *d)
     }
     /* A timeout ends with the outage, but a rejection would repeat for every record. */
     bool rejected = d->result == 0;
-    if (!p->loop.stop && (p->failed == 0 || rejected))
+    /* The first failure may be a bare timeout, and a later one may name the cause. */
+    bool explains = d->text != NULL && !p->explained;
+    if (!p->loop.stop && (p->failed == 0 || rejected || explains))
         cli_produce_tell(p->args, p->write_wire, d);
+    p->explained |= explains;
     p->failed += d->count;
     p->code = cli_denied_or_failed(d->error);
     p->loop.stop |= rejected;

@@ -41,6 +41,7 @@ struct produce {
     bool at_end;  /* of stdin */
     bool warned;
     uint64_t failed; /* records */
+    bool explained;  /* a failure with a message from the broker was printed */
     int code;
 };
 
@@ -75,8 +76,10 @@ static void on_delivery(void *arg, const struct cli_delivery *d)
             print_acks(p, d);
         return;
     }
-    if (p->failed == 0)
+    /* The first failure may be a bare timeout, and a later one may name the cause. */
+    if (p->failed == 0 || (d->text != NULL && !p->explained))
         cli_produce_tell(p->args, p->wire, d);
+    p->explained |= d->text != NULL;
     p->failed += d->count;
     p->code = cli_denied_or_failed(d->error);
 }

@@ -15,7 +15,9 @@ static void finish(struct node_append_op *op, enum kw_error error)
     op->done(op);
 }
 
-#define DISK_REMEDY "Delete a topic, shorten its retention or enlarge the volume"
+#define LEADER_FULL                                                                                \
+    "The leader's disk is full. Delete a topic, shorten its retention or enlarge the volume"
+#define FOLLOWER_FULL "A follower's disk is full or stalled"
 
 static bool has_stalled_follower(const struct node_partition *p)
 {
@@ -35,9 +37,9 @@ static void refuse(struct node_partition *p, struct node_append_op *op, enum kw_
     if (p->node->disk_full && error == KW_NOT_ENOUGH_REPLICAS && !op->internal)
         error = KW_KAFKA_STORAGE_ERROR;
     if (error == KW_KAFKA_STORAGE_ERROR && p->state == NODE_PARTITION_OPEN)
-        op->error_text = "The leader's disk is full. " DISK_REMEDY;
+        op->error_text = LEADER_FULL;
     else if (error == KW_NOT_ENOUGH_REPLICAS && has_stalled_follower(p))
-        op->error_text = "A follower's disk is full or stalled";
+        op->error_text = FOLLOWER_FULL;
     node_refused_add(p, &op->sequence_, error);
     finish(op, error);
 }
@@ -166,8 +168,11 @@ void node_produce_expire(struct node_partition *p, uint64_t now_ms)
     struct node_append_op *next = NULL;
     TAILQ_FOREACH_SAFE(op, &p->produce_waits, waits_, next)
     {
-        if (op->deadline_ms_ <= now_ms)
-            finish_waiting(p, op, KW_REQUEST_TIMED_OUT);
+        if (op->deadline_ms_ > now_ms)
+            continue;
+        if (has_stalled_follower(p))
+            op->error_text = FOLLOWER_FULL;
+        finish_waiting(p, op, KW_REQUEST_TIMED_OUT);
     }
 }
 
