@@ -23,6 +23,7 @@ struct tail_job {
     struct log_job j;
     char *dir;
     struct log_staging staging;
+    struct log_volume_limits limits;
     int64_t offset;
     bool damaged; /* the files may reach beyond the log's end and its epochs */
     int64_t gaps_below;
@@ -220,16 +221,14 @@ static int tail_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct tail_job *t = (struct tail_job *)LOG_JOB_OF(job);
     struct log_bases swaps = {0};
-    uint64_t free_bytes = 0;
     int r = measure(fs, t);
     if (r == 0 && t->damaged)
         r = log_bases_list(fs, t->dir, ".log.swap", &swaps);
-    if (r == 0)
-        r = kb_fs_free_bytes(fs, t->staging.parent, &free_bytes);
-    /* Each attempt would otherwise fill the disk, and stop the other logs. */
-    if (r == 0 && (t->bytes > 0 || swaps.count > 0))
-        r = free_bytes < t->bytes_to_copy + SMALL_FILES_BYTES ? -KB_ENOSPC
-                                                              : write_stray(fs, t, &swaps);
+    bool any = t->bytes > 0 || swaps.count > 0;
+    if (r == 0 && any) /* each attempt would otherwise fill the disk, and stop the other logs */
+        r = log_volume_admit(fs, &t->limits, t->bytes_to_copy + SMALL_FILES_BYTES);
+    if (r == 0 && any)
+        r = write_stray(fs, t, &swaps);
     log_bases_release(&swaps);
     return r;
 }
@@ -250,6 +249,7 @@ static void tail_begin(struct log *log, struct log_step *step)
     struct tail_job *t = kb_new(struct tail_job);
     t->dir = kb_strdup(log->dir);
     log_staging_init(&t->staging, log->dir, kb_env_random_u64(log->env));
+    t->limits = log_space_limits(log);
     t->offset = step->offset;
     t->damaged = log->damaged;
     t->gaps_below = log->gaps_below;

@@ -23,6 +23,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'sim_faults_late.c', 'sim_faults_race.c', 'sim_faults_stop.c', 'sim_group_log.c', 'sim_group_outsider.c', 'sim_group_run.c', 'sim_group_watch.c', 'sim_impostor.c', 'sim_keyed.c', 'sim_life.c', 'sim_membership.c', 'sim_mover.c', 'sim_probe.c', 'sim_remade.c', 'sim_upgrade.c',
     'sim_corrupt.c', 'sim_loss.c', 'sim_repair_probe.c',
     'sim_cluster_history.c', 'sim_issued_check.c', 'sim_majority.c', 'sim_majority_load.c', 'sim_records.c', 'sim_survivor_check.c',
+    'sim_unclean.c', 'sim_unclean_check.c',
     'sim_mixed_classic.c', 'sim_mixed_member.c', 'sim_mixed_run.c',
     'sim_share_member.c', 'sim_share_producer.c', 'sim_share_run.c', 'sim_share_session.c',
     'sim_logins.c', 'sim_report.c', 'sim_run.c', 'sim_security.c', 'sim_solo.c', 'sim_txn_probe.c', 'sim_txn_run.c', 'sim_txn_watch.c',

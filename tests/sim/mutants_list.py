@@ -5,7 +5,7 @@ import re
 SIM = "sim"
 
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 25)] + ["P27", "P30", "P31"]
+PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 28)] + ["P30", "P31"]
             + [f"G{n}" for n in range(1, 13)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -83,6 +83,16 @@ mutant("retention-before-election", "P27", "retention applies recovered settings
 # ---- metadata
 mutant("elect-out-of-replicas", "R16", "leaders are elected among all replicas")
 mutant("elect-unclean", "R16 P1", "nobody eligible lives: anybody is elected, though nobody asked for it")
+mutant("unclean-asks-nobody", "P25", "an unclean election compares the registration reports instead of asking the replicas")
+mutant("unclean-waits-for-nobody", "P25", "an unclean election takes the first replica that responds")
+mutant("unclean-ignores-epochs", "P25", "an unclean election takes the longest log, although another has later records")
+mutant("unclean-ignores-log-ends", "P25", "an unclean election takes the first of the logs with the same last epoch")
+mutant("empty-epoch-wins", "P25", "a replica reports an epoch in which it led but wrote nothing",
+       "node_unclean", "few seeds have an idle leader that is then left behind")
+mutant("tail-not-saved", "P26 P27", "the loser of an unclean election truncates without keeping a stray log")
+mutant("tail-not-synced", "P26", "the stray log's segments are not synced before the truncation")
+mutant("tail-links-truncated-segment", "P26", "the stray log links the segment that is then truncated")
+mutant("compacted-loser-truncates", "P17", "the loser of an unclean election keeps a log that was compacted for the records it truncates")
 mutant("leader-epoch-stays", "R16 P8", "a new leader gets the leader epoch of the old one")
 mutant("partition-epoch-stays", "R16", "changes of a partition do not raise its epoch")
 mutant("isr-member-stays-in-elr", "R16", "who joins the ISR stays in the ELR")

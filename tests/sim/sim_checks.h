@@ -18,6 +18,8 @@ enum sim_check_id {
     SIM_CHECK_P12,  /* (producer id, epoch, sequence) at most once; a retry gets the first offset */
     SIM_CHECK_P13,  /* who joins the ISR has all below high watermark and epoch start */
     SIM_CHECK_P21,  /* within a time of heal: leaders everywhere, ISR = replicas, and it stays so */
+    SIM_CHECK_P25,  /* no live replica outranks the winner of an unclean election */
+    SIM_CHECK_P26,  /* what an unclean election truncates is durable in a stray log */
     SIM_CHECK_P22,  /* acks=1 is answered when the leader has it durably */
     SIM_CHECK_R1,   /* one leader per term */
     SIM_CHECK_R2,   /* durable term and vote only move forward, and before any answer */
@@ -135,7 +137,18 @@ struct sim_check {
     uint64_t failures;
     char first[320]; /* the first failure, in words */
 };
+/* A committed record that changes a partition's leader. */
+struct sim_election {
+    const uint8_t *topic_id;
+    int32_t leader;    /* -1 = none */
+    bool unclean;      /* it was in neither ISR nor ELR */
+    uint32_t unfenced; /* bit n stands for node id n */
+    int32_t level;     /* of kvorum.version */
+};
 struct sim_checks {
+    /* Returns whether that partition may have unclean elections. May be NULL. */
+    bool (*on_election)(void *arg, const struct sim_election *e);
+    void *on_election_arg;
     struct sim_check check[SIM_CHECK_MAX_];
     bool unclean_asked; /* somebody asks for unclean elections by name */
     /* Told of each failure; NULL = nobody. */

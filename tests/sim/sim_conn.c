@@ -449,6 +449,10 @@ static void on_arrive(void *arg)
 {
     struct sim_conn *c = arg;
     struct sim_segment *s = STAILQ_FIRST(&c->inbox);
+    if (c->accepted.queued) { /* its process was thawed in this very microsecond */
+        sim_event_at(world_of(c), &c->arrive, c->accepted.at_us);
+        return;
+    }
     if (!sim_net_up(c->remote, local_of(c))) {
         world_of(c)->net.blocked++;
         c->blocked = true;

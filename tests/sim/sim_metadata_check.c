@@ -119,6 +119,19 @@ static void check_state(struct sim_metadata_check *c, const struct partition *p)
               p->leader, p->isr);
 }
 
+/* Returns whether a workload allows this partition unclean elections. */
+static bool tell_election(const struct sim_metadata_check *c, const struct partition *from,
+                          const struct partition *to)
+{
+    struct sim_election e = {.topic_id = to->topic_id,
+                             .leader = to->leader,
+                             .unclean = (bit_of(to->leader) & ~from->isr & ~from->elr) != 0,
+                             .level = c->level};
+    for (int32_t id = 0; id < 32; id++)
+        e.unfenced |= c->brokers[id].known && !c->brokers[id].fenced ? bit_of(id) : 0;
+    return c->checks->on_election != NULL && c->checks->on_election(c->checks->on_election_arg, &e);
+}
+
 static void check_move(struct sim_metadata_check *c, const struct partition *from,
                        const struct partition *to)
 {
@@ -133,7 +146,8 @@ static void check_move(struct sim_metadata_check *c, const struct partition *fro
               "partition %d: leader %d epoch %d becomes leader %d epoch %d", to->index,
               from->leader, from->leader_epoch, to->leader, to->leader_epoch);
     c->elections += new_leader;
-    if (to->leader < 0 || to->leader == from->leader)
+    bool may_be_unclean = to->leader != from->leader && tell_election(c, from, to);
+    if (to->leader < 0 || to->leader == from->leader || may_be_unclean)
         return;
     /* From the ISR; from the ELR only when no member of that ISR is left. */
     bool legal = (from->isr & bit_of(to->leader)) != 0 ||
@@ -193,8 +207,8 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
             check_move(c, old, &p);
             if (p.replicas != old->replicas || p.original != old->original)
                 check_reassignment(c, old, &p);
-            /* Who is elected out of the ELR did not join: nobody else lives (4.5). */
-            c->joined |= p.isr & ~old->isr & ~(p.leader >= 0 ? old->elr & bit_of(p.leader) : 0);
+            /* Who is elected from outside the ISR did not join: no member lives (4.5, 4.6). */
+            c->joined |= p.isr & ~old->isr & ~bit_of(p.leader);
             p.shared = p.shared || old->shared;
             p.unelected = old->unelected && p.leader < 0;
             *old = p;

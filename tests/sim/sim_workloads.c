@@ -12,6 +12,7 @@
 #include "tests/sim/sim_security.h"
 #include "tests/sim/sim_share_run.h"
 #include "tests/sim/sim_txn_run.h"
+#include "tests/sim/sim_unclean.h"
 
 enum {
     ADMIN_EVERY = 3,    /* seeds */
@@ -34,6 +35,7 @@ struct sim_workloads {
     struct sim_shares *shares;
     struct sim_mover *mover;
     struct sim_corrupt *corrupt;
+    struct sim_unclean *unclean;
 };
 
 static bool has_security(const struct sim_workloads *w)
@@ -213,6 +215,11 @@ static bool life_step(struct sim_workloads *w, enum sim_phase phase)
     return true;
 }
 
+static bool unclean_step(struct sim_workloads *w, enum sim_phase phase)
+{
+    return sim_unclean_step(w->unclean, &w->o, phase);
+}
+
 static bool mover_step(struct sim_workloads *w, enum sim_phase phase)
 {
     if (phase == SIM_PHASE_IS_WHOLE)
@@ -237,11 +244,12 @@ bool sim_workloads_step(struct sim_workloads *w, enum sim_phase phase)
 {
     typedef bool step_fn(struct sim_workloads *, enum sim_phase);
     /* The order decides what a seed does, so the regression seeds depend on both lists. */
-    static step_fn *const usual[] = {membership_step, groups_step,  admin_step,     security_step,
-                                     mixed_step,      txns_step,    shares_step,    life_step,
-                                     mover_step,      corrupt_step, full_disk_step, NULL};
-    static step_fn *const preparing[] = {groups_step, life_step,    txns_step, shares_step,
-                                         mixed_step,  corrupt_step, NULL};
+    static step_fn *const usual[] = {
+        membership_step, groups_step,    admin_step, security_step, mixed_step,
+        txns_step,       shares_step,    life_step,  mover_step,    corrupt_step,
+        unclean_step,    full_disk_step, NULL};
+    static step_fn *const preparing[] = {groups_step, life_step,    txns_step,    shares_step,
+                                         mixed_step,  corrupt_step, unclean_step, NULL};
     for (step_fn *const *step = phase == SIM_PHASE_IS_PREPARED ? preparing : usual; *step != NULL;
          step++) {
         if (!(*step)(w, phase))
@@ -257,6 +265,7 @@ struct sim_workloads *sim_workloads_new(uint64_t seed, struct sim_cluster_option
     w->membership = sim_membership_new(seed, cluster);
     w->full_disk = sim_full_disk_new(seed, cluster->checks);
     cluster->disks_keep_data |= sim_corrupt_wanted(seed);
+    w->unclean = sim_unclean_new(seed, cluster);
     cluster->offsets_retention_ms = sim_groups_retention_ms(seed);
     cluster->txn_ids_kept_ms = sim_txns_expiration_ms(seed);
     return w;
