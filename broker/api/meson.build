@@ -23,6 +23,7 @@ api_lib = static_library('api', files(
     'leader_wait.c',
     'list_offsets.c',
     'log_dirs.c',
+    'log_repair.c',
     'membership.c',
     'metadata.c',
     'produce.c',

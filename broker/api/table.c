@@ -6,6 +6,7 @@
 #include "broker/api/delegation_tokens.h"
 #include "broker/api/elect.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/log_repair.h"
 #include "broker/api/membership.h"
 #include "broker/api/quotas.h"
 #include "broker/api/reassign.h"
@@ -293,6 +294,10 @@ static struct node_api table[] = {
      .access = NEEDS_CLUSTER(DESCRIBE, "to remove logs, also Alter"),
      .fail = api_stray_logs_fail,
      .handle = api_stray_logs},
+    {.key = KW_API_KVORUM_LOG_REPAIR,
+     .access = NEEDS_CLUSTER(ALTER, NULL),
+     .fail = api_log_repair_fail,
+     .handle = api_log_repair},
     {.key = KW_API_DESCRIBE_LOG_DIRS,
      .access = NEEDS_CLUSTER(DESCRIBE, NULL),
      .fail = api_describe_log_dirs_fail,

@@ -50,6 +50,7 @@ node_lib = static_library('node', files(
     'partition/replicate_stream.c',
     'partition/retention.c',
     'partition/repair.c',
+    'partition/repair_command.c',
     'partition/repair_fetch.c',
     'partition/repair_serve.c',
     'partition/trim.c',

@@ -105,6 +105,7 @@ enum kw_api_key {
     KW_API_KVORUM_STRAY_LOGS = 32001, /* likewise: list and remove its stray logs */
     KW_API_KVORUM_ACL_CHECK = 32002,  /* likewise: explain an authorization decision */
     KW_API_KVORUM_ELECT = 32003,      /* likewise: plan or hold unclean elections */
+    KW_API_KVORUM_LOG_REPAIR = 32004, /* likewise: scrub a replica, or accept a loss */
 };
 
 /* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */

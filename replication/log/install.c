@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/ranges_impl.h"
 

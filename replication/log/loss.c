@@ -4,7 +4,6 @@
  * log's own producer state knows them, unless it was replayed across the range. */
 #include <stdlib.h>
 
-#include "proto/base/mutant.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/ranges_impl.h"
 
@@ -189,8 +188,7 @@ static int examine_run(struct log_range_op *op, struct kb_fs *fs)
 
 static bool has_marker(const struct txn *t)
 {
-    return (t->is.outcome == LOG_TXN_COMMIT || t->is.outcome == LOG_TXN_ABORT) &&
-           !KB_MUTANT("loss-drops-markers");
+    return t->is.outcome == LOG_TXN_COMMIT || t->is.outcome == LOG_TXN_ABORT;
 }
 
 static void put_empty(struct loss *l, int64_t from, int64_t to)

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "proto/base/log.h"
-#include "proto/base/mutant.h"
 #include "replication/log/ranges_impl.h"
 
 void log_replay_release(struct log_replay *p)
@@ -162,8 +161,7 @@ static void catch_up_begin(struct log *log, struct log_step *step)
 
 void log_producers_catch_up(struct log *log, int64_t from)
 {
-    if (!log_producers_are_incomplete(log) || from >= log->corrupt.gaps.end_offset ||
-        KB_MUTANT("repair-keeps-producers"))
+    if (!log_producers_are_incomplete(log) || from >= log->corrupt.gaps.end_offset)
         return;
     /* The index of aborted transactions may lack those of the new batches until then. */
     log_replay_gaps_add(&log->corrupt.gaps, log->corrupt.gaps.end_offset, from);

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/mutant.h"
 #include "replication/log/ranges_impl.h"
 
 enum { WRITE_BYTES = 256 << 10 };
@@ -63,8 +62,7 @@ static int verify_batches(struct rewrite *w)
         if (!log_head_parse(p, in->batches.size - at, &h) || h.size > in->batches.size - at ||
             !log_head_crc_holds(&h, p) || h.base_offset < next || h.last_offset >= in->to)
             return -KB_ECORRUPT;
-        if (h.epoch != log_epochs_at(&in->view.epochs, h.base_offset) &&
-            !KB_MUTANT("install-ignores-epochs"))
+        if (h.epoch != log_epochs_at(&in->view.epochs, h.base_offset))
             return -KB_ECORRUPT;
         in->has_gaps = in->has_gaps || h.base_offset != next;
         next = h.last_offset + 1;
@@ -221,7 +219,7 @@ int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
         r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &w.fresh);
     if (r == 0)
         r = copy_segment(&w);
-    if (r == 0 && !KB_MUTANT("install-not-synced"))
+    if (r == 0)
         r = kb_fs_sync(fs, w.fresh);
     (void)kb_fs_close(fs, w.old);
     (void)kb_fs_close(fs, w.fresh);

@@ -33,8 +33,7 @@ static void seal_take(struct log *log, struct seal *s, bool sync)
     log_epochs_copy(&s->epochs, &log->epochs);
     log_aborted_take(log, &s->aborted);
     /* Every snapshot is complete, so a start that lacks a range's batches notices it again. */
-    if (log->producers != NULL &&
-        (!log_producers_are_incomplete(log) || KB_MUTANT("incomplete-producers-saved"))) {
+    if (log->producers != NULL && !log_producers_are_incomplete(log)) {
         s->has_snapshot = true;
         log_producers_serialize(log->producers, &s->snapshot);
     }

@@ -45,6 +45,7 @@ int cli_user_rm(const struct cli_args *args);
 int cli_quota_ls(const struct cli_args *args);
 int cli_quota_set(const struct cli_args *args);
 int cli_quota_rm(const struct cli_args *args);
+int cli_log_repair(const struct cli_args *args);
 int cli_stray_ls(const struct cli_args *args);
 int cli_stray_rm(const struct cli_args *args);
 int cli_produce(const struct cli_args *args);

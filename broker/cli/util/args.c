@@ -24,6 +24,7 @@ enum option_kind {
     ACKS,    /* all, or a number */
     CONFIGS, /* NAME=VALUE, repeated */
     HEADERS, /* the same */
+    TXNS,    /* the same */
     TOPICS,  /* text, repeated */
 };
 
@@ -109,6 +110,12 @@ static const struct {
     [CLI_OPT_DEEP] = {0, "deep", NULL, SWITCH, AT(deep), 0, 0, "print records as well as batches"},
     [CLI_OPT_VERIFY] = {0, "verify", NULL, SWITCH, AT(verify), 0, 0,
                         "print only problems and totals; exit with 1 if there are problems"},
+    [CLI_OPT_ACCEPT_LOSS] = {0, "accept-loss", NULL, SWITCH, AT(accept_loss), 0, 0,
+                             "give up the corrupt records that no replica has"},
+    [CLI_OPT_TXN] = {0, "txn", "PRODUCER=OUTCOME", TXNS, 0, 0, 0,
+                     "commit, abort or open, if a lost marker is unknown; may be repeated"},
+    [CLI_OPT_FROM] = {0, "from", "ID", NUMBER, AT(from_node), 0, INT32_MAX,
+                      "use this node's records even if it was compacted differently"},
     [CLI_OPT_ITERATIONS] = {0, "iterations", "4096..16384", NUMBER, AT(iterations),
                             KS_ITERATIONS_MIN, KS_ITERATIONS_MAX,
                             "rounds of password hashing (default 4096)"},
@@ -328,6 +335,8 @@ static bool take(struct cli_args *a, enum cli_option o, const char *text)
         return take_pair(a->configs, &a->configs_count, text);
     case HEADERS:
         return take_pair(a->headers, &a->headers_count, text);
+    case TXNS:
+        return take_pair(a->txns, &a->txns_count, text);
     case TOPICS:
         if (*text == '\0' || a->topics_count == CLI_OPERANDS_MAX)
             return false;

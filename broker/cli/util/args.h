@@ -59,6 +59,9 @@ enum cli_option {
     CLI_OPT_CLIENT_HOST,
     CLI_OPT_DEEP,
     CLI_OPT_VERIFY,
+    CLI_OPT_ACCEPT_LOSS,
+    CLI_OPT_TXN,
+    CLI_OPT_FROM,
     CLI_OPT_ITERATIONS,
     /* produce, consume, demo */
     CLI_OPT_PARTITION,
@@ -143,6 +146,10 @@ struct cli_args {
     const char *client_host;
     bool deep;
     bool verify;
+    bool accept_loss;
+    const char *txns[CLI_CONFIGS_MAX]; /* PRODUCER=OUTCOME */
+    size_t txns_count;
+    int64_t from_node;
     int64_t iterations;
     int64_t partition; /* -1 = not given */
     int64_t offset;    /* -2 beginning, -1 end */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/node/base/notices.h"
+#include "broker/node/partition/repair_command.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/scan.h"
 
@@ -438,5 +439,6 @@ void node_repair_forget(struct node_partition *p)
 void node_repair_free(struct node *n)
 {
     KB_ASSERT(n->replicas->repairs == NULL || TAILQ_EMPTY(&n->replicas->repairs->replicas));
+    node_repair_commands_free(n);
     n->replicas->repairs = kb_free(n->replicas->repairs);
 }

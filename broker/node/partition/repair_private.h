@@ -35,6 +35,7 @@ struct node_repairs {
     struct node_repair_attempt *attempt;
     LIST_HEAD(, node_range_read) reads;
     size_t reads_count;
+    LIST_HEAD(, node_repair_command) commands;
     uint64_t repairs, repaired_bytes;
 };
 /* Created on first use. */

@@ -7,7 +7,6 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
-#include "proto/base/mutant.h"
 #include "replication/log/format/crossing.h"
 
 enum {
@@ -118,7 +117,7 @@ static int try_candidate(struct search *s, uint64_t position, const struct log_h
 {
     struct chain chain = {.search = s, .enough = SIZE_MAX};
     /* No CRC covers the candidate's base offset, so one of its neighbours has to confirm it. */
-    if (exact || s->crossing->salvage || KB_MUTANT("range-ends-at-imitation"))
+    if (exact || s->crossing->salvage)
         chain.enough = exact && h->base_offset == s->stated_offset ? 1 : 2;
     struct log_scan scan = *s->scan;
     scan.position = position;

@@ -131,10 +131,9 @@ static const struct {
     int16_t key;
     const char *name;
 } own[] = {
-    {KW_API_KVORUM_STATUS, "node status"},
-    {KW_API_KVORUM_STRAY_LOGS, "stray logs"},
-    {KW_API_KVORUM_ACL_CHECK, "ACL check"},
-    {KW_API_KVORUM_ELECT, "unclean election"},
+    {KW_API_KVORUM_STATUS, "node status"},    {KW_API_KVORUM_STRAY_LOGS, "stray logs"},
+    {KW_API_KVORUM_ACL_CHECK, "ACL check"},   {KW_API_KVORUM_ELECT, "unclean election"},
+    {KW_API_KVORUM_LOG_REPAIR, "log repair"},
 };
 
 static const char introduction[] =

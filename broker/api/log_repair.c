@@ -1,0 +1,273 @@
+/* Kvorum's own request behind `kvorum log repair`: describe, scrub and repair one local replica. */
+#include "broker/api/log_repair.h"
+
+#include "broker/api/log_dirs.h"
+#include "broker/node/partition/repair.h"
+#include "broker/node/partition/repair_command.h"
+#include "broker/node/request/audit.h"
+#include "coordinator/metadata/features.h"
+#include "proto/cluster/log_repair.h"
+#include "replication/log/format/scan.h"
+
+enum { RANGES_MAX = 1000 };
+_Static_assert((int)KC_TXN_UNKNOWN == (int)LOG_TXN_UNKNOWN &&
+                   (int)KC_TXN_OPEN == (int)LOG_TXN_OPEN &&
+                   (int)KC_TXN_COMMIT == (int)LOG_TXN_COMMIT &&
+                   (int)KC_TXN_ABORT == (int)LOG_TXN_ABORT,
+               "outcomes are sent as they are");
+
+/* In the request's arena. */
+struct call {
+    struct node_request *rq;
+    struct kb_uuid topic_id;
+    int32_t index;
+    struct node_repair_command *command;
+    Kvorum__LogRepairResponse response;
+};
+
+static void set_error(Kvorum__LogRepairResponse *response, int error, const char *text)
+{
+    response->has_error = true;
+    response->error = error;
+    response->message = kc_str(text);
+}
+
+void api_log_repair_fail(struct node_request *rq, int error, const char *text)
+{
+    Kvorum__LogRepairResponse response = KVORUM__LOG_REPAIR_RESPONSE__INIT;
+    set_error(&response, error, text);
+    node_request_reply(rq, api_write_protobuf, &response);
+}
+
+/* ---- the response ---- */
+
+static enum kc_repair_obstacle obstacle_of(const struct node_partition *p)
+{
+    switch (node_repair_obstacle(p)) {
+    case NODE_REPAIR_NO_COPY:
+        return KC_REPAIR_NO_COPY;
+    case NODE_REPAIR_UNREACHABLE:
+        return KC_REPAIR_UNREACHABLE;
+    case NODE_REPAIR_INCOMPATIBLE:
+        return KC_REPAIR_INCOMPATIBLE;
+    case NODE_REPAIR_NOT_WRITTEN:
+        return KC_REPAIR_NOT_WRITTEN;
+    default:
+        return KC_REPAIR_PENDING;
+    }
+}
+
+static char *arena_text(struct node_request *rq, const char *text)
+{
+    char *copy = api_new_array(rq, char, strlen(text) + 1);
+    return copy != NULL ? memcpy(copy, text, strlen(text) + 1) : NULL;
+}
+
+static void describe_ranges(struct call *c, const struct log *log)
+{
+    Kvorum__LogRepairResponse *out = &c->response;
+    struct log_range range = {0};
+    size_t count = 0;
+    while (count < RANGES_MAX && log_range_next(log, range.to, &range))
+        count++;
+    Kvorum__CorruptRange *items = api_new_array(c->rq, Kvorum__CorruptRange, count);
+    out->ranges = kb_arena_calloc(&c->rq->arena, count, sizeof(void *));
+    if (log_range_next(log, range.to, &range)) /* later offsets must not look intact */
+        out->log_end = range.from;
+    range.to = 0;
+    for (size_t i = 0; i < count && !c->rq->arena.failed; i++) {
+        Kvorum__CorruptRange *item = out->ranges[out->n_ranges++] = &items[i];
+        (void)log_range_next(log, range.to, &range);
+        char *path = log_segment_path(log_dir_path(log), range.segment_base, ".log");
+        kvorum__corrupt_range__init(item);
+        item->has_from_offset = item->has_to_offset = item->has_size_bytes = true;
+        item->from_offset = range.from;
+        item->to_offset = range.to;
+        item->size_bytes = range.size_bytes;
+        item->file = arena_text(c->rq, path);
+        (void)kb_free(path);
+    }
+}
+
+static void describe_loss(struct call *c, const struct log_loss *loss, int result)
+{
+    Kvorum__LogRepairResponse *out = &c->response;
+    Kvorum__LostTransaction *items = api_new_array(c->rq, Kvorum__LostTransaction, loss->txn_count);
+    out->transactions = kb_arena_calloc(&c->rq->arena, loss->txn_count, sizeof(void *));
+    for (size_t i = 0; i < loss->txn_count && !c->rq->arena.failed; i++) {
+        Kvorum__LostTransaction *item = out->transactions[out->n_transactions++] = &items[i];
+        kvorum__lost_transaction__init(item);
+        item->has_producer_id = item->has_first_offset = item->has_outcome = true;
+        item->producer_id = loss->txns[i].producer_id;
+        item->first_offset = loss->txns[i].first_offset;
+        item->outcome = loss->txns[i].outcome;
+    }
+    out->has_restored = out->restored = loss->restored;
+    if (result == 0 && loss->stray_dir != NULL)
+        out->stray_log = arena_text(c->rq, loss->stray_dir);
+}
+
+static void respond(struct call *c)
+{
+    struct node *n = c->rq->node;
+    Kvorum__LogRepairResponse *out = &c->response;
+    const struct meta_partition *m = meta_image_partition(n->image, &c->topic_id, c->index);
+    const struct node_partition *p = node_partition_find(n, &c->topic_id, c->index);
+    out->has_topic_id = true;
+    out->topic_id = (ProtobufCBinaryData){sizeof(c->topic_id.bytes), c->topic_id.bytes};
+    out->replicas = m != NULL ? api_new_array(c->rq, int32_t, m->replicas_count) : NULL;
+    for (size_t i = 0; out->replicas != NULL && i < m->replicas_count; i++)
+        out->replicas[out->n_replicas++] = m->replicas[i];
+    if (node_repair_command_can_run(p)) {
+        out->has_open = out->has_leader = out->has_log_start = out->has_log_end = true;
+        out->has_obstacle = out->has_producers_incomplete = out->open = true;
+        out->leader = rep_is_leader(p->rep);
+        out->log_start = log_start_offset(p->log);
+        out->log_end = log_end_offset(p->log);
+        out->obstacle = obstacle_of(p);
+        out->producers_incomplete = log_producers_are_incomplete(p->log);
+        describe_ranges(c, p->log);
+    }
+    if (c->rq->arena.failed)
+        node_request_reject(c->rq, "its response needs too much memory");
+    else
+        node_request_reply(c->rq, api_write_protobuf, out);
+}
+
+static void on_command_done(void *arg, int result, const struct log_loss *loss)
+{
+    struct call *c = arg;
+    Kvorum__LogRepairResponse *out = &c->response;
+    if (loss != NULL)
+        describe_loss(c, loss, result);
+    if (result == -KB_EINVAL)
+        set_error(out, KW_INVALID_TXN_STATE,
+                  "A transaction's outcome is unknown, or more transactions end in the range than "
+                  "it has offsets.");
+    else if (result == -KB_EAGAIN || result == -KB_ECLOSED)
+        set_error(out, KW_OFFSET_NOT_AVAILABLE, "The log has changed. Run the command again.");
+    else if (result == -KB_ENOSPC)
+        set_error(out, KW_KAFKA_STORAGE_ERROR,
+                  "The disk is full. Free as much space as the corrupt file takes.");
+    else if (result < 0)
+        set_error(out, KW_KAFKA_STORAGE_ERROR, kb_err_text(result));
+    respond(c);
+}
+
+/* ---- actions; each responds, now or later ---- */
+
+static void cancel(struct node_request *rq)
+{
+    node_repair_command_abandon(((struct call *)rq->op)->command);
+    node_request_free(rq);
+}
+
+static void await(struct call *c, struct node_repair_command *command)
+{
+    if (command == NULL) {
+        api_log_repair_fail(c->rq, KW_THROTTLING_QUOTA_EXCEEDED,
+                            "Too many repair commands are running on this broker.");
+        return;
+    }
+    c->command = command;
+    c->rq->op = c;
+    c->rq->cancel = cancel;
+}
+
+static bool read_loss(const Kvorum__LogRepairRequest__Loss *in, struct log_loss *ret)
+{
+    if (in->from_offset < 0 || in->from_offset >= in->to_offset ||
+        in->n_transactions > LOG_LOST_TXNS_MAX)
+        return false;
+    ret->from = in->from_offset;
+    ret->to = in->to_offset;
+    for (; ret->txn_count < in->n_transactions; ret->txn_count++) {
+        const Kvorum__LostTransaction *t = in->transactions[ret->txn_count];
+        if (t->outcome >= KC_TXN_COUNT_)
+            return false;
+        ret->txns[ret->txn_count] = (struct log_lost_txn){
+            .producer_id = t->producer_id, .outcome = (enum log_txn_outcome)t->outcome};
+    }
+    return true;
+}
+
+static void accept_loss(struct call *c, struct node_partition *p,
+                        const Kvorum__LogRepairRequest__Loss *in)
+{
+    struct log_loss *loss = kb_new(struct log_loss);
+    if (!read_loss(in, loss)) {
+        api_log_repair_fail(c->rq, KW_INVALID_REQUEST, "The range or a transaction is invalid.");
+    } else if (!in->dry_run && node_repair_obstacle(p) != NODE_REPAIR_NO_COPY) {
+        set_error(&c->response, KW_NOT_ENOUGH_REPLICAS,
+                  "Not every replica has confirmed that it lacks these records.");
+        respond(c);
+    } else {
+        if (!in->dry_run)
+            node_audit(c->rq, "accept_loss", "tp=%s-%d from=%lld to=%lld", p->topic, p->index,
+                       (long long)loss->from, (long long)loss->to);
+        await(c, node_repair_accept_loss(p, loss, in->dry_run, on_command_done, c));
+    }
+    (void)kb_free(loss);
+}
+
+static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepairRequest *in)
+{
+    switch (in->action_case) {
+    case KVORUM__LOG_REPAIR_REQUEST__ACTION_SCRUB:
+        await(c, node_repair_search(p, false, on_command_done, c));
+        return;
+    case KVORUM__LOG_REPAIR_REQUEST__ACTION_SALVAGE:
+        node_audit(c->rq, "salvage_log", "tp=%s-%d", p->topic, p->index);
+        await(c, node_repair_search(p, true, on_command_done, c));
+        return;
+    case KVORUM__LOG_REPAIR_REQUEST__ACTION_LOSS:
+        accept_loss(c, p, in->loss);
+        return;
+    case KVORUM__LOG_REPAIR_REQUEST__ACTION_SOURCE:
+        node_audit(c->rq, "repair_log", "tp=%s-%d source=%d", p->topic, p->index, in->source);
+        if (log_has_ranges(p->log))
+            node_repair_force(p, in->source);
+        break;
+    case KVORUM__LOG_REPAIR_REQUEST__ACTION_RETRY:
+        node_repair_changed(p);
+        break;
+    default:
+        break;
+    }
+    respond(c);
+}
+
+void api_log_repair(struct node_request *rq)
+{
+    ProtobufCMessage *message = NULL;
+    struct call *c = kb_arena_new(&rq->arena, struct call);
+    if (c == NULL || kc_unpack(&kvorum__log_repair_request__descriptor, &rq->arena, rq->body,
+                               KC_FRAME_BYTES_MAX, &message) < 0) {
+        node_request_reject(rq, "malformed body");
+        return;
+    }
+    const Kvorum__LogRepairRequest *in = (const Kvorum__LogRepairRequest *)message;
+    if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V6)) {
+        api_log_repair_fail(rq, KW_UNSUPPORTED_VERSION,
+                            "This command needs kvorum.version 6. Upgrade all nodes, then run: "
+                            "kvorum feature upgrade");
+        return;
+    }
+    const struct meta_topic *t = api_topic(rq, kw_str_of(in->topic != NULL ? in->topic : ""),
+                                           &(struct kb_uuid){0});
+    if (t == NULL || in->partition < 0 || (size_t)in->partition >= t->partitions_count ||
+        (in->has_topic_id && (in->topic_id.len != sizeof(t->id.bytes) ||
+                              memcmp(in->topic_id.data, t->id.bytes, in->topic_id.len) != 0))) {
+        api_log_repair_fail(rq, KW_UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.");
+        return;
+    }
+    *c = (struct call){.rq = rq,
+                       .topic_id = t->id,
+                       .index = in->partition,
+                       .response = KVORUM__LOG_REPAIR_RESPONSE__INIT};
+    struct node_partition *p = node_partition_find(rq->node, &t->id, in->partition);
+    if (node_repair_command_can_run(p))
+        act(c, p, in);
+    else
+        respond(c);
+}

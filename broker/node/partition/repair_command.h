@@ -1,0 +1,33 @@
+#ifndef NODE_PARTITION_REPAIR_COMMAND_H
+#define NODE_PARTITION_REPAIR_COMMAND_H
+
+/* What `kvorum log repair` asks of one local replica (rule 2.16). */
+
+#include "broker/node/partition/partition.h"
+#include "replication/log/ranges.h"
+
+struct node_repair_command;
+/* result: as in ranges.h. loss: NULL after a search. It is valid during the call. The partition may
+ * be gone by then. */
+typedef void node_repair_command_fn(void *arg, int result, const struct log_loss *loss);
+
+/* Is the log open, with a known end? The functions below need that. */
+bool node_repair_command_can_run(const struct node_partition *p);
+
+/* These start a command, which frees itself after fn. NULL, and fn is not called: too many commands
+ * are running. */
+
+/* Read the whole log; or, with salvage, search its known ranges for intact batches. */
+struct node_repair_command *node_repair_search(struct node_partition *p, bool salvage,
+                                               node_repair_command_fn *fn, void *arg);
+/* loss is copied; its stray_dir is ignored. Unless this is a dry run, every other replica must have
+ * responded without the offsets (NODE_REPAIR_NO_COPY). */
+struct node_repair_command *node_repair_accept_loss(struct node_partition *p,
+                                                    const struct log_loss *loss, bool dry_run,
+                                                    node_repair_command_fn *fn, void *arg);
+/* The command continues, but fn is not called. */
+void node_repair_command_abandon(struct node_repair_command *c);
+/* After all logs are freed. */
+void node_repair_commands_free(struct node *n);
+
+#endif
