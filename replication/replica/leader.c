@@ -10,6 +10,7 @@
 
 void rep_leader_enter(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 {
+    r->matched_epoch = r->image.leader_epoch;
     r->log_state = REP_LOG_WHOLE; /* missing and elected uncleanly: the empty log is the log now */
     r->epoch_start = r->log_end;
     r->epoch_start_ms = now_ms;

@@ -15,6 +15,7 @@
 #include "broker/cli/cli.h"
 #include "proto/base/arena.h"
 #include "proto/base/assert.h"
+#include "proto/cluster/election.pb-c.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/kafka/api.h"
 #include "proto/kafka/batch.h"
@@ -295,12 +296,37 @@ static void tell(int16_t api_key, int16_t version, void *message)
 static void write_status(struct kw_writer *w)
 {
     Kvorum__StatusResponse r = KVORUM__STATUS_RESPONSE__INIT;
+    Kvorum__StatusFeature level = KVORUM__STATUS_FEATURE__INIT;
+    Kvorum__StatusFeature *features[] = {&level};
     uint8_t bytes[64];
+    level.name = (char *)(uintptr_t) "kvorum.version";
+    level.has_finalized = true;
+    level.finalized = 6;
+    r.features = features;
+    r.n_features = 1;
     r.has_node_id = 1;
     r.node_id = 1;
     r.cluster_id = (char *)(uintptr_t) "cluster";
     KB_ASSERT(kvorum__status_response__get_packed_size(&r) <= sizeof(bytes));
     kw_put_raw(w, bytes, kvorum__status_response__pack(&r, bytes));
+}
+
+/* An election of one partition, whose only replica wins. */
+static void write_election(struct kw_writer *w)
+{
+    Kvorum__ElectReplica replica = KVORUM__ELECT_REPLICA__INIT;
+    Kvorum__ElectReplica *replicas[] = {&replica};
+    Kvorum__ElectResponse__Item item = KVORUM__ELECT_RESPONSE__ITEM__INIT;
+    Kvorum__ElectResponse__Item *items[] = {&item};
+    Kvorum__ElectResponse r = KVORUM__ELECT_RESPONSE__INIT;
+    uint8_t bytes[64];
+    replica.has_node_id = replica.has_responded = replica.responded = item.has_leader = true;
+    replica.node_id = item.leader = 1;
+    item.replicas = replicas;
+    r.items = items;
+    item.n_replicas = r.n_items = 1;
+    KB_ASSERT(kvorum__elect_response__get_packed_size(&r) <= sizeof(bytes));
+    kw_put_raw(w, bytes, kvorum__elect_response__pack(&r, bytes));
 }
 
 /* ---- answering ---- */
@@ -322,6 +348,8 @@ static void write_usual(struct kw_writer *w, const struct kw_request_header *h)
     }
     if (h->api_key == KW_API_KVORUM_STATUS)
         write_status(w);
+    if (h->api_key == KW_API_KVORUM_ELECT)
+        write_election(w);
 }
 
 /* A frame with the body, or with what a broker would answer; with its size. */

@@ -19,7 +19,9 @@ static void remove_replica(struct node_partition *p)
     if (KB_MUTANT("moved-log-stays") &&
         meta_image_topic_by_id(p->node->image, &p->topic_id) != NULL)
         return;
-    node_partition_leave(p, !p->assigned && !has_moved_away(p));
+    bool has_tail = meta_image_topic_by_id(p->node->image, &p->topic_id) != NULL &&
+                    p->state == NODE_PARTITION_OPEN && rep_may_hold_lost_records(p->rep); /* 2.17 */
+    node_partition_leave(p, p->assigned ? has_tail : !has_moved_away(p));
 }
 
 void node_partition_settle(struct node_partition *p)

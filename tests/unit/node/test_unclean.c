@@ -132,7 +132,7 @@ static int check_stray(void *arg, const char *name, enum kb_fs_type type)
     ck_assert_int_eq(rc.found.state, LOG_WHOLE);
     ck_assert_int_eq(rc.found.start_offset, k->from);
     ck_assert_int_eq(rc.found.end_offset, k->to);
-    ck_assert(kb_uuid_equal(&rc.found.topic_id, &replica_of(k->s, k->node)->topic_id));
+    ck_assert(kb_uuid_equal(&rc.found.topic_id, &replica_of(k->s, winner)->topic_id));
     log_recovery_release(&rc);
     k->count++;
     return 0;
@@ -221,6 +221,37 @@ START_TEST(tail__without_space_nothing_is_truncated)
 }
 END_TEST
 
+static bool loser_is_removed(struct scenario *s)
+{
+    const struct node *n = sim_cluster_node(s->cluster, loser);
+    return meta_image_topic(n->image, "orders")->partitions[0]->replicas_count == 2;
+}
+
+START_TEST(tail__that_is_not_saved_yet_outlasts_a_reassignment)
+{
+    struct scenario s;
+    diverge(&s, 3005);
+    sim_disk_settings(disk_of(&s, loser))->no_space_to_move = true;
+    struct kw_alter_partition_reassignments_request_partition partition = {
+        .replicas = (int32_t[]){(int32_t)winner + 1, (int32_t)(3 - winner - loser) + 1},
+        .replicas_count = 2};
+    struct kw_alter_partition_reassignments_request_topic topic = {
+        .name = KW_STR("orders"), .partitions = &partition, .partitions_count = 1};
+    struct kw_alter_partition_reassignments_request rq = {.timeout_ms = 2000,
+                                                          .allow_replication_factor_change = true,
+                                                          .topics = &topic,
+                                                          .topics_count = 1};
+    ck_assert(scenario_call(&s, (int32_t)winner + 1, KW_API_ALTER_PARTITION_REASSIGNMENTS, &rq,
+                            NULL, NULL));
+    scenario_until(&s, loser_is_removed, 10000, "the reassignment");
+    sim_disk_settings(disk_of(&s, loser))->no_space_to_move = false;
+    scenario_run_for(&s, 3000);
+    ck_assert_ptr_null(replica_of(&s, loser));
+    ck_assert_uint_eq(count_strays(&s, loser, 0, ALL), 1);
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(tail__of_a_corrupt_winner_is_kept)
 {
     struct scenario s;
@@ -281,5 +312,6 @@ START_TEST(log_info__leaves_out_an_epoch_without_records)
 END_TEST
 
 UNIT_MAIN("node_unclean", tail__is_a_log_that_opens, tail__survives_a_power_loss_at_each_file_call,
-          tail__without_space_nothing_is_truncated, tail__of_a_corrupt_winner_is_kept,
+          tail__without_space_nothing_is_truncated,
+          tail__that_is_not_saved_yet_outlasts_a_reassignment, tail__of_a_corrupt_winner_is_kept,
           log_info__leaves_out_an_epoch_without_records)
