@@ -5,6 +5,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/impl.h"
+#include "replication/log/recover.h"
 
 enum { CLEAN_SEGMENTS_MAX = 16 }; /* per pass: the lane is not held up for long */
 
@@ -103,6 +104,8 @@ struct clean_job {
     size_t count;
     int64_t bases[CLEAN_SEGMENTS_MAX];
     struct kb_file *files[CLEAN_SEGMENTS_MAX]; /* readers may still hold ranges of them */
+    int64_t new_base;
+    struct kb_buf producers; /* below new_base */
 };
 
 static void clean_release(struct log_work *work)
@@ -110,8 +113,25 @@ static void clean_release(struct log_work *work)
     struct clean_job *c = (struct clean_job *)work;
     for (size_t i = 0; i < c->count; i++)
         (void)kb_file_unref(c->files[i]);
+    kb_buf_release(&c->producers);
     free(c->dir);
     free(c);
+}
+
+/* A roll saves no snapshot while producer state is incomplete, and now nothing below new_base can
+ * be replayed. This one lacks the aborted transactions of the old segments, so it follows them. */
+static int save_missing_snapshot(struct kb_fs *fs, const struct clean_job *c)
+{
+    struct kb_fs_stat st = {0};
+    if (c->producers.size == 0)
+        return 0;
+    char *path = log_segment_path(c->dir, c->new_base, ".snapshot");
+    int r = kb_fs_stat(fs, path, &st);
+    free(path);
+    if (r == 0 && st.type != KB_FS_FILE)
+        r = log_snapshot_save(fs, c->dir, c->new_base,
+                              kb_view_of(c->producers.data, c->producers.size));
+    return r == -KB_ENOSPC ? 0 : r;
 }
 
 /* Oldest first, each durable before the next: a crash never leaves a hole. */
@@ -134,7 +154,7 @@ static int clean_run(struct kb_job *job, struct kb_fs *fs)
         if (r < 0)
             return r;
     }
-    return 0;
+    return save_missing_snapshot(fs, c);
 }
 
 static void clean_finish(struct log *log, struct log_job *j, int result)
@@ -180,6 +200,9 @@ static void clean_front(struct log *log, size_t count)
     }
     log_segments_splice(log, 0, count);
     log_front_moved(log);
+    c->new_base = log->segments[0]->base_offset;
+    if (log->producers != NULL)
+        (void)log_producers_serialize_below(log->producers, c->new_base, SIZE_MAX, &c->producers);
     log_job_lane(log, &c->j, clean_run, clean_finish, clean_release);
 }
 

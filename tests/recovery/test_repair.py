@@ -100,7 +100,7 @@ def test_repairing_one_batch_of_2_gb_transfers_under_1_percent(bench, new_cluste
     cluster = new_cluster(3, {"kvorum.scrub.interval.ms": 2000})
     admin = Admin(cluster.binary, cluster.brokers)
     admin("topic", "create", "orders", "-p", "1", "-r", "3")
-    subprocess.run([cluster.binary, "perf", "orders", "-n", "21000", "--size", "100000", "--rate", "0", *cluster.admin_flags()],
+    subprocess.run([cluster.binary, "perf", "orders", "-n", "21000", "--size", "100000", "--rate", "0", "-q", *cluster.admin_flags()],
                    check=True, timeout=280, stdout=subprocess.DEVNULL)
     wait_until("all replicas are in sync", lambda: bench.healthy(cluster), 120)
     victim = cluster.broker(3)

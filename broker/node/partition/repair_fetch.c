@@ -197,13 +197,15 @@ static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse 
         return false;
     /* Logs that have the same epoch at an offset are the same up to there (1.1). The epochs of the
      * batches would not show this for a gap. */
-    bool diverges = rs->last_epoch != log_epoch_at(p->log, rs->to_offset - 1);
+    bool diverges = rs->to_offset > a->range.to ||
+                    rs->last_epoch != log_epoch_at(p->log, rs->to_offset - 1);
     bool in_sync = source_is_in_sync(a);
     a->source_intact = in_sync && rs->intact;
     if (!diverges && !purge_forbids(a, rs))
         return true;
-    /* If an ISR member differs on committed records, the local epochs are wrong. */
-    if (!diverges || (in_sync && rs->to_offset <= rep_hw(p->rep))) {
+    /* If an ISR member differs on committed records, the local epochs or the range's end are wrong.
+     */
+    if (!diverges || (in_sync && a->next < rep_hw(p->rep))) {
         note(a, NODE_REPAIR_INCOMPATIBLE);
         a->outcome.intact_copy |= a->source_intact;
     }
@@ -228,7 +230,7 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
     if (m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_READ_RANGE_RESPONSE)
         rs = m->read_range_response;
     bool valid = rs != NULL && rs->error == KW_NONE && rs->from_offset == a->next &&
-                 rs->to_offset >= a->next && rs->to_offset <= a->range.to;
+                 rs->to_offset >= a->next;
     if (valid && fits(a, rs)) {
         kb_buf_append(&a->batches, payload.data, payload.size);
         kb_budget_charge(&a->partition->node->data_budget, payload.size);

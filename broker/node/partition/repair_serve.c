@@ -34,7 +34,8 @@ static void refuse(struct node *n, const struct node_reply *to, enum kw_error er
 }
 
 /* Add the batches that end below q->to to the payload. Returns the offset up to which they are all
- * that the log has. Only a batch behind a gap proves that gap. */
+ * that the log has. Only a batch behind a gap proves that gap. If the first batch crosses q->to,
+ * its end is returned, which tells the requester that the logs differ. */
 static int64_t take_batches(const struct node_range_read *q, struct kb_chain *payload)
 {
     int64_t next = q->read.offset;
@@ -45,8 +46,10 @@ static int64_t take_batches(const struct node_range_read *q, struct kb_chain *pa
         KB_ASSERT(s->block != NULL);
         kw_batches_init(&it, s->block->data + s->position, (size_t)s->size);
         while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
+            if (b.base_offset >= q->to)
+                return q->to;
             if (kw_batch_last_offset(&b) >= q->to)
-                return b.base_offset >= q->to ? q->to : next;
+                return payload->size > 0 ? next : kw_batch_last_offset(&b) + 1;
             kb_chain_add_block(payload, s->block, (size_t)(b.data - s->block->data), b.size);
             next = kw_batch_last_offset(&b) + 1;
         }

@@ -45,7 +45,8 @@ static bool is_anchor(const struct search *s, const struct log_head *h, uint64_t
 {
     const struct log_index *index = s->crossing->index;
     const struct log_ranges *earlier = s->crossing->earlier;
-    if (h->base_offset == s->end_offset || h->last_offset + 1 == s->end_offset)
+    /* A recovery point from before a truncation may lie inside a batch. */
+    if (h->base_offset <= s->end_offset && s->end_offset <= h->last_offset + 1)
         return true;
     const struct log_range *range = earlier != NULL ? log_ranges_above(earlier, h->base_offset - 1)
                                                     : NULL;

@@ -354,6 +354,41 @@ START_TEST(source__that_is_down_is_waited_for)
 }
 END_TEST
 
+static bool knows_producer(struct scenario *s, uint32_t node)
+{
+    struct log_producer_info info;
+    return log_producers_get(log_producers(partition_of(s, node)->log), 7, &info);
+}
+
+static void on_rolled(struct log *log, void *user, int result)
+{
+    ck_assert_int_eq(result, 0);
+}
+
+/* The segment is rolled while the producer state is incomplete, so no snapshot is saved. In the
+ * first case a repair follows; in the second the range is deleted without one. */
+START_TEST(producers__outlive_the_segment_that_had_a_range)
+{
+    for (uint32_t nodes = NODES; nodes > 0; nodes /= NODES) {
+        struct scenario s;
+        scenario_start_nodes(&s, 11, nodes);
+        fill_and_kill(&s);
+        flip(&s, 0, 2);
+        start_all(&s);
+        log_roll(partition_of(&s, 0)->log, on_rolled, NULL);
+        scenario_run_for(&s, 1000);
+        ck_assert_int_eq(scenario_produce(&s, "after"), KW_NONE);
+        scenario_set_config(&s, "orders", "retention.bytes", "1");
+        scenario_run_for(&s, 3000);
+        ck_assert_int_ge(log_segment_info(partition_of(&s, 0)->log, 0).base_offset, RECORDS);
+        kill_all(&s);
+        start_all(&s);
+        ck_assert(knows_producer(&s, 0));
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 static bool two_in_sync(struct scenario *s)
 {
     return sim_client_partition(s->client, 0)->isr_count == 2;
@@ -495,6 +530,7 @@ UNIT_MAIN("node_repair", ranges__of_all_replicas_are_fetched_from_each_other,
           bad_sector__is_fetched_once_its_errors_last, range__without_a_copy_stops_only_its_readers,
           below_level_6__the_only_copy_stays_online, below_level_6__a_replica_copies_its_whole_log,
           source__that_is_down_is_waited_for, hidden_end__costs_the_eligibility_but_not_the_log,
+          producers__outlive_the_segment_that_had_a_range,
           purged_tombstone__makes_the_replica_copy_its_whole_log,
           purged_tombstone__discards_no_log_without_an_intact_replica,
           batches__of_a_source_that_compacted_less_are_compacted_again)
