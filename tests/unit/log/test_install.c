@@ -242,7 +242,25 @@ START_TEST(install__rebuilds_producer_state_that_lacked_the_range)
 }
 END_TEST
 
-UNIT_MAIN("log_install", install__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
+START_TEST(install__saves_the_snapshot_that_a_roll_skipped)
+{
+    struct lw l;
+    rk_fill(&l, 1);
+    struct rk_place place = rk_place(&l, RK_BATCHES - 2);
+    rk_flip(&l, &place, 62);
+    rk_reopen(&l, LOG_WHOLE);
+    ck_assert_int_eq(rk_install(&l, RK_BATCHES - 2, RK_BATCHES - 1), 0);
+    log_set_start_offset(l.log, log_end_offset(l.log));
+    lw_run(&l, 100);
+    rk_reopen(&l, LOG_WHOLE);
+    ck_assert_uint_eq(log_segment_count(l.log), 1);
+    ck_assert_uint_eq(log_producers_count(log_producers(l.log)), 2);
+    lw_release(&l);
+}
+END_TEST
+
+UNIT_MAIN("log_install", install__saves_the_snapshot_that_a_roll_skipped,
+          install__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
           install__a_full_disk_changes_nothing, install__refuses_batches_of_another_history,
           install__takes_the_gaps_of_a_compacted_source,
           install__a_range_may_begin_below_the_log_start,

@@ -254,7 +254,31 @@ START_TEST(loss__a_batch_with_only_a_corrupt_header_is_restored)
 }
 END_TEST
 
-UNIT_MAIN("log_loss", loss__markers_are_rebuilt_from_producer_state,
+START_TEST(loss__incomplete_state_does_not_overwrite_the_aborted_index)
+{
+    static struct model m;
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        struct kb_buf before = {0};
+        struct kb_view after = {0};
+        start(&m, seed);
+        struct sim_disk *disk = sim_host_disk(m.l.host);
+        lw_close(&m.l);
+        ck_assert_int_eq(sim_disk_read(disk, LW_DIR "/aborted-transactions", &before), 0);
+        lw_open(&m.l, false, OFFSETS);
+        ck_assert(log_producers_are_incomplete(m.l.log));
+        ck_assert_int_eq(rk_find(&m.l, 0), 0); /* it rolls */
+        ck_assert_int_eq(sim_disk_view(disk, LW_DIR "/aborted-transactions", false, &after), 0);
+        ck_assert(kb_view_equal(after, kb_view_of(before.data, before.size)));
+        reopen(&m);
+        check(&m);
+        kb_buf_release(&before);
+        lw_release(&m.l);
+    }
+}
+END_TEST
+
+UNIT_MAIN("log_loss", loss__incomplete_state_does_not_overwrite_the_aborted_index,
+          loss__markers_are_rebuilt_from_producer_state,
           loss__the_operator_decides_what_the_log_cannot_know,
           loss__the_old_segment_survives_a_crash_at_any_call,
           loss__a_batch_with_only_a_corrupt_header_is_restored)
