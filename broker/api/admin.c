@@ -3,6 +3,8 @@
 #include "broker/api/access.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/request/quota.h"
+#include "coordinator/metadata/repeat.h"
+#include "proto/base/mutant.h"
 
 /* A command's answer waits for the commit. On the heap, because it may outlive the request. */
 struct admin_op {
@@ -71,6 +73,25 @@ static int append_and_audit(const struct node_request *rq, struct meta_result *r
     return r;
 }
 
+/* Rule 6.12. Nobody knows whether the first attempt took effect, which is what a timeout says. */
+static bool refuse_outdated_repeat(struct node_request *rq, struct meta_result *result)
+{
+    struct meta_controller *c = node_controller_get(rq->node);
+    const struct node_api *api = node_api_find(rq->node, rq->header.api_key);
+    if (rq->first_attempt_index == 0 || c == NULL || api->fail == NULL ||
+        KB_MUTANT("repeat-hits-newer-topic") ||
+        !meta_repeat_is_outdated(meta_controller_image(c), &result->records,
+                                 rq->first_attempt_index))
+        return false;
+    meta_result_release(result);
+    kb_arena_reset(&rq->arena);
+    api->fail(
+        rq, KW_REQUEST_TIMED_OUT,
+        "the controller's response was lost, and the topic or ACLs have changed since, so the "
+        "request was not repeated. Check whether it has taken effect");
+    return true;
+}
+
 void api_admin_submit(struct node_request *rq, int handled, struct meta_result *result,
                       node_body_write_fn *write, void *resp)
 {
@@ -79,6 +100,9 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
         node_request_reject(rq, "it needs too much memory");
         return;
     }
+    if (refuse_outdated_repeat(rq, result))
+        return;
+    node_request_note_attempt(rq);
     struct admin_op *op = kb_new(struct admin_op);
     if (result->limit == META_LIMIT_PARTITIONS)
         node_limit_hit(rq->node, NODE_LIMIT_PARTITIONS, META_PARTITIONS_MAX, NULL);

@@ -1,6 +1,7 @@
 /* Authorization of the admin requests that name topics or config resources. The controller never
  * sees a denied item, so the response does not reveal whether it exists. */
 #include "broker/api/access.h"
+#include "broker/api/trash.h"
 #include "broker/node/controller/controller.h"
 
 static struct kw_str message_of(int16_t error)
@@ -89,8 +90,9 @@ int api_run_delete_topics(struct node_request *rq, struct kw_delete_topics_reque
                                    : API_TAKE_DENIED(rq, req->topic_names, check_deletion_by_name);
     const struct kw_delete_topics_request_topic *topics = denied.items;
     const struct kw_str *names = denied.items;
+    struct meta_trash_period period = api_trash_period(rq->node, controller_image(rq));
     int r = meta_controller_delete_topics(node_controller_get(rq->node), rq->header.api_version,
-                                          req, &rq->arena, result, resp);
+                                          req, &period, &rq->arena, result, resp);
     API_GROW(rq, resp->responses, denied.count);
     if (r < 0 || rq->arena.failed)
         return -KB_ENOMEM;

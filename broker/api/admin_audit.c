@@ -2,6 +2,7 @@
  * change nothing log nothing. They are written on append, because this node may lose its leadership
  * before it sees the commit. */
 #include "broker/api/access.h"
+#include "coordinator/metadata/trash.h"
 
 enum { RECORD_ARENA_BYTES = 4 * META_RECORD_BYTES_MAX };
 
@@ -13,6 +14,8 @@ static const char *topic_name(const struct node_request *rq, const ProtobufCBina
     memcpy(id.bytes, field->data, sizeof(id.bytes));
     kb_uuid_format(&id, id_text);
     const struct meta_topic *t = meta_image_topic_by_id(rq->node->image, &id);
+    if (t == NULL)
+        t = meta_trash_find(rq->node->image, &id);
     return t != NULL ? t->name : id_text;
 }
 
@@ -96,10 +99,12 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
     char id[KB_UUID_TEXT_SIZE];
     switch (r->kind_case) {
     case KC__RECORD__KIND_TOPIC:
-        node_audit(rq, "create_topic", "topic=%s", r->topic->name);
+        node_audit(rq, r->topic->has_restored_epoch ? "restore_topic" : "create_topic", "topic=%s",
+                   r->topic->name);
         break;
     case KC__RECORD__KIND_TOPIC_REMOVE:
-        node_audit(rq, "delete_topic", "topic=%s", topic_name(rq, &r->topic_remove->topic_id, id));
+        node_audit(rq, rq->header.api_key == KW_API_KVORUM_TRASH ? "purge_topic" : "delete_topic",
+                   "topic=%s", topic_name(rq, &r->topic_remove->topic_id, id));
         break;
     case KC__RECORD__KIND_PARTITION:
         audit_partition(rq, r->partition);

@@ -44,6 +44,7 @@ api_lib = static_library('api', files(
     'status_metrics.c',
     'table.c',
     'transactions.c',
+    'trash.c',
     'txn_describe.c',
     'txn_markers.c',
     'txn_partitions.c',

@@ -20,6 +20,7 @@
 #include "broker/node/partition/producers.h"
 #include "coordinator/metadata/dynamic_config.h"
 #include "broker/node/partition/repair.h"
+#include "replication/log/dir/trash.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
@@ -612,6 +613,11 @@ static void fill_storage(struct status_build *b)
 {
     const struct node_storage_report *report = node_storage_report(b->n);
     uint64_t bytes = 0;
+    if (b->n->dir != NULL) {
+        struct log_trash_totals trash = log_trash_totals(b->n->dir);
+        SET(&b->resp, trash_logs, (uint32_t)trash.count);
+        SET(&b->resp, trash_bytes, trash.size_bytes);
+    }
     if (report->volume.path == NULL)
         return;
     for (size_t i = 0; i < report->strays.count; i++)

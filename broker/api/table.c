@@ -15,6 +15,7 @@
 #include "broker/api/share_fetch.h"
 #include "broker/node/request/login.h"
 #include "broker/api/transactions.h"
+#include "broker/api/trash.h"
 
 /* Every row declares its authorization check with one of these. See struct node_access. */
 #define OPEN(text)                                                                                 \
@@ -298,6 +299,16 @@ static struct node_api table[] = {
      .access = NEEDS_CLUSTER(ALTER, NULL),
      .fail = api_log_repair_fail,
      .handle = api_log_repair},
+    {.key = KW_API_KVORUM_TRASH,
+     .access = NEEDS(
+         DESCRIBE, TOPIC,
+         "to erase it, Delete; to restore it, Delete and Create; for stray logs, Alter on Cluster"),
+     .handle = api_trash,
+     .handle_locally = api_trash_locally,
+     .timeout_ms = api_trash_timeout_ms,
+     .forward = true,
+     .controller_level = META_KVORUM_V6,
+     .fail = api_trash_fail},
     {.key = KW_API_DESCRIBE_LOG_DIRS,
      .access = NEEDS_CLUSTER(DESCRIBE, NULL),
      .fail = api_describe_log_dirs_fail,

@@ -5,6 +5,7 @@
 #include "broker/cli/cli.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/credentials.h"
+#include "broker/cli/cmd/trash.h"
 #include "broker/cli/command.h"
 #include "broker/cli/demo/demo.h"
 #include "broker/cli/dump/dump.h"
@@ -33,8 +34,15 @@ static const struct cli_command commands[] = {
     {"topic", "alter", NULL, cli_topic_alter,
      CLI_MOVES | B(PARTITIONS) | B(REPLICATION) | B(CONFIG), "TOPIC", 1, 1,
      "add partitions, set configs or change the replication factor"},
-    {"topic", "rm", "delete", cli_topic_rm, CLI_ONLINE | B(YES) | B(IF_EXISTS), "TOPIC…", 1,
-     CLI_OPERANDS_MAX, "delete topics with all their records"},
+    {"topic", "rm", "delete", cli_topic_rm,
+     CLI_ONLINE | B(YES) | B(DRY_RUN) | B(IF_EXISTS) | B(PURGE), "TOPIC…", 1, CLI_OPERANDS_MAX,
+     "delete topics with all their records"},
+    {"topic", "restore", NULL, cli_topic_restore, CLI_ONLINE | B(YES) | B(DRY_RUN) | B(AS),
+     "TOPIC|ID", 1, 1, "bring a deleted topic back from the trash"},
+    {"trash", "ls", "list", cli_trash_ls, CLI_ONLINE, "[TOPIC|ID…]", 0, CLI_OPERANDS_MAX,
+     "list deleted topics that can be restored"},
+    {"trash", "rm", "delete", cli_trash_rm, CLI_ONLINE | B(YES) | B(DRY_RUN) | B(ALL),
+     "[TOPIC|ID…]", 0, CLI_OPERANDS_MAX, "erase deleted topics for good"},
     {"config", "get", "describe", cli_config_get, CLI_ONLINE, "KIND NAME [KEY…]", 2,
      CLI_OPERANDS_MAX, "show the configs of: topic NAME, broker ID|all, logger ID or group NAME"},
     {"config", "set", NULL, cli_config_set, CLI_ONLINE, "KIND NAME KEY=VALUE…", 3, CLI_OPERANDS_MAX,
@@ -114,6 +122,9 @@ static const struct cli_command commands[] = {
      "remove quotas; all of that user or client id if none is named"},
     {"stray", "ls", "list", cli_stray_ls, CLI_ONLINE | B(LOCAL), "[TOPIC|NAME…]", 0,
      CLI_OPERANDS_MAX, "list logs that brokers renamed as stray, with their size"},
+    {"stray", "restore", NULL, cli_stray_restore,
+     CLI_ONLINE | B(YES) | B(DRY_RUN) | B(AS) | B(NODE), "TOPIC|NAME…", 1, CLI_OPERANDS_MAX,
+     "make a new topic of stray logs"},
     {"stray", "rm", "delete", cli_stray_rm, CLI_ONLINE | B(LOCAL) | B(YES), "[TOPIC|NAME…]", 0,
      CLI_OPERANDS_MAX, "delete stray logs; all of them if none is named"},
     {"log", "dump", NULL, cli_log_dump, B(DEEP) | B(VERIFY), "PATH…", 1, SIZE_MAX,

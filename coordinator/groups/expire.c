@@ -1,7 +1,7 @@
 /* Offsets whose time is over, and those of deleted topics. Work is sliced: a pass over all groups
  * takes as many ticks as it needs. */
 #include "coordinator/groups/consumer/hooks.h"
-#include "coordinator/groups/group.h"
+#include "coordinator/groups/deleted.h"
 #include "proto/base/mutant.h"
 
 enum { SLICE_OFFSETS_MAX = 2000, SLICE_GROUPS_MAX = 200 };
@@ -86,6 +86,8 @@ static size_t expire_offsets(struct group *g, enum base base, int64_t wall_ms,
                      !KB_MUTANT("offsets-expire-in-use"));
         for (size_t i = 0; i < t->count; i++) {
             struct group_offset o = group_offset_at(t, i);
+            if (group_offset_follow_topic(g, t->name, &o, fx))
+                continue;
             if (!orphaned(&present, &o) && (kept || !expired(g, &o, base, wall_ms)))
                 continue;
             if (group_offset_is_unstable(g, t->name, o.partition))
@@ -136,23 +138,4 @@ void group_shard_topics_changed(struct group_shard *s, struct coord_now now)
     group_handler_begin(s);
     s->expiry_next = NULL;
     s->expiry_deadline_ms = now.mono_ms;
-}
-
-void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const struct kb_uuid *id,
-                               struct coord_effects *fx)
-{
-    struct group *g = NULL;
-    group_handler_begin(s);
-    TAILQ_FOREACH(g, &s->list, entries)
-    {
-        const struct group_topic *t = group_topic_find(g, name);
-        if (!kb_uuid_is_zero(id))
-            group_txn_offsets_delete(g, id, fx);
-        for (size_t i = 0; t != NULL && i < t->count; i++) {
-            struct group_offset o = group_offset_at(t, i);
-            if (kb_uuid_is_zero(id) || kb_uuid_is_zero(&o.topic_id) ||
-                kb_uuid_equal(&o.topic_id, id))
-                group_record_offset_tombstone(g, t->name, o.partition, fx);
-        }
-    }
 }

@@ -15,6 +15,7 @@ group_lib = static_library('group', files(
     'consumer/records.c',
     'consumer/subscriptions.c',
     'consumer/target.c',
+    'deleted.c',
     'describe.c',
     'effects.c',
     'expire.c',

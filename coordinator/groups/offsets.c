@@ -1,6 +1,6 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
 #include "coordinator/groups/consumer/hooks.h"
-#include "coordinator/groups/group.h"
+#include "coordinator/groups/deleted.h"
 #include "proto/base/mutant.h"
 
 enum { COMMIT_RECORD_BYTES = 64 }; /* of one record, without its texts, at most */
@@ -89,6 +89,10 @@ static enum kw_error commit_partition(struct commit *c, struct kw_str topic,
     if ((uint32_t)o.metadata.size > c->shard->options.offset_metadata_max)
         return group_limit_hit(c->fx, GROUP_LIMIT_OFFSET_METADATA,
                                c->shard->options.offset_metadata_max);
+    struct group_offset old;
+    if (!c->fx->transactional && group_offset_find(c->group, topic, o.partition, &old) &&
+        !kb_uuid_equal(&old.topic_id, id)) /* of a deleted topic, and no pass has moved it yet */
+        (void)group_offset_follow_topic(c->group, topic, &old, c->fx);
     group_record_offset(c->group, topic, &o, c->fx);
     return KW_NONE;
 }
@@ -290,12 +294,6 @@ int group_shard_commit_txn(struct group_shard *s, struct coord_now now, int16_t 
 /* ---- OffsetFetch
  * ----------------------------------------------------------------------------- */
 
-/* An offset of a topic that was deleted and made again under its name is not the new topic's. */
-static bool is_of(const struct group_offset *o, const struct kb_uuid *id)
-{
-    return kb_uuid_is_zero(id) || kb_uuid_is_zero(&o->topic_id) || kb_uuid_equal(&o->topic_id, id);
-}
-
 static void fill_offset(const struct group_offset *o,
                         struct kw_offset_fetch_response_group_topic_partition *ret)
 {
@@ -341,8 +339,8 @@ static int fetch_topic(const struct group_shard *s, const struct group *g,
         struct group_offset o;
         kw_offset_fetch_response_group_topic_partition_init(p);
         p->partition_index = q->partition_indexes[k];
-        bool found = g != NULL && group_offset_find(g, name, p->partition_index, &o);
-        fill_offset(found && is_of(&o, &id) ? &o : NULL, p);
+        bool found = g != NULL && group_offset_lookup(g, name, &id, p->partition_index, &o);
+        fill_offset(found ? &o : NULL, p);
         if (!known && by_id)
             p->error_code = KW_UNKNOWN_TOPIC_ID;
         if (copy_text(arena, &p->metadata) < 0)
@@ -369,8 +367,8 @@ static int fetch_listed(const struct group_shard *s, const struct group *g,
     return 0;
 }
 
-static int fill_all_of_topic(const struct group_topic *from, const struct kb_uuid *id,
-                             struct kb_arena *arena,
+static int fill_all_of_topic(const struct group_shard *s, const struct group_topic *from,
+                             const struct kb_uuid *id, struct kb_arena *arena,
                              struct kw_offset_fetch_response_group_topic *ret)
 {
     if (new_partitions(arena, from->count, ret) < 0)
@@ -379,7 +377,7 @@ static int fill_all_of_topic(const struct group_topic *from, const struct kb_uui
         struct kw_offset_fetch_response_group_topic_partition *p =
             &ret->partitions[ret->partitions_count];
         struct group_offset o = group_offset_at(from, k);
-        if (!is_of(&o, id))
+        if (!group_offset_is_of(s, &o, id))
             continue;
         kw_offset_fetch_response_group_topic_partition_init(p);
         p->partition_index = o.partition;
@@ -405,10 +403,12 @@ static int fetch_all(const struct group_shard *s, const struct group *g, bool by
         int32_t partitions = 0;
         kw_offset_fetch_response_group_topic_init(t);
         t->name = from->name;
-        if (!find_topic(s, &t->name, &t->topic_id, &partitions) && by_id)
+        if (group_is_trash_name(t->name) ||
+            (!find_topic(s, &t->name, &t->topic_id, &partitions) && by_id))
             continue;
         t->name = from->name;
-        if (fill_all_of_topic(from, &t->topic_id, arena, t) < 0 || copy_text(arena, &t->name) < 0)
+        if (fill_all_of_topic(s, from, &t->topic_id, arena, t) < 0 ||
+            copy_text(arena, &t->name) < 0)
             return -KB_ENOMEM;
         if (t->partitions_count > 0)
             ret->topics_count++;

@@ -40,6 +40,12 @@ struct group_shard;
 typedef bool group_topic_fn(void *arg, struct kw_str *name, struct kb_uuid *id,
                             int32_t *ret_partitions);
 
+enum group_topic_past {
+    GROUP_TOPIC_ORDINARY, /* it was never deleted, or is gone for good */
+    GROUP_TOPIC_IN_TRASH,
+    GROUP_TOPIC_RESTORED,
+};
+
 /* The value that a group sets for a config, or NULL. Valid as above. */
 typedef const char *group_config_fn(void *arg, struct kw_str group_id, const char *name);
 
@@ -66,8 +72,11 @@ struct group_options {
     group_topic_fn *topic;        /* NULL: every topic exists */
     /* The name of the index-th topic in name order; null past the last. NULL: no topics. */
     struct kw_str (*topic_at)(void *arg, size_t index);
-    group_config_fn *config;   /* NULL: no group has configs */
-    void *topic_arg;           /* for these three */
+    group_config_fn *config; /* NULL: no group has configs */
+    /* NULL: there is no trash. For a restored topic, *ret_name gets its present name. */
+    enum group_topic_past (*topic_past)(void *arg, const struct kb_uuid *id,
+                                        struct kw_str *ret_name);
+    void *topic_arg;           /* for these four */
     uint64_t first_connection; /* those of lower numbers are older than the shard */
     struct consumer_options consumer;
     /* Limits on what clients can make us keep. */
@@ -182,8 +191,9 @@ int group_shard_delete_offsets(struct group_shard *s, const struct kw_offset_del
 /* A record that changes nothing (it deletes the metadata of the group "", which cannot exist): its
  * commit proves that this coordinator still led after it was appended (rule 6.10). */
 void group_shard_prove(struct group_shard *s, struct coord_effects *fx);
-/* The topic is gone: its offsets go too, in all groups. id zero: whatever its id. What was deleted
- * while nobody coordinated is found by the pass over the offsets that a load begins with. */
+/* The topic was deleted, purged or restored: its offsets follow it, in all groups. id zero:
+ * whatever its id. What happened while nobody coordinated is found by the pass over the offsets
+ * that a load begins with. */
 void group_shard_topic_deleted(struct group_shard *s, struct kw_str name, const struct kb_uuid *id,
                                struct coord_effects *fx);
 /* The same later, when records cannot be appended now: a pass over all offsets begins at the next

@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/query.h"
+#include "coordinator/metadata/trash.h"
 #include "proto/kafka/codec.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
@@ -72,6 +73,21 @@ struct meta_verdict meta_place_check_cordons(const struct meta_placer *p, struct
 struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *arena,
                                      const int32_t *replicas, size_t partitions, size_t rf,
                                      size_t stride);
+/* The same without regard to cordons, for replicas that are on their brokers already. */
+struct meta_verdict meta_place_count(struct meta_placer *p, struct kb_arena *arena,
+                                     const int32_t *replicas, size_t partitions, size_t rf,
+                                     size_t stride);
+
+/* ---- topics ---- */
+
+/* Refuses a name that is invalid or taken. */
+struct meta_verdict meta_check_new_topic_name(struct meta_controller *c, struct kb_arena *arena,
+                                              const char *name);
+/* Never issued before (R18). */
+struct kb_uuid meta_new_topic_id(struct meta_controller *c);
+/* With a period the topic goes to the trash. Without one it is gone, also from there. */
+void meta_emit_topic_removal(struct meta_result *result, const struct kb_uuid *id,
+                             const struct meta_trash_period *period);
 
 /* ---- partitions of new topics
  * -------------------------------------------------------------------- */

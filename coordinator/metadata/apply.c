@@ -6,6 +6,7 @@
 
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
+#include "coordinator/metadata/trash.h"
 #include "proto/base/arena.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -306,8 +307,14 @@ static int apply_topic(struct meta_image *image, uint64_t index, const Kc__Topic
     if ((at < image->topics_count && strcmp(image->topics[at]->name, r->name) == 0) ||
         (at_id < image->topics_count && kb_uuid_equal(&image->topics_by_id[at_id]->id, &id)))
         return -KB_ECORRUPT;
+    if (r->restored_epoch < 0 || r->n_strays > META_STRAY_PARTITIONS_MAX ||
+        (meta_trash_find(image, &id) != NULL && (snapshot || r->restored_epoch == 0)))
+        return -KB_ECORRUPT;
+    (void)meta_trash_drop(&image->trash, &id, NULL);
     struct meta_topic *t = kb_new(struct meta_topic);
     t->id = id;
+    t->restored_epoch = r->restored_epoch;
+    meta_topic_set_strays(t, r->strays, r->n_strays);
     t->name = kb_strdup(r->name);
     t->created_index = snapshot ? r->created_index : index;
     size_t count = image->topics_count;
@@ -322,11 +329,13 @@ static int apply_topic(struct meta_image *image, uint64_t index, const Kc__Topic
 }
 
 static int apply_topic_remove(struct meta_image *image, const Kc__TopicRemoveRecord *r,
-                              struct meta_delta *delta)
+                              bool snapshot, struct meta_delta *delta)
 {
     struct kb_uuid id;
     if (kc_uuid_get(r->has_topic_id, &r->topic_id, &id) < 0)
         return -KB_ECORRUPT;
+    if (!r->has_expires_ms && meta_trash_drop(&image->trash, &id, delta))
+        return 0;
     size_t at_id = meta_topics_id_lower_bound(image, &id);
     if (at_id == image->topics_count || !kb_uuid_equal(&image->topics_by_id[at_id]->id, &id))
         return -KB_ECORRUPT;
@@ -338,9 +347,15 @@ static int apply_topic_remove(struct meta_image *image, const Kc__TopicRemoveRec
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_remove(image->topics, at, image->topics_count);
     image->partitions_count -= t->partitions_count;
-    meta_deleted_topic_add(image, t);
+    if (!snapshot)
+        meta_deleted_topic_add(image, t);
     meta_delta_add_topic(delta, t, META_TOPIC_REMOVED);
-    (void)meta_topic_free(t);
+    t->deleted_ms = r->deleted_ms;
+    t->expires_ms = r->expires_ms;
+    if (r->has_expires_ms)
+        meta_trash_add(&image->trash, t, delta);
+    else
+        (void)meta_topic_free(t);
     return 0;
 }
 
@@ -579,7 +594,7 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
     case KC__RECORD__KIND_TOPIC:
         return apply_topic(image, index, record->topic, snapshot, delta);
     case KC__RECORD__KIND_TOPIC_REMOVE:
-        return apply_topic_remove(image, record->topic_remove, delta);
+        return apply_topic_remove(image, record->topic_remove, snapshot, delta);
     case KC__RECORD__KIND_PARTITION:
         return apply_partition(image, index, record->partition, snapshot, delta);
     case KC__RECORD__KIND_CONFIG:
@@ -593,6 +608,7 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
     case KC__RECORD__KIND_QUOTA:
         return meta_quotas_apply(&image->quotas, record->quota);
     case KC__RECORD__KIND_ACL:
+        image->acls_changed_index = index;
         return meta_acls_apply(&image->acls, record->acl);
     default:
         /* Set by a newer build, or a snapshot's frame inside the log. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "coordinator/metadata/survey_private.h"
+#include "coordinator/metadata/trash.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 
@@ -106,6 +107,7 @@ static void partition_replayed(struct meta_controller *c, const struct meta_delt
     if (p->leader >= 0 && p->leader != p->replicas[0] && meta_partition_in_isr(p, p->replicas[0]))
         c->unbalanced = true;
     c->recheck_moves |= meta_partition_moving(p);
+    c->recheck_all |= meta_partition_is_restoring(p); /* to begin its election */
     /* A member has what was acknowledged, whatever its recovery once found. */
     for (size_t i = 0; i < p->isr_count; i++)
         (void)meta_session_mark(c, p, p->isr[i], META_LOG_WHOLE);

@@ -283,9 +283,12 @@ int meta_controller_create_topics(struct meta_controller *c,
                                   const struct kw_create_topics_request *req,
                                   struct kb_arena *arena, struct meta_result *result,
                                   struct kw_create_topics_response *ret);
+/* period: how long they stay in the trash (trash.h); NULL = not at all. */
+struct meta_trash_period;
 int meta_controller_delete_topics(struct meta_controller *c, int16_t version,
                                   const struct kw_delete_topics_request *req,
-                                  struct kb_arena *arena, struct meta_result *result,
+                                  const struct meta_trash_period *period, struct kb_arena *arena,
+                                  struct meta_result *result,
                                   struct kw_delete_topics_response *ret);
 int meta_controller_create_partitions(struct meta_controller *c,
                                       const struct kw_create_partitions_request *req,

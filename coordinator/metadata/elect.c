@@ -6,6 +6,7 @@
 
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/survey_private.h"
+#include "coordinator/metadata/trash.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
@@ -124,12 +125,13 @@ static int32_t from_last_known(const struct meta_change *ch, const struct meta_p
     return best;
 }
 
+static const char RESTORED[] = "restored";
+
 void meta_elect_install(struct meta_change *ch, struct meta_plan *plan, int32_t id, const char *why)
 {
     KB_ASSERT(meta_partition_replica(ch->old, id) >= 0);
     KB_ASSERT(meta_plan_live(plan, id));
     KB_ASSERT(!meta_plan_live(plan, ch->leader));
-    plan->result->unclean_elections++;
     ch->isr_count = 0;
     ch->elr_count = 0;
     meta_change_set_isr(ch, plan, &id, 1);
@@ -137,6 +139,9 @@ void meta_elect_install(struct meta_change *ch, struct meta_plan *plan, int32_t 
     ch->leader = id;
     ch->unclean = true;
     ch->new_epoch = true;
+    if (why == RESTORED)
+        return; /* every replica took part, so no record was passed over */
+    plan->result->unclean_elections++;
     meta_note(plan->result,
               "event=unclean_election tp=" META_TP " leader=%d reason=%s "
               "possible_loss=true",
@@ -232,14 +237,44 @@ int32_t meta_elect_best(const struct meta_plan *plan, const struct meta_survey *
 
 static const char ALL_STOPPED[] = "all_members_stopped_uncleanly";
 
-/* Why the partition gets an unclean election without a request (rule 4.6), or NULL. *ret_id is the
- * winner by the registration reports. */
+static bool all_replicas_live(const struct meta_partition *p, const struct meta_plan *plan)
+{
+    for (size_t i = 0; i < p->replicas_count; i++) {
+        if (!meta_plan_live(plan, p->replicas[i]))
+            return false;
+    }
+    return true;
+}
+
+/* Rule 8.7; -1 until every replica has responded. A log whose records have all been deleted shows
+ * no epoch. It still wins over a shorter one, whose records would otherwise return. */
+static int32_t from_restored(const struct meta_plan *plan, const struct meta_survey *survey,
+                             const struct meta_partition *p)
+{
+    int32_t best = from_survey(plan, survey, p, true);
+    for (size_t i = 0; i < p->replicas_count; i++) {
+        const struct meta_log_info *info = meta_survey_info(survey, p, p->replicas[i]);
+        if (info == NULL)
+            return -1;
+        if (info->last_epoch < 0 &&
+            info->end_offset > meta_survey_info(survey, p, best)->end_offset)
+            best = p->replicas[i];
+    }
+    return best;
+}
+
+/* Why the partition gets an unclean election without a request (rules 4.6, 8.7), or NULL. *ret_id
+ * is the winner by the registration reports. */
 static const char *unclean_reason(const struct meta_change *ch, const struct meta_plan *plan,
                                   int32_t *ret_id)
 {
     *ret_id = -1;
     if (ch->leader >= 0 || ch->isr_count > 0)
         return NULL;
+    if (meta_partition_is_restoring(ch->old) && all_replicas_live(ch->old, plan)) {
+        *ret_id = from_anywhere(ch->old, plan, true);
+        return RESTORED;
+    }
     if (ch->elr_count == 0 && ch->known_count > 0)
         *ret_id = from_last_known(ch, plan);
     if (*ret_id >= 0)
@@ -305,7 +340,7 @@ static bool elect_if_surveyed(struct meta_plan *plan, const struct meta_partitio
     if (meta_plan_full(plan) || !meta_survey_has_waited(survey, p, plan->now_ms) ||
         (why == ALL_STOPPED && !unclean_wanted(&ch, plan) && !all_known_responded(survey, p)))
         return true;
-    id = from_survey(plan, survey, p, false);
+    id = why == RESTORED ? from_restored(plan, survey, p) : from_survey(plan, survey, p, false);
     if (id >= 0) {
         meta_elect_install(&ch, plan, id, why);
         (void)meta_change_emit(&ch, plan);

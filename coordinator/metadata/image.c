@@ -104,16 +104,30 @@ struct meta_topic *meta_topic_free(struct meta_topic *t)
         free(t->partitions[i]);
     free(t->partitions);
     meta_configs_release(&t->configs);
+    for (size_t i = 0; i < t->strays_count; i++)
+        free(t->strays[i]);
+    free(t->strays);
     free(t->name);
     return kb_free(t);
 }
 
-static struct meta_topic *topic_copy(const struct meta_topic *from)
+void meta_topic_set_strays(struct meta_topic *t, char *const *names, size_t count)
+{
+    t->strays = count > 0 ? kb_new_array(char *, count) : NULL;
+    for (t->strays_count = 0; t->strays_count < count; t->strays_count++)
+        t->strays[t->strays_count] = kb_strdup(names[t->strays_count]);
+}
+
+struct meta_topic *meta_topic_copy(const struct meta_topic *from)
 {
     struct meta_topic *t = kb_new(struct meta_topic);
     t->id = from->id;
     t->name = kb_strdup(from->name);
     t->created_index = from->created_index;
+    t->restored_epoch = from->restored_epoch;
+    t->deleted_ms = from->deleted_ms;
+    t->expires_ms = from->expires_ms;
+    meta_topic_set_strays(t, from->strays, from->strays_count);
     t->partitions_count = t->partitions_capacity = from->partitions_count;
     t->partitions = kb_new_array(struct meta_partition *, from->partitions_count);
     for (size_t i = 0; i < from->partitions_count; i++) {
@@ -187,6 +201,7 @@ struct meta_image *meta_image_free(struct meta_image *image)
         (void)meta_topic_free(image->topics[i]);
     free(image->topics);
     free(image->topics_by_id);
+    meta_trash_release(&image->trash);
     for (size_t i = 0; i < image->resources_count; i++) {
         free(image->resources[i].name);
         meta_configs_release(&image->resources[i].configs);
@@ -207,7 +222,7 @@ static void clone_topics(struct meta_image *to, const struct meta_image *from)
     to->topics_by_id = kb_new_array(struct meta_topic *, from->topics_count);
     to->topics_capacity = to->topics_by_id_capacity = from->topics_count;
     for (size_t i = 0; i < from->topics_count; i++)
-        to->topics[i] = topic_copy(from->topics[i]);
+        to->topics[i] = meta_topic_copy(from->topics[i]);
     to->topics_count = from->topics_count;
     for (size_t i = 0; i < from->topics_count; i++) {
         size_t at = meta_image_topic_lower_bound(from, from->topics_by_id[i]->name);
@@ -232,6 +247,7 @@ struct meta_image *meta_image_clone(const struct meta_image *image)
     for (size_t i = 0; i < image->brokers_count; i++)
         to->brokers[i] = meta_broker_copy(image->brokers[i]);
     clone_topics(to, image);
+    meta_trash_copy(&to->trash, &image->trash);
     meta_scram_copy(&to->scram, &image->scram);
     meta_quotas_copy(&to->quotas, &image->quotas);
     meta_acls_copy(&to->acls, &image->acls);

@@ -112,6 +112,11 @@ struct meta_topic {
     size_t partitions_count;
     size_t partitions_capacity;
     struct meta_configs configs; /* set on the topic */
+    int32_t restored_epoch;      /* the leader epoch at which it was last restored; 0 = never */
+    char **strays;               /* per partition: the stray log it was restored from, or "" */
+    size_t strays_count;
+    int64_t deleted_ms; /* these two only in the trash (trash.h); wall clock */
+    int64_t expires_ms;
 };
 struct meta_voter {
     int32_t id;
@@ -138,7 +143,7 @@ struct meta_image *meta_image_clone(const struct meta_image *image);
  * without duplicates after meta_delta_finish. Zero-initialise to start. */
 enum meta_topic_change {
     META_TOPIC_CREATED = 1,
-    META_TOPIC_REMOVED = 2,
+    META_TOPIC_REMOVED = 2, /* it was deleted, or it left the trash without being restored */
     META_TOPIC_CONFIG = 4,
 };
 struct meta_delta_topic {

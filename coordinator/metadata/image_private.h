@@ -28,6 +28,12 @@ struct meta_deleted_topics {
     int32_t next_epochs[META_DELETED_TOPICS_MAX];
     size_t count;
 };
+struct meta_trash {
+    struct meta_topic **topics; /* oldest first */
+    size_t count;
+    size_t capacity;
+    size_t partitions_count;
+};
 struct meta_image {
     uint64_t last_index;
     uint64_t last_term;
@@ -60,7 +66,10 @@ struct meta_image {
     size_t features_capacity;
     int64_t next_producer_id;
     struct meta_deleted_topics deleted;
+    struct meta_trash trash;
     struct meta_acls acls;
+    /* No ACL has changed after this index. A snapshot does not hold it, so nodes may differ. */
+    uint64_t acls_changed_index;
     struct meta_scram scram;
     struct meta_quotas quotas;
 };
@@ -76,6 +85,9 @@ size_t meta_features_lower_bound(const struct meta_image *image, const char *nam
 struct meta_partition *meta_partition_pack(const struct meta_partition *spec);
 struct meta_broker *meta_broker_copy(const struct meta_broker *from);
 struct meta_broker *meta_broker_free(struct meta_broker *b);
+struct meta_topic *meta_topic_copy(const struct meta_topic *from);
+/* Replaces nothing: t has none yet. */
+void meta_topic_set_strays(struct meta_topic *t, char *const *names, size_t count);
 struct meta_topic *meta_topic_free(struct meta_topic *t);
 /* value NULL removes. */
 void meta_configs_set(struct meta_configs *configs, const char *name, const char *value);
@@ -103,6 +115,13 @@ int meta_deleted_topics_load(struct meta_image *image, const Kc__ClusterRecord *
 /* The leader epoch of a new partition: 0, or above all those of a deleted topic of this name. */
 int32_t meta_first_leader_epoch(const struct meta_image *image, const char *topic);
 
+/* trash.c. Topics that are dropped enter the delta, which may be NULL, as removed. */
+void meta_trash_add(struct meta_trash *t, struct meta_topic *topic, struct meta_delta *delta);
+/* False: it is not there. */
+bool meta_trash_drop(struct meta_trash *t, const struct kb_uuid *id, struct meta_delta *delta);
+void meta_trash_copy(struct meta_trash *to, const struct meta_trash *from);
+void meta_trash_release(struct meta_trash *t);
+
 /* delta.c */
 void meta_delta_add_topic(struct meta_delta *d, const struct meta_topic *t, unsigned changes);
 /* former: before the change; NULL = created. */
@@ -116,6 +135,7 @@ struct meta_partition_record {
     Kc__PartitionRecord partition;
     ProtobufCBinaryData directories[META_REPLICAS_MAX];
 };
+void meta_topic_record_fill(Kc__TopicRecord *m, const struct meta_topic *t);
 void meta_partition_record_fill(struct meta_partition_record *r, const struct meta_partition *p,
                                 const struct kb_uuid *topic_id, bool with_directories);
 /* Arrays come from the arena; with_state: epochs and flags too (snapshots, a living incarnation).

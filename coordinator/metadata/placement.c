@@ -248,7 +248,6 @@ struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *are
                                      const int32_t *replicas, size_t partitions, size_t rf,
                                      size_t stride)
 {
-    const struct candidate *full = NULL;
     for (size_t i = 0; p->cordoned_count > 0 && i < partitions * rf; i++) {
         const struct candidate *c = candidate_of(p, replicas[i / rf * stride + i % rf]);
         if (c->cordoned)
@@ -257,6 +256,14 @@ struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *are
                 "broker %d is cordoned: choose another, or unset its " META_CORDONED_LOG_DIRS,
                 c->broker->id);
     }
+    return meta_place_count(p, arena, replicas, partitions, rf, stride);
+}
+
+struct meta_verdict meta_place_count(struct meta_placer *p, struct kb_arena *arena,
+                                     const int32_t *replicas, size_t partitions, size_t rf,
+                                     size_t stride)
+{
+    const struct candidate *full = NULL;
     for (size_t i = 0; i < partitions * rf; i++) {
         struct candidate *c = candidate_of(p, replicas[i / rf * stride + i % rf]);
         if (++c->admitted > META_BROKER_REPLICAS_MAX)

@@ -44,8 +44,9 @@ static struct meta_log_report judge(const struct registration *reg, const struct
         found = bsearch(&key, reg->given, req->logs_count, sizeof(key), meta_report_order);
     if (found != NULL && found->state != META_LOG_MISSING)
         return *found;
-    /* Only a partition's first replicas enter the ISR before they have a log. */
-    if (own &&
+    /* Only a partition's first replicas enter the ISR before they have a log, and not those of a
+     * restored partition, whose first election is an unclean one. */
+    if (own && (p->topic->restored_epoch == 0 || p->last_unclean_epoch < 0) &&
         (p->replica_indexes[replica] == p->assigned_index ||
          KB_MUTANT("added-replica-counts-as-new")) &&
         p->assigned_index > req->creations_synced_index)

@@ -471,6 +471,10 @@ static const struct meta_key settings[] = {
     {NUMBER("kvorum.reserve.bytes", LONG, "67108864", 0, 4294967295,
             "Disk space that records never use, so that a full broker can still start and free "
             "space. At most a quarter of the volume.")},
+    {NUMBER("kvorum.trash.retention.ms", LONG, "86400000", 0, INT64_MAX,
+            "How long a deleted topic can be restored. 0 erases it at once. The active "
+            "controller's value at the time of the deletion counts."),
+     .dynamic = true},
     {NUMBER("kvorum.scrub.interval.ms", LONG, "604800000", 0, INT64_MAX,
             "Time between scans of all closed segments for corruption. 0 turns them off.")},
     {KEY("kvorum.http.listener", STRING, NULL,

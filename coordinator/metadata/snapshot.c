@@ -26,6 +26,18 @@ typedef void emit_fn(void *arg, const Kc__Record *record);
 /* ---- live objects as records ------------------------------------------------------------------
  */
 
+void meta_topic_record_fill(Kc__TopicRecord *m, const struct meta_topic *t)
+{
+    kc__topic_record__init(m);
+    m->has_topic_id = 1;
+    m->topic_id = kc_uuid_field(&t->id);
+    m->name = t->name;
+    m->has_restored_epoch = t->restored_epoch > 0;
+    m->restored_epoch = t->restored_epoch;
+    m->n_strays = t->strays_count;
+    m->strays = t->strays;
+}
+
 void meta_partition_record_fill(struct meta_partition_record *r, const struct meta_partition *p,
                                 const struct kb_uuid *topic_id, bool with_directories)
 {
@@ -237,10 +249,8 @@ static void emit_configs(const struct meta_configs *configs, int32_t type, const
 
 static void emit_topic(const struct meta_topic *t, emit_fn *emit, void *arg)
 {
-    Kc__TopicRecord topic = KC__TOPIC_RECORD__INIT;
-    topic.has_topic_id = 1;
-    topic.topic_id = kc_uuid_field(&t->id);
-    topic.name = t->name;
+    Kc__TopicRecord topic;
+    meta_topic_record_fill(&topic, t);
     topic.has_created_index = 1;
     topic.created_index = t->created_index;
     Kc__Record record = KC__RECORD__INIT;
@@ -263,6 +273,24 @@ static void emit_topic(const struct meta_topic *t, emit_fn *emit, void *arg)
     emit_configs(&t->configs, META_RESOURCE_TOPIC, t->name, emit, arg);
 }
 
+/* Before the live topics, which may have the same names. */
+static void emit_trash(const struct meta_trash *trash, emit_fn *emit, void *arg)
+{
+    for (size_t i = 0; i < trash->count; i++) {
+        const struct meta_topic *t = trash->topics[i];
+        Kc__TopicRemoveRecord gone = KC__TOPIC_REMOVE_RECORD__INIT;
+        gone.has_topic_id = gone.has_deleted_ms = gone.has_expires_ms = 1;
+        gone.topic_id = kc_uuid_field(&t->id);
+        gone.deleted_ms = t->deleted_ms;
+        gone.expires_ms = t->expires_ms;
+        Kc__Record record = KC__RECORD__INIT;
+        record.kind_case = KC__RECORD__KIND_TOPIC_REMOVE;
+        record.topic_remove = &gone;
+        emit_topic(t, emit, arg);
+        emit(arg, &record);
+    }
+}
+
 static void emit_all(const struct meta_image *image, emit_fn *emit, void *arg)
 {
     struct kb_arena arena;
@@ -278,6 +306,7 @@ static void emit_all(const struct meta_image *image, emit_fn *emit, void *arg)
         emit(arg, &record);
         kb_arena_reset(&arena);
     }
+    emit_trash(&image->trash, emit, arg);
     for (size_t i = 0; i < image->topics_count; i++)
         emit_topic(image->topics[i], emit, arg);
     for (size_t i = 0; i < image->resources_count; i++)
@@ -407,7 +436,7 @@ static int read_header(struct reader *rd, struct meta_image *image)
     const Kc__SnapshotHeader *header = rd->record->snapshot_header;
     if (header->format != SNAPSHOT_FORMAT)
         return -KB_EUNSUPPORTED;
-    image->last_index = header->last_index;
+    image->last_index = image->acls_changed_index = header->last_index;
     image->last_term = header->last_term;
     image->digest = header->digest;
     return 0;

@@ -157,6 +157,17 @@ static struct meta_verdict check_name(struct creation *cr)
     return meta_fine();
 }
 
+struct meta_verdict meta_check_new_topic_name(struct meta_controller *c, struct kb_arena *arena,
+                                              const char *name)
+{
+    struct alike alike = {.arena = arena};
+    const struct kw_create_topics_request_topic req = {.name = kw_str_of(name)};
+    struct creation cr = {.c = c, .alike = &alike, .arena = arena, .req = &req, .name = name};
+    struct meta_verdict v = check_name(&cr);
+    meta_names_release(&alike.names);
+    return v;
+}
+
 /* ---- sizes --------------------------------------------------------------------------------------
  */
 
@@ -344,8 +355,8 @@ static void answer_configs(struct creation *cr, struct kw_create_topics_response
 /* ---- the request --------------------------------------------------------------------------------
  */
 
-/* Never issued before (R18): drawn at random and not in use. */
-static struct kb_uuid new_topic_id(struct meta_controller *c)
+/* Drawn at random and not in use. */
+struct kb_uuid meta_new_topic_id(struct meta_controller *c)
 {
     struct kb_uuid id;
     do {
@@ -353,7 +364,8 @@ static struct kb_uuid new_topic_id(struct meta_controller *c)
         uint8_t random[16];
         memcpy(random, words, sizeof(random));
         kb_uuid_from_random(&id, random);
-    } while (meta_image_topic_by_id(c->image, &id) != NULL);
+    } while (meta_image_topic_by_id(c->image, &id) != NULL ||
+             meta_trash_find(c->image, &id) != NULL);
     return id;
 }
 
@@ -403,7 +415,7 @@ static size_t create_one(struct creation *cr, size_t partitions_before, bool val
     if (v.error == KW_NONE && !validate_only)
         v = meta_check_mutations(result);
     if (v.error == KW_NONE && !validate_only) {
-        struct kb_uuid id = new_topic_id(cr->c);
+        struct kb_uuid id = meta_new_topic_id(cr->c);
         size_t before = result->records.count;
         emit_topic(cr, result, &id);
         if (meta_records_bytes(&result->records) > META_PLAN_BYTES_MAX) {

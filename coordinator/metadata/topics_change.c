@@ -5,7 +5,6 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/map.h"
-#include "proto/cluster/unpack.h"
 
 /* ---- DeleteTopics -------------------------------------------------------------------------------
  */
@@ -15,6 +14,7 @@ struct deletion {
     struct kb_arena *arena;
     struct meta_result *result;
     int16_t version;
+    const struct meta_trash_period *period; /* may be NULL */
     size_t count;
     struct kw_delete_topics_request_topic *asked; /* of every version */
     const enum meta_mention *by_name;
@@ -91,13 +91,7 @@ static void delete_one(struct deletion *d, size_t i, struct kw_delete_topics_res
     /* The image may be replayed before the answer is written: copy. */
     ret->name = kw_str_of(kb_arena_printf(d->arena, "%s", t->name));
     ret->topic_id = t->id;
-    Kc__TopicRemoveRecord gone = KC__TOPIC_REMOVE_RECORD__INIT;
-    gone.has_topic_id = 1;
-    gone.topic_id = kc_uuid_field(&t->id);
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_TOPIC_REMOVE;
-    record.topic_remove = &gone;
-    meta_records_add(&d->result->records, &record);
+    meta_emit_topic_removal(d->result, &t->id, d->period);
 }
 
 /* The topics in one form, and how often each is mentioned. */
@@ -131,10 +125,11 @@ static int deletion_begin(struct deletion *d, const struct kw_delete_topics_requ
 
 int meta_controller_delete_topics(struct meta_controller *c, int16_t version,
                                   const struct kw_delete_topics_request *req,
-                                  struct kb_arena *arena, struct meta_result *result,
-                                  struct kw_delete_topics_response *ret)
+                                  const struct meta_trash_period *period, struct kb_arena *arena,
+                                  struct meta_result *result, struct kw_delete_topics_response *ret)
 {
-    struct deletion d = {.c = c, .arena = arena, .result = result, .version = version};
+    struct deletion d = {
+        .c = c, .arena = arena, .result = result, .version = version, .period = period};
     kw_delete_topics_response_init(ret);
     if (deletion_begin(&d, req) < 0)
         return -KB_ENOMEM;

@@ -106,6 +106,7 @@ enum kw_api_key {
     KW_API_KVORUM_ACL_CHECK = 32002,  /* likewise: explain an authorization decision */
     KW_API_KVORUM_ELECT = 32003,      /* likewise: plan or hold unclean elections */
     KW_API_KVORUM_LOG_REPAIR = 32004, /* likewise: scrub a replica, or accept a loss */
+    KW_API_KVORUM_TRASH = 32006,      /* likewise: list, restore and purge deleted topics */
 };
 
 /* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */

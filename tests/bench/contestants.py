@@ -10,7 +10,7 @@ from load import wait_until
 from topics import registered_brokers
 
 # Deleted topics must leave the disk before the next run.
-COMMON = {"log.segment.delete.delay.ms": 100, "min.insync.replicas": 2}
+COMMON = {"log.segment.delete.delay.ms": 100, "kvorum.trash.retention.ms": 0, "min.insync.replicas": 2}
 
 
 class Kvorum:

@@ -266,7 +266,7 @@ def stray_logs():
                 leader = wait_for(lambda c=c, topic=topic: c.metadata(topic)["partitions"])[0]["leader"]
             write(brokers[leader - 1], topic, bytes(5000))
         b.kill()
-        admin(brokers[:2], "topic", "rm", "gone", "--yes")
+        admin(brokers[:2], "topic", "rm", "gone", "--purge", "--yes")
         assert "node 3 is down" in admin(brokers, "stray", "ls", code=1)
         b.start()
         wait_healthy(brokers)

@@ -5,6 +5,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/cluster/status.pb-c.h"
+#include "proto/cluster/trash.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "proto/kafka/api.h"
 #include "proto/kafka/error.h"
@@ -78,17 +79,36 @@ static void judge_request(struct cstage *s, const void *message, struct cstage_w
     }
 }
 
+static const struct private_api {
+    int16_t key;
+    const ProtobufCMessageDescriptor *request, *response;
+} private_apis[] = {
+    {KW_API_KVORUM_STATUS, &kvorum__status_request__descriptor,
+     &kvorum__status_response__descriptor},
+    {KW_API_KVORUM_STRAY_LOGS, &kvorum__stray_logs_request__descriptor,
+     &kvorum__stray_logs_response__descriptor},
+    {KW_API_KVORUM_TRASH, &kvorum__trash_request__descriptor, &kvorum__trash_response__descriptor},
+};
+
+static const struct private_api *find_private(int16_t api_key)
+{
+    for (size_t i = 0; i < sizeof(private_apis) / sizeof(private_apis[0]); i++) {
+        if (private_apis[i].key == api_key)
+            return &private_apis[i];
+    }
+    return NULL;
+}
+
 static bool is_private(int16_t api_key)
 {
-    return api_key == KW_API_KVORUM_STATUS || api_key == KW_API_KVORUM_STRAY_LOGS;
+    return find_private(api_key) != NULL;
 }
 
 static bool read_private(int16_t api_key, struct kw_reader *rd, struct kb_arena *arena)
 {
     ProtobufCMessage *m = NULL;
-    return kc_unpack(api_key == KW_API_KVORUM_STATUS ? &kvorum__status_request__descriptor
-                                                     : &kvorum__stray_logs_request__descriptor,
-                     arena, kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) == 0;
+    return kc_unpack(find_private(api_key)->request, arena,
+                     kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) == 0;
 }
 
 static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_waiting *ret)
@@ -263,10 +283,8 @@ static void read_answer(struct words_handles *h, const struct cstage_waiting *w,
     struct kb_arena arena;
     kb_arena_init(&arena, SIZE_MAX / 2);
     if (is_private(w->api_key)) {
-        int r = kc_unpack(w->api_key == KW_API_KVORUM_STATUS
-                              ? &kvorum__status_response__descriptor
-                              : &kvorum__stray_logs_response__descriptor,
-                          &arena, kb_view_of(rd->next, kw_reader_left(rd)), SIZE_MAX, &status);
+        int r = kc_unpack(find_private(w->api_key)->response, &arena,
+                          kb_view_of(rd->next, kw_reader_left(rd)), SIZE_MAX, &status);
         KB_ASSERT(r == 0);
     } else {
         void *m = kb_arena_alloc(&arena, type->size);

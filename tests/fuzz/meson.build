@@ -2,6 +2,7 @@
 # Add yours here; see README.md.
 fuzz_targets = {
   'answers': [cli_dep],
+  'aside': [log_dep],
   'batch': [kw_dep],
   'client': [sim_cluster_dep, api_dep],
   'codec': [kw_dep],

@@ -1,5 +1,4 @@
 """Unclean elections take the best live replica, and keep what they truncate."""
-import shutil
 import signal
 from pathlib import Path
 
@@ -118,19 +117,7 @@ def test_a_named_replica_wins_and_the_others_keep_their_tails(new_cluster) -> No
     assert [stray["node_id"] for stray in strays] == [1, 3]
     assert stray_offsets(cluster.broker(1)) == stray_offsets(cluster.broker(3)) == list(range(100, 1100))
 
-    # A broker opens the stray log like any other.
-    third = cluster.broker(3)
-    admin("topic", "create", "saved", "-p", "1", "-r", "3")
-    wait_isr(third, "saved", [1, 2, 3])
-    cluster.stop()
-    for broker in cluster.brokers:
-        log = Path(broker.dir, "saved-0")
-        identity = (log / "partition.metadata").read_text()
-        shutil.rmtree(log)
-        shutil.copytree(Path(third.dir, strays[1]["name"]), log)
-        (log / "partition.metadata").write_text(identity)
-    cluster.start()
-    admin("health", "--wait")
+    admin("stray", "restore", strays[1]["name"], "--as", "saved", "--yes")
     wait_until("the saved records are readable", lambda: admin.read("saved") == RECORDS[100:], 60)
 
 

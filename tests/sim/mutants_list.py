@@ -5,7 +5,7 @@ import re
 SIM = "sim"
 
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 28)] + ["P30", "P31"]
+PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 32)]
             + [f"G{n}" for n in range(1, 13)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -286,6 +286,19 @@ mutant("hidden-end-stays-eligible", "P1", "a log whose end is corrupt may be ele
        "the other eligible replica must stay down for over 10 s")
 mutant("lead-with-incomplete-producers", "P12", "a leader appends a retry of a batch in its corrupt range", "node_repair",
        "producers rarely retry a batch below the recovery point")
+
+# ---- the trash
+mutant("restore-ignores-trash", "P28", "the replicas of a restored topic start empty")
+mutant("trash-erases-restored-log", "P28", "a log is erased when its topic leaves the trash, even by a restore")
+mutant("trash-forgets-log-start", "P28", "records that DeleteRecords removed return with a restore")
+mutant("trash-drops-offsets", "P28", "the offsets of a topic in the trash are deleted")
+mutant("restore-keeps-open-transaction", "P28", "a transaction that was open at the deletion stays open (rule 8.8)")
+mutant("restore-without-journal-fence", "P28", "journal entries of an earlier log with the same name are replayed into a restored log")
+mutant("restore-before-checkpoints", "P28", "a log leaves the trash before the checkpoints have its offsets", "log_trash",
+       "it needs a power loss between two file calls of a restore")
+mutant("trash-never-gives-way", "P29", "a full disk keeps its trash")
+mutant("repeat-hits-newer-topic", "P28", "a repeated admin request changes a topic that was created in between (rule 6.12)", "api_repeats",
+       "the simulator's clients wait for one admin request before they send the next")
 
 # ---- share groups
 mutant("share-acquires-locked", "S1", "a fetch acquires records that another consumer holds")

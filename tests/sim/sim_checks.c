@@ -25,14 +25,15 @@ static const char *const names[SIM_CHECK_MAX_] = {
     [SIM_CHECK_P8] = "P8",     [SIM_CHECK_P14] = "P14", [SIM_CHECK_P15] = "P15",
     [SIM_CHECK_P18] = "P18",   [SIM_CHECK_P19] = "P19", [SIM_CHECK_P20] = "P20",
     [SIM_CHECK_P16] = "P16",   [SIM_CHECK_P17] = "P17", [SIM_CHECK_RETENTION] = "retention",
-    [SIM_CHECK_P23] = "P23",   [SIM_CHECK_P24] = "P24", [SIM_CHECK_P30] = "P30",
-    [SIM_CHECK_P31] = "P31",   [SIM_CHECK_G9] = "G9",   [SIM_CHECK_T1] = "T1",
-    [SIM_CHECK_T2] = "T2",     [SIM_CHECK_T3] = "T3",   [SIM_CHECK_T4] = "T4",
-    [SIM_CHECK_T5] = "T5",     [SIM_CHECK_T6] = "T6",   [SIM_CHECK_T7] = "T7",
-    [SIM_CHECK_T8] = "T8",     [SIM_CHECK_T9] = "T9",   [SIM_CHECK_T10] = "T10",
-    [SIM_CHECK_T11] = "T11",   [SIM_CHECK_T12] = "T12", [SIM_CHECK_T13] = "T13",
-    [SIM_CHECK_S1] = "S1",     [SIM_CHECK_S2] = "S2",   [SIM_CHECK_S3] = "S3",
-    [SIM_CHECK_S4] = "S4",     [SIM_CHECK_S5] = "S5",   [SIM_CHECK_S6] = "S6",
+    [SIM_CHECK_P23] = "P23",   [SIM_CHECK_P24] = "P24", [SIM_CHECK_P28] = "P28",
+    [SIM_CHECK_P29] = "P29",   [SIM_CHECK_P30] = "P30", [SIM_CHECK_P31] = "P31",
+    [SIM_CHECK_G9] = "G9",     [SIM_CHECK_T1] = "T1",   [SIM_CHECK_T2] = "T2",
+    [SIM_CHECK_T3] = "T3",     [SIM_CHECK_T4] = "T4",   [SIM_CHECK_T5] = "T5",
+    [SIM_CHECK_T6] = "T6",     [SIM_CHECK_T7] = "T7",   [SIM_CHECK_T8] = "T8",
+    [SIM_CHECK_T9] = "T9",     [SIM_CHECK_T10] = "T10", [SIM_CHECK_T11] = "T11",
+    [SIM_CHECK_T12] = "T12",   [SIM_CHECK_T13] = "T13", [SIM_CHECK_S1] = "S1",
+    [SIM_CHECK_S2] = "S2",     [SIM_CHECK_S3] = "S3",   [SIM_CHECK_S4] = "S4",
+    [SIM_CHECK_S5] = "S5",     [SIM_CHECK_S6] = "S6",
 };
 
 const char *sim_check_name(enum sim_check_id id)

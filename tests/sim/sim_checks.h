@@ -106,6 +106,9 @@ enum sim_check_id {
     SIM_CHECK_P30, /* records take neither the reserve nor the margin of free space */
     SIM_CHECK_P31, /* full nodes join, and a deletion or retention restores writes within 10 s */
 
+    SIM_CHECK_P28, /* a restored topic has its committed records, configs and offsets */
+    SIM_CHECK_P29, /* the trash gives way to a full disk, and keeps nothing that has expired */
+
     SIM_CHECK_G9,  /* transactional offsets are visible from their commit on, and not before */
     SIM_CHECK_T1,  /* a transaction commits whole or not at all, and only if its producer asks */
     SIM_CHECK_T2,  /* read_committed delivers no aborted and no open record */

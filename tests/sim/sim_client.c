@@ -7,6 +7,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/unpack.h"
 #include "proto/kafka/messages.h"
 #include "proto/kafka/messages_table.h"
 
@@ -156,6 +157,12 @@ static void link_close(struct kb_conn *conn, void *user, enum kb_close_reason re
     link_lost(user);
 }
 
+/* Kvorum's own requests have protobuf bodies, and only version 0. */
+static bool is_private(int16_t api_key)
+{
+    return api_key >= KW_API_KVORUM_STATUS;
+}
+
 static void link_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 {
     struct link *l = user;
@@ -163,6 +170,12 @@ static void link_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     struct call *call = TAILQ_FIRST(&l->calls);
     if (call == NULL) {
         kb_conn_close(conn);
+        return;
+    }
+    if (is_private(call->api_key)) {
+        struct kb_view body = kb_view_of(frame->data + 4, frame->size - 4);
+        TAILQ_REMOVE(&l->calls, call, link);
+        call_end(c, call, &body);
         return;
     }
     struct kw_reader rd;
@@ -228,13 +241,21 @@ void sim_client_call(struct sim_client *c, int32_t broker, int16_t api_key, cons
     struct kb_chain chain = {0};
     struct kw_writer w;
     struct kw_request_header header = {.api_key = api_key,
-                                       .api_version = c->versions[api_key],
+                                       .api_version = is_private(api_key) ? 0
+                                                                          : c->versions[api_key],
                                        .correlation_id = ++c->correlation,
                                        .client_id = kw_str_of(c->options.client_id)};
     kw_writer_init(&w, &chain);
     kw_frame_begin(&w);
     kw_request_header_write(&w, &header);
-    message_of(api_key, KW_MESSAGE_REQUEST)->write(&w, header.api_version, request);
+    if (is_private(api_key)) {
+        struct kb_buf body = {0};
+        (void)kc_pack(&body, request);
+        kw_put_raw(&w, body.data, body.size);
+        kb_buf_release(&body);
+    } else {
+        message_of(api_key, KW_MESSAGE_REQUEST)->write(&w, header.api_version, request);
+    }
     kw_frame_end(&w);
     int r = kw_writer_finish(&w);
     KB_ASSERT(r == 0);

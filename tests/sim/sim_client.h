@@ -52,7 +52,8 @@ struct kb_env *sim_client_env(struct sim_client *c);
 typedef void sim_answer_fn(void *arg, const void *response);
 #define SIM_ANY_BROKER (-1)
 /* Send request (a kw_..._request struct of that API) to a broker. fn runs exactly once, later. With
- * fn NULL no answer is expected (acks=0). */
+ * fn NULL no answer is expected (acks=0). For one of Kvorum's own APIs, request is a protobuf
+ * message and the response a struct kb_view. */
 void sim_client_call(struct sim_client *c, int32_t broker, int16_t api_key, const void *request,
                      sim_answer_fn *fn, void *arg);
 /* How long requests sent from now on wait for their answer. */

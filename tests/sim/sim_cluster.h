@@ -69,6 +69,7 @@ void sim_cluster_kill(struct sim_cluster *c, uint32_t i, bool power);
 bool sim_cluster_stop(struct sim_cluster *c, uint32_t i);
 /* It has another directory from now on: empty, or an older copy of one. It must be down. */
 void sim_cluster_replace_disk(struct sim_cluster *c, uint32_t i, const struct sim_disk_copy *copy);
+bool sim_cluster_disk_was_replaced(const struct sim_cluster *c, uint32_t i);
 /* All have other addresses for each other from now on, by their configuration. All must be down. */
 void sim_cluster_move(struct sim_cluster *c);
 /* Its vote was damaged on the disk: it must not vote before a leader has brought it up (R15). It

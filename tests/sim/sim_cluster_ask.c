@@ -194,3 +194,8 @@ void sim_cluster_describe(struct sim_cluster *c, FILE *out)
             sim_probe_describe(m->node, out);
     }
 }
+
+bool sim_cluster_disk_was_replaced(const struct sim_cluster *c, uint32_t i)
+{
+    return c->members[i].replaced;
+}

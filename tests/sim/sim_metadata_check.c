@@ -22,8 +22,10 @@ struct partition {
     int32_t leader_epoch, partition_epoch;
     uint32_t replicas, isr, elr;
     uint32_t original; /* the replicas before a reassignment in progress, or 0 */
-    bool shared;       /* two were eligible once */
+    bool shared;       /* two were eligible once; since its topic was restored, if it was */
     bool unelected;    /* it has had no leader since a recovery of the quorum */
+    bool settling;     /* it was restored, and has not had a full ISR since */
+    struct sim_metadata_deletions deletions;
 };
 
 struct broker {
@@ -37,6 +39,7 @@ struct broker {
 struct topic {
     uint8_t id[16];
     uint64_t created, removed;
+    bool in_trash; /* then a later entry may have the same id */
 };
 
 struct sim_metadata_check {
@@ -98,7 +101,7 @@ static uint32_t bit_of(int32_t id)
 
 static struct topic *topic_of(const struct sim_metadata_check *c, const uint8_t id[16])
 {
-    for (size_t i = 0; i < c->topic_count; i++) {
+    for (size_t i = c->topic_count; i-- > 0;) {
         if (memcmp(c->topics[i].id, id, 16) == 0)
             return &c->topics[i];
     }
@@ -152,7 +155,8 @@ static void check_move(struct sim_metadata_check *c, const struct partition *fro
     /* From the ISR; from the ELR only when no member of that ISR is left. */
     bool legal = (from->isr & bit_of(to->leader)) != 0 ||
                  ((from->elr & bit_of(to->leader)) != 0 && (to->isr & from->isr) == 0) ||
-                 from->unelected || c->checks->unclean_asked;
+                 (from->deletions.count > 0 && (from->isr | from->elr) == 0) || from->unelected ||
+                 c->checks->unclean_asked;
     sim_check(c->checks, SIM_CHECK_R16, legal,
               "partition %d epoch %d: %d is elected out of ISR %x and ELR %x", to->index,
               to->leader_epoch, to->leader, from->isr, from->elr);
@@ -176,6 +180,25 @@ static void check_reassignment(struct sim_metadata_check *c, const struct partit
     sim_check(c->checks, SIM_CHECK_R16,
               (removed & (from->isr | from->elr)) == 0 || __builtin_popcount(to->isr) >= needed,
               "partition %d: removing replicas %x leaves ISR %x", to->index, removed, to->isr);
+}
+
+/* Rule 8.7: a restored partition starts without eligible replicas, in a new leader epoch. */
+static void follow_restore(struct sim_metadata_check *c, const struct partition *from,
+                           struct partition *to)
+{
+    to->deletions = from->deletions;
+    to->deletions.in_trash = false;
+    to->deletions.at_risk = from->deletions.at_risk && !to->shared;
+    to->settling = (from->settling || from->deletions.in_trash) && to->isr != to->replicas;
+    if (from->deletions.in_trash)
+        sim_check(c->checks, SIM_CHECK_R16,
+                  (to->isr | to->elr) == 0 && to->leader_epoch > from->leader_epoch,
+                  "partition %d is restored with ISR %x and ELR %x, in epoch %d after %d",
+                  to->index, to->isr, to->elr, to->leader_epoch, from->leader_epoch);
+    if (from->deletions.count > 0 && (from->isr | from->elr) == 0 && to->leader >= 0) {
+        to->deletions.elections++;
+        to->deletions.first_leader = to->leader;
+    }
 }
 
 static void take_partition(struct sim_metadata_check *c, const Kc__PartitionRecord *r)
@@ -205,7 +228,9 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
         struct partition *old = &c->partitions[i];
         if (old->index == p.index && memcmp(old->topic_id, p.topic_id, sizeof(p.topic_id)) == 0) {
             check_move(c, old, &p);
-            if (p.replicas != old->replicas || p.original != old->original)
+            follow_restore(c, old, &p);
+            if (!old->deletions.in_trash &&
+                (p.replicas != old->replicas || p.original != old->original))
                 check_reassignment(c, old, &p);
             /* Who is elected from outside the ISR did not join: no member lives (4.5, 4.6). */
             c->joined |= p.isr & ~old->isr & ~bit_of(p.leader);
@@ -325,9 +350,11 @@ struct sim_return_check *sim_metadata_check_returns(const struct sim_metadata_ch
 
 static void take_topic(struct sim_metadata_check *c, int64_t index, const Kc__TopicRecord *r)
 {
-    if (!sim_check(c->checks, SIM_CHECK_R16, r->topic_id.len == 16, "topic %s has no id",
-                   r->name) ||
-        !sim_check(c->checks, SIM_CHECK_R18, topic_of(c, r->topic_id.data) == NULL,
+    if (!sim_check(c->checks, SIM_CHECK_R16, r->topic_id.len == 16, "topic %s has no id", r->name))
+        return;
+    const struct topic *former = topic_of(c, r->topic_id.data);
+    if (!sim_check(c->checks, SIM_CHECK_R18,
+                   former == NULL || (former->in_trash && r->restored_epoch > 0),
                    "topic %s gets an id that another one had", r->name))
         return;
     kb_array_reserve(c->topics, c->topic_count, c->topic_capacity);
@@ -336,14 +363,49 @@ static void take_topic(struct sim_metadata_check *c, int64_t index, const Kc__To
     memcpy(t->id, r->topic_id.data, sizeof(t->id));
 }
 
+static void move_to_trash(struct sim_metadata_check *c, const struct topic *t)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        struct partition *p = &c->partitions[i];
+        if (memcmp(p->topic_id, t->id, sizeof(t->id)) != 0)
+            continue;
+        p->deletions.count++;
+        p->deletions.eligible = p->shared ? p->isr | p->elr : p->deletions.eligible;
+        p->deletions.in_trash = p->deletions.at_risk = true;
+        p->shared = false;
+    }
+}
+
 static void take_topic_remove(struct sim_metadata_check *c, int64_t index,
                               const Kc__TopicRemoveRecord *r)
 {
     struct topic *t = r->topic_id.len == 16 ? topic_of(c, r->topic_id.data) : NULL;
-    if (sim_check(c->checks, SIM_CHECK_R16, t != NULL && t->removed == 0,
-                  "a topic is removed that is not there") &&
-        t != NULL)
-        t->removed = (uint64_t)index;
+    if (!sim_check(c->checks, SIM_CHECK_R16,
+                   t != NULL && (t->removed == 0 || (t->in_trash && !r->has_expires_ms)),
+                   "a topic is removed that is not there") ||
+        t == NULL)
+        return;
+    sim_check(c->checks, SIM_CHECK_R19, !r->has_expires_ms || c->level >= 6,
+              "a topic goes to the trash at kvorum.version %d", c->level);
+    t->removed = t->removed != 0 ? t->removed : (uint64_t)index;
+    t->in_trash = r->has_expires_ms;
+    if (t->in_trash)
+        move_to_trash(c, t);
+    if (c->in_snapshot)
+        c->members = 0; /* a snapshot begins with the trash, whose ISRs are those at the deletion */
+}
+
+bool sim_metadata_check_deletions(const struct sim_metadata_check *c, const uint8_t topic_id[16],
+                                  int32_t partition, struct sim_metadata_deletions *ret)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct partition *p = &c->partitions[i];
+        if (p->index == partition && memcmp(p->topic_id, topic_id, sizeof(p->topic_id)) == 0) {
+            *ret = p->deletions;
+            return true;
+        }
+    }
+    return false;
 }
 
 static void take_producer_ids(struct sim_metadata_check *c, const Kc__ProducerIdsRecord *r)
@@ -367,8 +429,13 @@ bool sim_metadata_check_topic(const struct sim_metadata_check *c, const uint8_t 
 bool sim_metadata_check_has_topic(const struct sim_metadata_check *c, const uint8_t topic_id[16],
                                   uint64_t index)
 {
-    const struct topic *t = topic_of(c, topic_id);
-    return t != NULL && index >= t->created && (t->removed == 0 || index < t->removed);
+    for (size_t i = 0; i < c->topic_count; i++) {
+        const struct topic *t = &c->topics[i];
+        if (memcmp(t->id, topic_id, sizeof(t->id)) == 0 && index >= t->created &&
+            (t->removed == 0 || index < t->removed))
+            return true;
+    }
+    return false;
 }
 
 const uint8_t *sim_metadata_check_any_topic(const struct sim_metadata_check *c, uint64_t chance)
@@ -392,7 +459,8 @@ bool sim_metadata_check_whole(const struct sim_metadata_check *c, char text[96])
     for (size_t i = 0; i < c->count; i++) {
         const struct partition *p = &c->partitions[i];
         const struct topic *t = topic_of(c, p->topic_id);
-        if ((t != NULL && t->removed != 0) ||
+        /* A restore may come at any time after the faults; its workload waits for it itself. */
+        if ((t != NULL && t->removed != 0) || p->settling ||
             (p->leader >= 0 && p->isr == p->replicas && p->original == 0))
             continue;
         (void)snprintf(text, 96, "partition %d of topic %02x%02x: leader %d, ISR %x of %x",
@@ -601,7 +669,8 @@ void sim_metadata_check_snapshot(struct sim_metadata_check *c, struct kb_view sn
     kb_arena_release(&arena);
     for (size_t i = 0; i < c->count; i++) {
         const struct partition *p = &c->partitions[i];
-        sim_check(c->checks, SIM_CHECK_P27, p->leader < 0 && (p->isr | p->elr) == 0,
+        sim_check(c->checks, SIM_CHECK_P27,
+                  p->deletions.in_trash || (p->leader < 0 && (p->isr | p->elr) == 0),
                   "partition %d is recovered with leader %d, ISR %x and ELR %x", p->index,
                   p->leader, p->isr, p->elr);
     }

@@ -21,6 +21,19 @@ struct sim_metadata_partition {
 /* False: no record yet. */
 bool sim_metadata_check_find(const struct sim_metadata_check *c, const uint8_t topic_id[16],
                              int32_t partition, struct sim_metadata_partition *ret);
+/* A partition whose topic goes to the trash and returns. */
+struct sim_metadata_deletions {
+    uint32_t count;
+    uint32_t elections;   /* restores that have ended in an election */
+    int32_t first_leader; /* of the last of these */
+    uint32_t
+        eligible; /* the ISR and ELR at the last deletion before which it had two such replicas */
+    bool in_trash;
+    bool at_risk; /* it has not had two eligible replicas since the last deletion */
+};
+/* False: no record yet. */
+bool sim_metadata_check_deletions(const struct sim_metadata_check *c, const uint8_t topic_id[16],
+                                  int32_t partition, struct sim_metadata_deletions *ret);
 /* By the committed records up to this index the topic is there. */
 bool sim_metadata_check_has_topic(const struct sim_metadata_check *c, const uint8_t topic_id[16],
                                   uint64_t index);

@@ -11,6 +11,7 @@
 #include "tests/sim/sim_mover.h"
 #include "tests/sim/sim_security.h"
 #include "tests/sim/sim_share_run.h"
+#include "tests/sim/sim_trash.h"
 #include "tests/sim/sim_txn_run.h"
 #include "tests/sim/sim_unclean.h"
 
@@ -31,6 +32,7 @@ struct sim_workloads {
     struct sim_admin *admin;
     struct sim_security *security;
     struct sim_mixed *mixed;
+    struct sim_trash *trash;
     struct sim_txns *txns;
     struct sim_shares *shares;
     struct sim_mover *mover;
@@ -196,6 +198,14 @@ static bool shares_step(struct sim_workloads *w, enum sim_phase phase)
     return true;
 }
 
+static bool trash_step(struct sim_workloads *w, enum sim_phase phase)
+{
+    if (phase != SIM_PHASE_END)
+        return sim_trash_step(w->trash, phase);
+    w->trash = sim_trash_free(w->trash);
+    return true;
+}
+
 static bool life_step(struct sim_workloads *w, enum sim_phase phase)
 {
     if (phase == SIM_PHASE_IS_PREPARED)
@@ -244,12 +254,13 @@ bool sim_workloads_step(struct sim_workloads *w, enum sim_phase phase)
 {
     typedef bool step_fn(struct sim_workloads *, enum sim_phase);
     /* The order decides what a seed does, so the regression seeds depend on both lists. */
-    static step_fn *const usual[] = {
-        membership_step, groups_step,    admin_step, security_step, mixed_step,
-        txns_step,       shares_step,    life_step,  mover_step,    corrupt_step,
-        unclean_step,    full_disk_step, NULL};
-    static step_fn *const preparing[] = {groups_step, life_step,    txns_step,    shares_step,
-                                         mixed_step,  corrupt_step, unclean_step, NULL};
+    static step_fn *const usual[] = {membership_step, groups_step,  admin_step,   security_step,
+                                     mixed_step,      txns_step,    shares_step,  life_step,
+                                     mover_step,      corrupt_step, unclean_step, trash_step,
+                                     full_disk_step,  NULL};
+    static step_fn *const preparing[] = {groups_step,  life_step,  txns_step,
+                                         shares_step,  mixed_step, corrupt_step,
+                                         unclean_step, trash_step, NULL};
     for (step_fn *const *step = phase == SIM_PHASE_IS_PREPARED ? preparing : usual; *step != NULL;
          step++) {
         if (!(*step)(w, phase))
@@ -288,6 +299,7 @@ void sim_workloads_configure(const struct sim_workloads *w, struct node_config *
 {
     sim_mixed_configure(config);
     sim_full_disk_configure(w->full_disk, config);
+    sim_trash_configure(w->seed, config);
     if (sim_shares_wanted(w->seed))
         sim_shares_configure(config);
     if (has_security(w) && config->kvorum_version_max != META_KVORUM_V1)
@@ -311,6 +323,7 @@ void sim_workloads_begin(struct sim_workloads *w, const struct sim_workloads_opt
     if (sim_shares_wanted(w->seed))
         w->shares = sim_shares_new(o->world, o->cluster, o->checks, &o->client);
     w->mixed = sim_mixed_new(o->world, &o->client, o->checks, !o->upgrades);
+    w->trash = sim_trash_new(w->seed, o);
     sim_life_begin(o->life, o->world, o->cluster, &o->client);
     if (sim_corrupt_wanted(w->seed))
         w->corrupt = sim_corrupt_new(o);

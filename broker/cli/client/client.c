@@ -115,11 +115,14 @@ static struct wire_peer *any_peer(struct cli_client *c)
 static int choose_version(struct cli_request *r)
 {
     const struct kw_api *api = kw_api_find(r->api_key);
-    bool capped = r->version_cap != 0 && r->version_cap < api->version_max;
     if (r->peer_ == NULL)
         return -ENOTCONN;
     if (!r->peer_->ready)
         return r->peer_->result;
+    r->version = 0;
+    if (api == NULL)
+        return 0; /* a private API, which ApiVersions does not list */
+    bool capped = r->version_cap != 0 && r->version_cap < api->version_max;
     r->version = wire_peer_version(r->peer_, r->api_key, api->version_min,
                                    capped ? r->version_cap : api->version_max);
     return r->version < 0 ? -EPROTONOSUPPORT : 0;

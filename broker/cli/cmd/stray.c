@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/trash.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/cluster.h"
 
@@ -67,8 +68,8 @@ static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct
     return NULL;
 }
 
-/* An operand is the whole name, TOPIC-PARTITION.ID-stray, or its topic. */
-static bool matches(const char *name, const char *operand)
+/* The name is TOPIC-PARTITION.ID-stray. */
+bool cli_stray_matches(const char *name, const char *operand)
 {
     const char *dot = strrchr(name, '.');
     const char *dash = dot != NULL ? memrchr(name, '-', (size_t)(dot - name)) : NULL;
@@ -84,7 +85,7 @@ static void list_node(struct strays *s, const struct cli_node *n)
     for (size_t i = 0; response != NULL && i < response->n_logs; i++) {
         bool selected = s->args->operands_count == 0;
         for (size_t k = 0; k < s->args->operands_count; k++) {
-            if (matches(response->logs[i]->name, s->args->operands[k]))
+            if (cli_stray_matches(response->logs[i]->name, s->args->operands[k]))
                 selected = s->matched[k] = true;
         }
         if (!selected)

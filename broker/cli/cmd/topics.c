@@ -4,10 +4,11 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
+#include "broker/cli/cmd/trash.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/scale/scale.h"
 
-enum { CREATE_CAP = 6, DELETE_BY_NAME_CAP = 5 };
+enum { CREATE_CAP = 6, DELETE_BY_ID = 6 };
 
 /* What a command did to several topics: a table of them, or JSON. */
 struct outcome {
@@ -313,69 +314,154 @@ static int check_names(const struct cli_client *c)
     return r;
 }
 
-static int ask_delete(const struct cli_client *c)
+/* The topics as they were before the question. Their ids keep a request that is sent again, or
+ * late, away from a new topic of the same name. */
+struct doomed {
+    struct kw_delete_topics_request_topic topics[CLI_OPERANDS_MAX];
+    struct kw_str names[CLI_OPERANDS_MAX];
+    size_t count;
+    bool have_ids;
+};
+
+static void find_doomed(const struct cli_client *c, struct doomed *d)
 {
-    struct kb_buf text = {0};
-    const struct cli_args *args = c->args;
-    kb_buf_append_str(&text, "This deletes ");
-    for (size_t i = 0; i < args->operands_count; i++) {
-        const struct kw_metadata_response_topic *t = cli_client_topic(c,
-                                                                      kw_str_of(args->operands[i]));
-        kb_buf_printf(&text, "%s\"%s\" (%d partitions)", i > 0 ? ", " : "", args->operands[i],
-                      t != NULL ? t->partitions_count : 0);
+    *d = (struct doomed){.have_ids = true};
+    for (size_t i = 0; i < c->args->operands_count; i++) {
+        struct kw_str name = kw_str_of(c->args->operands[i]);
+        const struct kw_metadata_response_topic *t = cli_client_topic(c, name);
+        if (t == NULL)
+            continue;
+        d->have_ids = d->have_ids && !kb_uuid_is_zero(&t->topic_id);
+        d->topics[d->count] = (struct kw_delete_topics_request_topic){.topic_id = t->topic_id};
+        d->names[d->count++] = name;
     }
-    kb_buf_append_str(&text, " with all records.");
-    kb_buf_append(&text, "", 1);
-    int r = cli_confirm(args, (const char *)text.data);
-    kb_buf_release(&text);
-    return r;
 }
 
-static int delete_topics(struct cli_client *c, struct kb_arena *arena)
+/* NULL: the topic did not exist. */
+static const struct kw_delete_topics_response_topic *
+response_for(const struct doomed *d, const struct cli_request *r, struct kw_str name)
+{
+    const struct kw_delete_topics_response *got = r->response;
+    for (size_t i = 0; i < d->count; i++) {
+        for (int32_t k = 0; kw_str_equal(d->names[i], name) && k < got->responses_count; k++) {
+            const struct kw_delete_topics_response_topic *t = &got->responses[k];
+            if (r->version >= DELETE_BY_ID ? kb_uuid_equal(&t->topic_id, &d->topics[i].topic_id)
+                                           : kw_str_equal(t->name, name))
+                return t;
+        }
+    }
+    return NULL;
+}
+
+static void tell_delete(struct outcome *o, const struct doomed *d, const struct cli_request *r,
+                        const char *operand)
+{
+    struct kw_str name = kw_str_of(operand);
+    const struct kw_delete_topics_response_topic *t = response_for(d, r, name);
+    int16_t error = t != NULL ? t->error_code : (int16_t)KW_UNKNOWN_TOPIC_OR_PARTITION;
+    bool gone = error == KW_UNKNOWN_TOPIC_OR_PARTITION || error == KW_UNKNOWN_TOPIC_ID;
+    char what[320];
+    if (error == KW_NONE || (gone && t != NULL && r->tries > 1)) {
+        outcome_add(o, name, "deleted", KW_NONE, NULL);
+    } else if (gone && o->args->if_exists) {
+        outcome_add(o, name, "absent", KW_NONE, NULL);
+    } else {
+        (void)snprintf(what, sizeof(what), "cannot delete \"%s\"", operand);
+        (void)cli_kafka_fail(what, error, t != NULL ? t->error_message : kw_str_null());
+        outcome_add(o, name, "failed", error, NULL);
+    }
+}
+
+static int delete_topics(struct cli_client *c, struct kb_arena *arena, struct doomed *d)
 {
     struct kw_delete_topics_request request;
-    struct cli_request r = {
-        .api_key = KW_API_DELETE_TOPICS, .version_cap = DELETE_BY_NAME_CAP, .request = &request};
-    const struct cli_args *args = c->args;
+    struct cli_request r = {.node_id = CLI_ANY_NODE,
+                            .api_key = KW_API_DELETE_TOPICS,
+                            .version_cap = d->have_ids ? DELETE_BY_ID : DELETE_BY_ID - 1,
+                            .request = &request};
     struct outcome o;
-    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms; /* the question took its time */
     kw_delete_topics_request_init(&request);
+    cli_client_prepare(c, &r, 1);
+    if (r.version >= DELETE_BY_ID) {
+        request.topics = d->topics;
+        request.topics_count = (int32_t)d->count;
+    } else {
+        r.version_cap = DELETE_BY_ID - 1;
+        request.topic_names = d->names;
+        request.topic_names_count = (int32_t)d->count;
+    }
     request.timeout_ms = cli_server_timeout_ms(c);
-    request.topic_names = kb_arena_new_array(arena, struct kw_str, args->operands_count);
-    for (size_t i = 0; i < args->operands_count; i++)
-        request.topic_names[request.topic_names_count++] = kw_str_of(args->operands[i]);
-    int result = cli_admin(c, arena, "cannot delete topics", &r);
+    int result = d->count > 0 ? cli_admin(c, arena, "cannot delete topics", &r) : CLI_OK;
     if (result != CLI_OK)
         return result;
-    const struct kw_delete_topics_response *got = r.response;
-    outcome_init(&o, args);
-    for (int32_t i = 0; i < got->responses_count; i++) {
-        const struct kw_delete_topics_response_topic *t = &got->responses[i];
-        bool gone = t->error_code == KW_UNKNOWN_TOPIC_OR_PARTITION;
-        char what[320];
-        if (t->error_code == KW_NONE || (gone && r.tries > 1)) {
-            outcome_add(&o, t->name, "deleted", KW_NONE, NULL);
-        } else if (gone && args->if_exists) {
-            outcome_add(&o, t->name, "absent", KW_NONE, NULL);
-        } else {
-            (void)snprintf(what, sizeof(what), "cannot delete \"%.*s\"", CLI_STR(t->name));
-            (void)cli_kafka_fail(what, t->error_code, t->error_message);
-            outcome_add(&o, t->name, "failed", t->error_code, NULL);
-        }
+    outcome_init(&o, c->args);
+    for (size_t i = 0; i < c->args->operands_count; i++)
+        tell_delete(&o, d, &r, c->args->operands[i]);
+    return outcome_print(&o);
+}
+
+static int purge_topics(struct cli_client *c, struct kb_arena *arena, struct doomed *d)
+{
+    ProtobufCBinaryData ids[CLI_OPERANDS_MAX];
+    Kvorum__TrashPurge purge = KVORUM__TRASH_PURGE__INIT;
+    Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
+    struct outcome o;
+    for (size_t i = 0; i < d->count; i++)
+        ids[i] = (ProtobufCBinaryData){sizeof(struct kb_uuid), d->topics[i].topic_id.bytes};
+    purge.n_topic_ids = d->count;
+    purge.topic_ids = ids;
+    purge.has_live = purge.live = 1;
+    request.kind_case = KVORUM__TRASH_REQUEST__KIND_PURGE;
+    request.purge = &purge;
+    int result = cli_trash_call(c, arena, "cannot delete topics", CLI_ANY_NODE, &request, NULL);
+    if (result != CLI_OK)
+        return result;
+    outcome_init(&o, c->args);
+    for (size_t i = 0, k = 0; i < c->args->operands_count; i++) {
+        bool existed = k < d->count && kw_str_is(d->names[k], c->args->operands[i]);
+        outcome_add(&o, kw_str_of(c->args->operands[i]), existed ? "deleted" : "absent", KW_NONE,
+                    NULL);
+        k += existed;
     }
     return outcome_print(&o);
 }
 
+/* With --yes nobody reads the plan, which takes several requests. */
+static int plan_and_ask(struct cli_client *c, struct kb_arena *arena)
+{
+    const struct cli_args *args = c->args;
+    json_t *plan = NULL;
+    int r = CLI_OK;
+    if (args->yes && !args->dry_run)
+        return CLI_OK;
+    char *text = cli_topic_rm_plan(c, arena, &plan);
+    if (!args->dry_run)
+        r = cli_confirm(args, text);
+    else if (args->json)
+        cli_json_print(args, json_pack("{s:O}", "plan", plan));
+    else
+        (void)fprintf(args->out, "%s\n", text);
+    json_decref(plan);
+    (void)kb_free(text);
+    return r;
+}
+
 static int rm(struct cli_client *c, struct kb_arena *arena)
 {
+    struct doomed d;
     int r = cli_refresh_for(c, "cannot delete", c->args->operands, c->args->operands_count);
     if (r == CLI_OK)
         r = check_names(c);
-    if (r == CLI_OK)
-        r = ask_delete(c);
-    if (r == CLI_OK)
-        r = delete_topics(c, arena);
-    return r;
+    if (r != CLI_OK)
+        return r;
+    find_doomed(c, &d);
+    r = plan_and_ask(c, arena);
+    if (r != CLI_OK || c->args->dry_run)
+        return r;
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the question took its time */
+    if (c->args->purge && cli_trash_is_supported(c, arena))
+        return purge_topics(c, arena, &d);
+    return delete_topics(c, arena, &d);
 }
 
 int cli_topic_rm(const struct cli_args *args)

@@ -161,6 +161,25 @@ static void warn_of_strays(const Kvorum__StatusResponse *s, json_t *list)
     cli_sentence_add(list, &text);
 }
 
+static void warn_of_trash(const struct cli_cluster *c, json_t *list)
+{
+    struct kb_buf text = {0};
+    uint64_t logs = 0;
+    uint64_t bytes = 0;
+    char size[16];
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        logs += c->nodes[i].status != NULL ? c->nodes[i].status->trash_logs : 0;
+        bytes += c->nodes[i].status != NULL ? c->nodes[i].status->trash_bytes : 0;
+    }
+    cli_bytes_text(bytes, size);
+    if (logs > 0)
+        kb_buf_printf(&text,
+                      "the trash holds deleted topics (%s on all brokers), which DISK does not "
+                      "count. See: kvorum trash ls",
+                      size);
+    cli_sentence_add(list, &text);
+}
+
 static void warn_of_listener(int32_t node_id, const Kvorum__StatusListener *l, json_t *list)
 {
     struct kb_buf text = {0};
@@ -347,6 +366,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
         for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)
             warn_of_listener(c->nodes[i].id, c->nodes[i].status->listeners[k], list);
     }
+    warn_of_trash(c, list);
     drop_repeated_logins(c, list);
     return list;
 }

@@ -38,6 +38,8 @@ enum cli_option {
     CLI_OPT_CONFIG,
     CLI_OPT_IF_NOT_EXISTS,
     CLI_OPT_IF_EXISTS,
+    CLI_OPT_PURGE,
+    CLI_OPT_AS,
     CLI_OPT_INTERNAL,
     CLI_OPT_UNDER_REPLICATED,
     CLI_OPT_UNAVAILABLE,
@@ -127,6 +129,8 @@ struct cli_args {
     int64_t replication; /* -1 = the broker's default */
     bool if_not_exists;
     bool if_exists;
+    bool purge;
+    const char *as;
     bool internal;
     bool under_replicated;
     bool unavailable;

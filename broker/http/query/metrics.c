@@ -154,6 +154,9 @@ static void print_conditions(FILE *out, const Kvorum__StatusResponse *s)
     gauge(out, "kvorum_corrupt_logs", "Local replicas that are corrupt up to their end.", corrupt);
     gauge(out, "kvorum_cordoned", "1 if this broker gets no new replicas.", cordoned);
     gauge(out, "kvorum_node_problems", "Conditions of this node that need an operator.", problems);
+    gauge(out, "kvorum_trash_logs", "Logs of deleted topics.", s->trash_logs);
+    gauge(out, "kvorum_trash_bytes", "Size of the logs of deleted topics.",
+          (int64_t)s->trash_bytes);
     if (!s->has_stray_logs)
         return;
     gauge(out, "kvorum_stray_logs", "Logs that were renamed as stray.", s->stray_logs);

@@ -51,6 +51,7 @@ static const struct binding bindings[] = {
     {BIND("min.insync.replicas", min_insync_replicas), .zero_if_unset = true},
     {BIND("auto.create.topics.enable", auto_create_topics)},
     {BIND("delete.topic.enable", delete_topic_enable)},
+    {BIND("kvorum.trash.retention.ms", trash_retention_ms)},
     {BIND("auto.leader.rebalance.enable", auto_leader_rebalance)},
     {BIND("leader.imbalance.check.interval.seconds", leader_rebalance_delay_s)},
     {BIND("offsets.topic.num.partitions", offsets_topic_partitions)},

@@ -165,6 +165,7 @@ struct node_config {
     int32_t min_insync_replicas;        /* 0 = by replica count, replication rule 3.2 */
     bool auto_create_topics;
     bool delete_topic_enable;
+    uint64_t trash_retention_ms;
     bool auto_leader_rebalance;
     uint64_t leader_rebalance_delay_s;
     int32_t offsets_topic_partitions;

@@ -8,6 +8,7 @@ struct scan_job {
     struct node *node;
     const char *root; /* the configuration's, which never changes */
     struct log_strays removals;
+    struct log_strays inspections;
     struct log_strays found;
     struct kb_fs_volume volume;
 };
@@ -33,6 +34,7 @@ static struct scan_job *scan_free(struct scan_job *j)
     if (j == NULL)
         return NULL;
     log_strays_release(&j->removals);
+    log_strays_release(&j->inspections);
     log_strays_release(&j->found);
     (void)kb_free(j->volume.path);
     return kb_free(j);
@@ -50,6 +52,10 @@ static int scan_run(struct kb_job *job, struct kb_fs *fs)
             kb_log_warn("dir", "event=stray_not_removed log=%s error=%s", s->name,
                         kb_err_name(s->error));
     }
+    for (size_t i = 0; i < j->inspections.count; i++) {
+        struct log_stray *s = &j->inspections.items[i];
+        s->has_facts = log_stray_inspect(fs, j->root, s->name, &s->facts) == 0;
+    }
     int r = log_strays_list(fs, j->root, &j->found);
     return r < 0 ? r : kb_fs_volume(fs, j->root, &j->volume);
 }
@@ -63,6 +69,10 @@ static void publish(struct node_storage_report *report, struct scan_job *j)
         const struct log_stray *tried = log_strays_find(&j->removals, s->name);
         if (before == NULL)
             continue;
+        const struct log_stray *inspected = log_strays_find(&j->inspections, s->name);
+        s->has_facts = (inspected != NULL ? inspected : before)->has_facts;
+        s->facts = (inspected != NULL ? inspected : before)->facts;
+        s->inspect = before->inspect;
         s->remove = before->remove;
         s->error = tried != NULL ? tried->error : before->error;
     }
@@ -100,7 +110,9 @@ static void scan_start(struct node *n)
     for (size_t i = 0; i < known->count; i++) {
         if (known->items[i].remove)
             (void)log_strays_add(&j->removals, known->items[i].name);
-        known->items[i].remove = false;
+        if (known->items[i].inspect)
+            (void)log_strays_add(&j->inspections, known->items[i].name);
+        known->items[i].remove = known->items[i].inspect = false;
     }
     n->storage->running = j;
     n->storage->started_ms = node_now(n);
@@ -133,6 +145,13 @@ void node_storage_mark_for_removal(struct node *n, const char *name)
     struct log_stray *stray = log_strays_find(&storage_of(n)->report.strays, name);
     if (stray != NULL)
         stray->remove = true;
+}
+
+void node_storage_mark_for_inspection(struct node *n, const char *name)
+{
+    struct log_stray *stray = log_strays_find(&storage_of(n)->report.strays, name);
+    if (stray != NULL)
+        stray->inspect = true;
 }
 
 void node_storage_free(struct node *n)

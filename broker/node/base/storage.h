@@ -23,6 +23,8 @@ uint64_t node_storage_scan(struct node *n);
 void node_storage_refresh(struct node *n, uint64_t max_age_ms);
 /* The next scan first removes this stray log. A name that is not in the report is ignored. */
 void node_storage_mark_for_removal(struct node *n, const char *name);
+/* The next scan reads the facts of this stray log. Likewise. */
+void node_storage_mark_for_inspection(struct node *n, const char *name);
 /* Only when the environment delivers no more events. */
 void node_storage_free(struct node *n);
 

@@ -8,6 +8,7 @@
 #include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/trash.h"
 
 enum { COMMAND_ARENA_BYTES = 16 << 20 };
 
@@ -256,6 +257,15 @@ static void create_initial_users(struct node *n)
         (void)node_controller_submit(n, &result, NULL, NULL); /* else in the next tick */
 }
 
+static void expire_trash(struct node *n)
+{
+    struct meta_result result = {0};
+    if (n->control != NULL)
+        meta_controller_expire_trash(n->control->c, node_due_ms(n), &result);
+    if (result.records.count > 0)
+        (void)node_controller_submit(n, &result, NULL, NULL); /* else in the next tick */
+}
+
 void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 {
     if (n->control != NULL)
@@ -267,6 +277,7 @@ void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     if (meta_controller_deadline(n->control->c) <= now_ms)
         run_ticks(n);
     create_initial_users(n);
+    expire_trash(n);
 }
 
 void node_controller_link(struct node *n, struct node_peer *p)

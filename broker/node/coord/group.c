@@ -5,6 +5,7 @@
 #include "broker/node/coord/private.h"
 #include "coordinator/metadata/config_keys.h"
 #include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/trash.h"
 
 enum {
     DELETED_AT_ONCE = 8, /* topics whose offsets are deleted in the same event */
@@ -36,6 +37,19 @@ static bool find_topic(void *arg, struct kw_str *name, struct kb_uuid *id, int32
     *id = t->id;
     *ret_partitions = (int32_t)t->partitions_count;
     return true;
+}
+
+static enum group_topic_past topic_past(void *arg, const struct kb_uuid *id,
+                                        struct kw_str *ret_name)
+{
+    const struct node *n = arg;
+    const struct meta_topic *t = meta_image_topic_by_id(n->image, id);
+    if (t == NULL)
+        return meta_trash_find(n->image, id) != NULL ? GROUP_TOPIC_IN_TRASH : GROUP_TOPIC_ORDINARY;
+    if (t->restored_epoch == 0)
+        return GROUP_TOPIC_ORDINARY;
+    *ret_name = kw_str_of(t->name);
+    return GROUP_TOPIC_RESTORED;
 }
 
 static struct kw_str topic_at(void *arg, size_t index)
@@ -82,6 +96,7 @@ static void *create(struct node *n, void *shared)
     o.seed = kb_env_random_u64(n->env);
     o.topic = find_topic;
     o.topic_at = topic_at;
+    o.topic_past = topic_past;
     o.config = find_config;
     o.topic_arg = n;
     o.first_connection = node_clients_accepted(n) + 1;
@@ -128,13 +143,23 @@ static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
     group_shard_tick(machine, now, fx);
 }
 
+static bool moves_offsets(const struct node *n, const struct meta_delta_topic *t)
+{
+    const struct meta_topic *created = (t->changes & META_TOPIC_CREATED) != 0
+                                           ? meta_image_topic_by_id(n->image, &t->id)
+                                           : NULL;
+    return (t->changes & META_TOPIC_REMOVED) != 0 ||
+           (created != NULL && created->restored_epoch > 0);
+}
+
 /* Many topics at once, or a shard that cannot append now, leave it to a pass over all offsets. */
-static void delete_offsets(struct coord_shard *s, const struct meta_delta *delta, size_t removed)
+static void delete_offsets(const struct node *n, struct coord_shard *s,
+                           const struct meta_delta *delta, size_t removed)
 {
     for (size_t i = 0; i < delta->topics_count && coord_machine(s) != NULL; i++) {
         const struct meta_delta_topic *t = &delta->topics[i];
         struct coord_effects fx;
-        if ((t->changes & META_TOPIC_REMOVED) == 0)
+        if (!moves_offsets(n, t))
             continue;
         bool later = removed > DELETED_AT_ONCE || !coord_is_writable(s);
         coord_effects_init(&fx);
@@ -153,13 +178,13 @@ static void metadata_changed(struct node *n, const struct meta_delta *delta)
     struct coord_shard *s = NULL;
     size_t removed = 0;
     for (size_t i = 0; i < delta->topics_count; i++)
-        removed += (delta->topics[i].changes & META_TOPIC_REMOVED) != 0;
+        removed += moves_offsets(n, &delta->topics[i]);
     bool changed = delta->all || removed > 0;
     for (size_t i = 0; i < delta->partitions_count && !changed; i++)
         changed = delta->partitions[i].created;
     while (changed && (s = coord_next(n, &coord_groups, s)) != NULL) {
         group_shard_metadata_changed(coord_machine(s));
-        delete_offsets(s, delta, removed);
+        delete_offsets(n, s, delta, removed);
     }
 }
 

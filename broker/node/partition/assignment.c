@@ -2,6 +2,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
+#include "broker/node/partition/trash.h"
 #include "proto/base/mutant.h"
 
 /* For a log found at the start: did a reassignment remove it while this broker was down, and do
@@ -13,8 +14,16 @@ static bool has_moved_away(const struct node_partition *p)
            p->reported_epoch >= m->last_unclean_epoch && m->isr_count + m->elr_count > 0;
 }
 
+/* A topic that was restored under another name gets its log back by way of the trash. */
+static bool must_leave(struct node_partition *p)
+{
+    return !node_image_assigns(p->node, &p->topic_id, p->index) || node_trash_wants(p);
+}
+
 static void remove_replica(struct node_partition *p)
 {
+    if (!p->leaving && node_image_assigns(p->node, &p->topic_id, p->index))
+        p->node->replicas->refresh_soon = true; /* to make its successor */
     node_partition_refresh(p); /* ends its role, so that late events find an idle replica */
     if (KB_MUTANT("moved-log-stays") &&
         meta_image_topic_by_id(p->node->image, &p->topic_id) != NULL)
@@ -27,7 +36,7 @@ static void remove_replica(struct node_partition *p)
 void node_partition_settle(struct node_partition *p)
 {
     struct node *n = p->node;
-    if (n->broker_epoch != 0 && !node_image_assigns(n, &p->topic_id, p->index))
+    if (n->broker_epoch != 0 && must_leave(p))
         remove_replica(p);
     else
         node_partition_refresh(p);
@@ -40,7 +49,7 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
     struct node_partition *p = node_partition_find(n, topic_id, index);
     if (p == NULL) {
         if (log_dir_log_find(n->dir, topic, index) != NULL ||
-            log_dir_is_leaving(n->dir, topic, index)) {
+            log_dir_is_leaving(n->dir, topic, index) || node_trash_is_busy(n, topic_id, index)) {
             /* The log of a deleted topic or of an earlier assignment must leave first. */
             uint64_t at = meta_replica_since(meta_image_partition(n->image, topic_id, index),
                                              n->config.node_id);
@@ -78,7 +87,7 @@ void node_partitions_refresh_all(struct node *n)
     n->replicas->path_taken = 0;
     HASH_ITER(hh, n->replicas->partitions, p, next)
     {
-        if (!node_image_assigns(n, &p->topic_id, p->index))
+        if (must_leave(p))
             remove_replica(p);
     }
     node_image_each_assigned(n, assign_one, &walk);

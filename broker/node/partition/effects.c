@@ -3,6 +3,7 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/repair.h"
+#include "broker/node/partition/trash.h"
 #include "broker/node/partition/truncation.h"
 
 /* Effects that came up while others were being carried out. */
@@ -106,6 +107,8 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         node_propose(p);
     if (flags & REP_FX_REPORT)
         node_report(p, fx->report);
+    if (flags & REP_FX_ASSIGN_EPOCH)
+        node_restore_abort_txns(p);
 }
 
 /* Carrying out may bring up new effects (an answer that appends): those wait until the present set
@@ -171,6 +174,7 @@ static void on_durable(struct log *log, void *user, uint32_t generation, int64_t
 static void on_space(struct log *log, void *user)
 {
     (void)log;
+    node_restore_abort_txns(user);
     node_produce_retry(user);
     node_fetcher_space(user);
 }
@@ -210,6 +214,8 @@ static void watch_unstable(struct node *n, uint64_t now_ms)
          p = node_partition_next(p)) {
         bool leads = p->state == NODE_PARTITION_OPEN && p->leading;
         int64_t offset = leads ? log_producers_first_unstable(log_producers(p->log)) : -1;
+        if (offset >= 0)
+            node_restore_abort_txns(p); /* if an earlier attempt failed */
         if (offset != p->unstable_offset)
             p->unstable_since_ms = now_ms;
         p->unstable_offset = offset;
@@ -267,6 +273,7 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
         partition_tick(p, now_ms);
     }
     watch_unstable(n, now_ms);
+    node_trash_tick(n, now_ms);
     node_retention_tick(n, now_ms);
     node_scrub_tick(n, now_ms);
     node_repair_tick(n, now_ms);

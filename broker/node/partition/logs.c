@@ -1,8 +1,10 @@
 /* Creates and removes the logs of local replicas, a bounded number at a time. */
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/trash.h"
 #include "broker/node/partition/truncation.h"
 #include "broker/node/quorum/quorum.h"
+#include "replication/log/dir/trash.h"
 
 enum {
     CREATIONS_RUNNING_MAX = 256, /* they share their syncs */
@@ -155,6 +157,25 @@ static void on_marks_written(void *arg, int result)
         create_now(p);
 }
 
+void node_partition_restored(struct node_partition *p, int result)
+{
+    struct node *n = p->node;
+    if (p->state != NODE_PARTITION_CREATING)
+        return; /* the broker stops */
+    if (result < 0)
+        log_dir_log_renew(n->dir, p->dir_log);
+    if (result == -KB_ENOENT) {
+        create_now(p);
+    } else if (result < 0) {
+        on_created(NULL, p, result, NULL);
+    } else {
+        n->replicas->partitions_creating--;
+        node_partition_try_again(p);
+        line_done(n, &n->replicas->creations_running);
+        node_creations_record(n);
+    }
+}
+
 void node_partition_create(struct node_partition *p, int64_t first_offset)
 {
     struct node *n = p->node;
@@ -236,9 +257,39 @@ static void on_stray_aside(void *arg, int result)
     on_gone(n, result);
 }
 
+/* The trash gives way to a full disk, unless the topic has been restored meanwhile. */
+static bool may_skip_trash(const struct node_partition *p)
+{
+    return meta_image_topic_by_id(p->node->image, &p->topic_id) == NULL;
+}
+
+static void skip_trash(struct node_partition *p)
+{
+    kb_log_warn("dir", "event=trash_skipped tp=%s-%d reason=\"the disk is full\"", p->topic,
+                p->index);
+    p->to_trash = false;
+}
+
+static void leave_closed(struct node_partition *p);
+
+static void on_in_trash(void *arg, int result)
+{
+    struct node_partition *p = arg;
+    if (result != -KB_ENOSPC || !may_skip_trash(p)) {
+        on_stray_aside(p, result);
+        return;
+    }
+    skip_trash(p);
+    leave_closed(p);
+}
+
 static void leave_closed(struct node_partition *p)
 {
     struct node *n = p->node;
+    if (p->to_trash) {
+        log_trash_put(n->dir, p->dir_log, &p->topic_id, on_in_trash, p);
+        return;
+    }
     if (p->set_aside) {
         log_dir_set_aside(n->dir, p->dir_log, on_stray_aside, p);
         return;
@@ -250,12 +301,18 @@ static void leave_closed(struct node_partition *p)
 static void on_closed_to_leave(struct log *log, void *user, int result)
 {
     struct node_partition *p = user;
-    disk_result(p->node, result);
+    struct node *n = p->node;
+    disk_result(n, result);
+    if (result == 0 && (p->to_trash || p->set_aside))
+        log_dir_mark_set(n->dir, p->dir_log, LOG_DIR_DURABLE, log_end_offset(log));
     p->log = log_free(log);
-    leave_closed(p);
+    if (result == -KB_EIO && p->to_trash) /* the next start replays the journal into it first */
+        line_done(n, &n->replicas->removals_running);
+    else
+        leave_closed(p);
 }
 
-/* Stop serving, then delete the log or rename it as stray (8.5). */
+/* Stop serving, then move the log to the trash (8.6), rename it as stray (8.5) or delete it. */
 void node_partition_leave(struct node_partition *p, bool set_aside)
 {
     struct node *n = p->node;
@@ -265,10 +322,12 @@ void node_partition_leave(struct node_partition *p, bool set_aside)
     if (p->state == NODE_PARTITION_CLOSING || p->state == NODE_PARTITION_OPENING ||
         p->state == NODE_PARTITION_CREATING)
         return; /* asked again when it is open */
-    kb_log_info("partition", "event=leave tp=%s-%d set_aside=%d", p->topic, p->index,
-                (int)set_aside);
+    bool wanted = node_trash_wants(p);
+    p->to_trash = wanted && p->state != NODE_PARTITION_MISSING;
+    p->set_aside = set_aside && !wanted;
+    kb_log_info("partition", "event=leave tp=%s-%d set_aside=%d trash=%d", p->topic, p->index,
+                (int)p->set_aside, (int)p->to_trash);
     p->assigned = false;
-    p->set_aside = set_aside;
     p->leaving = true;
     p->retry_ms = 0;
     node_partition_run(p, &fx);
@@ -284,7 +343,9 @@ void node_partition_leave(struct node_partition *p, bool set_aside)
 
 static void leave_now(struct node_partition *p)
 {
-    if (p->log != NULL && !p->set_aside)
+    if (p->to_trash && p->node->disk_full && may_skip_trash(p))
+        skip_trash(p);
+    if (p->log != NULL && !p->set_aside && !p->to_trash)
         log_close_to_delete(p->log, on_closed_to_leave, p);
     else if (p->log != NULL)
         log_close(p->log, on_closed_to_leave, p);
@@ -330,7 +391,8 @@ static void line_go_on(struct node *n)
             leave_now(p);
         } else {
             n->replicas->creations_running++;
-            create_now(p);
+            if (!node_restore_start(p))
+                create_now(p);
         }
     }
 }

@@ -64,6 +64,7 @@ struct node_partition {
     struct log_dir_log *dir_log;
     bool leaving;         /* its topic is gone, or the replica has moved away */
     bool set_aside;       /* leaving: rename, do not delete */
+    bool to_trash;        /* leaving: it may be restored */
     bool resetting;       /* the log is being made anew after damage */
     bool in_line;         /* its log is to be made, or to go, when its turn comes */
     int64_t first_offset; /* of the log to be made */
@@ -157,7 +158,11 @@ void node_partitions_free(struct node *n);
 /* NULL when this broker holds no such replica, or is removing it. */
 struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
                                            int32_t index);
-/* The same by name, for the time before the image tells ids: looks at all of them. */
+/* Also one that is being removed. */
+struct node_partition *node_partition_find_any(struct node *n, const struct kb_uuid *topic_id,
+                                               int32_t index);
+/* Like node_partition_find, by name, for the time before the image tells ids: looks at all of them.
+ */
 struct node_partition *node_partition_find_named(struct node *n, struct kw_str topic,
                                                  int32_t index);
 /* What registration reports about each log (rule 8.3); arena-allocated. */

@@ -7,6 +7,14 @@
 #include "broker/node/base/state.h"
 #include "replication/log/create.h"
 
+/* trash.c */
+struct node_trash {
+    uint64_t check_ms;
+    uint64_t measured_ms; /* before then, the volume's free space may not show the last erasure */
+    uint64_t changes_seen, index_seen; /* when it last matched the image */
+    size_t partitions_seen;
+};
+
 struct node_replicas {
     const struct node_partition_handler *handler;
     struct node_partition *partitions; /* uthash by key */
@@ -17,6 +25,7 @@ struct node_replicas {
     struct node_line leaving_line;                       /* … and to go: a few at a time */
     size_t creations_running, removals_running;
     struct log_creator creator;
+    struct node_trash trash;
     bool refresh_soon; /* a path was freed that one waits for: node_partitions_refresh_all at the
                           next tick */
     uint64_t
@@ -60,7 +69,7 @@ void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, i
 void node_partition_create(struct node_partition *p, int64_t first_offset);
 /* Its log is corrupt and closed: rename it, then create one that begins at node_reset_offset. */
 void node_partition_set_aside(struct node_partition *p);
-/* Its log found no space to be recovered or set aside. */
+/* Its log found no space to be recovered or set aside, or has just been restored. */
 void node_partition_try_again(struct node_partition *p);
 void node_partition_start_moved(struct node_partition *p);
 /* state.c. Asserts that the transition is legal. */

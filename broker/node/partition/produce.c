@@ -5,6 +5,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/producers.h"
+#include "broker/node/partition/trash.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
 {
@@ -78,7 +79,7 @@ static enum kw_error check_role(struct node_partition *p, int16_t acks, uint64_t
                                                  : KW_NOT_LEADER_OR_FOLLOWER;
     switch (rep_check_append(p->rep, acks, now_ms)) {
     case REP_APPEND_OK:
-        return KW_NONE;
+        return node_restore_has_open_txn(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
     case REP_APPEND_NOT_LEADER:
     case REP_APPEND_CUT_OFF:
         return KW_NOT_LEADER_OR_FOLLOWER;

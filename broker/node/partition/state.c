@@ -6,8 +6,9 @@
 /* A broker can stop in any state. CLOSING is final: callbacks that arrive later must leave it. */
 static const uint32_t legal_transitions[] = {
     [NODE_PARTITION_MISSING] = TO(OPENING) | TO(CREATING) | TO(CLOSING),
-    /* A log that replaces a corrupt one is already recorded, so it opens at once. */
-    [NODE_PARTITION_CREATING] = TO(CREATED) | TO(OPEN) | TO(MISSING) | TO(CLOSING),
+    /* A log that replaces a corrupt one is already recorded, so it opens at once. One that is
+     * restored must be recovered. */
+    [NODE_PARTITION_CREATING] = TO(CREATED) | TO(OPEN) | TO(OPENING) | TO(MISSING) | TO(CLOSING),
     [NODE_PARTITION_CREATED] = TO(OPEN) | TO(CLOSING),
     /* Recovery ends in one of the first three. Renaming a corrupt log leads to CREATING. */
     [NODE_PARTITION_OPENING] = TO(OPEN) | TO(MISSING) | TO(FAILED) | TO(CREATING) | TO(CLOSING),

@@ -24,12 +24,19 @@ static struct node_partition_key key_of(const struct kb_uuid *topic_id, int32_t 
     return key;
 }
 
-struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
-                                           int32_t index)
+struct node_partition *node_partition_find_any(struct node *n, const struct kb_uuid *topic_id,
+                                               int32_t index)
 {
     struct node_partition_key key = key_of(topic_id, index);
     struct node_partition *p = NULL;
     HASH_FIND(hh, n->replicas->partitions, &key, sizeof(key), p);
+    return p;
+}
+
+struct node_partition *node_partition_find(struct node *n, const struct kb_uuid *topic_id,
+                                           int32_t index)
+{
+    struct node_partition *p = node_partition_find_any(n, topic_id, index);
     return p != NULL && !p->leaving ? p : NULL;
 }
 

@@ -57,7 +57,10 @@ struct node_request {
                        *rq); /* the connection closed: drop what waits, then node_request_free */
     void *forward_;          /* where a forwarded request is answered */
     uint64_t commit_index;   /* set by admin handlers: the answer rests on it (6.11) */
-    uint64_t deadline_ms_;   /* 0 until it is needed */
+    /* The applied index when it first went to a controller, where it may have taken effect without
+     * a response. 0 until then (6.12). */
+    uint64_t first_attempt_index;
+    uint64_t deadline_ms_;                    /* 0 until it is needed */
     void (*resume_)(struct node_request *rq); /* set while it has yielded */
     TAILQ_ENTRY(node_request) yielded_;
     struct node_pipeline_slot slot_;
@@ -79,11 +82,15 @@ static inline struct node_sender node_request_sender(const struct node_request *
     return (struct node_sender){rq->principal, rq->client_host, rq->header.client_id,
                                 transactional_id};
 }
+/* NULL if this node has no such API. */
+const struct node_api *node_api_find(const struct node *n, int16_t key);
 /* Look the API up and run it. */
 void node_request_dispatch(struct node_request *rq);
 /* The active controller cannot take it now, or lost its office: send it on, or back to where it
  * came from. */
 void node_request_retry_later(struct node_request *rq);
+/* Call when the request goes to a controller. */
+void node_request_note_attempt(struct node_request *rq);
 /* For requests that run at the controller: what remains of the request's own timeout (10 s if it
  * has none), and the response REQUEST_TIMED_OUT, which frees the request. */
 uint64_t node_request_time_left_ms(struct node_request *rq);

@@ -42,6 +42,13 @@ uint64_t node_request_time_left_ms(struct node_request *rq)
     return rq->deadline_ms_ > now_ms ? rq->deadline_ms_ - now_ms : 0;
 }
 
+void node_request_note_attempt(struct node_request *rq)
+{
+    uint64_t applied = node_quorum_applied(rq->node);
+    if (rq->first_attempt_index == 0)
+        rq->first_attempt_index = applied > 0 ? applied : 1;
+}
+
 void node_request_time_out(struct node_request *rq)
 {
     const struct node_api *api = node_api_find(rq->node, rq->header.api_key);
@@ -206,6 +213,8 @@ static void forward_try(struct forward *f)
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
     m.forward_request = &q;
+    q.has_first_attempt_index = f->rq->first_attempt_index != 0;
+    q.first_attempt_index = f->rq->first_attempt_index;
     kb_chain_add_block(&payload, f->rq->frame, 0, f->rq->frame->size);
     f->sent = true;
     if (node_quorum_leader_id(n) == n->config.node_id ||
@@ -213,7 +222,9 @@ static void forward_try(struct forward *f)
         kb_chain_release(&payload);
         f->sent = false;
         forward_try_later(f);
+        return;
     }
+    node_request_note_attempt(f->rq);
 }
 
 static void on_forward_timer(void *arg)

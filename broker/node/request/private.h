@@ -94,7 +94,6 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
 /* Respond with a whole frame. Takes the frame and the request. */
 void node_request_send(struct node_request *rq, struct kb_chain *frame);
 /* NULL if the key is unknown. */
-const struct node_api *node_api_find(const struct node *n, int16_t key);
 
 /* pipeline.c */
 /* Take a request that has just arrived, and dispatch it now or when its turn comes. */

@@ -212,6 +212,7 @@ void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_vi
     struct node_request *rq = node_request_new(n, frame, body, origin->client_host, name);
     const struct node_api *api = node_api_find(n, rq->header.api_key);
     rq->forward_ = f;
+    rq->first_attempt_index = origin->first_attempt_index;
     rq->acl_mode = origin->acl_mode < NODE_ACL_DENY_BY_DEFAULT
                        ? (enum node_acl_mode)origin->acl_mode
                        : NODE_ACL_DENY_BY_DEFAULT;

@@ -1,5 +1,6 @@
 /* Runs the shards of __share_group_state on the coordinator runtime, and serves their requests. */
 #include "broker/node/share/private.h"
+#include "coordinator/metadata/trash.h"
 
 enum { SUMMARY_ITEMS_MAX = 50000 }; /* what fits into a peer message */
 
@@ -235,7 +236,8 @@ static uint64_t deadline(const void *machine)
 
 static bool is_deleted(const void *image, const struct kb_uuid *topic_id)
 {
-    return meta_image_topic_by_id(image, topic_id) == NULL;
+    return meta_image_topic_by_id(image, topic_id) == NULL &&
+           meta_trash_find(image, topic_id) == NULL;
 }
 
 static void tick(void *machine, struct coord_now now, struct coord_effects *fx)

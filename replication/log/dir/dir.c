@@ -8,7 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "replication/log/dir/dir_private.h"
+#include "replication/log/dir/trash_private.h"
 
 struct dir_open {
     struct kb_job job;
@@ -37,6 +37,7 @@ static void op_free(struct dir_op *op)
 {
     (void)kb_free(op->path);
     (void)kb_free(op->to);
+    (void)kb_free(op->spare);
     (void)kb_free(op->parent);
     kb_buf_release(&op->data);
     (void)kb_free(op);
@@ -67,6 +68,8 @@ static void op_done(struct kb_job *job, int result)
     note_result(dir, result, op->what);
     if (op->settle != NULL)
         op->settle(op, result);
+    if (result == 0)
+        result = op->verdict;
     log_dir_done_fn *fn = op->fn;
     void *arg = op->arg;
     bool last = op->sole; /* the end of log_dir_close: fn may free the directory */
@@ -104,6 +107,15 @@ void dir_op_submit_background(struct dir_op *op)
     op->job.done = op_done;
     TAILQ_INSERT_TAIL(&op->dir->ops, op, link);
     kb_env_job(op->dir->env, &op->job);
+}
+
+void dir_op_submit_unordered(struct dir_op *op)
+{
+    if (op->dir->failed != 0) {
+        op->work = refuse_run;
+        op->result = op->dir->failed;
+    }
+    dir_op_submit_background(op);
 }
 
 int dir_op_replace(struct dir_op *op, struct kb_fs *fs)
@@ -276,6 +288,7 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
     dir->meta = s->meta;
     dir->state = s->state;
     dir_space_adopt(dir, &s->space);
+    dir_trash_start(dir, s);
     for (size_t i = 0; i < s->log_count; i++)
         logs[i] = (struct log_dir_found_log){
             .topic = s->logs[i].topic,
@@ -393,6 +406,7 @@ struct log_dir *log_dir_free(struct log_dir *dir)
         }
     while (dir->logs != NULL)
         (void)log_dir_log_remove(dir, dir->logs);
+    dir_trash_free(dir);
     (void)log_journal_free(dir->journal);
     (void)kb_free(dir->path);
     (void)kb_free(dir->boot_id);

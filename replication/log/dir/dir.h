@@ -26,6 +26,7 @@
  *   kvorum.reserve                     space kept for a full disk
  *   <topic>-<partition>/               a log
  *   <topic>-<partition>.<hex>-stray/   set aside: never deleted by us (8.5)
+ *   <topic>-<partition>.<id>-trash/    of a deleted topic that can be restored (trash.h)
  *   <topic>-<partition>.<hex>-delete/  deleted; removed at the next start if a crash left it
  *
  * Small files are replaced whole (write, sync, rename, sync of the directory) by jobs of the Raft

@@ -250,20 +250,47 @@ static int inspect_log(struct dir_start *s, struct kb_fs *fs, const char *name, 
     return read_topic_id(s, fs, name, &log->topic_id);
 }
 
+static void add_leftover(struct dir_start *s, const char *name)
+{
+    kb_array_reserve(s->leftovers, s->leftover_count, s->leftover_capacity);
+    s->leftovers[s->leftover_count++] = kb_strdup(name);
+}
+
+/* Without partition.metadata it was being erased. */
+static int inspect_trash(struct dir_start *s, struct kb_fs *fs, const char *name)
+{
+    struct kb_fs_stat st;
+    char *path = dir_join(s->path, name);
+    char *file = dir_join(path, LOG_FILE_METADATA);
+    int r = kb_fs_stat(fs, file, &st);
+    if (r == 0 && st.type == KB_FS_NONE) {
+        add_leftover(s, name);
+    } else if (r == 0) {
+        kb_array_reserve(s->trash, s->trash_count, s->trash_capacity);
+        s->trash[s->trash_count++] = (struct dir_start_trash){kb_strdup(name),
+                                                              dir_log_bytes(fs, path)};
+    }
+    (void)kb_free(file);
+    (void)kb_free(path);
+    return r;
+}
+
 static int root_entry(void *arg, const char *name, enum kb_fs_type type)
 {
     const struct walk *w = arg;
     struct dir_start *s = w->start;
     size_t topic_size = 0;
     int32_t partition = -1;
+    struct kb_uuid topic_id;
     s->has_journal = s->has_journal || starts_with(name, LOG_JOURNAL_FILE);
     if (type != KB_FS_DIR)
         return check_version(w, name);
     if (dir_log_name_parse(name, &topic_size, &partition))
         return inspect_log(s, w->fs, name, topic_size, partition);
+    if (dir_trash_name_parse(name, &topic_id, &partition))
+        return inspect_trash(s, w->fs, name);
     if (dir_log_name_is_aside(name, DIR_SUFFIX_DELETE)) {
-        kb_array_reserve(s->leftovers, s->leftover_count, s->leftover_capacity);
-        s->leftovers[s->leftover_count++] = kb_strdup(name);
+        add_leftover(s, name);
     } else if (dir_log_name_is_aside(name, DIR_SUFFIX_STRAY)) {
         kb_array_reserve(s->strays, s->stray_count, s->stray_capacity);
         s->strays[s->stray_count++] = dir_join(s->path, name);

@@ -44,6 +44,10 @@ struct dir_start_mark {
     int32_t partition;
     int64_t offset;
 };
+struct dir_start_trash {
+    char *name;
+    uint64_t size_bytes;
+};
 struct dir_start {
     char *path;
     char *cluster_id; /* configured; may be NULL */
@@ -66,6 +70,8 @@ struct dir_start {
     size_t leftover_count, leftover_capacity;
     char **strays; /* paths of logs that were set aside */
     size_t stray_count, stray_capacity;
+    struct dir_start_trash *trash;
+    size_t trash_count, trash_capacity;
 };
 int dir_start_run(struct dir_start *s, struct kb_fs *fs);
 void dir_start_release(struct dir_start *s);
@@ -87,6 +93,9 @@ int dir_log_remove(struct kb_fs *fs, const char *path);
 /* The same for a log that still has its name. Its topic id goes first, durably, so that what a
  * crash leaves cannot pass for a whole log if the replica is assigned again. */
 int dir_log_remove_in_place(struct kb_fs *fs, const char *path);
+
+/* Read the file `set-aside` in a log's directory. Also -KB_ENOENT and -KB_ECORRUPT. */
+int dir_aside_load(struct kb_fs *fs, const char *path, struct dir_aside *ret);
 
 /* Of the files in a log's directory; for people, so what cannot be looked at counts as nothing. */
 uint64_t dir_log_bytes(struct kb_fs *fs, const char *path);

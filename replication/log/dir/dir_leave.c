@@ -6,7 +6,8 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "replication/log/dir/dir_private.h"
+#include "replication/log/dir/trash_private.h"
+#include "replication/log/format/names.h"
 
 static int move_run(struct dir_op *op, struct kb_fs *fs)
 {
@@ -29,9 +30,23 @@ static struct dir_op *move_new(struct log_dir *dir, struct log_dir_log *log, con
     return op;
 }
 
+/* The log can do without its saved offsets, but not with those of an earlier attempt. */
+static int save_marks(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = op->data.size > 0 ? dir_aside_save(fs, op->path, &op->data) : 0;
+    if (r == -KB_ENOSPC) {
+        char *file = dir_join(op->path, LOG_FILE_SET_ASIDE);
+        r = kb_fs_unlink(fs, file);
+        (void)kb_free(file);
+    }
+    return r == -KB_ENOENT ? 0 : r;
+}
+
 static int aside_run(struct dir_op *op, struct kb_fs *fs)
 {
-    int r = move_run(op, fs);
+    int r = save_marks(op, fs);
+    if (r == 0)
+        r = move_run(op, fs);
     uint64_t size_bytes = r == 0 ? dir_log_bytes(fs, op->to) : 0;
     if (size_bytes != 0)
         kb_log_warn("dir", "event=set_aside dir=%s bytes=%" PRIu64 " hint=\"%s\"", op->to,
@@ -52,6 +67,8 @@ void log_dir_set_aside(struct log_dir *dir, struct log_dir_log *log, log_dir_don
     op->work = aside_run;
     op->log = log;
     op->settle = aside_settle;
+    if (dir_trash_is_enabled(dir))
+        dir_aside_of(log, &op->data);
     dir_op_submit(op);
 }
 

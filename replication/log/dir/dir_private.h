@@ -15,12 +15,15 @@ struct dir_op {
     int (*work)(struct dir_op *op, struct kb_fs *fs);
     void (*settle)(struct dir_op *op, int result); /* before fn; may be NULL */
     char *path, *to;
+    char *spare;  /* a third path or name */
     char *parent; /* directory to sync after a rename */
     struct kb_buf data;
     int result; /* what refuse_run answers; farewell_run: the error that forbids the marker */
     bool sole;  /* the end of log_dir_close: runs though the directory has failed */
     bool moves; /* renames the directory of a log */
     struct log_dir_log *log; /* being set aside */
+    uint64_t moved_bytes;
+    int verdict; /* settle may set it: fn gets this error, which is no failure of the disk */
     enum log_dir_mark mark;
     uint64_t version; /* of the mark */
     log_dir_done_fn *fn;
@@ -83,6 +86,7 @@ struct log_dir {
     struct dir_op_list ops;    /* in flight, in order */
     struct dir_op_list sweeps; /* removals that wait for their turn */
     bool sweeping;
+    struct dir_trash *trash; /* NULL until it is open */
     bool closing;
     uint64_t close_tried[LOG_DIR_MARK_COUNT_]; /* version the close has tried to save */
     int64_t close_epoch;
@@ -98,6 +102,8 @@ struct dir_op *dir_op_new(struct log_dir *dir, const char *what,
 void dir_op_submit(struct dir_op *op);
 /* In no order, on a worker. */
 void dir_op_submit_background(struct dir_op *op);
+/* The same, but refused after a failure like an operation of the lane. */
+void dir_op_submit_unordered(struct dir_op *op);
 /* The work of an operation that replaces the file at its path by its data. */
 int dir_op_replace(struct dir_op *op, struct kb_fs *fs);
 

@@ -425,6 +425,9 @@ void dir_start_release(struct dir_start *s)
         (void)kb_free(s->leftovers[i]);
     for (size_t i = 0; i < s->stray_count; i++)
         (void)kb_free(s->strays[i]);
+    for (size_t i = 0; i < s->trash_count; i++)
+        (void)kb_free(s->trash[i].name);
+    (void)kb_free(s->trash);
     (void)kb_free(s->strays);
     (void)kb_free(s->logs);
     (void)kb_free(s->marks);

@@ -236,6 +236,53 @@ int dir_partition_metadata_parse(struct kb_view text, struct kb_uuid *ret_topic_
     return found ? 0 : -KB_ECORRUPT;
 }
 
+/* ---- set-aside ---- */
+
+static const char *const aside_keys[LOG_DIR_MARK_COUNT_] = {
+    [LOG_DIR_HIGH_WATERMARK] = "high.watermark=", [LOG_DIR_DURABLE] = "recovery.point=",
+    [LOG_DIR_START] = "log.start.offset=",        [LOG_DIR_CLEANER] = "cleaner.offset=",
+    [LOG_DIR_PURGED] = "purged.offset=",
+};
+
+void dir_aside_format(const struct dir_aside *a, struct kb_buf *ret)
+{
+    size_t start = ret->size;
+    kb_buf_printf(ret, "version=1\npartition=%d\n", a->partition);
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
+        kb_buf_printf(ret, "%s%lld\n", aside_keys[m], (long long)a->marks[m]);
+    kb_buf_printf(ret, "crc=%08x\n", kb_crc32c(0, ret->data + start, ret->size - start));
+}
+
+static bool take_number(struct kb_view *text, const char *key, int64_t min, int64_t max,
+                        int64_t *ret)
+{
+    struct kb_view line;
+    struct kb_view v;
+    return next_line(text, &line) && value_of(line, key, &v) && parse_int(v, min, max, ret);
+}
+
+/* Nobody edits this file, so it must be exactly what its values format to. */
+int dir_aside_parse(struct kb_view text, struct dir_aside *ret)
+{
+    struct dir_aside a = {0};
+    struct kb_view rest = text;
+    struct kb_buf again = {0};
+    int64_t number = 0;
+    bool good = take_number(&rest, "version=", 1, 1, &number) &&
+                take_number(&rest, "partition=", 0, INT32_MAX, &number);
+    a.partition = (int32_t)number;
+    for (int m = 0; good && m < LOG_DIR_MARK_COUNT_; m++)
+        good = take_number(&rest, aside_keys[m], -1, INT64_MAX, &a.marks[m]);
+    if (good)
+        dir_aside_format(&a, &again);
+    good = good && kb_view_equal(text, kb_view_of(again.data, again.size));
+    kb_buf_release(&again);
+    if (!good)
+        return -KB_ECORRUPT;
+    *ret = a;
+    return 0;
+}
+
 /* ---- checkpoints ---- */
 
 static bool parse_line(struct kb_view line, struct kb_view *ret_topic, int64_t *ret_partition,
@@ -326,5 +373,35 @@ bool dir_log_name_is_aside(const char *name, const char *suffix)
                             strlen(name) == NAME_MAX_ ? "-0" : "");
     bool valid = dir_log_name_parse(log, &topic_size, &partition);
     (void)kb_free(log);
+    return valid;
+}
+
+#define SUFFIX_TRASH "-trash"
+
+char *dir_trash_name(const char *topic, int32_t partition, const struct kb_uuid *topic_id)
+{
+    enum { TOPIC_MAX = NAME_MAX_ - sizeof("-2147483647.") - HEX - sizeof(SUFFIX_TRASH) };
+    return kb_asprintf("%.*s-%d.%016llx%016llx" SUFFIX_TRASH, (int)TOPIC_MAX, topic, partition,
+                       (unsigned long long)kb_get_be64(topic_id->bytes),
+                       (unsigned long long)kb_get_be64(topic_id->bytes + 8));
+}
+
+static int hex_digit(char c)
+{
+    return c <= '9' ? c - '0' : c - 'a' + 10;
+}
+
+bool dir_trash_name_parse(const char *name, struct kb_uuid *ret_topic_id, int32_t *ret_partition)
+{
+    size_t topic_size = 0;
+    if (!dir_log_name_is_aside(name, SUFFIX_TRASH))
+        return false;
+    const char *dot = strrchr(name, '.');
+    char *log = kb_strndup(name, (size_t)(dot - name));
+    bool valid = dir_log_name_parse(log, &topic_size, ret_partition);
+    (void)kb_free(log);
+    for (size_t i = 0; valid && i < sizeof(ret_topic_id->bytes); i++)
+        ret_topic_id->bytes[i] = (uint8_t)(hex_digit(dot[1 + 2 * i]) << 4 |
+                                           hex_digit(dot[2 + 2 * i]));
     return valid;
 }

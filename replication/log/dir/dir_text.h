@@ -7,6 +7,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/uuid.h"
+#include "replication/log/dir/dir.h"
 
 /* The small text files of a data directory: bytes to values and back. Pure. Readers take any bytes
  * and answer 0 or -KB_ECORRUPT; outputs are set only on success. */
@@ -45,6 +46,14 @@ void dir_marker_format(int64_t broker_epoch, struct kb_buf *ret);
 /* partition.metadata. */
 int dir_partition_metadata_parse(struct kb_view text, struct kb_uuid *ret_topic_id);
 
+/* set-aside: what the checkpoints said of a log when it went to the trash or became stray. */
+struct dir_aside {
+    int32_t partition;
+    int64_t marks[LOG_DIR_MARK_COUNT_]; /* -1: unset */
+};
+int dir_aside_parse(struct kb_view text, struct dir_aside *ret);
+void dir_aside_format(const struct dir_aside *a, struct kb_buf *ret);
+
 /* Offset checkpoints: "0", count, lines "topic partition offset". fn is called for each line once
  * the whole file has proved sound. */
 typedef void dir_checkpoint_fn(void *arg, const char *topic, size_t topic_size, int32_t partition,
@@ -60,5 +69,8 @@ bool dir_log_name_parse(const char *name, size_t *ret_topic_size, int32_t *ret_p
 char *dir_log_name_aside(const char *name, uint64_t random, const char *suffix);
 /* Is this a name that dir_log_name_aside makes with this suffix? */
 bool dir_log_name_is_aside(const char *name, const char *suffix);
+/* TOPIC-N.<topic id in hex>-trash, with a long topic name shortened. New string. */
+char *dir_trash_name(const char *topic, int32_t partition, const struct kb_uuid *topic_id);
+bool dir_trash_name_parse(const char *name, struct kb_uuid *ret_topic_id, int32_t *ret_partition);
 
 #endif

@@ -42,6 +42,12 @@ static bool verify_aborted(struct kb_view bytes)
     return sound;
 }
 
+static bool verify_aside(struct kb_view bytes)
+{
+    struct dir_aside aside;
+    return dir_aside_parse(bytes, &aside) == 0;
+}
+
 const struct dir_format *dir_format_find(const char *name)
 {
     static const struct dir_format checkpoint = {"offset checkpoint", "", 0, NULL};
@@ -54,6 +60,7 @@ const struct dir_format *dir_format_find(const char *name)
         {LOG_FILE_EPOCHS, "", 0, verify_epochs},
         {LOG_FILE_EPOCHS_COPY, "", 0, verify_epochs},
         {LOG_FILE_CUT_LIMIT, "", 0, NULL},
+        {LOG_FILE_SET_ASIDE, "version=", 1, verify_aside},
         {LOG_FILE_CUT_TAIL, "", 0, NULL},
         {LOG_FILE_ABORTED, NULL, LOG_ABORTED_VERSION, verify_aborted},
         {LOG_FILE_SUSPECT, "", 0, NULL},

@@ -22,7 +22,7 @@ struct log_stray *log_strays_add(struct log_strays *list, const char *name)
 }
 
 /* Kafka uses the same pattern, but with 128 random bits where Kvorum pads 64 with zeros. */
-static bool is_our_stray(const char *name)
+bool log_stray_name_is_valid(const char *name)
 {
     const char *dot = strrchr(name, '.');
     return dot != NULL && strspn(dot + 1, "0") >= 16 &&
@@ -32,7 +32,7 @@ static bool is_our_stray(const char *name)
 static int list_entry(void *arg, const char *name, enum kb_fs_type type)
 {
     const struct listing *l = arg;
-    if (type != KB_FS_DIR || !is_our_stray(name))
+    if (type != KB_FS_DIR || !log_stray_name_is_valid(name))
         return 0;
     char *path = dir_join(l->root, name);
     log_strays_add(l->list, name)->size_bytes = dir_log_bytes(l->fs, path);
@@ -70,7 +70,7 @@ void log_strays_release(struct log_strays *list)
 int log_stray_remove(struct kb_fs *fs, const char *root, const char *name)
 {
     struct kb_fs_stat st = {0};
-    KB_ASSERT(is_our_stray(name));
+    KB_ASSERT(log_stray_name_is_valid(name));
     char *path = dir_join(root, name);
     int r = dir_log_remove(fs, path);
     if (r == 0 || r == -KB_ENOENT)

@@ -2,14 +2,27 @@
 #define LOG_STRAY_H
 
 #include "proto/base/env.h"
+#include "proto/base/uuid.h"
 
-/* Logs that log_dir_set_aside has renamed. The broker never reads them again, and removes them only
- * when an operator asks. Functions that take a kb_fs run inside jobs. */
+/* Logs that log_dir_set_aside has renamed. The broker restores or removes them only when an
+ * operator asks. Functions that take a kb_fs run inside jobs. */
+struct log_stray_facts {
+    struct kb_uuid topic_id; /* zero: unknown */
+    int32_t partition;
+    int32_t last_epoch; /* -1: none */
+    int64_t start_offset;
+    int64_t end_offset; /* before the first bad byte of the last segment, … */
+    bool corrupt;       /* … if that has any */
+};
+
 struct log_stray {
     char *name; /* of its directory; owned */
     uint64_t size_bytes;
-    bool remove; /* an operator has asked for its removal */
-    int error;   /* of the last removal, or 0 */
+    bool remove;  /* an operator has asked for its removal */
+    bool inspect; /* likewise for its facts */
+    bool has_facts;
+    struct log_stray_facts facts;
+    int error; /* of the last removal, or 0 */
 };
 
 /* Sorted by name. Zero-initialise to start. */
@@ -26,6 +39,12 @@ struct log_stray *log_strays_add(struct log_strays *list, const char *name);
 /* NULL if it is not in the list. */
 struct log_stray *log_strays_find(const struct log_strays *list, const char *name);
 void log_strays_release(struct log_strays *list);
+
+/* Does Kvorum give such names to stray logs? None of them leads out of the data directory. */
+bool log_stray_name_is_valid(const char *name);
+/* Reads the small files and the last segment. -KB_ENOENT: there is no such log, or no segment. */
+int log_stray_inspect(struct kb_fs *fs, const char *root, const char *name,
+                      struct log_stray_facts *ret);
 
 /* Remove a log that log_strays_list has found. 0 also if it is gone already. -KB_EEXIST: the log's
  * files are gone, but the directory stays because it holds files that Kvorum did not create. */

@@ -12,6 +12,7 @@
 #define LOG_FILE_CUT_TAIL "cut-tail"
 #define LOG_FILE_JOURNAL_FENCE "journal-fence"
 #define LOG_FILE_ABORTED "aborted-transactions"
+#define LOG_FILE_SET_ASIDE "set-aside"
 #define LOG_FILE_SUSPECT "suspect"
 #define LOG_FILE_RESET_PRODUCERS "reset-producers"
 

@@ -5,6 +5,8 @@ foreach name : ['producers', 'compact_plan']
 endforeach
 test('log_dir', executable('test_log_dir', 'test_dir.c', 'dir_life.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+test('log_trash', executable('test_log_trash', 'test_trash.c', 'dir_life.c',
+  dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 log_world = static_library('log_world', 'log_world.c', dependencies: [log_dep, sim_dep, check_dep])
 foreach name : ['create', 'cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'recover', 'replace', 'replace_live', 'scrub', 'settings', 'trim', 'transactions']
   test('log_' + name, executable('test_log_' + name, 'test_' + name + '.c',

@@ -384,7 +384,8 @@ static int16_t drop(struct toy *t, const char *name, const struct kb_uuid *id)
     kw_delete_topics_request_init(&req);
     req.topics = &topic;
     req.topics_count = 1;
-    ck_assert_int_eq(meta_controller_delete_topics(t->c, 6, &req, &t->arena, &t->result, &resp), 0);
+    ck_assert_int_eq(
+        meta_controller_delete_topics(t->c, 6, &req, NULL, &t->arena, &t->result, &resp), 0);
     (void)toy_commit(t);
     return resp.responses[0].error_code;
 }
@@ -467,7 +468,7 @@ static struct kw_delete_topics_response drop_many(struct toy *t, int16_t version
 {
     struct kw_delete_topics_response resp;
     ck_assert_int_eq(
-        meta_controller_delete_topics(t->c, version, req, &t->arena, &t->result, &resp), 0);
+        meta_controller_delete_topics(t->c, version, req, NULL, &t->arena, &t->result, &resp), 0);
     (void)toy_commit(t);
     return resp;
 }

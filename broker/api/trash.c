@@ -1,0 +1,315 @@
+#include "broker/api/trash.h"
+
+#include "broker/api/access.h"
+#include "broker/api/log_dirs.h"
+#include "broker/node/base/image.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/partition/trash.h"
+#include "broker/node/request/quota.h"
+#include "coordinator/metadata/features.h"
+#include "proto/cluster/trash.pb-c.h"
+#include "replication/log/dir/trash.h"
+
+enum {
+    INSPECTION_WAIT_MS = 600000,
+    LIVE_TOPICS_MAX = 64,
+    PURGE_TOPICS_MAX = 2 * META_TRASH_TOPICS_MAX,
+};
+
+struct meta_trash_period api_trash_period(struct node *n, const struct meta_image *image)
+{
+    struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
+    uint64_t ms = node_dynamic_config(n, "kvorum.trash.retention.ms", n->config.trash_retention_ms);
+    if (!meta_kvorum_at_least(image, META_KVORUM_V6))
+        ms = 0;
+    if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
+        p.expires_ms = INT64_MAX;
+    return p;
+}
+
+/* In the request's arena; NULL if it is malformed. */
+static const Kvorum__TrashRequest *decode(struct node_request *rq)
+{
+    ProtobufCMessage *message = NULL;
+    int r = kc_unpack(&kvorum__trash_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
+                      &message);
+    return r == 0 ? (const Kvorum__TrashRequest *)message : NULL;
+}
+
+int32_t api_trash_timeout_ms(struct node_request *rq)
+{
+    const Kvorum__TrashRequest *req = decode(rq);
+    return req != NULL ? req->timeout_ms : 0;
+}
+
+void api_trash_fail(struct node_request *rq, int error, const char *text)
+{
+    Kvorum__TrashResponse resp = KVORUM__TRASH_RESPONSE__INIT;
+    resp.has_error = 1;
+    resp.error = error;
+    resp.message = kc_str(text);
+    node_request_reply(rq, api_write_protobuf, &resp);
+}
+
+static void respond(struct node_request *rq, const Kvorum__TrashResponse *resp)
+{
+    if (rq->arena.failed)
+        node_request_reject(rq, "its response needs too much memory");
+    else
+        node_request_reply(rq, api_write_protobuf, resp);
+}
+
+/* ---- at any broker ---- */
+
+static void describe_partition(struct node_request *rq, const struct meta_partition *p,
+                               Kvorum__TrashPartition *ret)
+{
+    const struct log_trash_entry *e = log_trash_find(rq->node->dir, &p->topic->id, p->index);
+    kvorum__trash_partition__init(ret);
+    ret->n_replicas = p->replicas_count;
+    ret->replicas = p->replicas;
+    ret->eligible = api_new_array(rq, int32_t, p->replicas_count);
+    for (size_t i = 0; ret->eligible != NULL && i < p->replicas_count; i++) {
+        if (meta_partition_in_isr(p, p->replicas[i]) || meta_partition_in_elr(p, p->replicas[i]))
+            ret->eligible[ret->n_eligible++] = p->replicas[i];
+    }
+    ret->has_restoring = ret->restoring = meta_partition_is_restoring(p);
+    if ((size_t)p->index < p->topic->strays_count)
+        ret->stray = p->topic->strays[p->index];
+    ret->has_size_bytes = e != NULL && e->state == LOG_TRASH_KEPT;
+    ret->size_bytes = e != NULL ? e->size_bytes : 0;
+    /* The topic is not deleted, or its log is still on the way to the trash. */
+    const struct node_partition *local = node_partition_find_any(rq->node, &p->topic->id, p->index);
+    if (local != NULL && (local->to_trash || !local->leaving)) {
+        ret->has_size_bytes = 1;
+        ret->size_bytes = local->log != NULL ? log_size_bytes(local->log) : 0;
+    }
+}
+
+/* NULL if the client may not know of it, or the arena refuses. */
+static Kvorum__TrashTopic *describe_topic(struct node_request *rq, const struct meta_topic *t)
+{
+    if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name)) &&
+        !node_allows_cluster(rq, KW_ACL_DELETE))
+        return NULL;
+    Kvorum__TrashTopic *ret = kb_arena_new(&rq->arena, Kvorum__TrashTopic);
+    Kvorum__TrashPartition *items = api_new_array(rq, Kvorum__TrashPartition, t->partitions_count);
+    Kvorum__TrashPartition **list = kb_arena_calloc(&rq->arena, t->partitions_count,
+                                                    sizeof(void *));
+    if (rq->arena.failed)
+        return NULL;
+    kvorum__trash_topic__init(ret);
+    ret->has_topic_id = ret->has_deleted_ms = ret->has_expires_ms = 1;
+    ret->topic_id = kc_uuid_field(&t->id);
+    ret->name = t->name;
+    ret->has_restored = ret->restored = t->restored_epoch > 0;
+    ret->deleted_ms = t->deleted_ms;
+    ret->expires_ms = t->expires_ms;
+    ret->n_partitions = t->partitions_count;
+    ret->partitions = list;
+    for (size_t i = 0; i < t->partitions_count; i++) {
+        list[i] = &items[i];
+        describe_partition(rq, t->partitions[i], list[i]);
+    }
+    return ret;
+}
+
+static void list_trash(struct node_request *rq, const Kvorum__TrashList *req)
+{
+    struct node *n = rq->node;
+    struct meta_trash_period period = api_trash_period(n, n->image);
+    size_t count = req->only_live ? 0 : meta_trash_count(n->image);
+    Kvorum__TrashResponse resp = KVORUM__TRASH_RESPONSE__INIT;
+    resp.topics = kb_arena_calloc(&rq->arena, count, sizeof(void *));
+    resp.live = kb_arena_calloc(&rq->arena, req->n_live, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < count; i++) {
+        Kvorum__TrashTopic *item = describe_topic(rq, meta_trash_at(n->image, i));
+        if (item != NULL)
+            resp.topics[resp.n_topics++] = item;
+    }
+    for (size_t i = 0; !rq->arena.failed && i < req->n_live && i < LIVE_TOPICS_MAX; i++) {
+        const struct meta_topic *t = meta_image_topic(n->image, req->live[i]);
+        Kvorum__TrashTopic *item = t != NULL ? describe_topic(rq, t) : NULL;
+        if (item != NULL)
+            resp.live[resp.n_live++] = item;
+    }
+    resp.has_retention_ms = resp.has_short_of_space = 1;
+    resp.retention_ms = period.expires_ms - period.deleted_ms;
+    resp.short_of_space = node_trash_is_short_of_space(n);
+    respond(rq, &resp);
+}
+
+static void describe_stray(const struct log_stray *s, Kvorum__TrashStray *ret)
+{
+    kvorum__trash_stray__init(ret);
+    ret->name = s->name;
+    ret->has_partition = ret->has_last_epoch = ret->has_topic_id = 1;
+    ret->has_start_offset = ret->has_end_offset = 1;
+    ret->partition = s->facts.partition;
+    ret->last_epoch = s->facts.last_epoch;
+    ret->topic_id = kc_uuid_field(&s->facts.topic_id);
+    ret->start_offset = s->facts.start_offset;
+    ret->end_offset = s->facts.end_offset;
+}
+
+static void respond_inspected(struct node_request *rq, const void *arg, bool fresh)
+{
+    const Kvorum__TrashInspect *req = arg;
+    const struct node_storage_report *report = node_storage_report(rq->node);
+    Kvorum__TrashResponse resp = KVORUM__TRASH_RESPONSE__INIT;
+    Kvorum__TrashStray *items = api_new_array(rq, Kvorum__TrashStray, req->n_strays);
+    resp.strays = kb_arena_calloc(&rq->arena, req->n_strays, sizeof(void *));
+    if (!fresh || report->error < 0) {
+        api_trash_fail(rq, KW_KAFKA_STORAGE_ERROR, "The broker cannot read its data directory.");
+        return;
+    }
+    for (size_t i = 0; i < req->n_strays && !rq->arena.failed; i++) {
+        const struct log_stray *s = log_strays_find(&report->strays, req->strays[i]);
+        if (s == NULL || !s->has_facts)
+            continue;
+        describe_stray(s, &items[i]);
+        resp.strays[resp.n_strays++] = &items[i];
+    }
+    respond(rq, &resp);
+}
+
+static bool admit_to_strays(struct node_request *rq)
+{
+    if (node_authorize_cluster(rq, KW_ACL_ALTER))
+        return true;
+    api_trash_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
+                   "Restoring a stray log needs the Alter permission on the cluster.");
+    return false;
+}
+
+static void inspect_strays(struct node_request *rq, const Kvorum__TrashInspect *req)
+{
+    if (!admit_to_strays(rq))
+        return;
+    for (size_t i = 0; i < req->n_strays; i++)
+        node_storage_mark_for_inspection(rq->node, req->strays[i]);
+    api_after_scan(rq, INSPECTION_WAIT_MS, respond_inspected, req);
+}
+
+bool api_trash_locally(struct node_request *rq)
+{
+    const Kvorum__TrashRequest *req = decode(rq);
+    if (req == NULL || req->kind_case == KVORUM__TRASH_REQUEST__KIND__NOT_SET)
+        node_request_reject(rq, "malformed body");
+    else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_LIST)
+        list_trash(rq, req->list);
+    else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_INSPECT)
+        inspect_strays(rq, req->inspect);
+    else
+        return false;
+    return true;
+}
+
+/* ---- at the active controller ---- */
+
+struct command {
+    struct node_request *rq;
+    struct meta_controller *c;
+    struct meta_result result;
+    struct kw_str why;
+};
+
+static int16_t refuse(struct command *k, int16_t error, const char *why)
+{
+    k->why = kw_str_of(why);
+    return error;
+}
+
+static bool may_delete(const struct node_request *rq, const struct meta_topic *t)
+{
+    return node_allows_cluster(rq, KW_ACL_DELETE) ||
+           node_authorize(rq, KW_ACL_DELETE, KW_ACL_TOPIC, kw_str_of(t->name));
+}
+
+static int16_t purge(struct command *k, const Kvorum__TrashPurge *req)
+{
+    const struct meta_image *image = meta_controller_image(k->c);
+    struct kb_uuid *ids = api_new_array(k->rq, struct kb_uuid, req->n_topic_ids);
+    if (ids == NULL || req->n_topic_ids > PURGE_TOPICS_MAX)
+        return refuse(k, KW_POLICY_VIOLATION, "The request names too many topics.");
+    for (size_t i = 0; i < req->n_topic_ids; i++) {
+        if (kc_uuid_get(true, &req->topic_ids[i], &ids[i]) < 0)
+            return refuse(k, KW_INVALID_REQUEST, "A topic id has 16 bytes.");
+        const struct meta_topic *live = meta_image_topic_by_id(image, &ids[i]);
+        const struct meta_topic *t = live != NULL ? live : meta_trash_find(image, &ids[i]);
+        if (t != NULL && !may_delete(k->rq, t))
+            return refuse(k, KW_TOPIC_AUTHORIZATION_FAILED,
+                          "Erasing a topic needs the Delete permission on it.");
+        if (live != NULL && !req->live)
+            return refuse(k, KW_INVALID_REQUEST, "The topic has been restored meanwhile.");
+    }
+    return meta_controller_purge(k->c, ids, req->n_topic_ids, &k->rq->arena, &k->result, &k->why);
+}
+
+/* Under another name, the records come under that name's ACLs. */
+static int16_t restore(struct command *k, const Kvorum__TrashRestore *req)
+{
+    struct kb_uuid id;
+    if (kc_uuid_get(req->has_topic_id, &req->topic_id, &id) < 0 || req->name == NULL)
+        return refuse(k, KW_INVALID_REQUEST, "The request needs a topic id and a name.");
+    const struct meta_topic *t = meta_trash_find(meta_controller_image(k->c), &id);
+    if (!api_may_create_topic(k->rq, kw_str_of(req->name)) ||
+        (t != NULL && !may_delete(k->rq, t)) ||
+        (t != NULL && strcmp(t->name, req->name) != 0 &&
+         !node_authorize(k->rq, KW_ACL_READ, KW_ACL_TOPIC, kw_str_of(t->name))))
+        return refuse(k, KW_TOPIC_AUTHORIZATION_FAILED,
+                      "Restoring needs Delete on the deleted topic and Create on its new name. If "
+                      "the name changes, it also needs Read on the deleted topic.");
+    return meta_controller_restore(k->c, &id, req->name, &k->rq->arena, &k->result, &k->why);
+}
+
+static int16_t restore_strays(struct command *k, const Kvorum__TrashRestoreStrays *req)
+{
+    struct meta_stray_source *sources = api_new_array(k->rq, struct meta_stray_source,
+                                                      req->n_strays);
+    if (req->name == NULL || sources == NULL)
+        return refuse(k, KW_INVALID_REQUEST, "The request needs a name and stray logs.");
+    if (!node_authorize_cluster(k->rq, KW_ACL_ALTER))
+        return refuse(k, KW_CLUSTER_AUTHORIZATION_FAILED,
+                      "Restoring a stray log needs the Alter permission on the cluster.");
+    if (!api_may_create_topic(k->rq, kw_str_of(req->name)))
+        return refuse(k, KW_TOPIC_AUTHORIZATION_FAILED,
+                      "Restoring a stray log needs the Create permission on the new topic.");
+    for (size_t i = 0; i < req->n_strays; i++) {
+        const Kvorum__TrashStray *s = req->strays[i];
+        if (s->name == NULL || !log_stray_name_is_valid(s->name))
+            return refuse(k, KW_INVALID_REQUEST, "That is not the name of a stray log.");
+        sources[i] = (struct meta_stray_source){s->partition, s->node_id, s->last_epoch, s->name};
+    }
+    return meta_controller_restore_strays(k->c, req->name, sources, req->n_strays, &k->rq->arena,
+                                          &k->result, &k->why);
+}
+
+void api_trash(struct node_request *rq)
+{
+    struct command k = {.rq = rq,
+                        .c = node_controller_get(rq->node),
+                        .result = {.mutations = node_quota_mutations(rq)}};
+    const Kvorum__TrashRequest *req = decode(rq);
+    Kvorum__TrashResponse *resp = kb_arena_new(&rq->arena, Kvorum__TrashResponse);
+    if (req == NULL || resp == NULL) {
+        node_request_reject(rq, "malformed body");
+        return;
+    }
+    if (k.c == NULL || meta_controller_scanning(k.c)) {
+        node_request_retry_later(rq);
+        return;
+    }
+    kvorum__trash_response__init(resp);
+    resp->has_error = 1;
+    if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_PURGE)
+        resp->error = purge(&k, req->purge);
+    else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_RESTORE)
+        resp->error = restore(&k, req->restore);
+    else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_RESTORE_STRAYS)
+        resp->error = restore_strays(&k, req->restore_strays);
+    else
+        resp->error = refuse(&k, KW_INVALID_REQUEST, "This is no request for the controller.");
+    resp->message = kc_str(api_text(rq, k.why));
+    api_admin_submit(rq, rq->arena.failed ? -KB_ENOMEM : 0, &k.result, api_write_protobuf, resp);
+}

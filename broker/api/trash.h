@@ -1,0 +1,17 @@
+#ifndef API_TRASH_H
+#define API_TRASH_H
+
+/* Kvorum's own request about deleted topics and stray logs (proto/cluster/trash.proto). */
+
+#include "broker/api/internal.h"
+#include "coordinator/metadata/trash.h"
+
+void api_trash(struct node_request *rq);
+bool api_trash_locally(struct node_request *rq);
+void api_trash_fail(struct node_request *rq, int error, const char *text);
+int32_t api_trash_timeout_ms(struct node_request *rq);
+
+/* For a topic that is deleted now, by this node's settings and this image. */
+struct meta_trash_period api_trash_period(struct node *n, const struct meta_image *image);
+
+#endif

@@ -1,0 +1,211 @@
+/* Asking a cluster about its trash. */
+#include <errno.h>
+
+#include "broker/cli/cmd/trash.h"
+#include "proto/cluster/unpack.h"
+
+enum { LEVEL_WITH_TRASH = 6 }; /* of kvorum.version */
+
+bool cli_trash_is_supported(struct cli_client *c, struct kb_arena *arena)
+{
+    struct kw_api_versions_request request;
+    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .version_cap = 3, .request = &request};
+    kw_api_versions_request_init(&request);
+    request.client_software_name = KW_STR("kvorum");
+    request.client_software_version = KW_STR("1");
+    if (cli_client_ask(c, arena, &r) < 0)
+        return false;
+    const struct kw_api_versions_response *got = r.response;
+    for (int32_t i = 0; i < got->finalized_features_count; i++) {
+        if (kw_str_is(got->finalized_features[i].name, "kvorum.version"))
+            return got->finalized_features[i].max_version_level >= LEVEL_WITH_TRASH;
+    }
+    return false;
+}
+
+int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *what)
+{
+    int r = cli_refresh_for(c, what, NULL, 0);
+    if (r != CLI_OK || cli_trash_is_supported(c, arena))
+        return r;
+    cli_error(
+        "%s: this needs kvorum.version %d. Upgrade every node, then run: kvorum feature upgrade",
+        what, LEVEL_WITH_TRASH);
+    return CLI_FAILED;
+}
+
+static const void *unpack(struct cli_request *r, const ProtobufCMessageDescriptor *type,
+                          struct kb_arena *arena)
+{
+    ProtobufCMessage *message = NULL;
+    if (r->result == 0 &&
+        kc_unpack(type, arena, *(const struct kb_view *)r->response, CLI_ARENA_BYTES, &message) < 0)
+        r->result = -EPROTO;
+    return r->result == 0 ? message : NULL;
+}
+
+const void **cli_ask_brokers(struct cli_client *c, struct kb_arena *arena, int16_t api_key,
+                             const ProtobufCMessage *request,
+                             const ProtobufCMessageDescriptor *type)
+{
+    size_t count = (size_t)c->metadata->brokers_count;
+    struct cli_request *calls = kb_arena_new_array(arena, struct cli_request, count);
+    const void **responses = kb_arena_calloc(arena, count, sizeof(void *));
+    struct kb_buf bytes = {0};
+    (void)kc_pack(&bytes, request);
+    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
+    for (size_t i = 0; i < count; i++)
+        calls[i] = (struct cli_request){
+            .node_id = c->metadata->brokers[i].node_id, .api_key = api_key, .request = &body};
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    (void)cli_client_call(c, arena, calls, count);
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    for (size_t i = 0; i < count; i++)
+        responses[i] = unpack(&calls[i], type, arena);
+    kb_buf_release(&bytes);
+    return responses;
+}
+
+static bool is_well_formed(Kvorum__TrashTopic *const *topics, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (topics[i]->name == NULL || topics[i]->topic_id.len != sizeof(struct kb_uuid))
+            return false;
+    }
+    return true;
+}
+
+static bool is_usable(const Kvorum__TrashResponse *got)
+{
+    return got != NULL && is_well_formed(got->topics, got->n_topics) &&
+           is_well_formed(got->live, got->n_live);
+}
+
+int cli_trash_call(struct cli_client *c, struct kb_arena *arena, const char *what, int32_t node_id,
+                   Kvorum__TrashRequest *request, const Kvorum__TrashResponse **ret)
+{
+    struct kb_buf bytes = {0};
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    request->has_timeout_ms = 1;
+    request->timeout_ms = cli_server_timeout_ms(c);
+    (void)kc_pack(&bytes, &request->base);
+    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
+    struct cli_request r = {.node_id = node_id, .api_key = KW_API_KVORUM_TRASH, .request = &body};
+    int result = CLI_OK;
+    if (node_id == CLI_ANY_NODE)
+        result = cli_admin(c, arena, what, &r);
+    else
+        (void)cli_client_call(c, arena, &r, 1);
+    kb_buf_release(&bytes);
+    if (result != CLI_OK)
+        return result;
+    const Kvorum__TrashResponse *got = unpack(&r, &kvorum__trash_response__descriptor, arena);
+    if (!is_usable(got)) {
+        r.result = r.result < 0 ? r.result : -EPROTO;
+        return cli_client_fail(c, what, &r);
+    }
+    if (got->error != KW_NONE)
+        return cli_kafka_fail(what, (int16_t)got->error, kw_str_of(got->message));
+    if (ret != NULL)
+        *ret = got;
+    return CLI_OK;
+}
+
+int cli_trash_load(struct cli_client *c, struct kb_arena *arena, const char *const *names,
+                   size_t count, struct cli_trash *ret)
+{
+    Kvorum__TrashList list = KVORUM__TRASH_LIST__INIT;
+    Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
+    list.n_live = count;
+    list.live = (char **)(uintptr_t)names;
+    request.kind_case = KVORUM__TRASH_REQUEST__KIND_LIST;
+    request.list = &list;
+    int r = cli_trash_call(c, arena, "cannot list the trash", CLI_ANY_NODE, &request, &ret->listed);
+    if (r != CLI_OK)
+        return r;
+    ret->count = (size_t)c->metadata->brokers_count;
+    ret->ids = kb_arena_new_array(arena, int32_t, ret->count);
+    ret->brokers = kb_arena_calloc(arena, ret->count, sizeof(void *));
+    const void **got = cli_ask_brokers(c, arena, KW_API_KVORUM_TRASH, &request.base,
+                                       &kvorum__trash_response__descriptor);
+    for (size_t i = 0; i < ret->count; i++) {
+        const Kvorum__TrashResponse *response = got[i];
+        ret->ids[i] = c->metadata->brokers[i].node_id;
+        ret->brokers[i] = is_usable(response) && response->error == KW_NONE ? response : NULL;
+    }
+    return CLI_OK;
+}
+
+const Kvorum__TrashTopic *cli_trash_live(const Kvorum__TrashResponse *list, const char *name)
+{
+    for (size_t i = 0; i < list->n_live; i++) {
+        if (strcmp(list->live[i]->name, name) == 0)
+            return list->live[i];
+    }
+    return NULL;
+}
+
+struct kb_uuid cli_trash_id(const Kvorum__TrashTopic *t)
+{
+    struct kb_uuid id;
+    memcpy(id.bytes, t->topic_id.data, sizeof(id.bytes));
+    return id;
+}
+
+bool cli_trash_matches(const Kvorum__TrashTopic *t, const char *operand)
+{
+    char text[KB_UUID_TEXT_SIZE];
+    struct kb_uuid id = cli_trash_id(t);
+    kb_uuid_format(&id, text);
+    return strcmp(t->name, operand) == 0 || strcmp(text, operand) == 0;
+}
+
+/* The same topic in another broker's response, which may be a moment ahead or behind. */
+static const Kvorum__TrashTopic *same_topic(const Kvorum__TrashResponse *list,
+                                            const Kvorum__TrashTopic *t)
+{
+    for (size_t i = 0; i < list->n_topics + list->n_live; i++) {
+        const Kvorum__TrashTopic *other = i < list->n_live ? list->live[i]
+                                                           : list->topics[i - list->n_live];
+        if (memcmp(other->topic_id.data, t->topic_id.data, t->topic_id.len) == 0)
+            return other;
+    }
+    return NULL;
+}
+
+static const Kvorum__TrashResponse *response_of(const struct cli_trash *trash, int32_t id)
+{
+    for (size_t i = 0; i < trash->count; i++) {
+        if (trash->ids[i] == id)
+            return trash->brokers[i];
+    }
+    return NULL;
+}
+
+struct cli_copies cli_trash_copies(const struct cli_trash *trash, const Kvorum__TrashTopic *t,
+                                   size_t partition)
+{
+    const Kvorum__TrashPartition *p = t->partitions[partition];
+    struct cli_copies copies = {0};
+    for (size_t i = 0; i < p->n_replicas; i++) {
+        const Kvorum__TrashResponse *list = response_of(trash, p->replicas[i]);
+        const Kvorum__TrashTopic *there = list != NULL ? same_topic(list, t) : NULL;
+        copies.silent += list == NULL;
+        if (there == NULL || partition >= there->n_partitions ||
+            !there->partitions[partition]->has_size_bytes)
+            continue;
+        copies.count++;
+        copies.size_bytes += there->partitions[partition]->size_bytes;
+        for (size_t k = 0; k < p->n_eligible; k++)
+            copies.complete += p->eligible[k] == p->replicas[i];
+    }
+    return copies;
+}
+
+uint64_t cli_trash_size(const struct cli_trash *trash, const Kvorum__TrashTopic *t)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < t->n_partitions; i++)
+        bytes += cli_trash_copies(trash, t, i).size_bytes;
+    return bytes;
+}

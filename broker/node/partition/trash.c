@@ -1,0 +1,140 @@
+/* Makes the data directory's trash match the image's, and frees it when space is short. */
+#include "broker/node/partition/trash.h"
+
+#include "broker/node/base/image.h"
+#include "broker/node/partition/private.h"
+#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/recover.h"
+#include "coordinator/metadata/trash.h"
+#include "proto/base/mutant.h"
+#include "replication/log/dir/trash.h"
+#include "replication/log/format/volume.h"
+
+enum {
+    CHECK_MS = 200,
+    MEASURE_MS = 1500, /* by then the volume's free space reflects an erasure */
+};
+#define HEADROOM_BYTES_MAX (UINT64_C(4) << 30)
+
+/* A recovery of the quorum may have lost a restore. The log then has records that nobody deleted,
+ * so it must not expire with the topic. */
+static bool was_written_since(const struct node_partition *p, const struct meta_topic *deleted)
+{
+    return (size_t)p->index >= deleted->partitions_count ||
+           p->reported_epoch > deleted->partitions[p->index]->leader_epoch;
+}
+
+bool node_trash_wants(const struct node_partition *p)
+{
+    const struct meta_image *image = p->node->image;
+    const struct meta_topic *t = meta_image_topic_by_id(image, &p->topic_id);
+    if (t == NULL) {
+        t = meta_trash_find(image, &p->topic_id);
+        return t != NULL && !was_written_since(p, t);
+    }
+    return (t->restored_epoch > 0 ||
+            (meta_recovery_epoch(image) > 0 && meta_kvorum_at_least(image, META_KVORUM_V6))) &&
+           strcmp(t->name, p->topic) != 0;
+}
+
+bool node_trash_is_busy(struct node *n, const struct kb_uuid *topic_id, int32_t index)
+{
+    const struct log_trash_entry *e = log_trash_find(n->dir, topic_id, index);
+    return (e != NULL && e->state != LOG_TRASH_KEPT) ||
+           node_partition_find_any(n, topic_id, index) != NULL;
+}
+
+/* A replica in the table may be about to adopt the entry. */
+static bool is_idle(struct node *n, const struct log_trash_entry *e)
+{
+    return e->state == LOG_TRASH_KEPT &&
+           node_partition_find_any(n, &e->topic_id, e->partition) == NULL;
+}
+
+/* The entry of a restored topic waits for its replica. If a reassignment has removed that, the log
+ * took no part in the topic's first election and may have records that no other one has. */
+static void match_image(struct node *n)
+{
+    struct kb_uuid kept = {{0}};
+    for (struct log_trash_entry *e = log_trash_next(n->dir, NULL); e != NULL;
+         e = log_trash_next(n->dir, e)) {
+        if (kb_uuid_equal(&e->topic_id, &kept) || !is_idle(n, e))
+            continue;
+        if (meta_trash_find(n->image, &e->topic_id) != NULL)
+            kept = e->topic_id;
+        else if (meta_image_topic_by_id(n->image, &e->topic_id) == NULL ||
+                 KB_MUTANT("trash-erases-restored-log"))
+            log_trash_erase(n->dir, e);
+        else if (!node_image_assigns(n, &e->topic_id, e->partition))
+            log_trash_release(n->dir, e);
+    }
+}
+
+/* The reserve is not free space, but appends stop a part of its size before the volume is full. */
+static uint64_t missing_bytes(struct node *n)
+{
+    const struct log_volume *v = log_dir_volume(n->dir);
+    uint64_t tenth = v->total_bytes / 10;
+    uint64_t margin = v->limits.reserve_bytes < v->total_bytes / 4 ? v->limits.reserve_bytes / 4
+                                                                   : v->total_bytes / 16;
+    uint64_t wanted = margin + (tenth < HEADROOM_BYTES_MAX ? tenth : HEADROOM_BYTES_MAX);
+    if (n->disk_full)
+        return UINT64_MAX; /* a quota, or inodes, may be what is short */
+    return v->free_bytes < wanted ? wanted - v->free_bytes : 0;
+}
+
+bool node_trash_is_short_of_space(struct node *n)
+{
+    return missing_bytes(n) > 0;
+}
+
+/* Whole topics, oldest first. */
+static void give_way(struct node *n, uint64_t bytes)
+{
+    uint64_t freed = 0;
+    for (size_t i = 0; i < meta_trash_count(n->image) && freed < bytes; i++) {
+        const struct meta_topic *t = meta_trash_at(n->image, i);
+        uint64_t before = freed;
+        for (size_t k = 0; k < t->partitions_count; k++) {
+            struct log_trash_entry *e = log_trash_find(n->dir, &t->id, (int32_t)k);
+            if (e == NULL || !is_idle(n, e))
+                continue;
+            freed += e->size_bytes;
+            log_trash_erase(n->dir, e);
+        }
+        if (freed > before)
+            kb_log_warn(
+                "dir",
+                "event=trash_erased topic=%s bytes=%llu reason=\"the disk is short of space\"",
+                t->name, (unsigned long long)(freed - before));
+    }
+}
+
+/* Before the registration the image may be older than the directory, and lack a restore. */
+void node_trash_tick(struct node *n, uint64_t now_ms)
+{
+    struct node_trash *t = &n->replicas->trash;
+    if (n->broker_epoch == 0 || node_partitions_closing(n) || now_ms < t->check_ms)
+        return;
+    t->check_ms = now_ms + CHECK_MS;
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V6))
+        log_trash_enable(n->dir);
+    struct log_trash_totals totals = log_trash_totals(n->dir);
+    if (totals.changes != t->changes_seen && n->replicas->path_taken != 0)
+        n->replicas->refresh_soon = true; /* a replica may have waited for an entry to go */
+    if (totals.changes != t->changes_seen || meta_image_last_index(n->image) != t->index_seen ||
+        t->partitions_seen != node_partitions_count(n))
+        match_image(n);
+    t->changes_seen = totals.changes;
+    t->index_seen = meta_image_last_index(n->image);
+    t->partitions_seen = node_partitions_count(n);
+    if (totals.count == totals.leaving || KB_MUTANT("trash-never-gives-way"))
+        return;
+    if (totals.leaving > 0)
+        t->measured_ms = now_ms + MEASURE_MS;
+    if (!n->disk_full && now_ms < t->measured_ms)
+        return;
+    give_way(n, missing_bytes(n));
+    if (log_trash_totals(n->dir).leaving > 0)
+        t->measured_ms = now_ms + MEASURE_MS;
+}
