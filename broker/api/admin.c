@@ -102,7 +102,8 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
     }
     if (refuse_outdated_repeat(rq, result))
         return;
-    node_request_note_attempt(rq);
+    if (result->records.count > 0) /* otherwise this attempt can have no effect */
+        node_request_note_attempt(rq);
     struct admin_op *op = kb_new(struct admin_op);
     if (result->limit == META_LIMIT_PARTITIONS)
         node_limit_hit(rq->node, NODE_LIMIT_PARTITIONS, META_PARTITIONS_MAX, NULL);
