@@ -258,11 +258,12 @@ static void check_log(struct sim_survivor_check *c, const struct sim_record_log 
 
 /* ---- replicas ---- */
 
+/* A segment may still hold records that DeleteRecords has removed; they lie below `start`. */
 static void compare_keys(struct sim_survivor_check *c, const struct sim_record_log *a,
-                         const struct sim_record_log *b)
+                         const struct sim_record_log *b, int64_t start)
 {
     for (const struct sim_record *r = a->records; r < a->records + a->count; r++) {
-        if (r->tombstone || sim_record_log_latest(a, r->key) != r)
+        if (r->offset < start || r->tombstone || sim_record_log_latest(a, r->key) != r)
             continue;
         const struct sim_record *other = sim_record_log_latest(b, r->key);
         sim_check(c->checks, SIM_CHECK_P17, other != NULL && other->offset == r->offset,
@@ -312,10 +313,10 @@ static void check_replica(struct sim_survivor_check *c, const struct sim_record_
     if (log->stray || p == NULL)
         return;
     check_transactions(c, log, p);
-    bool compacted = outcome_of(c, log).compacted;
+    const struct outcome o = outcome_of(c, log);
     for (const struct sim_record_log *l = c->after.logs; l < c->after.logs + c->after.count; l++) {
-        if (compacted && l != log && !l->stray && sim_record_logs_same_partition(l, log))
-            compare_keys(c, log, l);
+        if (o.compacted && l != log && !l->stray && sim_record_logs_same_partition(l, log))
+            compare_keys(c, log, l, o.start);
     }
 }
 
