@@ -427,8 +427,9 @@ void node_repair_forget(struct node_partition *p)
 {
     struct node_repairs *all = p->node->replicas->repairs;
     struct node_repair *r = repair_find(p);
-    if (all != NULL)
-        node_repair_cancel_reads(p);
+    if (all == NULL)
+        return;
+    node_repair_cancel_reads(p);
     if (r == NULL)
         return;
     if (node_repair_attempt_target(all->attempt) == r)
