@@ -114,7 +114,7 @@ static void elect(struct sim_unclean *u)
 /* Each key is written for a short while, so a lost tail may hold the last value of some. */
 static bool fill(void *arg, uint64_t id, struct kb_buf *key, struct kb_buf *value)
 {
-    kb_buf_printf(key, "k%llu", (unsigned long long)(id / 40 * 8 + id * 7 % 16));
+    kb_buf_printf(key, "k%u", (unsigned)(id / 40 * 8 + id * 7 % 16));
     sim_history_value(id, value);
     return true;
 }

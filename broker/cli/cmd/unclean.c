@@ -95,14 +95,12 @@ static int send_request(struct election *e, Kvorum__ElectRequest *request,
     int r = call(e, KW_API_KVORUM_ELECT, &request->base, &kvorum__elect_response__descriptor,
                  timeout_ms + RESPONSE_MS, &response);
     *ret = response;
-    if (r == 0 && (*ret)->error != KW_NONE)
+    if (*ret != NULL && (*ret)->error != KW_NONE)
         return cli_kafka_fail(FAILURE, (int16_t)(*ret)->error, kw_str_of((*ret)->message));
-    if (r == 0 && (*ret)->n_items != request->n_items)
-        r = -EPROTO;
-    if (r == 0)
+    if (*ret != NULL && (*ret)->n_items == request->n_items)
         return CLI_OK;
     cli_error("%s: %s:%u did not respond: %s. It is safe to run the command again", FAILURE,
-              e->host, e->port, cli_result_text(r));
+              e->host, e->port, cli_result_text(r < 0 ? r : -EPROTO));
     return r == -ETIMEDOUT ? CLI_TIMEOUT : CLI_FAILED;
 }
 

@@ -132,7 +132,9 @@ static int check_stray(void *arg, const char *name, enum kb_fs_type type)
     ck_assert_int_eq(rc.found.state, LOG_WHOLE);
     ck_assert_int_eq(rc.found.start_offset, k->from);
     ck_assert_int_eq(rc.found.end_offset, k->to);
-    ck_assert(kb_uuid_equal(&rc.found.topic_id, &replica_of(k->s, winner)->topic_id));
+    struct kb_uuid id =
+        meta_image_topic(sim_cluster_node(k->s->cluster, winner)->image, "orders")->id;
+    ck_assert(kb_uuid_equal(&rc.found.topic_id, &id));
     log_recovery_release(&rc);
     k->count++;
     return 0;
