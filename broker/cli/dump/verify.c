@@ -170,10 +170,11 @@ static void check_log(struct cli_verify *v, const struct listing *l, const char 
         (void)log_epochs_parse(text.data, text.size, &epochs); /* check_files reports an error */
     if (first < 0 && synced > 0)
         cli_verify_problem(v, l->path, "all segments are missing");
-    else if (start >= 0 && first > start && cli_data_dir_is_clean(v->data))
-        cli_verify_problem(v, l->path,
-                           "the segments with offsets %" PRId64 " to %" PRId64 " are missing",
-                           start, first - 1);
+    /* The checkpoint may lag behind retention, even after a clean shutdown. */
+    if (start >= 0 && first > start && cli_data_dir_is_clean(v->data))
+        cli_error("warning: \"%s\" has no segments for offsets %" PRId64 " to %" PRId64
+                  ". Either retention has deleted them, or the copy lacks them",
+                  l->path, start, first - 1);
     if (strcmp(log, "__cluster_metadata-0") == 0 && (first > 1 || start > 1) &&
         !lists(l, ".checkpoint"))
         cli_verify_problem(v, l->path, "the metadata snapshot is missing");
