@@ -1,7 +1,10 @@
 """Three-broker clusters of Kvorum and of Apache Kafka behind one interface."""
+import shutil
 import subprocess
+import tempfile
 from dataclasses import dataclass, field
 
+import cloud
 import machine
 import scrape
 import tls
@@ -16,6 +19,8 @@ COMMON = {"log.segment.delete.delay.ms": 100, "kvorum.trash.retention.ms": 0, "m
 class Kvorum:
     """A cluster that starts on first use and stays up until a scenario needs other settings."""
 
+    OWN_SETTINGS = {"kvorum.trash.retention.ms": 0}
+
     def __init__(self, binary):
         self.binary = binary
         self.cluster = None
@@ -27,7 +32,11 @@ class Kvorum:
             return False
         self.down()
         self.settings = settings
-        self.cluster = Cluster(self.binary, settings=COMMON | settings | tls.stores(settings))
+        self.cluster = Cluster(self.binary)
+        for broker, volume in zip(self.cluster.brokers, cloud.volumes() if self.on_volumes() else [], strict=False):
+            broker.dir = tempfile.mkdtemp(dir=volume.path)
+        for broker in self.cluster.brokers:
+            broker.write_config(COMMON | self.OWN_SETTINGS | settings | tls.stores(settings))
         self.cluster.ca = tls.stores(settings).get("ssl.truststore.location")
         if scrape.LISTENER in settings:
             scrape.add_listeners(self.cluster)
@@ -36,6 +45,9 @@ class Kvorum:
             self.start(broker)
         wait_until("three brokers", lambda: all(registered_brokers(b) == 3 for b in self.cluster.brokers), 240)
         return True
+
+    def on_volumes(self):
+        return cloud.SETTINGS.keys() <= self.settings.keys()
 
     def format(self):
         """Kvorum formats its directories when it starts."""
@@ -46,10 +58,16 @@ class Kvorum:
     def down(self):
         if self.cluster:
             self.cluster.remove()
+            for broker in self.cluster.brokers:
+                shutil.rmtree(broker.dir, ignore_errors=True)
             self.cluster = None
 
     def cpu_seconds(self):
         return sum(machine.cpu_seconds(b.process.pid) for b in self.cluster.brokers)
+
+    def state_thread_seconds(self):
+        """Of the average broker."""
+        return sum(machine.main_thread_seconds(b.process.pid) for b in self.cluster.brokers) / len(self.cluster.brokers)
 
     def peak_rss_mb(self):
         return max(machine.peak_rss_mb(b.process.pid) for b in self.cluster.brokers)
@@ -59,15 +77,13 @@ class Kafka(Kvorum):
     # The heap and collector of kafka-server-start.sh.
     JVM = ("-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
            "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
+    OWN_SETTINGS = {"controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 0, "log.initial.task.delay.ms": 100}
 
     def compiler_seconds(self):
         return sum(machine.compiler_seconds(b.process.pid) for b in self.cluster.brokers)
 
     def format(self):
         for broker in self.cluster.brokers:
-            broker.write_config(COMMON | self.settings | tls.stores(self.settings) | {
-                "controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 0,
-                "log.initial.task.delay.ms": 100})
             machine.output(*machine.java("kafka.tools.StorageTool", "-XX:TieredStopAtLevel=1"), "format",
                            "-t", "a3ZvcnVtLWJlbmNobWFyaw", "-c", broker.config)
 

@@ -6,6 +6,7 @@
  * durable. The leader acknowledges a frame, with one byte, when it is durable on all three.
  * With read=1, one process sends a cached file by sendfile to another that only counts.
  * With create=1, each replica creates a directory and a log for every partition, and syncs once.
+ * With volumes=1, replica N works in the subdirectory N, and an empty line announces the start.
  *
  * Usage: limit DIRECTORY KEY=VALUE...; the keys are in main(). Prints one JSON object. */
 #include <arpa/inet.h>
@@ -45,7 +46,7 @@ enum {
 
 static struct {
     long partitions, clients, size, burst, window, rate, records, ms, frame;
-    bool journal, syncfs, worker;
+    bool journal, syncfs, worker, volumes;
 } opt;
 
 /* Each pair is a connection; [0] is the leader's end. */
@@ -262,6 +263,8 @@ static void replicate(int id, int ready)
     pthread_t worker;
 
     r.id = id;
+    if (opt.volumes)
+        MUST(chdir((char[]){(char)('0' + id), 0}));
     r.journal = create_file(id, -1, opt.journal ? JOURNAL_BYTES : 0);
     for (long p = 0; p < opt.partitions; p++)
         r.logs[p] = create_file(id, p, 0);
@@ -386,6 +389,8 @@ static void measure(bool reading)
             replicate(i, ready[1]);
     }
     MUST(recv(ready[0], chunk, count, MSG_WAITALL));
+    if (opt.volumes)
+        write_all(STDOUT_FILENO, "\n", 1);
     printf("{");
     cpu = cpu_seconds(pids, count);
     start = seconds(CLOCK_MONOTONIC);
@@ -472,6 +477,7 @@ int main(int argc, char **argv)
     opt.records = number(argv, "records=", 1, 1000000000);
     opt.ms = number(argv, "ms=", 1, 3600000);
     opt.worker = number(argv, "worker=", 0, 1);
+    opt.volumes = number(argv, "volumes=", 0, 1);
     opt.journal = option(argv, "sync=journal") != NULL;
     opt.syncfs = option(argv, "sync=syncfs") != NULL;
     opt.frame = BATCH_HEADER + opt.burst * (opt.size + RECORD_HEADER);

@@ -51,6 +51,10 @@ def cpu_seconds(pid):
     return time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
 
 
+def main_thread_seconds(pid):
+    return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
+
+
 def compiler_seconds(pid):
     """The CPU time of a JVM's JIT compiler threads."""
     ticks = 0

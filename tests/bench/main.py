@@ -1,5 +1,6 @@
 """Runs Kvorum and other contestants in alternating rounds. See tests/bench/README.md."""
 import argparse
+import contextlib
 import json
 import os
 import shutil
@@ -10,6 +11,7 @@ import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+import cloud
 import contestants
 import machine
 import report
@@ -25,6 +27,8 @@ class Sizes:
     count: int = 10000  # the most partitions or clients
     restart_bytes: int = 10**10
     warm_seconds: float = 400
+    sustained_seconds: float = 30  # a run on cloud volumes
+    sustained_rounds: int = 2
 
 
 def parse():
@@ -42,6 +46,8 @@ def parse():
     add("--rounds", type=int, help="default: 3")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
+    add("--sustained-seconds", type=float, help="the time of a run on cloud volumes (default: 30)")
+    add("--sustained-rounds", type=int, help="rounds on cloud volumes (default: 2)")
     add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 400)")
     add("--out", type=Path, metavar="DIR", help="default: build/bench/DATE-TIME")
     add("--report", nargs="+", type=Path, metavar="JSON", help="run nothing; merge these results, later ones winning")
@@ -58,11 +64,11 @@ def parse():
     for name, path in args.against:
         if name in contestants.NAMES or not (shutil.which(path) if path else name == "e1ff2496"):
             parser.error(f"--against {name}={path}: give a new name and an executable file")
-    args.sizes = Sizes(1, 0.5, 24_000_000, 30, 24_000_000, 1) if args.tiny else Sizes()
+    args.sizes = Sizes(1, 0.5, 24_000_000, 30, 24_000_000, 1, 1, 1) if args.tiny else Sizes()
     if args.quick:
         args.sizes.warm_seconds = min(args.sizes.warm_seconds, 120)
     args.bytes = args.megabytes and args.megabytes * 10**6
-    for key in ("rounds", "seconds", "bytes", "warm_seconds"):
+    for key in ("rounds", "seconds", "bytes", "warm_seconds", "sustained_seconds", "sustained_rounds"):
         if (value := getattr(args, key)) is not None:
             if value < (24_000_000 if key == "bytes" else 0.1):
                 parser.error("--rounds and times must be positive, and --megabytes at least 24")
@@ -80,17 +86,18 @@ def play(scenario, players, args, context):
     def start(who):
         started = who.system and who.system.up(scenario.settings)
         if started and who.kind.startswith("kafka") and scenario.name not in ("failover", "tls-failover", "restart"):
-            context["warm_up"] = throughput.warm(who, args.sizes)
+            with cloud.unlimited() if who.system.on_volumes() else contextlib.nullcontext():
+                context["warm_up"] = throughput.warm(who, args.sizes)
 
     def step(who):
         if sample := next(runs[who.name], None):
             samples[who.name].append(sample | ({"rss_mb": who.system.peak_rss_mb()} if who.system else {}))
             figures = "; ".join(f"{report.number(sample[row.metric])} {row.unit}" for row in scenario.rows
-                                if who.kind != "limit" or row.metric in sample)
+                                if row.metric in sample)
             print(f"{scenario.name:17}{who.name:12}{figures}", flush=True)
 
     # The step after the last round lets each generator check and delete its topics.
-    for turn, action in enumerate([start] + [step] * (args.sizes.rounds + 1)):
+    for turn, action in enumerate([start] + [step] * (max(args.sizes.rounds, args.sizes.sustained_rounds) + 1)):
         for who in players[turn % len(players):] + players[:turn % len(players)]:
             try:
                 if who.name not in failures:

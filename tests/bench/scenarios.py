@@ -3,11 +3,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
+import cloud
 import disturbances
 import groups
 import moves
 import quotas
 import scrape
+import sustained
 import throughput
 import tls
 import transactions
@@ -58,6 +60,11 @@ def isolation(name, title, run, reference="the calm rate", **options):
     return Scenario(name, "isolation", title, run, rows, ("kvorum",), **options)
 
 
+def on_volumes(name, title, partitions, shape, *rows):
+    return Scenario(f"volume-{name}", "volumes", title, partial(sustained.produce, partitions=partitions, shape=shape),
+                    rows or VOLUME_ROWS, ("kvorum", "kafka", "limit"), cloud.SETTINGS)
+
+
 def rest(name, title, run, *rows):
     return Scenario(name, "rest", title, run, rows or [rate(), cpu()])
 
@@ -69,6 +76,8 @@ p99 = partial(Row, "p99_ms", "p99 ms", True)
 CPU = cpu(**kafka(0.3, 0.15))
 STALL = Row("max_ms", "longest wait, ms", True)
 RSS = Row("rss_mb", "MB", True, must={"kafka": 0.125})
+VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
+               Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True)]
 PROMPT = {"log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 0}
 
 SCENARIOS = [
@@ -126,5 +135,13 @@ SCENARIOS = [
               Row("delete_seconds", "s until deleted", True),
               Row("delete_share", "share of the calm rate, deletion", must={None: 0.5}),
               Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release", "limit")),
+    on_volumes("1", "16 KB batches, 1 partition", 1, BATCHES),
+    on_volumes("12", "16 KB batches, 12 partitions", 12, BATCHES),
+    on_volumes("100", "16 KB batches, 100 partitions", 100, BATCHES),
+    on_volumes("1000", "16 KB batches, 1,000 partitions", 1000, BATCHES),
+    on_volumes("large", "1 MB batches, 1 partition", 1, LARGE),
+    on_volumes("latency", "Produce latency at a third of the bandwidth", 12, PACED, p50(), p99()),
+    Scenario("volume-slow", "volumes", "One volume drops to 1 MB/s", sustained.slow_volume,
+             [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]
-GROUPS = {"table": "Throughput and latency", "isolation": "Isolation", "rest": "Other workloads"}
+GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "isolation": "Isolation", "rest": "Other workloads"}
