@@ -11,8 +11,9 @@ struct log_write {
     struct kb_write w;
     struct kb_write entry; /* its copy in the journal, if entry.sync */
     uint32_t generation;
-    int64_t end_offset; /* behind this write */
-    bool weak_marker;   /* a transaction marker in a log that does not sync every append */
+    int64_t end_offset;       /* behind this write */
+    uint64_t size, queued_us; /* queued_us is 0 unless the journal counts this write */
+    bool weak_marker;         /* a transaction marker in a log that does not sync every append */
 };
 #define WRITE_OF(ptr) ((struct log_write *)((char *)(ptr)-offsetof(struct log_write, w)))
 
@@ -79,6 +80,8 @@ static void write_durable(struct kb_write *w, int result)
 {
     struct log_write *lw = WRITE_OF(w);
     struct log *log = lw->work.log;
+    if (lw->queued_us != 0)
+        log_journal_synced(log->journal, &log->backlog, lw->size, lw->queued_us);
     if (result < 0)
         log_fail(log, result);
     else
@@ -279,8 +282,11 @@ static void append_write(struct log *log, struct kb_block *block, size_t positio
     kb_chain_add_block(&lw->w.chain, block, position, size);
     lw->weak_marker = marker && !log_is_strong(log);
     bool sync = append_syncs(log, records) || marker;
+    lw->size = size;
+    lw->queued_us = sync && log->journal != NULL ? kb_env_now_us(log->env) : 0;
     /* An entry covers only its own bytes; a sync of the segment covers earlier ones too. */
-    bool journaled = sync && log->journal != NULL &&
+    bool journaled = lw->queued_us != 0 &&
+                     log_journal_queued(log->journal, &log->backlog, size, lw->queued_us) &&
                      (!log->unsynced || KB_MUTANT("journal-after-unsynced")) &&
                      log_journal_add(log->journal, log->dir, s->base_offset, &lw->w, &lw->entry);
     log->unsynced = !sync;

@@ -102,6 +102,7 @@ struct log {
     enum kb_lane lane;
     struct log_journal *journal;
     struct log_volume *volume; /* may be NULL */
+    struct log_backlog backlog;
     struct log_epoch_saves *epoch_saves;
 
     enum log_phase phase;

@@ -41,6 +41,7 @@ log_lib = static_library('log', files(
     'journal/files.c',
     'journal/journal.c',
     'journal/replay.c',
+    'journal/saturation.c',
     'log.c',
     'loss.c',
     'producer_replay.c',

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdbool.h>
 #include <unistd.h>
 
 #include "proto/base/err.h"
@@ -21,12 +22,27 @@ int srv_sync_fd(int fd)
     return fdatasync(fd) < 0 ? kb_err_from_errno(errno) : still_writable(fd);
 }
 
+static int wait_for_data(int fd)
+{
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) == 0)
+        return 0;
+    /* A sandbox or file system without this call has consumed no error. */
+    bool absent = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP || errno == ESPIPE;
+    return absent ? 0 : kb_err_from_errno(errno);
+}
+
 void srv_sync_files(struct srv_sync_file *files, size_t count)
 {
     /* With all writes started, the disk works on them together and one file system commit covers
      * most files. This call does not wait, so it leaves write errors for fdatasync to report. */
     for (size_t i = 0; i < count && count > 1; i++)
         (void)sync_file_range(files[i].fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    /* A file whose data is still on its way would miss that commit and need another. Waiting
+     * takes the file's write error, so a failure here is a failed sync. */
     for (size_t i = 0; i < count; i++)
-        files[i].result = srv_sync_fd(files[i].fd);
+        files[i].result = count > 1 ? wait_for_data(files[i].fd) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (files[i].result == 0)
+            files[i].result = srv_sync_fd(files[i].fd);
+    }
 }

@@ -9,6 +9,7 @@
 #include "replication/log/format/names.h"
 #include "replication/log/format/scan.h"
 #include "replication/log/journal/files.h"
+#include "replication/log/journal/saturation.h"
 
 enum {
     ENTRY_BYTES_MAX = 128 << 10, /* above it, a second copy costs more than a sync */
@@ -16,6 +17,9 @@ enum {
     SYNCS_PER_JOB = 16, /* rolls and truncations get their turn in between */
     SPREAD_MS = 300,    /* a checkpoint pauses for at most this time in all */
     NO_SPACE_MS = 2000,
+    /* A segment sync writes about 10 KB besides its data. 32 KiB with files of the full size. */
+    BACKLOGS_PER_FILE = 256,
+    BACKLOG_US = 1000000, /* deciding by single appends would write most of a round twice */
 };
 
 /* A log with entries that a start would replay. It outlives the log, whose name may be reused. */
@@ -59,6 +63,7 @@ struct log_journal {
     struct file files[LOG_JOURNAL_FILES_MAX];
     size_t file_count;
     size_t current, position; /* of the next entry */
+    struct log_saturation saturation;
     struct task grow;
     struct checkpoint checkpoint;
     struct kb_timer *interval;
@@ -319,6 +324,25 @@ static void note_member(struct log_journal *j, const char *dir, int64_t base_off
     }
     m->base_offset = base_offset;
     m->end = j->next;
+}
+
+bool log_journal_queued(struct log_journal *j, struct log_backlog *b, uint64_t size,
+                        uint64_t now_us)
+{
+    b->bytes += size;
+    if (b->bytes > j->options.file_bytes / BACKLOGS_PER_FILE)
+        b->large_us = now_us;
+    bool busy = b->large_us != 0 && now_us < b->large_us + BACKLOG_US;
+    return !busy || !log_saturation_holds(&j->saturation, now_us);
+}
+
+void log_journal_synced(struct log_journal *j, struct log_backlog *b, uint64_t size,
+                        uint64_t queued_us)
+{
+    uint64_t now_us = kb_env_now_us(j->env);
+    KB_ASSERT(b->bytes >= size);
+    b->bytes -= size;
+    log_saturation_note(&j->saturation, now_us, now_us - queued_us, size);
 }
 
 bool log_journal_add(struct log_journal *j, const char *dir, int64_t base_offset,

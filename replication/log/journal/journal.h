@@ -25,6 +25,18 @@ bool log_journal_close(struct log_journal *j);
 /* Legal once closed, or when the env delivers no more events. Accepts NULL; returns NULL. */
 struct log_journal *log_journal_free(struct log_journal *j);
 
+/* One log's appends that wait for a sync. Zero is the initial state. */
+struct log_backlog {
+    uint64_t bytes;
+    uint64_t large_us; /* when it was last large enough to pay for a sync of its own; 0 = never */
+};
+/* Call for each append that is synced in either way, when it is queued and when it has ended.
+ * The first returns false if the log should sync its segment, so that it writes each byte once. */
+bool log_journal_queued(struct log_journal *j, struct log_backlog *b, uint64_t size,
+                        uint64_t now_us);
+void log_journal_synced(struct log_journal *j, struct log_backlog *b, uint64_t size,
+                        uint64_t queued_us);
+
 /* Prepares an entry for `write`, which has one slice and appends to the log's active segment. All
  * earlier writes to that segment must have been journaled or have asked for a sync.
  * True: *ret lacks only its callback and holds a reference to its file. Queue `write` and then *ret

@@ -1,0 +1,27 @@
+#ifndef LOG_JOURNAL_SATURATION_H
+#define LOG_JOURNAL_SATURATION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Decides whether the disk's bandwidth limits appends, so that busy logs should sync their segments
+ * instead of writing each byte to the journal too (README.md). Zero is the initial state. Times are
+ * microseconds of a monotonic clock that is never 0. */
+struct log_saturation {
+    uint64_t lowest_wait_us; /* the disk's latency; 0 before the first append */
+    struct {
+        uint64_t since_us, wait_us, appends, bytes;
+    } window;
+    uint32_t slow_windows;  /* in a row */
+    uint64_t until_us;      /* saturated until then; 0 = not saturated */
+    uint64_t journal_rate;  /* bytes per second when the saturation began */
+    uint64_t not_before_us; /* after segment syncs turned out slower */
+    uint32_t failures;      /* how often in a row they did */
+};
+
+/* An append of this size became durable after waiting this long. */
+void log_saturation_note(struct log_saturation *s, uint64_t now_us, uint64_t wait_us,
+                         uint64_t bytes);
+bool log_saturation_holds(const struct log_saturation *s, uint64_t now_us);
+
+#endif
