@@ -61,6 +61,19 @@ def beside_dd(who, sizes):
             yield compared(run(topic), run(single)["rate"])
 
 
+def create_idle(who, sizes):
+    for _ in range(sizes.rounds):
+        if who.kind == "limit":
+            yield limit_run(sizes.bytes, create=1, partitions=sizes.count, size=1000)
+            continue
+        machine.settle(sizes.bytes)
+        start = time.monotonic()
+        with Topic(who, sizes.count) as topic:
+            light.fill(topic, 0)
+            seconds = time.monotonic() - start
+        yield {"seconds": seconds}
+
+
 def create_and_delete(who, sizes):
     if who.kind == "limit":
         for _ in range(sizes.rounds):

@@ -129,6 +129,8 @@ SCENARIOS = [
     Scenario("scrape", "isolation", "A scrape every 5 s, 10,000 partitions", scrape.run,
              [Row("share", "share of the rate without scrapes", must={None: 0.95}), rate(),
               Row("scrape_ms", "slowest scrape, ms", True), Row("incomplete", "scrapes without all lag", True)], ("kvorum",), scrape.SETTINGS),
+    Scenario("create", "isolation", "10,000 new partitions on an idle cluster", disturbances.create_idle,
+             [Row("seconds", "s until writable", True)], ("kvorum", "limit")),
     Scenario("create-delete", "isolation", "A topic of 10,000 partitions", disturbances.create_and_delete,
              [Row("seconds", "s until writable", True, must={"release": 1 / 3}),
               Row("share", "share of the calm rate, creation", must={None: 0.5}), STALL,
