@@ -13,6 +13,7 @@
 #include "broker/node/request/visitor.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"
+#include "broker/node/lifecycle/disk_speed.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/quorum/history.h"
 #include "broker/node/quorum/quorum.h"
@@ -606,6 +607,7 @@ static void fill_self(struct status_build *b)
     SET(r, incarnation, n->process_id);
     SET(r, wall_ms, kb_env_wall_ms(n->env));
     SET(r, replicas_catching_up, node_replicas_catching_up(n));
+    SET(r, disk_slow, node_disk_is_slow(n));
     SET(r, disk_full, node_lifecycle_disk_is_full(n));
 }
 

@@ -25,6 +25,7 @@ node_lib = static_library('node', files(
     'coord/marker.c',
     'coord/runtime.c',
     'coord/shard.c',
+    'lifecycle/disk_speed.c',
     'lifecycle/lifecycle.c',
     'lifecycle/topology.c',
     'lifecycle/warnings.c',

@@ -126,8 +126,9 @@ static bool eligible(const struct meta_plan *plan, const struct meta_partition *
     if (b == NULL || (b->epoch != broker_epoch && !KB_MUTANT("stale-member-joins-isr")) ||
         (b->fenced && !KB_MUTANT("unfit-member-joins-isr")))
         return false;
-    /* Members stay; a stopping or stalled one does not come in. */
+    /* Members stay; a stopping or stalled one does not come in, and a slow one only if needed. */
     return meta_partition_in_isr(p, id) || meta_plan_fit(plan, id) ||
+           (meta_plan_usable(plan, id) && !meta_isr_spares_slow(plan->c->image, p)) ||
            KB_MUTANT("unfit-member-joins-isr");
 }
 

@@ -195,6 +195,7 @@ static int take_broker(struct kb_arena *arena, const Kc__BrokerRecord *r, struct
         .fenced = !r->unfenced,
         .stopping = r->stopping,
         .stalled = r->stalled,
+        .slow = r->slow,
         .controller_only = r->controller_only,
     };
     ret->directories = kb_arena_new_array(arena, struct kb_uuid, r->n_directory_ids);
@@ -273,6 +274,8 @@ static int apply_broker_change(struct meta_image *image, const Kc__BrokerChangeR
         b->stopping = r->stopping;
     if (r->has_stalled)
         b->stalled = r->stalled;
+    if (r->has_slow)
+        b->slow = r->slow;
     meta_delta_add_broker(delta, b->id);
     return 0;
 }

@@ -70,11 +70,16 @@ bool meta_plan_live(const struct meta_plan *plan, int32_t broker_id)
     return b != NULL && (!b->fenced || broker_id == plan->joining);
 }
 
-bool meta_plan_fit(const struct meta_plan *plan, int32_t broker_id)
+bool meta_plan_usable(const struct meta_plan *plan, int32_t broker_id)
 {
     return meta_plan_live(plan, broker_id) && broker_id != plan->avoiding &&
            !meta_image_broker(plan->c->image, broker_id)->stopping &&
            !meta_session_stalled(plan->c, broker_id);
+}
+
+bool meta_plan_fit(const struct meta_plan *plan, int32_t broker_id)
+{
+    return meta_plan_usable(plan, broker_id) && !meta_image_broker(plan->c->image, broker_id)->slow;
 }
 
 /* ---- sets ---------------------------------------------------------------------------------------

@@ -7,6 +7,7 @@
 
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/records.h"
+#include "coordinator/metadata/slow_disk.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/arena.h"
 
@@ -37,8 +38,9 @@ struct meta_controller_config {
     uint32_t link_grace_ms;      /* 150 */
     uint32_t takeover_scan_ms;   /* 300 */
     uint32_t disk_stall_ms;      /* 3,000: rule 9.4 */
-    uint32_t cut_wait_ms;        /* 10,000: rule 4.5 */
-    uint32_t link_election_ms;   /* 30,000: rule 4.8, once per partition */
+    struct meta_slow_disk_config slow_disk;
+    uint32_t cut_wait_ms;      /* 10,000: rule 4.5 */
+    uint32_t link_election_ms; /* 30,000: rule 4.8, once per partition */
     int32_t num_partitions;
     int32_t default_replication_factor;           /* 0 = 3, or the number of brokers if fewer */
     int32_t offsets_topic_partitions;             /* 50 */
@@ -194,8 +196,9 @@ struct meta_heartbeat_request {
     bool want_stop;
     bool stopped;      /* after may_stop: the next tick fences it */
     bool keeps_groups; /* its group coordinators are not to move to their preferred leaders now */
-    uint64_t disk_stall_ms;    /* age of the oldest unfinished sync of partition data */
-    bool disk_full;            /* a log found no space: treated as stalled at once */
+    uint64_t disk_stall_ms; /* age of the oldest unfinished sync of partition data */
+    bool disk_full;         /* a log found no space: treated as stalled at once */
+    struct meta_disk_sample disk;
     const int32_t *dead_links; /* brokers whose data link has been down for 1 s (4.8) */
     size_t dead_links_count;
 };

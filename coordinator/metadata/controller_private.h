@@ -2,6 +2,7 @@
 #define META_CONTROLLER_PRIVATE_H
 
 #include "coordinator/metadata/controller.h"
+#include "coordinator/metadata/slow_disk_private.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/prng.h"
@@ -43,6 +44,7 @@ struct meta_session {
     size_t reports_count;
     int32_t *dead_links;
     size_t dead_links_count;
+    struct meta_disk_watch disk;
 };
 /* A leaderless partition whose live members are all cut (rule 4.5). */
 struct meta_wait {
@@ -139,6 +141,8 @@ void meta_visit_leaderless(struct meta_plan *plan, const struct meta_partition *
 /* Registered, unfenced, not dead. */
 bool meta_plan_live(const struct meta_plan *plan, int32_t broker_id);
 /* Live, and neither stopping nor stalled. */
+bool meta_plan_usable(const struct meta_plan *plan, int32_t broker_id);
+/* Usable, and its disk is not slow. */
 bool meta_plan_fit(const struct meta_plan *plan, int32_t broker_id);
 
 /* The next state of a partition, made step by step. */

@@ -24,6 +24,10 @@ static struct meta_verdict elect_preferred(struct election *e, const struct meta
             e->arena, KW_ELECTION_NOT_NEEDED,
             "Leader election not needed for topic partition. Broker %d is the leader.", preferred);
     meta_change_begin(&ch, p);
+    if (meta_plan_usable(&e->plan, preferred) && !meta_plan_fit(&e->plan, preferred))
+        return meta_refuse(e->arena, KW_PREFERRED_LEADER_NOT_AVAILABLE,
+                           "The preferred leader was not available. The disk of broker %d is slow.",
+                           preferred);
     if (!meta_plan_fit(&e->plan, preferred))
         return meta_refuse(e->arena, KW_PREFERRED_LEADER_NOT_AVAILABLE,
                            "The preferred leader was not available. Broker %d is not running.",

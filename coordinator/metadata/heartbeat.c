@@ -118,5 +118,7 @@ void meta_controller_heartbeat(struct meta_controller *c, uint64_t now_ms,
             unfence(&plan, b);
             ret->fenced = false;
         }
+    } else {
+        meta_slow_disk_heartbeat(&plan, b, &req->disk);
     }
 }

@@ -61,6 +61,7 @@ struct meta_broker {
     bool fenced;
     bool stopping;
     bool stalled;         /* its disk does not sync (9.4) */
+    bool slow;            /* its disk is far slower than the others' (9.10) */
     bool controller_only; /* gets no replicas and is hidden from clients */
 };
 

@@ -6,7 +6,7 @@ meta_lib = static_library('meta',
     'features.c', 'heartbeat.c',
     'image.c', 'lookup.c', 'placement.c', 'query.c', 'records.c', 'register.c', 'scram.c', 'scram_admin.c',
     'reassign.c', 'reassign_admin.c', 'recover.c',
-    'session.c', 'settings.c', 'snapshot.c', 'tick.c',
+    'session.c', 'settings.c', 'slow_disk.c', 'snapshot.c', 'tick.c',
     'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'trash.c', 'trash_admin.c',
     'repeat.c', 'unregister.c', 'update_features.c'),
   # With this folder on the include path, features.h would hide the C library's <features.h>.

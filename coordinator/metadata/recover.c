@@ -101,7 +101,7 @@ void meta_image_recover(struct meta_image *image, const struct meta_recovery *r)
     for (size_t i = 0; i < image->brokers_count; i++) {
         struct meta_broker *b = image->brokers[i];
         b->fenced = true;
-        b->stopping = b->stalled = false;
+        b->stopping = b->stalled = b->slow = false;
     }
     recover_topics(image);
     if (!KB_MUTANT("recover-keeps-producer-ids"))

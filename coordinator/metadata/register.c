@@ -197,6 +197,7 @@ static void register_again(struct registration *reg, struct meta_plan *plan, str
         b.fenced = old->fenced;
         b.stopping = old->stopping;
         b.stalled = old->stalled;
+        b.slow = old->slow;
         if (emit_broker(plan->result, &b, arena, true) < 0) {
             ret->error = KW_INVALID_REGISTRATION;
             ret->message = TOO_LARGE;
@@ -233,6 +234,7 @@ static void register_new(struct registration *reg, struct meta_plan *plan, struc
     }
     meta_session_set_reports(s, ret->broker_epoch, reg->judged, reg->judged_count);
     s->stalled = s->stall_known = false;
+    s->disk = (struct meta_disk_watch){0};
     s->dead_links_count = 0;
     s->fenced_ms = 0;
     meta_note(result, "event=broker_registered broker=%d broker_epoch=%llu clean=%d rolled_back=%d",

@@ -475,6 +475,10 @@ static const struct meta_key settings[] = {
             "How long a deleted topic can be restored. 0 erases it at once. The active "
             "controller's value at the time of the deletion counts."),
      .dynamic = true},
+    {NUMBER("kvorum.slow.disk.wait.ms", INT, "10", 0, INT32_MAX,
+            "A disk counts as slow only if appends wait this long. 0 turns the detection off.")},
+    {NUMBER("kvorum.slow.disk.recovery.ms", INT, "30000", 1000, 3600000,
+            "How long a slow disk must be fast again before it returns. Each relapse doubles it.")},
     {NUMBER("kvorum.scrub.interval.ms", LONG, "604800000", 0, INT64_MAX,
             "Time between scans of all closed segments for corruption. 0 turns them off.")},
     {KEY("kvorum.http.listener", STRING, NULL,

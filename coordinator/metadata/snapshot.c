@@ -146,6 +146,7 @@ void meta_broker_record_fill(Kc__BrokerRecord *m, const struct meta_broker *b,
         m->stopping = b->stopping;
         m->has_stalled = b->stalled;
         m->stalled = b->stalled;
+        m->has_slow = m->slow = b->slow;
     }
 }
 

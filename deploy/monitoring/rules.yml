@@ -53,6 +53,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left. kvorum topic ls shows the size of each topic."
+      - alert: KvorumDiskLeftBehind
+        expr: kvorum_disk_slow == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is far slower than the others, so its replicas have left the ISRs. kvorum status names it."
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_sync_duration_seconds_bucket[5m])) > 0.5
         for: 5m

@@ -59,6 +59,8 @@ static enum rep_left_reason reason_left(const struct rep_peer *was,
         return REP_LEFT_FENCED;
     if (is->stopping)
         return REP_LEFT_STOPPING;
+    if (is->spared && !is->stalled)
+        return REP_LEFT_SLOW;
     return is->stalled ? REP_LEFT_STALLED : REP_LEFT_BY_CONTROLLER;
 }
 

@@ -10,7 +10,8 @@
 
 bool rep_peer_eligible(const struct rep_peer *p)
 {
-    return p->meta.broker_epoch >= 0 && !p->meta.fenced && !p->meta.stopping && !p->meta.stalled;
+    return p->meta.broker_epoch >= 0 && !p->meta.fenced && !p->meta.stopping && !p->meta.stalled &&
+           (!p->meta.spared || KB_MUTANT("slow-disk-holds-hw"));
 }
 
 /* ---- keeping up ------------------------------------------------------------------------------ */

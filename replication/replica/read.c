@@ -190,6 +190,8 @@ const char *rep_left_reason_name(enum rep_left_reason reason)
         return "stopping";
     case REP_LEFT_STALLED:
         return "disk_stalled";
+    case REP_LEFT_SLOW:
+        return "disk_slow";
     case REP_LEFT_BY_CONTROLLER:
         return "by_controller";
     }

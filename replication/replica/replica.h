@@ -69,6 +69,7 @@ struct rep_image_replica {
     bool fenced;
     bool stopping;  /* controlled shutdown */
     bool stalled;   /* disk stall reported (9.4) */
+    bool spared;    /* its disk is slow, and the ISR does without it (9.10) */
     bool throttled; /* outside the ISR, and its copying may be rate-limited (3.1) */
 };
 struct rep_image {
@@ -498,6 +499,7 @@ enum rep_left_reason {
     REP_LEFT_RESTARTED, /* its broker epoch changed */
     REP_LEFT_STOPPING,
     REP_LEFT_STALLED,
+    REP_LEFT_SLOW,
     REP_LEFT_BY_CONTROLLER, /* none of the above */
 };
 const char *rep_left_reason_name(enum rep_left_reason reason);

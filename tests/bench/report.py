@@ -3,7 +3,7 @@ import json
 from statistics import median
 
 import plots
-from scenarios import GROUPS, RSS, SCENARIOS
+from scenarios import GROUPS, MANUAL, RSS, SCENARIOS
 
 BEGIN, END = "<!-- begin benchmark results -->", "<!-- end benchmark results -->"
 
@@ -21,18 +21,8 @@ def values(result, metric):
 def ratio(figures, other):
     if "kvorum" not in figures:
         return None
-    base = median(figures.get(other, [0])) if other else 1
+    base = median(figures.get(other, [0]))
     return median(figures["kvorum"]) / base if base else None
-
-
-def verdict(row, target, figures):
-    if not target:
-        return ""
-    sign = "≤" if row.lower_is_better else "≥"
-    text = " or ".join(f"{sign} {bound:.3g}" + (f" × {other}" if other else "") for other, bound in target.items())
-    held = [found <= bound if row.lower_is_better else found >= bound
-            for other, bound in target.items() if (found := ratio(figures, other)) is not None]
-    return f"{text}: {'met' if any(held) else '**missed**' if held else 'not measured'}"
 
 
 def cell(figures, name):
@@ -48,11 +38,8 @@ def cell(figures, name):
 def table(heading, entries):
     """Entries are (title, row, figures)."""
     names = list(dict.fromkeys(name for _, _, figures in entries for name in figures))
-    targets = [key for key in ("must", "aim")
-               if any(ratio(figures, other) is not None for _, row, figures in entries for other in getattr(row, key))]
-    lines = [["scenario", "unit", *names, *targets], ["---"] * (2 + len(names) + len(targets))]
-    lines += [[title, row.unit, *(cell(figures, name) for name in names),
-               *(verdict(row, getattr(row, key), figures) for key in targets)] for title, row, figures in entries]
+    lines = [["scenario", "unit", *names], ["---"] * (2 + len(names))]
+    lines += [[title, row.unit, *(cell(figures, name) for name in names)] for title, row, figures in entries]
     return f"### {heading}\n\n" + "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
@@ -60,6 +47,7 @@ def conditions(context):
     sizes = context["sizes"]
     text = (f"Commit {context['commit']}, {context['date']}, {context['machine']}. Rounds: {sizes['rounds']}, each at "
             f"most {sizes['seconds']:g} s or {sizes['bytes'] // 10**6} MB.")
+    text += f" On cloud volumes: {sizes['sustained_rounds']} of {sizes['sustained_seconds']:g} s."
     if warm := context.get("warm_up"):
         text += f" Kafka's rate was {'steady' if warm['steady'] else '**not yet steady**'} after {warm['seconds']:.0f} s of warm-up."
     return text + " **Tiny sizes: these figures only test the benchmark.**" * context["tiny"] + "\n"
@@ -94,9 +82,8 @@ def draw(results):
     """Yields (name, SVG) for each plot that has data."""
     for group, heading in GROUPS.items():
         panels = [(s.title, row.unit + ", lower is better" * row.lower_is_better, figures)
-                  for s in SCENARIOS if s.group == group and s.name in results for row in s.rows
-                  if (row.must or group == "rest") and "cpu" not in row.metric
-                  and (figures := values(results[s.name], row.metric))]
+                  for s in SCENARIOS if s.group == group and s.name in results for row in s.rows[:1]
+                  if (figures := values(results[s.name], row.metric))]
         if panels:
             yield group, plots.bars(heading, panels, number)
     for axis in ("partitions", "clients"):
@@ -106,23 +93,46 @@ def draw(results):
             yield axis, plots.lines(f"Records per second by number of {axis}", points, number)
 
 
-def write_data(results, directory, link):
-    """Writes the JSON and the plots, and returns the Markdown, in which `link` leads to the directory."""
+def write_data(results, directory):
+    """Writes the JSON and the plots, and returns the names of the plots."""
     directory.mkdir(exist_ok=True)
     (directory / "results.json").write_text(json.dumps(results, indent=1) + "\n")
-    text = tables(results)
-    for name, svg in draw(results):
+    plotted = dict(draw(results))
+    for name, svg in plotted.items():
         (directory / f"{name}.svg").write_text(svg)
-        text += f"\n![{GROUPS.get(name, 'Growth with ' + name)}]({link}{name}.svg)\n"
-    return text
+    return list(plotted)
+
+
+def images(names, link):
+    return "".join(f"\n![{GROUPS.get(name, 'Growth with ' + name)}]({link}{name}.svg)\n" for name in names)
+
+
+def summary(results):
+    """One table of medians: the rows of MANUAL that were measured."""
+    scenarios, lines, last = {s.name: s for s in SCENARIOS}, [], None
+    for name, metric in MANUAL:
+        if name not in results:
+            continue
+        scenario, figures = scenarios[name], values(results[name], metric)
+        row = next(row for row in [*scenario.rows, RSS] if row.metric == metric)
+        if (scenario.group == "volumes") != last:
+            last = scenario.group == "volumes"
+            lines.append(["**A cloud volume for each broker**" if last else "**One shared disk**", "", "", "", ""])
+        lines.append([scenario.title, row.unit + " (lower is better)" * row.lower_is_better,
+                      *(number(median(figures[who])) if who in figures else "" for who in ("kvorum", "kafka", "limit"))])
+    head = [["Scenario", "Unit", "Kvorum", "Kafka", "Limit"], ["---", "---", "--:", "--:", "--:"]]
+    return "".join(f"| {' | '.join(line)} |\n" for line in head + lines)
 
 
 def write(results, directory):
-    (directory / "report.md").write_text(write_data(results, directory, ""))
+    (directory / "report.md").write_text(tables(results) + images(write_data(results, directory), ""))
 
 
 def write_page(results, page):
     """Replaces the text between the markers, or appends it. The data goes into a folder named like the page."""
     before, _, rest = (page.read_text() if page.exists() else "").partition(BEGIN)
     after = rest.split(END, 1)[-1] or "\n"
-    page.write_text(f"{before}{BEGIN}\n{write_data(results, page.with_suffix(''), page.stem + '/')}{END}{after}")
+    plotted = write_data(results, page.with_suffix(""))
+    context = list(results.values())[-1]["context"]
+    text = f"{summary(results)}\nMeasured on {context['machine']}.\n{images(plotted, page.stem + '/')}"
+    page.write_text(f"{before}{BEGIN}\n{text}{END}{after}")

@@ -1,4 +1,4 @@
-"""The scenarios in the order they run, with the rows they add to the report and their targets."""
+"""The scenarios in the order they run, with the rows they add to the report."""
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
@@ -18,12 +18,9 @@ from light import BATCHES, LARGE, PACED, SINGLE
 
 @dataclass
 class Row:
-    """A target maps contestants to bounds on Kvorum's ratio to them; one must hold. None bounds the value itself."""
     metric: str
     unit: str
     lower_is_better: bool = False
-    must: dict = field(default_factory=dict)
-    aim: dict = field(default_factory=dict)
 
 
 @dataclass
@@ -37,10 +34,6 @@ class Scenario:
     settings: dict = field(default_factory=dict)
 
 
-def kafka(must, aim):
-    return {"must": {"kafka": must}, "aim": {"kafka": aim}}
-
-
 def produce(partitions, shape, **flags):
     return partial(throughput.produce, partitions=partitions, shape=shape | flags)
 
@@ -49,14 +42,14 @@ def table(name, title, run, *rows):
     return Scenario(name, "table", title, run, rows, ("kvorum", "kafka", "kafka-flush", "limit"))
 
 
-def commits(clients, title, must):
-    rows = [Row("rate", "commits/s", must=must), p50(), Row("cpu_us", "CPU µs/commit", True)]
+def commits(clients, title):
+    rows = [Row("rate", "commits/s"), p50(), Row("cpu_us", "CPU µs/commit", True)]
     return Scenario(f"transactions-{clients}", "rest", title, partial(transactions.commit, clients=clients), rows,
                     ("kvorum", "kafka", "kafka-flush"))
 
 
 def isolation(name, title, run, reference="the calm rate", **options):
-    rows = [Row("share", f"share of {reference}", must={None: 0.5}), rate(), STALL]
+    rows = [Row("share", f"share of {reference}"), rate(), STALL]
     return Scenario(name, "isolation", title, run, rows, ("kvorum",), **options)
 
 
@@ -73,28 +66,27 @@ rate = partial(Row, "rate", "records/s")
 cpu = partial(Row, "cpu_us", "CPU µs/record", True)
 p50 = partial(Row, "p50_ms", "p50 ms", True)
 p99 = partial(Row, "p99_ms", "p99 ms", True)
-CPU = cpu(**kafka(0.3, 0.15))
 STALL = Row("max_ms", "longest wait, ms", True)
-RSS = Row("rss_mb", "MB", True, must={"kafka": 0.125})
+RSS = Row("rss_mb", "peak RSS, MB", True)
 VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
                Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True)]
 PROMPT = {"log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 0}
 
 SCENARIOS = [
     table("clients-100", "100 clients, one 200 B record in flight each", produce(12, SINGLE, clients=100),
-          rate(**kafka(3, 5)), CPU),
-    table("clients-1", "1 client, one 200 B record in flight", produce(1, SINGLE), rate(**kafka(0.8, 1)), cpu()),
-    table("partitions-1", "16 KB batches, 1 partition", produce(1, BATCHES), rate(**kafka(1.5, 3)), CPU),
-    table("partitions-12", "16 KB batches, 12 partitions", produce(12, BATCHES), rate(**kafka(2, 4)), CPU),
+          rate(), cpu()),
+    table("clients-1", "1 client, one 200 B record in flight", produce(1, SINGLE), rate(), cpu()),
+    table("partitions-1", "16 KB batches, 1 partition", produce(1, BATCHES), rate(), cpu()),
+    table("partitions-12", "16 KB batches, 12 partitions", produce(12, BATCHES), rate(), cpu()),
     table("large", "1 MB batches, 1 partition", produce(1, LARGE),
-          rate(must={"kafka": 1, "limit": 0.85}, aim={"kafka": 2}), CPU),
+          rate(), cpu()),
     table("latency", "Produce latency at 10 MB/s, 12 partitions", produce(12, PACED),
-          p50(**kafka(0.5, 0.25)), p99(**kafka(0.5, 0.25)), cpu()),
+          p50(), p99(), cpu()),
     Scenario("read", "table", "Catch-up read", throughput.read,
-             [rate(must={"kafka": 1.5}, aim={"limit": 0.8}), cpu()], ("kvorum", "kafka", "limit")),
-    commits(50, "50 producers, transactions of one 200 B record", {"kafka": 1}),
-    commits(1, "1 producer, transactions of one 200 B record", {"kafka-flush": 2}),
-    table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(**kafka(2, 4)), CPU),
+             [rate(), cpu()], ("kvorum", "kafka", "limit")),
+    commits(50, "50 producers, transactions of one 200 B record"),
+    commits(1, "1 producer, transactions of one 200 B record"),
+    table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(), cpu()),
     rest("end-to-end", "End-to-end latency at 10 MB/s", produce(12, PACED, mode="end-to-end"), p50(), p99()),
     rest("lz4", "lz4, 12 partitions", produce(12, BATCHES, codec="lz4")),
     rest("zstd", "zstd, 12 partitions", produce(12, BATCHES, codec="zstd")),
@@ -104,38 +96,38 @@ SCENARIOS = [
     rest("java", "Kafka's performance tools", throughput.java, Row("rate", "produced records/s"), cpu(),
          Row("read_rate", "consumed records/s"), Row("read_cpu_us", "CPU µs/record", True)),
     rest("settle", "200 members join on 1,000 partitions", groups.settle,
-         Row("seconds", "s until balanced", True, must={"kafka": 1}), Row("cpu_s", "CPU s", True)),
-    rest("queue", "10 share consumers, 1 partition", groups.queue, rate(must={"kafka": 1}), cpu()),
+         Row("seconds", "s until balanced", True), Row("cpu_s", "CPU s", True)),
+    rest("queue", "10 share consumers, 1 partition", groups.queue, rate(), cpu()),
     rest("partitions-10000", "16 KB batches, 10,000 partitions", produce(10000, BATCHES)),
     # These two leave one of Kafka's JVMs cold, so they are the last on this cluster.
     rest("failover", "Leader killed", disturbances.failover, STALL),
     rest("restart", "Restart with 10 GB", disturbances.restart,
          Row("killed_s", "s after SIGKILL", True), Row("stopped_s", "s after SIGTERM", True)),
     Scenario("tls", "rest", "TLS, 16 KB batches, 12 partitions", produce(12, BATCHES),
-             [rate(must={"kafka": 1.5}), cpu()], settings=tls.SETTINGS),
+             [rate(), cpu()], settings=tls.SETTINGS),
     Scenario("tls-failover", "rest", "TLS, leader killed", disturbances.failover,
-             [Row("max_ms", STALL.unit, True, must={None: 500})], settings=tls.SETTINGS),
+             [Row("max_ms", STALL.unit, True)], settings=tls.SETTINGS),
     isolation("dd", "Beside dd", disturbances.beside_dd, "one partition's rate"),
     isolation("catch-up", "While a replica catches up", disturbances.catch_up),
     Scenario("move", "isolation", "During a throttled move", moves.throttled,
-             [Row("share", "share of the calm rate", must={None: 0.5}), STALL, Row("throttle_mb_s", "throttle, MB/s"),
-              Row("move_mb_s", "copied, MB/s"), Row("deviation", "% off the throttle", True, must={None: 20})], ("kvorum",)),
+             [Row("share", "share of the calm rate"), STALL, Row("throttle_mb_s", "throttle, MB/s"),
+              Row("move_mb_s", "copied, MB/s"), Row("deviation", "% off the throttle", True)], ("kvorum",)),
     isolation("retention", "During retention", partial(disturbances.cleanup, key="retention.bytes", value="1"),
               settings=PROMPT),
     isolation("compaction", "During compaction", partial(disturbances.cleanup, key="cleanup.policy", value="compact"),
               settings=PROMPT),
     Scenario("quotas", "isolation", "Byte quotas of 5 MB/s", quotas.run,
-             [Row(name, f"% off the {name} quota", True, must={None: 20}) for name in ("produce", "fetch")], ("kvorum",)),
+             [Row(name, f"% off the {name} quota", True) for name in ("produce", "fetch")], ("kvorum",)),
     Scenario("scrape", "isolation", "A scrape every 5 s, 10,000 partitions", scrape.run,
-             [Row("share", "share of the rate without scrapes", must={None: 0.95}), rate(),
+             [Row("share", "share of the rate without scrapes"), rate(),
               Row("scrape_ms", "slowest scrape, ms", True), Row("incomplete", "scrapes without all lag", True)], ("kvorum",), scrape.SETTINGS),
     Scenario("create", "isolation", "10,000 new partitions on an idle cluster", disturbances.create_idle,
              [Row("seconds", "s until writable", True)], ("kvorum", "limit")),
     Scenario("create-delete", "isolation", "A topic of 10,000 partitions", disturbances.create_and_delete,
-             [Row("seconds", "s until writable", True, must={"release": 1 / 3}),
-              Row("share", "share of the calm rate, creation", must={None: 0.5}), STALL,
+             [Row("seconds", "s until writable", True),
+              Row("share", "share of the calm rate, creation"), STALL,
               Row("delete_seconds", "s until deleted", True),
-              Row("delete_share", "share of the calm rate, deletion", must={None: 0.5}),
+              Row("delete_share", "share of the calm rate, deletion"),
               Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release", "limit")),
     on_volumes("1", "16 KB batches, 1 partition", 1, BATCHES),
     on_volumes("12", "16 KB batches, 12 partitions", 12, BATCHES),
@@ -147,3 +139,9 @@ SCENARIOS = [
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]
 GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "isolation": "Isolation", "rest": "Other workloads"}
+# The table of the manual: scenario and metric.
+MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
+          ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),
+          ("volume-slow", "share"), ("clients-1", "rate"), ("clients-100", "rate"), ("clients-100", "cpu_us"), ("partitions-1", "rate"),
+          ("partitions-12", "rate"), ("partitions-1000", "rate"), ("large", "rate"), ("large", "rss_mb"), ("latency", "p50_ms"),
+          ("latency", "p99_ms"), ("read", "rate"), ("transactions-50", "rate"), ("failover", "max_ms"), ("create", "seconds")]

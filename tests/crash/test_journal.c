@@ -202,6 +202,37 @@ START_TEST(append__large_batch_is_written_once)
 }
 END_TEST
 
+static uint64_t entries(struct store *s)
+{
+    struct log_journal_debt debt = log_journal_debt(log_dir_journal(s->dir), LW_DIR);
+    (void)kb_free(debt.segment);
+    return debt.fence.sequence;
+}
+
+/* Every crash point lies before, at or after a switch from the journal to segment syncs and back.
+ */
+START_TEST(append__is_written_once_while_the_disk_is_saturated)
+{
+    struct store s;
+    begin(&s, LARGE_FILE);
+    sim_disk_settings(disk(&s))->bytes_per_s = 1500;
+    for (int i = 0; i < 6; i++)
+        append(&s, 1, 1, VALUE);
+    uint64_t journaled = entries(&s);
+    ck_assert_uint_gt(journaled, 0);
+    append(&s, 1, 3, VALUE);
+    ck_assert_uint_eq(entries(&s), journaled);
+    sim_disk_settings(disk(&s))->bytes_per_s = 0;
+    for (int i = 0; i < 3; i++) {
+        lw_run(&s.lw, 1100);
+        append(&s, 1, 1, VALUE);
+    }
+    ck_assert_uint_gt(entries(&s), journaled);
+    store_walk(&s, "journal: saturation", &limits);
+    store_release(&s);
+}
+END_TEST
+
 START_TEST(append__covers_earlier_unsynced_appends)
 {
     struct store s;
@@ -361,6 +392,7 @@ END_TEST
 CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
            truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync,
            checkpoint__pauses_unless_the_journal_fills_quickly, append__large_batch_is_written_once,
+           append__is_written_once_while_the_disk_is_saturated,
            append__covers_earlier_unsynced_appends, append__small_volume_gets_no_journal,
            enable__raises_both_versions, replay__skips_entries_of_a_deleted_log_with_the_same_name,
            replay__skips_entries_from_before_a_reset,

@@ -29,6 +29,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'sim_share_member.c', 'sim_share_producer.c', 'sim_share_run.c', 'sim_share_session.c',
     'sim_logins.c', 'sim_report.c', 'sim_run.c', 'sim_security.c', 'sim_solo.c', 'sim_txn_probe.c', 'sim_txn_run.c', 'sim_txn_watch.c',
     'sim_full_disk.c',
+    'sim_slow_disk.c',
     'sim_workloads.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root_inc,

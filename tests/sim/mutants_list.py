@@ -28,6 +28,14 @@ mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of
 mutant("trim-not-synced", "P20", "the copy replaces the segment before it is synced", "log_trim", "few seeds lose power after a trim")
 mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer snapshot", "log_trim", "few seeds truncate a trimmed segment")
 
+# ---- a slow disk (rule 9.10, which is about speed and breaks no invariant)
+OTHER_CAUSES = "among other faults, a seed cannot tell why a replica left or led"
+mutant("slow-disk-leaves-one-copy", "", "a slow disk leaves an ISR in which one other member remains", "node_slow_disk", OTHER_CAUSES)
+mutant("slow-disk-keeps-leading", "", "a slow disk leads beside a fit member", "node_slow_disk", OTHER_CAUSES)
+mutant("slow-disk-holds-hw", "", "a slow follower outside the ISR holds the high watermark", "node_slow_disk", OTHER_CAUSES)
+mutant("slow-disk-returns-at-once", "", "the mark clears without a time of recovery", "node_slow_disk", OTHER_CAUSES)
+mutant("overload-counts-as-slow", "", "a saturated disk is marked whatever it stores", "node_slow_disk", OTHER_CAUSES)
+
 # ---- the quorum
 mutant("raft-vote-twice", "R1 R2", "a voter votes for whoever asks, though it has voted in this term")
 mutant("raft-elected-alone", "R1 R2", "a candidate counts its own vote as a majority")

@@ -70,6 +70,7 @@ void sim_member_configure(const struct member *m, struct node_config *c)
     c->boot_id = kb_asprintf("boot-%u-%u", m->index, m->boots);
     c->journal_file_bytes = 4 << 10; /* files are reused, and some appends are too large */
     c->journal_interval_ms = 2000;
+    c->slow_disk.recovery_ms = 1000;
     c->reserve_bytes = 16 << 10;
     c->snapshot_bytes = 8 << 10; /* snapshots happen in every run */
     c->auto_create_topics = false;

@@ -592,6 +592,7 @@ int sim_inode_write(struct sim_disk *d, struct sim_inode *i, const void *data, s
                                       .data = data,
                                       .size = size});
     i->modified_wall_ms = wall_ms;
+    i->unwritten_bytes += size;
     sim_disk_recharge(d, i, before);
     return r;
 }
@@ -686,7 +687,21 @@ uint64_t sim_disk_write_us(struct sim_disk *d, uint64_t in_us)
 
 uint64_t sim_disk_sync_us(struct sim_disk *d, uint64_t in_us)
 {
-    return call_us(d, in_us, d->settings.sync_us_min, d->settings.sync_us_max);
+    return call_us(d, in_us, d->settings.sync_us_min, d->settings.sync_us_max) +
+           d->settings.sync_delay_us;
+}
+
+uint64_t sim_disk_transfer_us(struct sim_disk *d, struct sim_inode *i, uint64_t in_us)
+{
+    uint64_t from_us = d->world->now_us + in_us;
+    uint64_t bytes = i->unwritten_bytes;
+    i->unwritten_bytes = 0;
+    if (d->settings.bytes_per_s == 0)
+        return 0;
+    if (d->busy_until_us < from_us)
+        d->busy_until_us = from_us;
+    d->busy_until_us += bytes * 1000000 / d->settings.bytes_per_s;
+    return d->busy_until_us - from_us;
 }
 
 uint64_t sim_disk_read_us(struct sim_disk *d, uint64_t in_us)

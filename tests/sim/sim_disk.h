@@ -25,6 +25,9 @@ struct sim_disk_settings {
     uint32_t write_us_min, write_us_max;
     uint32_t sync_us_min, sync_us_max;
     uint32_t read_us_min, read_us_max;
+    uint32_t sync_delay_us; /* added to each sync */
+    uint64_t
+        bytes_per_s; /* shared by all syncs, for what was written since the last; 0 = endless */
     /* Chances in a million: kb_env_read_now would wait; a call fails with -KB_EIO. */
     uint32_t cold_ppm;
     uint32_t write_eio_ppm, sync_eio_ppm, read_eio_ppm;

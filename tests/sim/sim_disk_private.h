@@ -32,6 +32,7 @@ struct sim_disk {
     struct sim_disk_settings settings;
     enum sim_crash_mode crash_mode;
     uint64_t stalled_until_us;
+    uint64_t busy_until_us; /* with the bytes of earlier syncs */
     uint64_t used_bytes;
     uint64_t syncs;
     uint64_t failures,
@@ -88,5 +89,9 @@ void sim_disk_op_apply(struct sim_disk *d, const struct sim_dir_op *op);
 void sim_disk_ops_clear(struct sim_disk *d);
 /* Make a directory's pending changes durable. */
 void sim_disk_commit_dir(struct sim_disk *d, struct sim_inode *dir);
+
+/* Queues the unwritten bytes of a file in_us from now. Returns how long after that they are
+ * written. */
+uint64_t sim_disk_transfer_us(struct sim_disk *d, struct sim_inode *i, uint64_t in_us);
 
 #endif

@@ -138,7 +138,8 @@ static int fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, ui
 static int fs_sync(struct kb_fs *fs, struct kb_fd *fd)
 {
     struct sim_disk *d = disk_of(fs);
-    int r = enter_change(fs, sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
+    uint64_t transfer_us = sim_disk_transfer_us(d, fd->inode, fs_from(fs)->elapsed_us);
+    int r = enter_change(fs, transfer_us + sim_disk_sync_us(d, fs_from(fs)->elapsed_us));
     if (r == -KB_ENOSPC) /* the kernel gives those pages up, whatever the error was */
         sim_inode_sync_failed(fd->inode, &d->prng);
     return r < 0 ? r : sim_inode_sync(d, fd->inode);

@@ -48,6 +48,7 @@ struct sim_inode {
     uint64_t now_changes, durable_changes; /* of the images so far: equal counts, equal bytes */
     struct sim_range dirty;                /* written and not synced */
     struct sim_range lost;                 /* a failed sync marked them clean all the same */
+    uint64_t unwritten_bytes;              /* that the next sync spends bandwidth on */
     uint64_t reserved;                     /* allocated up to here */
     int64_t modified_wall_ms;
     struct sim_names names, durable_names;

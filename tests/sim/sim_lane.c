@@ -209,8 +209,14 @@ static void lane_written(void *arg)
         lane_finish(lane);
         return;
     }
+    uint64_t transfer_us = 0;
+    STAILQ_FOREACH(item, &lane->syncing, link)
+    {
+        if (item->inode != NULL)
+            transfer_us = sim_disk_transfer_us(disk_of(e), item->inode, 0);
+    }
     sim_event_init(&lane->event, e, SIM_EV_DURABLE, lane_durable, lane);
-    sim_event_in(e->world, &lane->event, sim_disk_sync_us(disk_of(e), 0));
+    sim_event_in(e->world, &lane->event, transfer_us + sim_disk_sync_us(disk_of(e), 0));
 }
 
 static void lane_start(struct sim_lane *lane)

@@ -11,13 +11,15 @@
 #include "tests/sim/sim_mover.h"
 #include "tests/sim/sim_security.h"
 #include "tests/sim/sim_share_run.h"
+#include "tests/sim/sim_slow_disk.h"
 #include "tests/sim/sim_trash.h"
 #include "tests/sim/sim_txn_run.h"
 #include "tests/sim/sim_unclean.h"
 
 enum {
-    ADMIN_EVERY = 3,    /* seeds */
-    SECURITY_EVERY = 9, /* seeds: a third of those with an admin */
+    ADMIN_EVERY = 3,      /* seeds */
+    SECURITY_EVERY = 9,   /* seeds: a third of those with an admin */
+    SLOW_DISKS_EVERY = 5, /* seeds */
     ADMIN_CALLS_MIN = 5,
     ADMIN_CHECK_LIMIT_MS = 20000,
 };
@@ -28,6 +30,7 @@ struct sim_workloads {
     struct sim_workloads_options o;
     struct sim_membership *membership;
     struct sim_full_disk *full_disk; /* in all seeds */
+    struct sim_slow_disks *slow_disks;
     struct sim_groups *groups;
     struct sim_admin *admin;
     struct sim_security *security;
@@ -68,6 +71,15 @@ static bool full_disk_step(struct sim_workloads *w, enum sim_phase phase)
 {
     if (phase == SIM_PHASE_CHECK_LAST && w->membership == NULL)
         sim_full_disk_run(w->full_disk, w->o.world, &w->o.client);
+    return true;
+}
+
+static bool slow_disks_step(struct sim_workloads *w, enum sim_phase phase)
+{
+    if (phase == SIM_PHASE_START && w->seed % SLOW_DISKS_EVERY == 3)
+        w->slow_disks = sim_slow_disks_new(w->o.world, w->o.cluster);
+    else if (phase == SIM_PHASE_BEFORE_HEAL || phase == SIM_PHASE_END)
+        w->slow_disks = sim_slow_disks_free(w->slow_disks);
     return true;
 }
 
@@ -254,10 +266,10 @@ bool sim_workloads_step(struct sim_workloads *w, enum sim_phase phase)
 {
     typedef bool step_fn(struct sim_workloads *, enum sim_phase);
     /* The order decides what a seed does, so the regression seeds depend on both lists. */
-    static step_fn *const usual[] = {membership_step, groups_step,  admin_step,   security_step,
-                                     mixed_step,      txns_step,    shares_step,  life_step,
-                                     mover_step,      corrupt_step, unclean_step, trash_step,
-                                     full_disk_step,  NULL};
+    static step_fn *const usual[] = {slow_disks_step, membership_step, groups_step,  admin_step,
+                                     security_step,   mixed_step,      txns_step,    shares_step,
+                                     life_step,       mover_step,      corrupt_step, unclean_step,
+                                     trash_step,      full_disk_step,  NULL};
     static step_fn *const preparing[] = {groups_step,  life_step,  txns_step,
                                          shares_step,  mixed_step, corrupt_step,
                                          unclean_step, trash_step, NULL};

@@ -50,6 +50,7 @@ static void print_node(FILE *out, const Kvorum__StatusResponse *s)
     gauge(out, "kvorum_uptime_seconds", "Time since the process started.",
           (int64_t)s->uptime_ms / 1000);
     gauge(out, "kvorum_log_bytes", "Size of all local replicas.", (int64_t)s->disk_bytes);
+    gauge(out, "kvorum_disk_slow", "1 if partitions do without this slow disk.", s->disk_slow);
     gauge(out, "kvorum_disk_full", "1 if a write recently found no space.", s->disk_full);
     gauge(out, RAFT "current_leader", "The metadata quorum's leader, or -1.", s->leader_id);
     gauge(out, RAFT "current_epoch", "The Raft term.", (int64_t)s->term);

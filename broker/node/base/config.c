@@ -100,6 +100,8 @@ static const struct binding bindings[] = {
     {BIND("log.cleaner.dedupe.buffer.size", cleaner_dedupe_bytes)},
     {BIND("log.cleaner.backoff.ms", cleaner_backoff_ms)},
     {BIND("log.cleaner.enable", cleaner_enable)},
+    {BIND("kvorum.slow.disk.wait.ms", slow_disk.wait_ms)},
+    {BIND("kvorum.slow.disk.recovery.ms", slow_disk.recovery_ms)},
     {BIND("kvorum.scrub.interval.ms", scrub_interval_ms)},
 };
 enum { BINDINGS_COUNT = sizeof(bindings) / sizeof(bindings[0]) };
@@ -167,6 +169,7 @@ void node_config_init(struct node_config *c)
                   .disk_stall_raft = 1000,
                   .disk_stall_data = 3000,
                   .disk_stall_exit = 30000},
+        .slow_disk.busy_bytes = 5000000,
         .journal_file_bytes = LOG_JOURNAL_FILE_BYTES,
         .journal_interval_ms = 30000,
         .snapshot_bytes_max = 256U << 20,

@@ -3,6 +3,7 @@
 
 /* The settings of one node, and the states it goes through. */
 
+#include "coordinator/metadata/slow_disk.h"
 #include "coordinator/groups/consumer/options.h"
 #include "coordinator/metadata/acl.h"
 #include "coordinator/metadata/features.h"
@@ -153,6 +154,7 @@ struct node_config {
     uint32_t fetch_bytes_max;     /* fetch.max.bytes */
     uint32_t connections_max;     /* client connections; further ones are closed */
     uint64_t connections_idle_ms; /* connections.max.idle.ms; 0 = they may be idle for ever */
+    struct meta_slow_disk_config slow_disk;
     uint32_t journal_file_bytes;  /* 0: no journal */
     uint32_t journal_interval_ms; /* between its checkpoints, at most */
     uint32_t reserve_bytes;       /* of the reserve file for Raft on a full disk */

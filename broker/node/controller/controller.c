@@ -159,6 +159,7 @@ void node_controller_elected(struct node *n, node_log_info_fn *local_log_info)
     config.link_grace_ms = n->config.times.link_grace;
     config.takeover_scan_ms = n->config.times.takeover_scan;
     config.disk_stall_ms = n->config.times.disk_stall_data;
+    config.slow_disk = n->config.slow_disk;
     config.num_partitions = n->config.num_partitions;
     config.default_replication_factor = n->config.default_replication_factor;
     config.offsets_topic_partitions = n->config.offsets_topic_partitions;
@@ -446,6 +447,7 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
         .stopped = q->stopped,
         .keeps_groups = q->keeps_groups,
         .disk_stall_ms = q->disk_stall_ms,
+        .disk = {.wait_us = q->append_wait_us, .bytes = q->durable_bytes},
         .disk_full = q->disk_full,
         .dead_links = q->dead_links,
         .dead_links_count = q->n_dead_links,

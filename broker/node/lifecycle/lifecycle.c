@@ -2,6 +2,7 @@
  * its replicas want of the controller is in proposals.c. */
 #include "broker/node/peer/hello.h"
 #include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/lifecycle/disk_speed.h"
 #include "broker/node/lifecycle/topology.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/peer/liveness.h"
@@ -48,6 +49,7 @@ struct node_lifecycle {
     int32_t unreachable_voters[NODE_VOTERS_MAX]; /* by the last heartbeat response */
     size_t unreachable_voters_count;
     struct node_topology *topology;
+    struct node_disk_speed disk_speed;
     struct kb_timer *beat_timer;
     LIST_HEAD(, ids_call) ids;
     struct kb_log_rate rate;
@@ -457,6 +459,12 @@ static void beat(struct node *n)
         q.has_stopped = q.stopped = y->leaving_ms != 0;
         q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
     }
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V6)) {
+        struct meta_disk_sample sample = node_disk_speed_sample(n, &y->disk_speed, stall_ms);
+        q.has_append_wait_us = q.has_durable_bytes = sample.wait_us != 0;
+        q.append_wait_us = sample.wait_us;
+        q.durable_bytes = sample.bytes;
+    }
     q.has_disk_stall_ms = 1;
     q.disk_stall_ms = stall_ms;
     q.has_disk_full = 1;
@@ -704,6 +712,7 @@ void node_lifecycle_tick(struct node *n, uint64_t now_ms)
         epoch_write(n);
     register_if_due(n);
     node_topology_tick(y->topology, now_ms);
+    node_disk_speed_tick(n, &y->disk_speed, now_ms);
     node_proposals_tick(n, now_ms, y->registered);
     if (y->stopped != NULL)
         stop_check(n, now_ms);

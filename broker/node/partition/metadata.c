@@ -104,6 +104,7 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
             .fenced = b == NULL || b->fenced,
             .stopping = b != NULL && b->stopping,
             .stalled = (b != NULL && b->stalled) || disk_stalled(n, p->replicas[i]),
+            .spared = b != NULL && b->slow && meta_isr_spares_slow(n->image, p),
             .throttled = node_throttle_applies(p, META_LEADER_THROTTLED, p->replicas[i]) ||
                          node_throttle_applies(p, META_FOLLOWER_THROTTLED, p->replicas[i]),
         };

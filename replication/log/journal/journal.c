@@ -64,6 +64,7 @@ struct log_journal {
     size_t file_count;
     size_t current, position; /* of the next entry */
     struct log_saturation saturation;
+    struct log_append_totals totals;
     struct task grow;
     struct checkpoint checkpoint;
     struct kb_timer *interval;
@@ -330,6 +331,7 @@ bool log_journal_queued(struct log_journal *j, struct log_backlog *b, uint64_t s
                         uint64_t now_us)
 {
     b->bytes += size;
+    j->totals.waiting++;
     if (b->bytes > j->options.file_bytes / BACKLOGS_PER_FILE)
         b->large_us = now_us;
     bool busy = b->large_us != 0 && now_us < b->large_us + BACKLOG_US;
@@ -343,6 +345,15 @@ void log_journal_synced(struct log_journal *j, struct log_backlog *b, uint64_t s
     KB_ASSERT(b->bytes >= size);
     b->bytes -= size;
     log_saturation_note(&j->saturation, now_us, now_us - queued_us, size);
+    j->totals.waiting--;
+    j->totals.appends++;
+    j->totals.bytes += size;
+    j->totals.wait_us += now_us - queued_us;
+}
+
+struct log_append_totals log_journal_totals(const struct log_journal *j)
+{
+    return j != NULL ? j->totals : (struct log_append_totals){0};
 }
 
 bool log_journal_add(struct log_journal *j, const char *dir, int64_t base_offset,

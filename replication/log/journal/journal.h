@@ -37,6 +37,13 @@ bool log_journal_queued(struct log_journal *j, struct log_backlog *b, uint64_t s
 void log_journal_synced(struct log_journal *j, struct log_backlog *b, uint64_t size,
                         uint64_t queued_us);
 
+/* Of the appends that those two were told of, since the start. j may be NULL. */
+struct log_append_totals {
+    uint64_t appends, bytes, wait_us; /* that have ended */
+    uint64_t waiting;
+};
+struct log_append_totals log_journal_totals(const struct log_journal *j);
+
 /* Prepares an entry for `write`, which has one slice and appends to the log's active segment. All
  * earlier writes to that segment must have been journaled or have asked for a sync.
  * True: *ret lacks only its callback and holds a reference to its file. Queue `write` and then *ret

@@ -1,5 +1,5 @@
 # Unit tests of this room: one executable per module.
-foreach name : ['producers', 'compact_plan']
+foreach name : ['producers', 'compact_plan', 'saturation']
   test('log_' + name, executable('test_log_' + name, 'test_' + name + '.c',
     dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach

@@ -1,0 +1,26 @@
+#ifndef NODE_DISK_SPEED_H
+#define NODE_DISK_SPEED_H
+
+/* The broker's part in rule 9.10: it measures its appends, and acts on the controller's verdict. */
+
+#include "coordinator/metadata/slow_disk.h"
+#include "replication/log/journal/journal.h"
+
+struct node;
+
+/* Zero is the initial state. It owns no memory. */
+struct node_disk_speed {
+    struct log_append_totals reported;
+    uint64_t wait_us;     /* of the latest sample with appends */
+    uint64_t transfer_ms; /* the Raft leadership is not handed over again before */
+    bool slow;            /* as last shown */
+};
+
+/* The appends since the previous call. stall_ms is that of the data lane. */
+struct meta_disk_sample node_disk_speed_sample(struct node *n, struct node_disk_speed *d,
+                                               uint64_t stall_ms);
+void node_disk_speed_tick(struct node *n, struct node_disk_speed *d, uint64_t now_ms);
+/* Whether the committed image marks this broker's disk as slow. */
+bool node_disk_is_slow(const struct node *n);
+
+#endif

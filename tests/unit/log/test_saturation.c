@@ -1,0 +1,76 @@
+/* When busy logs bypass the journal. */
+#include "replication/log/journal/saturation.h"
+#include "tests/unit/unit.h"
+
+enum { MS = 1000, MB = 1000000 };
+
+struct disk {
+    struct log_saturation s;
+    uint64_t now_us;
+};
+
+/* Rounds of this length at this rate. Returns for how many milliseconds the journal was bypassed.
+ */
+static uint64_t run(struct disk *d, uint64_t ms, uint64_t wait_ms, uint64_t journal_mb_s,
+                    uint64_t segment_mb_s)
+{
+    uint64_t bypassed = 0;
+    for (uint64_t at = 0; at < ms; at += wait_ms) {
+        bool saturated = log_saturation_holds(&d->s, d->now_us);
+        bypassed += saturated ? wait_ms : 0;
+        d->now_us += wait_ms * MS;
+        log_saturation_note(&d->s, d->now_us, wait_ms * MS,
+                            (saturated ? segment_mb_s : journal_mb_s) * MB * wait_ms / MS);
+    }
+    return bypassed;
+}
+
+START_TEST(short_waits__keep_the_journal_at_any_rate)
+{
+    struct disk d = {.now_us = 1};
+    ck_assert_uint_eq(run(&d, 1000, 1, 1, 1), 0);
+    ck_assert_uint_eq(run(&d, 60000, 4, 400, 400), 0);
+}
+END_TEST
+
+/* The disk's latency is not forgotten, although no short wait is seen any more. */
+START_TEST(long_waits__bypass_the_journal_for_hours)
+{
+    struct disk d = {.now_us = 1};
+    (void)run(&d, 1000, 1, 1, 1);
+    ck_assert_uint_gt(run(&d, 2000, 40, 30, 25), 1000);
+    ck_assert_uint_gt(run(&d, 7200000, 40, 30, 25), 7200000 / 100 * 97);
+}
+END_TEST
+
+START_TEST(one_slow_sync__changes_nothing)
+{
+    struct disk d = {.now_us = 1};
+    (void)run(&d, 1000, 1, 1, 1);
+    (void)run(&d, 200, 200, 1, 1);
+    ck_assert_uint_eq(run(&d, 5000, 1, 1, 1), 0);
+}
+END_TEST
+
+START_TEST(journal__returns_when_the_load_ends)
+{
+    struct disk d = {.now_us = 1};
+    (void)run(&d, 1000, 1, 1, 1);
+    (void)run(&d, 10000, 40, 30, 25);
+    ck_assert_uint_le(run(&d, 10000, 3, 1, 1), 2100);
+}
+END_TEST
+
+/* As on a disk that seeks. */
+START_TEST(slower_segment_syncs__are_rarely_tried_again)
+{
+    struct disk d = {.now_us = 1};
+    (void)run(&d, 1000, 8, 1, 1);
+    (void)run(&d, 120000, 100, 100, 10);
+    ck_assert_uint_lt(run(&d, 600000, 100, 100, 10), 600000 / 100 * 3);
+}
+END_TEST
+
+UNIT_MAIN("log_saturation", short_waits__keep_the_journal_at_any_rate,
+          long_waits__bypass_the_journal_for_hours, one_slow_sync__changes_nothing,
+          journal__returns_when_the_load_ends, slower_segment_syncs__are_rarely_tried_again)
