@@ -189,7 +189,7 @@ static void elect_preferred(struct episode *e)
         e->client = sim_client_new(sim_env_kb(sim_world_add_env(e->faults->world, name)), &options);
     }
     kw_elect_leaders_request_init(&rq);
-    rq.topic_partitions = NULL;
+    rq.topic_partitions_count = -1; /* all partitions */
     rq.timeout_ms = 1000;
     sim_client_call(e->client, SIM_ANY_BROKER, KW_API_ELECT_LEADERS, &rq, ignore, e);
 }
