@@ -3,6 +3,7 @@ import shutil
 import subprocess
 import tempfile
 from dataclasses import dataclass, field
+from types import MappingProxyType
 
 import cloud
 import machine
@@ -19,7 +20,7 @@ COMMON = {"log.segment.delete.delay.ms": 100, "kvorum.trash.retention.ms": 0, "m
 class Kvorum:
     """A cluster that starts on first use and stays up until a scenario needs other settings."""
 
-    OWN_SETTINGS = {"kvorum.trash.retention.ms": 0}
+    OWN_SETTINGS = MappingProxyType({"kvorum.trash.retention.ms": 0})
 
     def __init__(self, binary):
         self.binary = binary
@@ -77,7 +78,8 @@ class Kafka(Kvorum):
     # The heap and collector of kafka-server-start.sh.
     JVM = ("-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
            "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
-    OWN_SETTINGS = {"controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 0, "log.initial.task.delay.ms": 100}
+    OWN_SETTINGS = MappingProxyType({"controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 0,
+                                     "log.initial.task.delay.ms": 100})
 
     def compiler_seconds(self):
         return sum(machine.compiler_seconds(b.process.pid) for b in self.cluster.brokers)
