@@ -12,6 +12,7 @@ from layouts import DEFAULT, LAYOUTS, Layout
 from load import expect, wait_until
 from rolling import feature, roll, start, stop, wait_healthy
 from runner import runs_on
+from segments import corrupt
 
 CLIENT = {"reconnect.backoff.max.ms": 300, "topic.metadata.refresh.interval.ms": 500}
 PASSWORD = "only-for-tests"
@@ -112,6 +113,21 @@ def finalize(admin):
     wait_until("the newest level is finalized", lambda: (found := feature(admin))["finalized"] == found["supported_max"])
 
 
+def repair_and_restore(bench, cluster, admin):
+    """Both work on segments that the release wrote. The next check of the state shows that the restore is complete."""
+    broker = cluster.brokers[0]
+    stop(broker)
+    batch = corrupt(broker, "records", offset=0)
+    corrupted = batch.path.read_bytes()
+    start(broker, bench.binary)
+    wait_until("the replica is repaired", lambda: admin.run("log", "repair", "records:0", "--yes", code=None).returncode == 0)
+    expect(batch.path.read_bytes() != corrupted, "the segment is still corrupt")
+    admin("topic", "rm", "records", "table", "--yes")
+    for topic in ("records", "table"):
+        admin("topic", "restore", topic, "--yes")
+    wait_healthy(bench, cluster)
+
+
 def story(bench):
     old, new = bench.second_release, bench.binary
     cluster = bench.cluster()
@@ -145,6 +161,10 @@ def story(bench):
     finalize(admin)
     state.advance(admin)
     yield "upgraded again and finalized"
+
+    repair_and_restore(bench, cluster, admin)
+    state.advance(admin)
+    yield "the release's logs are repaired, deleted and restored"
 
     if cluster.layout.separate:
         cluster.layout = cluster.credentials.layout = LAYOUTS[str(cluster.layout)]
