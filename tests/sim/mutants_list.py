@@ -297,11 +297,13 @@ mutant("lead-with-incomplete-producers", "P12", "a leader appends a retry of a b
 
 # ---- the trash
 mutant("restore-ignores-trash", "P28", "the replicas of a restored topic start empty")
-mutant("trash-erases-restored-log", "P28", "a log is erased when its topic leaves the trash, even by a restore")
+mutant("trash-erases-restored-log", "P28", "a log is erased when its topic leaves the trash, even by a restore", "node_trash",
+       "another log must keep the restored one waiting for its path")
 mutant("trash-forgets-log-start", "P28", "records that DeleteRecords removed return with a restore")
 mutant("trash-drops-offsets", "P28", "the offsets of a topic in the trash are deleted")
 mutant("restore-keeps-open-transaction", "P28", "a transaction that was open at the deletion stays open (rule 8.8)")
-mutant("restore-without-journal-fence", "P28", "journal entries of an earlier log with the same name are replayed into a restored log")
+mutant("restore-without-journal-fence", "P28", "journal entries of an earlier log with the same name are replayed into a restored log",
+       "node_trash", "the power must fail before the journal's next checkpoint")
 mutant("restore-before-checkpoints", "P28", "a log leaves the trash before the checkpoints have its offsets", "log_trash",
        "it needs a power loss between two file calls of a restore")
 mutant("trash-never-gives-way", "P29", "a full disk keeps its trash")

@@ -1,0 +1,95 @@
+/* A restored topic takes the place of another topic that had its name in between. */
+#include "broker/node/partition/private.h"
+#include "proto/cluster/trash.pb-c.h"
+#include "proto/cluster/unpack.h"
+#include "tests/unit/node/scenario.h"
+
+static struct node *broker(struct scenario *s)
+{
+    return sim_cluster_node(s->cluster, 0);
+}
+
+static struct kb_uuid orders_id(struct scenario *s)
+{
+    return meta_image_topic(broker(s)->image, "orders")->id;
+}
+
+static void expect_response(void *arg, const void *response)
+{
+    ck_assert_ptr_nonnull(response);
+}
+
+static void call(struct scenario *s, int16_t api_key, const void *request)
+{
+    ck_assert(scenario_call(s, 1, api_key, request, expect_response, NULL));
+}
+
+static void delete_orders(struct scenario *s)
+{
+    struct kw_str name = KW_STR("orders");
+    struct kw_delete_topics_request rq = {
+        .topic_names = &name, .topic_names_count = 1, .timeout_ms = 5000};
+    sim_client_set_version(s->client, KW_API_DELETE_TOPICS, 5);
+    call(s, KW_API_DELETE_TOPICS, &rq);
+}
+
+static void restore_orders(struct scenario *s, const struct kb_uuid *id)
+{
+    Kvorum__TrashRestore body = KVORUM__TRASH_RESTORE__INIT;
+    Kvorum__TrashRequest rq = KVORUM__TRASH_REQUEST__INIT;
+    body.has_topic_id = rq.has_timeout_ms = 1;
+    body.topic_id = kc_uuid_field(id);
+    body.name = kc_str("orders");
+    rq.timeout_ms = 5000;
+    rq.kind_case = KVORUM__TRASH_REQUEST__KIND_RESTORE;
+    rq.restore = &body;
+    call(s, KW_API_KVORUM_TRASH, &rq);
+}
+
+static bool is_led(struct scenario *s)
+{
+    if (!scenario_all_running(s) || meta_image_topic(broker(s)->image, "orders") == NULL)
+        return false;
+    struct kb_uuid id = orders_id(s);
+    const struct node_partition *p = node_partition_find(broker(s), &id, 0);
+    return p != NULL && p->state == NODE_PARTITION_OPEN && rep_leader(p->rep) == 1;
+}
+
+static void fill(struct scenario *s, int count)
+{
+    scenario_until(s, is_led, 20000, "orders has a leader");
+    for (int i = 0; i < count; i++)
+        ck_assert_int_eq(scenario_produce(s, "v"), KW_NONE);
+}
+
+/* A slow disk keeps the other topic's log in the way for long. A fast one leaves its appends in the
+ * journal until the power fails. */
+START_TEST(restore__keeps_its_own_records_and_no_others)
+{
+    static const uint32_t sync_us[] = {100, 1000, 150000};
+    for (size_t i = 0; i < sizeof(sync_us) / sizeof(sync_us[0]); i++) {
+        struct scenario s;
+        scenario_start_nodes(&s, 61, 1);
+        struct sim_disk_settings *disk =
+            sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, 0)));
+        struct kb_uuid id = orders_id(&s);
+        fill(&s, 2);
+        delete_orders(&s);
+        ck_assert_int_eq(scenario_create(&s, "orders"), KW_NONE);
+        fill(&s, 5);
+        disk->sync_us_min = disk->sync_us_max = sync_us[i];
+        delete_orders(&s);
+        restore_orders(&s, &id);
+        scenario_until(&s, is_led, 20000, "the restored topic has a leader");
+        sim_cluster_kill(s.cluster, 0, true);
+        disk->sync_us_min = disk->sync_us_max = 100;
+        scenario_run_for(&s, 100);
+        sim_cluster_start(s.cluster, 0);
+        scenario_until(&s, is_led, 20000, "the broker is back");
+        ck_assert_int_eq(log_end_offset(node_partition_find(broker(&s), &id, 0)->log), 2);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_trash", restore__keeps_its_own_records_and_no_others)
