@@ -45,7 +45,7 @@ bool meta_repeat_is_outdated(const struct meta_image *image, const struct meta_r
 {
     struct kb_arena arena;
     bool outdated = false;
-    kb_arena_init(&arena, 4 * META_RECORD_BYTES_MAX);
+    kb_arena_init(&arena, (size_t)4 * META_RECORD_BYTES_MAX);
     for (size_t i = 0; i < records->count && !outdated; i++) {
         ProtobufCMessage *record = NULL;
         outdated = kc_unpack(&kc__record__descriptor, &arena, meta_records_at(records, i),

@@ -197,7 +197,8 @@ static void write_plain(struct sim_trash_load *l, const struct meta_topic *t)
     if (leader_of(t) < 0 || l->ending)
         return;
     note_deletions(l);
-    if (l->last_offset > KEPT_RECORDS && l->start_max < 2 * KEPT_RECORDS && draw(l, 0, 9) == 0)
+    if (l->last_offset > KEPT_RECORDS && l->start_max < (int64_t)2 * KEPT_RECORDS &&
+        draw(l, 0, 9) == 0)
         delete_records(l, t);
     else
         write_record(l, t);

@@ -37,7 +37,7 @@ static int read_small_files(struct kb_fs *fs, const char *path, struct log_stray
 {
     struct kb_buf text = {0};
     struct log_epochs epochs = {0};
-    struct dir_aside aside;
+    struct dir_aside aside = {0};
     int r = read_file(fs, path, LOG_FILE_METADATA, DIR_SMALL_FILE_MAX, &text);
     if (r == 0)
         (void)dir_partition_metadata_parse(kb_view_of(text.data, text.size), &f->topic_id);
