@@ -342,8 +342,11 @@ bool sim_unclean_step(struct sim_unclean *u, const struct sim_workloads_options 
         stop_clients(u);
     } else if (phase == SIM_PHASE_END) {
         stop_clients(u);
-        options->checks->on_election = NULL;
-        (void)kb_free(u);
     }
     return true;
+}
+
+struct sim_unclean *sim_unclean_free(struct sim_unclean *u)
+{
+    return kb_free(u);
 }

@@ -10,8 +10,10 @@ struct sim_unclean;
 
 /* NULL in the seeds without it. Otherwise it changes *cluster, so that no disk loses data. */
 struct sim_unclean *sim_unclean_new(uint64_t seed, struct sim_cluster_options *cluster);
-/* As sim_workloads_step; options must outlive u. Accepts NULL. SIM_PHASE_END frees u. */
+/* As sim_workloads_step; options must outlive u. Accepts NULL. */
 bool sim_unclean_step(struct sim_unclean *u, const struct sim_workloads_options *options,
                       enum sim_phase phase);
+/* After the cluster's end: until then its topic may elect uncleanly. Accepts NULL; returns NULL. */
+struct sim_unclean *sim_unclean_free(struct sim_unclean *u);
 
 #endif

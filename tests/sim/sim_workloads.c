@@ -298,6 +298,7 @@ struct sim_workloads *sim_workloads_free(struct sim_workloads *w)
 {
     (void)sim_groups_free(w->groups);
     (void)sim_full_disk_free(w->full_disk);
+    (void)sim_unclean_free(w->unclean);
     (void)sim_corrupt_free(w->corrupt);
     return kb_free(w);
 }
