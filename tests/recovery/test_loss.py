@@ -136,6 +136,26 @@ def test_only_offsets_that_no_replica_has_are_given_up(new_cluster):
     assert len({b"".join(path.read_bytes() for path in segments(node, "orders")) for node in cluster.brokers}) == 1
 
 
+def test_a_replica_with_only_a_corrupt_header_restores_the_batch_for_all(new_cluster):
+    cluster = new_cluster(3)
+    admin = fill(cluster, 3, 300)
+    assert cluster.stop()
+    # Each replica is the only one that can restore one of the batches, so it does not matter which one leads.
+    offsets = (50, 150, 250)
+    for node, restorable in zip(cluster.brokers, offsets):
+        for offset in offsets:
+            if offset != restorable:
+                corrupt(node, "orders", offset)
+        corrupt(node, "orders", restorable, at=16)  # the magic byte, which no CRC covers
+    cluster.start()
+    wait_until("all replicas respond", lambda: admin.json("log", "repair", "orders:0", "--dry-run", code=None).get("complete"), pause=0.3)
+
+    result = admin.json("log", "repair", "orders:0", "--accept-loss", "--yes")
+    assert [(loss["node_id"], loss["restored"]) for loss in result["accepted"]] == [(1, True), (2, True), (3, True)]
+    assert result["intact"]
+    assert kcat(cluster.broker(1)).stdout == records_at(range(300))
+
+
 def test_a_lost_transaction_marker_is_rebuilt_or_decided(new_cluster):
     cluster = new_cluster(1, {"transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1})
     node = cluster.broker(1)

@@ -195,6 +195,15 @@ static void give_up(struct sim_loss *l, uint32_t node, const struct sim_range_vi
     sim_repair_accept_start(l->accept, l->o.cluster, node, SIM_LOSS_TOPIC);
 }
 
+/* As `log repair` does, give up a range on one replica and wait until the others have copied it. */
+static bool is_given_up(struct sim_loss *l, int64_t offset)
+{
+    bool copy = false;
+    for (uint32_t i = 0; i < sim_cluster_nodes(l->o.cluster); i++)
+        copy |= sim_repair_probe_has(sim_cluster_node(l->o.cluster, i), SIM_LOSS_TOPIC, offset);
+    return copy && offset_at(l, offset)->accepted;
+}
+
 void sim_loss_operate(struct sim_loss *l)
 {
     struct sim_range_view range;
@@ -207,7 +216,7 @@ void sim_loss_operate(struct sim_loss *l)
         if (sim_repair_accept_is_running(l->accept))
             return;
         if (sim_repair_probe_range(sim_cluster_node(l->o.cluster, i), SIM_LOSS_TOPIC, &range) &&
-            range.no_copy)
+            range.no_copy && !is_given_up(l, range.from))
             give_up(l, i, &range);
     }
 }

@@ -29,6 +29,14 @@ bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_
     return true;
 }
 
+bool sim_repair_probe_has(struct node *n, const char *topic, int64_t offset)
+{
+    const struct node_partition *p = n != NULL ? node_partition_find_named(n, kw_str_of(topic), 0)
+                                               : NULL;
+    return p != NULL && p->state == NODE_PARTITION_OPEN && log_start_offset(p->log) <= offset &&
+           offset < log_end_offset(p->log) && !log_range_at(p->log, offset, NULL);
+}
+
 struct sim_repair_accept *sim_repair_accept_new(void)
 {
     return kb_new(struct sim_repair_accept);

@@ -12,6 +12,8 @@ struct sim_range_view {
 };
 /* The replica's first range. False if it has none, or n is NULL. */
 bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_view *ret);
+/* Whether the replica has this offset outside its ranges. n may be NULL. */
+bool sim_repair_probe_has(struct node *n, const char *topic, int64_t offset);
 
 /* One acceptance at a time. Free it only after the nodes. */
 struct sim_repair_accept;

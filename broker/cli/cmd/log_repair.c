@@ -279,10 +279,39 @@ static void drop_used_decisions(struct command *c, const Kvorum__LogRepairRespon
     }
 }
 
-/* False after an error, which is printed. */
-static bool add_loss(struct command *c, const struct cli_repair_replica *replica,
+static bool has_range(const Kvorum__LogRepairResponse *log, struct cli_span span)
+{
+    for (size_t k = 0; k < log->n_ranges; k++)
+        if (log->ranges[k]->from_offset == span.from && log->ranges[k]->to_offset == span.to)
+            return true;
+    return false;
+}
+
+/* A replica on which only the batch's header is corrupt still has the records, so it takes the
+ * place of the chosen one. NULL after an error, which is printed. */
+static const struct cli_repair_replica *
+prefer_restorable(struct command *c, const struct cli_repair_replica *chosen, struct cli_span span)
+{
+    for (size_t i = 0; i < c->r.count; i++) {
+        const struct cli_repair_replica *other = &c->r.replicas[i];
+        if (other == chosen || !has_range(other->now, span))
+            continue;
+        const Kvorum__LogRepairResponse *response = request_loss(c, other, span, true);
+        if (response == NULL)
+            return NULL;
+        if (response->restored)
+            return other;
+    }
+    return chosen;
+}
+
+/* All replicas have responded. False after an error, which is printed. */
+static bool add_loss(struct command *c, const struct cli_repair_replica *chosen,
                      struct cli_span span, struct cli_repair_losses *list)
 {
+    const struct cli_repair_replica *replica = prefer_restorable(c, chosen, span);
+    if (replica == NULL)
+        return false;
     const Kvorum__LogRepairResponse *response = request_loss(c, replica, span,
                                                              list == &c->r.planned);
     if (response == NULL)
