@@ -32,13 +32,17 @@ static int64_t view_first_base(void *arg)
     return log_segment_info(p->log, 0).base_offset;
 }
 
-/* A log that was copied from a compacted one has gaps, but no cleaner offset of its own yet. */
+/* Any gap counts, because nothing records which later record replaced the missing one. The cleaner
+ * offset rises only after a pass has swapped all its segments, so it is too low during a pass and
+ * after an interrupted one. A log that was copied from a compacted one has none. */
 static bool view_compacted_beyond(void *arg, int64_t offset)
 {
     const struct node_partition *p = arg;
     int64_t gaps_below = log_gaps_below(p->log);
-    return log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > offset ||
-           (gaps_below != INT64_MAX && gaps_below > offset);
+    int64_t start = log_start_offset(p->log);
+    return node_retention_is_compacting(p) ||
+           log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > start ||
+           (gaps_below != INT64_MAX && gaps_below > start);
 }
 
 static uint64_t view_controller_heard(void *arg)

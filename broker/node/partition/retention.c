@@ -271,9 +271,9 @@ static void on_purge_recorded(void *arg, int result)
  * must fetch the log again. */
 static void record_purge(struct cleaner *c, struct node_partition *p)
 {
-    /* A truncation in progress may reload the aborted transactions that are forgotten below. */
-    c->purging = rep_state(p->rep) != REP_TRUNCATING &&
-                 rep_purge_begin(p->rep, c->result.purged_below);
+    /* A truncation in progress could reload the aborted transactions that are forgotten below. */
+    KB_ASSERT(rep_state(p->rep) != REP_TRUNCATING);
+    c->purging = rep_purge_begin(p->rep, c->result.purged_below);
     if (!c->purging) {
         cleaner_end(c, false);
         return;
@@ -286,8 +286,10 @@ static void record_purge(struct cleaner *c, struct node_partition *p)
 static void cleaner_next_group(struct cleaner *c)
 {
     struct node_partition *p = node_partition_find(c->node, &c->topic_id, c->index);
+    /* The generation stays the same while a tail is saved, but the pass may rely on that tail. */
     if (p == NULL || p->state != NODE_PARTITION_OPEN || p->log == NULL ||
-        log_generation(p->log) != c->generation || log_has_ranges(p->log)) {
+        log_generation(p->log) != c->generation || log_has_ranges(p->log) ||
+        rep_state(p->rep) == REP_TRUNCATING) {
         cleaner_end(c, false);
         return;
     }
