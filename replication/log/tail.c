@@ -84,8 +84,9 @@ static int find_position(struct kb_fs *fs, struct tail_job *t)
 
 static bool may_link(const struct tail_job *t, size_t index)
 {
-    return (index > t->first && index + 1 < t->bases.count) ||
-           (index == t->first && KB_MUTANT("tail-links-truncated-segment"));
+    if (KB_MUTANT("tail-links-truncated-segment") && index == t->first)
+        return true;
+    return index > t->first && index + 1 < t->bases.count;
 }
 
 static int measure(struct kb_fs *fs, struct tail_job *t)

@@ -92,7 +92,9 @@ static void set_report(struct node_fetcher_entry *e, bool report)
 /* Rule 9.9: a full follower still needs its leader's high watermark and log start offset. */
 static bool can_decline_records(const struct node *n)
 {
-    return meta_kvorum_at_least(n->image, META_KVORUM_V6) && !KB_MUTANT("full-follower-waits");
+    if (KB_MUTANT("full-follower-waits"))
+        return false;
+    return meta_kvorum_at_least(n->image, META_KVORUM_V6);
 }
 
 static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct node_fetcher_entry *e)
