@@ -120,7 +120,8 @@ static bool has_recovered(const struct meta_plan *plan, const struct meta_disk_w
     factor = factor < RECOVERY_FACTOR_MAX ? factor : RECOVERY_FACTOR_MAX;
     if (config->wait_ms == 0 || KB_MUTANT("slow-disk-returns-at-once"))
         return true;
-    return w->lag.since_ms == 0 && plan->now_ms >= w->slow_ms + factor * config->recovery_ms;
+    bool lagging = w->lag.since_ms != 0 && plan->now_ms < w->sampled_ms + config->recovery_ms;
+    return !lagging && plan->now_ms >= w->slow_ms + factor * config->recovery_ms;
 }
 
 /* ---- doing without them ---- */
