@@ -216,19 +216,21 @@ START_TEST(append__is_written_once_while_the_disk_is_saturated)
     struct store s;
     begin(&s, LARGE_FILE);
     sim_disk_settings(disk(&s))->bytes_per_s = 1500;
-    for (int i = 0; i < 6; i++)
+    uint64_t journaled = 0;
+    for (int i = 0; i < 40 && (i == 0 || entries(&s) > journaled); i++) {
+        journaled = entries(&s);
         append(&s, 1, 1, VALUE);
-    uint64_t journaled = entries(&s);
+    }
     ck_assert_uint_gt(journaled, 0);
     append(&s, 1, 3, VALUE);
     ck_assert_uint_eq(entries(&s), journaled);
     sim_disk_settings(disk(&s))->bytes_per_s = 0;
     for (int i = 0; i < 3; i++) {
-        lw_run(&s.lw, 1100);
+        lw_run(&s.lw, 1600);
         append(&s, 1, 1, VALUE);
     }
     ck_assert_uint_gt(entries(&s), journaled);
-    store_walk(&s, "journal: saturation", &limits);
+    store_walk(&s, "journal: saturation", &(struct crash_limits){.images = 8, .states = 100});
     store_release(&s);
 }
 END_TEST

@@ -12,9 +12,13 @@ struct log_saturation {
     struct {
         uint64_t since_us, wait_us, appends, bytes;
     } window;
-    uint32_t slow_windows;  /* in a row */
+    struct {
+        uint64_t us, bytes; /* without the first, which may include a volume's burst */
+        uint32_t count;
+    } slow;                 /* the latest windows in a row with long waits for the journal */
     uint64_t until_us;      /* saturated until then; 0 = not saturated */
-    uint64_t journal_rate;  /* bytes per second when the saturation began */
+    uint64_t journal_rate;  /* bytes per second in those windows */
+    uint32_t windows;       /* since the saturation began */
     uint64_t not_before_us; /* after segment syncs turned out slower */
     uint32_t failures;      /* how often in a row they did */
 };

@@ -38,8 +38,8 @@ START_TEST(long_waits__bypass_the_journal_for_hours)
 {
     struct disk d = {.now_us = 1};
     (void)run(&d, 1000, 1, 1, 1);
-    ck_assert_uint_gt(run(&d, 2000, 40, 30, 25), 1000);
-    ck_assert_uint_gt(run(&d, 7200000, 40, 30, 25), 7200000 / 100 * 97);
+    ck_assert_uint_gt(run(&d, 3000, 40, 15, 25), 1000);
+    ck_assert_uint_gt(run(&d, 7200000, 40, 15, 25), 7200000 / 100 * 97);
 }
 END_TEST
 
@@ -56,18 +56,18 @@ START_TEST(journal__returns_when_the_load_ends)
 {
     struct disk d = {.now_us = 1};
     (void)run(&d, 1000, 1, 1, 1);
-    (void)run(&d, 10000, 40, 30, 25);
-    ck_assert_uint_le(run(&d, 10000, 3, 1, 1), 2100);
+    (void)run(&d, 10000, 40, 15, 25);
+    ck_assert_uint_le(run(&d, 10000, 3, 1, 1), 3100);
 }
 END_TEST
 
-/* As on a disk that seeks. */
+/* As on a disk that seeks, or when the CPU is the limit. */
 START_TEST(slower_segment_syncs__are_rarely_tried_again)
 {
     struct disk d = {.now_us = 1};
     (void)run(&d, 1000, 8, 1, 1);
-    (void)run(&d, 120000, 100, 100, 10);
-    ck_assert_uint_lt(run(&d, 600000, 100, 100, 10), 600000 / 100 * 3);
+    (void)run(&d, 300000, 100, 100, 80);
+    ck_assert_uint_lt(run(&d, 600000, 100, 100, 80), 600000 / 100 * 3);
 }
 END_TEST
 
