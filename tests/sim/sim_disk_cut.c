@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "tests/sim/sim_disk_flips.h"
 #include "tests/sim/sim_disk_private.h"
 
 /* What a power cut leaves, and what tests do to a disk behind its processes. */
@@ -150,6 +151,16 @@ bool sim_dir_view(const struct sim_dir *dir, const char *name, struct kb_view *r
         return false;
     *ret = bytes_of(i, dir->durable);
     return true;
+}
+
+bool sim_dir_has_flip(const struct sim_dir *dir, const char *name, uint64_t position, uint64_t size)
+{
+    const struct sim_inode *i = sim_names_get(names_of(dir), name);
+    for (size_t n = 0; i != NULL && n < i->rot_count; n++) {
+        if (i->rot[n].position >= position && i->rot[n].position < position + size)
+            return true;
+    }
+    return false;
 }
 
 /* Counts only rise, so with the same names a sum stays the same only when none has changed. */

@@ -7,6 +7,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
 #include "replication/log/format/head.h"
+#include "tests/sim/sim_disk_flips.h"
 
 struct reading {
     struct sim_log *log;
@@ -73,13 +74,16 @@ static void read_segment(struct reading *r, const char *name, struct kb_view v, 
     struct sim_log *l = r->log;
     struct kw_batch b;
     while (at < v.size) {
-        if (kw_batch_parse(v.data + at, v.size - at, &b) != KW_BATCH_WHOLE ||
-            !kw_batch_crc_ok(&b) ||
-            (l->count > 0 && b.base_offset <= l->batches[l->count - 1].last)) {
+        bool whole = kw_batch_parse(v.data + at, v.size - at, &b) == KW_BATCH_WHOLE &&
+                     kw_batch_crc_ok(&b);
+        bool repeats = whole && l->count > 0 && b.base_offset <= l->batches[l->count - 1].last;
+        /* The repair of a part of a range may keep the corrupt copy of a batch that it installs. */
+        if (!whole || (repeats && !sim_dir_has_flip(&r->dir, name, at, b.size))) {
             r->ended = true;
             break;
         }
-        add_batch(l, &b, name, at);
+        if (!repeats)
+            add_batch(l, &b, name, at);
         at += b.size;
     }
 }
