@@ -152,6 +152,28 @@ static int on_range(void *arg, const struct log_range *range)
     return r;
 }
 
+/* How many of the range's first bytes are old copies of the given batches, or a file error. They
+ * must not stay: with a corrupt base offset, one could pass for the next batch in a later scan. */
+static int64_t replaced_bytes(struct rewrite *w)
+{
+    const struct log_install *in = w->in;
+    struct log_head h;
+    size_t at = 0;
+    for (; at < in->batches.size; at += h.size) {
+        const uint8_t *batch = in->batches.data + at;
+        uint8_t old[LOG_HEAD_CRC_FROM];
+        if (!log_head_parse(batch, in->batches.size - at, &h) ||
+            at + h.size >= in->range.size_bytes)
+            break;
+        int64_t n = log_read_sectors(w->fs, w->old, old, sizeof(old), in->range.position + at);
+        if (n < 0)
+            return n;
+        if (n != (int64_t)sizeof(old) || kb_get_be32(old + 17) != kb_get_be32(batch + 17))
+            break;
+    }
+    return (int64_t)at;
+}
+
 /* The known ranges, with ours split where the given batches end. If the range's bytes hold the
  * batch at that offset, the copy resumes there; a later scan would. */
 static int split_range(struct rewrite *w, const struct log_scan *whole, struct log_ranges *ret)
@@ -171,7 +193,12 @@ static int split_range(struct rewrite *w, const struct log_scan *whole, struct l
         int r = log_resume_find(w->fs, w->old, &scan, &any, in->to, &resume);
         if (r < 0)
             return r;
-        first.size_bytes = resume.epoch >= 0 ? resume.range.size_bytes : 0;
+        int64_t size = resume.epoch >= 0 ? (int64_t)resume.range.size_bytes : replaced_bytes(w);
+        if (size < 0)
+            return (int)size;
+        first.size_bytes = (uint64_t)size;
+        rest.position += first.size_bytes;
+        rest.size_bytes -= first.size_bytes;
         if (resume.epoch >= 0)
             rest.from = rest.to;
     }

@@ -180,6 +180,32 @@ START_TEST(install__keeps_intact_batches_that_the_range_hid)
 }
 END_TEST
 
+/* No CRC covers the base offset, so the old batch 2 could pass for batch 3. */
+START_TEST(install__a_replaced_batch_cannot_stand_in_for_the_rest_of_the_range)
+{
+    struct lw l;
+    lw_init(&l, 1);
+    l.options.keep_ranges = true;
+    lw_create(&l, 0);
+    for (int i = 0; i < 12; i++)
+        ck_assert_int_eq(lw_append(&l, 1, 1, 10, 1000 + i), 0);
+    lw_settle(&l);
+    struct rk_place first = rk_place(&l, 2);
+    struct rk_place second = rk_place(&l, 3);
+    ck_assert_int_eq(sim_disk_flip_bit(sim_host_disk(l.host), first.path, first.position + 7, 0),
+                     0);
+    rk_flip(&l, &second, 63);
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    rk_expect_range(&l, 2, 4);
+    ck_assert_int_eq(rk_install(&l, 2, 3), 0);
+    rk_reopen(&l, LOG_WHOLE);
+    rk_expect_range(&l, 3, 4);
+    rk_check_reads(&l);
+    repair_rest(&l);
+    lw_release(&l);
+}
+END_TEST
+
 static void on_other(struct log *log, void *user, int result)
 {
     ck_assert_int_eq(result, 0);
@@ -265,5 +291,6 @@ UNIT_MAIN("log_install", install__saves_the_snapshot_that_a_roll_skipped,
           install__takes_the_gaps_of_a_compacted_source,
           install__a_range_may_begin_below_the_log_start,
           install__keeps_intact_batches_that_the_range_hid,
+          install__a_replaced_batch_cannot_stand_in_for_the_rest_of_the_range,
           install__a_truncation_or_a_close_may_come_at_any_moment,
           install__rebuilds_producer_state_that_lacked_the_range)
