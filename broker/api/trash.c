@@ -9,6 +9,7 @@
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "replication/log/dir/trash.h"
+#include "replication/log/ranges.h"
 
 enum {
     INSPECTION_WAIT_MS = 600000,
@@ -61,6 +62,19 @@ static void respond(struct node_request *rq, const Kvorum__TrashResponse *resp)
 
 /* ---- at any broker ---- */
 
+/* NULL if the arena refuses. */
+static Kvorum__TrashRange *describe_range(struct node_request *rq, int64_t from, int64_t to)
+{
+    Kvorum__TrashRange *ret = kb_arena_new(&rq->arena, Kvorum__TrashRange);
+    if (ret == NULL)
+        return NULL;
+    kvorum__trash_range__init(ret);
+    ret->has_from_offset = ret->has_to_offset = 1;
+    ret->from_offset = from;
+    ret->to_offset = to;
+    return ret;
+}
+
 static void describe_partition(struct node_request *rq, const struct meta_partition *p,
                                Kvorum__TrashPartition *ret)
 {
@@ -84,6 +98,13 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
         ret->has_size_bytes = 1;
         ret->size_bytes = local->log != NULL ? log_size_bytes(local->log) : 0;
     }
+    if (local == NULL || local->leaving || local->state != NODE_PARTITION_OPEN)
+        return;
+    struct log_range range;
+    ret->has_end_offset = 1;
+    ret->end_offset = rep_usable_end(local->rep);
+    if (log_range_next(local->log, 0, &range))
+        ret->corrupt = describe_range(rq, range.from, range.to);
 }
 
 /* NULL if the client may not know of it, or the arena refuses. */
@@ -139,7 +160,8 @@ static void list_trash(struct node_request *rq, const Kvorum__TrashList *req)
     respond(rq, &resp);
 }
 
-static void describe_stray(const struct log_stray *s, Kvorum__TrashStray *ret)
+static void describe_stray(struct node_request *rq, const struct log_stray *s,
+                           Kvorum__TrashStray *ret)
 {
     kvorum__trash_stray__init(ret);
     ret->name = s->name;
@@ -150,6 +172,13 @@ static void describe_stray(const struct log_stray *s, Kvorum__TrashStray *ret)
     ret->topic_id = kc_uuid_field(&s->facts.topic_id);
     ret->start_offset = s->facts.start_offset;
     ret->end_offset = s->facts.end_offset;
+    ret->has_corrupt_count = 1;
+    ret->corrupt_count = s->facts.corrupt_count;
+    ret->corrupt = kb_arena_calloc(&rq->arena, LOG_STRAY_RANGES_MAX, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < s->facts.corrupt_count && i < LOG_STRAY_RANGES_MAX;
+         i++)
+        ret->corrupt[ret->n_corrupt++] = describe_range(rq, s->facts.corrupt[i].from,
+                                                        s->facts.corrupt[i].to);
 }
 
 static void respond_inspected(struct node_request *rq, const void *arg, bool fresh)
@@ -167,7 +196,7 @@ static void respond_inspected(struct node_request *rq, const void *arg, bool fre
         const struct log_stray *s = log_strays_find(&report->strays, req->strays[i]);
         if (s == NULL || !s->has_facts)
             continue;
-        describe_stray(s, &items[i]);
+        describe_stray(rq, s, &items[i]);
         resp.strays[resp.n_strays++] = &items[i];
     }
     respond(rq, &resp);

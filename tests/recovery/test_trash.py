@@ -207,7 +207,8 @@ def test_a_corrupt_stray_log_keeps_the_records_behind_the_corruption(new_cluster
     corrupt(broker, "orders", offset=1)
     Path(broker.dir, "orders-0").rename(Path(broker.dir, f"orders-0.{1:032x}-stray"))  # as an older release leaves it
     cluster.start()
-    wait_until("the restore", lambda: admin.run("stray", "restore", "orders", "--as", "saved", "--yes", code=None).returncode == 0)
+    wait_until("the restore", lambda: "saved:0 --accept-loss" in admin.run(
+        "stray", "restore", "orders", "--as", "saved", "--yes", code=None).stderr)
     assert admin("consume", "saved", "-O", "0", "-n", "1").split() == ["a"]
     assert admin("consume", "saved", "-O", "2", "-n", "1").split() == ["c"]
 

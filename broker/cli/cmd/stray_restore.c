@@ -131,6 +131,31 @@ static const char *topic_of(struct kb_arena *arena, const char *operand)
 
 /* ---- the command ---- */
 
+static json_t *corrupt_json(const Kvorum__TrashStray *s)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < s->n_corrupt; i++)
+        (void)json_array_append_new(
+            list, json_pack("{s:I, s:I}", "first_offset", (json_int_t)s->corrupt[i]->from_offset,
+                            "last_offset", (json_int_t)s->corrupt[i]->to_offset - 1));
+    return list;
+}
+
+static void print_corrupt(const struct restore *r, const Kvorum__TrashStray *s)
+{
+    FILE *out = r->c->args->out;
+    (void)fprintf(out, "Partition %d is corrupt at offsets", s->partition);
+    for (size_t i = 0; i < s->n_corrupt; i++)
+        (void)fprintf(out, "%s %" PRId64 " to %" PRId64, i > 0 ? "," : "",
+                      s->corrupt[i]->from_offset, s->corrupt[i]->to_offset - 1);
+    if (s->corrupt_count > s->n_corrupt)
+        (void)fprintf(out, ", and in %" PRIu64 " more places", s->corrupt_count - s->n_corrupt);
+    (void)fprintf(out,
+                  ". It will be unavailable until you give them up with: kvorum log repair %s:%d "
+                  "--accept-loss\n",
+                  r->name, s->partition);
+}
+
 /* Prints it unless the output is JSON. */
 static json_t *show_plan(const struct restore *r)
 {
@@ -144,11 +169,16 @@ static json_t *show_plan(const struct restore *r)
         cli_table_row(table, "%d\t%d\t%" PRId64 "\t%" PRId64 "\t%s", s->partition, s->node_id,
                       s->start_offset, s->end_offset, s->name);
         (void)json_array_append_new(
-            rows, json_pack("{s:i, s:i, s:o, s:I, s:I}", "partition", s->partition, "node_id",
+            rows, json_pack("{s:i, s:i, s:o, s:I, s:I, s:o}", "partition", s->partition, "node_id",
                             s->node_id, "name", cli_str_json(kw_str_of(s->name)), "start_offset",
-                            (json_int_t)s->start_offset, "end_offset", (json_int_t)s->end_offset));
+                            (json_int_t)s->start_offset, "end_offset", (json_int_t)s->end_offset,
+                            "corrupt", corrupt_json(s)));
     }
     (args->json ? cli_table_free : cli_table_print)(table);
+    for (size_t i = 0; !args->json && i < r->count; i++) {
+        if (r->strays[i]->n_corrupt > 0)
+            print_corrupt(r, r->strays[i]);
+    }
     if (!args->json && r->passed_over > 0)
         (void)fprintf(args->out,
                       "%zu more stray log%s of these partitions stay%s. A partition takes the one "

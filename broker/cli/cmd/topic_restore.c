@@ -115,12 +115,81 @@ static int bring_online(struct cli_client *c, struct kb_arena *arena, const char
     return CLI_FAILED;
 }
 
+/* ---- checking the restored logs ---- */
+
+/* The longest open log of the partition; of equal ones, one that is intact. NULL: none is open. */
+static const Kvorum__TrashPartition *best_log(const struct cli_trash *trash, const char *name,
+                                              size_t index)
+{
+    const Kvorum__TrashPartition *best = NULL;
+    for (size_t i = 0; i < trash->count; i++) {
+        const Kvorum__TrashResponse *list = trash->brokers[i];
+        const Kvorum__TrashTopic *t = list != NULL ? cli_trash_live(list, name) : NULL;
+        if (t == NULL || index >= t->n_partitions || !t->partitions[index]->has_end_offset)
+            continue;
+        const Kvorum__TrashPartition *p = t->partitions[index];
+        if (best == NULL || p->end_offset > best->end_offset ||
+            (p->end_offset == best->end_offset && p->corrupt == NULL))
+            best = p;
+    }
+    return best;
+}
+
+/* 0 unless the plan states it. Its rows are in order, but some partitions may have none. */
+static int64_t planned_end(const json_t *plan, size_t index)
+{
+    const json_t *rows = json_object_get(plan, "partitions");
+    for (size_t i = index + 1; i-- > 0;) {
+        const json_t *row = json_array_get(rows, i);
+        if (row != NULL &&
+            json_integer_value(json_object_get(row, "partition")) == (json_int_t)index)
+            return json_integer_value(json_object_get(row, "end_offset"));
+    }
+    return 0;
+}
+
+/* Prints what the partition lacks, if anything. */
+static bool is_intact(const Kvorum__TrashPartition *p, const char *name, size_t index,
+                      int64_t planned)
+{
+    if (p->end_offset < planned)
+        cli_error("%s-%zu ends at offset %" PRId64 " instead of %" PRId64
+                  ", because its broker cannot read past the corruption there. See: kvorum health, "
+                  "and kvorum stray ls",
+                  name, index, p->end_offset, planned);
+    if (p->corrupt != NULL)
+        cli_error("%s-%zu is restored, but corrupt at offsets %" PRId64 " to %" PRId64
+                  ". Unless another replica has them, the partition is unavailable until you run: "
+                  "kvorum log repair %s:%zu --accept-loss",
+                  name, index, p->corrupt->from_offset, p->corrupt->to_offset - 1, name, index);
+    return p->end_offset >= planned && p->corrupt == NULL;
+}
+
+/* Consumers and new replicas stop at a corrupt range, so a leader alone is no success. */
+static int check_logs(struct cli_client *c, struct kb_arena *arena, const char *name,
+                      const json_t *plan, bool *ret_corrupt)
+{
+    struct cli_trash trash = {0};
+    int r = cli_trash_load(c, arena, &name, 1, &trash);
+    const Kvorum__TrashTopic *t = r == CLI_OK ? cli_trash_live(trash.listed, name) : NULL;
+    for (size_t i = 0; t != NULL && i < t->n_partitions; i++) {
+        const Kvorum__TrashPartition *p = best_log(&trash, name, i);
+        if (p != NULL && !is_intact(p, name, i, planned_end(plan, i)))
+            *ret_corrupt = true;
+    }
+    return *ret_corrupt ? CLI_FAILED : r;
+}
+
 int cli_restore_finish(struct cli_client *c, struct kb_arena *arena, const char *name, json_t *plan,
                        const bool *elect, size_t count)
 {
     const struct cli_args *args = c->args;
     int r = args->dry_run ? CLI_OK : bring_online(c, arena, name, elect, count);
-    const char *status = r == CLI_OK ? "restored" : "waiting";
+    bool corrupt = false;
+    if (r == CLI_OK && !args->dry_run)
+        r = check_logs(c, arena, name, plan, &corrupt);
+    const char *failure = corrupt ? "corrupt" : "waiting";
+    const char *status = r == CLI_OK ? "restored" : failure;
     if (args->json) {
         cli_json_print(args, json_pack("{s:o, s:s, s:o?}", "topic", cli_str_json(kw_str_of(name)),
                                        "status", args->dry_run ? "planned" : status, "plan", plan));

@@ -56,9 +56,9 @@ uint64_t cli_trash_size(const struct cli_trash *trash, const Kvorum__TrashTopic 
 /* ---- topic_restore.c ---- */
 
 /* Ends a restore that has been requested, or only planned with --dry-run: waits for the topic's
- * leaders and prints the outcome. It takes plan, which may be NULL. The controller elects once all
- * replicas have responded. For the partitions with elect[i] set, an unclean election replaces the
- * wait for brokers that are down. elect may be NULL. */
+ * leaders and prints the outcome. A corrupt log is a failure. It takes plan, which may be NULL. The
+ * controller elects once all replicas have responded. For the partitions with elect[i] set, an
+ * unclean election replaces the wait for brokers that are down. elect may be NULL. */
 int cli_restore_finish(struct cli_client *c, struct kb_arena *arena, const char *name, json_t *plan,
                        const bool *elect, size_t count);
 /* The same for a restore that an earlier run has requested. */

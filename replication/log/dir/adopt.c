@@ -59,13 +59,13 @@ static int marks_run(struct dir_op *op, struct kb_fs *fs)
         r = a->from_trash ? dir_log_remove_in_place(fs, op->path) : 0;
         return r == -KB_ENOENT ? 0 : r;
     }
-    if (r < 0 || saved == 0)
+    if (r < 0)
         return r;
-    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
+    for (int m = 0; saved < 0 && m < LOG_DIR_MARK_COUNT_; m++)
         a->aside.marks[m] = -1;
     /* It was synced when it was closed. Recovery must not take corruption for a torn tail and
      * truncate the records behind it. */
-    a->aside.marks[LOG_DIR_DURABLE] = facts.end_offset + (facts.corrupt ? 1 : 0);
+    a->aside.marks[LOG_DIR_DURABLE] = facts.end_offset;
     return 0;
 }
 

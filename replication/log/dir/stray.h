@@ -4,6 +4,8 @@
 #include "proto/base/env.h"
 #include "proto/base/uuid.h"
 
+enum { LOG_STRAY_RANGES_MAX = 8 };
+
 /* Logs that log_dir_set_aside has renamed. The broker restores or removes them only when an
  * operator asks. Functions that take a kb_fs run inside jobs. */
 struct log_stray_facts {
@@ -11,8 +13,11 @@ struct log_stray_facts {
     int32_t partition;
     int32_t last_epoch; /* -1: none */
     int64_t start_offset;
-    int64_t end_offset; /* before the first bad byte of the last segment, … */
-    bool corrupt;       /* … if that has any */
+    int64_t end_offset;   /* after its last batch, or its saved recovery point if that is higher */
+    size_t corrupt_count; /* of the ranges that were found; only the first ones are listed */
+    struct {
+        int64_t from, to;
+    } corrupt[LOG_STRAY_RANGES_MAX];
 };
 
 struct log_stray {
@@ -42,7 +47,8 @@ void log_strays_release(struct log_strays *list);
 
 /* Does Kvorum give such names to stray logs? None of them leads out of the data directory. */
 bool log_stray_name_is_valid(const char *name);
-/* Reads the small files and the last segment. -KB_ENOENT: there is no such log, or no segment. */
+/* Reads the small files, the last segment, and others up to a total of 1 GiB. -KB_ENOENT: there is
+ * no such log, or no segment. */
 int log_stray_inspect(struct kb_fs *fs, const char *root, const char *name,
                       struct log_stray_facts *ret);
 

@@ -1,12 +1,26 @@
 /* Reads from a log that is not open what a restore must know of it. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_internal.h"
 #include "replication/log/dir/stray.h"
+#include "replication/log/format/crossing.h"
 #include "replication/log/format/names.h"
-#include "replication/log/format/scan.h"
+
+enum { READ_BYTES_MAX = 1 << 30 }; /* an operator waits for the plan */
+
+struct inspection {
+    struct kb_fs *fs;
+    const char *path;
+    struct log_stray_facts *facts;
+    int64_t *bases; /* of the segments, ascending */
+    size_t count, capacity;
+    int64_t gaps_below;
+    int64_t recovery_point; /* -1: none was saved */
+    struct log_ranges ranges;
+};
 
 static int read_file(struct kb_fs *fs, const char *dir, const char *name, size_t size_max,
                      struct kb_buf *ret)
@@ -32,15 +46,30 @@ static int unless_absent(int r)
     return r == -KB_ENOENT || r == -KB_ECORRUPT ? 0 : r;
 }
 
-/* The epoch file has a checksum, and the epoch in a batch has none. */
-static int read_small_files(struct kb_fs *fs, const char *path, struct log_stray_facts *f)
+static int64_t parse_gaps_below(struct kb_buf *metadata)
 {
+    static const char key[] = "\ngaps_below: ";
+    char *end = NULL;
+    kb_buf_append(metadata, "", 1);
+    const char *line = strstr((const char *)metadata->data, key);
+    int64_t offset = line != NULL ? strtoll(line + strlen(key), &end, 10) : -1;
+    return offset >= 0 && *end == '\n' ? offset : INT64_MAX;
+}
+
+/* The epoch file has a checksum, and the epoch in a batch has none. */
+static int read_small_files(struct inspection *in)
+{
+    struct kb_fs *fs = in->fs;
+    const char *path = in->path;
+    struct log_stray_facts *f = in->facts;
     struct kb_buf text = {0};
     struct log_epochs epochs = {0};
     struct dir_aside aside = {0};
     int r = read_file(fs, path, LOG_FILE_METADATA, DIR_SMALL_FILE_MAX, &text);
-    if (r == 0)
+    if (r == 0) {
         (void)dir_partition_metadata_parse(kb_view_of(text.data, text.size), &f->topic_id);
+        in->gaps_below = parse_gaps_below(&text);
+    }
     kb_buf_release(&text);
     if (unless_absent(r) == 0)
         r = read_file(fs, path, LOG_FILE_EPOCHS, DIR_TEXT_BYTES_MAX, &text);
@@ -53,66 +82,186 @@ static int read_small_files(struct kb_fs *fs, const char *path, struct log_stray
     if (r < 0)
         return unless_absent(r);
     f->partition = aside.partition;
+    in->recovery_point = aside.marks[LOG_DIR_DURABLE] > 0 ? aside.marks[LOG_DIR_DURABLE] : 0;
     if (aside.marks[LOG_DIR_START] > f->start_offset)
         f->start_offset = aside.marks[LOG_DIR_START];
     return 0;
 }
 
-static int scan_segment(struct kb_fs *fs, const char *dir, int64_t base, struct log_scan *s)
+/* ---- segments ---- */
+
+/* The header of the bad bytes at which the scan has stopped. 1: it is plausible. 0: it is not.
+ * Negative: a file error. */
+static int read_bad_header(const struct inspection *in, struct kb_fd *fd, const struct log_scan *s,
+                           struct log_head *ret)
 {
-    struct kb_fd *fd = NULL;
-    char *path = log_segment_path(dir, base, ".log");
-    *s = (struct log_scan){.segment_base = base,
-                           .limit = UINT64_MAX,
-                           .next_offset = base,
-                           .stop_offset = INT64_MAX,
-                           .epoch = -1,
-                           .check_crc = true};
-    log_scan_trust(s);
-    int r = kb_fs_open(fs, path, KB_FS_READ, &fd);
-    if (r == 0)
-        r = log_scan_run(fs, fd, s);
-    (void)kb_fs_close(fs, fd);
-    (void)kb_free(path);
-    return r;
+    uint8_t bytes[LOG_HEAD_SIZE];
+    int64_t n = log_scan_read(in->fs, fd, s, bytes, sizeof(bytes), s->position);
+    if (n < 0)
+        return (int)n;
+    return log_head_parse(bytes, (size_t)n, ret) && ret->base_offset == s->next_offset &&
+           ret->last_offset - ret->base_offset + 1 == ret->record_count &&
+           ret->last_offset - s->segment_base <= INT32_MAX;
 }
 
-struct segments {
-    int64_t first, before_last, last; /* base offsets; -1: none */
-};
-
-static int note_segment(void *arg, const char *name, enum kb_fs_type type)
+/* Moves the scan from bad bytes to the next batch. 1, 0 if there is none, or a file error. */
+static int resume(struct inspection *in, struct kb_fd *fd, struct log_scan *s, bool salvage)
 {
-    struct segments *s = arg;
-    int64_t base = 0;
-    if (type != KB_FS_FILE || !log_segment_name_parse(name, ".log", &base))
+    const struct log_crossing crossing = {.salvage = salvage};
+    struct log_resume found;
+    if (s->next_offset >= s->end_offset)
         return 0;
-    s->first = s->first < 0 ? base : s->first; /* names come in order */
-    s->before_last = s->last;
-    s->last = base;
+    int r = log_resume_find(in->fs, fd, s, &crossing, s->end_offset, &found);
+    if (r < 0 || found.epoch < 0)
+        return r;
+    log_ranges_add(&in->ranges, &found.range);
+    s->position = log_range_end_position(&found.range);
+    s->next_offset = found.range.to;
+    return 1;
+}
+
+/* Batches that only their own CRC verifies may be part of a record's value. They do not count if
+ * batches with lower offsets follow them. `verified` is the scan before the first of them. */
+static int resume_below(struct inspection *in, struct kb_fd *fd, struct log_scan *s,
+                        const struct log_scan *verified, size_t verified_ranges)
+{
+    struct log_scan again = *verified;
+    struct log_resume found;
+    const struct log_crossing crossing = {.salvage = true};
+    again.position = s->position;
+    int r = log_resume_find(in->fs, fd, &again, &crossing, s->end_offset, &found);
+    if (r < 0 || found.epoch < 0)
+        return r;
+    in->ranges.count = verified_ranges;
+    log_ranges_add(&in->ranges, &found.range);
+    *s = again;
+    s->position = log_range_end_position(&found.range);
+    s->next_offset = found.range.to;
+    return 1;
+}
+
+/* The end of the last segment is not known, so no chain of batches can lead to it. */
+static int scan_to_last_batch(struct inspection *in, struct kb_fd *fd, struct log_scan *s)
+{
+    struct log_scan verified = *s;
+    size_t verified_ranges = 0;
+    bool salvaged = false;
+    for (;;) {
+        struct log_head h;
+        int r = log_scan_run(in->fs, fd, s);
+        if (r < 0 || !s->bad || s->bad_is_zero)
+            return r;
+        r = read_bad_header(in, fd, s, &h);
+        if (r < 0 || (r == 1 && s->position + h.size == s->limit))
+            return r < 0 ? r : 0; /* the last batch; what looks like others in it is a value */
+        if (!salvaged) {
+            verified = *s;
+            verified_ranges = in->ranges.count;
+        }
+        r = resume(in, fd, s, false);
+        if (r == 0) {
+            r = resume(in, fd, s, true);
+            salvaged = salvaged || r == 1;
+        }
+        if (r == 0 && salvaged)
+            r = resume_below(in, fd, s, &verified, verified_ranges);
+        if (r <= 0)
+            return r;
+    }
+}
+
+/* The end of the last segment, in which no batch follows the scan. Negative: a file error. */
+static int64_t find_end(const struct inspection *in, struct kb_fd *fd, const struct log_scan *s)
+{
+    struct log_head h;
+    if (in->recovery_point >= 0 || !s->bad || s->bad_is_zero || s->next_offset == INT64_MAX)
+        return in->recovery_point > s->next_offset ? in->recovery_point : s->next_offset;
+    /* Nothing says that these bytes are an incomplete write, so they take at least one offset. */
+    int r = read_bad_header(in, fd, s, &h);
+    if (r < 0)
+        return r;
+    return (r == 1 ? h.last_offset : s->next_offset) + 1;
+}
+
+/* Adds the ranges of segment i. */
+static int scan_segment(struct inspection *in, size_t i, struct log_scan *s)
+{
+    bool last = i + 1 == in->count;
+    struct kb_fd *fd = NULL;
+    char *path = log_segment_path(in->path, in->bases[i], ".log");
+    *s = (struct log_scan){.segment_base = in->bases[i],
+                           .limit = UINT64_MAX,
+                           .next_offset = in->bases[i],
+                           .stop_offset = INT64_MAX,
+                           .epoch = -1,
+                           .check_crc = true,
+                           .fills_unreadable = !last,
+                           .gaps_below = in->gaps_below,
+                           .end_offset = last ? INT64_MAX : in->bases[i + 1]};
+    int r = kb_fs_open(in->fs, path, KB_FS_READ, &fd);
+    if (r == 0)
+        r = scan_to_last_batch(in, fd, s);
+    int64_t end = r == 0 && last ? find_end(in, fd, s) : s->end_offset;
+    (void)kb_fs_close(in->fs, fd);
+    (void)kb_free(path);
+    if (r < 0 || end < 0)
+        return r < 0 ? r : (int)end;
+    const struct log_range rest = {.from = s->next_offset, .to = end, .segment_base = in->bases[i]};
+    if (rest.from < rest.to)
+        log_ranges_add(&in->ranges, &rest);
+    in->facts->end_offset = end;
     return 0;
 }
 
-static int inspect(struct kb_fs *fs, const char *path, struct log_stray_facts *f)
+static int note_segment(void *arg, const char *name, enum kb_fs_type type)
 {
-    struct segments segments = {-1, -1, -1};
-    struct log_scan scan;
-    int r = kb_fs_list(fs, path, note_segment, &segments);
-    if (r < 0 || segments.last < 0)
+    struct inspection *in = arg;
+    int64_t base = 0;
+    if (type != KB_FS_FILE || !log_segment_name_parse(name, ".log", &base))
+        return 0;
+    kb_array_reserve(in->bases, in->count, in->capacity);
+    in->bases[in->count++] = base; /* names come in order */
+    return 0;
+}
+
+static void list_ranges(const struct log_ranges *ranges, struct log_stray_facts *f)
+{
+    for (size_t i = 0; i < ranges->count; i++) {
+        const struct log_range *range = &ranges->items[i];
+        if (range->to <= f->start_offset)
+            continue;
+        size_t at = f->corrupt_count++;
+        if (at >= LOG_STRAY_RANGES_MAX)
+            continue;
+        f->corrupt[at].from = range->from > f->start_offset ? range->from : f->start_offset;
+        f->corrupt[at].to = range->to;
+    }
+}
+
+static int inspect(struct inspection *in)
+{
+    struct log_stray_facts *f = in->facts;
+    uint64_t read_bytes = 0;
+    int32_t epoch = -1;
+    int r = kb_fs_list(in->fs, in->path, note_segment, in);
+    if (r < 0 || in->count == 0)
         return r < 0 ? r : -KB_ENOENT;
-    f->start_offset = segments.first;
-    r = read_small_files(fs, path, f);
-    if (r == 0)
-        r = scan_segment(fs, path, segments.last, &scan);
-    if (r < 0)
-        return r;
-    f->end_offset = scan.next_offset;
-    f->corrupt = scan.bad && !scan.bad_is_zero;
-    if (scan.epoch < 0 && f->last_epoch < 0 && segments.before_last >= 0)
-        r = scan_segment(fs, path, segments.before_last, &scan);
+    f->start_offset = in->bases[0];
+    r = read_small_files(in);
+    for (size_t i = 0; r == 0 && i < in->count; i++) {
+        struct log_scan scan;
+        /* The last segment may be empty, and then only the one before it tells the epoch. */
+        size_t needed = f->last_epoch < 0 ? 2 : 1;
+        if (read_bytes >= READ_BYTES_MAX && i + needed < in->count)
+            continue;
+        r = scan_segment(in, i, &scan);
+        read_bytes += scan.file_size;
+        epoch = scan.epoch >= 0 ? scan.epoch : epoch;
+    }
     /* The epoch file of a log that was not closed cleanly may lack the last epochs. */
-    if (scan.epoch > f->last_epoch && (f->last_epoch < 0 || scan.epoch - f->last_epoch < 1 << 24))
-        f->last_epoch = scan.epoch;
+    if (epoch > f->last_epoch && (f->last_epoch < 0 || epoch - f->last_epoch < 1 << 24))
+        f->last_epoch = epoch;
+    list_ranges(&in->ranges, f);
     return r;
 }
 
@@ -124,7 +273,11 @@ int log_stray_inspect(struct kb_fs *fs, const char *root, const char *name,
     char *log = kb_strndup(name, (size_t)(strrchr(name, '.') - name));
     *ret = (struct log_stray_facts){.last_epoch = -1};
     (void)dir_log_name_parse(log, &topic_size, &ret->partition); /* a long name may have lost it */
-    int r = inspect(fs, path, ret);
+    struct inspection in = {
+        .fs = fs, .path = path, .facts = ret, .gaps_below = INT64_MAX, .recovery_point = -1};
+    int r = inspect(&in);
+    log_ranges_release(&in.ranges);
+    (void)kb_free(in.bases);
     (void)kb_free(log);
     (void)kb_free(path);
     return r;
