@@ -131,7 +131,7 @@ static const struct cli_command commands[] = {
      "decode segments, indexes and snapshots offline; --verify also takes directories"},
     {"log", "repair", NULL, cli_log_repair,
      CLI_ONLINE | B(ACCEPT_LOSS) | B(TXN) | B(FROM) | B(DRY_RUN) | B(YES), "TOPIC:P", 1, 1,
-     "verify all replicas of a partition, and repair or give up corrupt records"},
+     "repair or give up corrupt records; replicas repair each other even with --dry-run"},
     {"produce", NULL, NULL, cli_produce,
      CLI_ONLINE | B(KEY_SEPARATOR) | B(RAW) | B(INTO) | B(ACKS) | B(CODEC) | B(HEADER) | B(QUIET),
      "TOPIC", 1, 1, "write each line of stdin as a record"},

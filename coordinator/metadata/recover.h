@@ -4,9 +4,10 @@
 /* The image that a new history starts from after a majority of the voters was lost (rule 11.8). */
 
 #include "coordinator/metadata/image.h"
+#include "proto/cluster/recovery_step.h"
 
 /* The lost voters may have issued more than the survivor knows of, so a recovery skips this far. */
-#define META_RECOVERY_INDEX_STEP (UINT64_C(1) << 32) /* broker epochs are indexes */
+#define META_RECOVERY_INDEX_STEP KC_RECOVERY_INDEX_STEP /* broker epochs are indexes */
 #define META_RECOVERY_PRODUCER_ID_STEP (INT64_C(1) << 40)
 enum {
     META_RECOVERY_EPOCH_STEP = 1 << 20, /* terms, leader epochs and partition epochs */

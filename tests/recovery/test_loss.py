@@ -8,6 +8,7 @@ from applications import Consumer, Transactions
 from load import wait_until
 from page import Procedure
 from segments import batches, corrupt, segments
+from test_status import http_get, with_metrics
 
 SECTION = "Corrupt records without a good copy"
 
@@ -53,8 +54,8 @@ def records_at(offsets):
 
 
 @pytest.mark.parametrize("offset", [490, 5500], ids=["closed-segment", "active-segment"])
-def test_one_flipped_bit_in_the_only_copy_costs_one_batch(new_cluster, offset):
-    cluster = new_cluster(1)
+def test_one_flipped_bit_in_the_only_copy_costs_one_batch(bench, offset):
+    cluster = with_metrics(bench, bench.cluster(1), {"offsets.topic.replication.factor": 1})
     node = cluster.broker(1)
     admin = fill(cluster, 1, 6000)
     assert cluster.stop()
@@ -77,6 +78,19 @@ def test_one_flipped_bit_in_the_only_copy_costs_one_batch(new_cluster, offset):
         health = " ".join(steps.run("kvorum health", code=10).text.split())
         assert f"offsets {bad.first} to {bad.last} in {bad.path}" in health
         assert "kvorum log repair orders:0 --accept-loss" in health
+
+    for done in (admin.run("consume", "orders", "-e", code=1), admin.run("consume", "orders", "-G", "readers", code=1),
+                 subprocess.run(["kafka-console-consumer", "--bootstrap-server", cluster.bootstrap(), "--topic", "orders", "--from-beginning"],
+                                executable=cluster.binary, capture_output=True, text=True, timeout=120, check=False)):
+        assert done.returncode == 1
+        assert done.stdout.splitlines() == [value(o) for o in range(bad.first)]
+        assert f"orders-0: the batch at offset {bad.first} " in done.stderr
+        assert "kvorum log repair orders:0" in done.stderr
+    assert [p["committed"] for p in admin.json("group", "describe", "readers")["groups"][0]["partitions"]] == [bad.first]
+    page = http_get(node, f"/api/v1/records?topic=orders&partition=0&offset={bad.first}")
+    assert f"the batch at offset {bad.first} is corrupt" in page
+    assert "kvorum log repair orders:0" in page
+    assert "even with --dry-run" in admin("log", "repair", "--help")
 
     assert steps.run("kvorum consume").out.splitlines()[0] == value(bad.last + 1)
     plan = steps.run("--dry-run").out

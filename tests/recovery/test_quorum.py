@@ -2,6 +2,7 @@
 import hashlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -145,6 +146,9 @@ def test_two_of_three_disks_are_lost_under_load(bench, new_cluster) -> None:
     admin("health", "--wait")
     one.kill()  # the other two are a quorum of the new cluster
     admin("topic", "create", "afterwards", "--replication-factor", "2")
+    health = " ".join(admin.run("health", code=None).stdout.split())
+    assert "Start node 1." in health
+    assert "recovered without" not in health
 
 
 @pytest.mark.parametrize("layout", ["separate-mtls", pytest.param("separate-sasl", marks=pytest.mark.long)])
@@ -163,8 +167,19 @@ def test_two_of_three_separate_controllers_are_lost(bench, new_cluster) -> None:
     recover(steps, survivor)
     for node in lost:
         start(steps, node)
-    for node in cluster.brokers:
+    for node in cluster.brokers[:2]:
         rejoin(steps, node)
+    wait_running(admin, cluster.brokers[:2])
+    last = cluster.brokers[2]
+    assert last.process.wait(60) == 2
+    health = " ".join(admin.run("health", code=None).stdout.split())
+    assert f"Start node {last.id}" not in health
+    assert re.search(rf"recovered without node {last.id}\. [^.]*kvorum quorum rejoin --config FILE.*leader elect --unclean", health)
+    plan = admin("leader", "elect", "--unclean", "--all", "--dry-run")
+    assert "kvorum quorum rejoin --config FILE" in plan
+    assert plan.index("\norders ") < plan.index("\n__consumer_offsets ")
+    assert re.search(r"could not be checked, because .* have no leader\. .*kvorum group describe", plan)
+    rejoin(steps, last)
     finish(steps, admin, lost)
     check_kept(cluster, admin)
     load.wait_full()

@@ -82,7 +82,14 @@ def test_the_repair_waits_for_the_replica_with_the_good_copy(bench, new_cluster)
         assert (error, len(records)) == (wire.NOT_LEADER_OR_FOLLOWER, 0)  # what this old version gets for KAFKA_STORAGE_ERROR
         assert next(wire.values(client.fetch("orders", 0, bad.last + 1)[2]))[0] == bad.last + 1
 
-    steps.run("kvorum server")
+    with subprocess.Popen([cluster.binary, "consume", "orders", "-O", str(bad.first), "-n", "1", "--timeout", "30s",
+                           *cluster.admin_flags(running)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as reader:
+        try:
+            assert re.search(r"waiting for orders-0: .*KAFKA_STORAGE_ERROR.*kvorum health", reader.stderr.readline())
+            steps.run("kvorum server")
+            assert reader.communicate(timeout=120)[0] == value(bad.first) + "\n"
+        finally:
+            reader.kill()
     wait_until("the cluster is healthy", lambda: steps.run("kvorum health", code=None).code == 0, pause=0.2)
     assert admin.read("orders") == [value(offset) for offset in range(RECORDS)] + ["while corrupt"]
     assert not stray_logs(cluster)

@@ -34,13 +34,17 @@ def with_metrics(bench, cluster, settings=None):
     return cluster
 
 
-def metric(broker, name):
+def http_get(broker, path):
     connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
     try:
-        connection.request("GET", "/metrics?partitions=false")
-        found = re.search(rf"^{name} (\S+)$", connection.getresponse().read().decode(), re.MULTILINE)
+        connection.request("GET", path)
+        return connection.getresponse().read().decode()
     finally:
         connection.close()
+
+
+def metric(broker, name):
+    found = re.search(rf"^{name} (\S+)$", http_get(broker, "/metrics?partitions=false"), re.MULTILINE)
     return found and float(found[1])
 
 

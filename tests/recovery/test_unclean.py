@@ -126,9 +126,18 @@ def test_kafkas_request_elects_all_partitions(new_cluster) -> None:
     cluster = new_cluster(3, FAST)
     create(cluster, 20)
     admin = lose_the_leader(cluster)
+    plan = admin("leader", "elect", "--unclean", "--all", "--dry-run")
+    rows = [" ".join(line.split()) for line in plan.splitlines() if line.startswith("orders")]
+    assert rows[2:] == ["orders 0 3 0 1100 0 chosen", "orders - - - - 0 19 partitions with equal replicas, except 19 that did not respond"]
+    assert "rejoin" not in plan
+    assert admin("leader", "elect", "--unclean", "orders", "--dry-run", "--no-headers").count("orders") == 60
+    assert len(admin.json("leader", "elect", "--unclean", "orders", "--dry-run")["partitions"]) == 20
+    results = admin("leader", "elect", "--unclean", "orders:" + ",".join(map(str, range(10, 20))), "--yes")
+    assert results.split()[-7:] == ["orders", "-", "-", "elected", "in", "10", "partitions"]
+
     response = elect_all(cluster.broker(2))
     assert not errors(response)
-    assert [(t["topic"], len(t["partition_result"])) for t in response["replica_election_results"]] == [("orders", 20)]
+    assert [(t["topic"], len(t["partition_result"])) for t in response["replica_election_results"]] == [("orders", 10)]
     assert [p["leader_id"] for p in partitions(cluster.broker(2), "orders") if p["partition_index"] == 0] == [3]
     assert admin.read("orders") == RECORDS
     assert elect_all(cluster.broker(2))["replica_election_results"] == []

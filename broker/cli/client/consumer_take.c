@@ -19,6 +19,8 @@ static void settle(struct consumer_part *p)
     p->in_flight = false;
     p->attempt++;
     p->unknown_ms = 0;
+    p->storage_error_ms = 0;
+    p->stall_reported = false;
 }
 
 static void retry(struct cli_consumer *c, struct consumer_part *p)
@@ -37,10 +39,32 @@ static void give_up(struct cli_consumer *c, struct consumer_part *p, int16_t err
     c->options.on_error(c->options.arg, p->topic, p->index, error, text);
 }
 
+/* The protocol calls CORRUPT_MESSAGE retriable, but a fetch gets the same result every time. */
+static void give_up_corrupt(struct cli_consumer *c, struct consumer_part *p, const char *reason)
+{
+    char *text = kb_asprintf("the batch at offset %" PRId64 " is unreadable: %s", p->position,
+                             reason);
+    give_up(c, p, KW_CORRUPT_MESSAGE, text);
+    (void)kb_free(text);
+}
+
+static void note_storage_error(struct cli_consumer *c, struct consumer_part *p, uint64_t now_ms)
+{
+    if (p->storage_error_ms == 0)
+        p->storage_error_ms = now_ms;
+    if (p->stall_reported || now_ms - p->storage_error_ms < CONSUMER_STALL_MS)
+        return;
+    p->stall_reported = true;
+    if (c->options.on_stall != NULL)
+        c->options.on_stall(c->options.arg, p->topic, p->index);
+}
+
 /* An error of the partition: later again, or never. */
 static void take_error(struct cli_consumer *c, struct consumer_part *p, int16_t error)
 {
     uint64_t now_ms = cli_now_ms();
+    if (error == KW_KAFKA_STORAGE_ERROR)
+        note_storage_error(c, p, now_ms);
     if (error == KW_UNKNOWN_TOPIC_OR_PARTITION) {
         if (p->unknown_ms == 0)
             p->unknown_ms = now_ms;
@@ -157,7 +181,7 @@ static void take_records(struct cli_consumer *c, struct consumer_part *p,
     cli_aborted_release(&aborted);
     settle(p);
     if (r < 0) {
-        give_up(c, p, KW_CORRUPT_MESSAGE, kb_err_text(r));
+        give_up_corrupt(c, p, kb_err_text(r));
         return;
     }
     p->clamp = false;
@@ -214,6 +238,8 @@ void consumer_on_fetch(void *arg, int result, const void *response)
             retry(c, p);
         else if (a->error_code == KW_OFFSET_OUT_OF_RANGE)
             out_of_range(c, p, a->log_start_offset);
+        else if (a->error_code == KW_CORRUPT_MESSAGE)
+            give_up_corrupt(c, p, "it is corrupt, and the broker has found no good copy");
         else if (a->error_code != KW_NONE)
             take_error(c, p, a->error_code);
         else

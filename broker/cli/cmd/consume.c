@@ -29,6 +29,7 @@ struct consume {
     bool told_missing;  /* that it waits for a topic */
     bool begun;         /* the topics are there */
     bool told;          /* that a partition has no leader */
+    bool corrupt;       /* a partition has stopped at a corrupt batch */
     bool ending;
     int code;
 };
@@ -55,10 +56,24 @@ static bool on_record(void *arg, const struct cli_consumed *r)
 static void on_error(void *arg, size_t topic, int32_t partition, int16_t error, const char *text)
 {
     struct consume *c = arg;
-    cli_error("cannot read %s-%d: %s (%s)", cli_wire_topic_at(c->wire, topic)->name, partition,
-              text, kw_error_name(error));
+    const char *name = cli_wire_topic_at(c->wire, topic)->name;
+    if (error == KW_CORRUPT_MESSAGE)
+        cli_error("cannot read %s-%d: %s (%s). To repair or give up corrupt records, run: "
+                  "kvorum log repair %s:%d",
+                  name, partition, text, kw_error_name(error), name, partition);
+    else
+        cli_error("cannot read %s-%d: %s (%s)", name, partition, text, kw_error_name(error));
+    c->corrupt |= error == KW_CORRUPT_MESSAGE;
     c->failed++;
     c->code = cli_denied_or_failed(error);
+}
+
+static void on_stall(void *arg, size_t topic, int32_t partition)
+{
+    struct consume *c = arg;
+    cli_error("waiting for %s-%d: its leader is repairing corrupt records or has a disk error "
+              "(KAFKA_STORAGE_ERROR). See: kvorum health",
+              cli_wire_topic_at(c->wire, topic)->name, partition);
 }
 
 static void on_gap(void *arg, size_t topic, int32_t partition, int64_t from, int64_t offset)
@@ -223,6 +238,8 @@ static void on_change(void *arg)
     }
     bool at_end = stable && c->args->stop_at_end && cli_consumer_at_end(c->consumer);
     bool broken = stable && c->failed > 0 && c->failed == cli_consumer_count(c->consumer);
+    /* With --exit, the other partitions are read to their ends first. */
+    broken |= c->corrupt && !c->args->stop_at_end;
     if (!c->ending && (c->left == 0 || at_end || broken))
         end(c);
     if (!c->ending)
@@ -302,6 +319,7 @@ static void start(struct consume *c)
                                             .on_record = on_record,
                                             .on_error = on_error,
                                             .on_gap = on_gap,
+                                            .on_stall = on_stall,
                                             .read_committed = c->args->read_committed,
                                             .arg = c};
     c->consumer = cli_consumer_new(&co);

@@ -5,7 +5,6 @@
 
 #include "broker/cli/client/calls.h"
 #include "broker/cli/cmd/unclean_private.h"
-#include "proto/cluster/status.pb-c.h"
 
 enum {
     ITEMS_MAX = 2000,     /* per request */
@@ -145,7 +144,8 @@ static int make_plan(struct election *e, const struct cli_unclean *what)
     if (r != CLI_OK)
         return r;
     plan->rows = kb_arena_new_array(e->arena, struct unclean_row, what->count + 1);
-    if (plan->rows == NULL || choose_broker(e) == NULL) {
+    plan->status = choose_broker(e);
+    if (plan->rows == NULL || plan->status == NULL) {
         cli_error("%s: no broker responds. See: kvorum status", FAILURE);
         return CLI_NO_NODE;
     }

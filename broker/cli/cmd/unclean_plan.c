@@ -3,8 +3,13 @@
 
 #include "broker/cli/cmd/group.h"
 #include "broker/cli/cmd/unclean_private.h"
+#include "broker/cli/report/cluster.h"
+#include "broker/cli/report/rejoin.h"
 
-enum { OFFSET_FETCH_CAP = 7 }; /* later versions take a list of groups */
+enum {
+    OFFSET_FETCH_CAP = 7, /* later versions take a list of groups */
+    FOLD_MIN = 10,        /* partitions of one topic */
+};
 
 int unclean_row_order(const void *a, const void *b)
 {
@@ -72,8 +77,9 @@ void unclean_find_groups(struct cli_client *c, struct kb_arena *arena, struct un
     struct cli_listed_group *list = NULL;
     size_t count = 0;
     c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    plan->groups_complete = cli_groups_list(c, arena, &list, &count) == CLI_OK &&
-                            are_all_groups_online(c);
+    plan->groups_complete = cli_groups_list(c, arena, &list, &count) == CLI_OK;
+    plan->coordinators_offline = !are_all_groups_online(c);
+    plan->groups_complete &= !plan->coordinators_offline;
     struct kw_offset_fetch_request *bodies = kb_new_array(struct kw_offset_fetch_request, count);
     struct cli_request *calls = kb_new_array(struct cli_request, count);
     for (size_t i = 0; i < count; i++) {
@@ -100,7 +106,78 @@ void unclean_find_groups(struct cli_client *c, struct kb_arena *arena, struct un
     (void)kb_free(bodies);
 }
 
-/* ---- text ---- */
+/* ---- tables ---- */
+
+/* How a table shows the partitions. */
+struct layout {
+    bool (*can_fold)(const struct unclean_row *row);
+    void (*add_row)(struct libscols_table *t, const struct unclean_row *row);
+    /* One line for the `folded` partitions, among these of one topic, that can_fold accepts. */
+    void (*add_folded)(struct libscols_table *t, const struct unclean_row *rows, size_t count,
+                       size_t folded);
+};
+
+static void add_topic(struct libscols_table *t, const struct layout *layout,
+                      const struct unclean_row *rows, size_t count, bool may_fold)
+{
+    size_t folded = 0;
+    for (size_t i = 0; may_fold && i < count; i++)
+        folded += layout->can_fold(&rows[i]);
+    for (size_t i = 0; i < count; i++) {
+        if (folded < FOLD_MIN || !layout->can_fold(&rows[i]))
+            layout->add_row(t, &rows[i]);
+    }
+    if (folded >= FOLD_MIN)
+        layout->add_folded(t, rows, count, folded);
+}
+
+/* The user's topics come first. A table without headers is for scripts, so it is not folded. */
+static void fill_table(const struct cli_args *args, const struct unclean_plan *plan,
+                       const struct layout *layout, struct libscols_table *t)
+{
+    for (int internal = 0; internal <= 1; internal++) {
+        for (size_t first = 0, end = 0; first < plan->count; first = end) {
+            const char *topic = plan->rows[first].item.topic;
+            while (end < plan->count && strcmp(plan->rows[end].item.topic, topic) == 0)
+                end++;
+            if (cli_topic_is_internal(topic) == (internal != 0))
+                add_topic(t, layout, &plan->rows[first], end - first, !args->no_headers);
+        }
+    }
+}
+
+/* ---- the plan ---- */
+
+/* The choice makes no difference: all replicas that responded have the same intact log. */
+static bool has_equal_replicas(const struct unclean_row *row)
+{
+    const Kvorum__ElectReplica *winner = unclean_winner(row);
+    for (size_t i = 0; winner != NULL && i < row->plan->n_replicas; i++) {
+        const Kvorum__ElectReplica *r = row->plan->replicas[i];
+        if (r->responded && (r->last_epoch != winner->last_epoch || r->log_end != winner->log_end ||
+                             r->loss > 0 || r->adding || r->corrupt_offsets > 0 || r->corrupt_end))
+            return false;
+    }
+    return winner != NULL;
+}
+
+static void add_equal_partitions(struct libscols_table *t, const struct unclean_row *rows,
+                                 size_t count, size_t folded)
+{
+    size_t absent = 0;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; has_equal_replicas(&rows[i]) && k < rows[i].plan->n_replicas; k++)
+            absent += !rows[i].plan->replicas[k]->responded;
+    }
+    if (absent == 0)
+        cli_table_row(t, "%s\t-\t-\t-\t-\t0\t%zu partitions with equal replicas", rows->item.topic,
+                      folded);
+    else
+        cli_table_row(t,
+                      "%s\t-\t-\t-\t-\t0\t%zu partitions with equal replicas, except %zu that did "
+                      "not respond",
+                      rows->item.topic, folded, absent);
+}
 
 static void add_candidate(struct libscols_table *t, const struct unclean_row *row,
                           const Kvorum__ElectReplica *r)
@@ -118,12 +195,26 @@ static void add_candidate(struct libscols_table *t, const struct unclean_row *ro
                   r->corrupt_end ? ", corrupt from its log end on" : "");
 }
 
+static void add_candidates(struct libscols_table *t, const struct unclean_row *row)
+{
+    for (size_t i = 0; i < row->plan->n_replicas; i++)
+        add_candidate(t, row, row->plan->replicas[i]);
+}
+
 static void print_groups(const struct cli_args *args, const struct unclean_plan *plan)
 {
     static const char *const columns[] = {"GROUP",      "TOPIC",    ">PARTITION",
                                           ">COMMITTED", ">NEW-END", NULL};
     if (!plan->groups_complete)
-        (void)fprintf(args->out, "The offsets of some groups could not be checked.\n");
+        (void)fprintf(
+            args->out,
+            "The offsets of some groups could not be checked, because %s. After the election, "
+            "look for offsets beyond the log end with `kvorum group describe GROUP`, and move them "
+            "back "
+            "with `kvorum group reset`.\n",
+            plan->coordinators_offline
+                ? "their coordinators' partitions of __consumer_offsets have no leader"
+                : "a request to their coordinators failed");
     if (plan->groups_count == 0)
         return;
     (void)fprintf(args->out, "\nThese groups have offsets beyond the new end. Reset them before "
@@ -145,16 +236,20 @@ void unclean_print_plan(const struct cli_args *args, const struct unclean_plan *
 {
     static const char *const columns[] = {"TOPIC",    ">PARTITION", ">NODE",  ">EPOCH",
                                           ">LOG-END", ">LOSES",     "STATUS", NULL};
+    static const struct layout layout = {has_equal_replicas, add_candidates, add_equal_partitions};
     struct libscols_table *t = cli_table_new(args, columns);
     size_t candidates = 0;
     bool unknown = false;
+    bool must_rejoin = false;
     for (size_t i = 0; i < plan->count; i++) {
         const Kvorum__ElectResponse__Item *w = plan->rows[i].plan;
         for (size_t k = 0; k < w->n_replicas; k++, candidates++) {
-            add_candidate(t, &plan->rows[i], w->replicas[k]);
-            unknown |= !w->replicas[k]->responded;
+            const Kvorum__ElectReplica *r = w->replicas[k];
+            unknown |= !r->responded;
+            must_rejoin |= !r->live && cli_predates_recovery(plan->status, r->node_id);
         }
     }
+    fill_table(args, plan, &layout, t);
     if (candidates == 0) {
         cli_table_free(t);
         return;
@@ -168,6 +263,11 @@ void unclean_print_plan(const struct cli_args *args, const struct unclean_plan *
     if (unknown)
         (void)fprintf(args->out, "The loss on replicas that did not respond is unknown. If they "
                                  "can return, start them and wait.\n");
+    if (must_rejoin)
+        (void)fprintf(
+            args->out,
+            "The quorum was recovered without some of them. Before the election, run on each "
+            "node that still has its data: kvorum quorum rejoin --config FILE\n");
     print_groups(args, plan);
     (void)fputc('\n', args->out);
 }
@@ -184,20 +284,36 @@ static const char *status_of(const struct unclean_row *row, int32_t *ret_leader)
     return w->error == KW_ELECTION_NOT_NEEDED ? "not needed" : kw_error_name((int16_t)w->error);
 }
 
+static bool was_elected_among_equals(const struct unclean_row *row)
+{
+    return row->result != NULL && row->result->error == KW_NONE && has_equal_replicas(row);
+}
+
+static void add_result(struct libscols_table *t, const struct unclean_row *row)
+{
+    int32_t leader = -1;
+    const char *status = status_of(row, &leader);
+    cli_table_row(t, "%s\t%d\t%d\t%s", row->item.topic, row->item.partition, leader, status);
+}
+
+static void add_elected_partitions(struct libscols_table *t, const struct unclean_row *rows,
+                                   size_t count, size_t folded)
+{
+    (void)count;
+    cli_table_row(t, "%s\t-\t-\telected in %zu partitions", rows->item.topic, folded);
+}
+
 void unclean_print_results(const struct cli_args *args, const struct unclean_plan *plan)
 {
     static const char *const columns[] = {"TOPIC", ">PARTITION", ">LEADER", "STATUS", NULL};
+    static const struct layout layout = {was_elected_among_equals, add_result,
+                                         add_elected_partitions};
     if (plan->count == 0) {
         (void)fprintf(args->out, "no election is needed\n");
         return;
     }
     struct libscols_table *t = cli_table_new(args, columns);
-    for (size_t i = 0; i < plan->count; i++) {
-        const struct unclean_row *row = &plan->rows[i];
-        int32_t leader = -1;
-        const char *status = status_of(row, &leader);
-        cli_table_row(t, "%s\t%d\t%d\t%s", row->item.topic, row->item.partition, leader, status);
-    }
+    fill_table(args, plan, &layout, t);
     cli_table_print(t);
 }
 

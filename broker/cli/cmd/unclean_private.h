@@ -5,6 +5,7 @@
 
 #include "broker/cli/cmd/unclean.h"
 #include "proto/cluster/election.pb-c.h"
+#include "proto/cluster/status.pb-c.h"
 
 struct unclean_row {
     struct cli_unclean_item item;
@@ -25,6 +26,8 @@ struct unclean_plan {
     struct unclean_group *groups; /* on the heap; by row and name */
     size_t groups_count, groups_capacity;
     bool groups_complete;
+    bool coordinators_offline;            /* one reason why the groups are incomplete */
+    const Kvorum__StatusResponse *status; /* of the broker that forwards the requests */
 };
 
 /* ---- unclean_plan.c ---- */

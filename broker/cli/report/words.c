@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/report/cluster.h"
+#include "broker/cli/report/rejoin.h"
 
 enum { NAMES_MAX = 5 };
 
@@ -298,11 +299,25 @@ static void gather(const struct cli_cluster *c, enum trouble t, struct gathered 
 
 static void advise_start(const struct cli_cluster *c, const struct gathered *g, struct kb_buf *ret)
 {
-    if (memchr(g->nodes, true, c->nodes_count) == NULL)
-        return;
-    kb_buf_append_str(ret, " Start ");
-    (void)list_nodes(c, g->nodes, "or", ret);
-    kb_buf_append_str(ret, ".");
+    bool *start = kb_new_array(bool, c->nodes_count);
+    bool *rejoin = kb_new_array(bool, c->nodes_count);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        rejoin[i] = g->nodes[i] && cli_predates_recovery(c->best, c->nodes[i].id);
+        start[i] = g->nodes[i] && !rejoin[i];
+    }
+    if (memchr(rejoin, true, c->nodes_count) != NULL) {
+        kb_buf_append_str(ret, " The quorum was recovered without ");
+        (void)list_nodes(c, rejoin, "and", ret);
+        kb_buf_append_str(ret, ". On each node that still has its data, first run `kvorum quorum "
+                               "rejoin --config FILE` and start it; start lost nodes empty.");
+    }
+    if (memchr(start, true, c->nodes_count) != NULL) {
+        kb_buf_append_str(ret, " Start ");
+        (void)list_nodes(c, start, "or", ret);
+        kb_buf_append_str(ret, ".");
+    }
+    (void)kb_free(rejoin);
+    (void)kb_free(start);
 }
 
 static void tell(const struct cli_cluster *c, enum trouble t, const struct gathered *g,

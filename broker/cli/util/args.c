@@ -174,7 +174,7 @@ static const struct {
     [CLI_OPT_INTERVAL] = {0, "interval", "TIME", MILLIS, AT(interval_ms), 0, 0,
                           "time between reports (default 1s)"},
     [CLI_OPT_DRY_RUN] = {0, "dry-run", NULL, SWITCH, AT(dry_run), 0, 0,
-                         "show the whole plan and change nothing"},
+                         "show the whole plan, but do not carry it out"},
     [CLI_OPT_THROTTLE] = {0, "throttle", "N[K|M|G]", BYTES, AT(throttle), 0, 0,
                           "bytes per second that each broker may copy; 0 removes the limit"},
     [CLI_OPT_CANCEL] = {0, "cancel", NULL, SWITCH, AT(cancel), 0, 0,

@@ -256,6 +256,25 @@ static int fetch(struct reader *rd, struct kb_arena *arena, struct kw_batches *r
     return a->error_code;
 }
 
+static void add_fetch_failure(const struct reader *rd, int result)
+{
+    int32_t partition = rd->range->partition;
+    if (result == KW_CORRUPT_MESSAGE)
+        add_error(rd->page, partition,
+                  json_sprintf("the batch at offset %" PRId64
+                               " is corrupt (CORRUPT_MESSAGE). To repair "
+                               "or give up corrupt records, run: kvorum log repair %s:%d",
+                               rd->position, rd->page->topic, partition));
+    else if (result == KW_KAFKA_STORAGE_ERROR)
+        add_error(rd->page, partition,
+                  json_sprintf("cannot read offset %" PRId64
+                               ": the leader is repairing corrupt records "
+                               "or has a disk error (KAFKA_STORAGE_ERROR). See: kvorum health",
+                               rd->position));
+    else
+        add_failure(rd->page, partition, result);
+}
+
 static void read_range(struct page *p, struct http_range *r, json_t *records)
 {
     struct kb_arena arena;
@@ -271,7 +290,7 @@ static void read_range(struct page *p, struct http_range *r, json_t *records)
         int64_t before = rd.position;
         int result = fetch(&rd, &arena, &batches);
         if (result != 0)
-            add_failure(p, r->partition, result);
+            add_fetch_failure(&rd, result);
         while (rd.position < r->end && kw_batches_next(&batches, &b) == KW_BATCHES_ONE) {
             if (kw_batch_last_offset(&b) < rd.position)
                 continue;
