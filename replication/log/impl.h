@@ -263,6 +263,10 @@ enum log_append_result log_space_take(struct log *log, uint64_t size);
 void log_space_reset(struct log *log, uint64_t allocated_bytes);
 /* For a job that reserves space. */
 struct log_volume_limits log_space_limits(const struct log *log);
+/* In a job. As log_volume_admit, but if space is short it first lowers *bytes, down to needed_bytes
+ * or the smallest step. */
+int log_space_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t needed_bytes,
+                    uint64_t *bytes);
 bool log_volume_is_full(const struct log *log);
 /* A job met a full disk: appends are refused until it looks better. */
 void log_space_full(struct log *log);

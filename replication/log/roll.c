@@ -107,7 +107,7 @@ static int roll_run(struct kb_job *job, struct kb_fs *fs)
     if (r < 0)
         return r;
     /* Retention must be able to roll on a full disk. */
-    if (log_volume_admit(fs, &j->limits, j->allocate_bytes) < 0)
+    if (log_space_admit(fs, &j->limits, 0, &j->allocate_bytes) < 0)
         j->allocate_bytes = 0;
     r = log_segment_create(fs, s->dir, s->end_offset, j->allocate_bytes);
     if (r == 0)

@@ -5,7 +5,8 @@
 #include "proto/base/log.h"
 #include "replication/log/impl.h"
 
-/* A whole segment is reserved only while this many would fit: reservations must not fill a disk. */
+/* A whole segment, or a step ahead of the appends, is reserved only while this many would fit:
+ * reservations must not fill a disk. */
 enum { PREALLOCATE_FREE_FACTOR = 8 };
 
 struct space_job {
@@ -14,6 +15,8 @@ struct space_job {
     char *dir;
     uint64_t position;
     uint64_t size;
+    uint64_t needed_size; /* the part of size that an append waits for */
+    bool reduced;         /* the volume had no space for the size that was asked for */
     uint64_t wanted_size; /* instead of size, if the disk has plenty of space; or 0 */
     uint32_t layout;
     struct log_volume_limits limits;
@@ -27,6 +30,20 @@ static void space_release(struct log_work *work)
     free(s);
 }
 
+int log_space_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t needed_bytes,
+                    uint64_t *bytes)
+{
+    uint64_t least = needed_bytes > LOG_CHUNK_MIN ? needed_bytes : LOG_CHUNK_MIN;
+    KB_ASSERT(needed_bytes <= *bytes);
+    while (*bytes > least) {
+        int r = log_volume_admit(fs, limits, *bytes * PREALLOCATE_FREE_FACTOR);
+        if (r != -KB_ENOSPC)
+            return r;
+        *bytes = *bytes / 2 > least ? *bytes / 2 : least;
+    }
+    return log_volume_admit(fs, limits, *bytes);
+}
+
 static int space_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct space_job *s = (struct space_job *)LOG_JOB_OF(job);
@@ -35,7 +52,9 @@ static int space_run(struct kb_job *job, struct kb_fs *fs)
     if (s->wanted_size > s->size && kb_fs_free_bytes(fs, s->dir, &free_bytes) == 0 &&
         free_bytes / PREALLOCATE_FREE_FACTOR >= s->wanted_size)
         s->size = s->wanted_size;
-    int r = log_volume_admit(fs, &s->limits, s->size);
+    uint64_t asked = s->size;
+    int r = log_space_admit(fs, &s->limits, s->needed_size, &s->size);
+    s->reduced = s->size < asked;
     if (r == 0)
         r = kb_fs_open(fs, s->path, KB_FS_WRITE, &fd);
     if (r == 0)
@@ -50,7 +69,7 @@ static int space_run(struct kb_job *job, struct kb_fs *fs)
     return r;
 }
 
-static void space_start(struct log *log, uint64_t size);
+static void space_start(struct log *log, uint64_t size, uint64_t needed);
 
 struct log_volume_limits log_space_limits(const struct log *log)
 {
@@ -76,7 +95,7 @@ static void space_retry(void *arg)
         log->space = LOG_SPACE_IDLE;
         return;
     }
-    space_start(log, log->chunk_bytes);
+    space_start(log, log->chunk_bytes, 0);
 }
 
 void log_space_full(struct log *log)
@@ -121,6 +140,8 @@ static void space_finish(struct log *log, struct log_job *j, int result)
         uint64_t end = s->position + s->size;
         if (end > log->allocated_bytes)
             log->allocated_bytes = end;
+        while (s->reduced && log->chunk_bytes > s->size && log->chunk_bytes > LOG_CHUNK_MIN)
+            log->chunk_bytes /= 2;
         if (log->chunk_bytes < LOG_CHUNK_MAX)
             log->chunk_bytes *= 2;
     }
@@ -133,13 +154,14 @@ static bool must_preallocate(const struct log *log)
            log->allocated_bytes < log->config.segment_bytes;
 }
 
-static void space_start(struct log *log, uint64_t size)
+static void space_start(struct log *log, uint64_t size, uint64_t needed)
 {
     struct space_job *s = kb_new(struct space_job);
     s->path = kb_strdup(kb_file_path(log_active(log)->file));
     s->dir = kb_strdup(log->dir);
     s->position = log->allocated_bytes;
     s->size = size;
+    s->needed_size = needed;
     if (must_preallocate(log)) {
         s->wanted_size = log->config.segment_bytes - log->allocated_bytes;
         log->preallocated = true;
@@ -174,14 +196,14 @@ enum log_append_result log_space_take(struct log *log, uint64_t size)
         if (log->space == LOG_SPACE_FULL)
             return LOG_APPEND_NO_SPACE;
         if (log->space == LOG_SPACE_IDLE)
-            space_start(log, space_step(log, size - left));
+            space_start(log, space_step(log, size - left), size - left);
         return LOG_APPEND_BUSY;
     }
     left -= size;
     if (log->space == LOG_SPACE_IDLE && (left < log->chunk_bytes / 4 || must_preallocate(log))) {
         uint64_t step = space_step(log, 0);
         if (step != 0)
-            space_start(log, step);
+            space_start(log, step, 0);
     }
     return LOG_APPEND_OK;
 }

@@ -235,7 +235,28 @@ START_TEST(trim__gives_way_to_a_truncation_or_reset)
 }
 END_TEST
 
-UNIT_MAIN("log_trim", trim__frees_what_each_rule_lets_go,
+/* Otherwise one idle log would take the space that retention has just freed for all. */
+START_TEST(trim__a_log_reserves_little_of_a_nearly_full_volume)
+{
+    enum { ROOM_BYTES = 1 << 20, RESERVE_BYTES = 16000 };
+    struct log_volume volume = {.limits = {"/data", RESERVE_BYTES}};
+    struct lw l;
+    start(&l, &volume);
+    sim_disk_settings(disk(&l))->capacity_bytes = sim_disk_used_bytes(disk(&l)) + ROOM_BYTES;
+    for (int i = 0; i < 150; i++) {
+        ck_assert_int_eq(lw_append(&l, BATCHES, 2, VALUE_BYTES, NOW_MS), 0);
+        lw_settle(&l);
+        ck_assert_uint_lt(sim_disk_used_bytes(disk(&l)), log_size_bytes(l.log) + ROOM_BYTES / 5);
+    }
+    log_roll(l.log, lw_on_done, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    ck_assert_uint_lt(sim_disk_used_bytes(disk(&l)), log_size_bytes(l.log) + ROOM_BYTES / 5);
+    lw_release(&l);
+}
+END_TEST
+
+UNIT_MAIN("log_trim", trim__a_log_reserves_little_of_a_nearly_full_volume,
+          trim__frees_what_each_rule_lets_go,
           trim__changes_nothing_without_gain_consent_or_intact_bytes,
           trim__borrows_the_reserve_only_if_that_is_enough,
           trim__interrupted_at_any_call_leaves_the_old_or_the_new_segment,
