@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/node/base/state.h"
-#include "tests/sim/sim_repair_probe.h"
+#include "replication/log/ranges.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 
@@ -417,22 +417,21 @@ static void last_replica_standing(bool all)
     }
     ck_assert_int_ge(log_end_of(&s, full), end);
     ck_assert_int_ge(log_end_of(&s, dead), 3);
-    ck_assert_int_eq(elect_uncleanly(&s), KW_NONE);
-    struct sim_repair_accept *accept = sim_repair_accept_new();
-    if (!all) {
-        /* It wins, having fetched what the others hold. Nobody passes the rest until it is given
-         * up. */
-        scenario_run_for(&s, 3000);
-        ck_assert_int_eq(scenario_leader(&s), (int32_t)last + 1);
-        ck_assert_int_eq(log_end_of(&s, dead), end);
-        sim_repair_accept_start(accept, s.cluster, last, "orders");
+    if (all) {
+        ck_assert_int_eq(elect_uncleanly(&s), KW_NONE);
+        scenario_until(&s, scenario_whole, 30000, "all follow whoever was asked for");
+        ck_assert(produces(&s));
+        ck_assert_int_ge(s.base_offset, end);
+        same_bytes(&s);
+    } else { /* it has fetched what the others hold, and knows the rest as a corrupt range */
+        struct log_range range;
+        struct node_partition *p = node_partition_find_named(sim_cluster_node(s.cluster, last),
+                                                             KW_STR("orders"), 0);
+        ck_assert(log_range_next(p->log, 0, &range));
+        ck_assert_int_eq(range.from, end);
+        ck_assert_int_eq(range.to, log_end_of(&s, last));
     }
-    scenario_until(&s, scenario_whole, 30000, "all follow whoever was asked for");
-    ck_assert(produces(&s));
-    ck_assert_int_ge(s.base_offset, end);
-    same_bytes(&s);
     scenario_end(&s);
-    (void)sim_repair_accept_free(accept);
 }
 
 START_TEST(kip_966__last_replica_standing_lost_its_log)
