@@ -46,7 +46,7 @@ bool node_isolated_leader_serves(struct node_request *rq, const struct meta_part
         return false;
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
     return p != NULL && node_partition_check_leader(p, -1) == KW_NONE &&
-           !node_peers_have_controller(n) && !was_refused(rq);
+           !node_peers_have_controller(n) && !node_just_lost_all_peers(n) && !was_refused(rq);
 }
 
 bool node_isolated_fetch_may_wait(struct node_request *rq)
