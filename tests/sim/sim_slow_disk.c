@@ -1,5 +1,6 @@
 #include "tests/sim/sim_slow_disk.h"
 
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_env.h"
@@ -51,6 +52,7 @@ struct sim_slow_disks *sim_slow_disks_new(struct sim_world *w, struct sim_cluste
     struct sim_slow_disks *s = kb_new(struct sim_slow_disks);
     struct kb_env *env = sim_env_kb(sim_world_add_env(w, "slow-disks"));
     uint32_t nodes = sim_cluster_nodes(c);
+    KB_ASSERT(nodes > 0);
     s->cluster = c;
     kb_prng_init(&s->prng, kb_prng_next(sim_world_prng(w)));
     s->bytes_per_s = kb_prng_range(&s->prng, 1000000, 8000000);

@@ -142,6 +142,9 @@ def story(bench):
     state = State(old_admin, cluster)
     load = bench.load(cluster, groups=(1, 2), settings=CLIENT)
     load.start()
+    # librdkafka 2.0.2 gives up a partition if a kill breaks TLS during its first offset lookup.
+    wait_until("the group has committed in every partition", lambda: admin.json("group", "describe", "load-group-0")["groups"][0]["partitions"],
+               accept=lambda found: sum((p["committed"] or 0) > 0 for p in found) == load.partitions)
     yield "the release stores transactions, a user, ACLs, a quota and three kinds of group"
 
     upgrade_after_kill(bench, load, first)

@@ -39,7 +39,7 @@ START_TEST(long_waits__bypass_the_journal_for_hours)
     struct disk d = {.now_us = 1};
     (void)run(&d, 1000, 1, 1, 1);
     ck_assert_uint_gt(run(&d, 3000, 40, 15, 25), 1000);
-    ck_assert_uint_gt(run(&d, 7200000, 40, 15, 25), 7200000 / 100 * 97);
+    ck_assert_uint_gt(run(&d, 7200000, 40, 15, 25), UINT64_C(7200000) / 100 * 97);
 }
 END_TEST
 
@@ -67,7 +67,7 @@ START_TEST(slower_segment_syncs__are_rarely_tried_again)
     struct disk d = {.now_us = 1};
     (void)run(&d, 1000, 8, 1, 1);
     (void)run(&d, 300000, 100, 100, 80);
-    ck_assert_uint_lt(run(&d, 600000, 100, 100, 80), 600000 / 100 * 3);
+    ck_assert_uint_lt(run(&d, 600000, 100, 100, 80), UINT64_C(600000) / 100 * 3);
 }
 END_TEST
 
