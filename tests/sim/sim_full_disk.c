@@ -361,7 +361,7 @@ void sim_full_disk_run(struct sim_full_disk *f, struct sim_world *world,
     if (sim_cluster_brokers(f->cluster) == REPLICAS)
         f->topics.topic[BALLAST].partitions = (int32_t)kb_prng_range(&f->prng, 1, 2);
     options.topics = &f->topics;
-    options.request_timeout_ms = 2 * CALL_MS;
+    options.request_timeout_ms = UINT64_C(2) * CALL_MS;
     f->client = sim_client_new(sim_env_kb(sim_world_add_env(world, "filler")), &options);
     sim_client_set_version(f->client, KW_API_PRODUCE, 9);
     sim_client_set_version(f->client, KW_API_DELETE_TOPICS, 6);

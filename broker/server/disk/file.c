@@ -11,6 +11,7 @@
 void srv_files_init(struct srv_files *fs, size_t open_max)
 {
     *fs = (struct srv_files){.open_max = open_max > 4 ? open_max : 4};
+    fs->uncounted_bytes = UINT64_C(1) << 30; /* stands for what an earlier process took */
     (void)pthread_mutex_init(&fs->lock, NULL);
     (void)pthread_cond_init(&fs->opened, NULL);
     TAILQ_INIT(&fs->lru);

@@ -46,6 +46,7 @@ struct srv_files {
     size_t open_max;
     LIST_HEAD(, srv_held) held; /* under lock */
     struct srv_pace pace;
+    _Atomic uint64_t uncounted_bytes; /* taken by jobs, and maybe not yet shown by statfs */
 };
 void srv_files_init(struct srv_files *fs, size_t open_max);
 /* Closes what is cached; nothing may be pinned. */

@@ -101,7 +101,7 @@ static int fs_pwrite(struct kb_fs *fs, struct kb_fd *fd, const void *data, size_
 {
     size_t done = 0;
     pause_if_due(fs);
-    srv_volume_note_taken(size);
+    ((struct srv_fs *)fs)->files->uncounted_bytes += size;
     while (done < size) {
         ssize_t n = pwrite(fd->fd, (const uint8_t *)data + done, size - done,
                            (off_t)(position + done));
@@ -129,7 +129,7 @@ static int fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, ui
     do {
         r = fallocate(fd->fd, FALLOC_FL_KEEP_SIZE, (off_t)position, (off_t)size);
     } while (r < 0 && errno == EINTR);
-    srv_volume_note_taken(size);
+    ((struct srv_fs *)fs)->files->uncounted_bytes += size;
     return result_of(r);
 }
 
@@ -297,8 +297,7 @@ static int fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret)
 static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
 {
     struct statvfs st;
-    (void)fs;
-    int r = srv_volume_stat(path, &st);
+    int r = srv_volume_stat(path, &((struct srv_fs *)fs)->files->uncounted_bytes, &st);
     if (r < 0)
         return r;
     char *absolute = path[0] == '/' ? kb_strdup(path) : realpath(path, NULL);

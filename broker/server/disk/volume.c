@@ -82,19 +82,10 @@ int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
 /* ---- free space ---- */
 
 /* Btrfs counts allocations and removals in statfs only when it commits a transaction, which an
- * fsync does not force. This is what the process has taken since it last forced one. The first
- * value stands for an earlier process. */
-static _Atomic uint64_t uncounted_bytes = UINT64_C(1) << 30;
-
-void srv_volume_note_taken(uint64_t bytes)
-{
-    atomic_fetch_add_explicit(&uncounted_bytes, bytes, memory_order_relaxed);
-}
-
+ * fsync does not force. */
 void srv_volume_reclaim(const char *path)
 {
     struct statfs st;
-    uint64_t before = atomic_load(&uncounted_bytes);
     if (statfs(path, &st) < 0)
         return;
     if ((unsigned long)st.f_type == BTRFS_SUPER_MAGIC) {
@@ -104,17 +95,18 @@ void srv_volume_reclaim(const char *path)
         (void)syncfs(fd); /* each file reports its own write errors to its own sync */
         (void)close(fd);
     }
-    uint64_t now = atomic_load(&uncounted_bytes);
-    while (!atomic_compare_exchange_weak(&uncounted_bytes, &now, now > before ? now - before : 0))
-        continue;
 }
 
-int srv_volume_stat(const char *path, struct statvfs *ret)
+int srv_volume_stat(const char *path, _Atomic uint64_t *uncounted_bytes, struct statvfs *ret)
 {
     if (statvfs(path, ret) < 0)
         return kb_err_from_errno(errno);
-    if (atomic_load(&uncounted_bytes) <= (uint64_t)ret->f_bavail * ret->f_frsize / ERROR_DIVISOR)
+    uint64_t before = atomic_load(uncounted_bytes);
+    if (before <= (uint64_t)ret->f_bavail * ret->f_frsize / ERROR_DIVISOR)
         return 0;
     srv_volume_reclaim(path);
+    uint64_t now = atomic_load(uncounted_bytes);
+    while (!atomic_compare_exchange_weak(uncounted_bytes, &now, now > before ? now - before : 0))
+        continue;
     return statvfs(path, ret) < 0 ? kb_err_from_errno(errno) : 0;
 }

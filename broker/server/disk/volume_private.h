@@ -11,10 +11,9 @@
 int srv_volume_sync(const struct kb_fs_path *paths, size_t count);
 /* Implements kb_fs_reclaim for the directory at path. */
 void srv_volume_reclaim(const char *path);
-/* Call it, from any thread, for space that a job has written or reserved. */
-void srv_volume_note_taken(uint64_t bytes);
-/* statvfs of a directory, whose free space reflects nearly all that was noted. To get that, it may
- * sync the volume, more often the fuller that is. 0 or a file error. */
-int srv_volume_stat(const char *path, struct statvfs *ret);
+/* statvfs of a directory, whose free space reflects nearly all of *uncounted_bytes. To get that, it
+ * may sync the volume and lower that count, more often the fuller the volume is. 0 or a file error.
+ */
+int srv_volume_stat(const char *path, _Atomic uint64_t *uncounted_bytes, struct statvfs *ret);
 
 #endif

@@ -219,7 +219,7 @@ START_TEST(start_offset__follows_resets_the_setting_and_the_log)
     ck_assert_str_eq(fetch(&ann), "");
     ck_assert_str_eq(summary(), "4+0");
     for (int id = 1; id <= LEADER; id++)
-        fleet_node(id)->config.trash_retention_ms = 4 * SETTLE_MS;
+        fleet_node(id)->config.trash_retention_ms = UINT64_C(4) * SETTLE_MS;
     (void)producer_call(&admin, 1, KW_API_DELETE_TOPICS, 3,
                         &(struct kw_delete_topics_request){.topic_names = &topic.name,
                                                            .topic_names_count = 1,
@@ -227,7 +227,7 @@ START_TEST(start_offset__follows_resets_the_setting_and_the_log)
     fleet_run_for(SETTLE_MS);
     ck_assert_str_eq(fetch(&ann), "UNKNOWN_TOPIC_ID");
     ck_assert_str_eq(summary(), "4+-1"); /* while the topic is in the trash */
-    fleet_run_for(8 * SETTLE_MS);
+    fleet_run_for(UINT64_C(8) * SETTLE_MS);
     ck_assert_str_eq(summary(), "none");
     queue_end();
 }
