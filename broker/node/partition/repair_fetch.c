@@ -63,7 +63,8 @@ void node_repair_attempt_free(struct node_repair_attempt *a)
 {
     forget_request(a);
     drop_batches(a);
-    a->partition->node->replicas->repairs->attempt = kb_free(a);
+    a->partition->node->replicas->repairs->attempt = NULL;
+    (void)kb_free(a);
 }
 
 static void finish(struct node_repair_attempt *a, struct node_repair_outcome outcome)
