@@ -170,7 +170,8 @@ static struct outcome outcome_of(const struct sim_survivor_check *c,
     const struct meta_partition *m = meta_image_partition(n->image, &log->topic_id, log->index);
     struct outcome o = {0};
     struct meta_log_config config;
-    for (const struct start *s = c->starts; s < c->starts + c->starts_count; s++) {
+    for (size_t s_index = 0; s_index < c->starts_count; s_index++) {
+        const struct start *s = &c->starts[s_index];
         if (s->index == log->index && kb_uuid_equal(&s->topic_id, &log->topic_id) &&
             s->offset > o.start)
             o.start = s->offset;
@@ -191,7 +192,8 @@ static struct outcome outcome_of(const struct sim_survivor_check *c,
 static bool is_kept(const struct sim_survivor_check *c, const struct sim_record_log *log,
                     const struct sim_record *r, bool stray_counts)
 {
-    for (const struct sim_record_log *l = c->after.logs; l < c->after.logs + c->after.count; l++) {
+    for (size_t l_index = 0; l_index < c->after.count; l_index++) {
+        const struct sim_record_log *l = &c->after.logs[l_index];
         if ((stray_counts || !l->stray) && sim_record_logs_same_partition(l, log) &&
             sim_record_log_has(l, r))
             return true;
@@ -210,7 +212,8 @@ static bool was_truncated(const struct outcome *o, const struct sim_record *r)
 static bool is_replaced(const struct sim_record_logs *all, const struct sim_record_log *log,
                         const struct outcome *o, const struct sim_record *r)
 {
-    for (const struct sim_record_log *l = all->logs; l < all->logs + all->count; l++) {
+    for (size_t l_index = 0; l_index < all->count; l_index++) {
+        const struct sim_record_log *l = &all->logs[l_index];
         for (size_t i = 0; sim_record_logs_same_partition(l, log) && i < l->count; i++) {
             const struct sim_record *later = &l->records[i];
             if (later->key == r->key && later->offset > r->offset &&
@@ -241,7 +244,8 @@ static void check_log(struct sim_survivor_check *c, const struct sim_record_log 
 {
     const struct outcome o = outcome_of(c, log);
     bool candidate = c->candidate[log->node] && !log->stray;
-    for (const struct sim_record *r = log->records; r < log->records + log->count; r++) {
+    for (size_t index = 0; index < log->count; index++) {
+        const struct sim_record *r = &log->records[index];
         bool must_lead = candidate &&
                          kb_map_get(&c->acknowledged, record_key(&log->topic_id, log->index,
                                                                  r->epoch, r->offset)) != NULL;
@@ -262,7 +266,8 @@ static void check_log(struct sim_survivor_check *c, const struct sim_record_log 
 static void compare_keys(struct sim_survivor_check *c, const struct sim_record_log *a,
                          const struct sim_record_log *b, int64_t start)
 {
-    for (const struct sim_record *r = a->records; r < a->records + a->count; r++) {
+    for (size_t r_index = 0; r_index < a->count; r_index++) {
+        const struct sim_record *r = &a->records[r_index];
         if (r->offset < start || r->tombstone || sim_record_log_latest(a, r->key) != r)
             continue;
         const struct sim_record *other = sim_record_log_latest(b, r->key);
@@ -314,7 +319,8 @@ static void check_replica(struct sim_survivor_check *c, const struct sim_record_
         return;
     check_transactions(c, log, p);
     const struct outcome o = outcome_of(c, log);
-    for (const struct sim_record_log *l = c->after.logs; l < c->after.logs + c->after.count; l++) {
+    for (size_t l_index = 0; l_index < c->after.count; l_index++) {
+        const struct sim_record_log *l = &c->after.logs[l_index];
         if (o.compacted && l != log && !l->stray && sim_record_logs_same_partition(l, log))
             compare_keys(c, log, l, o.start);
     }
