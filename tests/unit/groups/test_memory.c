@@ -77,7 +77,7 @@ static size_t fill(int32_t partitions, const char *metadata)
     return groups * (size_t)partitions;
 }
 
-/* deploy/docs/limits.md states these figures. */
+/* deploy/docs/group-limits.md states these figures. */
 START_TEST(offsets__fit_the_default_share)
 {
     ck_assert_uint_ge(fill(200, ""), 1400000);

@@ -398,7 +398,7 @@ START_TEST(memory__refuses_new_ids_until_old_ones_are_idle)
         count++;
     } while (init_named(kw_str_of(name), 1).error == KW_NONE);
     ck_assert_int_eq(last_batch()->limit, TXN_LIMIT_MEMORY);
-    ck_assert_int_ge(count, 7000 / 270); /* deploy/docs/limits.md states the size of an id */
+    ck_assert_int_ge(count, 7000 / 270); /* deploy/docs/memory.md states the size of an id */
     ck_assert_uint_le(memory.used_bytes, 7000);
     pass(HOUR_MS - 1000);
     ck_assert_int_eq(init_named(kw_str_of(name), 1).error, KW_COORDINATOR_NOT_AVAILABLE);
