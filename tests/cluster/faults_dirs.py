@@ -8,7 +8,7 @@ from faults_disk import count_starts
 from layouts import LAYOUTS
 from load import expect, wait_until
 from log_dirs import configure, describe, directory_of, replicas_in
-from page import Procedure
+from page import PAGE, Procedure
 from runner import runs_on
 
 PARTITIONS = 12  # each broker leads two on each disk
@@ -21,7 +21,7 @@ LOG_DIR_NOT_FOUND = 57
 
 
 class DirectoriesProcedure(Procedure):
-    page = Procedure.page.with_name("directories.md")
+    page = PAGE.with_name("directories.md")
 
 
 class Stage:

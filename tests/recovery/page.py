@@ -1,4 +1,4 @@
-"""Runs the commands of deploy/docs/recovery.md, so that a change of the page changes the tests."""
+"""Runs the commands of deploy/docs/recovery.md and its subpages, so that a change of a page changes the tests."""
 import contextlib
 import os
 import pty
@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PAGE = Path(__file__).resolve().parents[2] / "deploy/docs/recovery.md"
+RECOVERY_PAGES = [PAGE, *map(PAGE.with_name, ["corruption.md", "lost-nodes.md", "trash.md"])]
 START = re.compile(r"kvorum server --config (\S+)")
 # The default timeout of the online commands is too short for a busy test machine.
 PRELUDE = """set -e -o pipefail
@@ -24,7 +25,7 @@ kvorum() {
 commands_run = set()  # (heading, index of the command in its section)
 
 
-def read_page(page=PAGE):
+def read_page(page):
     """{heading: commands}. A command is a line of an `sh` block, with its continuation lines and without its comment."""
     sections = {}
     for section in re.split(r"^## ", page.read_text(), flags=re.MULTILINE)[1:]:
@@ -80,11 +81,12 @@ class Procedure:
 
     That directory has node1.properties, the data directory node1, and so on. `names` replaces the page's examples, as in
     {"PRODUCER": "7"}. `kvorum server --config nodeN.properties` starts that node in the background."""
-    page = PAGE
+    page = None  # the recovery page that has the heading, unless a subclass names a page
 
     def __init__(self, cluster, heading, names=None, user="admin"):
         self.cluster, self.heading, self.names, self.user = cluster, heading, names or {}, user
-        self.commands = read_page(self.page)[heading]
+        pages = [self.page] if self.page else RECOVERY_PAGES
+        [self.commands] = [sections[heading] for sections in map(read_page, pages) if heading in sections]
         self.position = 0
         assert self.commands, f"the section '{heading}' has no commands"
 

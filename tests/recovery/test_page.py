@@ -1,10 +1,12 @@
-"""The page has no command that the suite leaves untested. conftest.py runs this last, and only with the whole suite."""
+"""The pages have no command that the suite leaves untested. conftest.py runs this last, and only with the whole suite."""
 import re
 
-from page import PAGE, commands_run, read_page
+import pytest
+from page import RECOVERY_PAGES, commands_run, read_page
 
 
-def test_every_command_of_the_page_was_run():
-    assert set(re.findall(r"^ *```(\w+)", PAGE.read_text(), re.MULTILINE)) == {"sh"}
-    assert [(heading, command) for heading, commands in read_page().items() for index, command in enumerate(commands)
+@pytest.mark.parametrize("page", RECOVERY_PAGES, ids=lambda page: page.name)
+def test_every_command_of_the_page_was_run(page):
+    assert set(re.findall(r"^ *```(\w+)", page.read_text(), re.MULTILINE)) == {"sh"}
+    assert [(heading, command) for heading, commands in read_page(page).items() for index, command in enumerate(commands)
             if (heading, index) not in commands_run] == []
