@@ -373,9 +373,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct kw_describe_configs_response_config *x = a;
     const struct kw_describe_configs_response_config *y = b;
-    size_t size = (size_t)(x->name.size < y->name.size ? x->name.size : y->name.size);
-    int r = memcmp(x->name.data, y->name.data, size);
-    return r != 0 ? r : (x->name.size > y->name.size) - (x->name.size < y->name.size);
+    return cli_str_compare(x->name, y->name);
 }
 
 void cli_configs_sort(const struct kw_describe_configs_response_result *all)

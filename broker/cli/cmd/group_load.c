@@ -8,13 +8,6 @@
 
 enum { DESCRIBE_CAP = 6, OFFSETS_CAP = 7, LIST_CAP = 5 };
 
-static int compare_str(struct kw_str a, struct kw_str b)
-{
-    size_t size = (size_t)(a.size < b.size ? a.size : b.size);
-    int r = size > 0 ? memcmp(a.data, b.data, size) : 0;
-    return r != 0 ? r : (a.size > b.size) - (a.size < b.size);
-}
-
 /* ---- rows -------------------------------------------------------------------------------------
  */
 
@@ -54,7 +47,7 @@ static int by_partition(const void *a, const void *b)
 {
     const struct cli_group_row *x = a;
     const struct cli_group_row *y = b;
-    int r = compare_str(x->topic, y->topic);
+    int r = cli_str_compare(x->topic, y->topic);
     return r != 0 ? r : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
@@ -224,7 +217,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct cli_listed_group *x = a;
     const struct cli_listed_group *y = b;
-    return compare_str(x->group->group_id, y->group->group_id);
+    return cli_str_compare(x->group->group_id, y->group->group_id);
 }
 
 static int16_t list_error(const void *response)

@@ -22,12 +22,8 @@ static int by_name(const void *a, const void *b)
 {
     const struct row *x = a;
     const struct row *y = b;
-    int32_t size = x->topic.size < y->topic.size ? x->topic.size : y->topic.size;
-    int r = size > 0 ? memcmp(x->topic.data, y->topic.data, (size_t)size) : 0;
-    int32_t first = x->partition->partition_index;
-    int32_t second = y->partition->partition_index;
-    r = r != 0 ? r : x->topic.size - y->topic.size;
-    return r != 0 ? r : (first > second) - (first < second);
+    return cli_partition_compare(x->topic, x->partition->partition_index, y->topic,
+                                 y->partition->partition_index);
 }
 
 static int largest_first(const void *a, const void *b)

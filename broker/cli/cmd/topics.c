@@ -75,9 +75,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct kw_metadata_response_topic *x = *(void *const *)a;
     const struct kw_metadata_response_topic *y = *(void *const *)b;
-    size_t size = (size_t)(x->name.size < y->name.size ? x->name.size : y->name.size);
-    int r = memcmp(x->name.data, y->name.data, size);
-    return r != 0 ? r : (x->name.size > y->name.size) - (x->name.size < y->name.size);
+    return cli_str_compare(x->name, y->name);
 }
 
 const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_client *c,

@@ -56,9 +56,7 @@ static int group_order(const void *a, const void *b)
     const struct unclean_group *y = b;
     if (x->row != y->row)
         return x->row < y->row ? -1 : 1;
-    int32_t size = x->name.size < y->name.size ? x->name.size : y->name.size;
-    int order = size > 0 ? memcmp(x->name.data, y->name.data, (size_t)size) : 0;
-    return order != 0 ? order : x->name.size - y->name.size;
+    return cli_str_compare(x->name, y->name);
 }
 
 /* No broker lists the groups of a partition without a leader. */

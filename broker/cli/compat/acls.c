@@ -6,16 +6,10 @@
 
 /* ---- order ---- */
 
-static int compare_text(struct kw_str a, struct kw_str b)
-{
-    size_t size = (size_t)(a.size < b.size ? a.size : b.size);
-    int r = size > 0 ? memcmp(a.data, b.data, size) : 0;
-    return r != 0 ? r : a.size - b.size;
-}
-
 static int compare_resources(const struct kw_acl *a, const struct kw_acl *b)
 {
-    int r = a->resource != b->resource ? a->resource - b->resource : compare_text(a->name, b->name);
+    int r = a->resource != b->resource ? a->resource - b->resource
+                                       : cli_str_compare(a->name, b->name);
     return r != 0 ? r : a->pattern - b->pattern;
 }
 
@@ -24,8 +18,8 @@ static int compare(const void *x, const void *y)
     const struct kw_acl *a = x;
     const struct kw_acl *b = y;
     int r = compare_resources(a, b);
-    r = r != 0 ? r : compare_text(a->principal, b->principal);
-    r = r != 0 ? r : compare_text(a->host, b->host);
+    r = r != 0 ? r : cli_str_compare(a->principal, b->principal);
+    r = r != 0 ? r : cli_str_compare(a->host, b->host);
     r = r != 0 ? r : a->operation - b->operation;
     return r != 0 ? r : a->permission - b->permission;
 }

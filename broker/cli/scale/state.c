@@ -39,10 +39,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct scale_partition *x = a;
     const struct scale_partition *y = b;
-    int32_t size = x->topic.size < y->topic.size ? x->topic.size : y->topic.size;
-    int r = size > 0 ? memcmp(x->topic.data, y->topic.data, (size_t)size) : 0;
-    r = r != 0 ? r : x->topic.size - y->topic.size;
-    return r != 0 ? r : (x->index > y->index) - (x->index < y->index);
+    return cli_partition_compare(x->topic, x->index, y->topic, y->index);
 }
 
 struct scale_partition *scale_partition(const struct scale_state *state, struct kw_str topic,

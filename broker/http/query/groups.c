@@ -250,10 +250,7 @@ static int by_partition(const void *a, const void *b)
 {
     const struct cli_offset *x = a;
     const struct cli_offset *y = b;
-    if (x->topic.size != y->topic.size)
-        return x->topic.size < y->topic.size ? -1 : 1;
-    int r = x->topic.size > 0 ? memcmp(x->topic.data, y->topic.data, (size_t)x->topic.size) : 0;
-    return r != 0 ? r : (x->partition > y->partition) - (x->partition < y->partition);
+    return cli_partition_compare(x->topic, x->partition, y->topic, y->partition);
 }
 
 static struct cli_offset log_end_of(const struct cli_group_row *row)
