@@ -161,6 +161,7 @@ cli_lib = static_library('cli', files(
     'table/groups.c',
     'table/storage.c',
     'table/topics.c',
+    'util/abbreviations.c',
     'util/args.c',
     'util/clock.c',
     'util/files.c',

@@ -366,6 +366,7 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
 
 struct keys {
     const struct cli_args *args;
+    const char *written;     /* the separator as the user wrote it */
     struct kb_buf separator; /* empty: lines have no key */
     uint64_t missing;        /* lines without the separator */
 };
@@ -378,7 +379,7 @@ static bool split_key(void *arg, uint64_t number, struct cli_input_record *recor
         return true;
     if (++k->missing <= WARNINGS_MAX && !k->args->quiet)
         cli_error("warning: line %" PRIu64 " has no key separator \"%s\"; it is sent without a key",
-                  number, k->args->key_separator);
+                  number, k->written);
     return true;
 }
 
@@ -399,11 +400,21 @@ static const char *conflict_of(const struct cli_args *args, bool one_record)
 {
     if (args->value != NULL && args->tombstone)
         return "a tombstone has no value. Give either --value or --tombstone";
-    if (args->key != NULL && !one_record)
+    if (args->key != NULL && !one_record && (args->key_separator != NULL || *args->key == '\0'))
         return "--key needs --value or --tombstone. For keys on stdin, use --key-separator";
     if (args->key_separator != NULL && one_record)
         return "--key-separator applies only to stdin. With --value or --tombstone, use --key";
     return NULL;
+}
+
+/* Earlier releases had no option --key, and took it as an abbreviation of --key-separator. */
+static const char *separator_of(const struct cli_args *args)
+{
+    if (args->key == NULL)
+        return args->key_separator;
+    if (!args->quiet)
+        cli_error("warning: without --value or --tombstone, --key means --key-separator");
+    return args->key;
 }
 
 int cli_produce(const struct cli_args *args)
@@ -423,8 +434,9 @@ int cli_produce(const struct cli_args *args)
         .linger_ms = CLI_LINGER_MS,
         .delivery_ms = CLI_GIVEN(args, TIMEOUT) ? (uint32_t)args->timeout_ms : CLI_DELIVERY_MS,
     };
-    if (args->key_separator != NULL)
-        cli_unescape(args->key_separator, &keys.separator);
+    keys.written = one_record ? NULL : separator_of(args);
+    if (keys.written != NULL)
+        cli_unescape(keys.written, &keys.separator);
     int code = cli_produce_with(args, &style);
     if (keys.missing > WARNINGS_MAX && !args->quiet)
         cli_error("warning: %" PRIu64 " lines in total had no key separator", keys.missing);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/cli/util/abbreviations.h"
 #include "broker/cli/util/local.h"
 #include "broker/cli/util/options.h"
 #include "broker/cli/util/util.h"
@@ -172,7 +173,7 @@ static void explain_value(const struct cli_args *a, const struct cli_option_row 
 static int parse_options(const struct cli_command *command, int argc, char *const *argv,
                          struct cli_args *a)
 {
-    struct option longs[CLI_OPT_COUNT_ + CLI_LOGIN_OPTIONS + 2] = {0};
+    struct option longs[CLI_OPT_COUNT_ + CLI_LOGIN_OPTIONS + CLI_ABBREVIATIONS_MAX + 2] = {0};
     char shorts[2 * CLI_OPT_COUNT_ + 2] = ":";
     size_t at = 1;
     int got = 0;
@@ -195,6 +196,7 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
         if (cli_option_rows[i].value != NULL)
             shorts[at++] = ':';
     }
+    cli_abbreviations_add(command, longs, k);
     optind = 0; /* start anew */
     while ((got = getopt_long(argc, argv, shorts, longs, NULL)) != -1) {
         size_t o = got >= LONGS_AT ? (size_t)(got - LONGS_AT) : 0;

@@ -111,7 +111,7 @@ const struct cli_option_row cli_option_rows[CLI_OPT_COUNT_] = {
     [CLI_OPT_FORMAT] = {'f', "format", "TEXT", CLI_TEXT, AT(format), 0, 0,
                         "%t topic, %p partition, %o offset, %k key, %v value, %d time, %h headers"},
     [CLI_OPT_KEY] = {0, "key", "TEXT", CLI_ANY_TEXT, AT(key), 0, 0,
-                     "the key for --value or --tombstone"},
+                     "the key for --value or --tombstone; without them, the same as -K"},
     [CLI_OPT_VALUE] = {0, "value", "TEXT", CLI_ANY_TEXT, AT(value), 0, 0,
                        "write one record with this value instead of reading stdin"},
     [CLI_OPT_TOMBSTONE] = {0, "tombstone", NULL, CLI_SWITCH, AT(tombstone), 0, 0,

@@ -1,0 +1,184 @@
+/* A script of an earlier release abbreviates an option. Every prefix that was unique in that
+ * release must still select the same option, whatever options have been added since. */
+#include "broker/cli/command.h"
+#include "broker/cli/util/options.h"
+#include "tests/unit/unit.h"
+
+#define ONLINE "bootstrap-server timeout "
+#define SECURE                                                                                     \
+    ONLINE "command-config tls tls-ca tls-cert tls-key user password-file token-file mechanism "
+
+/* Commands with their options, besides the four that all take. Add the rows of each new release. */
+static const struct {
+    const char *command;
+    const char *options;
+} released[] = {
+    /* e1ff2496 */
+    {"status", ONLINE "watch"},
+    {"health", ONLINE "local quiet wait watch"},
+    {"topic ls", ONLINE "internal"},
+    {"topic create", ONLINE "config if-not-exists partitions replication-factor"},
+    {"topic describe",
+     ONLINE "at-min-isr internal unavailable under-min-isr under-replicated watch"},
+    {"topic alter", ONLINE "config partitions"},
+    {"topic rm", ONLINE "if-exists yes"},
+    {"config get", ONLINE},
+    {"config set", ONLINE},
+    {"config unset", ONLINE},
+    {"config explain", ONLINE},
+    {"group ls", ONLINE},
+    {"group describe", ONLINE "watch"},
+    {"group reset", ONLINE "shift-by to-datetime to-earliest to-latest to-offset topic yes"},
+    {"group rm", ONLINE "yes"},
+    {"quorum status", ONLINE "watch"},
+    {"quorum replication", ONLINE},
+    {"leader elect", ONLINE "unclean yes"},
+    {"log dump", "deep verify"},
+    {"produce", ONLINE "acks codec header key-separator partition quiet"},
+    {"consume", ONLINE "count exit format from-timestamp group offset partition quiet"},
+    {"demo", "keep max-failover-ms quiet rounds script"},
+    /* 81be8ad2 */
+    {"status", SECURE "watch"},
+    {"health", SECURE "local quiet wait watch"},
+    {"top", SECURE "count interval"},
+    {"events", SECURE "follow"},
+    {"topic ls", SECURE "internal"},
+    {"topic create", SECURE "config if-not-exists partitions replication-factor"},
+    {"topic describe",
+     SECURE "at-min-isr internal unavailable under-min-isr under-replicated watch"},
+    {"topic alter",
+     SECURE "cancel config dry-run partitions quiet replication-factor throttle yes"},
+    {"topic rm", SECURE "if-exists yes"},
+    {"config get", SECURE},
+    {"config set", SECURE},
+    {"config unset", SECURE},
+    {"config explain", SECURE},
+    {"group ls", SECURE},
+    {"group describe", SECURE "watch"},
+    {"group reset", SECURE "shift-by to-datetime to-earliest to-latest to-offset topic yes"},
+    {"group rm", SECURE "yes"},
+    {"txn ls", SECURE},
+    {"txn describe", SECURE "topic"},
+    {"txn abort", SECURE "topic yes"},
+    {"acl ls", SECURE "host"},
+    {"acl allow", SECURE "host"},
+    {"acl deny", SECURE "host"},
+    {"acl rm", SECURE "host yes"},
+    {"acl check", SECURE "host"},
+    {"quorum status", SECURE "watch"},
+    {"quorum replication", SECURE},
+    {"quorum add", SECURE "dry-run quiet yes"},
+    {"quorum remove", SECURE "dry-run quiet yes"},
+    {"rebalance", SECURE "cancel dry-run quiet throttle yes"},
+    {"node drain", SECURE "cancel dry-run quiet throttle yes"},
+    {"node remove", SECURE "cancel dry-run quiet throttle yes"},
+    {"node can-stop", SECURE "quiet wait"},
+    {"leader elect", SECURE "unclean yes"},
+    {"feature ls", SECURE},
+    {"feature upgrade", SECURE "yes"},
+    {"user ls", SECURE},
+    {"user set", SECURE "iterations"},
+    {"user rm", SECURE "yes"},
+    {"quota ls", SECURE},
+    {"quota set", SECURE},
+    {"quota rm", SECURE},
+    {"stray ls", SECURE "local"},
+    {"stray rm", SECURE "local yes"},
+    {"log dump", "deep verify"},
+    {"produce", SECURE "acks codec header key-separator partition quiet raw"},
+    {"consume", SECURE "count exit format from-timestamp group isolation offset partition quiet"},
+    {"perf", SECURE "acks codec config consume count duration interval partitions quiet rate "
+                    "replication-factor size"},
+    {"demo", "keep max-failover-ms quiet rounds script"},
+};
+
+enum { WORDS_MAX = 32 };
+
+static size_t split(char *text, char **ret)
+{
+    size_t count = 0;
+    char *rest = NULL;
+    for (char *w = strtok_r(text, " ", &rest); w != NULL; w = strtok_r(NULL, " ", &rest)) {
+        ck_assert_uint_lt(count, WORDS_MAX);
+        ret[count++] = w;
+    }
+    return count;
+}
+
+/* A value that the option accepts, with its "="; empty for a switch. */
+static const char *value_for(const struct cli_command *command, const char *name)
+{
+    struct cli_option_info o = {0};
+    size_t cursor = 0;
+    while (cli_option_next(command, &cursor, &o) && strcmp(o.name, name) != 0)
+        continue;
+    ck_assert_str_eq(o.name, name);
+    if (o.value == NULL)
+        return "";
+    if (strcmp(name, "output") == 0)
+        return "=json";
+    if (strcmp(name, "isolation") == 0)
+        return "=read_committed";
+    if (strcmp(name, "iterations") == 0)
+        return "=4096";
+    return strchr(o.value, '=') != NULL ? "=a=b" : "=1";
+}
+
+static struct cli_args parse(const struct cli_command *command, const char *name, size_t size)
+{
+    struct cli_args args;
+    char word[64];
+    char program[] = "kvorum";
+    char help[] = "-h"; /* no operands are needed then */
+    char *argv[] = {program, word, help, NULL};
+    (void)snprintf(word, sizeof(word), "--%.*s%s", (int)size, name, value_for(command, name));
+    ck_assert_msg(cli_args_parse(command, 3, argv, &args) == CLI_OK, "%s %s",
+                  cli_command_name(command).text, word);
+    return args;
+}
+
+static void check_prefix(const struct cli_command *command, const char *name, size_t size)
+{
+    struct cli_args whole = parse(command, name, strlen(name));
+    struct cli_args cut = parse(command, name, size);
+    bool same = whole.given == cut.given;
+    for (size_t i = 0; i < CLI_LOGIN_OPTIONS; i++)
+        same = same && (whole.login[i] != NULL) == (cut.login[i] != NULL);
+    /* tests/cli/test_input.py checks that produce takes --key as the separator. */
+    bool is_key = strcmp(name, "key-separator") == 0 && size == strlen("key");
+    ck_assert_msg(same || is_key, "%s --%.*s", cli_command_name(command).text, (int)size, name);
+}
+
+static bool was_unique(char *const *names, size_t count, const char *name, size_t size)
+{
+    size_t matches = 0;
+    for (size_t i = 0; i < count; i++)
+        matches += strncmp(names[i], name, size) == 0;
+    /* "--password" is refused as a whole word, and so are its prefixes. */
+    bool is_password = strcmp(name, "password-file") == 0 && size <= strlen("password");
+    return size == strlen(name) || (matches == 1 && !is_password);
+}
+
+START_TEST(parse__keeps_released_abbreviations)
+{
+    for (size_t r = 0; r < sizeof(released) / sizeof(released[0]); r++) {
+        char text[512];
+        char *words[WORDS_MAX];
+        int used = 0;
+        (void)snprintf(text, sizeof(text), "%s", released[r].command);
+        const struct cli_command *command = cli_command_find((int)split(text, words), words, &used);
+        ck_assert_ptr_nonnull(command);
+        (void)snprintf(text, sizeof(text), "output no-headers no-color help %s",
+                       released[r].options);
+        size_t count = split(text, words);
+        for (size_t i = 0; i < count; i++) {
+            for (size_t size = 1; size <= strlen(words[i]); size++) {
+                if (was_unique(words, count, words[i], size))
+                    check_prefix(command, words[i], size);
+            }
+        }
+    }
+}
+END_TEST
+
+UNIT_MAIN("cli_abbreviations", parse__keeps_released_abbreviations)
