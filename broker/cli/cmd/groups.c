@@ -68,6 +68,21 @@ static int64_t total_lag(const struct cli_group *g)
     return sum;
 }
 
+/* Not before the first commit, nor while a partition's lag is missing, because a partial sum would
+ * look like progress. A partition in which the group has no offset is left out. */
+static bool is_total_lag_known(const struct cli_group *g)
+{
+    bool any = false;
+    for (size_t i = 0; i < g->count; i++) {
+        const struct cli_group_row *row = &g->rows[i];
+        bool has_lag = cli_group_lag(row) >= 0;
+        if (row->failed || row->log_end < 0 || (row->committed >= 0 && !has_lag))
+            return false;
+        any |= has_lag;
+    }
+    return any;
+}
+
 /* "120\t", or "-\t" for what is not known. */
 static void number_cell(struct kb_buf *row, int64_t v)
 {
@@ -112,9 +127,12 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
     (void)fprintf(args->out, "state %.*s  coordinator %s\n", CLI_STR(a->group_state),
                   cli_client_name(c, g->coordinator));
     const struct kw_str protocol = a->protocol_type.size > 0 ? a->protocol_type : KW_STR("-");
-    (void)fprintf(args->out, "protocol %.*s%s%.*s  members %d  total lag %" PRId64 "\n",
-                  CLI_STR(protocol), a->protocol_data.size > 0 ? "/" : "",
-                  CLI_STR(a->protocol_data), a->members_count, total_lag(g));
+    char lag[24] = "-";
+    if (is_total_lag_known(g))
+        (void)snprintf(lag, sizeof(lag), "%" PRId64, total_lag(g));
+    (void)fprintf(args->out, "protocol %.*s%s%.*s  members %d  total lag %s\n", CLI_STR(protocol),
+                  a->protocol_data.size > 0 ? "/" : "", CLI_STR(a->protocol_data), a->members_count,
+                  lag);
     (void)fprintf(args->out, "type %s", cli_group_type_name(g));
     if (g->rebalance_reason.size > 0) {
         char time[40];
@@ -193,12 +211,13 @@ static json_t *group_json(const struct cli_group *g)
                             m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
                             row->members));
     }
-    return json_pack("{s:s, s:o, s:i, s:o, s:o, s:I, s:o, s:o, s:s, s:o}", "group", g->name,
+    return json_pack("{s:s, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o}", "group", g->name,
                      "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
                      "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
                      cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
-                     "members", members_json(g), "partitions", rows, "type", cli_group_type_name(g),
-                     "last_rebalance", cli_group_rebalance_json(g));
+                     "total_lag_known", is_total_lag_known(g), "members", members_json(g),
+                     "partitions", rows, "type", cli_group_type_name(g), "last_rebalance",
+                     cli_group_rebalance_json(g));
 }
 
 /* Lag is what a watcher waits for, so it belongs to the key. */

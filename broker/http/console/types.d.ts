@@ -134,7 +134,7 @@ interface GroupOffset {
 }
 interface Group {
   type: string; last_rebalance: { reason: string; time_ms: number } | null;
-  state: string; coordinator_id: number; protocol: string; total_lag: number;
+  state: string; coordinator_id: number; protocol: string; total_lag: number; total_lag_known: boolean;
   members: Member[]; partitions: GroupOffset[];
 }
 

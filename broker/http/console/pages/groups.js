@@ -88,9 +88,8 @@ export function consumersTab(signal, params) {
   return groupList(poll(signal, () => get("lag", { topic })), "Consumers", columns, /^[\w.-]+$/.test(topic) ? topic : "TOPIC", () => null);
 }
 
-/** Unknown while a log end is, and before the first commit. @param {Group} group */
-const totalLag = ({ partitions, total_lag: lag }) =>
-  (partitions.some((p) => p.lag !== null) && partitions.every((p) => p.log_end !== null && (p.lag !== null || p.committed === null)) ? lag : null);
+/** @param {Group} group */
+const totalLag = (group) => (group.total_lag_known ? group.total_lag : null);
 
 /** @type {Page} */
 export function groupPage(signal, params) {
