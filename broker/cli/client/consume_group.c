@@ -146,7 +146,7 @@ static void on_coordinator(void *arg, int result, const void *response)
 {
     struct cli_membership *g = arg;
     const struct kw_find_coordinator_response *r = response;
-    g->calling = false;
+    g->finding = false;
     if (result < 0 || r->error_code != KW_NONE) {
         if (result == 0 && !kw_error_retriable(r->error_code)) {
             g->options.on_error(g->options.arg, r->error_code, kw_error_message(r->error_code));
@@ -158,20 +158,29 @@ static void on_coordinator(void *arg, int result, const void *response)
         return;
     }
     g->coordinator = cli_wire_coordinator_id(r->node_id);
+    g->find_at_ms = cli_now_ms() + GROUP_FIND_MS;
     cli_wire_learn_broker(g->options.wire, g->coordinator, r->host, r->port);
     if (g->state == GROUP_FINDING)
         membership_set_state(g, GROUP_JOINING);
 }
 
-static void find_coordinator(struct cli_membership *g)
+/* A coordinator that dies between two requests fails none of them. So the search also repeats for
+ * as long as the known one cannot be reached. */
+static void find_coordinator(struct cli_membership *g, uint64_t now_ms)
 {
     struct kw_find_coordinator_request rq;
+    if (membership_ready(g) || g->finding)
+        return;
+    if (g->coordinator >= 0 && now_ms < g->find_at_ms) {
+        cli_wire_poke_in(g->options.wire, g->find_at_ms - now_ms);
+        return;
+    }
     int32_t broker = cli_wire_any(g->options.wire);
-    if (g->calling || broker == -1)
+    if (broker == -1)
         return;
     kw_find_coordinator_request_init(&rq);
     rq.key = kw_str_of(g->options.name);
-    g->calling = true;
+    g->finding = true;
     cli_wire_send(g->options.wire, broker, KW_API_FIND_COORDINATOR, &rq, GROUP_ANSWER_MS,
                   on_coordinator, g);
 }
@@ -239,8 +248,6 @@ static void leave(struct cli_membership *g, uint64_t now_ms)
         return;
     }
     cli_wire_poke_in(g->options.wire, g->close_by_ms - now_ms);
-    if (g->coordinator < 0)
-        find_coordinator(g);
     if (g->leave_sent || !membership_ready(g) || !membership_commit(g))
         return;
     if (g->options.consumer_protocol) {
@@ -267,8 +274,6 @@ static void leave(struct cli_membership *g, uint64_t now_ms)
 
 static void pump_stable(struct cli_membership *g, uint64_t now_ms)
 {
-    if (g->coordinator < 0)
-        find_coordinator(g);
     beat(g, now_ms);
     if (g->rejoin) {
         if (!membership_commit(g))
@@ -297,14 +302,11 @@ void cli_membership_pump(struct cli_membership *g)
         cli_wire_poke_in(g->options.wire, g->retry_at_ms - now_ms);
         return;
     }
+    if (g->state != GROUP_CLOSED)
+        find_coordinator(g, now_ms);
     switch (g->state) {
-    case GROUP_FINDING:
-        find_coordinator(g);
-        break;
     case GROUP_JOINING:
-        if (g->coordinator < 0)
-            find_coordinator(g);
-        else if (g->options.consumer_protocol)
+        if (g->options.consumer_protocol)
             membership_heartbeat(g);
         else
             membership_join(g);
@@ -312,6 +314,7 @@ void cli_membership_pump(struct cli_membership *g)
     case GROUP_ASSIGNING:
         membership_assign(g);
         break;
+    case GROUP_FINDING:
     case GROUP_SYNCING:
         break; /* its answer moves it on */
     case GROUP_FETCHING:

@@ -12,6 +12,7 @@ enum {
     GROUP_BEAT_MS = 1000,
     GROUP_COMMIT_MS = 1000,
     GROUP_RETRY_MS = 50,
+    GROUP_FIND_MS = 250, /* between searches for a coordinator that cannot be reached */
     GROUP_ANSWER_MS = 5000,
 };
 
@@ -45,13 +46,15 @@ struct cli_membership {
     char *member_id;     /* "" before the coordinator gave one */
     int32_t generation;
     char *protocol;
-    bool calling; /* one request at a time, but for heartbeats and commits */
+    bool calling; /* JoinGroup, SyncGroup or OffsetFetch: one at a time */
+    bool finding;
     bool beating;
     bool committing;
     bool rejoin; /* as soon as what was read is committed */
     bool leave_sent;
     int16_t obstacle; /* see cli_membership_obstacle */
     uint64_t retry_at_ms;
+    uint64_t find_at_ms;
     uint64_t beat_at_ms;
     uint64_t commit_at_ms;
     uint64_t close_by_ms;
