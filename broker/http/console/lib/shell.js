@@ -8,7 +8,8 @@ const hexEscape = (char) => [...new TextEncoder().encode(char)].map((byte) => `\
 
 /** Backslashes stay outside the quotes, because shells disagree on their meaning inside. @param {string} word */
 export function quote(word) {
-  if (/^[\w./-][\w@%+=:,./-]*$/.test(word)) return word;
+  // With MAGIC_EQUAL_SUBST, zsh replaces the "=ls" of "a==ls" and "a=b:=ls" by a program's path.
+  if (/^[\w./-][\w@%+=:,./-]*$/.test(word) && !/[=:]=/.test(word)) return word;
   if (!INVISIBLE.test(word)) return `'${word.replace(/['\\]+/g, (run) => `'${run.replace(/./g, "\\$&")}'`)}'`;
   return `$'${[...word].map((char) => (char === "\n" ? "\\n" : INVISIBLE.test(char) || "'\\!".includes(char) ? hexEscape(char) : char)).join("")}'`;
 }
