@@ -51,6 +51,7 @@ http_lib = static_library('http', http_assets, files(
     'listener/reply.c',
     'listener/request.c',
     'listener/routes.c',
+    'query/bootstrap.c',
     'query/broker.c',
     'query/bucket_metrics.c',
     'query/change.c',

@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 
 from brokers import Cluster, free_ports
 from confluent_kafka import Consumer, Producer
+from layouts import DEFAULT
 from playwright.sync_api import expect, sync_playwright
 from secured import KVORUM, kvorum, wait_for
 
@@ -29,17 +30,19 @@ class Response:
 
 
 class ServedCluster(Cluster):
-    """tls is a client's SSL context, and admin the admin command's security flags."""
+    """tls is a client's SSL context, and admin the admin command's security flags. Separate controllers serve the console too."""
 
-    def __init__(self, nodes=3, settings=None, tls=None, admin=()):
-        super().__init__(KVORUM, nodes)
+    def __init__(self, nodes=3, settings=None, tls=None, admin=(), layout=DEFAULT):
+        super().__init__(KVORUM, nodes, layout=layout)
         self.tls, self.security_flags = tls, admin
-        ports = free_ports(3 * nodes)
-        for b in self.brokers:
+        client = layout.protocol if layout.separate else "CLIENT"
+        ports = free_ports(3 * len(self.nodes))
+        for b in self.nodes:
             b.port, b.controller_port, b.http_port = ports.pop(), ports.pop(), ports.pop()
-        for b in self.brokers:
+        for b in self.nodes:
+            controller = f",CONTROLLER://{b.host}:{b.controller_port}" if b in self.controllers else ""
             b.write_config({
-                "listeners": f"CLIENT://{b.host}:{b.port},CONTROLLER://{b.host}:{b.controller_port}",
+                "listeners": f"{client}://{b.host}:{b.port}{controller}",
                 "kvorum.http.listener": self.url(b.id),
                 "kvorum.reserve.bytes": 1 << 20,
                 "offsets.topic.num.partitions": 3,
@@ -53,7 +56,7 @@ class ServedCluster(Cluster):
             self.start()
             self.wait_healthy()
             yield self
-            assert all(b.process.poll() in (None, 0, -9) for b in self.brokers), "a broker crashed"
+            assert all(b.process.poll() in (None, 0, -9) for b in self.nodes), "a broker crashed"
         finally:
             self.remove()
 
@@ -70,7 +73,7 @@ class ServedCluster(Cluster):
 
     def wait_healthy(self):
         def healthy():
-            assert all(b.alive() for b in self.brokers), [self.log(b.id)[-2000:] for b in self.brokers]
+            assert all(b.alive() for b in self.nodes), [self.log(b.id)[-2000:] for b in self.nodes]
             return kvorum("health", "-b", self.bootstrap(), *self.security_flags).returncode == 0
         wait_for(healthy, "a healthy cluster")
 

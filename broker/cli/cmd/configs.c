@@ -358,8 +358,8 @@ int cli_config_read_resource(struct cli_client *c, size_t at, bool to_change,
         ret->node_id = (int32_t)id;
     } else if (!to_change ||
                ret->type != CLI_CONFIG_BROKER) { /* the controller stores its configs */
-        cli_error("broker %s is not in the cluster or is down (BROKER_NOT_AVAILABLE). See: kvorum "
-                  "status",
+        cli_error("broker %s is not in the cluster, is down or is only a controller "
+                  "(BROKER_NOT_AVAILABLE). See: kvorum status",
                   name);
         return CLI_NOT_FOUND;
     }

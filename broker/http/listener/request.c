@@ -73,9 +73,10 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
         http_reply_error(rq, HTTP_STATUS_BAD_REQUEST,
                          "parameters must be NAME=VALUE pairs in UTF-8");
     else
-        query = json_pack("{s:s, s:O, s:o, s:O*, s:o, s:I}", "path", path, "params", params,
+        query = json_pack("{s:s, s:O, s:o, s:O*, s:o, s:I, s:b}", "path", path, "params", params,
                           "client", client_properties(l->config), "login", login, "visitor",
-                          visitor_of(l, rq), "memory_bytes", (json_int_t)l->limits.memory_bytes);
+                          visitor_of(l, rq), "memory_bytes", (json_int_t)l->limits.memory_bytes,
+                          "controller_only", l->config->controller_only);
     json_decref(params);
     json_decref(login);
     return query;

@@ -38,6 +38,10 @@ int http_check_login(const struct cli_args *args);
 int http_local_status(const struct cli_args *args, const Kvorum__StatusRequest *request,
                       struct kb_arena *arena, const Kvorum__StatusResponse **ret);
 
+/* Write the running brokers as a bootstrap list with a NUL, or nothing if none runs. Reports errors
+ * and returns an exit code. */
+int http_find_brokers(const struct cli_args *args, struct kb_buf *ret);
+
 /* Whether a partition of this internal topic has no leader in the client's metadata. The brokers'
  * lists of groups or transactions then lack some, without an error. */
 bool http_lacks_coordinator(const struct cli_client *c, const char *topic);

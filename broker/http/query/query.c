@@ -22,18 +22,19 @@ static const struct query {
     int (*command)(const struct cli_args *args); /* an admin command, */
     const char *operand;                         /* with this parameter as its operand; */
     http_query_fn *run;                          /* or a query of our own */
+    bool of_nodes; /* it starts from the serving node's status, so it needs no broker */
 } queries[] = {
-    {"/health", cli_health},
-    {"/metrics", .run = http_query_metrics},
-    {"/api/v1/login", .run = http_query_login},
-    {"/api/v1/status", cli_status},
-    {"/api/v1/overview", .run = http_query_overview},
-    {"/api/v1/quorum", cli_quorum_status},
-    {"/api/v1/broker", .run = http_query_broker},
+    {"/health", cli_health, .of_nodes = true},
+    {"/metrics", .run = http_query_metrics, .of_nodes = true},
+    {"/api/v1/login", .run = http_query_login, .of_nodes = true},
+    {"/api/v1/status", cli_status, .of_nodes = true},
+    {"/api/v1/overview", .run = http_query_overview, .of_nodes = true},
+    {"/api/v1/quorum", cli_quorum_status, .of_nodes = true},
+    {"/api/v1/broker", .run = http_query_broker, .of_nodes = true},
     {"/api/v1/configs", .run = http_query_configs},
     {"/api/v1/topics", cli_topic_ls},
     {"/api/v1/topic", cli_topic_describe, "name"},
-    {"/api/v1/traffic", .run = http_query_traffic},
+    {"/api/v1/traffic", .run = http_query_traffic, .of_nodes = true},
     {"/api/v1/contents", .run = http_query_contents},
     {"/api/v1/records", .run = http_query_records},
     {"/api/v1/search", .run = http_query_search},
@@ -115,6 +116,7 @@ static json_t *error_json(void)
 static void respond(const struct query *q, const json_t *request)
 {
     struct cli_args args;
+    struct kb_buf brokers = {0};
     char *body = NULL;
     size_t size = 0;
     cli_args_init(&args);
@@ -129,6 +131,11 @@ static void respond(const struct query *q, const json_t *request)
     int code = http_security_of(request, args.security);
     if (code == CLI_OK)
         code = http_check_login(&args);
+    if (code == CLI_OK && json_is_true(json_object_get(request, "controller_only")) &&
+        (q == NULL || !q->of_nodes))
+        code = http_find_brokers(&args, &brokers);
+    if (brokers.size > 0)
+        args.bootstrap = (const char *)brokers.data;
     bool logged_in = code == CLI_OK;
     if (code == CLI_OK)
         code = q != NULL ? run_query(q, &args, json_object_get(request, "params"))
@@ -147,6 +154,7 @@ static void respond(const struct query *q, const json_t *request)
     else
         cli_json_print(&args, error_json());
     free(body);
+    kb_buf_release(&brokers);
     (void)cli_security_free(args.security);
 }
 

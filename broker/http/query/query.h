@@ -8,7 +8,8 @@
  *
  *   {"path": "/api/v1/topic", "params": {"name": "orders"}, "client": {Kafka client properties},
  *    "login": {"user": …, "password": …} or {"token": …},
- *    "visitor": {"host": the browser's address, "node_id": …, "signature": …}, "memory_bytes": …}
+ *    "visitor": {"host": the browser's address, "node_id": …, "signature": …}, "memory_bytes": …,
+ *    "controller_only": whether the serving node is no broker}
  *
  * in which a change also has "change" (change.h), and writes the three digits of the HTTP status,
  * then the body, to stdout. */
@@ -25,7 +26,7 @@ enum http_status {
     HTTP_STATUS_BAD_METHOD = 405,
     HTTP_STATUS_CONFLICT = 409,
     HTTP_STATUS_FAILED = 422,
-    HTTP_STATUS_NO_BROKER = 502, /* of a change whose login could not be checked */
+    HTTP_STATUS_NO_BROKER = 502, /* of a change that could not begin */
     HTTP_STATUS_UNAVAILABLE = 503,
 };
 

@@ -152,7 +152,9 @@ export function brokerPage(signal, params) {
     return [
       node ? summary(node) : [null, null],
       tabs("Broker", { details: "Details", configuration: "Configuration" }, current, (tab) => href("brokers", { name, tab })),
-      view(),
+      current === "configuration" && node?.controller_only
+        ? empty("This node is only a controller", ["To see or change its configs, use ", h("code", {}, "kafka-configs.sh --bootstrap-controller"), " of Apache Kafka."])
+        : view(),
     ];
   };
 }
