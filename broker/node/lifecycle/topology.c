@@ -122,6 +122,18 @@ static bool is_voter(const struct node *n, int32_t id)
     return false;
 }
 
+/* Between the two steps of a replacement a node has no vote, and the controller gives it back. */
+static bool has_retired_directory(const struct node *n, int32_t id)
+{
+    const struct meta_voter *retired = NULL;
+    size_t count = meta_image_retired(n->image, &retired);
+    for (size_t i = 0; i < count; i++) {
+        if (retired[i].id == id)
+            return true;
+    }
+    return false;
+}
+
 /* Bootstrap servers need not be voters, but a controller that lists itself is meant to be one. */
 static bool is_meant_to_vote(const struct node *n, int32_t id)
 {
@@ -136,7 +148,7 @@ static void check_listed_voters(struct node *n)
     struct kb_buf text = {0};
     for (size_t i = 0; n->state == NODE_RUNNING && i < meta_image_brokers_count(n->image); i++) {
         int32_t id = meta_image_broker_at(n->image, i)->id;
-        if (is_meant_to_vote(n, id) && !is_voter(n, id))
+        if (is_meant_to_vote(n, id) && !is_voter(n, id) && !has_retired_directory(n, id))
             kb_buf_printf(&ids, " %d", id);
     }
     if (ids.size > 0)

@@ -269,7 +269,26 @@ START_TEST(stop__ends_after_the_others_know_of_it)
 }
 END_TEST
 
+START_TEST(replaced_voter__is_not_told_to_ask_for_its_vote)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        fleet_begin(seed);
+        fleet_start("123");
+        fleet_expect_cluster("123");
+        fleet_run_for(500);
+        fleet_kill("2");
+        sim_disk_wipe(fleet_disk(2));
+        fleet_start("2");
+        fleet_run_for(FLEET_WAIT_MS);
+        ck_assert(fleet_logged("event=voter_admitted node=2"));
+        ck_assert(!fleet_logged("event=listed_without_vote"));
+        fleet_end();
+    }
+}
+END_TEST
+
 UNIT_MAIN("node_topology", service_name__gives_one_cluster_in_any_order_of_starts,
           service_name__may_gain_its_addresses_late, service_name__with_a_silent_address_waits,
           shared_port__links_brokers_after_each_restart, shared_port__admits_no_client_as_a_broker,
-          shared_port__at_a_wrong_address_is_reported, stop__ends_after_the_others_know_of_it)
+          shared_port__at_a_wrong_address_is_reported, stop__ends_after_the_others_know_of_it,
+          replaced_voter__is_not_told_to_ask_for_its_vote)
