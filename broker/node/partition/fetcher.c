@@ -345,8 +345,12 @@ static void on_granted(void *arg)
     entry_due(arg, 0);
 }
 
+/* The leader repeats its error with every append until it gets a new position. If each error
+ * postponed the request that is due, a follower of a busy partition would never send it. */
 static void entry_retry(struct node_fetcher_entry *e)
 {
+    if (e->due)
+        return;
     e->backoff_ms = e->backoff_ms == 0 ? RETRY_MS : e->backoff_ms * 2;
     if (e->backoff_ms > RETRY_MAX_MS)
         e->backoff_ms = RETRY_MAX_MS;

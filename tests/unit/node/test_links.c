@@ -302,6 +302,41 @@ START_TEST(poll__of_who_follows_no_more_is_no_sign)
 }
 END_TEST
 
+/* As after a new leader epoch that the follower could not name at once: the leader refuses the old
+ * position again with each append. Those errors must not delay the follower's next request. */
+START_TEST(error__repeated_by_each_append_delays_no_retry)
+{
+    struct scenario s;
+    struct node *follower = NULL;
+    struct scenario_record record = {
+        .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = 1};
+    scenario_start(&s, 34);
+    struct node_partition *p = led_orders(&s, &follower);
+    struct node_partition *copy = node_partition_find(follower, &p->topic_id, 0);
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__FetchRequest q = KVORUM__FETCH_REQUEST__INIT;
+    Kvorum__FetchPartition stale = KVORUM__FETCH_PARTITION__INIT;
+    Kvorum__FetchPartition *list = &stale;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST;
+    m.fetch_request = &q;
+    q.partitions = &list;
+    q.n_partitions = 1;
+    stale.has_topic_id = stale.has_partition = stale.has_leader_epoch = 1;
+    stale.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id.bytes), p->topic_id.bytes};
+    stale.leader_epoch = rep_leader_epoch(p->rep) - 1;
+    scenario_run_for(&s, 1000);
+    struct node_peer *peer = node_peer_find(follower, node_id(p->node));
+    ck_assert_int_eq(node_link_call(peer->dialled[NODE_DATA], &m, NULL, NULL, NULL), 0);
+    for (int i = 0; i < 100; i++) {
+        scenario_send(&s, node_id(p->node), &record, NULL, NULL);
+        scenario_run_for(&s, 10);
+    }
+    ck_assert_int_eq(rep_log_end(p->rep), 100);
+    ck_assert_int_eq(rep_log_end(copy->rep), 100);
+    scenario_end(&s);
+}
+END_TEST
+
 static uint64_t polls_of(struct node *follower, struct node *leader)
 {
     return node_peer_find(follower, node_id(leader))->dialled[NODE_DATA]->next_request_id;
@@ -594,4 +629,5 @@ UNIT_MAIN("node_links", size__with_a_flipped_bit_ends_the_link,
           poll__of_who_follows_no_more_is_no_sign, poll__of_who_knows_a_higher_mark_waits,
           poll__judged_late_takes_back_nothing, ping__on_a_data_link_is_answered,
           leader__that_was_replaced_sends_nothing_of_its_term, addresses__of_all_change_at_once,
-          hello__for_another_node_takes_no_links_place)
+          hello__for_another_node_takes_no_links_place,
+          error__repeated_by_each_append_delays_no_retry)
