@@ -28,7 +28,8 @@ static void on_opened(struct node *n, struct node_peer *p, struct node_link *l)
     if (l->purpose == NODE_DATA) {
         if (l->dialled) {
             node_peer_clear_suspicion(p);
-            node_fetcher_link_open(n, p);
+            if (!n->config.controller_only) /* on_its_link would refuse its reports */
+                node_fetcher_link_open(n, p);
         }
         return;
     }

@@ -174,7 +174,6 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     if (!l->shared_port)
         node_transport_works(l->node, l->listener);
     p->refusal_ms = 0;
-    p->redial_ms[l->purpose] = 0;
     node_route_opened(p, l->purpose);
     peer_learn(p, l, h);
     if (l->purpose == NODE_CONTROL) {

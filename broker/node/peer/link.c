@@ -320,6 +320,18 @@ static void report_foreign_protocol(struct node *n, const struct kb_conn *conn)
                                                                                  : "in plaintext");
 }
 
+/* A data link that ends as soon as it has opened counts as a failed attempt, because the next one
+ * may end the same way. A control link is always dialled again at once (rule 7.2). */
+static void schedule_redial(struct node_peer *p, const struct node_link *l, bool was_open)
+{
+    bool worked = was_open &&
+                  (l->purpose == NODE_CONTROL || node_now(p->node) - l->opened_ms >= REDIAL_MAX_MS);
+    uint32_t delay = worked ? 0 : p->redial_ms[l->purpose];
+    p->redial_ms[l->purpose] = delay == 0 ? REDIAL_FIRST_MS
+                                          : (delay * 2 > REDIAL_MAX_MS ? REDIAL_MAX_MS : delay * 2);
+    kb_timer_arm(p->redial[l->purpose], delay);
+}
+
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
 {
     struct node_link *l = user;
@@ -343,13 +355,8 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
                            "TLS failed; see tls_handshake_failed in the logs of both");
             p->refusal_ms = node_now(n);
         }
-        if (!n->network->links_stopped) {
-            uint32_t delay = was_open ? 0 : p->redial_ms[l->purpose];
-            p->redial_ms[l->purpose] = delay == 0 ? REDIAL_FIRST_MS
-                                                  : (delay * 2 > REDIAL_MAX_MS ? REDIAL_MAX_MS
-                                                                               : delay * 2);
-            kb_timer_arm(p->redial[l->purpose], delay);
-        }
+        if (!n->network->links_stopped)
+            schedule_redial(p, l, was_open);
         if (l->purpose == NODE_CONTROL && p->voter && (was_open || !l->elsewhere))
             control_evidence(p, reason, was_open);
     } else {

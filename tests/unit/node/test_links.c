@@ -337,6 +337,30 @@ START_TEST(error__repeated_by_each_append_delays_no_retry)
 }
 END_TEST
 
+/* As when the peer refuses the first message of each link. */
+START_TEST(data_link__closed_at_once_is_dialled_with_backoff)
+{
+    struct scenario s;
+    struct node *follower = NULL;
+    scenario_start(&s, 35);
+    struct node *leader = led_orders(&s, &follower)->node;
+    struct node_peer *dialler = node_peer_find(follower, node_id(leader));
+    struct node_peer *acceptor = node_peer_find(leader, node_id(follower));
+    uint64_t before = dialler->link_number[NODE_DATA];
+    for (int ms = 0; ms < 2000; ms++) {
+        struct node_link *l = acceptor->accepted[NODE_DATA];
+        if (l != NULL && dialler->dialled[NODE_DATA] != NULL &&
+            dialler->dialled[NODE_DATA]->state == NODE_LINK_OPEN)
+            kb_conn_close(l->conn);
+        scenario_run_for(&s, 1);
+    }
+    ck_assert_uint_ge(dialler->link_number[NODE_DATA] - before, 8);
+    ck_assert_uint_le(dialler->link_number[NODE_DATA] - before, 15);
+    ck_assert_int_eq(scenario_produce(&s, "after"), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
 static uint64_t polls_of(struct node *follower, struct node *leader)
 {
     return node_peer_find(follower, node_id(leader))->dialled[NODE_DATA]->next_request_id;
@@ -630,4 +654,5 @@ UNIT_MAIN("node_links", size__with_a_flipped_bit_ends_the_link,
           poll__judged_late_takes_back_nothing, ping__on_a_data_link_is_answered,
           leader__that_was_replaced_sends_nothing_of_its_term, addresses__of_all_change_at_once,
           hello__for_another_node_takes_no_links_place,
-          error__repeated_by_each_append_delays_no_retry)
+          error__repeated_by_each_append_delays_no_retry,
+          data_link__closed_at_once_is_dialled_with_backoff)

@@ -305,6 +305,29 @@ START_TEST(unregister__needs_a_stopped_node_without_vote_or_replicas)
 }
 END_TEST
 
+/* A broker tells its leaders of a full disk, but nobody takes that message from a controller. */
+START_TEST(controller_only__with_a_full_disk_keeps_its_links)
+{
+    begin(true);
+    for (int id = 1; id <= FLEET_MAX; id++) {
+        fleet[id].servers = "123";
+        fleet[id].controller_only = id <= 3;
+        fleet[id].broker_only = id > 3;
+    }
+    start("12345");
+    fleet_run_for(1000);
+    const struct node_peer *broker = node_peer_find(fleet_node(3), 4);
+    uint64_t links = broker->link_number[NODE_DATA];
+    ck_assert_ptr_nonnull(broker->dialled[NODE_DATA]);
+    sim_disk_settings(fleet_disk(3))->capacity_bytes = sim_disk_used_bytes(fleet_disk(3));
+    fleet_run_for(3000);
+    ck_assert(fleet_logged("event=disk_full node=3"));
+    ck_assert(!fleet_logged("message_on_wrong_link"));
+    ck_assert_uint_eq(broker->link_number[NODE_DATA], links);
+    fleet_end();
+}
+END_TEST
+
 START_TEST(controller_only__votes_and_holds_no_replicas)
 {
     begin(true);
@@ -386,4 +409,5 @@ UNIT_MAIN("node_membership", voter__restarted_while_it_is_removed_rejoins,
           wiped_founder__joins_instead_of_bootstrapping, voter_change__is_refused_with_the_reason,
           removal__lost_by_the_leader_leaves_a_quorum,
           unregister__needs_a_stopped_node_without_vote_or_replicas,
+          controller_only__with_a_full_disk_keeps_its_links,
           controller_only__votes_and_holds_no_replicas, level_2__allows_no_membership_change)
