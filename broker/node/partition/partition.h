@@ -126,6 +126,7 @@ struct node_partition {
     struct {
         bool running;
         uint64_t began_ms, next_ms;
+        int64_t bound;             /* of the last one */
     } trim;                        /* trim.c */
     struct meta_log_config config; /* the topic's, as of configs_changed == config_seen */
     bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */

@@ -6,8 +6,8 @@
 #include "broker/node/partition/private.h"
 
 enum {
-    PAUSE_MS = 1000,
     PAUSE_FACTOR = 4, /* a trim that freed nothing may have read a whole segment */
+    PAUSE_MS = 1000,  /* in addition, while its bound stays the same */
 };
 #define NOTICE_KEY "retention:no_room"
 
@@ -48,10 +48,18 @@ static void on_done(struct log *log, void *user, int result)
     uint64_t now_ms = node_now(p->node);
     KB_ASSERT(p->trim.running);
     p->trim.running = false;
-    if (result != LOG_TRIM_DONE)
-        p->trim.next_ms = now_ms + PAUSE_MS + PAUSE_FACTOR * (now_ms - p->trim.began_ms);
+    p->trim.next_ms = result == LOG_TRIM_DONE ? 0
+                                              : now_ms + PAUSE_FACTOR * (now_ms - p->trim.began_ms);
     if (result == LOG_TRIM_NO_ROOM)
         report_no_room(p);
+}
+
+/* Full brokers may free their space in turn, when each one's return advances the high watermark of
+ * the next. A pause at each of them would add up. */
+static bool is_paused(const struct node_partition *p, uint64_t now_ms)
+{
+    return p->trim.next_ms != 0 &&
+           now_ms < p->trim.next_ms + (bound_of(p) > p->trim.bound ? 0 : PAUSE_MS);
 }
 
 /* One at a time, because they share the free space; the largest gain first. */
@@ -69,7 +77,7 @@ void node_trim_next(struct node_dir *d, int64_t wall_ms)
             continue;
         if (p->trim.running)
             return;
-        if (!may_trim(p) || now_ms < p->trim.next_ms)
+        if (!may_trim(p) || is_paused(p, now_ms))
             continue;
         uint64_t bytes = log_trim_estimate(p->log, wall_ms, bound_of(p));
         if (bytes > best_bytes) {
@@ -81,8 +89,9 @@ void node_trim_next(struct node_dir *d, int64_t wall_ms)
         return;
     best->trim.running = true;
     best->trim.began_ms = now_ms;
+    best->trim.bound = bound_of(best);
     log_trim(best->log, &(struct log_trim){.wall_ms = wall_ms,
-                                           .bound = bound_of(best),
+                                           .bound = best->trim.bound,
                                            .on_expired = on_expired,
                                            .done = on_done,
                                            .user = best});

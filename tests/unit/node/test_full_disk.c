@@ -95,6 +95,50 @@ START_TEST(follower__full_follows_the_log_start)
 }
 END_TEST
 
+/* 9.8: too few replicas are in sync, so the records that retention would free are uncommitted.
+ * Full brokers may wait for each other in turn, and their pauses would add up. */
+START_TEST(trim__is_repeated_when_the_high_watermark_moves)
+{
+    struct scenario s;
+    struct scenario_record record = {
+        .value = value, .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = 1};
+    setup(&s, 1);
+    int32_t leader = scenario_leader(&s);
+    full_node = scenario_bystander(&s);
+    uint32_t away = 3 - full_node - (uint32_t)(leader - 1);
+    struct node_partition *p = node_partition_find_named(sim_cluster_node(s.cluster, full_node),
+                                                         KW_STR("orders"), 0);
+    scenario_set_config(&s, "orders", "min.insync.replicas", "3");
+    scenario_set_config(&s, "orders", "segment.bytes", "1048576");
+    ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    sim_cluster_kill(s.cluster, away, false);
+    scenario_run_for(&s, 3000);
+    for (int i = 0; i < 20; i++) {
+        scenario_send(&s, leader, &record, NULL, NULL);
+        scenario_run_for(&s, 20);
+    }
+    ck_assert_int_eq(rep_log_end(p->rep), 21);
+    fill(&s, full_node);
+    scenario_run_for(&s, 3000);
+    scenario_set_config_at(&s, leader, "orders", "retention.bytes", "4000");
+    for (int ms = 0; p->trim.next_ms == 0; ms++) {
+        ck_assert_int_lt(ms, 1000);
+        scenario_run_for(&s, 1);
+    }
+    ck_assert_int_eq(rep_hw(p->rep), 1);
+    ck_assert(!has_space(&s));
+    uint64_t failed_trim_ms = p->trim.began_ms;
+    scenario_set_config_at(&s, leader, "orders", "min.insync.replicas", "1");
+    scenario_run_for(&s, 600);
+    ck_assert_int_eq(rep_hw(p->rep), 21);
+    ck_assert_uint_gt(p->trim.began_ms, failed_trim_ms);
+    ck_assert_int_eq(log_start_offset(p->log), 19);
+    sim_cluster_start(s.cluster, away);
+    scenario_until(&s, running_in_sync, 10000, "all replicas are in sync again");
+    scenario_end(&s);
+}
+END_TEST
+
 static uint32_t old_leader;
 
 static bool led_by_another(struct scenario *s)
@@ -460,4 +504,5 @@ UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back,
           reset__cut_short_goes_on_with_space, restart__on_a_full_disk_gets_space_from_retention,
           leader__without_space_for_its_vote_makes_way,
           leader__without_space_for_metadata_makes_way, damage__waits_for_space_to_be_set_aside,
-          stray__keeps_its_place_until_there_is_space)
+          stray__keeps_its_place_until_there_is_space,
+          trim__is_repeated_when_the_high_watermark_moves)
