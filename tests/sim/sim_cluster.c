@@ -103,18 +103,6 @@ void sim_member_configure(const struct member *m, struct node_config *c)
         cluster->options.adjust(cluster->options.adjust_arg, m->index, c);
 }
 
-uint64_t sim_member_failed_us(const struct member *m)
-{
-    uint64_t failed_us = sim_disk_failed_us(sim_host_disk(m->host));
-    if (failed_us != 0 || sim_member_has_data_disk(m))
-        return failed_us;
-    for (uint32_t d = 1; d < sim_host_disks(m->host); d++) {
-        uint64_t us = sim_disk_failed_us(sim_host_disk_at(m->host, d));
-        failed_us = us > failed_us ? us : failed_us;
-    }
-    return failed_us;
-}
-
 static bool has_limited_disk(const struct member *m)
 {
     bool limited = false;

@@ -102,12 +102,19 @@ void sim_cluster_set_disk_state(struct sim_cluster *c, uint32_t i, uint32_t disk
     c->members[i].disks.next[disk] = state;
 }
 
+/* sim_disk_failed_us or sim_disk_write_failed_us. */
+typedef uint64_t failed_us_fn(const struct sim_disk *d);
+
+static bool disk_works(const struct member *m, uint32_t disk, failed_us_fn *failed_us)
+{
+    return m->disks.now[disk] == SIM_DISK_PRESENT &&
+           failed_us(sim_host_disk_at(m->host, disk)) == 0 &&
+           (m->node == NULL || !sim_dirs_is_failed(m->node, disk));
+}
+
 bool sim_cluster_disk_works(const struct sim_cluster *c, uint32_t i, uint32_t disk)
 {
-    const struct member *m = &c->members[i];
-    return m->disks.now[disk] == SIM_DISK_PRESENT &&
-           sim_disk_failed_us(sim_host_disk_at(m->host, disk)) == 0 &&
-           (m->node == NULL || !sim_dirs_is_failed(m->node, disk));
+    return disk_works(&c->members[i], disk, sim_disk_failed_us);
 }
 
 bool sim_cluster_disks_work(const struct sim_cluster *c, uint32_t i)
@@ -135,14 +142,36 @@ bool sim_member_new_disk_failed(const struct member *m)
     return false;
 }
 
-bool sim_member_has_data_disk(const struct member *m)
+static bool has_data_disk(const struct member *m, failed_us_fn *failed_us)
 {
     for (uint32_t d = sim_cluster_first_data_disk(m->cluster, m->index);
          d < sim_host_disks(m->host); d++) {
-        if (sim_cluster_disk_works(m->cluster, m->index, d))
+        if (disk_works(m, d, failed_us))
             return true;
     }
     return false;
+}
+
+static uint64_t lost_disks_us(const struct member *m, failed_us_fn *failed_us)
+{
+    uint64_t lost_us = failed_us(sim_host_disk(m->host));
+    if (lost_us != 0 || has_data_disk(m, failed_us))
+        return lost_us;
+    for (uint32_t d = 1; d < sim_host_disks(m->host); d++) {
+        uint64_t us = failed_us(sim_host_disk_at(m->host, d));
+        lost_us = us > lost_us ? us : lost_us;
+    }
+    return lost_us;
+}
+
+uint64_t sim_member_failed_us(const struct member *m)
+{
+    return lost_disks_us(m, sim_disk_failed_us);
+}
+
+uint64_t sim_member_write_failed_us(const struct member *m)
+{
+    return lost_disks_us(m, sim_disk_write_failed_us);
 }
 
 /* ---- the operator ---- */

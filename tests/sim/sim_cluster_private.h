@@ -107,8 +107,6 @@ struct sim_cluster {
 
 /* Its configuration for a start; the caller releases it. */
 void sim_member_configure(const struct member *m, struct node_config *c);
-/* When it lost its metadata disk or its last data disk in this life; 0 never. */
-uint64_t sim_member_failed_us(const struct member *m);
 /* It still has a replica of a deleted topic with the name of this partition's topic. */
 bool sim_member_has_deleted(const struct member *m, uint32_t partition);
 /* -1 without such a replica. */
@@ -125,8 +123,10 @@ void sim_member_mount_disks(struct member *m);
 void sim_member_configure_dirs(const struct member *m, struct node_config *c);
 /* A disk has failed that it has never used, or not since it was replaced. */
 bool sim_member_new_disk_failed(const struct member *m);
-/* One of its disks for partitions works. */
-bool sim_member_has_data_disk(const struct member *m);
+/* When it lost its metadata disk or its last data disk in this life; 0 never. */
+uint64_t sim_member_failed_us(const struct member *m);
+/* The same without failed reads, after which it may exit but need not (9.3). */
+uint64_t sim_member_write_failed_us(const struct member *m);
 
 /* ---- sim_cluster_deleted.c ---- */
 

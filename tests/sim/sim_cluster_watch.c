@@ -9,7 +9,7 @@
  * was frozen does so when it goes on. */
 static void check_leaves(struct member *m)
 {
-    uint64_t failed = sim_member_failed_us(m);
+    uint64_t failed = sim_member_write_failed_us(m);
     uint64_t now = sim_world_now_us(m->cluster->world);
     if (failed == 0 || now < failed + SIM_CLUSTER_LEAVE_MS * UINT64_C(1000))
         return;

@@ -182,7 +182,7 @@ void sim_dirs_check_step(struct sim_dirs_check *c, uint32_t node)
     struct sim_host *host = sim_cluster_host(c->cluster, node);
     const struct node *n = sim_cluster_node(c->cluster, node);
     for (uint32_t d = 1; d < sim_host_disks(host); d++) {
-        uint64_t failed_us = sim_disk_failed_us(sim_host_disk_at(host, d));
+        uint64_t failed_us = sim_disk_write_failed_us(sim_host_disk_at(host, d));
         if (failed_us != 0)
             check_noticed(c, node, d, failed_us);
         if ((w->offline >> d & 1) == 0 && sim_dirs_is_failed(n, d)) {

@@ -30,10 +30,27 @@ static bool fails(struct sim_disk *d, uint32_t *next, uint32_t ppm)
     return chance(d, ppm) && failed(d);
 }
 
+static bool write_failed(struct sim_disk *d)
+{
+    if (d->write_failed_us == 0)
+        d->write_failed_us = d->world->now_us;
+    return true;
+}
+
+static bool write_fails(struct sim_disk *d)
+{
+    return fails(d, &d->settings.write_fail_next, d->settings.write_eio_ppm) && write_failed(d);
+}
+
+static bool sync_fails(struct sim_disk *d)
+{
+    return fails(d, &d->settings.sync_fail_next, d->settings.sync_eio_ppm) && write_failed(d);
+}
+
 /* Changes of names: only a dead disk refuses them. */
 static bool names_fail(struct sim_disk *d)
 {
-    return d->settings.dead && failed(d);
+    return d->settings.dead && failed(d) && write_failed(d);
 }
 
 uint64_t sim_disk_failures(const struct sim_disk *d)
@@ -46,9 +63,14 @@ uint64_t sim_disk_failed_us(const struct sim_disk *d)
     return d->failed_us;
 }
 
+uint64_t sim_disk_write_failed_us(const struct sim_disk *d)
+{
+    return d->write_failed_us;
+}
+
 void sim_disk_forget_failures(struct sim_disk *d)
 {
-    d->failed_us = 0;
+    d->failed_us = d->write_failed_us = 0;
 }
 
 bool sim_disk_is_failing(const struct sim_disk *d)
@@ -501,7 +523,7 @@ int sim_disk_sync_dir(struct sim_disk *d, const char *path)
     if (dir == NULL || !dir->dir)
         return -KB_ENOENT;
     d->syncs++;
-    if (fails(d, &d->settings.sync_fail_next, d->settings.sync_eio_ppm))
+    if (sync_fails(d))
         return -KB_EIO;
     sim_disk_commit_dir(d, dir);
     tell_of(d, SIM_CHANGE_SYNC_DIR, dir);
@@ -574,7 +596,7 @@ int sim_inode_write(struct sim_disk *d, struct sim_inode *i, const void *data, s
     uint64_t before = sim_inode_charge(i);
     uint64_t end = position + size;
     int r = 0;
-    if (fails(d, &d->settings.write_fail_next, d->settings.write_eio_ppm))
+    if (write_fails(d))
         r = -KB_EIO;
     else if (end > before && !fits(d, end - before))
         r = -KB_ENOSPC;
@@ -602,7 +624,7 @@ int sim_inode_truncate(struct sim_disk *d, struct sim_inode *i, uint64_t size, i
     uint64_t before = sim_inode_charge(i);
     if (size > before && !fits(d, size - before))
         return -KB_ENOSPC;
-    if (fails(d, &d->settings.write_fail_next, d->settings.write_eio_ppm))
+    if (write_fails(d))
         return -KB_EIO;
     sim_inode_resize(i, size);
     tell(d, &(struct sim_disk_change){.kind = SIM_CHANGE_SIZE, .inode = i->id, .size = size});
@@ -631,7 +653,7 @@ int sim_inode_allocate(struct sim_disk *d, struct sim_inode *i, uint64_t end)
 int sim_inode_sync(struct sim_disk *d, struct sim_inode *i)
 {
     d->syncs++;
-    if (fails(d, &d->settings.sync_fail_next, d->settings.sync_eio_ppm)) {
+    if (sync_fails(d)) {
         sim_inode_sync_failed(i, &d->prng);
         return -KB_EIO;
     }

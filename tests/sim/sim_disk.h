@@ -42,6 +42,8 @@ struct sim_disk_settings *sim_disk_settings(struct sim_disk *d);
 uint64_t sim_disk_failures(const struct sim_disk *d);
 /* When the first of them came; 0 none. Forgotten when a new process begins, say. */
 uint64_t sim_disk_failed_us(const struct sim_disk *d);
+/* The same without reads: the first write, sync or change of a name that failed. */
+uint64_t sim_disk_write_failed_us(const struct sim_disk *d);
 void sim_disk_forget_failures(struct sim_disk *d);
 /* By these settings writes or syncs may fail now. */
 bool sim_disk_is_failing(const struct sim_disk *d);

@@ -269,6 +269,35 @@ START_TEST(dead__refuses_everything_until_it_is_healed)
 }
 END_TEST
 
+START_TEST(failed_read__is_no_failed_write)
+{
+    struct fixture f;
+    char byte;
+    struct kb_fd *fd = NULL;
+    setup(&f, 5);
+    write_file(&f, "x", "data", true);
+    ck_assert_int_eq(kb_fs_open(f.fs, "x", KB_FS_WRITE, &fd), 0);
+    sim_disk_settings(f.disk)->dead = true;
+    for (int call = 0; call < 4; call++) {
+        sim_world_run_for(f.world, 1);
+        uint64_t read_us = sim_world_now_us(f.world);
+        ck_assert_int_eq(kb_fs_pread(f.fs, fd, &byte, 1, 0), -KB_EIO);
+        ck_assert_uint_eq(sim_disk_write_failed_us(f.disk), 0);
+        sim_world_run_for(f.world, 1);
+        int r = call == 0   ? kb_fs_pwrite(f.fs, fd, "d", 1, 0)
+                : call == 1 ? kb_fs_sync(f.fs, fd)
+                : call == 2 ? kb_fs_allocate(f.fs, fd, 0, 8192)
+                            : kb_fs_unlink(f.fs, "x");
+        ck_assert_int_eq(r, -KB_EIO);
+        ck_assert_uint_eq(sim_disk_failed_us(f.disk), read_us);
+        ck_assert_uint_eq(sim_disk_write_failed_us(f.disk), read_us + 1000);
+        sim_disk_forget_failures(f.disk);
+    }
+    (void)kb_fs_close(f.fs, fd);
+    (void)sim_world_free(f.world);
+}
+END_TEST
+
 /* A turned bit is seen by whoever reads from the disk, never by those who look into memory first;
  * writing the byte again ends it, and the images do not show it. */
 START_TEST(rot__is_read_from_the_disk_until_it_is_written_again)
@@ -382,7 +411,7 @@ START_TEST(unmount__leaves_the_path_to_the_root_disk)
 }
 END_TEST
 
-UNIT_MAIN("sim_disk", dead__refuses_everything_until_it_is_healed,
+UNIT_MAIN("sim_disk", dead__refuses_everything_until_it_is_healed, failed_read__is_no_failed_write,
           rot__is_read_from_the_disk_until_it_is_written_again,
           sync__keeps_bytes_and_sync_dir_the_name, crash__drops_everything_unsynced_when_told,
           crash__tears_at_sectors, rename__is_old_or_new_after_a_cut,
