@@ -98,8 +98,6 @@ def test_statefulset(tmp_path):
 
 
 def test_our_compose_file_with_the_other_compose_version():
-    if len(COMPOSE_COMMANDS) < 2:
-        pytest.skip("Compose v2 is not installed")
     with project("deploy/docker-compose.yml", command=COMPOSE_COMMANDS[1]) as compose:
         up(compose, ["kvorum-1", "kvorum-2", "kvorum-3"])
         assert "3 of 3 nodes up" in compose.cli("status")[1]

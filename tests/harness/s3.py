@@ -24,19 +24,11 @@ from load import Failure, wait_until
 KINDS = ("minio", "seaweedfs")
 HOST, REGION, BUCKET = "127.0.0.1", "us-east-1", "kvorum"
 ACCESS_KEY, SECRET_KEY = "test-access-key", "test-secret-key"
-NOT_INSTALLED = 3
-
-
-class Unavailable(Exception):
-    """The server is not installed, and the machine has no micromamba. Report the test as skipped."""
 
 
 @functools.cache
 def program(kind: str) -> str:
-    setup = subprocess.run([Path(__file__).with_name("s3-setup"), kind], stdout=subprocess.PIPE, text=True, check=False)
-    if setup.returncode == NOT_INSTALLED:
-        raise Unavailable(f"{kind} needs micromamba or KVORUM_S3_BIN")
-    setup.check_returncode()
+    setup = subprocess.run([Path(__file__).with_name("s3-setup"), kind], stdout=subprocess.PIPE, text=True, check=True)
     return setup.stdout.strip()
 
 

@@ -57,11 +57,8 @@ def bucket(tmp_path) -> Path:
 
 @pytest.fixture(params=os.environ.get("KVORUM_S3_SERVERS", "minio").split())
 def server(request, tmp_path) -> Iterator[s3.Server]:
-    try:
-        with s3.Server(request.param, tmp_path) as started:
-            yield started
-    except s3.Unavailable as why:
-        pytest.skip(str(why))
+    with s3.Server(request.param, tmp_path) as started:
+        yield started
 
 
 @pytest.fixture

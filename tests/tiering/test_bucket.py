@@ -18,11 +18,8 @@ NAME, SECRET = "rsm.config.storage.s3.bucket.name", "rsm.config.storage.aws.secr
 
 @pytest.fixture(scope="module", params=os.environ.get("KVORUM_S3_SERVERS", "minio").split())
 def s3_server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[s3.Server]:
-    try:
-        with s3.Server(request.param, tmp_path_factory.mktemp("s3")) as server:
-            yield server
-    except s3.Unavailable as why:
-        pytest.skip(str(why))
+    with s3.Server(request.param, tmp_path_factory.mktemp("s3")) as server:
+        yield server
 
 
 @contextlib.contextmanager

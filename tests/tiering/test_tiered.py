@@ -4,7 +4,6 @@ import random
 import shutil
 from pathlib import Path
 
-import pytest
 import s3
 from applications import ShareConsumer, retry
 from confluent_kafka import (
@@ -209,11 +208,7 @@ def test_a_deleted_topic_keeps_its_objects_in_the_trash(new_cluster, bucket):
 
 
 def test_a_share_group_reads_from_an_s3_server_with_https(new_cluster, tmp_path, monkeypatch):
-    try:
-        server = s3.Server("minio", tmp_path, https=True)
-    except s3.Unavailable as why:
-        pytest.skip(str(why))
-    with server:
+    with s3.Server("minio", tmp_path, https=True) as server:
         cluster = new_cluster(server, settings={"share.coordinator.state.topic.num.partitions": 1})
         admin = admin_of(cluster)
         wait_until("status names the remedy", lambda: admin("status"), accept=lambda out: "AWS_CA_BUNDLE" in out, pause=0.2)

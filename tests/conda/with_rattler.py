@@ -1,0 +1,19 @@
+"""with_rattler.py PREFIX NAME=VERSION...: what "micromamba create" does, with the library py-rattler."""
+
+import asyncio
+import os
+import sys
+
+import rattler
+
+
+async def create(prefix: str, specs: list[str]) -> None:
+    mirror = os.environ.get("CONDA_CHANNEL_ALIAS")
+    config = rattler.ChannelConfig(f"{mirror.rstrip('/')}/") if mirror else rattler.ChannelConfig()
+    channel = rattler.Channel("conda-forge", config)
+    records = await rattler.solve([channel], specs, virtual_packages=rattler.VirtualPackage.detect())
+    await rattler.install(records, prefix, show_progress=False)
+
+
+if __name__ == "__main__":
+    asyncio.run(create(sys.argv[1], sys.argv[2:]))
