@@ -1,6 +1,8 @@
 """Containers, volumes and compose projects that remove themselves, for test_setups.py."""
 
+import base64
 import contextlib
+import http.client
 import json
 import subprocess
 import uuid
@@ -43,6 +45,21 @@ def wait_ready(name):
 
 def kvorum(name, *args, stdin=""):
     return output("docker", "exec", "-i", name, "kvorum", *args, stdin=stdin)
+
+
+def create_topic_in_console(host, port, topic, page=None, tls=None, login=None):
+    """Send what the console's form sends, and return the HTTP status. page is the address in the browser."""
+    page = page or f"localhost:{port}"
+    headers = {"Host": page, "Origin": f"{'https' if tls else 'http'}://{page}", "Kvorum-Change": "1", "Content-Type": "application/json"}
+    if login:
+        headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
+    if tls:
+        connection = http.client.HTTPSConnection(host, port, timeout=COMMAND_S, context=tls)
+    else:
+        connection = http.client.HTTPConnection(host, port, timeout=COMMAND_S)
+    with contextlib.closing(connection):
+        connection.request("POST", "/api/v1/change", json.dumps({"command": "topic create", "operands": [topic]}), headers)
+        return connection.getresponse().status
 
 
 @contextlib.contextmanager

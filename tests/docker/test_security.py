@@ -2,18 +2,29 @@
 
 import base64
 import json
+import ssl
 import time
 
 import pytest
 from containers import COMPAT_IMAGE, IMAGE, ROOT, run
-from setup_tools import container, kvorum, logs, output, project, wait_ready, wait_until
+from setup_tools import (
+    container,
+    create_topic_in_console,
+    kvorum,
+    logs,
+    output,
+    project,
+    wait_ready,
+    wait_until,
+)
 
 SCRIPT = f"{ROOT}/deploy/secure-cluster"
 
 
 def test_one_command_starts_a_secured_cluster(tmp_path):
     with project("deploy/docker-compose.secure.yml") as compose:
-        compose.env |= {"KVORUM_SECRETS": str(tmp_path), "KVORUM_HOST": "127.0.0.1", "COMPOSE_PROJECT_NAME": compose.project}
+        compose.env |= {"KVORUM_SECRETS": str(tmp_path), "KVORUM_HOST": "127.0.0.1", "COMPOSE_PROJECT_NAME": compose.project,
+                        "KVORUM_CONSOLE_CHANGES": "true"}
         status, out, err = run([SCRIPT], timeout=300, env=compose.env)
         assert status == 0, out + err
         password = (tmp_path / "shared/admin.password").read_text().strip()
@@ -22,6 +33,9 @@ def test_one_command_starts_a_secured_cluster(tmp_path):
         output(*kcat, "-Pt", "orders", stdin="one\n")
         assert output(*kcat, "-Ct", "orders", "-c1") == "one\n"
         assert run([*kcat, "-Xsasl.password=wrong", "-Lm1"])[0] != 0
+        tls = ssl.create_default_context(cafile=tmp_path / "shared/ca.pem")
+        for login, expected in (None, 401), (f"admin:{password}", 200):
+            assert create_topic_in_console("127.0.0.1", compose.http_ports[0], "made", tls=tls, login=login) == expected
         wait_ready(compose.name(1))
         log = compose.must("logs")
         assert password not in out + err + log

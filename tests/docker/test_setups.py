@@ -9,6 +9,7 @@ import yaml
 from containers import COMPAT_IMAGE, COMPOSE_COMMANDS, IMAGE, ROOT, run
 from setup_tools import (
     container,
+    create_topic_in_console,
     inspect,
     kvorum,
     logs,
@@ -101,6 +102,16 @@ def test_our_compose_file_with_the_other_compose_version():
     with project("deploy/docker-compose.yml", command=COMPOSE_COMMANDS[1]) as compose:
         up(compose, ["kvorum-1", "kvorum-2", "kvorum-3"])
         assert "3 of 3 nodes up" in compose.cli("status")[1]
+
+
+def test_the_console_of_our_compose_file_makes_changes_only_on_request():
+    with project("deploy/docker-compose.yml") as compose:
+        for variables, status in ({}, 403), ({"KVORUM_CONSOLE_CHANGES": "true"}, 200):
+            compose.env |= variables
+            [name, *_] = up(compose, ["kvorum-1", "kvorum-2", "kvorum-3"])
+            kvorum(name, "health", "--wait", "--timeout", "60s")
+            assert [create_topic_in_console("127.0.0.1", port, f"made-{port}") for port in compose.http_ports] == [status] * 3
+        wait_until(lambda: kvorum(name, "topic", "ls").count("made-") == 3, lambda: logs(name))
 
 
 def test_zookeeper_brokers_say_that_they_are_alone():

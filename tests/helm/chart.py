@@ -23,6 +23,7 @@ EVERYTHING = AUTH | {
     "external": {"enabled": True, "domain": "kafka.test", "sourceRanges": ["192.0.2.0/24"], "annotations": {"note": ODD}},
     "bucket": {"s3": {"name": "history", "region": "eu-west-1", "prefix": ODD, "secret": "s3"}},
     "tiering": {"enabled": True},
+    "console": {"changes": True},
     "metrics": {"annotations": True, "podMonitor": {"enabled": True, "secret": "login", "labels": {"release": "prometheus"}}},
     "config": {"log.retention.bytes": 10_000_000_000, "auto.create.topics.enable": False, "default.replication.factor": 4},
     "secretConfig": {"ssl.key.password": {"secret": "login", "key": "password"}},

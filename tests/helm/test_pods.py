@@ -20,7 +20,7 @@ from control_plane import ApiError
 from kubelet import NODE_ADDRESS, Kubelet
 from load import FILE, Load, wait_until
 from pki import Authority
-from setup_tools import container, output
+from setup_tools import container, create_topic_in_console, output
 
 IMAGE = os.environ["KVORUM_IMAGE"]
 BROKERS = ["kvorum-2", "kvorum-1", "kvorum-0"]  # in the order of an update
@@ -210,6 +210,18 @@ def test_a_separate_controller_can_be_secured(cluster, security):
     cluster.kvorum("produce", "kept", stdin="one\n")
     assert cluster.kvorum("consume", "kept", "-O", "beginning", "-e", pod="kvorum-controller-0") == "one\n"
     assert cluster.status()["warnings"] == []
+
+
+def test_the_console_makes_changes_only_if_the_values_allow_it(cluster):
+    def create_topic():
+        """As from a page that was opened through "kubectl port-forward"."""
+        return create_topic_in_console(cluster.kubelet.pods["kvorum-0"].address, 8080, "made", page="localhost:8080")
+
+    cluster.apply(replicas=1, voters=1)
+    assert create_topic() == 403
+    cluster.apply(console={"changes": True})
+    assert create_topic() == 200
+    assert "made" in cluster.kvorum("topic", "ls")
 
 
 def test_nothing_stops_a_second_pod_while_one_is_down(cluster):

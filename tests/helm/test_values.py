@@ -20,6 +20,8 @@ REFUSALS = [
     ({"replicas": 0}, "/replicas"),
     ({"replicas": "three"}, "want integer"),
     ({"storage": {"size": "10GB"}}, "/storage/size"),
+    ({"console": {"changes": "false"}}, "/console/changes"),
+    ({"console": {"changes": True}, "config": {"kvorum.http.changes.enable": False}}, "derives the setting kvorum.http.changes.enable"),
     ({"runAsUser": 0}, "/runAsUser"),
     ({"config": {"KAFKA_NUM_PARTITIONS": 3}}, "KAFKA_NUM_PARTITIONS"),
     ({"config": {"num": {"partitions": 3}}}, "/config/num"),

@@ -72,7 +72,12 @@ bucket:
 tiering:
   enabled: false # lets topics set remote.storage.enable; needs the bucket
 
-# Every pod serves /metrics and the console on port 8080.
+# Every pod serves the console and /metrics on port 8080.
+console:
+  # Let the console create and delete topics, edit configs, produce records and reset offsets.
+  # Without auth.enabled, everyone who reaches the port may do so.
+  changes: false
+
 metrics:
   annotations: false # prometheus.io/scrape and its companions
   podMonitor: # for the Prometheus Operator

@@ -110,6 +110,9 @@ advertised.listeners: CLIENT://{{ $host }}:9092,CONTROLLER://{{ $host }}:9093
 listener.security.protocol.map: CLIENT:{{ $clients }},CONTROLLER:{{ $nodes }}{{ if $external }},EXTERNAL:{{ $clients }}{{ end }}
 log.dirs: {{ range $i := until ($broker | ternary (int $v.storage.volumes) 1) }}{{ if $i }},{{ end }}{{ include "kvorum.dataDir" $i }}{{ end }}
 kvorum.http.listener: {{ if $v.tls.enabled }}https://{{ end }}0.0.0.0:8080
+{{- if $v.console.changes }}
+kvorum.http.changes.enable: "true"
+{{- end }}
 {{- /* The console and the connections each take as much again, and the last quarter is for the process. */}}
 kvorum.memory.max.bytes: "{{ mul $memory 262144 }}"
 {{- if $v.tls.enabled }}
