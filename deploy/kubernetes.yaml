@@ -48,9 +48,22 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: kvorum}
+      # A new pod has a new address. If it took over partitions or the quorum while the others still dial the
+      # old one, writes would stall. Sleep for as long as your DNS caches a pod's address.
+      initContainers:
+        - name: wait-for-dns
+          image: &image kvorum:compat
+          command: [sleep, "30"]
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 32Mi}
+          securityContext: &restricted
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
       containers:
         - name: kvorum
-          image: kvorum:compat
+          image: *image
           command:
             - sh
             - -c
@@ -83,10 +96,7 @@ spec:
           resources: # the broker derives its memory bound from the limit
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 1Gi}
-          securityContext:
-            readOnlyRootFilesystem: true
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
+          securityContext: *restricted
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvorum}
   volumeClaimTemplates:

@@ -4,7 +4,8 @@ import base64
 import json
 
 import pytest
-from chart import AUTH, EVERYTHING, ODD, TLS, Release, render
+import yaml
+from chart import AUTH, EVERYTHING, ODD, ROOT, TLS, Release, render
 from control_plane import ApiError
 from load import wait_until
 
@@ -43,6 +44,15 @@ def test_pods_with_every_option_are_admitted_and_a_violating_one_is_not(namespac
     spec["containers"][0]["securityContext"]["allowPrivilegeEscalation"] = True
     with pytest.raises(ApiError, match="403.*violates PodSecurity.*restricted"):
         namespace.call("POST", "pods", {"metadata": {"name": "violating"}, "spec": spec})
+
+
+def test_the_plain_manifest_is_admitted_and_delays_a_start_like_the_chart(namespace):
+    for item in yaml.safe_load_all((ROOT / "deploy/kubernetes.yaml").read_text()):
+        namespace.call("POST", f"{item['kind'].lower()}s", item)
+    pods = wait_until("all pods", lambda: namespace.all("pods"), accept=lambda pods: len(pods) == 3)
+    [delay] = pods["kvorum-0"]["spec"]["initContainers"]
+    [charts_delay] = render({})["StatefulSet", "kvorum"]["spec"]["template"]["spec"]["initContainers"]
+    assert delay["command"] == charts_delay["command"] == ["sleep", "30"]
 
 
 def test_missing_secrets_are_refused(namespace):
