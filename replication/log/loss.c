@@ -12,7 +12,7 @@ struct txn {
     int16_t producer_epoch;
     int32_t coordinator_epoch;
     int64_t marker_offset; /* -1: any free offset ... */
-    int64_t marker_below;  /* ... below the next abort marker of its producer, or the range's end */
+    int64_t marker_below;  /* ... and it ended below this one, which may lie after the range */
     bool awaits_marker;    /* it committed, but maybe after the range */
 };
 
@@ -22,10 +22,12 @@ struct loss {
     struct log_view view;     /* of all segments */
     struct log_replay replay; /* up to the range */
     struct log_range range;
-    size_t segment;             /* of the range */
-    bool complete;              /* the next two describe the whole log */
-    struct log_aborted aborted; /* the transactions that overlap the range */
-    struct log_bases open;      /* first offsets of those that are open at the log's end */
+    size_t segment;                     /* of the range */
+    int64_t earlier_range, later_range; /* where the nearest ones that may hold a marker begin */
+    bool complete;                      /* the next one describes the whole log */
+    /* The aborted transactions that end in or after the range; then the open ones, as if they were
+     * aborted at INT64_MAX. */
+    struct log_aborted uncommitted;
     struct txn *txns;
     size_t txn_count, txn_capacity;
     size_t awaited;
@@ -38,8 +40,7 @@ static void loss_release(struct log_range_op *op)
     log_install_release(&l->install);
     log_view_release(&l->view);
     log_replay_release(&l->replay);
-    log_aborted_release(&l->aborted);
-    log_bases_release(&l->open);
+    log_aborted_release(&l->uncommitted);
     free(l->txns);
     kb_buf_release(&l->batches);
     free(l);
@@ -84,44 +85,47 @@ static struct txn *add_txn(struct loss *l, int64_t producer_id, int64_t first_of
                                          .producer_epoch = info.epoch,
                                          .coordinator_epoch = info.coordinator_epoch,
                                          .marker_offset = -1,
-                                         .marker_below = l->range.to};
+                                         .marker_below = INT64_MAX};
     return &l->txns[l->txn_count++];
 }
 
 static void add_open_txn(struct loss *l, const struct log_producer_info *info)
 {
     bool goes_on = false;
-    int64_t next_abort = l->range.to;
-    for (size_t i = 0; i < l->aborted.count; i++) {
-        const struct log_aborted_txn *a = &l->aborted.entries[i];
+    int64_t next_uncommitted = INT64_MAX;
+    for (size_t i = 0; i < l->uncommitted.count; i++) {
+        const struct log_aborted_txn *a = &l->uncommitted.entries[i];
         if (a->producer_id != info->producer_id)
             continue;
-        if (a->marker_offset < next_abort)
-            next_abort = a->marker_offset;
-        if (a->first_offset > info->txn_first_offset)
+        if (a->first_offset > info->txn_first_offset) {
+            if (a->first_offset < next_uncommitted)
+                next_uncommitted = a->first_offset;
             continue;
+        }
         if (a->marker_offset < l->range.to)
             return; /* it is listed already */
         goes_on = true;
     }
-    for (size_t i = 0; i < l->open.count; i++)
-        goes_on = goes_on || l->open.bases[i] == info->txn_first_offset;
+    /* The earlier range is given up first, and may end this transaction. */
+    if (l->complete && l->install.stray_dir == NULL && l->earlier_range > info->txn_first_offset)
+        return;
     struct txn *t = add_txn(l, info->producer_id, info->txn_first_offset);
     if (l->complete)
         t->is.outcome = goes_on ? LOG_TXN_OPEN : LOG_TXN_COMMIT;
-    t->marker_below = next_abort;
-    t->awaits_marker = t->is.outcome == LOG_TXN_COMMIT && next_abort == l->range.to;
+    t->marker_below = next_uncommitted;
+    t->awaits_marker = t->is.outcome == LOG_TXN_COMMIT && next_uncommitted > l->range.to;
     l->awaited += t->awaits_marker;
 }
 
-/* If the producer's next marker commits, the transaction is committed with or without ours. */
+/* If the producer's next batch is committed, the transaction is committed with or without our
+ * marker. A later range may hide the next batch. */
 static int on_later_batch(void *arg, const struct log_head *h, const uint8_t *batch,
                           uint64_t position)
 {
     struct loss *l = arg;
     struct log_producer_batch b;
     if (h->base_offset < l->range.to || log_producer_batch_parse(batch, h->size, &b) != 0 ||
-        b.marker == LOG_MARKER_NONE)
+        !b.transactional)
         return 0;
     for (size_t i = 0; i < l->txn_count; i++) {
         struct txn *t = &l->txns[i];
@@ -129,8 +133,14 @@ static int on_later_batch(void *arg, const struct log_head *h, const uint8_t *ba
             continue;
         t->awaits_marker = false;
         l->awaited--;
-        if (b.marker == LOG_MARKER_COMMIT)
+        if (h->base_offset >= t->marker_below)
+            continue;
+        if (b.marker == LOG_MARKER_ABORT)
+            t->marker_below = h->base_offset;
+        else if (h->base_offset < l->later_range)
             t->is.outcome = LOG_TXN_OPEN;
+        else
+            t->marker_below = INT64_MAX;
     }
     return l->awaited == 0;
 }
@@ -144,14 +154,41 @@ static int compare_urgency(const void *a, const void *b)
     return (x->is.first_offset > y->is.first_offset) - (x->is.first_offset < y->is.first_offset);
 }
 
+/* A commit marker that comes too early does no harm. If the range has no room for all of them, the
+ * least urgent transactions end in the later range. */
+static void distribute_commits(struct loss *l, size_t fixed)
+{
+    int64_t room = l->range.to - l->range.from - (int64_t)fixed;
+    if (l->txn_count > fixed)
+        qsort(l->txns + fixed, l->txn_count - fixed, sizeof(*l->txns), compare_urgency);
+    for (size_t i = fixed; i < l->txn_count; i++) {
+        struct txn *t = &l->txns[i];
+        if (t->is.outcome == LOG_TXN_COMMIT && --room < 0 && l->later_range < t->marker_below)
+            t->is.outcome = LOG_TXN_OPEN;
+    }
+}
+
+static void find_neighbours(struct loss *l)
+{
+    l->earlier_range = -1;
+    l->later_range = INT64_MAX;
+    for (size_t i = 0; i < l->view.ranges.count && l->later_range == INT64_MAX; i++) {
+        const struct log_range *other = &l->view.ranges.items[i];
+        if (other->may_hold_marker && other->to <= l->range.from)
+            l->earlier_range = other->from;
+        if (other->may_hold_marker && other->from >= l->range.to)
+            l->later_range = other->from;
+    }
+}
+
 static int find_outcomes(struct kb_fs *fs, struct loss *l)
 {
     struct log_producer_info info;
     int r = log_replay_run(fs, &l->view, &l->replay);
     if (r < 0)
         return r;
-    for (size_t i = 0; i < l->aborted.count; i++) {
-        const struct log_aborted_txn *a = &l->aborted.entries[i];
+    for (size_t i = 0; i < l->uncommitted.count; i++) {
+        const struct log_aborted_txn *a = &l->uncommitted.entries[i];
         if (a->marker_offset >= l->range.to)
             continue;
         struct txn *t = add_txn(l, a->producer_id, a->first_offset);
@@ -159,11 +196,10 @@ static int find_outcomes(struct kb_fs *fs, struct loss *l)
         t->marker_offset = a->marker_offset;
     }
     size_t fixed = l->txn_count;
+    find_neighbours(l);
     for (const void *cursor = NULL; log_producers_next(l->replay.producers, &cursor, &info);)
         if (info.txn_first_offset >= 0)
             add_open_txn(l, &info);
-    if (l->txn_count > fixed)
-        qsort(l->txns + fixed, l->txn_count - fixed, sizeof(*l->txns), compare_urgency);
     for (size_t i = 0; r == 0 && l->awaited > 0 && i < l->view.segment_count; i++) {
         struct log_scan scan = {.fn = on_later_batch, .arg = l};
         struct log_crossing crossing;
@@ -172,6 +208,7 @@ static int find_outcomes(struct kb_fs *fs, struct loss *l)
         if (l->view.segments[i].end_offset > l->range.to)
             r = log_view_scan(fs, &l->view, i, &scan, &crossing);
     }
+    distribute_commits(l, fixed);
     return r;
 }
 
@@ -299,14 +336,17 @@ static void take_txns(struct loss *l, struct log *log)
     const struct log_aborted *all = log_aborted(log);
     struct log_producer_info info;
     for (size_t i = 0; i < all->count; i++)
-        if (all->entries[i].marker_offset >= l->range.from &&
-            all->entries[i].first_offset < l->range.to)
-            log_aborted_add(&l->aborted, &all->entries[i]);
+        if (all->entries[i].marker_offset >= l->range.from)
+            log_aborted_add(&l->uncommitted, &all->entries[i]);
     for (const void *cursor = NULL; log_producers_next(log->producers, &cursor, &info);) {
+        struct log_aborted *list = &l->uncommitted;
         if (info.txn_first_offset < 0)
             continue;
-        kb_array_reserve(l->open.bases, l->open.count, l->open.capacity);
-        l->open.bases[l->open.count++] = info.txn_first_offset;
+        kb_array_reserve(list->entries, list->count, list->capacity);
+        list->entries[list->count++] =
+            (struct log_aborted_txn){.producer_id = info.producer_id,
+                                     .first_offset = info.txn_first_offset,
+                                     .marker_offset = INT64_MAX};
     }
 }
 
