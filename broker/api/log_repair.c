@@ -144,6 +144,11 @@ static void on_command_done(void *arg, int result, const struct log_loss *loss)
         set_error(out, KW_INVALID_TXN_STATE,
                   "A transaction's outcome is unknown, or more transactions end in the range than "
                   "it has offsets.");
+    else if (result == -KB_EUNREACHABLE)
+        set_error(
+            out, KW_NOT_ENOUGH_REPLICAS,
+            "Not every replica has confirmed that it lacks these records. One may be down, or "
+            "another repair command may be running. Run the command again.");
     else if (result == -KB_EAGAIN || result == -KB_ECLOSED)
         set_error(out, KW_OFFSET_NOT_AVAILABLE, "The log has changed. Run the command again.");
     else if (result == -KB_ENOSPC)
@@ -197,10 +202,6 @@ static void accept_loss(struct call *c, struct node_partition *p,
     struct log_loss *loss = kb_new(struct log_loss);
     if (!read_loss(in, loss)) {
         api_log_repair_fail(c->rq, KW_INVALID_REQUEST, "The range or a transaction is invalid.");
-    } else if (!in->dry_run && node_repair_obstacle(p) != NODE_REPAIR_NO_COPY) {
-        set_error(&c->response, KW_NOT_ENOUGH_REPLICAS,
-                  "Not every replica has confirmed that it lacks these records.");
-        respond(c);
     } else {
         if (!in->dry_run)
             node_audit(c->rq, "accept_loss", "tp=%s-%d from=%lld to=%lld", p->topic, p->index,

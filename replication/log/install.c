@@ -279,7 +279,8 @@ void log_install_start(struct log_range_op *op)
     struct log_install *in = (struct log_install *)op;
     struct log *log = op->log;
     struct log_range listed;
-    if (!log_range_at(log, in->from, &listed) || listed.from != in->from || listed.to < in->to) {
+    struct log_head first;
+    if (!log_range_at(log, in->from, &listed) || listed.to < in->to) {
         log_range_op_end(op, -KB_EAGAIN);
         return;
     }
@@ -288,6 +289,11 @@ void log_install_start(struct log_range_op *op)
         log_range_op_roll(op);
         return;
     }
+    /* The source's log may start inside its first batch. */
+    if (log_head_parse(in->batches.data, in->batches.size, &first) &&
+        first.base_offset < in->from && in->from <= first.last_offset)
+        in->from = first.base_offset > listed.from ? first.base_offset : listed.from;
+    in->has_head = in->from > listed.from;
     in->range = *log_ranges_above(&log->corrupt.ranges, in->from);
     in->topic_id = log->topic_id;
     in->limits = log_space_limits(log);

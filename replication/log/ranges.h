@@ -40,7 +40,7 @@ enum log_find_flags {
 void log_ranges_find(struct log *log, int64_t from, int64_t to, uint32_t flags, log_done_fn *fn,
                      void *user);
 
-/* Replace [from, to), which is a range or its first part, with another replica's batches:
+/* Replace [from, to), which is a range or any part of one, with another replica's batches:
  * [position, position + size) of block, which is referenced. They must be all that the source has
  * there, so a missing offset is one that compaction removed; the caller has checked purge offsets
  * and lowered the cleaner offset. Each call rewrites the segment, so pass large pieces. A crash

@@ -90,7 +90,7 @@ void log_producers_catch_up(struct log *log, int64_t from);
 
 /* ---- install.c ---- */
 
-/* Replaces the first part of a range. The first member of the struct of an accepted loss. */
+/* Replaces a range or a part of it. The first member of the struct of an accepted loss. */
 struct log_install {
     struct log_range_op op;
     int64_t from, to;
@@ -98,6 +98,7 @@ struct log_install {
     char *stray_dir;        /* owned; the old segment is kept there. NULL: it is not kept */
     bool voids_snapshots;   /* later producer snapshots may contradict the batches */
     struct log_range range; /* the rest is private to install.c and rewrite.c */
+    bool has_head;          /* offsets before `from` stay in the range */
     struct kb_block *block;
     struct log_view view;
     struct kb_uuid topic_id;

@@ -1,20 +1,31 @@
-/* Writes a copy of a segment in which other batches replace the first part of a corrupt range. The
- * bytes of all other ranges are copied too, because they may still hold intact batches. */
+/* Writes a copy of a segment in which other batches replace a corrupt range or a part of it. The
+ * bytes of all that stays corrupt are copied too, because they may still hold intact batches.
+ *
+ *   the range:   | head | replaced | rest |     head and rest may be absent
+ */
 #include <stdlib.h>
 #include <string.h>
 
 #include "replication/log/ranges_impl.h"
 
-enum { WRITE_BYTES = 256 << 10 };
+enum { WRITE_BYTES = 256 << 10, PADDING = 0xa5 };
 
 struct rewrite {
     struct kb_fs *fs;
     struct log_install *in;
     struct kb_fd *old, *fresh;
     struct kb_buf pending;
-    uint64_t position;  /* after pending */
-    int64_t keep_from;  /* earlier batches are below the log start offset and are left out */
-    int64_t batches_to; /* where the given batches end */
+    uint64_t position; /* after pending */
+    int64_t keep_from; /* earlier batches are below the log start offset and are left out */
+    int64_t batches_from, batches_to; /* where the given batches begin and end */
+    struct log_range replaced;
+    /* The head's or the rest's bytes may be missing. A scan would take their offsets for a gap, so
+     * bytes that are no batch go on both sides of the given batches. */
+    bool padded;
+    /* The first batch after each range. A scan resumes at an index entry, whatever is before it. */
+    struct log_index_entry *anchors;
+    size_t anchor_count, anchor_capacity;
+    bool follows_range;
 };
 
 void log_empty_batch(int64_t from, int64_t to, int32_t epoch, struct kb_buf *ret)
@@ -55,7 +66,8 @@ static int verify_batches(struct rewrite *w)
 {
     struct log_install *in = w->in;
     struct log_head h;
-    int64_t next = in->range.from;
+    int64_t next = w->replaced.from;
+    w->batches_from = in->to;
     for (size_t at = 0; at < in->batches.size; at += h.size) {
         const uint8_t *p = in->batches.data + at;
         struct log_producer_batch b;
@@ -64,6 +76,8 @@ static int verify_batches(struct rewrite *w)
             return -KB_ECORRUPT;
         if (h.epoch != log_epochs_at(&in->view.epochs, h.base_offset))
             return -KB_ECORRUPT;
+        if (at == 0)
+            w->batches_from = h.base_offset;
         in->has_gaps = in->has_gaps || h.base_offset != next;
         next = h.last_offset + 1;
         if (log_producer_batch_parse(p, h.size, &b) == 0 && b.marker == LOG_MARKER_ABORT) {
@@ -95,6 +109,12 @@ static int put_batch(struct rewrite *w, const struct log_head *h, const uint8_t 
     if (w->position == 0)
         in->facts.first_timestamp = h->max_timestamp;
     log_index_add(&in->index, (uint32_t)relative, (uint32_t)w->position, h->size, h->max_timestamp);
+    if (w->follows_range && w->position != 0) {
+        kb_array_reserve(w->anchors, w->anchor_count, w->anchor_capacity);
+        w->anchors[w->anchor_count++] = (struct log_index_entry){(uint32_t)relative,
+                                                                 (uint32_t)w->position};
+    }
+    w->follows_range = false;
     kb_buf_append(&w->pending, batch, h->size);
     if (in->has_gaps) /* next to a gap, only the check digit proves a base offset */
         log_head_set_digit(w->pending.data + w->pending.size - h->size, h->size,
@@ -113,19 +133,37 @@ static int put_batches(struct rewrite *w, struct kb_view batches)
     return r;
 }
 
+static int put_empty(struct rewrite *w, int64_t offset)
+{
+    struct kb_buf batch = {0};
+    log_empty_batch(offset, offset + 1, log_epochs_at(&w->in->view.epochs, offset), &batch);
+    int r = put_batches(w, kb_view_of(batch.data, batch.size));
+    kb_buf_release(&batch);
+    return r;
+}
+
+/* A scan would count a gap as corrupt unless it lies between verified batches. */
 static int put_repair(struct rewrite *w)
 {
     const struct log_install *in = w->in;
-    int r = in->batches.size != 0 ? put_batches(w, in->batches) : 0;
-    /* Unless a verified batch follows, a scan would count a final gap as corrupt. */
     bool followed = in->to == in->range.to && in->to < in->view.segments[0].end_offset;
-    if (r == 0 && w->batches_to < in->to && !followed) {
-        struct kb_buf last = {0};
-        log_empty_batch(in->to - 1, in->to, log_epochs_at(&in->view.epochs, in->to - 1), &last);
-        r = put_batches(w, kb_view_of(last.data, last.size));
-        kb_buf_release(&last);
+    int64_t end = w->batches_to;
+    int r = 0;
+    if (in->has_head && w->batches_from > in->from) {
+        r = put_empty(w, in->from);
+        end = end > in->from ? end : in->from + 1;
     }
-    return r;
+    if (r == 0 && in->batches.size != 0)
+        r = put_batches(w, in->batches);
+    return r == 0 && end < in->to && !followed ? put_empty(w, in->to - 1) : r;
+}
+
+static void put_padding(struct rewrite *w)
+{
+    uint8_t bytes[LOG_HEAD_SIZE];
+    memset(bytes, PADDING, sizeof(bytes));
+    kb_buf_append(&w->pending, bytes, sizeof(bytes));
+    w->position += sizeof(bytes);
 }
 
 static int on_batch(void *arg, const struct log_head *h, const uint8_t *batch, uint64_t position)
@@ -137,23 +175,71 @@ static int on_batch(void *arg, const struct log_head *h, const uint8_t *batch, u
 static int on_range(void *arg, const struct log_range *range)
 {
     struct rewrite *w = arg;
-    if (range->from == w->in->range.from)
+    if (range->from == w->replaced.from)
         return put_repair(w);
     if (range->from < w->keep_from)
         return 0;
     struct log_range moved = *range;
     moved.position = w->position;
+    if (w->padded && range->from == w->replaced.to)
+        put_padding(w);
     int r = flush(w);
     if (r == 0)
         r = log_copy_bytes(w->fs, w->old, range->position, w->fresh, w->position,
                            range->size_bytes);
     w->position += range->size_bytes;
+    if (w->padded && range->to == w->replaced.from)
+        put_padding(w);
+    moved.size_bytes = w->position - moved.position;
+    w->follows_range = true;
     log_ranges_add(&w->in->ranges, &moved);
     return r;
 }
 
-/* How many of the range's first bytes are old copies of the given batches, or a file error. They
- * must not stay: with a corrupt base offset, one could pass for the next batch in a later scan. */
+/* ---- dividing the range's bytes ---- */
+
+static bool is_first_given(const struct log_install *in, const uint8_t *p)
+{
+    return in->batches.size != 0 && (int64_t)kb_get_be64(p) == in->from &&
+           kb_get_be32(p + 17) == kb_get_be32(in->batches.data + 17);
+}
+
+static bool is_beyond_head(const struct log_install *in, const uint8_t *p)
+{
+    struct log_head h;
+    return log_head_parse(p, LOG_HEAD_SIZE, &h) && h.base_offset >= in->from &&
+           h.last_offset < in->range.to &&
+           h.epoch == log_epochs_at(&in->view.epochs, h.base_offset);
+}
+
+/* The head ends at the old copy of the first given batch. Without one, it ends at the first header
+ * of a later offset, or else it keeps all the bytes. */
+static int find_head_end(struct rewrite *w)
+{
+    const struct log_install *in = w->in;
+    uint64_t limit = log_range_end_position(&in->range);
+    uint64_t end = limit;
+    uint8_t *chunk = kb_alloc(WRITE_BYTES + LOG_HEAD_SIZE);
+    bool exact = false;
+    int64_t n = 0;
+    for (uint64_t at = in->range.position; at < limit && n >= 0 && !exact; at += WRITE_BYTES) {
+        uint64_t size = WRITE_BYTES + LOG_HEAD_SIZE - 1;
+        n = log_read_sectors(w->fs, w->old, chunk, limit - at < size ? limit - at : size, at);
+        for (int64_t i = 0; i + LOG_HEAD_SIZE <= n && !exact; i++) {
+            exact = is_first_given(in, chunk + i);
+            if (exact || (end == limit && is_beyond_head(in, chunk + i)))
+                end = at + (uint64_t)i;
+        }
+    }
+    free(chunk);
+    w->replaced.position = end;
+    w->replaced.size_bytes = limit - end;
+    w->padded = !exact || end == in->range.position;
+    return n < 0 ? (int)n : 0;
+}
+
+/* How many bytes after the head are old copies of the given batches, or a file error. They must not
+ * stay: with a corrupt base offset, one could pass for the next batch in a later scan. */
 static int64_t replaced_bytes(struct rewrite *w)
 {
     const struct log_install *in = w->in;
@@ -163,9 +249,9 @@ static int64_t replaced_bytes(struct rewrite *w)
         const uint8_t *batch = in->batches.data + at;
         uint8_t old[LOG_HEAD_CRC_FROM];
         if (!log_head_parse(batch, in->batches.size - at, &h) ||
-            at + h.size >= in->range.size_bytes)
+            at + h.size >= w->replaced.size_bytes)
             break;
-        int64_t n = log_read_sectors(w->fs, w->old, old, sizeof(old), in->range.position + at);
+        int64_t n = log_read_sectors(w->fs, w->old, old, sizeof(old), w->replaced.position + at);
         if (n < 0)
             return n;
         if (n != (int64_t)sizeof(old) || kb_get_be32(old + 17) != kb_get_be32(batch + 17))
@@ -174,42 +260,60 @@ static int64_t replaced_bytes(struct rewrite *w)
     return (int64_t)at;
 }
 
-/* The known ranges, with ours split where the given batches end. If the range's bytes hold the
- * batch at that offset, the copy resumes there; a later scan would. */
+/* Takes the rest's bytes from w->replaced. If they hold the batch at the rest's first offset, the
+ * rest becomes empty and the copy resumes there; a later scan would. */
+static int split_rest(struct rewrite *w, const struct log_scan *whole, struct log_range *rest)
+{
+    struct log_scan scan = *whole;
+    struct log_crossing any = {.salvage = true};
+    struct log_resume resume;
+    scan.position = w->replaced.position;
+    if (w->padded && scan.position > w->in->range.position)
+        scan.position--; /* that batch may directly follow the head */
+    scan.limit = log_range_end_position(rest);
+    scan.next_offset = rest->from - 1;
+    scan.fills_unreadable = true;
+    int r = log_resume_find(w->fs, w->old, &scan, &any, rest->from, &resume);
+    if (r < 0)
+        return r;
+    int64_t size = resume.epoch >= 0
+                       ? (int64_t)(log_range_end_position(&resume.range) - w->replaced.position)
+                       : replaced_bytes(w);
+    if (size < 0)
+        return (int)size;
+    rest->position = w->replaced.position + (uint64_t)size;
+    rest->size_bytes = w->replaced.size_bytes - (uint64_t)size;
+    w->replaced.size_bytes = (uint64_t)size;
+    if (resume.epoch >= 0)
+        rest->from = rest->to;
+    return 0;
+}
+
+/* The known ranges, with ours in its parts. */
 static int split_range(struct rewrite *w, const struct log_scan *whole, struct log_ranges *ret)
 {
     const struct log_install *in = w->in;
-    struct log_range first = in->range;
+    struct log_range head = in->range;
     struct log_range rest = in->range;
-    first.to = rest.from = in->to;
-    if (rest.from < rest.to) {
-        struct log_scan scan = *whole;
-        struct log_crossing any = {.salvage = true};
-        struct log_resume resume;
-        scan.position = in->range.position;
-        scan.limit = log_range_end_position(&in->range);
-        scan.next_offset = in->to - 1;
-        scan.fills_unreadable = true;
-        int r = log_resume_find(w->fs, w->old, &scan, &any, in->to, &resume);
-        if (r < 0)
-            return r;
-        int64_t size = resume.epoch >= 0 ? (int64_t)resume.range.size_bytes : replaced_bytes(w);
-        if (size < 0)
-            return (int)size;
-        first.size_bytes = (uint64_t)size;
-        rest.position += first.size_bytes;
-        rest.size_bytes -= first.size_bytes;
-        if (resume.epoch >= 0)
-            rest.from = rest.to;
-    }
-    for (size_t i = 0; i < in->view.ranges.count; i++) {
+    int r = in->has_head ? find_head_end(w) : 0;
+    head.to = w->replaced.from;
+    head.size_bytes = w->replaced.position - head.position;
+    rest.from = in->to;
+    if (r == 0 && rest.from < rest.to)
+        r = split_rest(w, whole, &rest);
+    for (size_t i = 0; r == 0 && i < in->view.ranges.count; i++) {
         const struct log_range *range = &in->view.ranges.items[i];
-        log_ranges_add(ret, range->from == first.from ? &first : range);
-        if (range->from == first.from && rest.from < rest.to)
+        bool ours = range->from == in->range.from;
+        if (ours && head.from < head.to)
+            log_ranges_add(ret, &head);
+        log_ranges_add(ret, ours ? &w->replaced : range);
+        if (ours && rest.from < rest.to)
             log_ranges_add(ret, &rest);
     }
-    return 0;
+    return r;
 }
+
+/* ---- the copy ---- */
 
 static int copy_segment(struct rewrite *w)
 {
@@ -234,9 +338,14 @@ static int copy_segment(struct rewrite *w)
 
 int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
 {
+    struct rewrite w = {.fs = fs, .in = in, .replaced = in->range};
+    w.replaced.to = in->to;
     /* A range that begins below the log start offset cannot be fetched whole. Earlier batches go
      * with it, so that no transaction is left without its marker. */
-    struct rewrite w = {.fs = fs, .in = in, .keep_from = in->from > in->range.from ? in->from : 0};
+    if (in->has_head)
+        w.replaced.from = in->from;
+    else if (in->from > in->range.from)
+        w.keep_from = in->from;
     int r = verify_batches(&w);
     if (r < 0)
         return r;
@@ -254,6 +363,8 @@ int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
         (void)kb_fs_unlink(fs, path);
     free(path);
     kb_buf_release(&w.pending);
+    log_index_insert(&in->index, w.anchors, w.anchor_count);
+    free(w.anchors);
     in->facts.size_bytes = w.position;
     in->facts.max_timestamp = in->index.max_timestamp;
     in->facts.max_timestamp_offset = in->facts.base_offset + in->index.max_timestamp_relative;

@@ -150,6 +150,39 @@ def test_only_offsets_that_no_replica_has_are_given_up(new_cluster):
     assert len({b"".join(path.read_bytes() for path in segments(node, "orders")) for node in cluster.brokers}) == 1
 
 
+def test_batches_behind_a_lost_one_are_repaired_from_each_replica_that_has_them(new_cluster):
+    cluster = new_cluster(3)
+    admin = fill(cluster, 3, 300)
+    assert cluster.stop()
+    # Of five batches in a row, node 2 has only the second and node 3 only the last two. No replica has the first and the third.
+    row = list(batches(segments(cluster.broker(1), "orders")[0]))[5:10]
+    for node, indexes in zip(cluster.brokers, ((0, 1, 2, 3, 4), (0, 2, 3, 4), (0, 1, 2))):
+        for index in indexes:
+            corrupt(node, "orders", row[index].first)
+    lost = [{"first_offset": batch.first, "last_offset": batch.last} for batch in (row[0], row[2])]
+
+    def remaining():
+        plan = wait_until("all replicas respond", lambda: (plan := admin.json("log", "repair", "orders:0", "--dry-run", code=None)).get(
+            "complete") and plan, pause=0.3)
+        return [[{key: span[key] for key in lost[0]} for span in replica["remaining"]] for replica in plan["replicas"]]
+
+    restart(cluster, admin)
+    assert remaining() == [lost] * 3
+    assert kcat(cluster.broker(1), row[1].first).stdout == records_at(row[1].offsets)
+    assert kcat(cluster.broker(1), row[3].first).stdout == records_at(range(row[3].first, 300))
+    for node in cluster.brokers:
+        node.kill()
+    restart(cluster, admin)
+    assert remaining() == [lost] * 3
+
+    result = admin.json("log", "repair", "orders:0", "--accept-loss", "--yes")
+    assert result["without_copy"] == lost
+    assert result["intact"]
+    assert kcat(cluster.broker(1)).stdout == records_at(o for o in range(300) if o not in (*row[0].offsets, *row[2].offsets))
+    assert cluster.stop()
+    assert len({b"".join(path.read_bytes() for path in segments(node, "orders")) for node in cluster.brokers}) == 1
+
+
 def test_a_replica_with_only_a_corrupt_header_restores_the_batch_for_all(new_cluster):
     cluster = new_cluster(3)
     admin = fill(cluster, 3, 300)

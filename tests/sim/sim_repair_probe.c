@@ -1,22 +1,17 @@
 #include "tests/sim/sim_repair_probe.h"
 
-#include <stdio.h>
-
 #include "broker/node/partition/repair.h"
+#include "broker/node/partition/repair_command.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "replication/log/ranges.h"
-#include "tests/sim/sim_dirs_probe.h"
-#include "tests/sim/sim_mounts.h"
 
 struct sim_repair_accept {
     struct sim_cluster *cluster; /* NULL: none is running */
     uint32_t node;
     uint64_t life;
-    struct node_partition *partition;
     struct log_loss loss;
-    char stray_dir[128];
-    uint64_t started, count;
+    uint64_t count;
 };
 
 bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_view *ret)
@@ -49,30 +44,28 @@ struct sim_repair_accept *sim_repair_accept_free(struct sim_repair_accept *a)
     return kb_free(a);
 }
 
-static void on_accepted(struct log *log, void *user, int result)
+static void on_accepted(void *arg, int result, const struct log_loss *loss)
 {
-    struct sim_repair_accept *a = user;
-    (void)log;
+    struct sim_repair_accept *a = arg;
+    (void)loss;
     a->cluster = NULL;
     a->count += result == 0;
-    node_repair_changed(a->partition);
 }
 
 void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
                              uint32_t node, const char *topic)
 {
     struct log_range range;
-    a->partition = node_partition_find_named(sim_cluster_node(cluster, node), kw_str_of(topic), 0);
-    bool found = log_range_next(a->partition->log, 0, &range);
+    struct node_partition *p = node_partition_find_named(sim_cluster_node(cluster, node),
+                                                         kw_str_of(topic), 0);
+    bool found = log_range_next(p->log, 0, &range);
     KB_ASSERT(found);
-    a->cluster = cluster;
     a->node = node;
     a->life = sim_env_life(sim_cluster_env(cluster, node));
-    (void)snprintf(a->stray_dir, sizeof(a->stray_dir), "%s/%s-0.%032llx-stray",
-                   sim_mount_data_dir(sim_dirs_disk_of(a->partition)), topic,
-                   (unsigned long long)++a->started);
-    a->loss = (struct log_loss){.from = range.from, .to = range.to, .stray_dir = a->stray_dir};
-    log_range_accept_loss(a->partition->log, &a->loss, on_accepted, a);
+    a->loss = (struct log_loss){.from = range.from, .to = range.to};
+    if (node_repair_command_can_run(p) &&
+        node_repair_accept_loss(p, &a->loss, false, on_accepted, a) != NULL)
+        a->cluster = cluster;
 }
 
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a)

@@ -42,23 +42,6 @@ bool cli_repair_has_copy(const struct cli_repair *r, int64_t offset)
     return false;
 }
 
-bool cli_repair_is_settled(const struct cli_repair *r)
-{
-    for (size_t i = 0; i < r->count; i++) {
-        const Kvorum__LogRepairResponse *log = r->replicas[i].now;
-        for (size_t k = 0; k < range_count(&r->replicas[i]); k++) {
-            /* Another replica may have been repaired since this one asked. */
-            bool may_be_old = log->obstacle == KC_REPAIR_NO_COPY ||
-                              log->obstacle == KC_REPAIR_UNREACHABLE;
-            if (log->obstacle == KC_REPAIR_PENDING ||
-                (may_be_old && cli_repair_has_copy(r, log->ranges[k]->from_offset)) ||
-                (log->obstacle == KC_REPAIR_UNREACHABLE && cli_repair_all_responded(r)))
-                return false;
-        }
-    }
-    return true;
-}
-
 static void lower_to(int64_t *border, int64_t offset, int64_t candidate)
 {
     if (candidate > offset && candidate < *border)
@@ -81,6 +64,31 @@ static int64_t next_border(const struct cli_repair *r, int64_t offset)
         }
     }
     return border;
+}
+
+static bool has_copy_within(const struct cli_repair *r, const Kvorum__CorruptRange *range)
+{
+    for (int64_t at = range->from_offset; at < range->to_offset; at = next_border(r, at))
+        if (cli_repair_has_copy(r, at))
+            return true;
+    return false;
+}
+
+bool cli_repair_is_settled(const struct cli_repair *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        const Kvorum__LogRepairResponse *log = r->replicas[i].now;
+        for (size_t k = 0; k < range_count(&r->replicas[i]); k++) {
+            /* Another replica may have been repaired since this one asked. */
+            bool may_be_old = log->obstacle == KC_REPAIR_NO_COPY ||
+                              log->obstacle == KC_REPAIR_UNREACHABLE;
+            if (log->obstacle == KC_REPAIR_PENDING ||
+                (may_be_old && has_copy_within(r, log->ranges[k])) ||
+                (log->obstacle == KC_REPAIR_UNREACHABLE && cli_repair_all_responded(r)))
+                return false;
+        }
+    }
+    return true;
 }
 
 void cli_repair_find_lost(const struct cli_repair *r, struct cli_spans *ret)

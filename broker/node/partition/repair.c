@@ -175,6 +175,7 @@ static void start_over(struct node_repair *r)
 {
     r->obstacle = NODE_REPAIR_NONE;
     r->attempt_ms = 0;
+    r->outdated = true;
     update_notice(r);
 }
 
@@ -301,7 +302,7 @@ void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome
     uint64_t now_ms = node_now(p->node);
     uint64_t pause_ms = (now_ms - r->found_ms) / 4;
     pause_ms = pause_ms < RETRY_MIN_MS ? RETRY_MIN_MS : pause_ms;
-    if (r->ranges == 0 || r->forced_source >= 0)
+    if (r->ranges == 0 || r->outdated)
         return;
     r->attempt_ms = now_ms + (pause_ms < RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS);
     if (outcome.obstacle == NODE_REPAIR_NONE)
@@ -369,8 +370,10 @@ void node_repair_tick(struct node *n, uint64_t now_ms)
             due = due == NULL && may_attempt(r, now_ms) ? r : due;
         }
     }
+    node_repair_commands_tick(n);
     if (due == NULL || all->attempt != NULL)
         return;
+    due->outdated = false;
     TAILQ_REMOVE(&all->replicas, due, entries);
     TAILQ_INSERT_TAIL(&all->replicas, due, entries);
     node_repair_attempt_start(due);

@@ -12,6 +12,7 @@ struct node_repair_command {
     int32_t index;
     struct log_loss *loss; /* NULL: a search */
     char *stray_dir;       /* NULL unless a loss is accepted */
+    bool waits;            /* for the other replicas to confirm the loss */
     node_repair_command_fn *fn;
     void *arg;
     LIST_ENTRY(node_repair_command) entries;
@@ -48,6 +49,13 @@ static void command_free(struct node_repair_command *c)
     (void)kb_free(c);
 }
 
+static void command_end(struct node_repair_command *c, int result)
+{
+    if (c->fn != NULL)
+        c->fn(c->arg, result, c->loss);
+    command_free(c);
+}
+
 static void on_done(struct log *log, void *user, int result)
 {
     struct node_repair_command *c = user;
@@ -62,9 +70,7 @@ static void on_done(struct log *log, void *user, int result)
         }
         node_repair_changed(p);
     }
-    if (c->fn != NULL)
-        c->fn(c->arg, result, c->loss);
-    command_free(c);
+    command_end(c, result);
 }
 
 struct node_repair_command *node_repair_search(struct node_partition *p, bool salvage,
@@ -89,7 +95,6 @@ struct node_repair_command *node_repair_accept_loss(struct node_partition *p,
                                                     const struct log_loss *loss, bool dry_run,
                                                     node_repair_command_fn *fn, void *arg)
 {
-    KB_ASSERT(dry_run || node_repair_obstacle(p) == NODE_REPAIR_NO_COPY);
     struct node_repair_command *c = command_new(p, fn, arg);
     if (c == NULL)
         return NULL;
@@ -101,8 +106,53 @@ struct node_repair_command *node_repair_accept_loss(struct node_partition *p,
     }
     c->loss = kb_memdup(loss, sizeof(*loss));
     c->loss->stray_dir = c->stray_dir;
-    log_range_accept_loss(p->log, c->loss, on_done, c);
+    c->waits = !dry_run;
+    if (c->waits)
+        node_repair_changed(p); /* earlier responses no longer count */
+    else
+        log_range_accept_loss(p->log, c->loss, on_done, c);
     return c;
+}
+
+/* A replica confirms no loss from before it asks for confirmation until its new batches are
+ * readable. So of two replicas that accept the same offsets, at least one fails (2.16). */
+bool node_repair_is_accepting_loss(const struct node_partition *p)
+{
+    const struct node_repair_command *c = NULL;
+    LIST_FOREACH(c, &p->node->replicas->repairs->commands, entries)
+    {
+        if (c->stray_dir != NULL && c->index == p->index &&
+            kb_uuid_equal(&c->topic_id, &p->topic_id))
+            return true;
+    }
+    return false;
+}
+
+static void accept_if_confirmed(struct node_repair_command *c)
+{
+    struct node_partition *p = node_partition_find(c->node, &c->topic_id, c->index);
+    struct log_range range;
+    if (!node_repair_command_can_run(p) || !p->assigned ||
+        !log_range_at(p->log, c->loss->from, &range) || range.from != c->loss->from ||
+        range.to != c->loss->to) {
+        command_end(c, -KB_EAGAIN);
+    } else if (node_repair_obstacle(p) == NODE_REPAIR_NO_COPY) {
+        c->waits = false;
+        log_range_accept_loss(p->log, c->loss, on_done, c);
+    } else if (node_repair_obstacle(p) != NODE_REPAIR_NONE) {
+        command_end(c, -KB_EUNREACHABLE);
+    }
+}
+
+void node_repair_commands_tick(struct node *n)
+{
+    struct node_repair_command *c = NULL;
+    struct node_repair_command *next = NULL;
+    LIST_FOREACH_SAFE(c, &n->replicas->repairs->commands, entries, next)
+    {
+        if (c->waits)
+            accept_if_confirmed(c);
+    }
 }
 
 void node_repair_command_abandon(struct node_repair_command *c)

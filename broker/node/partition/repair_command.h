@@ -20,8 +20,8 @@ bool node_repair_command_can_run(const struct node_partition *p);
 /* Read the whole log; or, with salvage, search its known ranges for intact batches. */
 struct node_repair_command *node_repair_search(struct node_partition *p, bool salvage,
                                                node_repair_command_fn *fn, void *arg);
-/* loss is copied; its stray_dir is ignored. Unless this is a dry run, every other replica must have
- * responded without the offsets (NODE_REPAIR_NO_COPY). */
+/* loss is copied; its stray_dir is ignored. Unless this is a dry run, the other replicas are asked
+ * again first. -KB_EUNREACHABLE: one of them has not confirmed that it lacks the offsets. */
 struct node_repair_command *node_repair_accept_loss(struct node_partition *p,
                                                     const struct log_loss *loss, bool dry_run,
                                                     node_repair_command_fn *fn, void *arg);

@@ -29,10 +29,10 @@ struct node_repair_attempt {
     bool scrub;         /* the last attempt found only incompatible copies */
     uint64_t link_serial;
     uint64_t deadline_ms;
-    struct node_offset_span range;
-    int64_t next;           /* the batches are all that the source has in [range.from, next) */
-    struct kb_buf batches;  /* charged to the data budget */
-    size_t installed_bytes; /* of the install in progress */
+    struct node_offset_span part; /* of a range: what the source has not been asked for before */
+    int64_t next;                 /* the batches are all that the source has in [part.from, next) */
+    struct kb_buf batches;        /* charged to the data budget */
+    size_t installed_bytes;       /* of the install in progress */
     struct node_repair_outcome outcome;
 };
 
@@ -116,7 +116,7 @@ static void on_installed(struct log *log, void *user, int result)
         p->node->replicas->repairs->repairs++;
         p->node->replicas->repairs->repaired_bytes += a->installed_bytes;
         kb_log_info("repair", "event=repaired tp=%s-%d from=%lld to=%lld source=%d bytes=%zu",
-                    p->topic, p->index, (long long)a->range.from, (long long)a->next,
+                    p->topic, p->index, (long long)a->part.from, (long long)a->next,
                     a->sources[a->source], a->installed_bytes);
     }
     if (is_interrupted(a))
@@ -129,7 +129,7 @@ static void on_installed(struct log *log, void *user, int result)
     } else if (result == -KB_ECORRUPT || result == -KB_ETOOBIG) {
         note(a, NODE_REPAIR_INCOMPATIBLE);
         a->outcome.intact_copy |= a->source_intact;
-        request_from(a, a->range.to);
+        request_from(a, a->part.to);
     } else {
         finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NOT_WRITTEN});
     }
@@ -154,7 +154,7 @@ static void on_cleaner_lowered(void *arg, int result)
     drop_batches(a);
     block->budget = &p->node->data_budget;
     kb_budget_charge(block->budget, block->capacity);
-    log_range_install(p->log, a->range.from, a->next, block, 0, block->size, on_installed, a);
+    log_range_install(p->log, a->part.from, a->next, block, 0, block->size, on_installed, a);
     (void)kb_block_unref(block);
 }
 
@@ -163,16 +163,16 @@ static void on_cleaner_lowered(void *arg, int result)
 static void install(struct node_repair_attempt *a)
 {
     struct node_partition *p = a->partition;
-    KB_ASSERT(a->range.from < a->next);
-    KB_ASSERT(a->next <= a->range.to);
+    KB_ASSERT(a->part.from < a->next);
+    KB_ASSERT(a->next <= a->part.to);
     a->phase = PHASE_AWAITING_COMPACTION;
     if (node_retention_is_compacting(p))
         return;
     a->phase = PHASE_LOWERING_CLEANER;
     /* An equal offset may have been lowered in memory only. */
-    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= a->range.from &&
+    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= a->part.from &&
         !KB_MUTANT("repair-keeps-cleaner-offset")) {
-        log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_CLEANER, a->range.from);
+        log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_CLEANER, a->part.from);
         log_dir_mark_flush(p->dir->store, LOG_DIR_CLEANER, on_cleaner_lowered, p);
     } else {
         on_cleaner_lowered(p, 0);
@@ -187,7 +187,7 @@ static bool purge_forbids(const struct node_repair_attempt *a, const Kvorum__Rea
 {
     if (a->sources[a->source] == a->forced_source || KB_MUTANT("repair-ignores-purge"))
         return false;
-    return rs->purged_below > a->range.from || rep_purged_below(a->partition->rep) > a->range.from;
+    return rs->purged_below > a->part.from || rep_purged_below(a->partition->rep) > a->part.from;
 }
 
 /* Whether the response continues the batches collected so far. */
@@ -198,7 +198,7 @@ static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse 
         return false;
     /* Logs that have the same epoch at an offset are the same up to there (1.1). The epochs of the
      * batches would not show this for a gap. */
-    bool diverges = rs->to_offset > a->range.to ||
+    bool diverges = rs->to_offset > a->part.to ||
                     rs->last_epoch != log_epoch_at(p->log, rs->to_offset - 1);
     bool in_sync = source_is_in_sync(a);
     a->source_intact = in_sync && rs->intact;
@@ -236,15 +236,15 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
         kb_buf_append(&a->batches, payload.data, payload.size);
         kb_budget_charge(&a->partition->node->data_budget, payload.size);
         a->next = rs->to_offset;
-        if (a->next < a->range.to && has_room(a) && try_request(a))
+        if (a->next < a->part.to && has_room(a) && try_request(a))
             return;
     }
     if (KB_MUTANT("repair-takes-missing-for-gap") && valid && rs->to_offset == rs->from_offset)
-        a->next = a->range.to;
-    if (a->next > a->range.from)
+        a->next = a->part.to;
+    if (a->next > a->part.from)
         install(a);
-    else if (valid)
-        request_from(a, a->range.to);
+    else if (valid) /* the source may have later offsets of the range */
+        request_from(a, rs->resume_offset > a->next ? rs->resume_offset : a->part.to);
     else
         skip_source(a);
 }
@@ -265,7 +265,7 @@ static bool try_request(struct node_repair_attempt *a)
     rq.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id.bytes), p->topic_id.bytes};
     rq.partition = p->index;
     rq.from_offset = a->next;
-    rq.to_offset = a->range.to;
+    rq.to_offset = a->part.to;
     rq.scrub = a->scrub && source_is_in_sync(a);
     a->phase = PHASE_REQUESTING;
     if (l == NULL || node_link_call(l, &m, NULL, on_response, a) < 0)
@@ -275,8 +275,8 @@ static bool try_request(struct node_repair_attempt *a)
     return true;
 }
 
-/* Ask the current source for the first range that ends above offset, or else the next source for
- * the first range of all. */
+/* Ask the current source for the corrupt offsets from this one on, or else the next source for all
+ * of them. */
 static void request_from(struct node_repair_attempt *a, int64_t offset)
 {
     struct log_range range;
@@ -284,8 +284,8 @@ static void request_from(struct node_repair_attempt *a, int64_t offset)
     for (; a->source < a->sources_count; a->source++, offset = 0) {
         if (!log_range_next(a->partition->log, offset, &range))
             continue;
-        a->range = (struct node_offset_span){range.from, range.to};
-        a->next = range.from;
+        a->next = offset > range.from ? offset : range.from;
+        a->part = (struct node_offset_span){a->next, range.to};
         if (try_request(a))
             return;
         note(a, NODE_REPAIR_UNREACHABLE);

@@ -26,6 +26,7 @@ struct node_repair {
     uint64_t attempt_ms;      /* when the next attempt is due */
     uint64_t recheck_ms;      /* when the ranges are read again, since a read error may pass */
     enum node_repair_obstacle obstacle;
+    bool outdated;         /* the running attempt began before the last change */
     int32_t forced_source; /* -1: none */
     TAILQ_ENTRY(node_repair) entries;
 };
@@ -68,6 +69,11 @@ void node_repair_attempt_tick(struct node_repair_attempt *a, uint64_t now_ms);
 struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a);
 /* Only when its log and its checkpoints call back no more. */
 void node_repair_attempt_free(struct node_repair_attempt *a);
+
+/* A command waits for the other replicas' confirmation of a loss, or is writing it. */
+bool node_repair_is_accepting_loss(const struct node_partition *p);
+/* Continue or fail the commands that wait. */
+void node_repair_commands_tick(struct node *n);
 
 /* Stop reading this replica's log for other brokers. */
 void node_repair_cancel_reads(struct node_partition *p);

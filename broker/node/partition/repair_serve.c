@@ -57,6 +57,15 @@ static int64_t take_batches(const struct node_range_read *q, struct kb_chain *pa
     return next;
 }
 
+/* Where to ask next for a log that lacks this offset; 0: it has nothing above. */
+static int64_t resume_offset(const struct log *log, int64_t offset)
+{
+    struct log_range range;
+    if (offset < log_start_offset(log))
+        return log_start_offset(log);
+    return log_range_at(log, offset, &range) ? range.to : 0;
+}
+
 static void send_batches(const struct node_range_read *q)
 {
     struct node_partition *p = q->partition;
@@ -71,6 +80,9 @@ static void send_batches(const struct node_range_read *q)
         /* After the read: compaction may have swapped the segment just before it. */
         body.purged_below = rep_purged_below(p->rep);
         body.intact = q->scrub && node_repair_scrub(p);
+    } else {
+        body.has_resume_offset = 1;
+        body.resume_offset = resume_offset(p->log, body.from_offset);
     }
     respond(p->node, &q->reply, &body, &payload);
 }
@@ -83,14 +95,25 @@ static void read_free(struct node_range_read *q)
     (void)kb_free(q);
 }
 
+/* Offsets that are deleted or corrupt here are not a gap: the response then covers nothing. That
+ * permits an accepted loss, so it waits until the end of new corruption is found, and while this
+ * replica is accepting a loss itself (2.16). */
+static bool can_respond(const struct node_range_read *q, int result)
+{
+    const struct node_partition *p = q->partition;
+    if (result != -KB_ECORRUPT)
+        return result == LOG_READ_OK || result == LOG_READ_OUT_OF_RANGE;
+    if (node_repair_is_accepting_loss(p))
+        return false;
+    return log_range_at(p->log, q->read.offset, NULL) || rep_log_state(p->rep) == REP_LOG_DAMAGED;
+}
+
 static void on_read(struct log_read *r, int result)
 {
     struct node_range_read *q = r->user;
     struct node_partition *p = q->partition;
-    /* Offsets that are deleted or corrupt here are not a gap: the response then covers nothing. */
-    bool known = result == LOG_READ_OK || result == LOG_READ_OUT_OF_RANGE || result == -KB_ECORRUPT;
     bool same_log = node_repair_is_stable(p) && log_generation(p->log) == q->generation;
-    if (known && same_log)
+    if (same_log && can_respond(q, result))
         send_batches(q);
     else
         refuse(p->node, &q->reply, KW_KAFKA_STORAGE_ERROR);

@@ -1,6 +1,7 @@
 #include "replication/log/format/index.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/err.h"
 
@@ -63,6 +64,23 @@ void log_index_add(struct log_index *ix, uint32_t relative_last, uint32_t positi
         ix->since_bytes = 0;
     }
     ix->since_bytes += size;
+}
+
+void log_index_insert(struct log_index *ix, const struct log_index_entry *entries, size_t count)
+{
+    size_t at = 0;
+    while (ix->offset_count > 0 && ix->offset_count + count > LOG_INDEX_ENTRIES_MAX)
+        index_thin_offsets(ix);
+    for (size_t i = 0; i < count && ix->offset_count < LOG_INDEX_ENTRIES_MAX; i++) {
+        while (at < ix->offset_count && ix->offsets[at].position < entries[i].position)
+            at++;
+        if (at < ix->offset_count && ix->offsets[at].position == entries[i].position)
+            continue;
+        kb_array_reserve(ix->offsets, ix->offset_count, ix->offset_capacity);
+        memmove(ix->offsets + at + 1, ix->offsets + at, (ix->offset_count - at) * sizeof(*entries));
+        ix->offsets[at] = entries[i];
+        ix->offset_count++;
+    }
 }
 
 bool log_index_is_full(const struct log_index *ix, uint32_t size_bytes)

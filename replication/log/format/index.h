@@ -38,6 +38,8 @@ void log_index_release(struct log_index *ix);
 /* A batch was appended at position; offsets are relative to the segment's base. */
 void log_index_add(struct log_index *ix, uint32_t relative_last, uint32_t position, uint32_t size,
                    int64_t max_timestamp);
+/* Add these ascending entries of batches that were appended; others make room for them. */
+void log_index_insert(struct log_index *ix, const struct log_index_entry *entries, size_t count);
 /* Could another entry make either file larger than size_bytes? An empty index is never full. */
 bool log_index_is_full(const struct log_index *ix, uint32_t size_bytes);
 /* Where to start looking for the batch that holds the offset: a batch's position, at or before. */

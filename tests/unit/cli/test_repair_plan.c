@@ -51,6 +51,8 @@ START_TEST(plan__only_what_all_replicas_lack_is_lost)
     ck_assert(!cli_repair_is_settled(&f.repair));
     start(&f, (struct cli_span[]){{20, 40}, {20, 30}, {20, 35}});
     ck_assert_int_eq(expect_lost(&f, 20, 30), 2);
+    ck_assert(!cli_repair_is_settled(&f.repair));
+    start(&f, (struct cli_span[]){{20, 30}, {20, 30}, {20, 30}});
     ck_assert(cli_repair_is_settled(&f.repair));
     start(&f, (struct cli_span[]){{20, 30}, {20, 30}, {0, 0}});
     ck_assert_int_eq(expect_lost(&f, 0, 0), 0);

@@ -119,5 +119,30 @@ START_TEST(add__without_timestamps_leaves_the_time_index_empty)
 }
 END_TEST
 
-UNIT_MAIN("log_index", lookup__agrees_with_a_plain_list,
-          add__without_timestamps_leaves_the_time_index_empty)
+START_TEST(insert__keeps_the_new_entries_in_a_full_index)
+{
+    static const struct log_index_entry entries[] = {{2, 200}, {3, 300}, {16386, 1638600}};
+    struct log_index ix;
+    struct log_index loaded;
+    struct kb_buf o = {0};
+    struct kb_buf t = {0};
+    log_index_init(&ix, 150);
+    log_index_init(&loaded, 0);
+    for (uint32_t i = 0; i < 16386; i++)
+        log_index_add(&ix, i, i * 100, 100, 1000);
+    ck_assert_uint_eq(ix.offset_count, LOG_INDEX_ENTRIES_MAX);
+    log_index_insert(&ix, entries, 3);
+    log_index_format(&ix, &o, &t);
+    ck_assert_int_eq(log_index_parse(&loaded, &o, &t, 1638700), 0);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_uint_eq(log_index_lookup(&loaded, entries[i].relative_offset),
+                          entries[i].position);
+    kb_buf_release(&o);
+    kb_buf_release(&t);
+    log_index_release(&ix);
+    log_index_release(&loaded);
+}
+END_TEST
+
+UNIT_MAIN("log_index", insert__keeps_the_new_entries_in_a_full_index,
+          lookup__agrees_with_a_plain_list, add__without_timestamps_leaves_the_time_index_empty)

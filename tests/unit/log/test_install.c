@@ -1,5 +1,6 @@
 /* Another replica's batches replace a corrupt range. A crash leaves the old or the new segment. */
 #include "proto/base/err.h"
+#include "proto/base/prng.h"
 #include "replication/log/format/producers.h"
 #include "tests/unit/log/range_kit.h"
 #include "tests/unit/unit.h"
@@ -105,7 +106,9 @@ START_TEST(install__refuses_batches_of_another_history)
     }
     ck_assert_int_eq(install_bytes(&l, from, to, copy_of(&l, 21)), -KB_ECORRUPT);
     ck_assert_int_eq(install_bytes(&l, from, to, copy_of(&l, 23)), -KB_ECORRUPT);
-    ck_assert_int_eq(rk_install(&l, 23, 24), -KB_EAGAIN);
+    ck_assert_int_eq(install_bytes(&l, to, l.batches[24].base_offset, copy_of(&l, 22)),
+                     -KB_ECORRUPT);
+    ck_assert_int_eq(rk_install(&l, 21, 24), -KB_EAGAIN);
     ck_assert_int_eq(rk_install(&l, 22, 26), -KB_EAGAIN);
     rk_expect_range(&l, 22, 25);
     repair_rest(&l);
@@ -206,6 +209,182 @@ START_TEST(install__a_replaced_batch_cannot_stand_in_for_the_rest_of_the_range)
 }
 END_TEST
 
+/* ---- later parts of a range ---- */
+
+enum { ROW = 12 };
+
+/* One segment of equal batches with almost no index entries. */
+static void start_row(struct lw *l, uint64_t seed, int records)
+{
+    lw_init(l, seed);
+    l->options.keep_ranges = true;
+    lw_create(l, 0);
+    for (int i = 0; i < ROW; i++)
+        ck_assert_int_eq(lw_append(l, 1, records, 10, 1000 + i), 0);
+    lw_settle(l);
+    lw_run(l, 2000);
+}
+
+static void zero_header(struct lw *l, size_t batch)
+{
+    struct rk_place place = rk_place(l, batch);
+    rk_zero(l, &place, 61);
+}
+
+/* One bit for each batch that is in a range. */
+static unsigned corrupt_batches(const struct lw *l)
+{
+    unsigned bits = 0;
+    for (size_t i = 0; i < ROW; i++)
+        bits |= (unsigned)log_range_at(l->log, l->batches[i].base_offset, NULL) << i;
+    return bits;
+}
+
+/* Batches 2 to 8 are corrupt in random ways, and are installed in random order. */
+START_TEST(install__any_part_of_a_range_stays_repaired)
+{
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        struct lw l;
+        struct kb_prng prng;
+        kb_prng_init(&prng, seed);
+        start_row(&l, seed, 2);
+        for (size_t batch = 2; batch < 9; batch++) {
+            struct rk_place place = rk_place(&l, batch);
+            uint64_t how = kb_prng_below(&prng, 3);
+            if (how == 0)
+                rk_zero(&l, &place, l.batches[batch].size);
+            else
+                rk_flip(&l, &place, how == 1 ? 63 : 8 + kb_prng_below(&prng, 53));
+        }
+        ck_assert_int_eq(rk_find(&l, 0), 0);
+        for (unsigned corrupt = 0x1fc; corrupt != 0;) {
+            size_t first = 2 + kb_prng_below(&prng, 7);
+            size_t count = corrupt >> (first + 1) & kb_prng_below(&prng, 2) ? 2 : 1;
+            if ((corrupt >> first & 1) == 0)
+                continue;
+            ck_assert_int_eq(rk_install(&l, first, first + count), 0);
+            corrupt &= ~(((1U << count) - 1) << first);
+            ck_assert_uint_eq(corrupt_batches(&l), corrupt);
+            rk_check_reads(&l);
+            if (seed % 2 == 0)
+                rk_reopen(&l, LOG_WHOLE);
+            else
+                ck_assert_int_eq(rk_find(&l, seed % 4 == 1 ? LOG_FIND_SALVAGE : 0), 0);
+            ck_assert_uint_eq(corrupt_batches(&l), corrupt);
+            rk_check_reads(&l);
+        }
+        repair_rest(&l);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+/* Without its index, the new segment may hide the batch. It is then installed again. */
+START_TEST(install__a_crash_in_the_middle_of_a_range_loses_nothing)
+{
+    bool crashed = true;
+    for (uint64_t n = 1; crashed; n++) {
+        struct lw l;
+        start(&l, n);
+        sim_env_crash_after(l.env, n, n % 3 != 0);
+        (void)rk_install(&l, 23, 24);
+        crashed = sim_env_is_down(l.env);
+        rk_reopen(&l, LOG_WHOLE);
+        rk_check_reads(&l);
+        if (crashed && log_range_at(l.log, l.batches[23].base_offset, NULL)) {
+            rk_expect_range(&l, 22, 25);
+            ck_assert_int_eq(rk_install(&l, 23, 24), 0);
+        }
+        rk_expect_range(&l, 22, 23);
+        rk_expect_range(&l, 24, 25);
+        repair_rest(&l);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+/* The gaps of the source let a scan accept any gap, but the offsets beside them are still missing.
+ */
+START_TEST(install__the_rest_of_a_range_does_not_become_a_gap)
+{
+    for (int with_batch = 0; with_batch < 2; with_batch++) {
+        struct lw l;
+        start_row(&l, 1, 2);
+        for (size_t batch = 2; batch < 11; batch++)
+            if (batch != 9)
+                zero_header(&l, batch);
+        ck_assert_int_eq(rk_find(&l, 0), 0);
+        int64_t from = l.batches[4].base_offset;
+        ck_assert_int_eq(
+            install_bytes(&l, l.batches[10].base_offset, l.batches[11].base_offset, NULL), 0);
+        ck_assert_int_eq(
+            install_bytes(&l, from, l.batches[7].base_offset, with_batch ? copy_of(&l, 5) : NULL),
+            0);
+        rk_reopen(&l, LOG_WHOLE);
+        rk_expect_range(&l, 2, 4);
+        ck_assert_uint_eq(corrupt_batches(&l) & 0x1ff, 0x18c);
+        ck_assert_int_eq(first_offset_from(&l, from), from); /* an empty batch */
+        ck_assert_int_eq(first_offset_from(&l, from + 1),
+                         with_batch ? l.batches[5].base_offset : l.batches[7].base_offset - 1);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+START_TEST(install__keeps_hidden_batches_on_both_sides)
+{
+    struct lw l;
+    start_row(&l, 1, 2);
+    static const size_t zeroed[] = {2, 4, 5, 6, 8};
+    for (size_t i = 0; i < 5; i++)
+        zero_header(&l, zeroed[i]);
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    rk_expect_range(&l, 2, 9);
+    ck_assert_int_eq(rk_install(&l, 5, 7), 0);
+    ck_assert_int_eq(rk_find(&l, LOG_FIND_SALVAGE), 0);
+    ck_assert_uint_eq(corrupt_batches(&l), 1 << 2 | 1 << 4 | 1 << 8);
+    repair_rest(&l);
+    lw_release(&l);
+}
+END_TEST
+
+/* Batch 2 claims the offset of batch 3. Its bytes must stay whole, or it cannot be restored. */
+START_TEST(install__leaves_a_restorable_batch_before_it)
+{
+    static struct log_loss loss = {.from = 2, .to = 3, .stray_dir = "/data/stray"};
+    struct lw l;
+    start_row(&l, 1, 1);
+    struct rk_place first = rk_place(&l, 2);
+    struct rk_place second = rk_place(&l, 3);
+    ck_assert_int_eq(sim_disk_flip_bit(sim_host_disk(l.host), first.path, first.position + 7, 0),
+                     0);
+    rk_flip(&l, &second, 63);
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    ck_assert_int_eq(rk_install(&l, 3, 4), 0);
+    rk_reopen(&l, LOG_WHOLE);
+    log_range_accept_loss(l.log, &loss, lw_on_done, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    ck_assert(loss.restored);
+    repair_rest(&l);
+    lw_release(&l);
+}
+END_TEST
+
+START_TEST(install__the_log_of_the_source_may_start_inside_a_batch)
+{
+    struct lw l;
+    start(&l, 1);
+    ck_assert_int_eq(
+        install_bytes(&l, l.batches[23].last_offset, l.batches[24].base_offset, copy_of(&l, 23)),
+        0);
+    rk_expect_range(&l, 22, 23);
+    repair_rest(&l);
+    lw_release(&l);
+}
+END_TEST
+
+/* ---- truncation and producer state ---- */
+
 static void on_other(struct log *log, void *user, int result)
 {
     ck_assert_int_eq(result, 0);
@@ -285,7 +464,12 @@ START_TEST(install__saves_the_snapshot_that_a_roll_skipped)
 }
 END_TEST
 
-UNIT_MAIN("log_install", install__saves_the_snapshot_that_a_roll_skipped,
+UNIT_MAIN("log_install", install__any_part_of_a_range_stays_repaired,
+          install__a_crash_in_the_middle_of_a_range_loses_nothing,
+          install__the_rest_of_a_range_does_not_become_a_gap,
+          install__keeps_hidden_batches_on_both_sides, install__leaves_a_restorable_batch_before_it,
+          install__the_log_of_the_source_may_start_inside_a_batch,
+          install__saves_the_snapshot_that_a_roll_skipped,
           install__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
           install__a_full_disk_changes_nothing, install__refuses_batches_of_another_history,
           install__takes_the_gaps_of_a_compacted_source,

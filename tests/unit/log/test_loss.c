@@ -23,6 +23,7 @@ struct model {
         uint64_t position;
     } at[OFFSETS + 1];
     struct log_loss loss;
+    bool lost[OFFSETS];
 };
 
 static void append(struct model *m, int64_t offset, int producer, enum kind kind)
@@ -51,6 +52,12 @@ static void append(struct model *m, int64_t offset, int producer, enum kind kind
     (void)kb_block_unref(block);
 }
 
+static void flip(struct model *m, int64_t offset)
+{
+    rk_flip(&m->l, &(struct rk_place){.path = SEGMENT, .position = m->at[offset].position}, 65);
+    m->lost[offset] = !m->lost[offset];
+}
+
 /* Random transactions that all end, and a range of one to six batches. */
 static void start(struct model *m, uint64_t seed)
 {
@@ -71,7 +78,7 @@ static void start(struct model *m, uint64_t seed)
     m->loss.from = (int64_t)kb_prng_below(&prng, OFFSETS - 7);
     m->loss.to = m->loss.from + 1 + (int64_t)kb_prng_below(&prng, 6);
     for (int64_t o = m->loss.from; o < m->loss.to; o++)
-        rk_flip(&m->l, &(struct rk_place){.path = SEGMENT, .position = m->at[o].position}, 65);
+        flip(m, o);
     sim_disk_set_crash_mode(sim_host_disk(m->l.host), SIM_CRASH_SEEDED);
 }
 
@@ -128,9 +135,8 @@ static void check(struct model *m)
     for (int64_t o = 0; o < stable;)
         o = log_range_at(m->l.log, o, &range) ? range.to : fetch(m, o, delivered);
     for (int64_t o = 0; o < stable; o++) {
-        bool lost = o >= m->loss.from && o < m->loss.to;
         bool committed = m->at[o].kind == DATA && m->at[marker_of(m, o)].kind == COMMIT;
-        ck_assert_msg(delivered[o] == (committed && !lost), "offset %lld", (long long)o);
+        ck_assert_msg(delivered[o] == (committed && !m->lost[o]), "offset %lld", (long long)o);
     }
 }
 
@@ -200,6 +206,87 @@ START_TEST(loss__the_operator_decides_what_the_log_cannot_know)
         check_after_restarts(&m);
     }
     ck_assert_int_gt(asked, 100);
+}
+END_TEST
+
+/* Another replica has this batch of the range. */
+static void install(struct model *m, int64_t offset)
+{
+    struct kb_view file;
+    ck_assert_int_eq(sim_disk_view(sim_host_disk(m->l.host), SEGMENT, false, &file), 0);
+    struct kb_block *block = kb_block_copy(file.data + m->at[offset].position,
+                                           m->at[offset + 1].position - m->at[offset].position);
+    block->data[65] ^= 1 << 65 % 8;
+    m->lost[offset] = m->l.done = false;
+    log_range_install(m->l.log, offset, offset + 1, block, 0, block->size, lw_on_done, &m->l);
+    (void)kb_block_unref(block);
+    ck_assert_int_eq(lw_wait_done(&m->l), 0);
+    lw_run(&m->l, 100);
+}
+
+/* Gives up [from, to), with the true outcomes as decisions. */
+static void decide_and_accept(struct model *m, int64_t from, int64_t to, const char *stray_dir)
+{
+    m->loss = (struct log_loss){.from = from, .to = to};
+    (void)accept_loss(m, NULL);
+    for (size_t i = 0; i < m->loss.txn_count; i++) {
+        int64_t marker = marker_of(m, m->loss.txns[i].first_offset);
+        m->loss.txns[i].outcome = marker >= to                   ? LOG_TXN_OPEN
+                                  : m->at[marker].kind == COMMIT ? LOG_TXN_COMMIT
+                                                                 : LOG_TXN_ABORT;
+    }
+    ck_assert_int_eq(accept_loss(m, stray_dir), 0);
+}
+
+START_TEST(loss__on_both_sides_of_a_repaired_batch_keeps_the_outcomes)
+{
+    static struct model m;
+    for (uint64_t seed = 0; seed < 1500; seed++) {
+        start(&m, seed);
+        int64_t from = m.loss.from;
+        int64_t to = m.loss.to;
+        int64_t middle = (from + to) / 2;
+        if (to - from < 3) {
+            lw_release(&m.l);
+            continue;
+        }
+        if (seed % 3 == 0)
+            reopen(&m);
+        ck_assert_int_eq(rk_find(&m.l, 0), 0);
+        install(&m, middle);
+        check(&m);
+        m.loss = (struct log_loss){.from = middle + 1, .to = to};
+        if (seed % 3 != 0) /* the plan shows all ranges before the first is given up */
+            ck_assert_int_eq(accept_loss(&m, NULL), 0);
+        decide_and_accept(&m, from, middle, STRAY);
+        check(&m);
+        decide_and_accept(&m, middle + 1, to, "/data/second-stray");
+        check_after_restarts(&m);
+    }
+}
+END_TEST
+
+/* Its first batch is lost, so a replay finds another first offset than the producer state has. */
+START_TEST(loss__a_second_range_does_not_end_an_open_transaction)
+{
+    static struct model m;
+    lw_init(&m.l, 1);
+    m.l.options.keep_ranges = true;
+    lw_create(&m.l, 0);
+    for (int i = 0; i < 5; i++)
+        append(&m, i, i == 1 || i == 2 ? 1 : 0, DATA);
+    lw_settle(&m.l);
+    flip(&m, 1);
+    flip(&m, 3);
+    ck_assert_int_eq(rk_find(&m.l, 0), 0);
+    for (int64_t offset = 1; offset < 4; offset += 2) {
+        m.loss = (struct log_loss){.from = offset, .to = offset + 1};
+        ck_assert_int_eq(accept_loss(&m, offset == 1 ? STRAY : "/data/second-stray"), 0);
+        ck_assert_uint_eq(m.loss.txn_count, offset == 1 ? 1 : 2);
+        for (size_t i = 0; i < m.loss.txn_count; i++)
+            ck_assert_int_eq(m.loss.txns[i].outcome, LOG_TXN_OPEN);
+    }
+    lw_release(&m.l);
 }
 END_TEST
 
@@ -280,5 +367,7 @@ END_TEST
 UNIT_MAIN("log_loss", loss__incomplete_state_does_not_overwrite_the_aborted_index,
           loss__markers_are_rebuilt_from_producer_state,
           loss__the_operator_decides_what_the_log_cannot_know,
+          loss__on_both_sides_of_a_repaired_batch_keeps_the_outcomes,
+          loss__a_second_range_does_not_end_an_open_transaction,
           loss__the_old_segment_survives_a_crash_at_any_call,
           loss__a_batch_with_only_a_corrupt_header_is_restored)

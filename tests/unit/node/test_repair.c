@@ -5,6 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/repair.h"
+#include "broker/node/partition/repair_command.h"
 #include "replication/log/ranges.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/unit/node/scenario.h"
@@ -106,7 +107,9 @@ static bool reads_all(struct scenario *s)
 
 /* ---- disks ---- */
 
-static void flip(struct scenario *s, uint32_t node, int64_t offset)
+enum { LAST_BYTE = -1, MAGIC_BYTE = 16 };
+
+static void flip_at(struct scenario *s, uint32_t node, int64_t offset, int byte)
 {
     struct sim_log log = {0};
     char path[128];
@@ -114,8 +117,14 @@ static void flip(struct scenario *s, uint32_t node, int64_t offset)
     const struct sim_log_batch *b = sim_log_find(&log, offset);
     ck_assert_ptr_nonnull(b);
     (void)snprintf(path, sizeof(path), DIRECTORY "/%s", b->segment);
-    ck_assert_int_eq(sim_disk_rot_bit(disk_of(s, node), path, b->position + b->size - 1, 3), 0);
+    uint64_t position = b->position + (byte == LAST_BYTE ? b->size - 1 : (uint64_t)byte);
+    ck_assert_int_eq(sim_disk_rot_bit(disk_of(s, node), path, position, 3), 0);
     sim_log_release(&log);
+}
+
+static void flip(struct scenario *s, uint32_t node, int64_t offset)
+{
+    flip_at(s, node, offset, LAST_BYTE);
 }
 
 static bool holds(struct scenario *s, uint32_t node, const char *text)
@@ -265,6 +274,157 @@ START_TEST(range__without_a_copy_stops_only_its_readers)
     scenario_end(&s);
 }
 END_TEST
+
+static bool none_finds_a_copy(struct scenario *s)
+{
+    for (uint32_t i = 0; i < s->nodes; i++) {
+        if (node_repair_obstacle(partition_of(s, i)) != NODE_REPAIR_NO_COPY)
+            return false;
+    }
+    return true;
+}
+
+/* A map has an x for each corrupt offset. */
+static void flip_map(struct scenario *s, uint32_t node, const char *map)
+{
+    for (int64_t offset = RECORDS - 1; offset >= 0; offset--) {
+        if (map[offset] == 'x')
+            flip(s, node, offset);
+    }
+}
+
+static void check_map(struct scenario *s, uint32_t node, const char *expected)
+{
+    char map[RECORDS + 1] = "";
+    for (int64_t offset = 0; offset < RECORDS; offset++)
+        map[offset] = log_range_at(partition_of(s, node)->log, offset, NULL) ? 'x' : '.';
+    ck_assert_str_eq(map, expected);
+}
+
+START_TEST(range__shrinks_to_the_offsets_that_no_replica_has)
+{
+    static const struct {
+        const char *corrupt[NODES], *lost;
+        bool salvage; /* a batch before two corrupt ones is hidden until `log repair` searches */
+    } cases[] = {
+        {{".xxx....", ".x......", ".xxx...."}, ".x......", false}, /* the end */
+        {{".xxx....", ".x.x....", ".xxx...."}, ".x.x....", false}, /* the middle */
+        {{"xxxxxxx.", "xx.xxx..", ".xxx.xx."}, ".x.x.x..", true},  /* all parts, from two sources */
+    };
+    for (size_t c = 0; c < sizeof(cases) / sizeof(cases[0]); c++) {
+        struct scenario s;
+        scenario_start(&s, 12 + c);
+        fill_and_kill(&s);
+        for (uint32_t i = 0; i < NODES; i++)
+            flip_map(&s, i, cases[c].corrupt[i]);
+        start_all(&s);
+        for (uint32_t i = 0; i < NODES && cases[c].salvage; i++)
+            ck_assert_ptr_nonnull(node_repair_search(partition_of(&s, i), true, NULL, NULL));
+        scenario_run_for(&s, 2000);
+        scenario_until(&s, none_finds_a_copy, LIMIT_MS, "the repairs end");
+        for (uint32_t i = 0; i < NODES; i++)
+            check_map(&s, i, cases[c].lost);
+        kill_all(&s);
+        sim_cluster_start(s.cluster, 0);
+        sim_cluster_start(s.cluster, 2);
+        scenario_run_for(&s, 15000);
+        check_map(&s, 0, cases[c].lost);
+        ck_assert_uint_eq(node_repair_stats(node_of(&s, 0)).repairs, 0);
+        start_all(&s);
+        scenario_run_for(&s, 5000); /* the preferred replica leads again */
+        for (int64_t offset = 0; offset < RECORDS; offset++) {
+            struct fetched f = read_from(&s, offset);
+            ck_assert_msg((f.next > offset) == (cases[c].lost[offset] == '.'),
+                          "case %zu, offset %lld: error %d", c, (long long)offset, f.error);
+        }
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+/* ---- accepting a loss ---- */
+
+enum { RUNNING = 1 };
+
+static void on_accepted(void *arg, int result, const struct log_loss *loss)
+{
+    *(int *)arg = result;
+}
+
+static void start_accepting(struct scenario *s, uint32_t node, int64_t offset, int *ret_result)
+{
+    static struct log_loss loss;
+    loss = (struct log_loss){.from = offset, .to = offset + 1};
+    *ret_result = RUNNING;
+    ck_assert_ptr_nonnull(
+        node_repair_accept_loss(partition_of(s, node), &loss, false, on_accepted, ret_result));
+}
+
+/* Node 1 would restore the batch, and node 2 would put an empty one in its place. */
+static void lose_offset_3(struct scenario *s, uint64_t seed)
+{
+    scenario_start(s, seed);
+    fill_and_kill(s);
+    for (uint32_t i = 0; i < NODES; i++)
+        flip_at(s, i, 3, i == 0 ? MAGIC_BYTE : LAST_BYTE);
+    start_all(s);
+    scenario_until(s, none_finds_a_copy, LIMIT_MS, "no replica finds a copy");
+}
+
+static void check_replicas_are_equal(struct scenario *s)
+{
+    struct kb_view files[NODES];
+    scenario_until(s, none_is_corrupt, LIMIT_MS, "all ranges are gone");
+    for (uint32_t i = 0; i < NODES; i++) {
+        ck_assert_int_eq(sim_disk_view(disk_of(s, i), SCENARIO_LOG, false, &files[i]), 0);
+        ck_assert_msg(kb_view_equal(files[i], files[0]), "nodes 1 and %u differ", i + 1);
+    }
+}
+
+START_TEST(loss__is_accepted_on_one_replica_only)
+{
+    for (uint64_t delay_ms = 0; delay_ms < 1000; delay_ms = delay_ms * 2 + 1) {
+        struct scenario s;
+        int results[2];
+        lose_offset_3(&s, 20 + delay_ms);
+        start_accepting(&s, 0, 3, &results[0]);
+        scenario_run_for(&s, delay_ms);
+        start_accepting(&s, 1, 3, &results[1]);
+        scenario_run_for(&s, 2000);
+        ck_assert_int_le(results[0], 0);
+        ck_assert_int_le(results[1], 0);
+        if (results[0] < 0 && results[1] < 0)
+            start_accepting(&s, 0, 3, &results[0]);
+        check_replicas_are_equal(&s);
+        scenario_run_for(&s, 1000);
+        ck_assert((results[0] == 0) != (results[1] == 0));
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+/* What that replica said earlier does not count: it may have accepted the loss since. */
+START_TEST(loss__is_refused_while_a_replica_is_down)
+{
+    struct scenario s;
+    int result = 0;
+    lose_offset_3(&s, 15);
+    sim_cluster_kill(s.cluster, 0, false);
+    start_accepting(&s, 1, 3, &result);
+    scenario_run_for(&s, 8000);
+    ck_assert_int_eq(result, -KB_EUNREACHABLE);
+    check_map(&s, 1, "...x....");
+    ck_assert(!has_stray_log(&s, 1));
+    start_all(&s);
+    scenario_until(&s, none_finds_a_copy, LIMIT_MS, "no replica finds a copy");
+    start_accepting(&s, 1, 3, &result);
+    check_replicas_are_equal(&s);
+    ck_assert_int_eq(result, 0);
+    scenario_end(&s);
+}
+END_TEST
+
+/* ---- feature levels, eligibility and producers ---- */
 
 static void at_level_5(uint32_t node, struct node_config *config)
 {
@@ -526,7 +686,48 @@ START_TEST(batches__of_a_source_that_compacted_less_are_compacted_again)
 }
 END_TEST
 
-UNIT_MAIN("node_repair", ranges__of_all_replicas_are_fetched_from_each_other,
+static bool victim_lacks_only_offset_0(struct scenario *s)
+{
+    const struct node_partition *p = partition_of(s, victim);
+    return node_repair_obstacle(p) == NODE_REPAIR_NO_COPY && log_range_at(p->log, 0, NULL) &&
+           node_repair_stats(node_of(s, victim)).corrupt_offsets == 1;
+}
+
+/* The victim has not compacted. The others lack offset 0, and have a gap at offset 2. */
+START_TEST(compacted_source__fills_the_end_of_a_range)
+{
+    struct scenario s;
+    start_compacted(&s, 16);
+    scenario_set_config(&s, "orders", "segment.ms", "3000");
+    set_housekeeping(&s, victim, false);
+    put(&s, "first", "lost value");
+    put(&s, "second", "second value");
+    put(&s, "key", "old value");
+    put(&s, "key", "new value");
+    for (int i = 0; i < 2 * RECORDS; i++)
+        put(&s, "filler", "value");
+    ck_assert(!holds(&s, leader_of(&s), "old value"));
+    kill_all(&s);
+    for (uint32_t i = 0; i < NODES; i++)
+        flip_map(&s, i, i == victim ? "xxxx...." : "x.......");
+    start_all(&s);
+    node_repair_suspect(partition_of(&s, victim), 0);
+    scenario_until(&s, victim_lacks_only_offset_0, LIMIT_MS, "the end of the range is repaired");
+    int result = 0;
+    start_accepting(&s, victim, 0, &result);
+    scenario_until(&s, none_is_corrupt, LIMIT_MS, "all ranges are gone");
+    ck_assert_int_eq(result, 0);
+    ck_assert(holds(&s, victim, "second value"));
+    ck_assert(holds(&s, victim, "new value"));
+    ck_assert(!holds(&s, victim, "old value"));
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_repair", range__shrinks_to_the_offsets_that_no_replica_has,
+          loss__is_accepted_on_one_replica_only, loss__is_refused_while_a_replica_is_down,
+          compacted_source__fills_the_end_of_a_range,
+          ranges__of_all_replicas_are_fetched_from_each_other,
           bad_sector__is_fetched_once_its_errors_last, range__without_a_copy_stops_only_its_readers,
           below_level_6__the_only_copy_stays_online, below_level_6__a_replica_copies_its_whole_log,
           source__that_is_down_is_waited_for, hidden_end__costs_the_eligibility_but_not_the_log,
