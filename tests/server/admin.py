@@ -1,5 +1,8 @@
 """Admin calls under load: topics made, changed and removed over the wire, and the admin command of the same build."""
 import asyncio
+import contextlib
+import http.client
+import json
 import os
 import random
 
@@ -11,6 +14,14 @@ from schema_codec import Request
 PAUSE_S = 0.2
 TIMEOUT_MS = 20000
 TOPIC_RESOURCE = 2
+BACKUP_STATUSES = (0, 1, 3, 6)  # there may be no backup yet, or no controller in time
+CONSOLE_REQUESTS = {
+    "probe": ("GET", "/readyz"),
+    "metrics": ("GET", "/metrics"),
+    "search": ("GET", "/api/v1/search?topic=%s&text=lazy" % TOPIC),
+    "console change": ("POST", "/api/v1/change", json.dumps({"command": "config set", "operands": ["topic", TOPIC, "retention.ms=-1"]}),
+                       {"Content-Type": "application/json", "Kvorum-Change": "1"}),
+}
 
 
 class Admin:
@@ -18,7 +29,8 @@ class Admin:
         self.crowd = crowd
         self.done = {name: 0 for name in ("create", "set config", "describe configs", "add partitions", "delete records",
                                           "elect leaders", "list groups", "find coordinator", "describe group", "delete",
-                                          "list offsets", "status", "health")}
+                                          "list offsets", "status", "health", "backup create", "backup verify",
+                                          *CONSOLE_REQUESTS)}
 
     def missing(self):
         return ", ".join(name for name, count in self.done.items() if count == 0)
@@ -44,6 +56,10 @@ class Admin:
         yield self.groups()
         yield self.command("status", [binary, "status", "-b", cluster.bootstrap()], cluster, wrap)
         yield self.command("health", [binary, "health", "-b", cluster.bootstrap()], cluster, wrap)
+        yield self.command("backup create", [binary, "backup", "create", "-b", cluster.bootstrap()], cluster, wrap, BACKUP_STATUSES)
+        yield self.command("backup verify", [binary, "backup", "verify", "--latest", "-b", cluster.bootstrap()], cluster, wrap,
+                           BACKUP_STATUSES)
+        yield self.console()
 
     async def topics(self):
         number = 0
@@ -93,16 +109,27 @@ class Admin:
             await self.ask("describe group", Request("DescribeGroups", 1, groups=["readers"]), group_known)
             await asyncio.sleep(PAUSE_S)
 
-    async def command(self, name, command, cluster, wrap):
+    async def console(self):
+        def succeeds(broker, request):
+            with contextlib.closing(http.client.HTTPConnection(broker.host, broker.http_port, timeout=TIMEOUT_MS / 1000)) as connection:
+                connection.request(*request)
+                return connection.getresponse().status == 200
+        while not self.crowd.stopping:
+            for name, request in CONSOLE_REQUESTS.items():
+                with contextlib.suppress(OSError, http.client.HTTPException):
+                    self.done[name] += await asyncio.to_thread(succeeds, random.choice(self.crowd.brokers), request)
+            await asyncio.sleep(2)
+
+    async def command(self, name, command, cluster, wrap, statuses=(0, 1, 10)):
         """The admin command, which a sanitizer watches too."""
         number = 0
         while not self.crowd.stopping:
             number += 1
             process = await asyncio.create_subprocess_exec(
-                *wrap(cluster.dir, "%s%d" % (name, number)), *command, stdin=asyncio.subprocess.DEVNULL,
+                *wrap(cluster.dir, "%s%d" % (name.replace(" ", "-"), number)), *command, stdin=asyncio.subprocess.DEVNULL,
                 stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.DEVNULL, env=dict(os.environ))
             status = await process.wait()
             self.done[name] += status == 0
-            if status not in (0, 1, 10):
+            if status not in statuses:
                 self.crowd.violation("kvorum %s ends with status %d" % (name, status))
             await asyncio.sleep(2)

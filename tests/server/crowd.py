@@ -161,8 +161,9 @@ class Answers:
 
 
 class Crowd:
-    def __init__(self, brokers):
+    def __init__(self, brokers, topics):
         self.brokers = brokers
+        self.topics = topics  # name -> number of partitions
         self.leaders = {}
         self.connections = set()
         self.violations = []
@@ -192,7 +193,7 @@ class Crowd:
 
     async def metadata(self):
         """{topic: its partitions}"""
-        response = await self.ask_any(Request("Metadata", 1, topics=[{"name": TOPIC}, {"name": BULK}]))
+        response = await self.ask_any(Request("Metadata", 1, topics=[{"name": name} for name in self.topics]))
         return {topic["name"]: topic["partitions"] for topic in response["topics"]}
 
     async def refresh(self):

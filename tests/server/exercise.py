@@ -17,14 +17,17 @@ import sys
 import time
 import traceback
 
+import s3
+import storage
 import wire
 from admin import Admin
-from brokers import Cluster
+from brokers import Cluster, free_ports
 from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost, produce_request
 
 REPORT_STATUS = 66  # of a process about which the sanitizer has said something
 CONNECTIONS_MIN = 200
 START_S, FULL_S, STOP_S, GROUP_S = 90, 120, 60, 90
+TOPICS = {TOPIC: PARTITIONS, BULK: BULK_PARTITIONS, storage.TIERED: storage.TIERED_PARTITIONS}
 STEADY_RECORDS = 300  # acknowledged while a broker is away, before it comes back
 PHASE_S = 8           # each at least: all brokers up, one dead, all up, one stopped, all up
 SETTINGS = {
@@ -34,6 +37,8 @@ SETTINGS = {
     "offsets.topic.num.partitions": "3",
     "log.segment.bytes": str(1 << 20),
     "metadata.log.max.record.bytes.between.snapshots": "20000",
+    "kvorum.http.changes.enable": "true",
+    **storage.SETTINGS,
 }
 
 
@@ -44,7 +49,8 @@ class Failure(Exception):
 def sanitizer_wrap(directory, name):
     """The words before a command that tell its sanitizer where to report."""
     log = "log_path=%s" % os.path.join(directory, "report." + name)
-    return ["env", "TSAN_OPTIONS=halt_on_error=0 exitcode=%d second_deadlock_stack=1 %s" % (REPORT_STATUS, log),
+    # TSan's memmem checks the whole buffer in each call, so replaying a journal would cost 8 MiB for each entry.
+    return ["env", "TSAN_OPTIONS=halt_on_error=0 exitcode=%d second_deadlock_stack=1 intercept_memmem=0 %s" % (REPORT_STATUS, log),
             "ASAN_OPTIONS=exitcode=%d detect_leaks=1 detect_stack_use_after_return=1 %s" % (REPORT_STATUS, log),
             "UBSAN_OPTIONS=print_stacktrace=1 %s" % log, *same_addresses()]
 
@@ -73,12 +79,14 @@ def check_canary(canary, directory):
 class Exercise:
     def __init__(self, args):
         self.args = args
-        self.cluster = Cluster(args.binary, settings=SETTINGS, keep=args.keep,
-                               wrap=lambda b: sanitizer_wrap(self.cluster.dir, "node%d" % b.id))
+        self.cluster = Cluster(args.binary, keep=args.keep, wrap=lambda b: sanitizer_wrap(self.cluster.dir, "node%d" % b.id))
+        self.s3 = s3.Server(args.bucket, self.cluster.dir) if args.bucket in s3.KINDS else None
         for b in self.cluster.brokers:
             b.up, b.starts = False, 0
-        self.crowd = Crowd(self.cluster.brokers)
+            (b.http_port,) = free_ports(1)
+        self.crowd = Crowd(self.cluster.brokers, TOPICS)
         self.admin = Admin(self.crowd)
+        self.storage = storage.Storage(self.crowd)
         self.tasks = []
         self.members = []
         self.began = time.monotonic()
@@ -102,6 +110,17 @@ class Exercise:
 
     # ---- brokers ----
 
+    def configure(self):
+        if self.s3:
+            self.s3.start()
+            bucket = self.s3.settings()
+        else:
+            bucket = {"kvorum.bucket.dir": os.path.join(self.cluster.dir, "bucket")}
+            os.mkdir(bucket["kvorum.bucket.dir"])
+        for b in self.cluster.brokers:
+            b.write_config(SETTINGS | bucket | {"log.dirs": ",".join(storage.directories(b)),
+                                                "kvorum.http.listener": "%s:%d" % (b.host, b.http_port)})
+
     def start(self, broker):
         broker.start()
         broker.starts += 1
@@ -114,7 +133,13 @@ class Exercise:
         except Lost:
             return False
         return all(len(topics[name]) == count and all(len(p["isr_nodes"]) == 3 and p["leader_id"] > 0 for p in topics[name])
-                   for name, count in ((TOPIC, PARTITIONS), (BULK, BULK_PARTITIONS)))
+                   for name, count in TOPICS.items())
+
+    async def in_sync_again(self, what):
+        self.storage.may_move = False  # a replica leaves the ISR while it moves
+        await self.until(self.full, FULL_S, "all replicas in sync again after %s" % what)
+        self.say("all replicas are in sync again after %s" % what)
+        self.storage.may_move = True
 
     async def leads_most(self):
         topics = await self.crowd.metadata()
@@ -143,20 +168,22 @@ class Exercise:
     # ---- steps ----
 
     async def prepare(self):
+        self.configure()
         for b in self.cluster.brokers:
             self.start(b)
-        for name, partitions in ((TOPIC, PARTITIONS), (BULK, BULK_PARTITIONS)):
+        for name, partitions in TOPICS.items():
             async def created(name=name, partitions=partitions):
+                configs = storage.TIERED_CONFIGS if name == storage.TIERED else None
                 with contextlib.suppress(Lost):
-                    response = await self.crowd.ask_any(wire.create_topic_request(name, partitions, 3, timeout_ms=20000))
+                    response = await self.crowd.ask_any(wire.create_topic_request(name, partitions, 3, configs, timeout_ms=20000))
                     return response["topics"][0]["error_code"] in (wire.NONE, wire.TOPIC_ALREADY_EXISTS)
             await self.until(created, START_S, "topic %s" % name)
         await self.until(self.full, START_S, "all replicas in sync")
         batch = wire.batch([os.urandom(1000) for _ in range(64)])
         for partition in range(BULK_PARTITIONS):
             await self.fill(partition, batch)
-        self.say("three brokers, topics %s and %s (%d MB for slow readers)"
-                 % (TOPIC, BULK, BULK_PARTITIONS * BULK_BATCHES * len(batch) >> 20))
+        self.say("three brokers, topics %s (%d MB for slow readers)"
+                 % (", ".join(TOPICS), BULK_PARTITIONS * BULK_BATCHES * len(batch) >> 20))
 
     async def fill(self, partition, batch):
         connection = None
@@ -192,7 +219,7 @@ class Exercise:
         await self.goes_on("broker %d is dead by -9" % victim.id)
         self.join_group(3)
         self.start(victim)
-        await self.until(self.full, FULL_S, "all replicas in sync again after the kill")
+        await self.in_sync_again("the kill")
         await self.goes_on("broker %d is back" % victim.id)
         # Not politely: kcat drops the record it holds when it is asked to end, and commits it all the same.
         self.members[0].kill()
@@ -200,7 +227,7 @@ class Exercise:
         await self.stop_politely(other)
         await self.goes_on("broker %d is stopped" % other.id)
         self.start(other)
-        await self.until(self.full, FULL_S, "all replicas in sync again after the stop")
+        await self.in_sync_again("the stop")
         await self.goes_on("broker %d is back" % other.id)
         await self.until(self.admin.all_done, START_S, "each admin call succeeds once")
         self.say("admin calls: %s" % self.admin.summary())
@@ -296,6 +323,7 @@ class Exercise:
     async def run(self):
         await self.prepare()
         self.tasks = [asyncio.create_task(m) for m in self.crowd.members()]
+        self.tasks += [asyncio.create_task(m) for m in self.storage.members()]
         self.tasks += [asyncio.create_task(m) for m in self.admin.members(self.args.command, self.cluster, sanitizer_wrap)]
         await self.trouble()
         await self.finish()
@@ -304,7 +332,8 @@ class Exercise:
 def check_done(counts):
     """Each kind of connection has done at least something."""
     for what in ("records acknowledged", "records read", "bytes read slowly", "half frames", "requests byte by byte",
-                 "nonsense hung up on", "strangers hung up on", "resets", "idle answered at the end"):
+                 "nonsense hung up on", "strangers hung up on", "resets", "idle answered at the end",
+                 "records read from the bucket", "replicas moved"):
         if not counts.get(what):
             yield "no connection has: %s" % what
 
@@ -314,6 +343,7 @@ def main():
     parser.add_argument("--binary", required=True)
     parser.add_argument("--canary", required=True, help="a program with a fault this sanitizer reports")
     parser.add_argument("--command", required=True, help="the admin command: this binary or that of another build")
+    parser.add_argument("--bucket", choices=("directory", *s3.KINDS), default="directory")
     parser.add_argument("--keep", action="store_true")
     args = parser.parse_args()
     exercise = Exercise(args)
@@ -334,6 +364,8 @@ def main():
             process.kill()
         process.wait()
     exercise.cluster.stop(STOP_S)
+    if exercise.s3:
+        exercise.s3.kill()
     problems += exercise.crowd.violations
     problems += exercise.findings()
     print("        ", ", ".join("%s %d" % c for c in sorted(exercise.crowd.counts.items())))
