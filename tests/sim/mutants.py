@@ -179,14 +179,15 @@ def trip(wanted, results, seeds):
         if wanted in checkers(r["message"]):
             return r["mutant"]
     first, last = (int(n) for n in seeds.split(".."))
-    for name in (r["mutant"] for r in results if wanted in r["promises"] and r["caught_by"] == SIM):
-        seed = first
-        while seed <= last:
-            count, said = by_seeds(name, f"{seed}..{last}")
-            seed += max(count, 1)
-            if wanted in checkers(said):
-                print(f"{wanted} is tripped by {name} after {seed - first} seeds", flush=True)
-                return name
+    # They take turns: another checker may always be the first to notice one of them.
+    next_seed = {r["mutant"]: first for r in results if wanted in r["promises"] and r["caught_by"] == SIM}
+    while next_seed and min(next_seed.values()) <= last:
+        name = min(next_seed, key=next_seed.__getitem__)
+        count, said = by_seeds(name, f"{next_seed[name]}..{last}")
+        next_seed[name] += max(count, 1)
+        if wanted in checkers(said):
+            print(f"{wanted} is tripped by {name} after {next_seed[name] - first} seeds", flush=True)
+            return name
     return None
 
 
