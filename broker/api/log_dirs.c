@@ -192,9 +192,12 @@ static void respond_log_dirs(struct node_request *rq, const void *request, bool 
     resp.results = dirs;
     select_partitions(rq, req, &selected);
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
-        if (d->holds_replicas)
-            describe_dir(rq, d, req->topics_count < 0 ? NULL : &selected,
-                         &dirs[resp.results_count++]);
+        if (!d->holds_replicas)
+            continue;
+        struct kw_describe_log_dirs_response_result *result = &dirs[resp.results_count++];
+        describe_dir(rq, d, req->topics_count < 0 ? NULL : &selected, result);
+        if (req->include_volume_ids)
+            result->volume_id = (int64_t)node_storage_report(d)->volume.id;
     }
     kb_map_release(&selected);
     if (rq->arena.failed)

@@ -374,7 +374,8 @@ void kb_fs_unlock(struct kb_fs *fs, const char *path);
 /* Bytes an unprivileged process may still write on the volume of path. */
 int kb_fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret);
 struct kb_fs_volume {
-    char *path; /* the given one, made absolute; the caller frees it */
+    char *path;  /* the given one, made absolute; the caller frees it */
+    uint64_t id; /* paths with the same id share their free space; 0 = unknown */
     uint64_t total_bytes;
     uint64_t free_bytes;
 };

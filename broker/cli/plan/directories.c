@@ -37,7 +37,11 @@ static void move(struct spread *s, struct plan_replica *r, size_t to)
     s->loads[to].all++;
     s->loads[to].own++;
     s->loads[to].own_leaders += r->leader;
-    s->directories[to].room_bytes -= r->size_bytes;
+    int64_t volume_id = s->directories[to].volume_id;
+    for (size_t i = 0; i < s->count; i++) {
+        if (i == to || (volume_id != 0 && s->directories[i].volume_id == volume_id))
+            s->directories[i].room_bytes -= r->size_bytes;
+    }
     r->directory = to;
 }
 

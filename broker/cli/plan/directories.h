@@ -11,6 +11,7 @@ struct plan_directory {
     bool open;          /* it may get replicas */
     bool leaving;       /* cordoned: it gives up all that can move */
     int64_t room_bytes; /* the plan uses it up */
+    int64_t volume_id;  /* directories with the same id share their room; 0 = its own */
 };
 
 struct plan_replica {

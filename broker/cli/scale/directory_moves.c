@@ -41,7 +41,8 @@ static struct plan_directory directory_of(const struct scale_directory *d)
     return (struct plan_directory){
         .open = !d->offline && !d->cordoned,
         .leaving = d->cordoned,
-        .room_bytes = d->free_bytes >= 0 ? d->free_bytes / 100 * SCALE_USABLE_PERCENT : INT64_MAX};
+        .room_bytes = d->free_bytes >= 0 ? d->free_bytes / 100 * SCALE_USABLE_PERCENT : INT64_MAX,
+        .volume_id = d->volume_id};
 }
 
 /* Returns the number of selected replicas that must stay in a cordoned directory. */

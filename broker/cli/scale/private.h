@@ -18,6 +18,7 @@ struct scale_directory {
     bool offline;
     bool cordoned;
     int64_t free_bytes; /* -1 if unknown */
+    int64_t volume_id;  /* directories with the same id share their free space; 0 if unknown */
 };
 
 struct scale_broker {

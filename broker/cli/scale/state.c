@@ -228,6 +228,17 @@ static void take_sizes(struct scale_state *state, int32_t id, int32_t directory,
     }
 }
 
+/* An earlier open directory has the same free space. */
+static bool is_counted(const struct scale_broker *b, const struct scale_directory *d)
+{
+    for (const struct scale_directory *earlier = b->directories; earlier < d; earlier++) {
+        if (!earlier->offline && !earlier->cordoned && d->volume_id != 0 &&
+            earlier->volume_id == d->volume_id)
+            return true;
+    }
+    return false;
+}
+
 static void take_directories(struct scale_state *state, struct scale_broker *b,
                              const struct kw_describe_log_dirs_response *got)
 {
@@ -242,10 +253,11 @@ static void take_directories(struct scale_state *state, struct scale_broker *b,
         b->directories[i] = (struct scale_directory){.path = r->log_dir,
                                                      .offline = r->error_code != KW_NONE,
                                                      .cordoned = r->is_cordoned,
-                                                     .free_bytes = r->usable_bytes};
+                                                     .free_bytes = r->usable_bytes,
+                                                     .volume_id = r->volume_id};
         for (int32_t k = 0; k < r->topics_count; k++)
             take_sizes(state, b->id, i, &r->topics[k]);
-        if (r->error_code != KW_NONE || r->is_cordoned)
+        if (r->error_code != KW_NONE || r->is_cordoned || is_counted(b, &b->directories[i]))
             continue;
         b->cordoned = false;
         if (r->usable_bytes < 0 || b->free_bytes < 0 ||
@@ -270,7 +282,8 @@ static void count_missing(struct scale_state *state, struct scale_partition *p)
 /* A broker that does not respond counts as down. */
 static void load_sizes(struct scale *s, struct scale_state *state)
 {
-    const struct kw_describe_log_dirs_request request = {.topics_count = -1};
+    const struct kw_describe_log_dirs_request request = {.topics_count = -1,
+                                                         .include_volume_ids = true};
     struct cli_request *calls = kb_new_array(struct cli_request, state->brokers_count);
     size_t count = 0;
     for (size_t i = 0; i < state->brokers_count; i++) {

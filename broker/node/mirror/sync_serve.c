@@ -138,6 +138,22 @@ static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, str
     coord_commit(s, &fx, on_committed, c);
 }
 
+static bool takes_replicas(const struct node_dir *d)
+{
+    return d->holds_replicas && d->state == NODE_DIR_ONLINE;
+}
+
+/* An earlier directory has the same free space. */
+static bool is_counted(struct node_dir *d)
+{
+    uint64_t id = node_storage_report(d)->volume.id;
+    for (struct node_dir *earlier = d->node->dirs; id != 0 && earlier < d; earlier++) {
+        if (takes_replicas(earlier) && node_storage_report(earlier)->volume.id == id)
+            return true;
+    }
+    return false;
+}
+
 static void describe(struct node *n, const Kvorum__MirrorPeerRequest *q, struct kb_arena *arena,
                      Kvorum__MirrorPeerResponse *ret)
 {
@@ -148,12 +164,12 @@ static void describe(struct node *n, const Kvorum__MirrorPeerRequest *q, struct 
     if (!q->free_space)
         return;
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
-        if (!d->holds_replicas || d->state != NODE_DIR_ONLINE)
+        if (!takes_replicas(d))
             continue;
         node_storage_refresh(d, VOLUME_AGE_MS);
         const struct kb_fs_volume *volume = &node_storage_report(d)->volume;
         ret->has_free_bytes |= volume->path != NULL;
-        ret->free_bytes += volume->free_bytes;
+        ret->free_bytes += is_counted(d) ? 0 : volume->free_bytes;
     }
 }
 

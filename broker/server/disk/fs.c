@@ -297,6 +297,9 @@ static int fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret)
 static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
 {
     struct statvfs st;
+    struct stat file;
+    if (stat(path, &file) < 0)
+        return kb_err_from_errno(errno);
     int r = srv_volume_stat(path, &((struct srv_fs *)fs)->files->uncounted_bytes, &st);
     if (r < 0)
         return r;
@@ -304,6 +307,7 @@ static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *re
     if (absolute == NULL)
         return kb_err_from_errno(errno);
     *ret = (struct kb_fs_volume){.path = absolute,
+                                 .id = file.st_dev,
                                  .total_bytes = (uint64_t)st.f_blocks * st.f_frsize,
                                  .free_bytes = (uint64_t)st.f_bavail * st.f_frsize};
     return 0;

@@ -37,7 +37,7 @@ START_TEST(plan__evens_out_and_is_stable)
         size_t replicas = kb_prng_below(&prng, REPLICAS_MAX);
         for (size_t i = 0; i < count; i++) {
             bool leaving = i > 0 && kb_prng_below(&prng, 4) == 0;
-            d[i] = (struct plan_directory){!leaving, leaving, INT64_MAX};
+            d[i] = (struct plan_directory){!leaving, leaving, INT64_MAX, 0};
         }
         for (size_t k = 0; k < replicas; k++) {
             topic += kb_prng_below(&prng, 1 + seed % 9) == 0;
@@ -67,6 +67,21 @@ START_TEST(plan__leaves_what_cannot_move_or_does_not_fit)
 }
 END_TEST
 
+START_TEST(plan__counts_the_room_of_a_shared_volume_once)
+{
+    for (int64_t second_volume = 7; second_volume <= 8; second_volume++) {
+        struct plan_directory d[] = {{.leaving = true},
+                                     {.open = true, .room_bytes = 100, .volume_id = 7},
+                                     {.open = true, .room_bytes = 100, .volume_id = second_volume}};
+        struct plan_replica r[] = {{.size_bytes = 60, .movable = true},
+                                   {.size_bytes = 60, .movable = true}};
+        plan_directories(d, 3, r, 2);
+        ck_assert_uint_eq(r[0].directory, 1);
+        ck_assert_uint_eq(r[1].directory, second_volume == 7 ? 0 : 2);
+    }
+}
+END_TEST
+
 START_TEST(plan__spreads_the_leaders_of_a_topic)
 {
     struct plan_directory d[] = {{.open = true, .room_bytes = 100},
@@ -81,4 +96,5 @@ START_TEST(plan__spreads_the_leaders_of_a_topic)
 END_TEST
 
 UNIT_MAIN("plan_directories", plan__evens_out_and_is_stable,
-          plan__leaves_what_cannot_move_or_does_not_fit, plan__spreads_the_leaders_of_a_topic)
+          plan__leaves_what_cannot_move_or_does_not_fit,
+          plan__counts_the_room_of_a_shared_volume_once, plan__spreads_the_leaders_of_a_topic)
