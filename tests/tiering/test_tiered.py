@@ -17,6 +17,7 @@ from confluent_kafka import (
 from data import delete_records, describe, fill, records, values
 from load import wait_until
 from mirrors import admin_of
+from segments import corrupt
 from tiers import TIERED, TieringSteps, partitions, wait_remote
 
 DISK_MB = 24
@@ -273,3 +274,21 @@ def test_deleted_segment_files_leave_a_gap_and_the_history(new_cluster, bucket):
     wait_remote(cluster, "events")
     assert values(cluster, "events") == expected
     assert "event=records_missing" in Path(cluster.brokers[0].log).read_text()
+
+
+def test_consumers_get_corrupt_local_records_from_the_bucket(new_cluster, bucket):
+    cluster = new_cluster(bucket)
+    admin = admin_of(cluster)
+    admin("topic", "create", "events", "-p", "1", "-c", "remote.storage.enable=true", "-c", "segment.ms=1000")
+    for first in range(0, 60, 10):
+        fill(cluster, "events", range(first, first + 10))
+    wait_until("the upload", lambda: (partitions(cluster, "events")[0]["tier"] or {}).get("remote_end") == 60)
+    assert cluster.stop()
+    # Each range is another chance for a fetch to arrive before local retention has removed it.
+    damaged = [corrupt(cluster.brokers[0], "events", offset) for offset in (0, 20, 40)]
+    cluster.start()
+    admin("health", "--wait", code=None)
+    for batch in damaged:
+        assert admin("consume", "events", "-O", str(batch.first), "-n", "1") == f"value-{batch.first}\n"
+    assert values(cluster, "events") == [f"value-{i}" for i in range(60)]
+    assert partitions(cluster, "events")[0]["tier"]["local_start"] > damaged[-1].last

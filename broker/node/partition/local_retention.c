@@ -49,6 +49,13 @@ static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_re
         log_roll(p->log, NULL, NULL);
 }
 
+bool node_local_retention_covers_range(struct node_partition *p, int64_t offset)
+{
+    struct log_range range;
+    return node_partition_is_tiered(p) && !node_partition_config(p)->copy_disabled &&
+           log_range_at(p->log, offset, &range) && range.to <= uploaded_end(p);
+}
+
 /* Uploaded records below the result go whatever the limits are. */
 static int64_t forced_start(const struct node_partition *p, int64_t uploaded)
 {

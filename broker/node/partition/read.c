@@ -1,4 +1,5 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes or the bucket's. */
+#include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/private.h"
@@ -6,6 +7,15 @@
 #include "broker/node/partition/tiered.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
+
+/* Consumers do not retry CORRUPT_MESSAGE, so it is not for records that the bucket will serve. */
+static enum kw_error unreadable_error(struct node_partition *p, int64_t offset)
+{
+    enum kw_error error = node_repair_read_error(p, offset);
+    return error == KW_CORRUPT_MESSAGE && node_local_retention_covers_range(p, offset)
+               ? KW_KAFKA_STORAGE_ERROR
+               : error;
+}
 
 static enum kw_error read_error(enum rep_read_result r)
 {
@@ -105,7 +115,7 @@ static void log_result(struct node_read_op *op, int result)
         finish(op, KW_NONE);
         return;
     default:
-        finish(op, node_repair_read_error(p, op->offset));
+        finish(op, unreadable_error(p, op->offset));
         return;
     }
 }
