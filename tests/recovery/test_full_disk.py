@@ -96,6 +96,20 @@ def test_deletion_frees_three_full_nodes_after_a_crash(bench, file_system):
     site.expect_writes("the deletion", "other")
 
 
+def test_full_standby_follows_the_deletions_of_its_source(bench, new_cluster):
+    source = new_cluster(1)
+    primary = Admin(source.binary, source.brokers)
+    primary("topic", "create", "big", "-p", "1", "-c", "segment.bytes=1048576")
+    site = Site(bench, 3, "ext4")
+    site.admin("mirror", "create", "standby", "--source", source.bootstrap(), "--yes")
+    primary("perf", "big", "-n", "4500", "--size", "10000", "--rate", "0", "-q")
+    wait_until("two nodes are full", lambda: site.run("health").stdout.count("is out of space") >= 2, 60)
+    wait_until("the copy has stalled", lambda: "retrying:" in site.run("mirror", "status", "standby").stdout, DEADLINE_S)
+    primary("config", "set", "topic", "big", "retention.bytes=25000000")
+    wait_until("the copy is complete", lambda: site.run("consume", "big", "-O", "4499", "-e", "-f", r"%o\n").stdout == "4499\n", 60)
+    wait_until("the standby is healthy", lambda: bench.healthy(site.cluster), DEADLINE_S)
+
+
 @pytest.mark.parametrize("file_system", FILE_SYSTEMS)
 def test_retention_by_size_keeps_the_end_of_the_only_segment(bench, file_system):
     site = Site(bench, 1, file_system, partitions=1)

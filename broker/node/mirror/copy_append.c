@@ -220,6 +220,11 @@ void mirror_copy_fetched(struct mirror_copy *c, const struct kw_fetch_response_p
     } else if (c->first_offset > p->log_start_offset && !KB_MUTANT("mirror-skips-ahead")) {
         c->first_offset = p->log_start_offset; /* ListOffsets asked another leader or topic */
         mirror_copy_set_state(c, COPY_FETCHING);
+    } else if (c->obstacle != NULL) {
+        /* Only the source's deletions free the space of a copy, here and on its followers. */
+        take_offsets(c, p);
+        mirror_copy_retry(c, "%s", c->obstacle);
+        node_mirror_follow_start(c->partition, c->source.start);
     } else {
         take_offsets(c, p);
         take_records(c, m, kw_bytes_view(p->records), frame);

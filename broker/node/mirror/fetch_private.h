@@ -53,6 +53,8 @@ struct mirror_copy {
     bool asked;          /* the Metadata request in flight names its topic */
     uint64_t doubted_ms; /* since when the metadata calls for a halt; 0 = it does not */
     int32_t source_leader_epoch;
+    /* NULL, or a static text why it cannot append. It then fetches only the source's offsets. */
+    const char *obstacle;
     struct mirror_member *member; /* NULL without a link */
 
     /* copy.c */

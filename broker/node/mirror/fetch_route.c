@@ -41,7 +41,6 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
     int32_t last_epoch = mirror_copy_last_epoch(c);
-    const char *obstacle = m != NULL ? local_obstacle(c, m) : NULL;
     c->doubted_ms = 0;
     if (m == NULL || meta_mirror_fetching(c->node->image, m) == NULL) {
         mirror_copy_set_state(c, COPY_STOPPED);
@@ -52,10 +51,9 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
                           "the source's leader epoch is %d, but the copy has records of epoch %d. "
                           "If the source was restored from a backup, run kvorum mirror recopy",
                           leader.leader_epoch, last_epoch);
-    } else if (obstacle != NULL) {
-        mirror_copy_retry(c, "%s", obstacle);
     } else {
         c->source_leader_epoch = leader.leader_epoch;
+        c->obstacle = local_obstacle(c, m);
         mirror_session_join(mirror_link_to(c->feed, leader.leader), c);
         mirror_copy_set_state(c, COPY_FETCHING);
     }

@@ -3,6 +3,7 @@
 #include "broker/node/mirror/fetch_private.h"
 
 enum { CONSUMER_REPLICA_ID = -1, LATEST = -1, EARLIEST = -2, PARTITION_BYTES = 2 << 20 };
+enum { NO_SESSION_EPOCH = -1 };
 
 void *mirror_request_array(struct kb_arena *arena, size_t count, size_t size_bytes)
 {
@@ -131,6 +132,7 @@ struct fetch_builder {
     struct mirror_link *link;
     struct kw_fetch_request *request;
     struct kw_fetch_request_partition *next_partition;
+    bool wants_records;
 };
 
 static void add_partition(struct fetch_builder *b, struct mirror_member *m)
@@ -148,7 +150,8 @@ static void add_partition(struct fetch_builder *b, struct mirror_member *m)
     p->current_leader_epoch = c->source_leader_epoch;
     p->fetch_offset = mirror_copy_offset(c);
     p->last_fetched_epoch = mirror_copy_last_epoch(c);
-    p->partition_max_bytes = PARTITION_BYTES;
+    p->partition_max_bytes = c->obstacle != NULL ? 1 : PARTITION_BYTES;
+    b->wants_records |= c->obstacle == NULL;
 }
 
 static void forget_partition(struct fetch_builder *b, const struct mirror_member *m)
@@ -220,6 +223,9 @@ struct kw_fetch_request *mirror_session_request(struct mirror_link *l, int16_t v
     {
         take_member(&b, m);
     }
+    /* Such a link ends with the response, so each retry would leave a session on the source. */
+    if (full && !b.wants_records)
+        rq->session_epoch = NO_SESSION_EPOCH;
     return rq;
 }
 

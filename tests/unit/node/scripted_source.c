@@ -221,6 +221,7 @@ static void serve_fetch(struct scripted_client *c, const struct kw_fetch_request
             read_log(s, rq, &partition, &records);
     }
     s->fetches += !waited;
+    s->sessions_asked += !waited && rq->session_epoch == 0;
     if (waited || records.size > 0 || partition.error_code != KW_NONE)
         respond(c, &m);
     else

@@ -44,6 +44,7 @@ struct scripted_source {
     void *arg;
     /* What it has seen. */
     uint32_t accepted, logins, fetches;
+    uint32_t sessions_asked; /* fetches that asked for a new session */
     int32_t last_fetched_epoch;
     /* Private. */
     struct kb_env *env_;

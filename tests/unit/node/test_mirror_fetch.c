@@ -319,6 +319,29 @@ START_TEST(retry__names_the_obstacle_until_it_is_gone)
 }
 END_TEST
 
+START_TEST(copy__follows_the_start_of_the_source_while_its_disk_is_full)
+{
+    begin(17, NULL);
+    struct sim_disk *disk = sim_host_disk(s.solo.host);
+    sim_disk_settings(disk)->capacity_bytes = sim_disk_used_bytes(disk);
+    scripted_produce(&s, 10, 50000);
+    expect_error("disk is full");
+    uint32_t fetches = s.fetches;
+    uint32_t sessions_asked = s.sessions_asked;
+    s.start = 20;
+    produce(1);
+    scripted_run_for(&s, 10000);
+    ck_assert_int_eq(log_start_offset(scripted_copy(&s)->log), 20);
+    ck_assert_int_eq(progress().lag_records, 20);
+    ck_assert_uint_le(s.fetches - fetches, 11);
+    /* The deletion frees a little space, so one fetch is for records. */
+    ck_assert_uint_le(s.sessions_asked - sessions_asked, 1);
+    sim_disk_settings(disk)->capacity_bytes = 0;
+    expect_caught_up();
+    scripted_end(&s);
+}
+END_TEST
+
 START_TEST(copy__takes_a_batch_that_is_larger_than_a_fetch)
 {
     begin(17, NULL);
@@ -408,6 +431,7 @@ UNIT_MAIN("node_mirror_fetch", copy__keeps_bytes_and_epochs_through_leader_chang
           halt__at_a_gap_only_after_lagging_beyond_the_retention_of_tombstones,
           copy__reaches_the_end_of_a_log_whose_last_batch_was_compacted_away,
           retry__names_the_obstacle_until_it_is_gone,
+          copy__follows_the_start_of_the_source_while_its_disk_is_full,
           copy__takes_a_batch_that_is_larger_than_a_fetch, throttles__of_both_sides_are_honoured,
           pace__leaves_the_disk_to_clients_however_slowly_they_write,
           failover__seals_without_the_source_and_records_the_lag)
