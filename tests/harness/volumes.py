@@ -15,11 +15,14 @@ GOING_FLAGS_NOLOGFLUSH = 2      # nothing that lies in memory reaches the disk a
 
 MKFS_OPTIONS = {"ext4": ["-F", "-m", "0"], "xfs": [], "btrfs": []}
 
+# The quick suites need volumes too, and a user with sudo can run those.
+SUDO = [] if os.geteuid() == 0 else ["sudo"]
+
 volumes = []
 
 
 def run(*command):
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    done = subprocess.run([*SUDO, *command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         raise RuntimeError("%s: %s" % (" ".join(command), done.stdout.strip()))
 
@@ -47,6 +50,7 @@ class Volume:
             f.truncate(self.size_mb << 20)
         run("mkfs." + self.file_system, "-q", *MKFS_OPTIONS[self.file_system], self.image)
         self.mount()
+        run("chown", str(os.geteuid()), self.path)
 
     def mount(self):
         run("mount", "-o", "loop", self.image, self.path)
@@ -61,7 +65,7 @@ class Volume:
     def wait_released(self):
         """A mount namespace that was made meanwhile, as by `ip -n`, keeps the file system alive: mounted again it would still be shut down."""
         deadline = time.monotonic() + 10
-        while subprocess.check_output(["losetup", "--associated", self.image]):
+        while subprocess.check_output([*SUDO, "losetup", "--associated", self.image]):
             if time.monotonic() > deadline:
                 raise RuntimeError("%s is still mounted in another mount namespace" % self.image)
             time.sleep(0.02)
@@ -107,8 +111,8 @@ class Volume:
 
     def remove(self):
         if self.mounted:
-            if subprocess.run(["umount", self.path], stderr=subprocess.DEVNULL).returncode != 0:
-                subprocess.run(["umount", "-l", self.path], stderr=subprocess.DEVNULL)
+            if subprocess.run([*SUDO, "umount", self.path], stderr=subprocess.DEVNULL).returncode != 0:
+                subprocess.run([*SUDO, "umount", "-l", self.path], stderr=subprocess.DEVNULL)
             self.mounted = False
         if self.keep:
             print("kept: %s" % self.image)
