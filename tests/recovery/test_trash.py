@@ -121,6 +121,29 @@ def test_a_new_topic_has_taken_the_name_and_a_broker_is_down(new_cluster):
     assert records(admin, "old") == before and len(records(admin, "orders")) == 40
 
 
+def test_a_name_that_several_deleted_topics_have_is_refused(new_cluster):
+    cluster = new_cluster(1)
+    admin = Admin(cluster.binary, cluster.brokers)
+    admin("topic", "create", "orders", "-p", "2")
+    fill(admin, "orders", count=20)
+    before = records(admin, "orders")
+    admin("topic", "rm", "orders", "--yes")
+    admin("topic", "create", "orders", "-p", "1")
+    advice = admin("topic", "restore", "orders", "--yes", code=FAILED).split("then run: kvorum ")[1].split()
+    admin("topic", "rm", "orders", "--yes")
+    old, new = (t["topic_id"] for t in admin.json("trash", "ls")["topics"])
+    assert advice == ["topic", "restore", old]
+
+    for flags, rest in (["--yes"], ""), (["--dry-run"], ""), (["--as", "other", "--yes"], " --as other"):
+        lines = admin("topic", "restore", "orders", *flags, code=FAILED).splitlines()
+        assert "2 deleted topics have this name" in lines[0]
+        assert f"kvorum topic restore {old}{rest} " in lines[1] and "2 partitions" in lines[1]
+        assert f"kvorum topic restore {new}{rest} " in lines[2] and "1 partition," in lines[2]
+    assert admin.json("topic", "ls")["topics"] == []
+    admin(*advice, "--yes")
+    assert records(admin, "orders") == before
+
+
 def test_transactions_and_share_groups_continue(new_cluster):
     cluster = new_cluster(3, SETTINGS)
     admin = Admin(cluster.binary, cluster.brokers)

@@ -213,8 +213,8 @@ struct restore {
     struct cli_client *c;
     struct kb_arena *arena;
     struct cli_trash trash;
-    const Kvorum__TrashTopic *topic; /* the latest that the operand names; NULL: none */
-    size_t namesakes;                /* earlier ones */
+    const Kvorum__TrashTopic *topic; /* one that the operand names; NULL: none */
+    size_t matches;                  /* how many it names */
     const char *name;                /* that it gets */
     bool *complete;                  /* per partition */
     size_t incomplete;
@@ -239,11 +239,6 @@ static void print_heading(const struct restore *r)
                   "\"%s\" was deleted at %s. It has %zu partition%s, and %s in the trash.\n",
                   r->topic->name, deleted, r->topic->n_partitions,
                   r->topic->n_partitions == 1 ? "" : "s", size);
-    if (r->namesakes > 0)
-        (void)fprintf(r->c->args->out,
-                      "The trash has %zu older topic%s of this name. To restore one, give its id "
-                      "from: kvorum trash ls\n",
-                      r->namesakes, r->namesakes == 1 ? "" : "s");
 }
 
 /* Prints it unless the output is JSON. */
@@ -315,7 +310,7 @@ static int find(struct restore *r)
     for (size_t i = 0; result == CLI_OK && i < r->trash.listed->n_topics; i++) {
         if (!cli_trash_matches(r->trash.listed->topics[i], args->operands[0]))
             continue;
-        r->namesakes += r->topic != NULL;
+        r->matches++;
         r->topic = r->trash.listed->topics[i];
     }
     if (r->topic == NULL || args->as != NULL || strcmp(r->name, r->topic->name) == 0)
@@ -331,6 +326,41 @@ static bool is_repeat(const struct restore *r, const Kvorum__TrashTopic *live)
     for (size_t i = 0; live != NULL && i < live->n_partitions; i++)
         restoring = restoring || live->partitions[i]->restoring;
     return live != NULL && live->restored && (r->topic == NULL || restoring);
+}
+
+static const char *id_text(struct kb_arena *arena, const Kvorum__TrashTopic *t)
+{
+    char text[KB_UUID_TEXT_SIZE];
+    struct kb_uuid id = cli_trash_id(t);
+    kb_uuid_format(&id, text);
+    return kb_arena_printf(arena, "%s", text);
+}
+
+/* The command that restores t as this run was asked to. */
+static const char *command_for(const struct restore *r, const Kvorum__TrashTopic *t)
+{
+    const char *as = r->c->args->as;
+    return kb_arena_printf(r->arena, "kvorum topic restore %s%s%s", id_text(r->arena, t),
+                           as != NULL ? " --as " : "", as != NULL ? as : "");
+}
+
+/* The latest is often an empty topic that a client created after the deletion. */
+static int refuse_ambiguous(const struct restore *r, const char *operand)
+{
+    cli_error("cannot restore \"%s\": %zu deleted topics have this name. Choose one by its id:",
+              operand, r->matches);
+    for (size_t i = 0; i < r->trash.listed->n_topics; i++) {
+        const Kvorum__TrashTopic *t = r->trash.listed->topics[i];
+        char deleted[40];
+        char size[16];
+        if (!cli_trash_matches(t, operand))
+            continue;
+        cli_time_text(t->deleted_ms, deleted);
+        cli_bytes_text(cli_trash_size(&r->trash, t), size);
+        (void)fprintf(stderr, "  %s   # deleted at %s, %zu partition%s, %s\n", command_for(r, t),
+                      deleted, t->n_partitions, t->n_partitions == 1 ? "" : "s", size);
+    }
+    return CLI_FAILED;
 }
 
 static int restore(struct cli_client *c, struct kb_arena *arena)
@@ -349,10 +379,13 @@ static int restore(struct cli_client *c, struct kb_arena *arena)
         cli_error("\"%s\" is not in the trash. See: kvorum trash ls, and kvorum stray ls", operand);
         return CLI_NOT_FOUND;
     }
+    if (r.matches > 1)
+        return refuse_ambiguous(&r, operand);
     if (live != NULL) {
         cli_error("cannot restore \"%s\": a topic \"%s\" exists, which a client may have created. "
-                  "Delete that one, or choose another name: kvorum topic restore %s --as NAME",
-                  r.topic->name, r.name, operand);
+                  "Choose another name with `kvorum topic restore %s --as NAME`, or delete that "
+                  "topic and then run: %s",
+                  r.topic->name, r.name, id_text(arena, r.topic), command_for(&r, r.topic));
         return CLI_FAILED;
     }
     json_t *plan = show_plan(&r);
