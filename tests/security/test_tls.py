@@ -99,6 +99,25 @@ def test_plaintext_and_silent_clients_are_closed_and_logged(new_cluster):
     wait_for(is_logged, "the remedy in the log")
 
 
+def test_an_abandoned_handshake_is_not_logged_but_a_rejected_one_is(new_cluster, pki, tmp_path):
+    cluster = new_cluster()
+    for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+        hello = ssl.MemoryBIO()
+        with pytest.raises(ssl.SSLWantReadError):
+            context_for(pki, version).wrap_bio(ssl.MemoryBIO(), hello, server_hostname="localhost").do_handshake()
+        with socket.create_connection(("127.0.0.1", cluster.broker(1).port), 60) as raw:
+            raw.sendall(hello.read())
+            raw.shutdown(socket.SHUT_WR)
+            while raw.recv(65536):
+                pass
+    for _ in range(10):
+        assert kvorum("topic", "ls", "-b", ",".join([cluster.bootstrap()] * 3), "--tls-ca", pki.cert).returncode == 0
+    assert "tls_handshake_failed" not in cluster.log()
+    assert kvorum("topic", "ls", "-b", cluster.bootstrap(), "--tls-ca", Authority(tmp_path, "CN=Other CA").cert).returncode == 5
+    cluster.wait_log("tls_handshake_failed")
+    assert "unknown ca" in cluster.log()
+
+
 def test_a_requested_certificate_is_optional_but_verified(cluster, pki):
     assert is_served(cluster)
     assert not is_served(cluster, identity=Authority(pki.dir).issue("CN=alice"))

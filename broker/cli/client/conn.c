@@ -137,6 +137,10 @@ static bool decrypt(struct cli_conn *c, size_t size)
     bool established = cli_tunnel_is_established(c->tunnel);
     struct kb_view received = kb_view_of(size > 0 ? c->in.data + c->in.size : NULL, size);
     if (!cli_tunnel_receive(c->tunnel, received, &c->in, &c->out)) {
+        /* The alert tells the broker's log why. Without it, the client seems to have just left. */
+        if (c->out.size > c->out_sent)
+            (void)send(c->watch.fd, c->out.data + c->out_sent, c->out.size - c->out_sent,
+                       MSG_NOSIGNAL);
         fail(c, CLI_REFUSED);
         return false;
     }

@@ -308,6 +308,14 @@ static int map_principal(struct srv_stream *stream)
     return r;
 }
 
+/* A client that tries several addresses at once drops the slower ones. That is no failure: a client
+ * that rejects the handshake sends an alert. */
+static bool is_abandoned(const struct session *s)
+{
+    return SSL_is_server(s->ssl) && ERR_peek_last_error() == 0 &&
+           s->key_updates <= KEY_UPDATES_PER_CALL && SSL_get_verify_result(s->ssl) == X509_V_OK;
+}
+
 static int tls_handshake(struct srv_stream *stream)
 {
     struct session *s = stream->state;
@@ -317,7 +325,7 @@ static int tls_handshake(struct srv_stream *stream)
     begin_reading(s);
     r = SSL_do_handshake(s->ssl);
     if (r != 1 && read_result(s, r) != SRV_IO_WANT_READ)
-        return reject(stream, tls_failure(s->ssl));
+        return is_abandoned(s) ? SRV_IO_CLOSED : reject(stream, tls_failure(s->ssl));
     ssize_t sent = send_backlog(s);
     if (sent < 0)
         return (int)sent;
