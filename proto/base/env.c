@@ -87,7 +87,8 @@ const char *kb_foreign_protocol(uint32_t size_prefix)
                                           "CONN", "OPTI", "TRAC", "PATC", "PRI "};
     uint8_t start[4];
     kb_put_be32(start, size_prefix);
-    if (start[0] == 22 && start[1] == 3 && start[2] <= 4) /* a handshake record, version 3.x */
+    /* A client starts with a handshake record, and a server answers plaintext with an alert. */
+    if ((start[0] == 22 || start[0] == 21) && start[1] == 3 && start[2] <= 4) /* version 3.x */
         return "TLS";
     for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
         if (memcmp(start, methods[i], sizeof(start)) == 0)

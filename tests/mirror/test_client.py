@@ -1,5 +1,7 @@
 """How brokers connect to a source: TLS, SASL, the properties file, and many partitions over one connection."""
+import socketserver
 import subprocess
+import threading
 import time
 from pathlib import Path
 
@@ -31,7 +33,8 @@ def test_mutual_tls_names_each_mistake_and_then_copies(new_cluster, target):
     fill(source, 0, 100)
     mirror = Mirror(target, source.bootstrap())
     good = source.credentials.java("admin")
-    assert "security.protocol" in refusal(mirror)
+    text = refusal(mirror)
+    assert "requires TLS" in text and "security.protocol" in text and "That file is missing" in text, text
     mirror.write_secrets({key: value for key, value in good.items() if "truststore" not in key})
     assert "its certificate was rejected" in refusal(mirror)
     mirror.write_secrets({key: value for key, value in good.items() if "keystore" not in key})
@@ -46,6 +49,19 @@ def test_mutual_tls_names_each_mistake_and_then_copies(new_cluster, target):
     mirror.create()
     mirror.wait_copied({"orders": 100})
     assert records(target) == records(source)
+
+
+def test_a_tls_alert_names_tls_and_the_missing_file(target):
+    class Alert(socketserver.BaseRequestHandler):
+        def handle(self):
+            self.request.recv(4096)
+            self.request.sendall(bytes([21, 3, 3, 0, 2, 2, 80]))  # a fatal internal_error
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Alert) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        text = refusal(Mirror(target, f"127.0.0.1:{server.server_address[1]}"))
+        server.shutdown()
+    assert "it requires TLS" in text and ".properties on node" in text and "That file is missing" in text, text
 
 
 def test_the_certificate_must_name_the_host_unless_that_check_is_off(new_cluster, target):

@@ -214,6 +214,14 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     (void)mirror_response_unref(response);
 }
 
+/* Follows the source's remedy in a message. */
+static const char *file_note(const struct mirror_connection *c)
+{
+    return c->source->path != NULL && c->settings->properties == NULL
+               ? ". That file is missing or empty"
+               : "";
+}
+
 static void fail_bad_frame(struct mirror_connection *c, uint32_t size)
 {
     const char *protocol = kb_foreign_protocol(size);
@@ -224,8 +232,8 @@ static void fail_bad_frame(struct mirror_connection *c, uint32_t size)
                                size, response_bytes_max(c->source->node));
     else if (protocol != NULL && strcmp(protocol, "TLS") == 0)
         mirror_connection_fail(c, MIRROR_REFUSED,
-                               "it requires TLS. Set security.protocol to SSL or SASL_SSL in %s",
-                               c->source->remedy);
+                               "it requires TLS. Set security.protocol to SSL or SASL_SSL in %s%s",
+                               c->source->remedy, file_note(c));
     else
         mirror_connection_fail(c, MIRROR_BAD_RESPONSE,
                                "it does not speak Kafka's protocol. Check the port");
@@ -239,14 +247,14 @@ static void fail_closed(struct mirror_connection *c)
     else if (c->header.api_key == KW_API_METADATA && !c->settings->wants_sasl)
         mirror_connection_fail(c, MIRROR_UNREACHABLE,
                                "it closed the connection. If it requires a SASL login, set "
-                               "security.protocol, sasl.mechanism and sasl.jaas.config in %s",
-                               c->source->remedy);
+                               "security.protocol, sasl.mechanism and sasl.jaas.config in %s%s",
+                               c->source->remedy, file_note(c));
     else
         mirror_connection_fail(
-            c, MIRROR_UNREACHABLE, "it closed the connection. If it requires %s in %s",
+            c, MIRROR_UNREACHABLE, "it closed the connection. If it requires %s in %s%s",
             c->settings->wants_tls ? "a client certificate, check ssl.keystore.location"
                                    : "TLS, set security.protocol",
-            c->source->remedy);
+            c->source->remedy, file_note(c));
 }
 
 static bool is_bootstrap(const struct mirror_connection *c)
