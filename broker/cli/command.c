@@ -117,7 +117,7 @@ static int run_with_profile(const struct cli_command *c, struct cli_args *args,
     bool loaded = r == CLI_OK;
     if (loaded)
         r = c->run(args);
-    if (!loaded || (r == CLI_NO_NODE && !args->quiet))
+    if (!loaded || ((r == CLI_NO_NODE || r == CLI_UNAUTHORIZED) && !args->quiet))
         cli_error("the connection options are those of profile \"%s\". See: kvorum profile ls",
                   profile->name);
     return r;

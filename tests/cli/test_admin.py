@@ -355,6 +355,9 @@ def one_dead(k, cluster):
     check("status with a dead node: %.2f s" % max(times), max(times) < STATUS_S_MAX)
     expect("status names the dead node", k("status"), 0, "DEGRADED", r"%d +DOWN" % dead, r"under-replicated: \d+ \(node %d\)" % dead)
     expect("health with a dead node", k("health"), 10, "degraded", "node %d is down: refused" % dead)
+    for command, code in ("status", 0), ("health", 10):
+        expect(command + " says to start the node", k(command), code, r"nothing listens at \S+:\d+\. Start node %d" % dead)
+    check("health's JSON keeps its reason", "node %d is down: refused" % dead in k("health", "-o", "json").json()["reasons"])
     r = k("topic", "describe", "--under-replicated", "-o", "json")
     check("--under-replicated", len(r.json()["topics"]) >= 1 and all(dead not in p["isr"] and dead in p["offline"]
           for t in r.json()["topics"] for p in t["partitions"]), str(r))

@@ -109,9 +109,18 @@ def test_client_credentials_grant(cluster, pki, provider, tmp_path):
 
 @pytest.mark.parametrize("command", ["status", "topic ls", "produce t", "consume t"])
 def test_refusals_say_why(cluster, alice, tmp_path, command):
-    assert "Invalid username or password" in run(cluster, command, *alice, "--user", "eve", code=UNAUTHORIZED, input="a\n")
+    text = run(cluster, command, *alice, "--user", "eve", code=UNAUTHORIZED, input="a\n")
+    assert 'login of user "eve" was refused' in text and "Invalid username or password" in text
     assert "requires a SASL login with PLAIN or" in run(cluster, command, *alice[:2], code=UNAUTHORIZED, input="a\n")
     assert "certificate was rejected" in run(cluster, command, *alice, "--tls-ca", Authority(tmp_path).cert, code=UNAUTHORIZED, input="a\n")
+
+
+def test_a_refused_login_names_the_profile(cluster, alice, tmp_path):
+    env = os.environ | {"HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
+    assert kvorum("profile", "create", "prod", "-b", cluster.bootstrap(), *alice, env=env).returncode == 0
+    result = kvorum("topic", "ls", "--profile", "prod", "--user", "eve", *alice[4:], env=env)
+    assert result.returncode == UNAUTHORIZED
+    assert 'user "eve"' in result.stderr and 'profile "prod"' in result.stderr
 
 
 def test_wrong_protocol(cluster, alice):
@@ -141,7 +150,8 @@ def test_mutual_tls_and_host_names(new_cluster, pki, tmp_path):
     cluster = new_cluster(settings={"ssl.client.auth": "required", "listener.name.client.ssl.keystore.location": elsewhere.pem})
     me = pki.issue("CN=me")
     lines = ["security.protocol=SSL", "ssl.endpoint.identification.algorithm="]
-    assert "mismatch" in run(cluster, "topic ls --tls-ca", pki.cert, "--tls-cert", me.pem, code=UNAUTHORIZED)
+    text = run(cluster, "topic ls --tls-ca", pki.cert, "--tls-cert", me.pem, code=UNAUTHORIZED)
+    assert "mismatch. Use a name or address that the broker's certificate has" in text and "--tls-ca" not in text
     run(cluster, "status --command-config", write_properties(tmp_path, pki, *lines), "--tls-cert", me.cert, "--tls-key", me.key)
     lines += [f"ssl.keystore.location={me.pkcs12()}", f"ssl.keystore.password={STORE_PASSWORD}"]
     run(cluster, "status --command-config", write_properties(tmp_path, pki, *lines))

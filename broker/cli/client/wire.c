@@ -2,6 +2,7 @@
 #include "broker/cli/client/wire_private.h"
 
 #include <errno.h>
+#include <openssl/x509.h>
 #include <stdlib.h>
 
 #include "broker/cli/client/security_private.h"
@@ -106,6 +107,12 @@ bool cli_wire_is_locked_out(const struct cli_wire *w)
     return !hope;
 }
 
+static bool is_name_mismatch(const char *failure)
+{
+    return strstr(failure, X509_verify_cert_error_string(X509_V_ERR_HOSTNAME_MISMATCH)) != NULL ||
+           strstr(failure, X509_verify_cert_error_string(X509_V_ERR_IP_ADDRESS_MISMATCH)) != NULL;
+}
+
 static void on_close(void *arg, int result)
 {
     struct wire_peer *p = arg;
@@ -115,8 +122,15 @@ static void on_close(void *arg, int result)
     }
     (void)kb_free(p->tls_failure);
     p->tls_failure = kb_asprintf("TLS failed: %s", cli_conn_tls_failure(p->conn));
-    wire_peer_refuse(p, kb_asprintf("%s. Check --tls-ca and --tls-cert, or the ssl.* properties",
-                                    p->tls_failure));
+    if (is_name_mismatch(p->tls_failure))
+        wire_peer_refuse(p,
+                         kb_asprintf("%s. Use a name or address that the broker's certificate "
+                                     "has, or add %s to the certificate",
+                                     p->tls_failure, p->tls_name != NULL ? p->tls_name : p->host));
+    else
+        wire_peer_refuse(p,
+                         kb_asprintf("%s. Check --tls-ca and --tls-cert, or the ssl.* properties",
+                                     p->tls_failure));
 }
 
 static int decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *scratch,

@@ -53,8 +53,12 @@ static void on_authenticate(void *arg, int result, const void *response)
     struct ks_client *c = &p->login->client;
     const char *name = ks_mechanism_name(c->mechanism);
     if (r->error_code != KW_NONE) {
-        wire_peer_refuse(p, kb_asprintf("the %s login was refused: %.*s (%s)", name,
+        char *who = c->user != NULL && c->mechanism != KS_OAUTHBEARER
+                        ? kb_asprintf(" of user \"%s\"", c->user)
+                        : kb_strdup("");
+        wire_peer_refuse(p, kb_asprintf("the %s login%s was refused: %.*s (%s)", name, who,
                                         CLI_STR(r->error_message), kw_error_name(r->error_code)));
+        (void)kb_free(who);
         return;
     }
     struct kb_view reply = kw_bytes_view(r->auth_bytes);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/status.h"
 #include "broker/cli/report/cluster.h"
 #include "broker/cli/util/local.h"
 
@@ -70,6 +71,7 @@ static int health_cluster(const struct cli_args *args, const struct cli_cluster 
         (void)fprintf(args->out, "%s\n", cli_verdict_name(c->verdict));
         for (size_t i = 0; i < json_array_size(why); i++)
             (void)fprintf(args->out, "  %s\n", json_string_value(json_array_get(why, i)));
+        cli_status_print_stopped(c, "  ", args->out);
         (void)fflush(args->out);
         /* stderr would be repeated with every redraw. */
         for (size_t i = 0; !args->watch && i < json_array_size(warnings); i++)

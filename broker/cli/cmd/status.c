@@ -1,6 +1,8 @@
 /* kvorum status. */
 #include "broker/cli/cmd/status.h"
 
+#include <errno.h>
+
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/report/bucket.h"
 #include "broker/cli/report/cluster.h"
@@ -17,6 +19,17 @@ static const char *absence_text(const struct cli_node *n)
         return "another node has its address";
     return n->refusal != NULL && n->tls_failure == NULL ? "handshake failed"
                                                         : cli_node_down_reason(n);
+}
+
+void cli_status_print_stopped(const struct cli_cluster *c, const char *indent, FILE *out)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        if (!cli_node_is_up(n) && n->result == -ECONNREFUSED && n->host != NULL && !n->foreign &&
+            n->address_of < 0)
+            (void)fprintf(out, "%snothing listens at %s:%u. Start node %d\n", indent, n->host,
+                          n->port, n->id);
+    }
 }
 
 static json_t *limits_json(const Kvorum__StatusResponse *s)
@@ -219,6 +232,7 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     cli_isr_leavers_print(c, args->out);
     print_mirrors(args, c);
     cli_bucket_print(c, args->out);
+    cli_status_print_stopped(c, "", args->out);
     json_t *problems = cli_words_problems(c);
     for (size_t i = 0; i < json_array_size(problems); i++)
         (void)fprintf(args->out, "%s\n", json_string_value(json_array_get(problems, i)));

@@ -5,5 +5,7 @@
 
 /* A new object with what `kvorum status -o json` prints. */
 json_t *cli_status_json(const struct cli_cluster *c);
+/* One line of advice for each node whose address refuses connections. */
+void cli_status_print_stopped(const struct cli_cluster *c, const char *indent, FILE *out);
 
 #endif

@@ -79,7 +79,7 @@ static const char *parse(struct http_match *m, const char *text, const char *whe
     if (m->how == HOW_COUNT)
         return "\"match\" must be contains, ignore-case, equals or hex";
     if (text == NULL || *text == '\0' || strlen(text) > HTTP_MATCH_BYTES_MAX)
-        return "the text to search for must have 1 to 1,024 bytes";
+        return "\"text\", the text to search for, must have 1 to 1,024 bytes";
     if (m->how == HEX)
         return read_hex(m, text) ? NULL : "write each byte as two hex digits, such as 00 2a ff";
     m->size = strlen(text);

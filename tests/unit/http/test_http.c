@@ -121,6 +121,9 @@ START_TEST(match__each_field_and_mode)
                                 .value = kw_bytes_of("Paid in full", 12),
                                 .headers = kw_bytes_of(headers, sizeof(headers) - 1),
                                 .header_count = 2};
+    const char *error = NULL;
+    ck_assert_ptr_null(http_match_new(NULL, NULL, NULL, &error));
+    ck_assert_ptr_nonnull(strstr(error, "\"text\""));
     ck_assert(finds("-42", "key", "equals", &r));
     ck_assert(!finds("4294967254", "key", NULL, &r));
     ck_assert(finds("FF d6", "key", "hex", &r));
