@@ -10,6 +10,7 @@
 #include "broker/cli/report/failover.h"
 #include "broker/cli/report/levels.h"
 #include "broker/cli/report/mirrors.h"
+#include "broker/cli/report/rejoin.h"
 
 static const char *absence_text(const struct cli_node *n)
 {
@@ -23,12 +24,20 @@ static const char *absence_text(const struct cli_node *n)
 
 void cli_status_print_stopped(const struct cli_cluster *c, const char *indent, FILE *out)
 {
-    for (size_t i = 0; i < c->nodes_count; i++) {
+    json_t *problems = cli_words_problems(c);
+    bool advised = json_array_size(problems) > 0;
+    json_decref(problems);
+    for (size_t i = 0; i < c->nodes_count && !advised; i++) {
         const struct cli_node *n = &c->nodes[i];
-        if (!cli_node_is_up(n) && n->result == -ECONNREFUSED && n->host != NULL && !n->foreign &&
-            n->address_of < 0)
-            (void)fprintf(out, "%snothing listens at %s:%u. Start node %d\n", indent, n->host,
-                          n->port, n->id);
+        if (cli_node_is_up(n) || n->result != -ECONNREFUSED || n->host == NULL || n->foreign ||
+            n->address_of >= 0)
+            continue;
+        bool rejoin = c->best != NULL && cli_predates_recovery(c->best, n->id);
+        (void)fprintf(out, "%snothing listens at %s:%u. %s node %d\n", indent, n->host, n->port,
+                      rejoin ? "If it has its data, run `kvorum quorum rejoin --config FILE` "
+                               "there. Then start"
+                             : "Start",
+                      n->id);
     }
 }
 
