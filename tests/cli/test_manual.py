@@ -40,7 +40,7 @@ def main(build):
 
         commit = subprocess.run(["git", "rev-parse", "--short=8", "HEAD"], capture_output=True, text=True, check=False).stdout
         for line in ("kvorum --version", "kvorum version"):
-            sh.expect(line, f"kvorum 0.5.0 (commit {commit.strip() or 'unknown'})\n")
+            sh.expect(line, f"kvorum 0.6.0 (commit {commit.strip() or 'unknown'})\n")
 
         source = sh.out("kvorum man")
         page = run("groff", "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=200n", stdin=source)
