@@ -1,4 +1,4 @@
-"""Mirrors, which need a feature level that no release has."""
+"""Mirrors, which need a feature level that the first two releases lack."""
 from admin_command import Admin
 from brokers import Cluster
 from load import expect, wait_until

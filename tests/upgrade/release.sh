@@ -5,6 +5,8 @@
 FIRST_RELEASE=e1ff249635077dbb2c41161f655929d4d07c25bc
 # shellcheck disable=SC2034
 SECOND_RELEASE=81be8ad2bfec7cd2a2483f22b54e352bc32d05a8
+# shellcheck disable=SC2034
+THIRD_RELEASE=23c877940ff48434196c5c7e43fb3e9222f031d6
 
 # build_targets SOURCE DIRECTORY OPTIONS TARGET…: OPTIONS are for meson, separated by spaces.
 build_targets() {
