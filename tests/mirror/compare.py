@@ -40,7 +40,7 @@ class Batch(NamedTuple):
 
 def client_settings(cluster: Cluster) -> dict[str, Any]:
     return {"bootstrap.servers": ",".join(f"{b.host}:{b.port}" for b in cluster.brokers if b.alive()),
-            "reconnect.backoff.max.ms": 500, "log_level": 2}
+            "reconnect.backoff.max.ms": 500, "log_level": 2, **cluster.credentials.librdkafka()}
 
 
 def ask(cluster: Cluster, api: str, version: int, **fields: object) -> dict[str, Any]:
