@@ -1,6 +1,7 @@
 /* DescribeConfigs. */
 #include "broker/api/access.h"
 #include "broker/api/configs.h"
+#include "broker/node/base/controller_settings.h"
 #include "broker/node/base/image.h"
 #include "coordinator/metadata/client_metrics.h"
 #include "coordinator/metadata/dynamic_config.h"
@@ -86,12 +87,11 @@ static const struct meta_configs *cluster_defaults(const struct node *n)
 }
 
 /* setting is NULL for a key that server.properties does not have. */
-static void add_broker_synonyms(const struct node *n, struct meta_config_line *line,
-                                const char *name, const struct node_setting *setting,
-                                const char *default_value)
+static void add_broker_synonyms(const struct node *n, int32_t node_id,
+                                struct meta_config_line *line, const char *name,
+                                const struct node_setting *setting, const char *default_value)
 {
-    add_synonym(line, name,
-                meta_configs_get(meta_broker_configs(n->image, n->config.node_id), name),
+    add_synonym(line, name, meta_configs_get(meta_broker_configs(n->image, node_id), name),
                 META_SOURCE_BROKER);
     add_synonym(line, name, meta_configs_get(cluster_defaults(n), name),
                 META_SOURCE_DEFAULT_BROKER);
@@ -119,7 +119,7 @@ static void describe_cluster_defaults(const struct description *d)
 
 static void add_topic_defaults(const struct description *d)
 {
-    struct meta_static_configs statics = node_static_configs(d->rq->node);
+    struct meta_static_configs statics = node_static_configs_in_effect(d->rq->node);
     for (enum meta_topic_key key = 0; key < META_TOPIC_KEY_COUNT_; key++) {
         const char *name = meta_topic_key_info(key)->broker_name;
         struct meta_config_line line;
@@ -153,11 +153,12 @@ static void add_settings(const struct description *d)
     const struct node *n = d->rq->node;
     for (size_t i = 0; i < meta_settings_count(); i++) {
         struct meta_key k = meta_setting_at(i);
-        const struct node_setting *setting = &n->config.settings[i];
+        int32_t node_id = -1;
         if (k.topic_default || !wanted(d, k.info.name))
             continue;
         struct meta_config_line line = new_line(k.info.name, k.info.type, k.info.doc);
-        add_broker_synonyms(n, &line, k.info.name, setting, default_of(d->rq, &k.info));
+        const struct node_setting *setting = node_setting_in_effect(n, k.info.name, &node_id);
+        add_broker_synonyms(n, node_id, &line, k.info.name, setting, default_of(d->rq, &k.info));
         add_line(d, &line, meta_key_find(META_RESOURCE_BROKER, k.info.name) == NULL);
         if (setting->secret || strcmp(k.info.name, "super.users") == 0)
             conceal(d);
@@ -172,7 +173,7 @@ static void add_runtime_keys(const struct description *d, const struct meta_key 
         if (!wanted(d, k->name) || node_setting(n, k->name) != NULL)
             continue;
         struct meta_config_line line = new_line(k->name, k->type, k->doc);
-        add_broker_synonyms(n, &line, k->name, NULL,
+        add_broker_synonyms(n, n->config.node_id, &line, k->name, NULL,
                             keys[i].dynamic_only ? NULL : k->default_value);
         /* Programs wait for a removed throttle to disappear. */
         if (!keys[i].dynamic_only || line.value != NULL)
@@ -254,7 +255,8 @@ static void describe_group(const struct description *d)
         add_synonym(&line, k->name, meta_group_config(n->image, id.data, (size_t)id.size, k->name),
                     META_SOURCE_GROUP);
         const char *fallback = k->broker_name != NULL ? k->broker_name : k->name;
-        add_broker_synonyms(n, &line, fallback, node_setting(n, fallback), k->default_value);
+        add_broker_synonyms(n, n->config.node_id, &line, fallback, node_setting(n, fallback),
+                            k->default_value);
         if (!keys[i].internal || line.source == META_SOURCE_GROUP)
             add_line(d, &line, false);
     }
@@ -287,7 +289,7 @@ static void describe_subscription(const struct description *d)
 static void describe_topic(const struct description *d)
 {
     const struct meta_query q = {.image = d->rq->node->image, .arena = &d->rq->arena};
-    struct meta_static_configs statics = node_static_configs(d->rq->node);
+    struct meta_static_configs statics = node_static_configs_in_effect(d->rq->node);
     (void)meta_query_describe_topic_configs(&q, &statics, d->resource, d->req->include_synonyms,
                                             d->req->include_documentation, d->result);
 }

@@ -2,10 +2,13 @@
 
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/node/base/controller_settings.h"
 #include "broker/node/base/image.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/trash.h"
 #include "broker/node/request/quota.h"
+#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/settings.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "replication/log/dir/trash.h"
@@ -17,10 +20,23 @@ enum {
     PURGE_TOPICS_MAX = 2 * META_TRASH_TOPICS_MAX,
 };
 
+/* A broker must not promise a time in the trash that the controller does not give. */
+static uint64_t retention_in_effect(const struct node *n)
+{
+    static const char key[] = "kvorum.trash.retention.ms";
+    int32_t node_id = -1;
+    int64_t ms = 0;
+    const char *value = node_setting_in_effect(n, key, &node_id)->value;
+    if (node_id == n->config.node_id)
+        return node_dynamic_config(n, key, n->config.trash_retention_ms);
+    (void)meta_parse_long(value != NULL ? value : meta_setting(key).info.default_value, &ms);
+    return (uint64_t)meta_broker_config_long(n->image, node_id, key, ms);
+}
+
 struct meta_trash_period api_trash_period(struct node *n, const struct meta_image *image)
 {
     struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
-    uint64_t ms = node_dynamic_config(n, "kvorum.trash.retention.ms", n->config.trash_retention_ms);
+    uint64_t ms = retention_in_effect(n);
     if (!meta_kvorum_at_least(image, META_KVORUM_V6))
         ms = 0;
     if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))

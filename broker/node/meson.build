@@ -4,6 +4,7 @@ subdir('restore')
 subdir('tier')
 node_lib = static_library('node', node_backup_sources, node_mirror_sources, node_restore_sources, node_tier_sources, files(
     'base/config.c',
+    'base/controller_settings.c',
     'base/dirs.c',
     'base/events.c',
     'base/fairness.c',

@@ -126,6 +126,7 @@ struct node {
 
     /* Private state, from the lowest layer up. Only its owner sees the definition. */
     struct node_hold_table *holds;
+    struct node_controller_settings *controller_settings; /* NULL before the first registration */
     struct node_network *network;
     struct node_identity *identity;
     struct node_quorum *quorum;

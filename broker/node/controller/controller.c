@@ -1,5 +1,6 @@
 /* What only the active controller does: commands of brokers and clients become records, and answers
  * leave once those are committed (replication rules 6.2, 6.3). */
+#include "broker/node/base/controller_settings.h"
 #include "broker/node/base/sasl.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
@@ -466,6 +467,7 @@ static void take_register(struct node *n, const struct node_message *msg)
                                : NULL;
     k->body.registered.has_broker_epoch = 1;
     k->body.registered.broker_epoch = answer.broker_epoch;
+    node_controller_settings_fill(n, &k->arena, &k->body.registered);
     command_submit(k, &result);
     run_ticks(n);
 }

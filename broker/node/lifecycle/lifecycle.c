@@ -1,5 +1,6 @@
 /* This broker as the controller's client: registration, heartbeats, producer ids, stopping. What
  * its replicas want of the controller is in proposals.c. */
+#include "broker/node/base/controller_settings.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/lifecycle/dir_health.h"
@@ -182,6 +183,7 @@ static void on_registered(void *arg, const Kvorum__PeerMessage *answer, struct k
     if (exit_if_superseded(n, r->broker_epoch))
         return;
     y->registered = true;
+    node_controller_settings_take(n, y->controller, r);
     kb_log_info("lifecycle", "event=registered node=%d controller=%d epoch=%llu", n->config.node_id,
                 y->controller, (unsigned long long)r->broker_epoch);
     beat(n);
