@@ -31,7 +31,7 @@ services:
     <<: *broker
     build: {context: .., dockerfile: deploy/Dockerfile}
     hostname: kvorum-1
-    ports: ["${KVORUM_PORT_1:-19092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"]
+    ports: ["${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_1:-19092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"]
     volumes: ["kvorum-1:/var/lib/kvorum", "${KVORUM_SECRETS}/node-1:/secrets/node:ro,z", *shared]
     environment:
       <<: *env
@@ -42,7 +42,7 @@ services:
     <<: *broker
     pull_policy: never
     hostname: kvorum-2
-    ports: ["${KVORUM_PORT_2:-29092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_2:-19082}:8080"]
+    ports: ["${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_2:-29092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_2:-19082}:8080"]
     volumes: ["kvorum-2:/var/lib/kvorum", "${KVORUM_SECRETS}/node-2:/secrets/node:ro,z", *shared]
     environment:
       <<: *env
@@ -53,7 +53,7 @@ services:
     <<: *broker
     pull_policy: never
     hostname: kvorum-3
-    ports: ["${KVORUM_PORT_3:-39092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_3:-19083}:8080"]
+    ports: ["${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_3:-39092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_3:-19083}:8080"]
     volumes: ["kvorum-3:/var/lib/kvorum", "${KVORUM_SECRETS}/node-3:/secrets/node:ro,z", *shared]
     environment:
       <<: *env

@@ -4,6 +4,8 @@
 # From this machine they are at localhost:19092, localhost:29092 and localhost:39092 (KVORUM_PORT_1, _2, _3),
 # from containers of the same network at kvorum-1:9092, kvorum-2:9092 and kvorum-3:9092.
 # Their web consoles are at http://localhost:19081, :19082 and :19083 (KVORUM_HTTP_PORT_1, _2, _3).
+# The Kafka ports have no login, so they are published only on 127.0.0.1 (KVORUM_BIND) and ::1 (KVORUM_BIND_2).
+# On a host without ::1, set KVORUM_BIND_2=127.0.0.2.
 x-env: &env
   CLUSTER_ID: MkU3OEVBNTcwNTJENDM2Qk
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kvorum-1:9093,2@kvorum-2:9093,3@kvorum-3:9093
@@ -33,7 +35,10 @@ services:
     # Only this broker builds the shared image: Compose v2 would run three builds of one tag at once.
     build: &build {context: .., dockerfile: deploy/Dockerfile}
     hostname: kvorum-1
-    ports: ["${KVORUM_PORT_1:-19092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"]
+    ports:
+      - "${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_1:-19092}:19092"
+      - "${KVORUM_BIND_2:-[::1]}:${KVORUM_PORT_1:-19092}:19092"
+      - "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"
     volumes: ["kvorum-1:/var/lib/kvorum"]
     environment:
       <<: *env
@@ -44,7 +49,10 @@ services:
     <<: *broker
     pull_policy: never
     hostname: kvorum-2
-    ports: ["${KVORUM_PORT_2:-29092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_2:-19082}:8080"]
+    ports:
+      - "${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_2:-29092}:19092"
+      - "${KVORUM_BIND_2:-[::1]}:${KVORUM_PORT_2:-29092}:19092"
+      - "127.0.0.1:${KVORUM_HTTP_PORT_2:-19082}:8080"
     volumes: ["kvorum-2:/var/lib/kvorum"]
     environment:
       <<: *env
@@ -55,7 +63,10 @@ services:
     <<: *broker
     pull_policy: never
     hostname: kvorum-3
-    ports: ["${KVORUM_PORT_3:-39092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_3:-19083}:8080"]
+    ports:
+      - "${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_3:-39092}:19092"
+      - "${KVORUM_BIND_2:-[::1]}:${KVORUM_PORT_3:-39092}:19092"
+      - "127.0.0.1:${KVORUM_HTTP_PORT_3:-19083}:8080"
     volumes: ["kvorum-3:/var/lib/kvorum"]
     environment:
       <<: *env

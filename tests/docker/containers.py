@@ -17,6 +17,7 @@ COMPAT_IMAGE = "kvorum:test-compat"
 # Compose v2 first, if tests/docker/run found it.
 COMPOSE_COMMANDS = [words for words in (shlex.split(os.environ.get("COMPOSE_V2", "")), ["docker-compose"]) if words]
 COMMAND_S = 120
+HAS_IPV6 = subprocess.run(["grep", "-qs", "^%s1 " % ("0" * 31), "/proc/net/if_inet6"]).returncode == 0
 
 
 def run(command, timeout=COMMAND_S, env=None):
@@ -49,6 +50,8 @@ class Compose:
         ports = free_ports(6)
         self.ports, self.http_ports = ports[:3], ports[3:]
         self.env = dict(os.environ, KVORUM_IMAGE=IMAGE, COMPOSE_ANSI="never")
+        if not HAS_IPV6:
+            self.env["KVORUM_BIND_2"] = "127.0.0.2"
         for i, port in enumerate(self.ports):
             self.env["KVORUM_PORT_%d" % (i + 1)] = str(port)
             self.env["KVORUM_HTTP_PORT_%d" % (i + 1)] = str(self.http_ports[i])

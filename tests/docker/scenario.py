@@ -165,7 +165,7 @@ def check_defaults(check):
     env = {k: v for k, v in os.environ.items() if not k.startswith("KVORUM_")}
     status, out, err = run(["docker-compose", "-f", "deploy/docker-compose.yml", "config"], env=env)
     missing = [text for port in (19092, 29092, 39092) for text in
-               ("published: %d" % port, "EXTERNAL://localhost:%d" % port) if text not in out]
+               ("127.0.0.1:%d:19092" % port, "::1:%d:19092" % port, "EXTERNAL://localhost:%d" % port) if text not in out]
     check("the compose file's defaults are as documented", status == 0 and "image: kvorum:latest" in out and not missing,
           missing or err.strip())
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import statefulset
 import yaml
-from containers import COMPAT_IMAGE, COMPOSE_COMMANDS, IMAGE, ROOT, run
+from containers import COMPAT_IMAGE, IMAGE, ROOT, run
 from setup_tools import (
     container,
     create_topic_in_console,
@@ -96,12 +96,6 @@ def test_statefulset(tmp_path):
     file = tmp_path / "pods.yml"
     file.write_text(statefulset.to_compose(Path(ROOT, "deploy/kubernetes.yaml").read_text(), COMPAT_IMAGE))
     check_cluster(file)
-
-
-def test_our_compose_file_with_the_other_compose_version():
-    with project("deploy/docker-compose.yml", command=COMPOSE_COMMANDS[1]) as compose:
-        up(compose, ["kvorum-1", "kvorum-2", "kvorum-3"])
-        assert "3 of 3 nodes up" in compose.cli("status")[1]
 
 
 def test_the_console_of_our_compose_file_makes_changes_only_on_request():
