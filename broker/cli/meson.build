@@ -140,6 +140,7 @@ cli_lib = static_library('cli', files(
     'report/notices.c',
     'report/produce_words.c',
     'report/reach.c',
+    'report/space.c',
     'report/timeline.c',
     'report/words.c',
     'scale/can_stop.c',

@@ -51,7 +51,7 @@ groups:
         expr: kvorum_disk_full == 1
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full. Free space or shorten retention."
+          summary: "The disk of {{ $labels.instance }} is full. kvorum status names the cause and the remedy."
       - alert: KvorumDiskAlmostFull
         expr: kvorum_volume_free_bytes / kvorum_volume_bytes < 0.15
         for: 5m

@@ -35,6 +35,8 @@ def halt(mirror, reason):
     text = mirror("status")
     assert found["message"] in text
     commands = [shlex.split(line) for line in re.findall(r"^  To .*?: kvorum (.*)", text, re.MULTILINE)]
+    deletes = [command[1] in ("recopy", "rm") for command in commands]
+    assert deletes == sorted(deletes), "the remedies that keep the copy come first"
     return {command[1]: command for command in commands}
 
 

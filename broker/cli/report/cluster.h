@@ -180,10 +180,6 @@ static inline bool cli_topic_is_internal(const char *name)
 }
 /* It reports a problem, or has recently refused ordinary requests at a limit. */
 bool cli_node_has_problem(const Kvorum__StatusResponse *s);
-#define CLI_SPACE_REMEDY                                                                           \
-    "Enlarge the volume, remove stray logs (kvorum stray ls), or find a large topic (kvorum "      \
-    "topic ls) and delete it or shorten its retention (kvorum config set topic NAME "              \
-    "retention.ms=MS). Never delete log segments."
 /* Less than 15 % is free: of this volume, or of the node's fullest. */
 bool cli_volume_is_almost_full(uint64_t free_bytes, uint64_t total_bytes);
 bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s);

@@ -1,4 +1,5 @@
 #include "broker/cli/report/directories.h"
+#include "broker/cli/report/space.h"
 
 static const Kvorum__StatusBroker *broker_in(const Kvorum__StatusResponse *view, int32_t node_id)
 {
@@ -126,16 +127,20 @@ static void tell_offline(const struct cli_node *n, const struct cli_directory *d
                   n->id, name);
 }
 
+static void tell_full(const struct cli_node *n, const char *name, struct kb_buf *text)
+{
+    kb_buf_printf(text, "log directory %s of node %d is full. ", name, n->id);
+    cli_space_remedy(n->status, text);
+    kb_buf_append_str(text, " It continues without a restart.");
+}
+
 static void tell_problem(const struct cli_node *n, const struct cli_directory *d, const char *name,
                          struct kb_buf *text)
 {
     if (cli_directory_is(d, "offline") && d->replicas > 0)
         tell_offline(n, d, name, text);
     else if (cli_directory_is(d, "full"))
-        kb_buf_printf(text,
-                      "log directory %s of node %d is full. " CLI_SPACE_REMEDY
-                      " It continues without a restart.",
-                      name, n->id);
+        tell_full(n, name, text);
     else if (cli_directory_is(d, "stalled") && d->volume != NULL)
         kb_buf_printf(text,
                       "log directory %s of node %d does not finish its writes, and goes offline if "
@@ -154,9 +159,9 @@ static void tell_warning(const struct cli_node *n, const struct cli_directory *d
     } else if (v != NULL && !cli_directory_is(d, "full") &&
                cli_volume_is_almost_full(v->free_bytes, v->total_bytes)) {
         cli_bytes_text(v->free_bytes, left);
-        kb_buf_printf(
-            text, "log directory %s of node %d is %.0f %% full, with %s free. " CLI_SPACE_REMEDY,
-            name, n->id, 100 - (double)v->free_bytes * 100 / (double)v->total_bytes, left);
+        kb_buf_printf(text, "log directory %s of node %d is %.0f %% full, with %s free. ", name,
+                      n->id, 100 - (double)v->free_bytes * 100 / (double)v->total_bytes, left);
+        cli_space_remedy(n->status, text);
     } else if (d->cordoned && !n->cordoned) {
         kb_buf_printf(text,
                       "log directory %s of node %d is cordoned and gets no new replicas. To "

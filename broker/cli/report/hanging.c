@@ -74,9 +74,11 @@ static void describe(const Kvorum__StatusTransaction *t, json_t *list)
     kb_buf_printf(&text,
                   "a transaction of producer %" PRId64 " hangs in %s-%d: no coordinator will end "
                   "it, and read_committed consumers stop at offset %" PRId64
-                  ". An abort discards its records there, even if it was committed: kvorum txn "
-                  "abort --topic %s:%d",
-                  t->producer_id, t->topic, t->partition, t->start_offset, t->topic, t->partition);
+                  ". First save its records (kvorum consume %s --partition %d -O %" PRId64
+                  " -e -o jsonl > FILE). An abort discards them, even if it was committed: kvorum "
+                  "txn abort --topic %s:%d",
+                  t->producer_id, t->topic, t->partition, t->start_offset, t->topic, t->partition,
+                  t->start_offset, t->topic, t->partition);
     cli_sentence_add(list, &text);
 }
 

@@ -182,11 +182,12 @@ static void report_clusters(const struct cli_cluster *c, json_t *list)
     }
     kb_buf_append_str(&text, ". This report covers the first. ");
     if (formed > 1)
-        kb_buf_append_str(&text,
-                          "They share no data and cannot be merged. If a node was started without "
-                          "its volume, mount that. Otherwise, to form one cluster, give each node "
-                          "its own node.id and the same controller.quorum.voters and cluster.id, "
-                          "and start the nodes that must move with new, empty data directories.");
+        kb_buf_append_str(
+            &text, "They share no data and cannot be merged. If a node was started without "
+                   "its volume, mount that. Otherwise, to form one cluster, give each node "
+                   "its own node.id and the same controller.quorum.voters and cluster.id, "
+                   "and start the nodes that must move with new, empty data directories. Their "
+                   "topics stay behind in the old directories, so first copy them with a mirror.");
     else
         kb_buf_append_str(
             &text,
@@ -209,7 +210,8 @@ static void report_duplicates(const struct cli_cluster *c, const struct cli_resp
     }
     if (text.size > 0)
         kb_buf_append_str(&text, ". Give each its own node.id. A broker whose id changes needs a "
-                                 "new, empty data directory.");
+                                 "new, empty data directory. Keep its old one, which may have "
+                                 "records that no other node has.");
     cli_sentence_add(list, &text);
 }
 

@@ -52,8 +52,8 @@ static const struct remedy {
     {"truncated", "", RECOPY},
     {"diverged", "", RECOPY},
     {"tombstones_lost", "Raise delete.retention.ms on the source.\n", RECOPY},
-    {"old_format", "Delete those records on the source, or use MirrorMaker.\n", RECOPY},
-    {"batch_too_large", "Delete those records on the source, or use MirrorMaker.\n", RECOPY},
+    {"old_format", "Use MirrorMaker, or delete those records on the source.\n", RECOPY},
+    {"batch_too_large", "Use MirrorMaker, or delete those records on the source.\n", RECOPY},
     /* With these two, recopy would discard what may be the only copy. */
     {"deleted", "", RESUME | DELETE},
     {"cluster_changed", "Check what runs at the source's address.\n", RESUME},
@@ -68,13 +68,17 @@ void cli_words_remedy(const char *mirror, const char *topic, const char *reason,
     kb_buf_append_str(ret, r->first);
     if ((r->commands & RESUME) != 0)
         kb_buf_printf(ret, "To try again: kvorum mirror resume %s\n", mirror);
-    if ((r->commands & RECOPY) != 0)
-        kb_buf_printf(ret, "To copy the topic again: kvorum mirror recopy %s %s\n", mirror, topic);
-    if ((r->commands & DELETE) != 0)
-        kb_buf_printf(ret, "To delete the copy: kvorum topic rm %s\n", topic);
     kb_buf_printf(ret, "To keep the copy and make it writable: kvorum mirror failover %s --topics ",
                   mirror);
     append_pattern(topic, ret);
+    if ((r->commands & RECOPY) != 0)
+        kb_buf_printf(ret,
+                      "\nTo copy the topic again, and lose the records that only the copy has: "
+                      "kvorum mirror recopy %s %s",
+                      mirror, topic);
+    if ((r->commands & DELETE) != 0)
+        kb_buf_printf(ret, "\nTo delete the copy, which may be the only one: kvorum topic rm %s",
+                      topic);
 }
 
 static void describe_first_halt(const Kvorum__MirrorStatus *m, struct kb_buf *ret)

@@ -5,6 +5,7 @@
 #include "broker/cli/report/bucket.h"
 #include "broker/cli/report/directories.h"
 #include "broker/cli/report/mirrors.h"
+#include "broker/cli/report/space.h"
 #include "broker/tls/certificate.h"
 
 enum {
@@ -114,13 +115,13 @@ static bool has_full_directory(const Kvorum__StatusResponse *s)
 void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
 {
     struct kb_buf text = {0};
-    if (s->disk_full && !has_full_directory(s))
-        kb_buf_printf(&text,
-                      "node %d %s: the disk of %s is full. " CLI_SPACE_REMEDY
-                      " The node continues without a restart.",
-                      s->node_id,
+    if (s->disk_full && !has_full_directory(s)) {
+        kb_buf_printf(&text, "node %d %s: the disk of %s is full. ", s->node_id,
                       strcmp(s->state, "running") == 0 ? "cannot write" : "cannot join the cluster",
                       s->log_dir != NULL ? s->log_dir : "its data directory");
+        cli_space_remedy(s, &text);
+        kb_buf_append_str(&text, " The node continues without a restart.");
+    }
     cli_sentence_add(list, &text);
     report_limits(s, true, list);
     report_notices(s, true, list);
@@ -144,9 +145,9 @@ static void warn_of_space(const Kvorum__StatusResponse *s, json_t *list)
     if (s->disk_full || s->n_volumes > 1 || !cli_disk_is_almost_full(s))
         return;
     cli_bytes_text(s->volume_free_bytes, left);
-    kb_buf_printf(&text, "the disk of node %d is %.0f %% full, with %s free. " CLI_SPACE_REMEDY,
-                  s->node_id, 100 - (double)s->volume_free_bytes * 100 / (double)s->volume_bytes,
-                  left);
+    kb_buf_printf(&text, "the disk of node %d is %.0f %% full, with %s free. ", s->node_id,
+                  100 - (double)s->volume_free_bytes * 100 / (double)s->volume_bytes, left);
+    cli_space_remedy(s, &text);
     cli_sentence_add(list, &text);
 }
 

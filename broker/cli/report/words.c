@@ -125,7 +125,8 @@ static void replaced_voters(const struct cli_cluster *c, bool continues, struct 
         kb_buf_append_str(ret, c->changes
                                    ? ", which cannot vote yet. A node with an empty directory "
                                      "regains its vote within seconds. If the directory is an "
-                                     "older one that was already replaced, empty it first."
+                                     "older one that was already replaced, move it aside and keep "
+                                     "it: it may have records that no other node has."
                                    : ", and only the original directory can vote.");
     }
     (void)kb_free(marks);

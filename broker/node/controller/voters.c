@@ -35,7 +35,8 @@ static void tell_retired(struct node *n, const struct node_peer *p)
     kb_log_warn(
         "quorum",
         "event=retired_directory node=%d directory=%s why=\"another data directory has replaced "
-        "this one as the voter\" hint=\"stop the node, empty the directory, and start the node\"",
+        "this one as the voter\" hint=\"stop the node, move the directory aside and keep it, and "
+        "start the node\"",
         p->id, text);
 }
 

@@ -49,7 +49,8 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
     } else if (leader.leader_epoch >= 0 && leader.leader_epoch < last_epoch) {
         mirror_copy_retry(c,
                           "the source's leader epoch is %d, but the copy has records of epoch %d. "
-                          "If the source was restored from a backup, run kvorum mirror recopy",
+                          "If the source was restored from a backup, kvorum mirror failover keeps "
+                          "the newer records, and kvorum mirror recopy discards them",
                           leader.leader_epoch, last_epoch);
     } else {
         c->source_leader_epoch = leader.leader_epoch;

@@ -20,8 +20,7 @@ static void finish(struct node_append_op *op, enum kw_error error)
     op->done(op);
 }
 
-#define LEADER_FULL                                                                                \
-    "The leader's disk is full. Delete a topic, shorten its retention or enlarge the volume"
+#define LEADER_FULL "The leader's disk is full. For the remedy, see: kvorum status"
 #define FOLLOWER_FULL "A follower's disk is full or stalled. See: kvorum status"
 
 static bool has_stalled_follower(const struct node_partition *p)

@@ -70,7 +70,8 @@ static char *remedy(const struct node_repair *r)
     case NODE_REPAIR_NONE:
         break;
     case NODE_REPAIR_NO_COPY:
-        return kb_asprintf("No other replica has these records, so consumers stop there. To give "
+        return kb_asprintf("No other replica has these records, so consumers stop there. If a "
+                           "backup has them, restore the topic under another name first. To give "
                            "them up, run: kvorum log repair %s:%d --accept-loss",
                            topic, index);
     case NODE_REPAIR_UNREACHABLE:
@@ -81,7 +82,8 @@ static char *remedy(const struct node_repair *r)
     case NODE_REPAIR_INCOMPATIBLE:
         return kb_asprintf("The other copies were compacted differently, so the broker waits for "
                            "an intact in-sync replica to copy the whole log from. If there is "
-                           "none, run: kvorum log repair %s:%d --from NODE",
+                           "none, accept that deleted keys may return, and run: kvorum log repair "
+                           "%s:%d --from NODE",
                            topic, index);
     case NODE_REPAIR_NOT_WRITTEN:
         return kb_strdup("Another replica has these records, but the segment cannot be rewritten. "

@@ -4,6 +4,7 @@
 #include "replication/log/trim.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/tiered.h"
 
 enum {
     PAUSE_FACTOR = 4, /* a trim that freed nothing may have read a whole segment */
@@ -37,9 +38,11 @@ static void report_no_room(const struct node_partition *p)
         kb_log_warn("retention", "event=trim_no_room tp=%s-%d", p->topic, p->index);
     (void)node_notice_set(p->node, NOTICE_KEY, NODE_NOTICE_WARNING,
                           "retention cannot free the oldest segment of %s-%d, because there is no "
-                          "space to copy the records that must stay. Shorten the retention "
-                          "further, or delete the topic.",
-                          p->topic, p->index);
+                          "space to copy the records that must stay. Enlarge the volume%s.",
+                          p->topic, p->index,
+                          node_partition_is_tiered(p)
+                              ? ", or wait for their upload to the bucket"
+                              : ", or delete those records too with a shorter retention");
 }
 
 static void on_done(struct log *log, void *user, int result)

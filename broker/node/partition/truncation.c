@@ -124,7 +124,8 @@ static void set_notice(struct node_partition *p, bool waiting)
         (void)node_notice_clear(p->node, key);
     else if (node_notice_set(p->node, key, NODE_NOTICE_PROBLEM,
                              "%s-%d waits for space to save the records that an unclean election "
-                             "truncates. Free space on its disk, for example with: kvorum stray ls",
+                             "truncates. Enlarge its volume, or see whether you still need the "
+                             "stray logs: kvorum stray ls",
                              p->topic, p->index))
         kb_log_warn("partition", "event=tail_not_saved tp=%s-%d error=%s action=\"%s\"", p->topic,
                     p->index, kb_err_name(-KB_ENOSPC), "trying again each second");

@@ -111,7 +111,8 @@ static enum node_recovery_outcome check_undo(const struct recovery_case *c)
     if (has_taken_part(d))
         return REFUSE(c,
                       "node %d has already run in the recovered cluster. To return it to the old "
-                      "one, start it with an empty data directory",
+                      "one, start it with a new, empty data directory. Keep this one, which has "
+                      "the records written since the recovery",
                       c->config->node_id);
     if (quorum_recovery_obstacle(d->record.state) == NULL && !d->has_old_log)
         return REFUSE(c, "the old metadata log is no longer in %s", c->config->log_dir);

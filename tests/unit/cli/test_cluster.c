@@ -132,7 +132,8 @@ START_TEST(voters__are_not_who_has_lost_its_directory)
     ck_assert_str_eq(json_string_value(json_array_get(problems, 0)),
                      "the data directory has changed on node 3, which cannot vote yet. A node with "
                      "an empty directory regains its vote within seconds. If the directory is an "
-                     "older one that was already replaced, empty it first.");
+                     "older one that was already replaced, move it aside and keep it: it may have "
+                     "records that no other node has.");
     json_decref(problems);
     cli_cluster_release(&c);
 }
