@@ -7,6 +7,9 @@
 #include "broker/cli/cmd/credentials.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/help.h"
+#include "broker/cli/util/units.h"
+
+enum { CONFIGS_BYTES_MAX = 1 << 20 };
 
 const struct cli_section *const cli_sections[] = {&cli_section_cluster,
                                                   &cli_section_topics,
@@ -151,7 +154,12 @@ int cli_main(int argc, char *const *argv)
         cli_help_command(c, stdout);
         return CLI_OK;
     }
+    struct kb_arena arena;
+    kb_arena_init(&arena, CONFIGS_BYTES_MAX);
+    for (size_t i = 0; CLI_GIVEN(&args, CONFIG) && i < args.configs_count; i++)
+        args.configs[i] = cli_config_without_unit(&arena, args.configs[i]);
     r = cli_command_connects(c) ? run_online(c, &args) : c->run(&args);
+    kb_arena_release(&arena);
     if (fflush(stdout) != 0 && r == CLI_OK)
         r = CLI_FAILED;
     return r;

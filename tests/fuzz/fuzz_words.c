@@ -14,6 +14,7 @@
 #include "broker/cli/compat/configs_private.h"
 #include "broker/cli/util/args.h"
 #include "broker/cli/util/format.h"
+#include "broker/cli/util/units.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"
 #include "tests/fuzz/input.h"
@@ -119,6 +120,20 @@ static void check_front_end(const struct compat_tool *tool, int argc, char **arg
     compat_line_release(&line);
 }
 
+static void check_units(const char *word)
+{
+    static const char *const keys[] = {"", "retention.bytes=", "log.retention.hours="};
+    struct kb_arena arena;
+    kb_arena_init(&arena, 1 << 24);
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        char *entry = kb_asprintf("%s%s", keys[i], word);
+        const char *plain = cli_config_without_unit(&arena, entry);
+        KB_ASSERT(cli_config_without_unit(&arena, plain) == plain);
+        (void)kb_free(entry);
+    }
+    kb_arena_release(&arena);
+}
+
 static void check_word(const char *word, FILE *out)
 {
     struct kw_str name;
@@ -134,6 +149,7 @@ static void check_word(const char *word, FILE *out)
     (void)cli_parse_topic(word, count_partition, &partitions);
     if (strchr(word, '=') != NULL)
         cli_split_config(word, &name, &value);
+    check_units(word);
     json_t *text = cli_str_json(kw_str_of(word));
     KB_ASSERT(json_is_string(text));
     json_decref(text);

@@ -5,11 +5,13 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/config_builtin.h"
+#include "broker/cli/cmd/deletions.h"
 #include "broker/cli/cmd/local_retention.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/util/local.h"
 #include "broker/cli/util/secret.h"
+#include "broker/cli/util/units.h"
 #include "proto/base/assert.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
@@ -262,9 +264,9 @@ void cli_config_fail(struct cli_client *c, const char *what, int16_t error, stru
 /* ---- changing ---------------------------------------------------------------------------------
  */
 
-int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
+static int send_change(struct cli_client *c, struct kb_arena *arena,
                        const struct cli_config_resource *target, const char *const *entries,
-                       size_t count)
+                       size_t count, bool validate_only)
 {
     struct kw_incremental_alter_configs_request request;
     struct kw_incremental_alter_configs_request_resource resource;
@@ -274,6 +276,7 @@ int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
     char what[320];
     kw_incremental_alter_configs_request_init(&request);
     kw_incremental_alter_configs_request_resource_init(&resource);
+    request.validate_only = validate_only;
     request.resources = &resource;
     request.resources_count = 1;
     resource.resource_type = target->type;
@@ -301,23 +304,29 @@ int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
     const struct kw_incremental_alter_configs_response *got = r.response;
     if (got->responses_count != 1)
         return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    if (got->responses[0].error_code == KW_NONE) {
-        if (target->type == CLI_CONFIG_TOPIC)
-            cli_local_retention_check_altered(c, arena, target->name, entries, count);
+    if (got->responses[0].error_code == KW_NONE)
         return CLI_OK;
-    }
     if (got->responses[0].error_code == KW_INVALID_CONFIG && target->type == CLI_CONFIG_TOPIC &&
         tell_unknown(c, what, target->name, entries, count))
         return CLI_FAILED;
     return cli_kafka_fail(what, got->responses[0].error_code, got->responses[0].error_message);
 }
 
-int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                     const char *const *entries, size_t count)
+int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
+                       const struct cli_config_resource *target, const char *const *entries,
+                       size_t count)
 {
-    const struct cli_config_resource target = {
-        .type = CLI_CONFIG_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
-    return cli_configs_change(c, arena, &target, entries, count);
+    int r = send_change(c, arena, target, entries, count, false);
+    if (r == CLI_OK && target->type == CLI_CONFIG_TOPIC)
+        cli_local_retention_check_altered(c, arena, target->name, entries, count);
+    return r;
+}
+
+int cli_configs_validate(struct cli_client *c, struct kb_arena *arena,
+                         const struct cli_config_resource *target, const char *const *entries,
+                         size_t count)
+{
+    return send_change(c, arena, target, entries, count, true);
 }
 
 /* ---- the words of a command line --------------------------------------------------------------
@@ -445,40 +454,79 @@ int cli_config_get(const struct cli_args *args)
 /* ---- set, unset -------------------------------------------------------------------------------
  */
 
+/* deletions is NULL unless this is a dry run. */
+static void print_change(const struct cli_args *args, const struct cli_config_change *edit,
+                         const char *verb, json_t *deletions)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < edit->count; i++) {
+        const char *entry = edit->entries[i];
+        char *key = kb_strndup(entry, strcspn(entry, "="));
+        (void)json_array_append_new(list, json_string(key));
+        if (!args->json)
+            (void)fprintf(args->out, "%s: %s%s %s\n", edit->target.name,
+                          args->dry_run ? "would " : "", verb,
+                          cli_config_is_secret(key) ? key : entry);
+        (void)kb_free(key);
+    }
+    if (args->json)
+        cli_json_print(args, json_pack("{s:s, s:s, s:s, s:O, s:O*}", "resource_type",
+                                       kind_of(&edit->target), "resource_name", edit->target.name,
+                                       "status", args->dry_run ? "planned" : verb, "keys", list,
+                                       "deletions", deletions));
+    else if (args->dry_run)
+        cli_deletions_print(deletions, args->out);
+    json_decref(list);
+}
+
+static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
+                        const struct cli_config_change *edit, const char *verb)
+{
+    const struct cli_args *args = c->args;
+    if (!args->dry_run && !cli_config_change_may_delete(edit))
+        return CLI_OK;
+    int r = cli_configs_validate(c, arena, &edit->target, edit->entries, edit->count);
+    if (r != CLI_OK)
+        return r;
+    json_t *topics = edit->target.type == CLI_CONFIG_TOPIC ? json_pack("{s:n}", edit->target.name)
+                                                           : NULL;
+    json_t *deletions = cli_deletions_plan(c, arena, edit, topics);
+    if (args->dry_run) {
+        print_change(args, edit, verb, deletions);
+    } else if (json_array_size(deletions) > 0) {
+        cli_deletions_print(deletions, stderr);
+        r = cli_confirm(args, CLI_DELETIONS_WARNING);
+    }
+    json_decref(deletions);
+    json_decref(topics);
+    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms; /* the question took its time */
+    return r;
+}
+
 static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation)
 {
     const struct cli_args *args = c->args;
-    struct cli_config_resource resource;
-    int r = cli_config_read_resource(c, 0, true, &resource);
+    const char *verb = operation == OPERATION_SET ? "set" : "unset";
+    const char *entries[CLI_OPERANDS_MAX];
+    struct cli_config_change edit = {.entries = entries};
+    int r = cli_config_read_resource(c, 0, true, &edit.target);
     for (size_t i = 2; r == CLI_OK && i < args->operands_count; i++) {
         bool equal = strchr(args->operands[i], '=') > args->operands[i];
         if (equal != (operation == OPERATION_SET)) {
             cli_error("\"%s\" is not %s", args->operands[i],
                       operation == OPERATION_SET ? "KEY=VALUE" : "a key without a value");
-            r = CLI_USAGE;
+            return CLI_USAGE;
         }
+        entries[edit.count++] = cli_config_without_unit(arena, args->operands[i]);
     }
-    if (r == CLI_OK)
-        r = cli_configs_change(c, arena, &resource, args->operands + 2, args->operands_count - 2);
-    if (r != CLI_OK)
+    if (r == CLI_OK && cli_deletions_are_shown(args))
+        r = plan_and_ask(c, arena, &edit, verb);
+    if (r != CLI_OK || args->dry_run)
         return r;
-    json_t *list = json_array();
-    for (size_t i = 2; i < args->operands_count; i++) {
-        const char *entry = args->operands[i];
-        char *key = kb_strndup(entry, strcspn(entry, "="));
-        (void)json_array_append_new(list, json_string(key));
-        if (!args->json)
-            (void)fprintf(args->out, "%s: %s %s\n", resource.name,
-                          operation == OPERATION_SET ? "set" : "unset",
-                          cli_config_is_secret(key) ? key : entry);
-        (void)kb_free(key);
-    }
-    if (args->json)
-        cli_json_print(args, json_pack("{s:s, s:s, s:s, s:O}", "resource_type", kind_of(&resource),
-                                       "resource_name", resource.name, "status",
-                                       operation == OPERATION_SET ? "set" : "unset", "keys", list));
-    json_decref(list);
-    return CLI_OK;
+    r = cli_configs_change(c, arena, &edit.target, edit.entries, edit.count);
+    if (r == CLI_OK)
+        print_change(args, &edit, verb, NULL);
+    return r;
 }
 
 static int set(struct cli_client *c, struct kb_arena *arena)

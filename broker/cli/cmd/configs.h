@@ -34,6 +34,10 @@ void cli_configs_sort(const struct kw_describe_configs_response_result *all);
 int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
                        const struct cli_config_resource *target, const char *const *entries,
                        size_t count);
+/* The same request, but the cluster only checks it. */
+int cli_configs_validate(struct cli_client *c, struct kb_arena *arena,
+                         const struct cli_config_resource *target, const char *const *entries,
+                         size_t count);
 /* A static name such as "DYNAMIC_TOPIC_CONFIG". */
 const char *cli_config_source_name(int8_t source);
 /* A static name such as "long". */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/util/units.h"
 
 enum { USER, CLIENT, IP, PARTS };
 enum { KEYS = 5, BYTE_KEYS = 2, CLIENT_KEYS = 4 }; /* the last is that of an address */
@@ -72,13 +73,12 @@ static struct kw_str entity_name(const char *name)
 
 static bool parse_limit(const char *text, bool bytes, double *ret)
 {
-    static const char units[] = "KMG";
     char *end = NULL;
     *ret = strtod(text, &end);
-    const char *unit = bytes && *end != '\0' ? strchr(units, *end) : NULL;
-    if (unit != NULL && *ret > 0 && *ret < INT32_MAX) {
-        *ret = (double)(uint64_t)(*ret * (1024 << (10 * (unit - units))));
-        end++;
+    double unit = bytes ? (double)cli_size_unit(end) : 0;
+    if (unit > 0 && *ret > 0 && *ret * unit < (double)INT64_MAX) {
+        *ret = (double)(uint64_t)(*ret * unit);
+        end += strlen(end);
     }
     return *end == '\0' && *ret > 0 && *ret <= DBL_MAX;
 }

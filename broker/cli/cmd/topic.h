@@ -23,9 +23,6 @@ cli_config_find(const struct kw_describe_configs_response_result *all, const cha
 json_t *cli_config_json(const struct kw_describe_configs_response_config *w);
 bool cli_config_is_default(const struct kw_describe_configs_response_config *w);
 const char *cli_config_source(const struct kw_describe_configs_response_config *w);
-/* As cli_configs_change. */
-int cli_config_alter(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                     const char *const *entries, size_t count);
 /* Tell that args->configs were refused, with the nearest name of one that does not exist. */
 void cli_config_fail(struct cli_client *c, const char *what, int16_t error, struct kw_str message);
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/deletions.h"
 #include "broker/cli/cmd/local_retention.h"
 #include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
@@ -238,7 +239,8 @@ int cli_topic_create(const struct cli_args *args)
 /* ---- alter ------------------------------------------------------------------------------------
  */
 
-static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const char *name)
+static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const char *name,
+                            bool validate_only)
 {
     struct kw_create_partitions_request request;
     struct kw_create_partitions_request_topic topic;
@@ -249,6 +251,7 @@ static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const 
     topic.name = kw_str_of(name);
     topic.count = (int32_t)c->args->partitions;
     topic.assignments_count = -1;
+    request.validate_only = validate_only;
     request.topics = &topic;
     request.topics_count = 1;
     request.timeout_ms = cli_server_timeout_ms(c);
@@ -289,33 +292,83 @@ static json_t *topics_to_alter(const struct cli_client *c)
     return topics;
 }
 
-static int confirm_all(const struct cli_args *args, json_t *topics)
-{
-    struct outcome o;
-    char question[128];
-    size_t count = json_object_size(topics);
-    if (args->dry_run || (count > 0 && !args->yes && !args->json)) {
-        outcome_init(&o, args);
-        for (void *it = json_object_iter(topics); it != NULL;
-             it = json_object_iter_next(topics, it))
-            outcome_add(&o, kw_str_of(json_object_iter_key(it)), "planned", KW_NONE, NULL);
-        (void)outcome_print(&o);
-    }
-    (void)snprintf(question, sizeof(question), "This changes %zu topic%s.%s", count,
-                   CLI_PLURAL(count),
-                   args->partitions > 0 ? " New partitions cannot be removed again." : "");
-    return args->dry_run || count == 0 ? CLI_OK : cli_confirm(args, question);
-}
-
 static int alter_one(struct cli_client *c, struct kb_arena *arena, const char *name,
-                     int32_t partitions)
+                     int32_t partitions, bool validate_only)
 {
     const struct cli_args *args = c->args;
+    const struct cli_config_resource target = {
+        .type = CLI_CONFIG_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
     int r = CLI_OK;
     c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
     if (args->configs_count > 0)
-        r = cli_config_alter(c, arena, name, args->configs, args->configs_count);
-    return r == CLI_OK && needs_partitions(args, partitions) ? alter_partitions(c, arena, name) : r;
+        r = (validate_only ? cli_configs_validate : cli_configs_change)(
+            c, arena, &target, args->configs, args->configs_count);
+    return r == CLI_OK && needs_partitions(args, partitions)
+               ? alter_partitions(c, arena, name, validate_only)
+               : r;
+}
+
+static void print_planned(const struct cli_args *args, json_t *topics, json_t *deletions)
+{
+    struct outcome o;
+    outcome_init(&o, args);
+    for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it))
+        outcome_add(&o, kw_str_of(json_object_iter_key(it)), "planned", KW_NONE, NULL);
+    cli_table_or_json(args, o.table,
+                      json_pack("{s:o, s:O*}", "topics", o.list, "deletions", deletions));
+    (void)fflush(args->out);
+}
+
+/* On stderr, so that the table stays the only output. */
+static void print_effects(const struct cli_args *args, json_t *topics, const json_t *deletions)
+{
+    for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it)) {
+        int64_t has = json_integer_value(json_object_iter_value(it));
+        if (args->partitions > has)
+            (void)fprintf(stderr,
+                          "%s grows from %" PRId64 " to %" PRId64
+                          " partitions, which changes the partition of most keys.\n",
+                          json_object_iter_key(it), has, args->partitions);
+    }
+    if (json_array_size(deletions) > 0 || (args->dry_run && args->configs_count > 0))
+        cli_deletions_print(deletions, stderr);
+}
+
+/* deletions is NULL in a script, which needs --yes only with --all. */
+static int confirm_alter(const struct cli_args *args, json_t *topics, json_t *deletions)
+{
+    char question[160];
+    size_t count = json_object_size(topics);
+    bool deletes = json_array_size(deletions) > 0;
+    bool asks = args->all || deletes || (deletions != NULL && args->partitions > 0);
+    if (args->dry_run || (args->all && count > 0 && !args->yes && !args->json))
+        print_planned(args, topics, deletions);
+    if (deletions != NULL && !(args->dry_run && args->json))
+        print_effects(args, topics, deletions);
+    (void)snprintf(question, sizeof(question), "This changes %zu topic%s.%s%s", count,
+                   CLI_PLURAL(count),
+                   args->partitions > 0 ? " New partitions cannot be removed again." : "",
+                   deletes ? " " CLI_DELETIONS_WARNING : "");
+    return args->dry_run || count == 0 || !asks ? CLI_OK : cli_confirm(args, question);
+}
+
+static int plan_alter(struct cli_client *c, struct kb_arena *arena, json_t *topics)
+{
+    const struct cli_args *args = c->args;
+    const struct cli_config_change change = {
+        .target.type = CLI_CONFIG_TOPIC, .entries = args->configs, .count = args->configs_count};
+    /* In a real run, a topic that refuses the change does not stop the others. */
+    bool validates = args->operands_count == 1 || (args->dry_run && !args->all);
+    for (void *it = json_object_iter(topics); validates && it != NULL;
+         it = json_object_iter_next(topics, it)) {
+        int refusal = alter_one(c, arena, json_object_iter_key(it), 0, true);
+        if (refusal != CLI_OK)
+            return refusal;
+    }
+    json_t *deletions = cli_deletions_plan(c, arena, &change, topics);
+    int r = confirm_alter(args, topics, deletions);
+    json_decref(deletions);
+    return r;
 }
 
 static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topics)
@@ -326,7 +379,7 @@ static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topi
     for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it)) {
         const char *name = json_object_iter_key(it);
         int32_t partitions = (int32_t)json_integer_value(json_object_iter_value(it));
-        int r = outage ? o.exit : alter_one(c, arena, name, partitions);
+        int r = outage ? o.exit : alter_one(c, arena, name, partitions, false);
         outcome_add(&o, kw_str_of(name),
                     outage        ? "skipped"
                     : r == CLI_OK ? "altered"
@@ -348,7 +401,8 @@ static int alter(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK)
         return r;
     json_t *topics = topics_to_alter(c);
-    r = c->args->all ? confirm_all(c->args, topics) : CLI_OK;
+    r = cli_deletions_are_shown(c->args) ? plan_alter(c, arena, topics)
+                                         : confirm_alter(c->args, topics, NULL);
     if (r == CLI_OK && !c->args->dry_run)
         r = alter_each(c, arena, topics);
     json_decref(topics);
@@ -364,8 +418,6 @@ int cli_topic_alter(const struct cli_args *args)
         return cli_topic_set_factor(args);
     else if (CLI_GIVEN(args, THROTTLE))
         problem = "--throttle needs --replication-factor";
-    else if (args->dry_run && !args->all)
-        problem = "--dry-run needs --replication-factor or --all";
     else if (args->partitions < 0 && args->configs_count == 0)
         problem =
             "nothing to change: give --partitions N, --replication-factor N or --config NAME=VALUE";

@@ -54,14 +54,13 @@ static const struct cli_command commands[] = {
      .summary = "add partitions, set configs or change the replication factor",
      .description = "More partitions change the partition of most keys, and cannot be removed "
                     "again. A new replication factor copies data, so the command shows a plan, "
-                    "asks and waits. It also asks before it changes all topics.",
+                    "asks and waits. It also asks before it changes all topics, and on a terminal "
+                    "before it adds partitions or deletes records.",
      .examples = {"kvorum topic alter orders -p 12",
                   "kvorum topic alter orders payments -c retention.ms=86400000",
                   "kvorum topic alter --all -r 3 --throttle 50M"},
      .option_docs = {{CLI_OPT_PARTITIONS, "the new total number of partitions"},
-                     {CLI_OPT_ALL, "all topics; internal ones only get more replicas"},
-                     {CLI_OPT_DRY_RUN,
-                      "with -r or --all: show the plan, but do not carry it out"}}},
+                     {CLI_OPT_ALL, "all topics; internal ones only get more replicas"}}},
     {.noun = "topic",
      .verb = "trim",
      .run = cli_topic_trim,
@@ -125,22 +124,24 @@ static const struct cli_command commands[] = {
     {.noun = "config",
      .verb = "set",
      .run = cli_config_set,
-     .options = CLI_ONLINE,
+     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN),
      .operands = {"KIND NAME KEY=VALUE…", 3, CLI_OPERANDS_MAX},
      .summary = "change configs of: topic NAME, broker ID|all, logger ID or group NAME",
-     .description =
-         "The change needs no restart. A value for one broker overrides the value for all.",
-     .examples = {"kvorum config set topic orders retention.ms=86400000",
-                  "kvorum config set broker all log.retention.ms=604800000",
+     .description = "The change needs no restart. A value for one broker overrides the value for "
+                    "all. Durations and sizes take units, as in 7d or 10GiB. On a terminal, a "
+                    "change that deletes records shows how many and asks.",
+     .examples = {"kvorum config set topic orders retention.ms=1d --dry-run",
+                  "kvorum config set broker all log.retention.ms=7d",
                   "kvorum config set logger 2 raft=DEBUG"}},
     {.noun = "config",
      .verb = "unset",
      .run = cli_config_unset,
-     .options = CLI_ONLINE,
+     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN),
      .operands = {"KIND NAME KEY…", 3, CLI_OPERANDS_MAX},
      .summary = "reset configs to their defaults",
      .description = "It removes values that kvorum config set has stored. A broker then uses the "
-                    "value for all brokers, or the one it was started with.",
+                    "value for all brokers, or the one it was started with. On a terminal, a "
+                    "change that deletes records shows how many and asks.",
      .examples = {"kvorum config unset topic orders retention.ms"}},
     {.noun = "config",
      .verb = "explain",

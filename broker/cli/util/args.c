@@ -9,6 +9,7 @@
 #include "broker/cli/util/abbreviations.h"
 #include "broker/cli/util/local.h"
 #include "broker/cli/util/options.h"
+#include "broker/cli/util/units.h"
 #include "broker/cli/util/util.h"
 
 enum { TIMEOUT_MS = 5000, LONGS_AT = 256, LOGIN_AT = 512 };
@@ -17,16 +18,12 @@ enum { TIMEOUT_MS = 5000, LONGS_AT = 256, LOGIN_AT = 512 };
 
 static bool take_bytes(const char *text, int64_t *ret)
 {
-    static const char *const units[] = {"", "K", "M", "G"};
     size_t digits = strspn(text, "0123456789");
     char *number = kb_strndup(text, digits);
-    bool ok = false;
-    for (int i = 0; i < 4 && !ok; i++) {
-        ok = strcasecmp(text + digits, units[i]) == 0 &&
-             cli_parse_number(number, 0, INT64_MAX >> (10 * i), ret);
-        if (ok)
-            *ret <<= 10 * i;
-    }
+    int64_t unit = text[digits] == '\0' ? 1 : cli_size_unit(text + digits);
+    bool ok = unit > 0 && cli_parse_number(number, 0, INT64_MAX / unit, ret);
+    if (ok)
+        *ret *= unit;
     (void)kb_free(number);
     return ok;
 }

@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "broker/cli/util/units.h"
 #include "broker/cli/util/util.h"
 
 enum { DEFAULT_PORT = 9092 };
@@ -24,24 +25,19 @@ bool cli_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret)
 
 bool cli_parse_millis(const char *text, int64_t *ret)
 {
-    static const struct {
-        const char *unit;
-        int64_t ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"", 1000}};
     size_t digits = strspn(text, "0123456789");
     char number[16] = {0};
     int64_t v = 0;
     if (digits == 0 || digits > 9)
         return false;
     memcpy(number, text, digits);
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (strcmp(text + digits, units[i].unit) == 0 &&
-            cli_parse_number(number, 1, INT32_MAX, &v)) {
-            *ret = v * units[i].ms;
-            return true;
-        }
-    }
-    return false;
+    const char *name = text + digits;
+    int64_t unit = cli_time_unit(*name == '\0' ? "s" : strcmp(name, "m") == 0 ? "min" : name);
+    /* Callers convert to microseconds. */
+    if (unit == 0 || !cli_parse_number(number, 1, INT64_MAX / 2000 / unit, &v))
+        return false;
+    *ret = v * unit;
+    return true;
 }
 
 static int parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port)

@@ -2,6 +2,7 @@
  * where a reset would set offsets. */
 #include "broker/cli/cmd/group.h"
 #include "broker/cli/cmd/topic.h"
+#include "broker/cli/util/units.h"
 #include "tests/unit/unit.h"
 
 static struct cli_args to_text(char **text, size_t *size)
@@ -24,6 +25,32 @@ START_TEST(parse_number__whole_and_in_bounds)
     ck_assert(!cli_parse_number("5x", 0, 100, &v));
     ck_assert(!cli_parse_number("99999999999999999999", 0, INT64_MAX, &v));
     ck_assert_int_eq(v, -12);
+}
+END_TEST
+
+START_TEST(config_without_unit__exact_or_unchanged)
+{
+    static const char *const converted[][2] = {
+        {"retention.ms=7d", "retention.ms=604800000"},
+        {"segment.ms=1.5 Hours", "segment.ms=5400000"},
+        {"log.retention.hours=2d", "log.retention.hours=48"},
+        {"segment.bytes=1m", "segment.bytes=1048576"},
+        {"retention.bytes=1.1GB", "retention.bytes=1100000000"},
+        {"a.throttled.rate=1KiB/s", "a.throttled.rate=1024"},
+        {"log.local.retention.ms=unlimited", "log.local.retention.ms=-1"},
+        {"delete.retention.ms=unlimited", "delete.retention.ms=9223372036854775807"}};
+    static const char *const unchanged[] = {
+        "a.ms",          "a.ms=",        "a.ms=5",           "a.ms=6m",
+        "a.ms=-1d",      "a.ms=1.d",     "a.ms=1G",          "a.ms=d",
+        "a.hours=90min", "a.bytes=0.1K", "a.bytes=9999999T", "a.ms=99999999999999999999ms",
+        "a.password=7d"};
+    struct kb_arena arena;
+    kb_arena_init(&arena, 1 << 20);
+    for (size_t i = 0; i < sizeof(converted) / sizeof(converted[0]); i++)
+        ck_assert_str_eq(cli_config_without_unit(&arena, converted[i][0]), converted[i][1]);
+    for (size_t i = 0; i < sizeof(unchanged) / sizeof(unchanged[0]); i++)
+        ck_assert_str_eq(cli_config_without_unit(&arena, unchanged[i]), unchanged[i]);
+    kb_arena_release(&arena);
 }
 END_TEST
 
@@ -271,7 +298,8 @@ START_TEST(exit_codes__of_kafka_errors)
 }
 END_TEST
 
-UNIT_MAIN("cli_text", parse_number__whole_and_in_bounds, parse_millis__units, parse_datetime__forms,
+UNIT_MAIN("cli_text", parse_number__whole_and_in_bounds, parse_millis__units,
+          config_without_unit__exact_or_unchanged, parse_datetime__forms,
           parse_topic__lists_and_ranges, nearest__similar_words_only, reset__stays_within_the_log,
           reset__what_cannot_be_told, group_rows__are_found_and_sorted,
           table__headers_and_alignment, color__only_where_wanted, json__one_line_or_many,

@@ -1,0 +1,151 @@
+#include "broker/cli/cmd/cleanup_change.h"
+
+#include <stdlib.h>
+
+#include "broker/cli/cmd/topic.h"
+
+enum key { RETENTION_MS, RETENTION_BYTES, POLICY, COMPACTION_LAG, TIERING };
+/* Kafka's config sources. A lower one takes precedence. */
+enum source { OF_TOPIC = 1, OF_BROKER = 2, OF_ALL_BROKERS = 3 };
+
+static const struct {
+    const char *name;
+    const char *broker_name;
+    const char *built_in; /* synonyms do not always include it */
+    const char *harmless; /* a value that never deletes */
+} keys[CLI_CLEANUP_KEYS] = {
+    [RETENTION_MS] = {"retention.ms", "log.retention.ms", "604800000", "-1"},
+    [RETENTION_BYTES] = {"retention.bytes", "log.retention.bytes", "-1", "-1"},
+    [POLICY] = {"cleanup.policy", "log.cleanup.policy", "delete", ""},
+    [COMPACTION_LAG] = {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", "0",
+                        "9223372036854775807"},
+    [TIERING] = {"remote.storage.enable", NULL, "false", "true"},
+};
+
+void cli_cleanup_keys(struct kw_str ret[CLI_CLEANUP_KEYS])
+{
+    for (size_t i = 0; i < CLI_CLEANUP_KEYS; i++)
+        ret[i] = kw_str_of(keys[i].name);
+}
+
+/* What follows the key in its entry: "=VALUE" or "". NULL if the change leaves the key alone. */
+static const char *edit_of(const struct cli_config_change *change, enum key key)
+{
+    const char *name = change->target.type == CLI_CONFIG_TOPIC    ? keys[key].name
+                       : change->target.type == CLI_CONFIG_BROKER ? keys[key].broker_name
+                                                                  : NULL;
+    for (size_t i = 0; name != NULL && i < change->count; i++) {
+        const char *entry = change->entries[i];
+        if (strcspn(entry, "=") == strlen(name) && strncmp(entry, name, strlen(name)) == 0)
+            return entry + strlen(name);
+    }
+    return NULL;
+}
+
+bool cli_config_change_may_delete(const struct cli_config_change *change)
+{
+    for (size_t i = 0; i < CLI_CLEANUP_KEYS; i++) {
+        const char *edit = edit_of(change, (enum key)i);
+        if (edit != NULL && (*edit == '\0' || strcmp(edit + 1, keys[i].harmless) != 0))
+            return true;
+    }
+    return false;
+}
+
+static enum source source_of(const struct cli_config_resource *target)
+{
+    if (target->type == CLI_CONFIG_TOPIC)
+        return OF_TOPIC;
+    return strcmp(target->name, "all") == 0 ? OF_ALL_BROKERS : OF_BROKER;
+}
+
+struct value {
+    struct kw_str text;
+    int64_t unit;
+};
+
+static struct value inherited(const struct kw_describe_configs_response_config *w, enum key key,
+                              int removed)
+{
+    for (int32_t i = 0; i < w->synonyms_count; i++) {
+        const struct kw_describe_configs_response_synonym *s = &w->synonyms[i];
+        if (s->source != removed)
+            return (struct value){s->value, kw_str_is(s->name, "log.retention.hours")     ? 3600000
+                                            : kw_str_is(s->name, "log.retention.minutes") ? 60000
+                                                                                          : 1};
+    }
+    return (struct value){kw_str_of(keys[key].built_in), 1};
+}
+
+static struct value value_after(const struct cli_config_change *change,
+                                const struct kw_describe_configs_response_result *topic,
+                                enum key key)
+{
+    const struct kw_describe_configs_response_config *w = cli_config_find(topic, keys[key].name);
+    const char *edit = edit_of(change, key);
+    int source = (int)source_of(&change->target);
+    if (w == NULL) /* an older broker lacks the key */
+        return (struct value){kw_str_of(keys[key].built_in), 1};
+    if (edit != NULL && *edit == '=' && w->config_source >= source)
+        return (struct value){kw_str_of(edit + 1), 1};
+    if (edit != NULL && w->config_source == source)
+        return inherited(w, key, source);
+    return (struct value){w->value, 1};
+}
+
+/* INT64_MAX stands for no limit. */
+static int64_t limit_of(struct value v)
+{
+    char *text = kb_asprintf("%.*s", CLI_STR(v.text));
+    int64_t limit = strtoll(text, NULL, 10);
+    (void)kb_free(text);
+    return limit < 0 || __builtin_mul_overflow(limit, v.unit, &limit) ? INT64_MAX : limit;
+}
+
+static bool has_word(struct value v, const char *word)
+{
+    char *text = kb_asprintf("%.*s", CLI_STR(v.text));
+    bool found = strcasestr(text, word) != NULL;
+    (void)kb_free(text);
+    return found;
+}
+
+/* A limit that the cleanup policy does not use is INT64_MAX. */
+struct cleanup {
+    int64_t ms, bytes, compaction_lag_ms;
+    bool tiered;
+};
+
+static struct cleanup cleanup_after(const struct cli_config_change *change,
+                                    const struct kw_describe_configs_response_result *topic)
+{
+    struct value policy = value_after(change, topic, POLICY);
+    struct cleanup c = {INT64_MAX, INT64_MAX, INT64_MAX,
+                        has_word(value_after(change, topic, TIERING), "true")};
+    if (has_word(policy, "delete")) {
+        c.ms = limit_of(value_after(change, topic, RETENTION_MS));
+        c.bytes = limit_of(value_after(change, topic, RETENTION_BYTES));
+    }
+    if (has_word(policy, "compact") && !c.tiered)
+        c.compaction_lag_ms = limit_of(value_after(change, topic, COMPACTION_LAG));
+    return c;
+}
+
+static void keep_lowest(int64_t before, int64_t after, int64_t *lowest)
+{
+    if (after < before && (*lowest < 0 || after < *lowest))
+        *lowest = after;
+}
+
+void cli_cleanup_change_add(const struct cli_config_change *change,
+                            const struct kw_describe_configs_response_result *topic,
+                            struct cli_cleanup_change *sum)
+{
+    const struct cli_config_change none = {.target = change->target};
+    const struct cleanup before = cleanup_after(&none, topic);
+    const struct cleanup after = cleanup_after(change, topic);
+    keep_lowest(before.ms, after.ms, &sum->retention_ms);
+    keep_lowest(before.bytes, after.bytes, &sum->retention_bytes);
+    sum->compacts |= after.compaction_lag_ms < before.compaction_lag_ms;
+    sum->drops_remote |= before.tiered && !after.tiered;
+}
