@@ -76,6 +76,14 @@ def run_at_terminal(line, cwd, env, typed):
     return Result(line, process.returncode, out.decode(errors="replace"), err.result())
 
 
+def run_in_cluster(cluster, line, typed, timeout, user):
+    env = os.environ | {"BINARY": os.path.abspath(cluster.binary), "TIMEOUT": timeout, "NO_COLOR": "1",
+                        "KVORUM_BOOTSTRAP": cluster.bootstrap()}
+    if flags := cluster.credentials.command_flags(user):
+        env["KVORUM_COMMAND_CONFIG"] = flags[1]
+    return run_at_terminal(line, cluster.dir, env, typed)
+
+
 class Procedure:
     """The commands under one `##` heading, as an operator types them in the cluster's directory.
 
@@ -114,8 +122,4 @@ class Procedure:
         if (start := START.match(line)) and "--check-config" not in line:
             next(node for node in self.cluster.nodes if Path(node.config).name == Path(start[1]).name).start()
             return Result(line, 0, "", "")
-        env = os.environ | {"BINARY": os.path.abspath(self.cluster.binary), "TIMEOUT": timeout, "NO_COLOR": "1",
-                            "KVORUM_BOOTSTRAP": self.cluster.bootstrap()}
-        if flags := self.cluster.credentials.command_flags(self.user):
-            env["KVORUM_COMMAND_CONFIG"] = flags[1]
-        return run_at_terminal(line, self.cluster.dir, env, typed)
+        return run_in_cluster(self.cluster, line, typed, timeout, self.user)

@@ -12,6 +12,7 @@ from applications import Transactions
 from brokers import free_ports
 from load import wait_until
 from page import Procedure
+from remedies import advised, type_line
 from segments import corrupt
 
 UNHEALTHY = 10
@@ -98,6 +99,9 @@ def test_a_hanging_transaction_is_named_and_aborted(new_cluster):
     state = partition(admin, "orders")
     assert (state["last_stable_offset"], state["high_watermark"]) == (1, 3)
     assert admin.read("orders", "--isolation", "read_committed") == ["before"]
+
+    type_line(cluster, advised(text[:text.index("txn abort")], "consume", FILE="saved.jsonl"))
+    assert [json.loads(line)["value"] for line in Path(cluster.dir, "saved.jsonl").read_text().splitlines()] == ["committed", "after"]
 
     steps = Procedure(cluster, "A hanging transaction", {"OFFSET": 1})
     rows = steps.run("find-hanging").out.splitlines()[1:]
@@ -211,3 +215,4 @@ def test_a_disk_that_fills_up_and_a_cordon_are_warnings(bench):
     admin(*re.search(r"kvorum (node drain .*)", text)[1].split(), "--yes")
     disks[1].relieve()
     wait_until("the warnings end", lambda: not re.search("cordoned|disk of node 1", output(admin, "health")))
+    assert admin.read("large") == ["x" * 1000] * 100

@@ -1,0 +1,96 @@
+"""The commands that Kvorum advises, and the tests that run them and compare the records afterwards."""
+import re
+
+from page import run_in_cluster
+
+# These only show something.
+READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "config explain", "consume", "dir ls", "events",
+             "group describe", "health", "log dump", "mirror status", "node can-stop", "quorum status", "status", "stray ls", "top",
+             "topic describe", "topic ls", "trash ls", "txn describe", "txn find-hanging"}
+
+# command: {situation: test}
+REMEDIES = {
+    "config set": {
+        "a full disk": "recovery/test_remedies.py::test_a_full_disk_gets_space_or_loses_only_the_named_topic",
+        "three full disks": "recovery/test_full_disk.py::test_shorter_retention_frees_three_full_nodes",
+        "a record is too large": "recovery/test_remedies.py::test_a_record_that_is_too_large_gets_room"},
+    "dir remove": {
+        "an offline directory": "cli/test_directories.py::losing"},
+    "dir replace": {
+        "a lost disk": "cli/test_directories.py::losing",
+        "a lost metadata disk": "cli/test_directories.py::losing_metadata"},
+    "dir uncordon": {
+        "a cordoned directory": "recovery/test_remedies.py::test_a_cordon_of_a_directory_ends"},
+    "feature upgrade": {
+        "an old feature level": "upgrade/first_release.py::rolling"},
+    "group reset": {
+        "offsets beyond the end": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},
+    "leader elect": {
+        "the last in-sync replica is down": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail",
+        "several replicas are behind": "recovery/test_unclean.py::test_the_longest_live_log_wins"},
+    "log repair": {
+        "no intact copy": "recovery/test_loss.py::test_one_flipped_bit_in_the_only_copy_costs_one_batch",
+        "compacted differently": "recovery/test_loss.py::test_from_uses_a_copy_that_was_compacted_differently"},
+    "mirror failover": {
+        "the source has lost records": "mirror/test_halts.py::test_a_source_that_lost_records"},
+    "mirror promote": {
+        "a write to a copy": "mirror/test_migration.py::test_a_secured_migration_with_a_broker_killed_on_each_side"},
+    "mirror recopy": {
+        "a gap": "mirror/test_halts.py::test_records_that_the_source_deleted_too_early",
+        "a new topic of that name": "mirror/test_halts.py::test_a_topic_that_was_created_again"},
+    "mirror resume": {
+        "the source is back": "mirror/test_halts.py::test_a_topic_that_was_deleted_by_mistake"},
+    "node drain": {
+        "a cordoned broker": "recovery/test_status.py::test_a_disk_that_fills_up_and_a_cordon_are_warnings"},
+    "quorum add": {
+        "a controller without a vote": "recovery/test_remedies.py::test_a_controller_gets_its_vote"},
+    "quorum recover": {
+        "a lost majority": "recovery/test_quorum.py::test_two_of_three_disks_are_lost_under_load",
+        "an interrupted recovery": "recovery/test_quorum.py::test_the_command_can_be_killed_at_each_step"},
+    "quorum rejoin": {
+        "obsolete metadata": "recovery/test_quorum.py::test_two_of_three_separate_controllers_are_lost"},
+    "rebalance": {
+        "group offsets with one replica": "recovery/test_remedies.py::test_offsets_with_one_replica_get_more"},
+    "stray restore": {
+        "a truncated tail": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},
+    "stray rm": {
+        "stray logs that are restored": "recovery/test_trash.py::test_stray_logs_become_a_topic"},
+    "topic restore": {
+        "a deleted topic": "recovery/test_trash.py::test_a_deleted_topic_returns_after_a_restart_of_all_nodes"},
+    "topic rm": {
+        "three full disks": "recovery/test_full_disk.py::test_deletion_frees_three_full_nodes_after_a_crash"},
+    "trash rm": {
+        "records must be erased": "recovery/test_trash.py::test_purging_and_expiry_erase_the_files"},
+    "txn abort": {
+        "a hanging transaction": "recovery/test_status.py::test_a_hanging_transaction_is_named_and_aborted"},
+    "user set": {
+        "a listener without users": "security/test_first_users.py::test_a_listener_without_users_is_reported_until_one_exists"},
+}
+
+# Likewise for remedies that are no command.
+BY_HAND = {
+    "repair the bucket": {
+        "a full disk": "tiering/test_advice.py::test_a_disk_that_fills_while_the_bucket_fails_needs_only_the_bucket"},
+    "enlarge the volume": {
+        "a full disk": "recovery/test_remedies.py::test_a_full_disk_gets_space_or_loses_only_the_named_topic"},
+    "move the directory aside": {
+        "a replaced voter returns": "recovery/test_remedies.py::test_a_replaced_directory_that_returns_is_moved_aside"},
+    "add the path to log.dirs": {
+        "an offline directory": "cli/test_directories.py::losing"},
+    "start the broker": {
+        "it has the intact copy": "recovery/test_repair.py::test_the_repair_waits_for_the_replica_with_the_good_copy"},
+}
+
+
+def advised(text, command, **values):
+    """The first `kvorum COMMAND …` in a message, with values for its placeholders."""
+    found = re.search(rf"kvorum {command}\b.*?(?=[)`]|[.,;]? *$|[.,;] )", text, re.MULTILINE)
+    assert found, f"kvorum {command} is not advised:\n{text}"
+    return re.sub(r"\b[A-Z]+\b", lambda word: str(values.get(word[0], word[0])), found[0])
+
+
+def type_line(cluster, line, typed="yes\n", code=0, user="admin"):
+    """Runs a command line on a terminal. `typed` is the response to a question."""
+    result = run_in_cluster(cluster, line, typed, "30s", user)
+    assert result.code == code, f"{line}: exit code {result.code}\n{result.text}"
+    return result
