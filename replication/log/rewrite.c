@@ -16,7 +16,7 @@ struct rewrite {
     struct kb_fd *old, *fresh;
     struct kb_buf pending;
     uint64_t position; /* after pending */
-    int64_t keep_from; /* earlier batches are below the log start offset and are left out */
+    int64_t keep_from; /* earlier ranges are below the log start offset and are left out */
     int64_t batches_from, batches_to; /* where the given batches begin and end */
     struct log_range replaced;
     /* The head's or the rest's bytes may be missing. A scan would take their offsets for a gap, so
@@ -166,10 +166,16 @@ static void put_padding(struct rewrite *w)
     w->position += sizeof(bytes);
 }
 
+/* What is left out may hold a transaction's marker, so the records of earlier transactions go too.
+ * The other deleted batches stay, because a replay learns their producers from them (rule 10.2). */
 static int on_batch(void *arg, const struct log_head *h, const uint8_t *batch, uint64_t position)
 {
     struct rewrite *w = arg;
-    return h->base_offset < w->keep_from ? 0 : put_batch(w, h, batch);
+    struct log_producer_batch b;
+    if (h->base_offset < w->keep_from && log_producer_batch_parse(batch, h->size, &b) == 0 &&
+        b.transactional && !b.control)
+        return 0;
+    return put_batch(w, h, batch);
 }
 
 static int on_range(void *arg, const struct log_range *range)
@@ -336,15 +342,21 @@ static int copy_segment(struct rewrite *w)
     return r == 0 ? flush(w) : r;
 }
 
+static bool batches_begin_the_range(const struct log_install *in)
+{
+    struct log_head first;
+    return log_head_parse(in->batches.data, in->batches.size, &first) &&
+           first.base_offset == in->range.from;
+}
+
 int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
 {
     struct rewrite w = {.fs = fs, .in = in, .replaced = in->range};
     w.replaced.to = in->to;
-    /* A range that begins below the log start offset cannot be fetched whole. Earlier batches go
-     * with it, so that no transaction is left without its marker. */
+    /* Below the log start offset, only the batch that holds it can be fetched. */
     if (in->has_head)
         w.replaced.from = in->from;
-    else if (in->from > in->range.from)
+    else if (in->from > in->range.from && !batches_begin_the_range(in))
         w.keep_from = in->from;
     int r = verify_batches(&w);
     if (r < 0)

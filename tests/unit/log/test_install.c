@@ -464,6 +464,35 @@ START_TEST(install__saves_the_snapshot_that_a_roll_skipped)
 }
 END_TEST
 
+/* Only the first batch has a producer. The log starts inside the range's first or second batch. */
+START_TEST(install__across_the_log_start_keeps_earlier_producers)
+{
+    for (size_t last = 2; last <= 3; last++) {
+        struct lw l;
+        lw_init(&l, 1);
+        l.options.keep_ranges = true;
+        lw_create(&l, 0);
+        for (int i = 0; i < 8; i++)
+            ck_assert_int_eq(lw_append(&l, 1, 3, 10, i == 0 ? 1000 : 1002), 0);
+        lw_settle(&l);
+        lw_run(&l, 2000);
+        for (size_t batch = 2; batch <= last; batch++) {
+            struct rk_place place = rk_place(&l, batch);
+            rk_flip(&l, &place, 62);
+        }
+        int64_t from = l.options.start_offset = l.batches[last].last_offset;
+        rk_reopen(&l, LOG_WHOLE);
+        ck_assert(log_producers_are_incomplete(l.log));
+        ck_assert_int_eq(install_bytes(&l, from, from + 1, copy_of(&l, last)), 0);
+        ck_assert_uint_eq(log_producers_count(log_producers(l.log)), 1);
+        rk_reopen(&l, LOG_WHOLE);
+        ck_assert(!log_has_ranges(l.log));
+        ck_assert_uint_eq(log_producers_count(log_producers(l.log)), 1);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 UNIT_MAIN("log_install", install__any_part_of_a_range_stays_repaired,
           install__a_crash_in_the_middle_of_a_range_loses_nothing,
           install__the_rest_of_a_range_does_not_become_a_gap,
@@ -477,4 +506,5 @@ UNIT_MAIN("log_install", install__any_part_of_a_range_stays_repaired,
           install__keeps_intact_batches_that_the_range_hid,
           install__a_replaced_batch_cannot_stand_in_for_the_rest_of_the_range,
           install__a_truncation_or_a_close_may_come_at_any_moment,
-          install__rebuilds_producer_state_that_lacked_the_range)
+          install__rebuilds_producer_state_that_lacked_the_range,
+          install__across_the_log_start_keeps_earlier_producers)
