@@ -1,6 +1,7 @@
 /* Pings show that a node is alive. They also carry the Raft leader's address, so that a node whose
  * voters are all outdated finds it through any peer (rule 11.6). */
 #include "broker/node/peer/private.h"
+#include "coordinator/metadata/recover.h"
 #include "proto/base/mutant.h"
 
 static void add_leader_address(struct node *n, Kvorum__Ping *ping)
@@ -16,9 +17,12 @@ static void add_leader_address(struct node *n, Kvorum__Ping *ping)
     ping->has_leader_port = ping->leader_host != NULL;
 }
 
+/* A quorum recovery changes them at any feature level. */
 static bool voters_may_change(const struct node *n)
 {
-    return n->network->required_levels.level[META_FEATURE_KVORUM] >= META_KVORUM_V3;
+    const uint64_t *ids = NULL;
+    return n->network->required_levels.level[META_FEATURE_KVORUM] >= META_KVORUM_V3 ||
+           meta_image_previous_founding_ids(n->image, &ids) > 0;
 }
 
 static void send_ping(struct node_link *l, uint64_t sequence, bool answer)

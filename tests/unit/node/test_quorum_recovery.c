@@ -433,6 +433,29 @@ START_TEST(empty_nodes__follow_the_survivor_without_a_restart)
 }
 END_TEST
 
+/* Their configuration does not list it, and at this level no command can change the voters. */
+START_TEST(empty_nodes__find_a_recovered_observer_at_the_first_level)
+{
+    fleet_begin(12);
+    for (int id = 1; id <= 4; id++)
+        fleet[id].level_max = META_KVORUM_V1;
+    fleet[4].broker_only = true;
+    fleet_start("1234");
+    fleet_expect_cluster("1234");
+    fleet_run_for(SETTLE_MS);
+    fleet_kill("1234");
+    sim_disk_wipe(fleet_disk(2));
+    fleet_start("2");
+    fleet[4].broker_only = false;
+    succeed(4, NODE_RECOVER);
+    fleet[4].servers = "4";
+    fleet[4].by_id = true;
+    fleet_start("4");
+    fleet_expect_cluster("42");
+    fleet_end();
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {
@@ -447,6 +470,7 @@ int main(void)
         old_majority__keeps_running_and_both_sides_report_it,
         old_node__is_not_stopped_by_a_node_that_fails_its_login,
         empty_nodes__follow_the_survivor_without_a_restart,
+        empty_nodes__find_a_recovered_observer_at_the_first_level,
     };
     Suite *suite = suite_create("quorum_recovery");
     TCase *tc = tcase_create("quorum_recovery");
