@@ -40,11 +40,51 @@ static bool holds_hw(const struct rep *r, const struct rep_peer *p, uint64_t now
            rep_peer_lag_ms(r, p, now_ms) <= rep_peer_lag_max_ms(r, p);
 }
 
+static bool is_below_minimum(const struct rep *r)
+{
+    return rep_isr_size(r) < (size_t)r->image.min_isr && !KB_MUTANT("hw-with-one-replica");
+}
+
+/* What a live replica is known to have; -1: nothing. */
+static int64_t confirmed_end(const struct rep *r, const struct rep_peer *p)
+{
+    return rep_peer_is_self(r, p) || (p->checked >= 0 && !p->meta.fenced) ? rep_peer_counted(r, p)
+                                                                          : -1;
+}
+
+static size_t copies_up_to(const struct rep *r, int64_t offset)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < r->n_peers; i++)
+        count += confirmed_end(r, &r->peers[i]) >= offset;
+    return count;
+}
+
+/* 3.8: retention stops at the HW, and a full replica cannot join the ISR before it has space. So
+ * the HW goes as far as the whole ELR and the minimum number of replicas have the log. */
+static int64_t hw_limit_below_minimum(const struct rep *r)
+{
+    int64_t copied = -1;
+    int64_t electable = INT64_MAX;
+    bool stalled = false;
+
+    for (size_t i = 0; i < r->n_peers; i++) {
+        const struct rep_peer *p = &r->peers[i];
+        int64_t end = confirmed_end(r, p);
+        stalled = stalled || p->meta.stalled;
+        if (p->meta.in_elr && !KB_MUTANT("hw-without-elr"))
+            electable = rep_min(electable, end);
+        if (end > copied && copies_up_to(r, end) >= (size_t)r->image.min_isr)
+            copied = end;
+    }
+    return stalled ? rep_min(copied, electable) : -1;
+}
+
 static void raise_hw(struct rep *r, int64_t to, struct rep_effects *fx)
 {
     KB_ASSERT(to <= r->log_end);
-    if (!KB_MUTANT("hw-with-one-replica"))
-        KB_ASSERT(rep_isr_size(r) >= (size_t)r->image.min_isr); /* P4 */
+    if (is_below_minimum(r))
+        KB_ASSERT(copies_up_to(r, to) >= (size_t)r->image.min_isr); /* P4 */
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         KB_ASSERT(!in_maximal_isr(p) || to <= rep_peer_counted(r, p)); /* P4 */
@@ -56,10 +96,8 @@ static void raise_hw(struct rep *r, int64_t to, struct rep_effects *fx)
 
 static void review_hw(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 {
-    int64_t lowest = INT64_MAX;
+    int64_t lowest = is_below_minimum(r) ? hw_limit_below_minimum(r) : INT64_MAX;
 
-    if (rep_isr_size(r) < (size_t)r->image.min_isr && !KB_MUTANT("hw-with-one-replica"))
-        return;
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         if (holds_hw(r, p, now_ms))

@@ -159,6 +159,8 @@ mutant("deleted-past-not-compared", "P2 P3", "a leader takes a tail that ends wh
 mutant("follower-forgets-last-epoch", "P3", "followers ask without saying which epoch their log ends in (KAFKA-15510)")
 mutant("hw-without-isr", "P4", "the high watermark does not wait for the ISR")
 mutant("hw-without-joiners", "P4", "the high watermark does not wait for those who join the ISR")
+mutant("hw-without-elr", "P4", "beside a full disk, the high watermark passes a member of the ELR",
+       "node_full_disk", "it needs a full replica that is ahead of the ELR")
 mutant("hw-with-one-replica", "P4 P9", "the high watermark moves below min.insync.replicas")
 mutant("count-beyond-checked", "P4 P14", "what a follower has on disk counts though its log parts from the leader's (rules 2.2, 2.3)")
 mutant("latest-before-epoch-start", "P5 P18", "a new leader tells an end from before its epoch")

@@ -103,12 +103,10 @@ void sim_member_configure(const struct member *m, struct node_config *c)
         cluster->options.adjust(cluster->options.adjust_arg, m->index, c);
 }
 
-static bool has_limited_disk(const struct member *m)
+void sim_member_note_limits(struct member *m)
 {
-    bool limited = false;
     for (uint32_t d = 0; d < sim_host_disks(m->host); d++)
-        limited |= sim_disk_settings(sim_host_disk_at(m->host, d))->capacity_bytes != 0;
-    return limited;
+        m->was_limited |= sim_disk_settings(sim_host_disk_at(m->host, d))->capacity_bytes != 0;
 }
 
 static void on_started(void *arg, int result, const char *reason)
@@ -116,7 +114,7 @@ static void on_started(void *arg, int result, const char *reason)
     struct member *m = arg;
     const char *why = reason != NULL ? reason : "?";
     /* A start may need space: then the process exits cleanly and comes back later (row 29). */
-    m->no_space = result == -KB_ENOSPC && has_limited_disk(m);
+    m->no_space = result == -KB_ENOSPC && m->was_limited;
     m->disks.new_one_failed = result < 0 && sim_member_new_disk_failed(m);
     bool must_rejoin = m->old && result == -KB_EINVAL;
     sim_check(m->cluster->options.checks, SIM_CHECK_RUN,
@@ -190,7 +188,7 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
     sim_world_note(c->world, "start %s", sim_host_name(m->host));
     sim_member_mount_disks(m);
     m->late_us = 0;
-    m->no_space = false;
+    m->no_space = m->was_limited = false;
     m->stopping = false;
     memset(m->durable, 0, sizeof(m->durable));
     memset(m->watched_disk, 0, sizeof(m->watched_disk));

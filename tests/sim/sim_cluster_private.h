@@ -42,14 +42,15 @@ struct member {
     struct sim_env *env; /* NULL while down */
     struct node *node;
     uint32_t boots;
-    bool no_space;                /* it could not start for want of space */
-    bool stopping;                /* it was told to */
-    uint64_t late_us;             /* when it was first seen too late after a failure of its disk */
-    uint64_t syncs;               /* of its disk, when the votes were last looked at */
-    uint64_t start_syncs;         /* ... and where its logs begin */
-    bool replaced;                /* its disk was */
-    size_t damaged;               /* of its replicas, in their own view, at the last look */
-    uint64_t found;               /* replicas that were found damaged once the faults were over */
+    bool no_space;        /* it could not start for want of space */
+    bool was_limited;     /* one of its disks had a capacity at some event of this process */
+    bool stopping;        /* it was told to */
+    uint64_t late_us;     /* when it was first seen too late after a failure of its disk */
+    uint64_t syncs;       /* of its disk, when the votes were last looked at */
+    uint64_t start_syncs; /* ... and where its logs begin */
+    bool replaced;        /* its disk was */
+    size_t damaged;       /* of its replicas, in their own view, at the last look */
+    uint64_t found;       /* replicas that were found damaged once the faults were over */
     struct sim_replicas replicas; /* at the last look */
     struct led led[LED_MAX];
     uint8_t watched_disk[LED_MAX]; /* of the replica that the checkers follow, plus one; 0 none */
@@ -105,6 +106,8 @@ struct sim_cluster {
     void *event_arg;
 };
 
+/* After each of its events: a disk may have space again before the start reports its failure. */
+void sim_member_note_limits(struct member *m);
 /* Its configuration for a start; the caller releases it. */
 void sim_member_configure(const struct member *m, struct node_config *c);
 /* It still has a replica of a deleted topic with the name of this partition's topic. */

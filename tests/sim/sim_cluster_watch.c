@@ -234,7 +234,7 @@ static void check_led(struct sim_cluster *c, struct member *m)
         if (led->leader_epoch == now.leader_epoch)
             sim_replica_check_joined(c->replicas, p, epoch_start, (now.isr & ~led->isr) >> 1);
         *led = (struct led){view.high_watermark, now.leader_epoch, now.partition_epoch, now.isr};
-        sim_replica_check_hw(c->replicas, p, view.high_watermark, now.isr >> 1);
+        sim_replica_check_hw(c->replicas, p, view.high_watermark, (now.isr | now.elr) >> 1);
     }
 }
 
@@ -359,6 +359,7 @@ void sim_cluster_on_step(void *arg)
         struct sim_raft_view view;
         if (m->env == NULL || m->env != env)
             continue;
+        sim_member_note_limits(m);
         uint64_t syncs = sim_host_sync_count(m->host);
         if (syncs != m->syncs) {
             m->syncs = syncs;

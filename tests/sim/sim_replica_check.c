@@ -236,7 +236,7 @@ static void check_members(struct sim_replica_check *c, uint32_t partition, uint3
             continue;
         int64_t end = sim_log_end(refresh(c, n, partition, true));
         sim_check(c->options.checks, id, end >= offset,
-                  "partition %u: node %u is in the ISR with %lld durable below the %s of %lld",
+                  "partition %u: node %u may be elected with %lld durable below the %s of %lld",
                   partition, n + 1, (long long)end, what, (long long)offset);
     }
 }

@@ -35,8 +35,8 @@ struct sim_replica_check *sim_replica_check_free(struct sim_replica_check *c);
  * leader that leads on in the same epoch: it has not cut its log since. */
 void sim_replica_check_ack(struct sim_replica_check *c, uint32_t partition, int64_t first,
                            int64_t last, int16_t acks, struct kb_view batch);
-/* P4: the leader of a partition has this high watermark, and these nodes are its ISR (bit n: node
- * index n): whoever may be elected must hold all that counts as committed. */
+/* P4: the leader of a partition has this high watermark, and these nodes are its ISR and ELR (bit
+ * n: node index n): whoever may be elected must hold all that counts as committed. */
 void sim_replica_check_hw(struct sim_replica_check *c, uint32_t partition, int64_t high_watermark,
                           uint32_t isr);
 /* P13: these nodes have just joined its ISR, in an epoch that began at epoch_start. */

@@ -497,6 +497,104 @@ START_TEST(stray__keeps_its_place_until_there_is_space)
 }
 END_TEST
 
+enum { TAIL_RECORDS = 120 }; /* 15 times the reserve */
+
+/* Both followers are full, and the second one is the ELR. Returns the leader. */
+static uint32_t setup_uncommitted_tail(struct scenario *s)
+{
+    struct scenario_record record = {
+        .value = value, .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = 1};
+    setup(s, 1);
+    uint32_t leader = leader_index(s);
+    scenario_set_config(s, "orders", "segment.bytes", "1048576");
+    ck_assert_int_eq(scenario_produce(s, value), KW_NONE);
+    for (uint32_t i = 1; i <= 2; i++) {
+        fill(s, (leader + i) % 3);
+        scenario_run_for(s, 3000);
+    }
+    for (int i = 0; i < TAIL_RECORDS; i++) {
+        scenario_send(s, (int32_t)leader + 1, &record, NULL, NULL);
+        scenario_run_for(s, 20);
+    }
+    return leader;
+}
+
+static const struct rep *replica_at(struct scenario *s, uint32_t i)
+{
+    return node_partition_find_named(sim_cluster_node(s->cluster, i), KW_STR("orders"), 0)->rep;
+}
+
+/* It copies until it is full again, long before it may join the ISR. */
+static void give_space_for_half_the_tail(struct scenario *s, uint32_t i)
+{
+    sim_disk_settings(disk_of(s, i))->capacity_bytes += TAIL_RECORDS * VALUE_BYTES / 2;
+    scenario_run_for(s, 8000);
+    ck_assert(sim_cluster_node(s->cluster, i)->dirs[0].full);
+    ck_assert_int_gt(rep_log_end(replica_at(s, i)), TAIL_RECORDS / 4);
+}
+
+static void begin_epoch(struct scenario *s, uint32_t leader)
+{
+    node_hand_over(
+        node_partition_find_named(sim_cluster_node(s->cluster, leader), KW_STR("orders"), 0));
+    scenario_run_for(s, 1000);
+    ck_assert_uint_eq(leader_index(s), leader);
+    ck_assert_int_eq(rep_log_end(replica_at(s, leader)), TAIL_RECORDS + 1);
+    ck_assert_int_eq(rep_hw(replica_at(s, leader)), 1);
+}
+
+/* 3.8 */
+START_TEST(retention__frees_an_uncommitted_tail_larger_than_the_reserve)
+{
+    struct scenario s;
+    uint32_t leader = setup_uncommitted_tail(&s);
+    begin_epoch(&s, leader);
+    fill(&s, leader);
+    give_space_for_half_the_tail(&s, (leader + 1) % 3);
+    give_space_for_half_the_tail(&s, (leader + 2) % 3);
+    scenario_set_config(&s, "orders", "retention.bytes", "4000");
+    scenario_until(&s, running_in_sync, 20000, "all replicas have space and are in sync");
+    ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(high_watermark__waits_for_an_eligible_replica_that_is_down)
+{
+    struct scenario s;
+    uint32_t leader = setup_uncommitted_tail(&s);
+    begin_epoch(&s, leader);
+    sim_cluster_kill(s.cluster, (leader + 2) % 3, false);
+    give_space_for_half_the_tail(&s, (leader + 1) % 3);
+    ck_assert_int_eq(rep_hw(replica_at(&s, leader)), 1);
+    scenario_end(&s);
+}
+END_TEST
+
+/* The space returns after the replay has failed, but before the process has exited. */
+START_TEST(restart__without_space_for_the_journal_keeps_it)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 1, 1);
+    for (int i = 0; i < 10; i++)
+        ck_assert_int_eq(scenario_produce(&s, "v"), KW_NONE);
+    sim_disk_set_crash_mode(disk_of(&s, 0), SIM_CRASH_DROP);
+    sim_cluster_kill(s.cluster, 0, true);
+    scenario_run_for(&s, 10);
+    sim_disk_settings(disk_of(&s, 0))->capacity_bytes = 1;
+    sim_cluster_start(s.cluster, 0);
+    scenario_run_for(&s, 1);
+    ck_assert_ptr_nonnull(sim_cluster_env(s.cluster, 0));
+    relieve(&s, 0);
+    scenario_run_for(&s, 1000);
+    ck_assert_ptr_null(sim_cluster_env(s.cluster, 0));
+    sim_cluster_start(s.cluster, 0);
+    scenario_until(&s, running_in_sync, 20000, "the broker leads");
+    ck_assert_int_eq(rep_hw(replica_at(&s, 0)), 10);
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back,
           follower__full_follows_the_log_start, leader__full_refuses_and_hands_over,
           controller__full_makes_way, restart__on_a_full_disk_then_space,
@@ -505,4 +603,7 @@ UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back,
           leader__without_space_for_its_vote_makes_way,
           leader__without_space_for_metadata_makes_way, damage__waits_for_space_to_be_set_aside,
           stray__keeps_its_place_until_there_is_space,
-          trim__is_repeated_when_the_high_watermark_moves)
+          trim__is_repeated_when_the_high_watermark_moves,
+          retention__frees_an_uncommitted_tail_larger_than_the_reserve,
+          high_watermark__waits_for_an_eligible_replica_that_is_down,
+          restart__without_space_for_the_journal_keeps_it)
