@@ -143,6 +143,7 @@ struct node *node_free(struct node *n)
     node_partitions_free(n);
     node_lifecycle_free(n);
     node_quorum_free(n);
+    KB_ASSERT(LIST_EMPTY(&n->requests));
     node_links_free(n);
     node_watch_free(n);
     node_identity_free(n);

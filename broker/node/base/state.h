@@ -107,6 +107,9 @@ struct node {
     char *cluster_id;         /* NULL = blank */
     bool blank;
 
+    /* Written by request/. */
+    LIST_HEAD(, node_request) requests; /* all, with or without a connection */
+
     /* Written by lifecycle/. */
     uint64_t broker_epoch; /* of this incarnation, as replayed; 0 = not registered */
     bool fenced;

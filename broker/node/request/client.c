@@ -405,6 +405,7 @@ void node_clients_free(struct node *n)
         return;
     while ((c = TAILQ_FIRST(&t->clients)) != NULL)
         client_free(c);
+    node_requests_cancel(n);
     (void)node_address_limits_free(t->address_limits);
     (void)node_admission_free(t->admission);
     (void)node_forwards_free(t->forwards);

@@ -68,6 +68,7 @@ struct node_request {
     int32_t timeout_ms_; /* of a request for the controller; 0 if its body has none */
     void (*resume_)(struct node_request *rq); /* set while it has yielded */
     TAILQ_ENTRY(node_request) yielded_;
+    LIST_ENTRY(node_request) entries_; /* in node.requests */
     struct node_pipeline_slot slot_;
 };
 /* Send the response and free the request. body is the API's struct kw_NAME_response or, for

@@ -283,6 +283,7 @@ struct node_forwards *node_forwards_free(struct node_forwards *t)
         return NULL;
     TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
     {
+        KB_ASSERT(f->rq == NULL);
         forward_free(f);
     }
     (void)kb_timer_free(t->timer);

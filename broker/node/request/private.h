@@ -104,7 +104,10 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
                                       const char *host, const char *listener);
 /* Respond with a whole frame. Takes the frame and the request. */
 void node_request_send(struct node_request *rq, struct kb_chain *frame);
-/* NULL if the key is unknown. */
+/* While the node is freed: cancel the requests that wait without a connection, because it closed
+ * before their wait began or they were forwarded. One without a cancel function is ended by what it
+ * waits for. */
+void node_requests_cancel(struct node *n);
 
 /* pipeline.c */
 /* Take a request that has just arrived, and dispatch it now or when its turn comes. */

@@ -30,6 +30,7 @@ static void answer_forwarder(struct node_request *rq, struct kb_chain *frame, bo
 
 void node_request_free(struct node_request *rq)
 {
+    LIST_REMOVE(rq, entries_);
     node_yields_forget(rq);
     if (rq->arena.failed && !rq->node->freeing)
         node_limit_hit(rq->node, NODE_LIMIT_SINGLE_REQUEST_MEMORY, rq->arena.limit_bytes,
@@ -40,6 +41,22 @@ void node_request_free(struct node_request *rq)
     (void)kb_block_unref(rq->principal_);
     kb_arena_release(&rq->arena);
     (void)kb_free(rq);
+}
+
+void node_requests_cancel(struct node *n)
+{
+    KB_ASSERT(n->freeing);
+    struct node_request *rq = LIST_FIRST(&n->requests);
+    while (rq != NULL) {
+        void (*cancel)(struct node_request *) = rq->cancel;
+        if (cancel == NULL) {
+            rq = LIST_NEXT(rq, entries_);
+            continue;
+        }
+        rq->cancel = NULL;
+        cancel(rq);
+        rq = LIST_FIRST(&n->requests); /* it may have ended others too */
+    }
 }
 
 /* A forwarded request counts at the broker that the client sent it to. */
@@ -267,6 +284,7 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
     struct node_request *rq = kb_new(struct node_request);
     struct kw_reader rd;
     rq->node = n;
+    LIST_INSERT_HEAD(&n->requests, rq, entries_);
     rq->frame = kb_block_ref(frame);
     rq->listener_name = listener;
     rq->principal = NODE_PRINCIPAL_ANONYMOUS;
