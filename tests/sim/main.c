@@ -3,6 +3,7 @@
  *     --only-mirrors    skip the seeds that are not mirror runs
  *     --only-tiers      likewise for tiered runs
  *     --only-disks      likewise for seeds whose brokers have several disks
+ *     --only-mixed      likewise for the tiered runs that have all features together
  *     --digests FILE    a line for each run as it ends: its seed and its digest
  * sim --seed N [--trace] [--log]                                 one run, told in full
  * Exit status 0: every run kept every promise, and every replay gave the same trace. */
@@ -276,10 +277,11 @@ static int run_many(const struct arguments *a)
 
 static int usage(void)
 {
-    (void)fprintf(stderr, "usage: sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE] "
-                          "[--until-failure] [--digests FILE]\n"
-                          "           [--only-mirrors | --only-tiers | --only-disks]\n"
-                          "       sim --seed N [--trace] [--log]\n");
+    (void)fprintf(stderr,
+                  "usage: sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE] "
+                  "[--until-failure] [--digests FILE]\n"
+                  "           [--only-mirrors | --only-tiers | --only-disks | --only-mixed]\n"
+                  "       sim --seed N [--trace] [--log]\n");
     return 2;
 }
 
@@ -292,19 +294,14 @@ static bool parse_seeds(const char *text, struct arguments *a)
     return *end == '\0' && a->last >= a->first;
 }
 
-static const struct option options[] = {{"seeds", required_argument, NULL, 's'},
-                                        {"seed", required_argument, NULL, 'o'},
-                                        {"jobs", required_argument, NULL, 'j'},
-                                        {"json", required_argument, NULL, 'J'},
-                                        {"digests", required_argument, NULL, 'd'},
-                                        {"replay-every", required_argument, NULL, 'r'},
-                                        {"trace", no_argument, NULL, 't'},
-                                        {"log", no_argument, NULL, 'l'},
-                                        {"until-failure", no_argument, NULL, 'u'},
-                                        {"only-mirrors", no_argument, NULL, 'm'},
-                                        {"only-tiers", no_argument, NULL, 'T'},
-                                        {"only-disks", no_argument, NULL, 'D'},
-                                        {0}};
+static const struct option options[] = {
+    {"seeds", required_argument, NULL, 's'},   {"seed", required_argument, NULL, 'o'},
+    {"jobs", required_argument, NULL, 'j'},    {"json", required_argument, NULL, 'J'},
+    {"digests", required_argument, NULL, 'd'}, {"replay-every", required_argument, NULL, 'r'},
+    {"trace", no_argument, NULL, 't'},         {"log", no_argument, NULL, 'l'},
+    {"until-failure", no_argument, NULL, 'u'}, {"only-mirrors", no_argument, NULL, 'm'},
+    {"only-tiers", no_argument, NULL, 'T'},    {"only-disks", no_argument, NULL, 'D'},
+    {"only-mixed", no_argument, NULL, 'X'},    {0}};
 
 int main(int argc, char **argv)
 {
@@ -348,6 +345,9 @@ int main(int argc, char **argv)
             break;
         case 'D':
             a.only = sim_disks_wanted;
+            break;
+        case 'X':
+            a.only = sim_tier_is_mixed;
             break;
         default:
             return usage();

@@ -35,6 +35,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'sim_mirror_source.c', 'sim_mirror_watch.c', 'sim_mirror_writers.c',
     'sim_mirror_replicas.c', 'sim_tier_group.c', 'sim_tier_objects.c', 'sim_tier_operator.c', 'sim_tier_readers.c', 'sim_tier_run.c',
     'sim_tier_watch.c',
+    'sim_tier_brokers.c', 'sim_tier_standby.c',
     'sim_slow_disk.c',
     'sim_cluster_disks.c', 'sim_dirs_check.c', 'sim_dirs_mover.c', 'sim_dirs_probe.c', 'sim_dirs_trial.c', 'sim_faults_mount.c',
     'sim_workloads.c'),
@@ -55,7 +56,7 @@ test('seeds', sim_exe, args: ['--seeds', '1..500', '--jobs', '2'], suite: 'sim',
 foreach seed : ['6992', '521', '600', '1061', '1079', '2398', '477039', '3000125', '3000353', '3000450', '3000681', '3000888', '4633', '4753', '5903', '6272', '16297', '16413', '16609', '11628', '12103', '7622', '70017', '53852', '56720', '74192', '75467', '85848', '19248', '39637', '48064', '70969', '101515', '103090', '48943', '774838', '20755', '50219', '50256', '60167', '60329', '60452', '4995', '6782', '20700', '22025', '27164', '27712', '39203', '46323', '54615',
   '6491', '9837', '11189', '31980', '44002', '55514', '59528', '61534', '71072', '71472', '353334', '926030', '870979', '2346', '8076', '8337', '666', '1947',
   '6072', '6310', '7598', '618', '6170', '1345', '1802', '78006', '3773', '3897', '566', '1448', '2043', '3648', '5300', '8025', '8249', '1914',
-  '6317', '7352', '7929', '9044']
+  '6317', '7352', '7929', '9044', '7300485', '25937530', '25938070', '25938193']
   test('seed_' + seed, sim_exe, args: ['--seeds', seed + '..' + seed], suite: ['sim', 'kept_seeds'])
 endforeach
 # Seeds in which freed memory reached a client: they kept every promise, but differed from run to run.

@@ -115,6 +115,8 @@ int32_t sim_mirror_replica_epoch(const struct sim_mirror_replica *r);
 /* ---- sim_mirror_watch.c: feeds the checker from disks and images ---- */
 
 struct sim_mirror_watch *sim_mirror_watch_new(struct sim_mirror *m);
+/* The caller feeds the checker with the source's logs. */
+struct sim_mirror_watch *sim_mirror_watch_new_for_target(struct sim_mirror *m);
 void sim_mirror_watch_free(struct sim_mirror_watch *w);
 /* Reads each replica of the target as a read_committed consumer would after an election. */
 void sim_mirror_watch_replicas(struct sim_mirror_watch *w);

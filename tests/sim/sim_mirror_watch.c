@@ -168,16 +168,22 @@ void sim_mirror_watch_replicas(struct sim_mirror_watch *watch)
 
 /* ---- life ---- */
 
-struct sim_mirror_watch *sim_mirror_watch_new(struct sim_mirror *m)
+struct sim_mirror_watch *sim_mirror_watch_new_for_target(struct sim_mirror *m)
 {
     struct sim_mirror_watch *w = kb_new(struct sim_mirror_watch);
     w->source.mirror = w->target.mirror = m;
-    w->source.side = &m->source;
     w->target.side = &m->target;
+    sim_cluster_on_event(m->target.cluster, on_node_event, &w->target);
+    return w;
+}
+
+struct sim_mirror_watch *sim_mirror_watch_new(struct sim_mirror *m)
+{
+    struct sim_mirror_watch *w = sim_mirror_watch_new_for_target(m);
+    w->source.side = &m->source;
     m->source.checks.on_election = on_election;
     m->source.checks.on_election_arg = m;
     sim_cluster_on_event(m->source.cluster, on_node_event, &w->source);
-    sim_cluster_on_event(m->target.cluster, on_node_event, &w->target);
     return w;
 }
 
@@ -194,7 +200,8 @@ void sim_mirror_watch_free(struct sim_mirror_watch *w)
 {
     if (w == NULL)
         return;
-    release(&w->source);
+    if (w->source.side != NULL)
+        release(&w->source);
     release(&w->target);
     (void)kb_free(w);
 }

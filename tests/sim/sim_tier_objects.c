@@ -244,7 +244,7 @@ static void on_change(void *arg, struct sim_host *sender, const char *key,
     bool by_source = false;
     if (strncmp(key, NODE_TIER_MARKER_PREFIX, strlen(NODE_TIER_MARKER_PREFIX)) == 0)
         return; /* no folder has it, and a broker deletes only its own, which nobody refers to */
-    for (uint32_t i = 0; i < SIM_MIRROR_NODES; i++)
+    for (uint32_t i = 0; i < sim_cluster_nodes(t->m.source.cluster); i++)
         by_source |= sender == sim_cluster_host(t->m.source.cluster, i);
     sim_check(t->checks, SIM_CHECK_P47, by_source == is_of_source(o, key),
               "%s changes %s, which is another cluster's", sim_host_name(sender), key);

@@ -2,14 +2,14 @@
 #define SIM_TIER_PRIVATE_H
 
 /* Between the files of a tiered run. It has the topics, actors and producers of a mirror run. Its
- * `source` is the cluster that tiers and backs up, and its `target` exists only for a restore.
- * Violations go to the source's checks. Each _free accepts NULL. */
+ * `source` is the cluster that tiers and backs up, and its `target` exists only for a restore or as
+ * the standby of a mixed run. Violations go to the source's checks. Each _free accepts NULL. */
 #include "tests/sim/sim_mirror_private.h"
 #include "tests/sim/sim_tier_check.h"
 
 #define SIM_TIER_NEW_NAME "again" /* of the topic "events", if it is restored alone */
 
-enum { SIM_TIER_RETENTION_MS = 6000 };
+enum { SIM_TIER_RETENTION_MS = 6000, SIM_TIER_NODES_MAX = SIM_MIRROR_NODES + 1 };
 
 /* What happens to the topic "late". */
 enum sim_tier_upset {
@@ -39,12 +39,13 @@ struct sim_tier_backup {
 };
 
 struct sim_tier {
-    struct sim_mirror m; /* first; without a checker */
+    struct sim_mirror m; /* first; only a mixed run has its checker */
     struct sim_bucket *bucket;
     struct sim_checks *checks;
     /* Drawn at the start. */
     enum sim_tier_upset upset;
     enum sim_tier_ending ending;
+    bool mixed;      /* with several disks, a fourth broker, moves and a standby */
     uint32_t tiered; /* partitions, as a mask */
     /* Set by the watch. */
     uint64_t bootstrap_id;
@@ -111,6 +112,29 @@ void sim_tier_group_free(struct sim_tier_group *g);
 void sim_tier_group_tick(struct sim_tier_group *g);
 /* It has committed an offset for each of its partitions, or has fetched each restored one. */
 bool sim_tier_group_is_through(const struct sim_tier_group *g);
+
+/* ---- sim_tier_brokers.c: a mixed run wipes a node, moves replicas and retires a broker ---- */
+
+/* Wipes the node, so all ISRs must be full. The retirement begins within duration_ms. */
+struct sim_tier_brokers *sim_tier_brokers_new(struct sim_tier *t, uint64_t duration_ms);
+void sim_tier_brokers_free(struct sim_tier_brokers *b);
+void sim_tier_brokers_tick(struct sim_tier_brokers *b);
+/* The broker is unregistered, and each partition is on the three others. */
+bool sim_tier_brokers_are_settled(const struct sim_tier_brokers *b);
+/* Adds to counts by enum sim_fault. */
+void sim_tier_brokers_count_faults(const struct sim_tier_brokers *b, uint64_t *faults);
+
+/* ---- sim_tier_standby.c: the target of a mixed run mirrors the source ---- */
+
+/* Before the source has records. Sets t->m.check. */
+struct sim_tier_standby *sim_tier_standby_new(struct sim_tier *t, const struct sim_tier_watch *w);
+void sim_tier_standby_free(struct sim_tier_standby *s);
+/* After the operator's tick, which may delete records. */
+void sim_tier_standby_tick(struct sim_tier_standby *s);
+/* The log may have grown. Does nothing without a standby. */
+void sim_tier_standby_take(struct sim_tier *t, struct sim_tier_log *log);
+/* Once the source's clients have stopped: it has caught up, is promoted, and has been read. */
+bool sim_tier_standby_is_done(const struct sim_tier_standby *s);
 
 /* ---- sim_tier_operator.c: topics, DeleteRecords and backups ---- */
 

@@ -41,6 +41,8 @@ struct run {
     struct sim_tier_readers *readers, *restored_readers;
     struct sim_tier_group *group, *restored_group;
     struct sim_mirror_actor restorer; /* its side is NULL before the restore */
+    struct sim_tier_brokers *brokers; /* these two only in a mixed run */
+    struct sim_tier_standby *standby;
     struct sim_faults *faults[ROUNDS];
     struct node_tier_config config;
     uint64_t ticks;
@@ -52,6 +54,17 @@ bool sim_tier_wanted(uint64_t seed)
 {
     /* This factor spreads them over all classes of seeds, and spares those in meson.build. */
     return !sim_mirror_wanted(seed) && seed * UINT64_C(0x2f91efb65cea2eff) < UINT64_MAX / 7;
+}
+
+bool sim_tier_is_mixed(uint64_t seed)
+{
+    return sim_tier_wanted(seed) && seed * UINT64_C(0x9e3779b97f4a7c15) < UINT64_MAX / 4;
+}
+
+/* The source, until a second cluster is made for the restore. */
+static struct sim_mirror_side *bucket_user(const struct run *run)
+{
+    return run->sides[run->sides[1] != NULL && !run->t.mixed];
 }
 
 /* ---- the bucket's faults ---- */
@@ -69,7 +82,7 @@ static void disturb_bucket(struct run *run)
                                         "corrupt", "down",    "cut off"};
     struct sim_mirror *m = &run->t.m;
     struct sim_bucket_settings *s = sim_bucket_settings(run->t.bucket);
-    struct sim_mirror_side *side = run->sides[run->sides[1] != NULL];
+    struct sim_mirror_side *side = bucket_user(run);
     uint64_t kind = sim_mirror_draw(m, 0, 6);
     heal_bucket(run);
     run->bucket_ms = sim_mirror_now_ms(m) + sim_mirror_draw(m, 100, 1500);
@@ -151,6 +164,10 @@ static void tick(struct run *run)
     uint64_t ms = ++run->ticks * TICK_MS;
     if (run->op != NULL)
         sim_tier_operator_tick(run->op);
+    if (run->brokers != NULL)
+        sim_tier_brokers_tick(run->brokers);
+    if (run->standby != NULL)
+        sim_tier_standby_tick(run->standby);
     if (run->t.writers != NULL)
         sim_mirror_writers_tick(run->t.writers, m->source_stopped);
     if (!m->source_stopped)
@@ -163,7 +180,7 @@ static void tick(struct run *run)
     for (int i = 0; i < SIDES && run->sides[i] != NULL; i++) {
         struct sim_cluster *c = run->sides[i]->cluster;
         sim_mirror_actor_probe(&run->probers[i], run->ticks);
-        for (uint32_t n = 0; n < SIM_MIRROR_NODES && !run->faulty && ms % 200 == 0; n++)
+        for (uint32_t n = 0; n < sim_cluster_nodes(c) && !run->faulty && ms % 200 == 0; n++)
             sim_cluster_start(c, n);
         if (ms % COMPARE_MS == 0)
             sim_cluster_compare(c);
@@ -205,7 +222,7 @@ static void run_faults(struct run *run, int round, struct sim_cluster *c, uint64
 
 static bool nodes_are_members(struct run *run)
 {
-    const struct sim_mirror_side *side = run->sides[run->sides[1] != NULL];
+    const struct sim_mirror_side *side = bucket_user(run);
     bool all = true;
     for (uint32_t n = 0; n < SIM_MIRROR_NODES; n++)
         all = all && sim_cluster_is_member(side->cluster, n);
@@ -214,7 +231,13 @@ static bool nodes_are_members(struct run *run)
 
 static bool is_settled(struct run *run)
 {
-    return sim_tier_operator_is_settled(run->op);
+    return sim_tier_operator_is_settled(run->op) &&
+           (run->brokers == NULL || sim_tier_brokers_are_settled(run->brokers));
+}
+
+static bool standby_is_done(struct run *run)
+{
+    return sim_tier_standby_is_done(run->standby);
 }
 
 static bool clients_have_begun(struct run *run)
@@ -289,11 +312,28 @@ static void adjust_config(void *arg, uint32_t node, struct node_config *config)
     config->auto_leader_rebalance = false;
 }
 
+static void adjust_standby(void *arg, uint32_t node, struct node_config *config)
+{
+    config->mirror_sync_interval_ms = 500;
+}
+
+static void mix(struct sim_cluster_options *co, bool standby)
+{
+    if (standby) {
+        co->topics_return = true;
+        co->adjust = adjust_standby;
+        return;
+    }
+    co->voters = co->nodes;
+    co->nodes = SIM_TIER_NODES_MAX;
+    co->disks.count = co->disks.count != 0 ? co->disks.count : 2;
+}
+
 /* A wiped disk could lose the only copy of a partition with one in-sync replica. */
 static void make_side(struct run *run, bool second)
 {
-    static const char *const hosts[SIDES][SIM_MIRROR_NODES] = {
-        {"node1", "node2", "node3"}, {"restored1", "restored2", "restored3"}};
+    static const char *const hosts[SIDES][SIM_MIRROR_NODES] = {{"source1", "source2", "source3"},
+                                                               {"target1", "target2", "target3"}};
     static const struct sim_topics none = {.count = 0};
     struct sim_mirror *m = &run->t.m;
     struct sim_mirror_side *side = second ? &m->target : &m->source;
@@ -301,7 +341,7 @@ static void make_side(struct run *run, bool second)
                                      .topics = &run->stable_topics,
                                      .compacted = 1U << SIM_MIRROR_KEYED,
                                      .neighbour = m->source.cluster,
-                                     .host_prefix = second ? "restored" : NULL,
+                                     .host_prefix = second ? "target" : "source",
                                      .nodes = SIM_MIRROR_NODES,
                                      .disks_keep_data = second || run->t.upset == SIM_TIER_TRASH ||
                                                         run->t.upset == SIM_TIER_UNCLEAN,
@@ -311,6 +351,8 @@ static void make_side(struct run *run, bool second)
                                      .adjust = adjust_config,
                                      .adjust_arg = run};
     sim_disks_choose(run->options->seed, &co);
+    if (run->t.mixed)
+        mix(&co, second);
     run->sides[second] = side;
     sim_story_watch(&run->story, &side->checks);
     side->cluster = sim_cluster_new(m->world, &co);
@@ -332,6 +374,8 @@ static bool start(struct run *run)
     run->watch = sim_tier_watch_new(t);
     if (!await(run, nodes_are_members, SIM_CHECK_LIVE, "the nodes run"))
         return false;
+    if (t->mixed)
+        run->standby = sim_tier_standby_new(t, run->watch);
     run->op = sim_tier_operator_new(t, run->watch);
     if (!await(run, is_settled, SIM_CHECK_LIVE, "the topics are whole"))
         return false;
@@ -352,11 +396,15 @@ static bool disturb(struct run *run)
     sim_tier_operator_upset(run->op);
     if (!await(run, is_settled, SIM_CHECK_LIVE, "the unclean election, if any, is over"))
         return false;
+    if (run->t.mixed)
+        run->brokers = sim_tier_brokers_new(&run->t, FAULT_ROUND_MS * 2 / 3);
     run_faults(run, 0, c, FAULT_ROUND_MS);
     run_for(run, SETTLE_MS);
     if (!await(run, is_settled, SIM_CHECK_LIVE, "the topics are whole again"))
         return false;
     sim_cluster_healed(c);
+    if (run->t.mixed)
+        sim_cluster_healed(run->t.m.target.cluster);
     return await(run, clusters_are_whole, SIM_CHECK_LIVE, "the cluster is whole");
 }
 
@@ -371,7 +419,8 @@ static bool read_back(struct run *run)
         return false;
     sim_check(run->t.checks, SIM_CHECK_RUN, sim_tier_readers_count(run->readers, true) > 0,
               "nothing was read from the bucket");
-    return true;
+    return !run->t.mixed ||
+           await(run, standby_is_done, SIM_CHECK_P38, "the standby is promoted and read");
 }
 
 static void collect_garbage(struct run *run)
@@ -472,6 +521,11 @@ static void make_world(struct run *run)
     sim_bucket_settings(t->bucket)->timeout_ms = BUCKET_TIMEOUT_MS;
     t->upset = (enum sim_tier_upset)sim_mirror_draw(m, SIM_TIER_ORDINARY, SIM_TIER_UNCLEAN);
     t->ending = endings[sim_mirror_draw(m, 0, 3)];
+    t->mixed = sim_tier_is_mixed(run->options->seed);
+    if (t->mixed) { /* a world has only two clusters */
+        t->upset = SIM_TIER_TRASH;
+        t->ending = SIM_TIER_RESTORE_TOPIC;
+    }
     t->tiered = 1U << SIM_MIRROR_EVENTS | 1U << SIM_MIRROR_ADDED;
     t->tiered |= sim_mirror_one_in(m, 4) ? 0 : 1U << SIM_MIRROR_TRIMMED;
     t->tiered |= t->upset == SIM_TIER_ORDINARY ? 0 : 1U << SIM_MIRROR_LATE;
@@ -486,6 +540,8 @@ static void make_world(struct run *run)
     sim_world_note(m->world, "a tiered run: upset %d, ending %d, tiered %#x, expiry %d", t->upset,
                    t->ending, t->tiered, m->expires);
     make_side(run, false);
+    if (t->mixed)
+        make_side(run, true);
 }
 
 static void fill_result(struct run *run, struct sim_result *ret)
@@ -496,6 +552,8 @@ static void fill_result(struct run *run, struct sim_result *ret)
         sim_result_add_cluster(ret, run->sides[i]->cluster);
     for (int round = 0; round < ROUNDS; round++)
         sim_result_add_faults(ret, run->faults[round]);
+    if (run->brokers != NULL)
+        sim_tier_brokers_count_faults(run->brokers, ret->faults);
     if (run->readers == NULL)
         return;
     sim_mirror_writers_count(run->t.writers, &ret->sent, &ret->acked);
@@ -512,6 +570,8 @@ static void free_world(struct run *run)
     sim_tier_readers_free(run->restored_readers);
     sim_tier_readers_free(run->readers);
     sim_mirror_writers_free(run->t.writers);
+    sim_tier_standby_free(run->standby);
+    sim_tier_brokers_free(run->brokers);
     sim_tier_operator_free(run->op);
     sim_tier_watch_free(run->watch);
     for (int i = SIDES; i-- > 0;) {
@@ -533,6 +593,7 @@ void sim_tier_run(const struct sim_run_options *options, struct sim_result *ret)
     ret->hash = sim_world_trace_hash(run.t.m.world);
     free_world(&run);
     sim_result_add_checks(ret, &run.t.m.source.checks, "");
-    sim_result_add_checks(ret, &run.t.m.target.checks, "in the restored cluster: ");
+    sim_result_add_checks(ret, &run.t.m.target.checks,
+                          run.t.mixed ? "in the standby: " : "in the restored cluster: ");
     sim_story_end(&run.story);
 }

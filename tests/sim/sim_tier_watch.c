@@ -14,8 +14,8 @@ struct sim_tier_watch {
     struct sim_tier_log **logs; /* oldest first */
     size_t count, capacity;
     uint64_t index, backup; /* of the newest image, and of its last backup */
-    int64_t progress[SIM_MIRROR_NODES];
-    struct sim_log files[SIM_MIRROR_NODES][SIM_MIRROR_PARTITIONS];
+    int64_t progress[SIM_TIER_NODES_MAX];
+    struct sim_log files[SIM_TIER_NODES_MAX][SIM_MIRROR_PARTITIONS];
 };
 
 static int64_t wall_ms(const struct sim_tier_watch *w)
@@ -132,6 +132,7 @@ static void take_replica(struct sim_tier_watch *w, const struct sim_mirror_repli
         log->ledger.end = kw_batch_last_offset(&b) + 1;
     }
     check_local_start(w, log, r);
+    sim_tier_standby_take(w->tier, log);
 }
 
 /* ---- tier records ---- */
@@ -279,7 +280,7 @@ void sim_tier_watch_free(struct sim_tier_watch *w)
     sim_cluster_on_event(w->tier->m.source.cluster, NULL, NULL);
     w->tier->checks->on_election = NULL;
     sim_tier_objects_free(w->objects);
-    for (uint32_t i = 0; i < SIM_MIRROR_NODES * SIM_MIRROR_PARTITIONS; i++)
+    for (uint32_t i = 0; i < SIM_TIER_NODES_MAX * SIM_MIRROR_PARTITIONS; i++)
         sim_log_release(&w->files[i / SIM_MIRROR_PARTITIONS][i % SIM_MIRROR_PARTITIONS]);
     for (size_t i = 0; i < w->count; i++) {
         sim_ledger_release(&w->logs[i]->ledger);
