@@ -593,6 +593,8 @@ bool sim_probe_events(struct node *n, char reason[160])
         bool lost = last != NULL && last->kind == NODE_EVENT_LINK_LOST;
         if (!p->voter && !sim_probe_is_voter(n)) /* control links are kept with voters (7.1) */
             continue;
+        if (last == NULL && meta_image_broker(n->image, p->id) == NULL)
+            continue; /* it was retired before it had a link to this process */
         if (p->id == n->config.node_id || lost == (node_peer_link(p, NODE_CONTROL) == NULL) ||
             (last == NULL && e->last > NODE_EVENTS_MAX))
             continue;
