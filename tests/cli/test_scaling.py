@@ -27,7 +27,7 @@ def refusals(sh):
         ("quorum add 9", 3, "node 9 is not in the cluster"), ("rebalance wibe", 3, 'Did you mean "wide"'),
         ("node drain 1", 1, "too few brokers"), ("topic alter wide -r 4", 1, "too few brokers"),
         ("topic alter wide -r 1", 1, "min.insync.replicas=2"), ("topic alter wide -r 2 -p 9", 2, "separate command"),
-        ("topic alter wide -p 9 --dry-run", 2, "needs --replication-factor"),
+        ("topic alter wide -p 9 --throttle 1M", 2, "needs --replication-factor"),
         ("quorum remove 1 2 3", 1, "no voter would be left"), ("rebalance --throttle 5X", 2, "--throttle"),
         ("rebalance --throttle 99999999999999G", 2, "--throttle"), ("rebalance --cancel --throttle 1M", 2, "either"),
     ]:
