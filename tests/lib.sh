@@ -75,6 +75,23 @@ build_with_clang() {
     ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
 }
 
+# pytest_suite FOLDER [pytest's arguments]: run tests/FOLDER in its own virtual environment (tests/clients/lib/venv.sh), and print
+# "N passed, N failed, N skipped".
+pytest_suite() {
+    local suite=$1 out status pattern counts=()
+    shift
+    need_venv "$BUILD/$suite/python" "tests/$suite/requirements.txt"
+    out=$BUILD/$suite/output
+    export BUILD
+    "$BUILD/$suite/python/bin/pytest" -q -rfEs --tb=short -p no:cacheprovider "tests/$suite" "$@" | sed '$s/^/pytest: /' | tee "$out"
+    status=${PIPESTATUS[0]}
+    for pattern in passed 'failed|error' skipped; do
+        counts+=("$(tail -1 "$out" | grep -oE "[0-9]+ ($pattern)" | awk '{n += $1} END {print n + 0}')")
+    done
+    echo "${counts[0]} passed, ${counts[1]} failed, ${counts[2]} skipped"
+    return "$status"
+}
+
 # meson_suite DIRECTORY SUITE: run it and print "N passed, N failed, N skipped" from meson's own summary.
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0
