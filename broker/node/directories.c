@@ -310,6 +310,8 @@ static int read_roster(struct kb_fs *fs, const char *root, struct node_dir_surve
         r = node_roster_parse(kb_view_of(text.data, text.size), &survey->roster);
     kb_buf_release(&text);
     survey->roster_damaged = r == -KB_ECORRUPT || r == -KB_ETOOBIG;
+    if (survey->roster_damaged)
+        kb_log_error("dir", "event=state_corrupt file=%s/" NODE_ROSTER_FILE, root);
     return r == -KB_ENOENT || survey->roster_damaged ? 0 : r;
 }
 

@@ -101,6 +101,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'quorum/files.c',
     'quorum/history.c',
     'quorum/identity.c',
+    'quorum/only_voter.c',
     'quorum/peers.c',
     'quorum/quorum.c',
     'quorum/quorum_apply.c',

@@ -348,7 +348,7 @@ static void founding_done(struct kb_job *job, int result)
         start_failed(n, result, kb_asprintf("%s/%s " NODE_NEWER_FORMAT, n->config.log_dir, file));
     else if (result < 0)
         start_failed(n, result,
-                     kb_asprintf("cannot read the identity in %s: %s", n->config.log_dir,
+                     kb_asprintf("cannot read the identity in %s/%s: %s", n->config.log_dir, file,
                                  kb_err_text(result)));
 }
 

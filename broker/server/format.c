@@ -10,6 +10,7 @@
 
 #include "broker/server/config/config.h"
 #include "broker/server/config/initial_users.h"
+#include "proto/base/blank_crc.h"
 #include "proto/base/mem.h"
 
 static const char USAGE[] =
@@ -124,8 +125,10 @@ static bool write_private(int dir_fd, const char *name, const struct kb_buf *tex
 static int store(const char *directory, const struct format *f)
 {
     static const char temporary[] = SRV_INITIAL_USERS_FILE ".tmp";
+    struct kb_buf text = {0};
+    kb_blank_crc_format(kb_view_of(f->lines.data, f->lines.size), &text);
     int fd = make_directories(directory) ? open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    bool stored = fd >= 0 && write_private(fd, temporary, &f->lines) &&
+    bool stored = fd >= 0 && write_private(fd, temporary, &text) &&
                   renameat(fd, temporary, fd, SRV_INITIAL_USERS_FILE) == 0 && fsync(fd) == 0;
     if (stored)
         (void)printf(
@@ -137,6 +140,7 @@ static int store(const char *directory, const struct format *f)
                       directory, strerror(errno));
     if (fd >= 0)
         (void)close(fd);
+    kb_buf_release(&text);
     return stored ? 0 : 1;
 }
 

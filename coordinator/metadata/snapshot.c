@@ -451,7 +451,7 @@ static int read_record(struct reader *rd)
     if (size > rd->rest.size - FRAME_HEAD)
         return -KB_ECORRUPT;
     struct kb_view body = kb_view_of(rd->rest.data + FRAME_HEAD, size);
-    if (kb_crc32c(0, body.data, body.size) != crc)
+    if (kb_crc32c(0, body.data, body.size) != crc && !KB_MUTANT("metadata-snapshot-crc-ignored"))
         return -KB_ECORRUPT;
     int r = kc_unpack(&kc__record__descriptor, &rd->arena, body, RECORD_BYTES_MAX, &message);
     if (r < 0)

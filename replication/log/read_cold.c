@@ -3,6 +3,7 @@
  * CRCs: readers check what was not resident (rule 10.4). */
 #include <stdlib.h>
 
+#include "proto/base/mutant.h"
 #include "replication/log/read_parts.h"
 
 #define READ_SLACK_BYTES (16u << 10) /* a sparse index points a little before the offset */
@@ -138,7 +139,7 @@ static int take_sound(struct log_read_op *op, const uint8_t *p, size_t size)
             return 0;
         if (g->size + h.size > w->max_bytes && (g->size != 0 || !w->min_one))
             return 0;
-        if (!log_head_crc_holds(&h, p + g->size)) {
+        if (!log_head_crc_holds(&h, p + g->size) && !KB_MUTANT("batch-crc-ignored")) {
             op->met_damage = true;
             op->damage_position = g->position + g->size;
             return g->size == 0 ? -KB_ECORRUPT : 0;

@@ -1,5 +1,6 @@
 #include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 #include "replication/tier/private.h"
 
 enum { SIZE_AT = 0, VERSION_AT = 4, MAGIC_AT = 6, CRC_AT = 12 };
@@ -47,7 +48,8 @@ int tier_open_body(struct kb_view bytes, const char *magic, struct kw_reader *re
     const uint8_t *trailer = bytes.data + body_bytes;
     uint32_t crc = kb_get_be32(trailer + CRC_AT);
     /* Before the version, so that a bit flip there does not look like a later release. */
-    if (crc != kb_crc32c(0, bytes.data, body_bytes + CRC_AT) ||
+    if ((crc != kb_crc32c(0, bytes.data, body_bytes + CRC_AT) &&
+         !KB_MUTANT("tier-trailer-crc-ignored")) ||
         kb_get_be32(trailer + SIZE_AT) != bytes.size ||
         memcmp(trailer + MAGIC_AT, magic, CRC_AT - MAGIC_AT) != 0)
         return -KB_ECORRUPT;

@@ -261,7 +261,7 @@ def test_the_command_can_be_killed_at_each_step(new_cluster) -> None:
         data[-2] ^= 1
         segment.write_bytes(data)
     node.start()
-    wait_until("the node may not vote", lambda: "barred=1" in vote.read_text())
+    wait_until("the node may not vote", vote.with_name("suspect").exists)
     node.kill()
     shutil.copytree(node.dir, node.dir + ".before")
 

@@ -144,14 +144,15 @@ def check_sound(mutants, tests, args):
 
 def chosen(args, tests):
     problems = mutants_list.problems(ROOT)
-    unknown = sorted(set(args.names) - {m["name"] for m in mutants_list.MUTANTS})
+    ours = [m for m in mutants_list.MUTANTS if m["killer"] != mutants_list.DAMAGE]
+    unknown = sorted(set(args.names) - {m["name"] for m in ours})
     problems += [f"no mutant is called {n}" for n in unknown]
-    problems += [f"{m['name']}: no test is called {t}" for m in mutants_list.MUTANTS if m["killer"] != SIM
+    problems += [f"{m['name']}: no test is called {t}" for m in ours if m["killer"] != SIM
                  for t in m["killer"].split() if t not in tests]
     if problems:
         print("\n".join(problems))
         sys.exit(2)
-    mutants = [m for m in mutants_list.MUTANTS if not args.names or m["name"] in args.names]
+    mutants = [m for m in ours if not args.names or m["name"] in args.names]
     if args.share is not None:
         count, place = (int(part) for part in args.share.split(","))
         every = max(1, -(-len(mutants) // count))

@@ -3,6 +3,7 @@ cluster simulator. Otherwise tests of `meson test`, and why the simulator does n
 import re
 
 SIM = "sim"
+DAMAGE = "damage"  # tests/damage/run --mutants
 
 # Those of tiering and backups, which only tiered runs check.
 BUCKET_PROMISES = [f"P{n}" for n in range(45, 52)]
@@ -31,6 +32,11 @@ mutant("full-follower-waits", "P31", "a full follower fetches nothing until it h
 mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of the segment", "log_trim", "few seeds trim a checked topic")
 mutant("trim-not-synced", "P20", "the copy replaces the segment before it is synced", "log_trim", "few seeds lose power after a trim")
 mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer snapshot", "log_trim", "few seeds truncate a trimmed segment")
+
+# ---- checksums
+for removed in ("state-crc", "meta-copy", "founding-crc", "recovery-crc", "roster-crc", "initial-users-crc", "clean-marker-epoch", "vote-crc",
+                "metadata-snapshot-crc", "journal-point-crc", "batch-crc", "tier-trailer-crc", "catalog-crc"):
+    mutant(f"{removed}-ignored", "", "a file is believed without this check", DAMAGE, "a random bit seldom makes a harmful value")
 
 # ---- a slow disk (rule 9.10, which is about speed and breaks no invariant)
 OTHER_CAUSES = "among other faults, a seed cannot tell why a replica left or led"

@@ -4,6 +4,7 @@
 
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
+#include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 #include "replication/tier/name.h"
 
@@ -31,7 +32,8 @@ static int unpack(struct kb_view bytes, enum meta_backup_file file, struct kb_ar
         return -KB_ECORRUPT;
     struct kb_view body = kb_view_of(bytes.data, bytes.size - TRAILER_BYTES);
     const uint8_t *trailer = body.data + body.size;
-    if (kb_get_be32(trailer + CRC_AT) != kb_crc32c(0, body.data, body.size + CRC_AT) ||
+    if ((kb_get_be32(trailer + CRC_AT) != kb_crc32c(0, body.data, body.size + CRC_AT) &&
+         !KB_MUTANT("catalog-crc-ignored")) ||
         memcmp(trailer + MAGIC_AT, magic_of(file), CRC_AT - MAGIC_AT) != 0)
         return -KB_ECORRUPT;
     if (kb_get_be16(trailer) != FORMAT_VERSION)

@@ -6,6 +6,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 #define VERSION_LINE "version=1\n"
 enum { ID_BYTES = KB_UUID_TEXT_SIZE - 1, CRC_LINE_BYTES = sizeof("crc=01234567\n") - 1 };
@@ -104,7 +105,7 @@ int node_roster_parse(struct kb_view text, struct node_roster *ret)
     const char *at = (const char *)text.data;
     const char *end = at + text.size - CRC_LINE_BYTES;
     (void)snprintf(sum, sizeof(sum), "crc=%08x\n", kb_crc32c(0, at, (size_t)(end - at)));
-    if (memcmp(end, sum, CRC_LINE_BYTES) != 0)
+    if (memcmp(end, sum, CRC_LINE_BYTES) != 0 && !KB_MUTANT("roster-crc-ignored"))
         return -KB_ECORRUPT;
     if (memcmp(at, VERSION_LINE, strlen(VERSION_LINE)) != 0)
         return -KB_EUNSUPPORTED;

@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "replication/log/format/names.h"
 
 #define SNAPSHOT_SUFFIX ".checkpoint"
@@ -37,7 +38,8 @@ static int vote_parse(const char *text, struct raft_hard_state *ret)
     if (sscanf(text, "kvorum-vote 1\nterm=%llu\nvote=%d %22s\ncommit=%llu\nbarred=%d\n%ncrc=%8x",
                &term, &id, uuid, &commit, &barred, &body, &crc) != 6)
         return -KB_ECORRUPT;
-    if (crc != kb_crc32c(0, text, (size_t)body) || term > RAFT_TERM_MAX)
+    if ((crc != kb_crc32c(0, text, (size_t)body) && !KB_MUTANT("vote-crc-ignored")) ||
+        term > RAFT_TERM_MAX)
         return -KB_ECORRUPT;
     *ret = (struct raft_hard_state){
         .term = term,
@@ -132,7 +134,7 @@ struct quorum_stored quorum_files_parse(const struct quorum_files *f)
     else if (f->vote_result < 0 || vote_parse(vote, &s.hard) < 0)
         s.vote = QUORUM_VOTE_CORRUPT;
     if (s.vote == QUORUM_VOTE_CORRUPT)
-        kb_log_error("quorum", "event=vote_damaged");
+        kb_log_error("quorum", "event=vote_damaged file=" QUORUM_VOTE_FILE);
     for (size_t i = 0; i < 2 && f->snapshots[i].name != NULL && s.newer == NULL; i++) {
         const char *name = f->snapshots[i].name;
         const struct kb_buf *bytes = &f->snapshots[i].bytes;

@@ -12,6 +12,8 @@
 #include "broker/node/quorum/history.h"
 #include "broker/node/quorum/private.h"
 #include "broker/node/quorum/identity.h"
+#include "proto/base/blank_crc.h"
+#include "proto/base/mutant.h"
 
 /* Later formats of the founding file start with this and their number. Format 1 has no header. */
 #define FOUNDING_HEADER "kvorum-founding "
@@ -47,7 +49,7 @@ static struct voter_hello *hello_of(struct node_identity *d, int32_t id)
     return v != NULL ? &d->hellos[v - d->node->config.voters] : NULL;
 }
 
-/* ---- the founding file: one line "id directory-id" per voter ---- */
+/* ---- the founding file: a checksum, and one line "id directory-id" per voter ---- */
 
 static int founding_parse(struct node_identity *d, const char *text)
 {
@@ -57,6 +59,8 @@ static int founding_parse(struct node_identity *d, const char *text)
     int used = 0;
     if (strncmp(text, FOUNDING_HEADER, strlen(FOUNDING_HEADER)) == 0)
         return -KB_EUNSUPPORTED;
+    if (!kb_blank_crc_holds(kb_view_str(text)) && !KB_MUTANT("founding-crc-ignored"))
+        return -KB_ECORRUPT;
     while (sscanf(text, "%d %22s\n%n", &id, uuid, &used) == 2) {
         if (count == NODE_VOTERS_MAX || kb_uuid_parse(uuid, &d->voters[count].directory_id) < 0)
             return -KB_ECORRUPT;
@@ -82,12 +86,15 @@ static void founding_written(void *arg, int result)
 static void founding_persist(struct node_identity *d)
 {
     struct node *n = d->node;
+    struct kb_buf lines = {0};
     struct kb_buf text = {0};
     for (size_t i = 0; i < d->voters_count; i++) {
         char uuid[KB_UUID_TEXT_SIZE];
         kb_uuid_format(&d->voters[i].directory_id, uuid);
-        kb_buf_printf(&text, "%d %s\n", d->voters[i].id, uuid);
+        kb_buf_printf(&lines, "%d %s\n", d->voters[i].id, uuid);
     }
+    kb_blank_crc_format(kb_view_of(lines.data, lines.size), &text);
+    kb_buf_release(&lines);
     d->founding = FOUNDING_WRITING;
     log_dir_write_file(node_metadata_store(n), NODE_FOUNDING_FILE, text.data, text.size,
                        founding_written, d);
@@ -248,6 +255,10 @@ void node_identity_hello(struct node *n, struct node_peer *p, const Kvorum__Peer
     struct node_identity *d = n->identity;
     if (d->joined || d->founding == FOUNDING_NONE)
         node_history_hello(n, h);
+    if (!n->blank && h->voter && h->cluster_id != NULL) {
+        n->quorum->controller_heard = true;
+        node_quorum_begin(n);
+    }
     if (h->cluster_id != NULL && n->cluster_id == NULL && !d->joined &&
         d->founding == FOUNDING_NONE) {
         d->joined = true;
@@ -336,8 +347,9 @@ int node_identity_start(struct node *n, const char *founding_text)
         int r = founding_parse(d, founding_text);
         if (r == -KB_EUNSUPPORTED || (r < 0 && n->blank))
             return r; /* who may have voted in that set must not forget it */
-        if (r < 0)
-            kb_log_error("identity", "event=founding_damaged"); /* the log's sets rule (11.2) */
+        if (r < 0)    /* the log's sets rule (11.2) */
+            kb_log_error("identity", "event=founding_damaged file=%s/" NODE_FOUNDING_FILE,
+                         n->config.log_dir);
         else
             d->founding = FOUNDING_DONE;
     }

@@ -96,6 +96,7 @@ struct node_quorum {
     bool bar_durable;
     bool log_found;
     bool begun;
+    bool controller_heard; /* only_voter.h */
     bool stopping;
 
     struct raft_hard_state hard; /* as read at the start */

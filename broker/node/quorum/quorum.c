@@ -497,7 +497,8 @@ static void on_log_closed(struct log *log, void *user, int result)
 {
     struct node_quorum *q = user;
     void (*closed)(struct node *) = q->closed;
-    if (result == 0)
+    /* The recovery point of an only voter that has waited is the proof of its loss. */
+    if (result == 0 && (q->begun || q->log_state != RAFT_LOG_DAMAGED))
         log_dir_mark_set(node_metadata_store(q->node), q->dir_log, LOG_DIR_DURABLE,
                          log_end_offset(log));
     q->closed = NULL;

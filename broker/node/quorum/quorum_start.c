@@ -3,6 +3,7 @@
 #include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
 #include "broker/node/quorum/identity.h"
+#include "broker/node/quorum/only_voter.h"
 #include "broker/node/quorum/start_plan.h"
 
 /* ---- the log's reports
@@ -302,6 +303,7 @@ static struct quorum_start_plan decide(const struct node_quorum *q, enum quorum_
         .snapshot = q->snapshot,
         .term_at_snapshot = log_epoch_at(q->log, (int64_t)q->snapshot.index),
         .vote = vote,
+        .commit_index = q->hard.commit_index,
     };
     struct quorum_start_plan plan = quorum_start_decide(&f);
     bool lost_state = plan.action == QUORUM_START_REFETCH;
@@ -391,10 +393,12 @@ void node_quorum_begin(struct node *n)
     const struct node_times *t = &n->config.times;
     if (q->begun || q->stopping)
         return;
-    q->begun = true;
     node_discovery_connect(n);
     quorum_link_stored_voters(q); /* the configured list may be outdated */
     add_founding_voters(q);
+    if (quorum_only_voter_waits(q))
+        return;
+    q->begun = true;
     if (q->log_state == RAFT_LOG_DAMAGED && TAILQ_EMPTY(&q->ops)) {
         q->damage_drops = true;
         quorum_op_add(q, QUORUM_TRUNCATE)->index = (uint64_t)q->damaged_from - 1;

@@ -8,6 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 /* Every format keeps this first line, and a last line with the CRC of all bytes before it. */
 #define HEADER "kvorum-recovery "
@@ -64,7 +65,7 @@ int quorum_recovery_parse(struct kb_view bytes, struct quorum_recovery_record *r
         return -KB_ECORRUPT;
     size_t body = bytes.size - CRC_LINE_BYTES;
     (void)snprintf(crc, sizeof(crc), CRC_LINE, kb_crc32c(0, bytes.data, body));
-    if (memcmp(crc, bytes.data + body, CRC_LINE_BYTES) != 0)
+    if (memcmp(crc, bytes.data + body, CRC_LINE_BYTES) != 0 && !KB_MUTANT("recovery-crc-ignored"))
         return -KB_ECORRUPT;
     char *text = kb_strndup((const char *)bytes.data, body);
     int r = parse_text(text, ret);

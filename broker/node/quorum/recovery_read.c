@@ -1,5 +1,6 @@
 /* Reads the metadata of a stopped node. Unlike a start, it truncates and repairs nothing. */
 #include "broker/node/quorum/recovery_private.h"
+#include "replication/log/format/names.h"
 #include "replication/log/recover.h"
 
 struct reader {
@@ -114,6 +115,18 @@ static int read_entries(struct reader *rd)
     return r < 0 ? r : rd->error;
 }
 
+/* An only voter records corruption by this marker, not in its vote (only_voter.h). */
+static int read_suspect(struct kb_fs *fs, const char *dir, struct recovery_disk *d)
+{
+    const struct meta_voter *voters = NULL;
+    struct kb_fs_stat st = {0};
+    char *path = kb_asprintf("%s/" LOG_FILE_SUSPECT, dir);
+    int r = kb_fs_stat(fs, path, &st);
+    (void)kb_free(path);
+    d->hard.barred |= st.type == KB_FS_FILE && meta_image_voters(d->image, &voters) == 1;
+    return r;
+}
+
 static int read_log(struct kb_fs *fs, const char *dir, size_t snapshot_bytes_max,
                     struct recovery_disk *d)
 {
@@ -136,9 +149,12 @@ static int read_log(struct kb_fs *fs, const char *dir, size_t snapshot_bytes_max
                   .snapshot = {.index = meta_image_last_index(d->image),
                                .term = meta_image_last_term(d->image)},
                   .term_at_snapshot = -1,
-                  .vote = stored.vote},
+                  .vote = stored.vote,
+                  .commit_index = stored.hard.commit_index},
     };
-    return r < 0 ? r : read_entries(&rd);
+    if (r == 0)
+        r = read_entries(&rd);
+    return r < 0 ? r : read_suspect(fs, dir, d);
 }
 
 static char *describe_error(const char *path, int error)

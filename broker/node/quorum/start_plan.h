@@ -14,6 +14,7 @@ struct quorum_start_facts {
     struct raft_position snapshot; /* the newest readable one; index 0 = none */
     int32_t term_at_snapshot;      /* of the log's entry at that index; -1 = it has none */
     enum quorum_vote_state vote;
+    uint64_t commit_index; /* of the vote file: the entries up to it were durable here */
 };
 
 enum quorum_start_action {

@@ -7,7 +7,9 @@
 #include "broker/node/base/sasl.h"
 #include "broker/server/config/config_steps.h"
 #include "proto/base/assert.h"
+#include "proto/base/blank_crc.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 #define FILE_BYTES_MAX ((size_t)SRV_INITIAL_CREDENTIALS_MAX * 1024)
 
@@ -166,7 +168,11 @@ void srv_config_load_initial_users(struct srv_config *c)
         return;
     char *path = kb_asprintf("%s/" SRV_INITIAL_USERS_FILE, c->log_dir);
     int error = srv_host_read(c->host, path, FILE_BYTES_MAX, &text);
-    if (error == 0)
+    if (error == 0 && !kb_blank_crc_holds(kb_view_str((char *)text.data)) &&
+        !KB_MUTANT("initial-users-crc-ignored"))
+        srv_config_error(
+            c, "%s:1: the checksum is wrong. Run kvorum format again, or remove the file", path);
+    else if (error == 0)
         add_lines(c, path, (char *)text.data);
     else
         srv_config_error(c, "cannot read %s: %s. Run kvorum format as the broker's user", path,

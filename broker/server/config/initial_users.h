@@ -5,7 +5,8 @@
 #include "proto/sasl/scram.h"
 
 /* The SCRAM users that `kvorum format` leaves in the data directory. The file has one credential
- * per line, in the syntax of Kafka's --add-scram, with the derived keys in place of a password. */
+ * per line, in the syntax of Kafka's --add-scram, with the derived keys in place of a password.
+ * Its first line is the checksum of blank_crc.h. */
 
 #define SRV_INITIAL_USERS_FILE "kvorum.initial-users"
 enum { SRV_INITIAL_CREDENTIALS_MAX = 10000 }; /* they must fit one batch of the metadata log */

@@ -8,6 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "replication/log/dir/dir_state.h"
 #include "replication/log/dir/trash_private.h"
 
 struct dir_open {
@@ -169,13 +170,28 @@ int log_dir_probe(struct kb_fs *fs, const char *root)
 
 /* ---- identity ---- */
 
-static void write_state(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
+static struct dir_op *state_op(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
 {
     struct dir_op *op = dir_op_new(dir, DIR_FILE_STATE, dir_op_replace, fn, arg);
     op->path = dir_join(dir->path, DIR_FILE_STATE);
     dir->state.meta = dir->meta;
     dir_state_format(&dir->state, &op->data);
-    dir_op_submit(op);
+    return op;
+}
+
+static void write_state(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
+{
+    dir_op_submit(state_op(dir, fn, arg));
+}
+
+/* The copy is never the newer one. It may lag, so a full disk does not wait for it. */
+static int replace_with_copy(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = dir_op_replace(op, fs);
+    if (r < 0)
+        return r;
+    r = kb_fs_replace(fs, op->to, op->data.data, op->data.size);
+    return r == -KB_ENOSPC ? 0 : r;
 }
 
 static void write_meta(struct log_dir *dir, log_dir_done_fn *fn, void *arg)
@@ -199,7 +215,10 @@ void log_dir_set_broker_epoch(struct log_dir *dir, int64_t epoch, log_dir_done_f
 {
     dir->state.broker_epoch = epoch;
     (void)snprintf(dir->state.boot_id, sizeof(dir->state.boot_id), "%s", dir->boot_id);
-    write_state(dir, fn, arg);
+    struct dir_op *op = state_op(dir, fn, arg);
+    op->work = replace_with_copy;
+    op->to = dir_join(dir->path, DIR_FILE_STATE_COPY);
+    dir_op_submit(op);
 }
 
 void log_dir_set_creations(struct log_dir *dir, uint64_t raft_index, log_dir_done_fn *fn, void *arg)

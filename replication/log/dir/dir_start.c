@@ -3,7 +3,10 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "replication/log/dir/dir_internal.h"
+#include "replication/log/dir/dir_state.h"
+#include "replication/log/journal/check.h"
 #include "replication/log/journal/replay.h"
 
 /* The start of a data directory, as one job. Each step leaves a state from which the next start
@@ -85,7 +88,13 @@ static int take_marker(struct dir_start *s, struct kb_fs *fs)
         r = kb_fs_sync_dir(fs, s->path);
     if (r < 0)
         return fail_sync(s, r, "the clean shutdown marker cannot be removed");
-    s->clean = parsed == 0; /* a damaged marker proves nothing */
+    /* A corrupt marker proves nothing, nor does an earlier incarnation's. One that was stopped
+     * before it registered has epoch 0. */
+    bool outdated = s->clean_broker_epoch > 0 && s->clean_broker_epoch < s->state.broker_epoch &&
+                    !KB_MUTANT("clean-marker-epoch-ignored");
+    s->clean = parsed == 0 && !outdated;
+    if (!s->clean)
+        kb_log_warn("dir", "event=clean_marker_ignored file=%s/" DIR_FILE_MARKER, s->path);
     return 0;
 }
 
@@ -154,6 +163,8 @@ static int repair_meta(struct dir_start *s, struct kb_fs *fs)
 /* A cluster id that only one of them has was being written. */
 static bool meta_contradicts(const struct dir_meta *m, const struct dir_meta *copy)
 {
+    if (KB_MUTANT("meta-copy-ignored"))
+        return false;
     return m->node_id != copy->node_id || !kb_uuid_equal(&m->directory_id, &copy->directory_id) ||
            (copy->cluster_id[0] != '\0' && strcmp(m->cluster_id, copy->cluster_id) != 0);
 }
@@ -187,14 +198,10 @@ static int check_meta(struct dir_start *s)
 /* Rule 11.1: the directory id is made and synced before anybody hears of it. */
 static int load_meta(struct dir_start *s, struct kb_fs *fs)
 {
-    struct kb_buf text = {0};
     bool copy = s->state.meta.node_id >= 0;
-    int r = dir_start_read(s, fs, DIR_FILE_META, DIR_SMALL_FILE_MAX, &text);
+    int r = dir_meta_load(fs, s->path, &s->meta);
     if (r == -KB_ENOENT && s->log_count == 0)
         return format(s, fs);
-    if (r == 0)
-        r = dir_meta_parse(kb_view_of(text.data, text.size), &s->meta);
-    kb_buf_release(&text);
     /* dir_inspect_contents has refused a newer version, so any other one is corruption. */
     if (copy && (r == -KB_ENOENT || r == -KB_ECORRUPT || r == -KB_ETOOBIG ||
                  r == -KB_EUNSUPPORTED || (r == 0 && meta_contradicts(&s->meta, &s->state.meta)))) {
@@ -205,8 +212,8 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
         return r;
     if (r == -KB_ENOENT)
         return dir_start_fail(s, -KB_ECORRUPT,
-                              "there are logs but no meta.properties: restore that file, or empty "
-                              "the directory to copy the replicas again");
+                              "there are logs but no meta.properties: restore that file, or move "
+                              "the directory aside to copy the replicas from other brokers");
     if (r == -KB_EUNSUPPORTED)
         return dir_start_fail(s, r, "meta.properties has a version other than 1 or 2");
     if (r == -KB_ECORRUPT)
@@ -214,20 +221,41 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
     return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be read") : check_meta(s);
 }
 
-static int load_state(struct dir_start *s, struct kb_fs *fs)
+static int load_state(struct dir_start *s, struct kb_fs *fs, struct dir_state_found *ret)
 {
-    struct kb_buf text = {0};
-    int r = dir_start_read(s, fs, DIR_FILE_STATE, DIR_SMALL_FILE_MAX, &text);
-    if (r < 0 && r != -KB_ENOENT && r != -KB_ETOOBIG)
-        return dir_start_fail(s, r, "kvorum.state cannot be read");
-    if (r == 0)
-        r = dir_state_parse(kb_view_of(text.data, text.size), &s->state);
-    kb_buf_release(&text);
-    /* The careful reading: rolled back (8.4), machine restarted, nothing missing is empty (8.2). */
+    int r = dir_state_load(fs, s->path, ret);
     if (r < 0)
-        s->state = (struct dir_state){
-            .broker_epoch = -1, .creations_index = INT64_MAX, .meta = {.node_id = -1}};
+        return dir_start_fail(s, r, "kvorum.state cannot be read");
+    s->state = ret->state;
     return 0;
+}
+
+/* Only the operator knows what else was put back. */
+static int check_state(struct dir_start *s, const struct dir_state_found *f)
+{
+    if (f->lost || f->copy_corrupt)
+        kb_log_error("dir", "event=state_corrupt file=%s/%s", s->path,
+                     f->lost ? DIR_FILE_STATE : DIR_FILE_STATE_COPY);
+    if (!f->outdated)
+        return 0;
+    s->reason = kb_asprintf("%s/" DIR_FILE_STATE " is older than " DIR_FILE_STATE_COPY ". Nothing "
+                            "was changed. If only that file was put back, remove it. If the logs "
+                            "were put back too, remove " DIR_FILE_STATE_COPY ".",
+                            s->path);
+    return -KB_EINVAL;
+}
+
+static int check_journal(struct dir_start *s, struct kb_fs *fs)
+{
+    char *finding = log_journal_check(fs, s->path);
+    if (finding == NULL)
+        return 0;
+    s->reason = kb_asprintf("%s. Nothing was changed. Put the file back. If it is lost, move all "
+                            "files " LOG_JOURNAL_FILE "* aside; after a power loss, this directory "
+                            "then lacks its newest records.",
+                            finding);
+    (void)kb_free(finding);
+    return -KB_EINVAL;
 }
 
 /* An earlier version has run here, or what this one wrote is lost: kvorum.state has no copy of
@@ -380,13 +408,18 @@ static int replay_journal(struct dir_start *s, struct kb_fs *fs)
 
 int dir_start_run(struct dir_start *s, struct kb_fs *fs)
 {
+    struct dir_state_found found = {0};
     int r = dir_inspect_owner(s, fs); /* before the lock, which creates a file */
     if (r == 0)
         r = lock(s, fs);
     if (r == 0)
-        r = load_state(s, fs);
+        r = load_state(s, fs, &found);
     if (r == 0)
         r = dir_inspect_contents(s, fs);
+    if (r == 0)
+        r = check_state(s, &found);
+    if (r == 0 && s->has_journal && found.copy_current)
+        r = check_journal(s, fs);
     if (r == 0) /* early: they may be why the rest finds no space */
         tell_strays(s, fs);
     if (r == 0)

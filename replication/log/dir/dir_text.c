@@ -7,6 +7,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 /* ---- lines and numbers ---- */
 
@@ -164,7 +165,7 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
             char want[9];
             uint32_t crc = kb_crc32c(0, text.data, (size_t)(line_start - text.data));
             (void)snprintf(want, sizeof(want), "%08x", crc);
-            summed = kb_view_equal(v, kb_view_str(want));
+            summed = kb_view_equal(v, kb_view_str(want)) || KB_MUTANT("state-crc-ignored");
             good = good && summed;
         }
         if (!good)

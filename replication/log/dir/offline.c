@@ -5,33 +5,16 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_internal.h"
-
-static int read_small(struct kb_fs *fs, const char *root, const char *name, struct kb_buf *ret)
-{
-    char *path = dir_join(root, name);
-    int r = kb_fs_read_all(fs, path, DIR_SMALL_FILE_MAX, ret);
-    (void)kb_free(path);
-    return r;
-}
+#include "replication/log/dir/dir_state.h"
 
 /* The copy in kvorum.state has a checksum and is written first, so it goes first. */
 static int read_identity(struct kb_fs *fs, const char *root, struct dir_meta *ret)
 {
-    struct kb_buf text = {0};
-    struct dir_state state = {0};
-    bool has_copy = read_small(fs, root, DIR_FILE_STATE, &text) == 0 &&
-                    dir_state_parse(kb_view_of(text.data, text.size), &state) == 0 &&
-                    state.meta.node_id >= 0;
-    kb_buf_release(&text);
-    if (has_copy) {
-        *ret = state.meta;
-        return 0;
-    }
-    int r = read_small(fs, root, DIR_FILE_META, &text);
-    if (r == 0)
-        r = dir_meta_parse(kb_view_of(text.data, text.size), ret);
-    kb_buf_release(&text);
-    return r;
+    struct dir_state_found found;
+    if (dir_state_load(fs, root, &found) < 0 || found.state.meta.node_id < 0)
+        return dir_meta_load(fs, root, ret);
+    *ret = found.state.meta;
+    return 0;
 }
 
 static int check_identity(struct kb_fs *fs, const char *root, int32_t node_id,

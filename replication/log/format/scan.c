@@ -6,6 +6,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/base/mutant.h"
 
 #define SCAN_WINDOW_BYTES (256u << 10)
 
@@ -106,7 +107,8 @@ static int batch_at(struct kb_fs *fs, struct kb_fd *fd, const struct log_scan *s
     if (there < 0)
         return (int)there;
     return (uint64_t)there >= ret->size &&
-           (!s->check_crc || log_head_crc_holds(ret, w->data + (position - w->start)));
+           (!s->check_crc || log_head_crc_holds(ret, w->data + (position - w->start)) ||
+            KB_MUTANT("batch-crc-ignored"));
 }
 
 /* Does the table know this offset? Then *ret is the epoch of a batch there; -1: none can be. */

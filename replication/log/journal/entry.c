@@ -49,7 +49,8 @@ void log_journal_point_format(struct log_journal_point point, uint8_t ret[LOG_JO
 bool log_journal_point_parse(struct kb_view bytes, struct log_journal_point *ret)
 {
     for (size_t at = 0; at + POINT_COPY_BYTES <= bytes.size; at += POINT_COPY_BYTES) {
-        if (crc_holds(bytes.data + at, POINT_COPY_BYTES)) {
+        if (crc_holds(bytes.data + at, POINT_COPY_BYTES) ||
+            KB_MUTANT("journal-point-crc-ignored")) {
             *ret = get_point(bytes.data + at);
             return true;
         }

@@ -51,9 +51,14 @@ int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, si
 
 int log_journal_remove(struct kb_fs *fs, const char *root)
 {
-    /* The start point goes first: with it, a missing file would mean lost entries. */
+    /* The start point and the first file go in one step: either alone means that the other was
+     * lost (check.h). */
     char *path = kb_asprintf("%s/" LOG_JOURNAL_FILE, root);
-    int r = kb_fs_unlink(fs, path);
+    char *first = log_journal_file_path(root, 0);
+    int r = kb_fs_rename(fs, path, first);
+    if (r == -KB_ENOSPC)
+        r = kb_fs_unlink(fs, path);
+    (void)kb_free(first);
     (void)kb_free(path);
     if (r == 0)
         r = kb_fs_sync_dir(fs, root);

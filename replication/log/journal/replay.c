@@ -92,10 +92,16 @@ static int replay_file(struct replay *p, const char *root, size_t index)
         return r == -KB_ENOENT ? 0 : r;
     struct log_journal_reader reader = {kb_view_of(bytes.data, bytes.size), p->start, 0};
     struct log_journal_entry e;
+    size_t corrupt = 0;
     while (r == 0 && log_journal_read(&reader, &e)) {
         p->found++;
+        corrupt += !e.intact;
         r = apply(p, &e);
     }
+    if (corrupt > 0)
+        kb_log_warn("dir",
+                    "event=journal_entries_incomplete file=%s/" LOG_JOURNAL_FILE ".%zu count=%zu",
+                    root, index, corrupt);
     if (reader.next.sequence > p->end)
         p->end = reader.next.sequence;
     kb_buf_release(&bytes);

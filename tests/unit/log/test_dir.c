@@ -254,11 +254,15 @@ START_TEST(open__damaged_state_is_read_carefully)
         life_end(&l, true);
         ck_assert_int_eq(
             sim_disk_flip_bit(sim_host_disk(l.host), ROOT "/kvorum.state", bit, bit % 7), 0);
+        bool has_copy = bit % 2 == 0;
+        if (!has_copy)
+            ck_assert_int_eq(
+                sim_disk_flip_bit(sim_host_disk(l.host), ROOT "/kvorum.state.copy", bit, 0), 0);
         ck_assert(life_open(&l));
         ck_assert_int_eq(l.result, 0);
-        ck_assert_int_eq(l.found.broker_epoch, -1);
+        ck_assert_int_eq(l.found.broker_epoch, has_copy ? 5 : -1);
         ck_assert_uint_eq(l.found.creations_index, INT64_MAX);
-        ck_assert(!l.found.same_boot);
+        ck_assert(has_copy || !l.found.same_boot);
         /* What is written from here on can be read again. */
         a.came = false;
         log_dir_set_broker_epoch(l.dir, 6, on_done, &a);

@@ -248,6 +248,7 @@ START_TEST(cluster_id__is_taken_from_a_snapshot_that_was_saved_before_it)
         sim_disk_put(disk, paths[i], without_id[i].data, without_id[i].size);
         kb_buf_release(&without_id[i]);
     }
+    sim_disk_put(disk, "/data/kvorum.state.copy", "", 0); /* it was written later */
     sim_cluster_start(s.cluster, node);
     scenario_until(&s, scenario_whole, 20000, "the node is back");
     const struct node *n = sim_cluster_node(s.cluster, node);

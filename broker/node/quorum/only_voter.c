@@ -1,0 +1,68 @@
+#include "broker/node/quorum/only_voter.h"
+
+#include "broker/node/quorum/private.h"
+#include "proto/base/quote.h"
+#include "replication/log/format/names.h"
+#include "replication/log/format/scan.h"
+
+static bool is_only_voter(const struct node_quorum *q)
+{
+    const struct raft_voters *v = q->voters_count > 0 ? &q->voters[q->voters_count - 1] : NULL;
+    return v != NULL && v->count == 1 && v->nodes[0].id == q->node->config.node_id &&
+           kb_uuid_equal(&v->nodes[0].directory, &q->node->directory_id);
+}
+
+/* A broker epoch is the index of a committed entry, so the other disks reveal an older copy of the
+ * whole metadata directory. */
+static bool lacks_committed_entries(const struct node_quorum *q)
+{
+    const struct node *n = q->node;
+    int64_t committed = (int64_t)q->hard.commit_index;
+    for (size_t i = 0; i < n->dirs_count; i++) {
+        if (n->dirs[i].previous_broker_epoch > committed)
+            committed = n->dirs[i].previous_broker_epoch;
+    }
+    return committed >= log_end_offset(q->log) && committed > (int64_t)q->snapshot.index;
+}
+
+/* A new string. */
+static char *describe_loss(const struct node_quorum *q)
+{
+    const char *dir = log_dir_log_path(q->dir_log);
+    int64_t base = 1;
+    if ((int64_t)q->snapshot.index + 1 < log_start_offset(q->log))
+        return kb_asprintf("the snapshot of index %lld in %s is missing or corrupt",
+                           (long long)log_start_offset(q->log) - 1, dir);
+    for (size_t i = 0; i < log_segment_count(q->log); i++) {
+        if (log_segment_info(q->log, i).base_offset <= q->damaged_from)
+            base = log_segment_info(q->log, i).base_offset;
+    }
+    char *path = log_segment_path(dir, base, ".log");
+    char *text = kb_asprintf("%s is corrupt, outdated or missing from index %lld on", path,
+                             (long long)q->damaged_from);
+    (void)kb_free(path);
+    return text;
+}
+
+bool quorum_only_voter_waits(struct node_quorum *q)
+{
+    if (q->node->blank || !is_only_voter(q))
+        return false;
+    if (q->log_state != RAFT_LOG_DAMAGED && lacks_committed_entries(q)) {
+        q->log_state = RAFT_LOG_DAMAGED;
+        q->damaged_from = log_end_offset(q->log);
+    }
+    if (q->log_state != RAFT_LOG_DAMAGED || q->controller_heard)
+        return false;
+    char *loss = describe_loss(q);
+    kb_log_error("quorum",
+                 "event=metadata_unusable why=%s hint=\"no other voter has a copy. Stop this node "
+                 "and put the file back. To go on without the lost metadata changes, run: kvorum "
+                 "quorum recover --config FILE\"",
+                 KB_QUOTE(loss));
+    (void)kb_free(loss);
+    /* For that command. A start that finds the log intact removes it. */
+    log_dir_write_file(node_metadata_store(q->node), META_LOG_TOPIC "-0/" LOG_FILE_SUSPECT, "0\n",
+                       2, NULL, NULL);
+    return true;
+}

@@ -1,0 +1,16 @@
+#ifndef NODE_QUORUM_ONLY_VOTER_H
+#define NODE_QUORUM_ONLY_VOTER_H
+
+#include <stdbool.h>
+
+struct node_quorum;
+
+/* No leader can repair the metadata of a cluster's only voter, and with an outdated image it would
+ * remove logs and apply former retention settings. If this node is such a voter and has lost
+ * entries, this logs the files and returns true. The core must not start then, because it would bar
+ * the node for good, even if the operator puts the files back.
+ *
+ * The lost entries may have added voters, so it returns false once another controller is heard. */
+bool quorum_only_voter_waits(struct node_quorum *q);
+
+#endif
