@@ -75,13 +75,15 @@ def array(items):
     return struct.pack(">i", len(items)) + b"".join(items)
 
 
-def batch(values, producer=(-1, -1, -1), magic=2, spoil_crc=False, key=None, attributes=0):
-    """A record batch v2; producer is id, epoch, first sequence."""
+def batch(values, producer=(-1, -1, -1), magic=2, spoil_crc=False, key=None, attributes=0, timestamp=None):
+    """A record batch v2; producer is id, epoch, first sequence. The value None is a tombstone."""
+    def field(data):
+        return varint(-1) if data is None else varint(len(data)) + data
     records = b""
     for delta, value in enumerate(values):
-        body = b"\0" + varint(0) + varint(delta) + (varint(-1) if key is None else varint(len(key)) + key) + varint(len(value)) + value + varint(0)
+        body = b"\0" + varint(0) + varint(delta) + field(key) + field(value) + varint(0)
         records += varint(len(body)) + body
-    now = int(time.time() * 1000)
+    now = timestamp or int(time.time() * 1000)
     tail = struct.pack(">hiqqqhii", attributes, len(values) - 1, now, now, producer[0], producer[1], producer[2], len(values)) + records
     crc = crc32c(tail) ^ (1 if spoil_crc else 0)
     return struct.pack(">qiibI", 0, 9 + len(tail), -1, magic, crc) + tail
@@ -89,6 +91,11 @@ def batch(values, producer=(-1, -1, -1), magic=2, spoil_crc=False, key=None, att
 
 def values(records):
     """(offset, value) of every record in uncompressed batches. A truncated batch at the end is left out."""
+    return ((offset, value) for offset, _, value in keyed_values(records))
+
+
+def keyed_values(records):
+    """Like values, with (offset, key, value). A null field is empty."""
     def number():
         zigzag = read_varint(reader)
         return (zigzag >> 1) ^ -(zigzag & 1)
@@ -103,10 +110,10 @@ def values(records):
         reader = Reader(records[at + BATCH_HEADER_BYTES - 4:at + 12 + size])
         for _ in range(reader.take(">i")):
             _size, _attributes, _timestamp, delta = number(), reader.take("b"), number(), number()
-            _key, value = field(), field()
+            key, value = field(), field()
             for _ in range(2 * number()):  # headers
                 field()
-            yield base + delta, value
+            yield base + delta, key, value
         at += 12 + size
 
 

@@ -1,0 +1,65 @@
+"""Chooses the cells of a run, builds the clusters once per process, and prints the size of the matrix."""
+import collections
+import os
+import random
+import signal
+import sys
+from pathlib import Path
+
+import pytest
+import story
+import trees
+from kinds import CLUSTERS, DAMAGES, KINDS
+from stage import Stage
+
+BINARY = os.environ.get("KVORUM_BINARY") or str(Path(os.environ.get("BUILD", "build"), "broker/kvorum").resolve())
+CELLS = [(cluster, kind, damage) for cluster in CLUSTERS for kind in KINDS for damage in DAMAGES
+         if cluster in kind.clusters and kind.applies(damage)]
+SHARES = 12
+
+
+def pytest_addoption(parser):
+    parser.addoption("--long", action="store_true", help="run all cells; -k also chooses from all")
+    parser.addoption("--turn", type=int, default=0, help=f"which of the {SHARES} samples to run")
+    parser.addoption("--mutants", action="store_true", help="remove each checksum, and expect its cell to fail")
+
+
+def pytest_configure():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the nodes are removed
+
+
+def pytest_generate_tests(metafunc):
+    if "column" in metafunc.fixturenames:
+        option = metafunc.config.option
+        sample = random.Random(0).sample(CELLS, len(CELLS))[option.turn % SHARES::SHARES]
+        metafunc.parametrize("cluster, kind, column", [pytest.param(*cell, id=f"{cell[0]}:{cell[1].name}:{cell[2]}")
+                                                       for cell in CELLS if option.long or option.keyword or cell in sample])
+
+
+def pytest_collection_modifyitems(config, items):
+    items[:] = [item for item in items if ("mutant" in item.name) == config.option.mutants]
+
+
+def pytest_terminal_summary(terminalreporter):
+    outcomes = collections.Counter(value for report in terminalreporter.getreports("passed") for _, value in report.user_properties)
+    inapplicable = sum(len(kind.clusters) for kind in KINDS) * len(DAMAGES) - len(CELLS)
+    terminalreporter.write_line(f"The matrix has {len(KINDS)} rows and {len(CELLS)} cells; {inapplicable} more do not apply. This run: "
+                                + ", ".join(f"{outcome}: {count}" for outcome, count in sorted(outcomes.items())))
+
+
+@pytest.fixture(scope="session")
+def stages():
+    """stages(cluster) is that cluster's Stage with all its moments."""
+    made = {}
+
+    def get(cluster):
+        if cluster not in made:
+            stage = made[cluster] = Stage(BINARY, CLUSTERS[cluster])
+            watcher = trees.Watcher(str(stage.root))
+            story.tell(stage)
+            stage.written = watcher.finish()
+        assert made[cluster].written, "the story has failed"
+        return made[cluster]
+    yield get
+    for stage in made.values():
+        stage.cluster.remove()
