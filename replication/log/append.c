@@ -4,6 +4,7 @@
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
 #include "proto/kafka/batch.h"
+#include "replication/log/clean.h"
 #include "replication/log/impl.h"
 
 struct log_write {
@@ -204,6 +205,8 @@ static bool must_roll(const struct log *log, const struct log_head *h, int64_t l
     int64_t age = s->first_timestamp >= 0 && h->max_timestamp >= 0
                       ? h->max_timestamp - s->first_timestamp
                       : kb_env_wall_ms(log->env) - s->made_wall_ms;
+    if (log->config.tiered)
+        age = log_tiered_age_ms(age, kb_env_wall_ms(log->env) - s->made_wall_ms);
     return age > log->config.segment_ms - log->config.segment_jitter_ms;
 }
 
@@ -258,8 +261,9 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
         s->max_timestamp = h->max_timestamp;
         s->max_timestamp_offset = h->last_offset;
     }
-    if (s->max_timestamp < 0)
-        s->written_wall_ms = kb_env_wall_ms(log->env);
+    s->written_wall_ms = kb_env_wall_ms(log->env);
+    if (s->size_bytes == 0 && log->config.tiered) /* its age counts from its first batch */
+        s->made_wall_ms = s->written_wall_ms;
     log_index_add(&log->index, (uint32_t)(h->last_offset - s->base_offset), (uint32_t)s->size_bytes,
                   h->size, h->max_timestamp);
     if (log_epochs_assign(&log->epochs, h->epoch, h->base_offset))

@@ -240,10 +240,12 @@ void log_set_start_offset(struct log *log, int64_t offset)
 
 /* ---- retention ---- */
 
-static bool is_expired(const struct log_segment *s, int64_t retention_ms, int64_t wall_ms)
+static bool is_expired(const struct log_segment *s, struct log_retention limits, int64_t wall_ms)
 {
     int64_t newest = log_segment_newest_ms(s);
-    return retention_ms >= 0 && wall_ms > newest && wall_ms - newest > retention_ms;
+    if (limits.uploaded && newest > s->written_wall_ms)
+        newest = s->written_wall_ms;
+    return limits.ms >= 0 && wall_ms > newest && wall_ms - newest > limits.ms;
 }
 
 /* What is written, or a little less: what waits for the disk may never come to be, and makes
@@ -263,8 +265,9 @@ uint64_t log_written_bytes(const struct log *log)
 struct log_retention log_own_retention(const struct log *log, int64_t bound)
 {
     if (!log->config.cleanup_delete)
-        return (struct log_retention){-1, -1, bound};
-    return (struct log_retention){log->config.retention_ms, log->config.retention_bytes, bound};
+        return (struct log_retention){.ms = -1, .bytes = -1, .bound = bound};
+    return (struct log_retention){
+        .ms = log->config.retention_ms, .bytes = log->config.retention_bytes, .bound = bound};
 }
 
 int log_clean_by_retention(struct log *log, int64_t wall_ms, int64_t bound)
@@ -285,7 +288,7 @@ int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention l
         int64_t next = log->segments[count + 1]->base_offset;
         bool below_start = next <= log->start;
         bool too_many = limits.bytes >= 0 && size - s->size_bytes >= (uint64_t)limits.bytes;
-        bool too_old = is_expired(s, limits.ms, wall_ms);
+        bool too_old = is_expired(s, limits, wall_ms);
         if ((next > limits.bound && !KB_MUTANT("retention-past-hw")) ||
             !(below_start || too_many || too_old))
             break;
@@ -293,7 +296,7 @@ int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention l
     }
     const struct log_segment *last = log_active(log);
     if (count + 1 == log->segment_count && last->size_bytes != 0 && log->end <= limits.bound &&
-        (is_expired(last, limits.ms, wall_ms) || limits.bytes == 0) && !log->rolling)
+        (is_expired(last, limits, wall_ms) || limits.bytes == 0) && !log->rolling)
         log_roll_start(log, NULL, NULL); /* its records go with a later pass */
     if (count != 0)
         clean_front(log, count);

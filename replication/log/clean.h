@@ -8,10 +8,21 @@
 struct log_retention {
     int64_t ms, bytes; /* -1: no limit */
     int64_t bound;     /* no record at or above it is removed */
+    bool uploaded;     /* they stay readable, so future timestamps need not keep them here */
 };
 /* What log_clean_by_retention applies. */
 struct log_retention log_own_retention(const struct log *log, int64_t bound);
 /* Like log_clean_by_retention. */
 int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention limits);
+
+/* The age by which a tiered log's segment is closed, from its age by the records' timestamps and by
+ * the clock. Timestamps count only after five minutes, or a backfill would make an object of each
+ * batch. */
+static inline int64_t log_tiered_age_ms(int64_t by_timestamps_ms, int64_t by_clock_ms)
+{
+    enum { TRUSTED_AFTER_MS = 300000 };
+    return by_clock_ms >= TRUSTED_AFTER_MS && by_timestamps_ms > by_clock_ms ? by_timestamps_ms
+                                                                             : by_clock_ms;
+}
 
 #endif

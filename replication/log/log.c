@@ -620,6 +620,7 @@ struct log_segment_info log_segment_info(const struct log *log, size_t index)
         .first_timestamp = s->first_timestamp,
         .max_timestamp = s->max_timestamp,
         .newest_ms = log_segment_newest_ms(s),
+        .written_ms = s->written_wall_ms,
         .active = active,
     };
 }

@@ -45,6 +45,7 @@ struct log_config {
     int64_t retention_bytes;
     bool cleanup_delete;    /* cleanup.policy has delete: retention applies */
     bool cleanup_compact;   /* cleanup.policy has compact */
+    bool tiered;            /* each segment becomes an object in the bucket */
     int64_t flush_messages; /* 1: strong, every append is synced */
     int64_t flush_ms;
     int64_t file_delete_delay_ms;
@@ -351,6 +352,7 @@ struct log_segment_info {
     int64_t first_timestamp; /* of the first batch; -1: none, or not known */
     int64_t max_timestamp;   /* -1: none */
     int64_t newest_ms;       /* max_timestamp, or else the wall time of the last append */
+    int64_t written_ms;      /* the wall time of the last append */
     bool active;
 };
 size_t log_segment_count(const struct log *log);

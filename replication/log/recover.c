@@ -563,7 +563,7 @@ static int read_write_times(struct kb_fs *fs, struct log_recovery *rc)
     for (size_t i = 0; i < rc->segment_count && r == 0; i++) {
         struct log_segment_facts *s = &rc->segments[i];
         struct kb_fs_stat st = {0};
-        if (s->max_timestamp >= 0 || s->size_bytes == 0)
+        if (s->size_bytes == 0)
             continue;
         char *path = log_segment_path(rc->dir, s->base_offset, ".log");
         r = kb_fs_stat(fs, path, &st);

@@ -33,12 +33,12 @@ static int64_t uploaded_end(const struct node_partition *p)
 }
 
 /* Only closed segments are uploaded and removed. This waits until the earlier ones are uploaded, so
- * that old timestamps or a small limit do not make a segment of each batch. */
+ * that a small limit does not make a segment of each batch. */
 static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_retention limits)
 {
     struct log_segment_info active = log_segment_info(p->log, log_segment_count(p->log) - 1);
-    bool too_old = limits.ms >= 0 && wall_ms > active.newest_ms &&
-                   wall_ms - active.newest_ms > limits.ms;
+    bool too_old = limits.ms >= 0 && log_tiered_age_ms(wall_ms - active.newest_ms,
+                                                       wall_ms - active.written_ms) > limits.ms;
     bool too_large = limits.bytes >= 0 && active.size_bytes > (uint64_t)limits.bytes;
     bool deleted = log_start_offset(p->log) == log_end_offset(p->log);
     bool is_next = active.base_offset <= node_partition_remote_end(p) ||
@@ -81,7 +81,8 @@ int node_local_retention(struct node_partition *p, int64_t wall_ms)
     const struct meta_log_config *config = node_partition_config(p);
     struct log_retention limits = {.ms = config->local_retention_ms,
                                    .bytes = config->local_retention_bytes,
-                                   .bound = config->copy_disabled ? -1 : uploaded_end(p)};
+                                   .bound = config->copy_disabled ? -1 : uploaded_end(p),
+                                   .uploaded = true};
     int64_t start = log_start_offset(p->log);
     if (rep_is_leader(p->rep))
         raise_start(p, node_partition_log_start(p));

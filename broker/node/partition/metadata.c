@@ -28,6 +28,7 @@ static void to_log_config(const struct node *n, const struct meta_log_config *c,
     ret->retention_bytes = c->retention_bytes;
     ret->cleanup_delete = c->cleanup_delete;
     ret->cleanup_compact = c->cleanup_compact;
+    ret->tiered = c->tiered;
     ret->flush_messages = c->flush_messages;
     ret->flush_ms = c->flush_ms;
     ret->file_delete_delay_ms = c->file_delete_delay_ms;

@@ -6,6 +6,7 @@
 #include "broker/node/tier/copy.h"
 #include "coordinator/metadata/mirror.h"
 #include "proto/base/mutant.h"
+#include "replication/log/clean.h"
 
 static bool has_age(int64_t wall_ms, int64_t newest_ms, int64_t age_ms)
 {
@@ -29,10 +30,22 @@ static bool is_due(const struct node_partition *p, const struct log_segment_info
                    uint64_t newer_bytes, int64_t wall_ms)
 {
     const struct meta_log_config *c = &p->config;
-    if (s->active && !has_age(wall_ms, s->newest_ms, c->segment_ms))
+    int64_t since_ms = s->newest_ms < s->written_ms ? s->newest_ms : s->written_ms;
+    if (s->active &&
+        log_tiered_age_ms(wall_ms - s->newest_ms, wall_ms - s->written_ms) < c->segment_ms)
         return false;
-    return c->copy_lag_ms == 0 || has_age(wall_ms, s->newest_ms, c->copy_lag_ms) ||
+    return c->copy_lag_ms == 0 || has_age(wall_ms, since_ms, c->copy_lag_ms) ||
            (c->copy_lag_bytes >= 0 && newer_bytes >= (uint64_t)c->copy_lag_bytes);
+}
+
+/* While the bucket holds nothing, the log's own retention closes and deletes a segment each second
+ * if records have expired when they arrive. Those segments are not worth an object each. */
+static bool is_being_deleted(const struct node_partition *p, const struct meta_tier *record,
+                             int64_t wall_ms)
+{
+    const struct log_retention own = log_own_retention(p->log, 0);
+    return record->manifest == NULL && log_segment_count(p->log) == 2 &&
+           has_age(wall_ms - 1, log_segment_info(p->log, 0).newest_ms, own.ms);
 }
 
 int64_t tier_start_offset(const struct node_partition *p, const struct meta_tier *record)
@@ -55,7 +68,8 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
         struct log_segment_info s = log_segment_info(p->log, i);
         due.pending_bytes += bytes_from(&s, from);
     }
-    for (size_t i = first; i < log_segment_count(p->log) && !p->config.copy_disabled; i++) {
+    bool uploads = !p->config.copy_disabled && !is_being_deleted(p, record, wall_ms);
+    for (size_t i = first; i < log_segment_count(p->log) && uploads; i++) {
         struct log_segment_info s = log_segment_info(p->log, i);
         uint64_t bytes = due.bytes + bytes_from(&s, from);
         if (s.next_offset > stable || !is_due(p, &s, due.pending_bytes - bytes, wall_ms))
