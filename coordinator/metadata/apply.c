@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "coordinator/metadata/folder_private.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/directory.h"
@@ -698,6 +699,8 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return meta_tier_apply_cleanup(image, record->tier_cleanup, snapshot);
     case KC__RECORD__KIND_BUCKET_ID:
         return meta_bucket_id_apply(image, record->bucket_id);
+    case KC__RECORD__KIND_FOLDER:
+        return meta_folder_apply(image, record->folder, snapshot, delta);
     case KC__RECORD__KIND_BACKUP:
         return meta_backup_apply(image, index, kc_view(&record->backup), snapshot, delta);
     case KC__RECORD__KIND_RESTORE:

@@ -5,7 +5,7 @@
 
 #include "coordinator/metadata/backup_admin.h"
 #include "coordinator/metadata/backup_private.h"
-#include "coordinator/metadata/recover.h"
+#include "coordinator/metadata/folder_private.h"
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 
@@ -88,9 +88,8 @@ const struct meta_backup *meta_backup_last_failure(const struct meta_image *imag
 
 bool meta_backup_is_former(const struct meta_image *image, uint64_t bootstrap_id)
 {
-    const uint64_t *ids = NULL;
-    for (size_t i = meta_image_previous_founding_ids(image, &ids); i > 0; i--) {
-        if (ids[i - 1] == bootstrap_id)
+    for (size_t i = meta_folder_first_history(image); i < image->recoveries; i++) {
+        if (meta_history_folder(image, i) == bootstrap_id)
             return true;
     }
     return false;
@@ -98,8 +97,14 @@ bool meta_backup_is_former(const struct meta_image *image, uint64_t bootstrap_id
 
 uint64_t meta_backup_origin_id(const struct meta_image *image)
 {
-    const uint64_t *ids = NULL;
-    return meta_image_previous_founding_ids(image, &ids) > 0 ? ids[0] : image->founding_id;
+    return meta_history_folder(image, meta_folder_first_history(image));
+}
+
+bool meta_backup_is_unwritten(const struct meta_image *image, uint64_t sequence)
+{
+    const struct meta_backup *b = meta_backup_find(image, sequence);
+    return sequence > meta_backup_last_sequence(image) ||
+           (b != NULL && b->state == META_BACKUP_FAILED);
 }
 
 /* ---- records ---- */

@@ -5,6 +5,7 @@
  * broker/node/backup/README.md. meta_bucket_broker coordinates them. Pointers are valid until the
  * next apply. */
 
+#include "coordinator/metadata/folder.h"
 #include "coordinator/metadata/image.h"
 
 #define META_BACKUP_NEEDS_LEVEL                                                                    \
@@ -65,8 +66,11 @@ const struct meta_backup *meta_backup_last_failure(const struct meta_image *imag
 /* A quorum recovery has replaced this bootstrap id of the cluster. Its *former* backups are not in
  * the image, because the lost history may have added or removed some. */
 bool meta_backup_is_former(const struct meta_image *image, uint64_t bootstrap_id);
-/* The cluster's first bootstrap id. */
+/* The first of the cluster's own folders. */
 uint64_t meta_backup_origin_id(const struct meta_image *image);
+/* This cluster has written no summary with that number. If its folder has one, the cluster is an
+ * older copy of the one that wrote it. */
+bool meta_backup_is_unwritten(const struct meta_image *image, uint64_t sequence);
 
 /* ---- names ---- */
 

@@ -89,7 +89,7 @@ void meta_controller_backup_remove(struct meta_controller *c, uint64_t sequence,
         ret->backup.finished_ms = wall_ms;
         ret->backup.error = kc_str("an operator cancelled it");
         add_record(result, &ret->backup);
-    } else if (meta_restore_uses_backup(c->image, meta_image_founding_id(c->image), sequence)) {
+    } else if (meta_restore_uses_backup(c->image, meta_bucket_folder(c->image), sequence)) {
         refuse(ret, KW_POLICY_VIOLATION, META_RESTORE_USES_BACKUP);
     } else if (b->state == META_BACKUP_DONE) {
         ret->backup.state = META_BACKUP_REMOVING;

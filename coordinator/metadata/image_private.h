@@ -2,6 +2,7 @@
 #define META_IMAGE_PRIVATE_H
 
 #include "coordinator/metadata/acl_private.h"
+#include "coordinator/metadata/folder.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/mirror_private.h"
 #include "coordinator/metadata/quota_private.h"
@@ -82,6 +83,8 @@ struct meta_image {
     struct meta_quotas quotas;
     struct meta_mirrors mirrors;
     uint64_t bucket_id;
+    uint64_t new_folders[META_RECOVERIES_MAX + 1]; /* by history; 0: its bootstrap id */
+    struct meta_folder_marker folder_marker;
     struct meta_backups *backups;   /* NULL until a record needs it */
     struct meta_restores *restores; /* likewise */
 };

@@ -11,7 +11,7 @@ meta_lib = static_library('meta',
     'reassign.c', 'reassign_admin.c', 'recover.c',
     'session.c', 'settings.c', 'slow_disk.c', 'snapshot.c', 'tick.c',
     'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'trash.c', 'trash_admin.c',
-    'backup.c', 'backup_admin.c', 'tier.c', 'tier_admin.c', 'tier_configs.c',
+    'backup.c', 'backup_admin.c', 'folder.c', 'tier.c', 'tier_admin.c', 'tier_configs.c',
     'restore.c', 'restore_admin.c', 'restore_apply.c', 'restore_settings.c', 'restore_topics.c',
     'repeat.c', 'unregister.c', 'update_features.c'),
   # With this folder on the include path, features.h would hide the C library's <features.h>.

@@ -111,6 +111,7 @@ void meta_image_recover(struct meta_image *image, const struct meta_recovery *r)
     meta_mirrors_recover(image);
     meta_tiers_recover(image);
     meta_backups_recover(image);
+    image->folder_marker = (struct meta_folder_marker){0};
     if (!KB_MUTANT("recover-keeps-producer-ids"))
         image->next_producer_id += META_RECOVERY_PRODUCER_ID_STEP;
     if (!KB_MUTANT("recover-reuses-entries"))

@@ -89,7 +89,8 @@ static bool is_available(const struct meta_image *image, const char *backup)
     if (meta_backup_id_parse(backup, 0, &id) < 0)
         return false;
     const struct meta_backup *own = meta_backup_find(image, id.sequence);
-    return id.bootstrap_id != meta_image_founding_id(image) ||
+    return id.bootstrap_id != meta_bucket_folder(image) ||
+           meta_backup_is_unwritten(image, id.sequence) ||
            (own != NULL && own->state == META_BACKUP_DONE);
 }
 

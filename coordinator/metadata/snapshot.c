@@ -4,6 +4,7 @@
  *   u32 size | u32 CRC32C of the record | record      (big-endian, repeated) */
 #include <string.h>
 
+#include "coordinator/metadata/folder_private.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/image_private.h"
@@ -342,6 +343,7 @@ static void emit_all(const struct meta_image *image, meta_emit_fn *emit, void *a
                      image->resources[i].name, emit, arg);
     meta_cleanups_emit(&image->trash.cleanups, emit, arg);
     meta_bucket_id_emit(image, emit, arg);
+    meta_folders_emit(image, emit, arg);
     meta_backups_emit(image, emit, arg);
     meta_restores_emit(image, emit, arg);
     meta_scram_emit(&image->scram, emit, arg);

@@ -5,6 +5,7 @@
  * image and is valid until its next apply. A TierRecord enters its partition in the delta. A topic
  * keeps all of this in the trash, and when it is restored from there. */
 
+#include "coordinator/metadata/folder.h"
 #include "coordinator/metadata/image.h"
 
 enum { META_MANIFEST_NAME_MAX = 159, META_TIER_EPOCHS_MAX = 200 };

@@ -2,6 +2,7 @@
 #include "coordinator/metadata/tier_admin_private.h"
 
 #include "coordinator/metadata/features.h"
+#include "coordinator/metadata/folder_private.h"
 #include "coordinator/metadata/tier_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/mutant.h"
@@ -67,6 +68,13 @@ static int16_t check_bucket_id(const struct meta_image *image, uint64_t id)
     return image->bucket_id == 0 ? KW_NONE : KW_INVALID_UPDATE_VERSION;
 }
 
+static int16_t check_marker(const struct meta_image *image, const Kc__FolderRecord *r)
+{
+    if (!meta_kvorum_at_least(image, META_KVORUM_V9))
+        return KW_INVALID_REQUEST;
+    return meta_folder_is_next_marker(image, r) ? KW_NONE : KW_INVALID_UPDATE_VERSION;
+}
+
 int16_t meta_controller_tier_update(struct meta_controller *c, const struct meta_update *u)
 {
     ProtobufCMessage *message = NULL;
@@ -80,6 +88,8 @@ int16_t meta_controller_tier_update(struct meta_controller *c, const struct meta
         error = check_cleanup(c->image, record->tier_cleanup);
     else if (record->kind_case == KC__RECORD__KIND_BUCKET_ID)
         error = check_bucket_id(c->image, record->bucket_id);
+    else if (record->kind_case == KC__RECORD__KIND_FOLDER)
+        error = check_marker(c->image, record->folder);
     if (error == KW_NONE)
         meta_records_add(&u->result->records, record);
     return error;

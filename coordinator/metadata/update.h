@@ -19,7 +19,7 @@ struct meta_update {
 
 /* Each returns a Kafka error code, and adds no records unless that is KW_NONE. */
 
-/* The body is a Record: a leader's TierRecord, a TierCleanupRecord or the bucket id. */
+/* The body is a Record: a leader's TierRecord, a TierCleanupRecord, the bucket id or a marker. */
 int16_t meta_controller_tier_update(struct meta_controller *c, const struct meta_update *u);
 /* The body is a BackupRecord with the next state of a backup. Nothing happens unless that move is
  * legal now, so a late or repeated request is harmless. */

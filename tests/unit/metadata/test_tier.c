@@ -1,4 +1,5 @@
 /* Tiered topics in the image, and the controller's checks of their configs and records. */
+#include "coordinator/metadata/backup.h"
 #include "coordinator/metadata/recover.h"
 #include "coordinator/metadata/tier.h"
 #include "coordinator/metadata/trash.h"
@@ -135,6 +136,44 @@ START_TEST(bucket_id__is_set_once)
     struct meta_image *image = through_snapshot(t->committed);
     ck_assert_uint_eq(meta_bucket_id(image), 7);
     (void)meta_image_free(image);
+    t = toy_free(t);
+}
+END_TEST
+
+START_TEST(folder__takes_markers_in_order_and_survives_snapshots_and_recoveries)
+{
+    Kc__FolderRecord r = KC__FOLDER_RECORD__INIT;
+    Kc__Record record = KC__RECORD__INIT;
+    record.kind_case = KC__RECORD__KIND_FOLDER;
+    record.folder = &r;
+    begin();
+    uint64_t first = r.folder = meta_bucket_folder(t->committed);
+    r.has_folder = r.has_generation = r.has_token = true;
+    ck_assert_int_eq(send_record(1, &record), KW_INVALID_REQUEST);
+    toy_finalize(t, META_KVORUM_V9);
+    ck_assert_int_eq(send_record(1, &record), KW_INVALID_UPDATE_VERSION);
+    r.generation = 1;
+    ck_assert_int_eq(send_record(1, &record), KW_NONE);
+    r.token = 5;
+    ck_assert_int_eq(send_record(2, &record), KW_INVALID_UPDATE_VERSION);
+    meta_folder_leave(t->committed, 7, &t->result);
+    (void)toy_commit(t);
+    ck_assert_int_eq(send_record(2, &record), KW_INVALID_UPDATE_VERSION);
+    r.folder = 7;
+    ck_assert_int_eq(send_record(2, &record), KW_NONE);
+    struct meta_image *image = through_snapshot(t->committed);
+    ck_assert_uint_eq(meta_bucket_folder(image), 7);
+    ck_assert_uint_eq(meta_folder_marker(image).token, 5);
+    meta_image_recover(
+        image, &(struct meta_recovery){.founding_id = 9, .voter = {.id = 1, .host = kc_str("a")}});
+    struct meta_image *recovered = through_snapshot(image);
+    ck_assert_uint_eq(meta_bucket_folder(recovered), 9);
+    ck_assert_uint_eq(meta_folder_marker(recovered).generation, 0);
+    ck_assert_uint_eq(meta_backup_origin_id(recovered), 7);
+    ck_assert(meta_backup_is_former(recovered, 7));
+    ck_assert(!meta_backup_is_former(recovered, first));
+    (void)meta_image_free(image);
+    (void)meta_image_free(recovered);
     t = toy_free(t);
 }
 END_TEST
@@ -335,6 +374,7 @@ START_TEST(recover__makes_every_record_stale)
 END_TEST
 
 UNIT_MAIN("metadata_tier", record__continues_the_objects_or_drops_them, bucket_id__is_set_once,
+          folder__takes_markers_in_order_and_survives_snapshots_and_recoveries,
           record__counts_once_and_only_from_the_leader, enable__needs_the_level_and_every_broker,
           configs__follow_kafkas_rules, disable__empties_the_tier_and_fences_an_upload,
           trash__keeps_the_record_until_the_topic_is_gone_for_good,
