@@ -186,6 +186,9 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
     case KC__RECORD__KIND_MIRROR_ABSENT:
         node_audit(rq, "recopy_topic", "topic=%s", r->mirror_absent->topic);
         break;
+    case KC__RECORD__KIND_FOLDER:
+        node_audit(rq, "new_folder", "folder=%016llx", (unsigned long long)r->folder->folder);
+        break;
     case KC__RECORD__KIND_BACKUP:
         audit_backup(rq, kc_view(&r->backup));
         break;

@@ -7,6 +7,7 @@
 #include "broker/node/backup/verify.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/tier/folder.h"
 #include "coordinator/metadata/backup_admin.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/restore.h"
@@ -64,7 +65,7 @@ static bool authorize(struct node_request *rq, enum kw_acl_operation operation)
 static bool read_id(struct node_request *rq, const Kvorum__BackupRequest *req,
                     struct meta_backup_id *ret)
 {
-    if (meta_backup_id_parse(req->id, meta_image_founding_id(rq->node->image), ret) == 0)
+    if (meta_backup_id_parse(req->id, meta_bucket_folder(rq->node->image), ret) == 0)
         return true;
     api_backup_fail(rq, KW_RESOURCE_NOT_FOUND, "That is not a backup's id. See: kvorum backup ls");
     return false;
@@ -103,6 +104,9 @@ static void reply_with_state(struct node_request *rq, Kvorum__BackupResponse *re
     resp->collect_error = kc_str(report.collect_error);
     resp->applied_index = node_quorum_applied(n);
     resp->interval_ms = n->config.backup.interval_ms;
+    resp->has_folder = resp->has_folder_mismatch = true;
+    resp->folder = meta_bucket_folder(n->image);
+    resp->folder_mismatch = node_folder_mismatch(n) != NULL;
     resp->keep = n->config.backup.keep;
     reply(rq, resp);
 }
@@ -271,7 +275,7 @@ static bool remove_former(struct node_request *rq, const Kvorum__BackupRequest *
 {
     const struct meta_image *image = rq->node->image;
     struct meta_backup_id id;
-    if (meta_backup_id_parse(req->id, meta_image_founding_id(image), &id) < 0 ||
+    if (meta_backup_id_parse(req->id, meta_bucket_folder(image), &id) < 0 ||
         !meta_backup_is_former(image, id.bootstrap_id))
         return false;
     if (!authorize(rq, KW_ACL_ALTER))
@@ -306,6 +310,17 @@ static bool is_available(struct node_request *rq)
     return false;
 }
 
+/* Responds if it returns true. A running backup can still be cancelled. */
+static bool refuse_for_mismatch(struct node_request *rq)
+{
+    const char *why = node_folder_mismatch(rq->node);
+    if (why == NULL || meta_backup_active(rq->node->image) != NULL)
+        return false;
+    api_backup_fail(rq, KW_POLICY_VIOLATION,
+                    kb_arena_printf(&rq->arena, "On broker %d, %s", rq->node->config.node_id, why));
+    return true;
+}
+
 bool api_backup_locally(struct node_request *rq)
 {
     const Kvorum__BackupRequest *req = decode(rq);
@@ -317,9 +332,11 @@ bool api_backup_locally(struct node_request *rq)
         return true;
     switch (req->action_case) {
     case KVORUM__BACKUP_REQUEST__ACTION_CREATE:
+        return refuse_for_mismatch(rq);
+    case KVORUM__BACKUP_REQUEST__ACTION_LEAVE_FOLDER:
         return false;
     case KVORUM__BACKUP_REQUEST__ACTION_REMOVE:
-        return remove_former(rq, req);
+        return refuse_for_mismatch(rq) || remove_former(rq, req);
     case KVORUM__BACKUP_REQUEST__ACTION_STATUS:
         report_status(rq);
         break;
@@ -343,7 +360,19 @@ bool api_backup_locally(struct node_request *rq)
 
 /* ---- at the active controller ---- */
 
-/* Responds if it returns false. */
+/* Both respond if they return false. */
+static bool leave_folder(struct node_request *rq, uint64_t folder, struct meta_result *result)
+{
+    const struct meta_image *image = meta_controller_image(node_controller_get(rq->node));
+    if (!meta_kvorum_at_least(image, META_KVORUM_V9)) {
+        api_backup_fail(rq, KW_UNSUPPORTED_VERSION, "A new folder needs kvorum.version 9.");
+        return false;
+    }
+    if (folder == meta_bucket_folder(image))
+        meta_folder_leave(image, kb_env_random_u64(rq->node->env) | 1, result);
+    return true;
+}
+
 static bool decide(struct node_request *rq, const Kvorum__BackupRequest *req,
                    struct meta_result *result, struct meta_backup_verdict *ret)
 {
@@ -356,13 +385,15 @@ static bool decide(struct node_request *rq, const Kvorum__BackupRequest *req,
             wall_ms, result, ret);
         return true;
     }
+    if (req->action_case == KVORUM__BACKUP_REQUEST__ACTION_LEAVE_FOLDER)
+        return leave_folder(rq, req->leave_folder, result);
     if (req->action_case != KVORUM__BACKUP_REQUEST__ACTION_REMOVE) {
         api_backup_fail(rq, KW_INVALID_REQUEST, "The request has no action, or no token.");
         return false;
     }
     if (!read_id(rq, req, &id))
         return false;
-    if (id.bootstrap_id != meta_image_founding_id(rq->node->image)) {
+    if (id.bootstrap_id != meta_bucket_folder(rq->node->image)) {
         api_backup_fail(rq, KW_POLICY_VIOLATION,
                         "Another cluster made this backup, and only that cluster can remove it. If "
                         "it no longer exists and no restored topic reads its objects, delete its "
@@ -380,7 +411,7 @@ void api_backup(struct node_request *rq)
 {
     struct meta_controller *c = node_controller_get(rq->node);
     struct meta_result result = {0};
-    struct meta_backup_verdict verdict;
+    struct meta_backup_verdict verdict = {0};
     const Kvorum__BackupRequest *req = decode(rq);
     Kvorum__BackupResponse *resp = kb_arena_new(&rq->arena, Kvorum__BackupResponse);
     Kvorum__BackupSummary **backups = kb_arena_calloc(&rq->arena, 1, sizeof(void *));

@@ -28,6 +28,7 @@ cli_lib = static_library('cli', files(
     'cmd/acl_requests.c',
     'cmd/acl_words.c',
     'cmd/backup.c',
+    'cmd/backup_folder.c',
     'cmd/backup_plan.c',
     'cmd/backup_requests.c',
     'cmd/backup_restore.c',

@@ -1,6 +1,7 @@
 /* A backup's own files in the bucket. The first byte selects an index, a summary, pins or a name.
  * Trailers are added here, so that changes reach the parsers. */
 #include "broker/node/backup/index.h"
+#include "broker/node/tier/folder_listing.h"
 #include "proto/base/assert.h"
 #include "replication/tier/pins.h"
 #include "replication/tier/private.h"
@@ -73,7 +74,8 @@ static void check_name(struct kb_view in)
 {
     char *text = kb_strndup((const char *)in.data, in.size);
     struct meta_backup_key key;
-    if (meta_backup_key_parse(text, &key) == 0)
+    if (meta_backup_key_parse(text, &key) == 0 ||
+        tier_marker_parse(text, &(struct meta_folder_marker){0}) == 0)
         KB_ASSERT(tier_name_is_safe(text));
     if (meta_backup_id_parse(text, 1, &key.id) == 0)
         KB_ASSERT(in.size > 0);

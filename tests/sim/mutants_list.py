@@ -400,6 +400,8 @@ mutant("tier-retention-counts-twice", "P46", "retention.bytes counts uploaded se
        "a tiered run has total retention only by time")
 mutant("tier-sweep-ignores-pages", "P47", "a sweep deletes the objects that pages list")
 mutant("tier-sweep-deletes-later-objects", "P47", "a sweep deletes objects that are newer than its record")
+mutant("folder-keeps-marker", "P47", "a copy of a cluster or of its bucket is never outdated", "node_folder",
+       "a run has no such copies")
 mutant("tier-deleted-topic-stays", "P48", "the objects of a purged topic are not deleted")
 mutant("tier-deposed-objects-stay", "P48", "a former leader's uncommitted objects are not deleted", "node_tier",
        "the next upload takes their sequence number")

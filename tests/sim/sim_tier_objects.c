@@ -1,6 +1,7 @@
 /* Checks each backup when it is committed (P50), and each put and delete when it takes effect
  * (P47). What is needed follows from the manifests, and not from the backups' own pins. */
 #include "broker/node/backup/index.h"
+#include "broker/node/tier/folder_listing.h"
 #include "broker/node/tier/identity.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_tier_private.h"
@@ -13,7 +14,8 @@ struct sim_tier_objects {
     struct sim_tier_backup *backups;
     size_t count, capacity;
     struct tier_pins needed;
-    bool changed; /* since `needed` was made */
+    char marker[TIER_NAME_SIZE]; /* the committed one */
+    bool changed;                /* since `needed` was made */
 };
 
 static struct meta_backup_key key_of(const struct sim_tier_objects *o,
@@ -150,6 +152,11 @@ void sim_tier_objects_take(struct sim_tier_objects *o, const struct meta_image *
         if (is_retained(&all[i]) && sim_tier_objects_backup(o, all[i].sequence) == NULL)
             add_backup(o, &all[i]);
     }
+    tier_marker_format(o->tier->bootstrap_id, meta_folder_marker(image), o->marker);
+    sim_check(o->tier->checks, SIM_CHECK_P47,
+              meta_folder_marker(image).generation == 0 ||
+                  sim_bucket_find(o->tier->bucket, o->marker) != NULL,
+              "the committed marker %s is not in the bucket", o->marker);
     for (size_t i = 0; i < o->count; i++)
         o->backups[i].retained = is_retained(meta_backup_find(image, o->backups[i].sequence));
     o->changed = true;
@@ -187,6 +194,7 @@ static bool is_needed(struct sim_tier_objects *o, const char *key)
     if (o->changed) {
         tier_pins_release(&o->needed);
         o->needed = (struct tier_pins){0};
+        tier_pins_add(&o->needed, o->marker);
         for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++)
             need_manifest(o, o->tier->records[p].manifest);
         for (size_t i = 0; i < o->count; i++) {
@@ -211,6 +219,8 @@ static bool is_of_source(const struct sim_tier_objects *o, const char *key)
 static bool is_undecided(const struct sim_tier_objects *o, const char *key)
 {
     struct tier_name name;
+    if (tier_marker_parse(key, &(struct meta_folder_marker){0}) == 0)
+        return true; /* it holds no records, and goes with the next claim */
     if (tier_name_parse(key, &name) < 0 || name.area != TIER_AREA_TIER)
         return false;
     for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {

@@ -2,6 +2,7 @@
  * in which the first node applies it. So no broker can have acted on either before. */
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/tier/folder.h"
 #include "coordinator/metadata/backup.h"
 #include "coordinator/metadata/tier.h"
 #include "coordinator/metadata/trash.h"
@@ -244,6 +245,9 @@ static void on_node_event(void *arg, uint32_t node)
     if (n == NULL)
         return;
     take_image(w, n->image);
+    const char *mismatch = node_folder_mismatch(n);
+    sim_check(w->tier->checks, SIM_CHECK_P47, mismatch == NULL, "a false alarm: %s",
+              mismatch != NULL ? mismatch : "");
     int64_t progress = progress_of(n);
     if (progress == w->progress[node])
         return;

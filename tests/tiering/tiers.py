@@ -22,6 +22,10 @@ class BackupSteps(Procedure):
     page = PAGE.with_name("backup.md")
 
 
+class BucketSteps(Procedure):
+    page = PAGE.with_name("bucket.md")
+
+
 def partitions(cluster: Cluster, topic: str) -> list[dict[str, Any]]:
     return list(describe(cluster, topic)["partitions"])
 

@@ -15,6 +15,7 @@ int cli_backup_ls(const struct cli_args *args);
 int cli_backup_status(const struct cli_args *args);
 int cli_backup_verify(const struct cli_args *args);
 int cli_backup_rm(const struct cli_args *args);
+int cli_backup_new_folder(const struct cli_args *args);
 int cli_backup_restore(const struct cli_args *args);
 
 /* The numbers in BackupSummary.state. */
@@ -42,6 +43,8 @@ struct cli_backup_run {
 /* Calls fn, unless the cluster cannot have backups. */
 typedef int cli_backup_fn(struct cli_backup_run *run);
 int cli_backup_with(const struct cli_args *args, const char *what, cli_backup_fn *fn, void *arg);
+/* The nodes' states. Release *ret, also after an error. */
+int cli_backup_gather(const struct cli_backup_run *run, struct cli_cluster *ret);
 
 /* Sends a BackupRequest or a RestoreRequest, and repeats it while it fails for a passing reason.
  * CLI_OK: *ret is the response, which may have an error. */
@@ -54,9 +57,10 @@ int cli_backup_check(struct cli_backup_run *run, int32_t error, const char *mess
 /* cli_backup_ask and cli_backup_check for `status`, `list`, `describe` or `remove`. */
 int cli_backup_call(struct cli_backup_run *run, Kvorum__BackupRequest__ActionCase action,
                     const char *id, const Kvorum__BackupResponse **ret);
-/* These two print nothing, and return NULL after any failure. The first prefers the response of the
- * coordinating broker, and then sets *ret_coordinates. */
+/* These three print nothing, and return NULL after any failure. The first prefers the response of
+ * the coordinating broker, and then sets *ret_coordinates. */
 const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *ret_coordinates);
+const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, int32_t node_id);
 const Kvorum__RestoreResponse *cli_restore_poll(struct cli_backup_run *run);
 
 /* Returns an exit code, or CLI_BACKUP_WAITING with a line of progress in ret_line. */

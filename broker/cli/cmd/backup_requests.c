@@ -16,7 +16,7 @@ enum {
 };
 
 /* Nodes get only a short time to respond, so slow ones are asked again until --timeout. */
-static int gather(const struct cli_backup_run *run, struct cli_cluster *ret)
+int cli_backup_gather(const struct cli_backup_run *run, struct cli_cluster *ret)
 {
     const uint64_t round_ms = cli_security_node_timeout_ms(run->args->security);
     struct cli_args args = *run->args;
@@ -37,7 +37,7 @@ static int check_cluster(const struct cli_backup_run *run)
 {
     struct cli_cluster c;
     bool has_broker = false;
-    int r = gather(run, &c);
+    int r = cli_backup_gather(run, &c);
     if (r == CLI_FAILED)
         cli_error("%s: only Kvorum has backups. To copy a Kafka cluster, see: kvorum mirror create "
                   "--help",
@@ -175,7 +175,7 @@ int cli_backup_call(struct cli_backup_run *run, Kvorum__BackupRequest__ActionCas
     return cli_backup_check(run, (*ret)->error, (*ret)->message);
 }
 
-static const Kvorum__BackupResponse *poll_node(struct cli_backup_run *run, int32_t node_id)
+const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, int32_t node_id)
 {
     const Kvorum__BackupRequest request = simple_request(KVORUM__BACKUP_REQUEST__ACTION_STATUS);
     struct cli_request r = {.node_id = node_id};
@@ -189,9 +189,9 @@ static const Kvorum__BackupResponse *poll_node(struct cli_backup_run *run, int32
 
 const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *ret_coordinates)
 {
-    const Kvorum__BackupResponse *any = poll_node(run, CLI_ANY_NODE);
+    const Kvorum__BackupResponse *any = cli_backup_poll_node(run, CLI_ANY_NODE);
     const Kvorum__BackupResponse *own = any != NULL && any->coordinator >= 0
-                                            ? poll_node(run, any->coordinator)
+                                            ? cli_backup_poll_node(run, any->coordinator)
                                             : NULL;
     *ret_coordinates = own != NULL && own->coordinator == any->coordinator &&
                        own->applied_index >= any->applied_index;

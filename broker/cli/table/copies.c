@@ -166,6 +166,13 @@ static const struct cli_command commands[] = {
      .summary = "remove backups of this cluster, or cancel a running one",
      .description = "Objects that another backup still uses stay in the bucket.",
      .examples = {"kvorum backup rm 12"}},
+    {.noun = "backup",
+     .verb = "new-folder",
+     .run = cli_backup_new_folder,
+     .options = CLI_ONLINE | CLI_BIT(QUIET) | CLI_BIT(DRY_RUN) | CLI_BIT(YES),
+     .summary = "continue in a new folder of the bucket, when status advises it",
+     .description = "Backups and tiered topics then write there. Nothing is deleted.",
+     .examples = {"kvorum backup new-folder"}},
 };
 
 const struct cli_section cli_section_copies = {"Mirrors and backups", commands,

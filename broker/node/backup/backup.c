@@ -34,8 +34,8 @@ void node_backups_tick(struct node *n, uint64_t now_ms)
 {
     if (!is_ready(n))
         return;
-    if (node_backups_of(n)->bootstrap_id != meta_image_founding_id(n->image)) {
-        n->backups->bootstrap_id = meta_image_founding_id(n->image);
+    if (node_backups_of(n)->bootstrap_id != meta_bucket_folder(n->image)) {
+        n->backups->bootstrap_id = meta_bucket_folder(n->image);
         resign(n);
         backup_saves_free(n);
     }

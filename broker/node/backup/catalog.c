@@ -49,6 +49,16 @@ static void set_maker(const struct node *n, Kvorum__BackupSummary *s)
     s->foreign = !s->former;
 }
 
+/* Whether the image knows better than the bucket. If the cluster is older than its folder, the
+ * later backups there count as another cluster's. */
+static bool is_in_image(const struct node *n, struct meta_backup_id id)
+{
+    if (id.bootstrap_id != meta_bucket_folder(n->image))
+        return false;
+    return id.sequence <= meta_backup_last_sequence(n->image) &&
+           (node_folder_mismatch(n) == NULL || !meta_backup_is_unwritten(n->image, id.sequence));
+}
+
 /* ---- listing ---- */
 
 struct summary_reader {
@@ -110,12 +120,25 @@ static int start_order(const void *left, const void *right)
     return a->sequence != b->sequence ? (a->sequence < b->sequence ? -1 : 1) : strcmp(a->id, b->id);
 }
 
+static bool is_listed(const struct node_backup_list *l, uint64_t sequence)
+{
+    for (size_t i = 0; i < l->result.count; i++) {
+        const Kvorum__BackupSummary *s = l->result.backups[i];
+        if (s->sequence == sequence && s->bootstrap_id == meta_bucket_folder(l->node->image))
+            return true;
+    }
+    return false;
+}
+
 static void list_finish(struct node_backup_list *l)
 {
     const struct meta_backup *own = NULL;
     size_t count = meta_image_backups(l->node->image, &own);
-    for (size_t i = 0; i < count; i++)
-        add_backup(l, backup_summary_new(l->node->image, &own[i], &l->arena));
+    for (size_t i = 0; i < count; i++) {
+        if (!l->arena.failed &&
+            (own[i].state != META_BACKUP_FAILED || !is_listed(l, own[i].sequence)))
+            add_backup(l, backup_summary_new(l->node->image, &own[i], &l->arena));
+    }
     if (l->arena.failed) {
         list_fail(l, "it has too many backups for this broker. Raise kvorum.memory.max.bytes");
         return;
@@ -148,7 +171,7 @@ static bool take_summary_key(struct node_backup_list *l, struct summary_reader *
         const struct meta_backup_key index = {.id = rd->key.id, .file = META_BACKUP_INDEX};
         rd->has_index = l->next_key < l->keys_count &&
                         backup_key_order(&l->keys[l->next_key], &index) == 0;
-        if (rd->key.file == META_BACKUP_SUMMARY &&
+        if (rd->key.file == META_BACKUP_SUMMARY && !is_in_image(l->node, rd->key.id) &&
             (rd->has_index || meta_backup_is_former(l->node->image, rd->key.id.bootstrap_id)))
             return true;
     }
@@ -244,8 +267,7 @@ static void on_clusters_page(void *arg, const struct kb_bucket_result *r)
     for (size_t i = 0; i < r->entries_count; i++) {
         const char *key = r->entries[i].key;
         uint64_t id = strtoull(key, NULL, 16);
-        if (strspn(key, "0123456789abcdef") != HEX_DIGITS || key[HEX_DIGITS] != '/' ||
-            id == meta_image_founding_id(l->node->image))
+        if (strspn(key, "0123456789abcdef") != HEX_DIGITS || key[HEX_DIGITS] != '/')
             continue;
         kb_array_reserve(l->clusters, l->clusters_count, l->clusters_capacity);
         l->clusters[l->clusters_count++] = id;
@@ -411,7 +433,7 @@ static void load_begin(void *arg)
     const struct meta_image *image = l->node->image;
     const struct meta_backup *own = meta_backup_find(image, l->key.id.sequence);
     char why[META_BACKUP_ERROR_BYTES];
-    if (l->key.id.bootstrap_id != meta_image_founding_id(image)) {
+    if (!is_in_image(l->node, l->key.id)) {
         l->call = backup_get_file(l->node, &l->key, on_file, l);
     } else if (own == NULL) {
         load_fail(l, KW_RESOURCE_NOT_FOUND, META_BACKUP_NOT_FOUND);

@@ -21,6 +21,8 @@ enum {
 struct duty {
     struct node *node;
     struct meta_backup wanted; /* only the sequence number and the state */
+    struct node_folder_claim claim;
+    bool changed; /* the summary is as wanted */
     struct kb_bucket_call *call;
     struct node_update *update;
     uint64_t retry_ms, failing_since_ms;
@@ -54,9 +56,18 @@ static void on_updated(void *arg, int32_t error, struct kb_view response)
                     b->totals.uploaded_bytes);
 }
 
+static void want(struct duty *d, uint64_t sequence, enum meta_backup_state state)
+{
+    if (d->wanted.sequence == sequence && d->wanted.state == state)
+        return;
+    d->wanted = (struct meta_backup){.sequence = sequence, .state = state};
+    d->claim = (struct node_folder_claim){0};
+    d->changed = false;
+}
+
 static void send_update(struct duty *d, uint64_t sequence, enum meta_backup_state state)
 {
-    d->wanted = (struct meta_backup){.sequence = sequence, .state = state};
+    want(d, sequence, state);
     const Kc__BackupRecord record = meta_backup_record(&d->wanted);
     d->update = node_update_send(d->node, NODE_UPDATE_BACKUP, &record.base, on_updated, d);
 }
@@ -83,29 +94,33 @@ static void on_summary_changed(void *arg, const struct kb_bucket_result *r)
         summary_failed(d, r->why);
         return;
     }
+    d->changed = true;
+    d->claim = (struct node_folder_claim){0};
+}
+
+/* A summary changes between two claims of the folder, and then the backup reaches this state.
+ * Returns whether the summary is to be changed now. */
+static bool advance(struct duty *d, const struct meta_backup *b, enum meta_backup_state state)
+{
+    const char *why = NULL;
+    want(d, b->sequence, state);
+    int result = node_folder_claim(d->node, &d->claim, &why);
+    if (result == -KB_EIO)
+        summary_failed(d, why);
+    if (result < 0 || !d->changed)
+        return result == 0;
     d->error = kb_free(d->error);
     d->failing_since_ms = 0;
     (void)node_notice_clear(d->node, NOTICE);
-    send_update(d, d->wanted.sequence, d->wanted.state);
-}
-
-/* Returns whether the summary can be changed now, for the backup to reach this state. */
-static bool begin_change(struct duty *d, const struct meta_backup *b, enum meta_backup_state state)
-{
-    const char *why = NULL;
-    int result = node_tier_bucket_check(d->node, &why);
-    d->wanted = (struct meta_backup){.sequence = b->sequence, .state = state};
-    if (result == -KB_EIO)
-        summary_failed(d, why);
-    return result == 0;
+    send_update(d, b->sequence, state);
+    return false;
 }
 
 static void summary_key(const struct node *n, uint64_t sequence, char ret[META_BACKUP_KEY_SIZE])
 {
-    meta_backup_key_format(
-        &(struct meta_backup_key){.id = {meta_image_founding_id(n->image), sequence},
-                                  .file = META_BACKUP_SUMMARY},
-        ret);
+    meta_backup_key_format(&(struct meta_backup_key){.id = {meta_bucket_folder(n->image), sequence},
+                                                     .file = META_BACKUP_SUMMARY},
+                           ret);
 }
 
 /* Its bytes follow from the committed record, so any coordinator may write it at any time. */
@@ -114,7 +129,7 @@ static void write_summary(struct duty *d, const struct meta_backup *b)
     char key[META_BACKUP_KEY_SIZE];
     struct kb_buf bytes = {0};
     struct kb_arena arena;
-    if (!begin_change(d, b, META_BACKUP_DONE))
+    if (!advance(d, b, META_BACKUP_DONE))
         return;
     kb_arena_init(&arena, SIZE_MAX / 2);
     Kvorum__BackupSummary *summary = backup_summary_new(d->node->image, b, &arena);
@@ -130,7 +145,7 @@ static void delete_summary(struct duty *d, const struct meta_backup *b)
 {
     char key[META_BACKUP_KEY_SIZE];
     summary_key(d->node, b->sequence, key);
-    if (begin_change(d, b, META_BACKUP_REMOVED))
+    if (advance(d, b, META_BACKUP_REMOVED))
         d->call = kb_bucket_delete(d->node->env, key, on_summary_changed, d);
 }
 
@@ -174,6 +189,14 @@ static bool is_due(struct node *n)
            (failed || has_passed(last->started_ms, interval_ms, wall_ms));
 }
 
+/* In a cluster that is older than its folder, a failed backup would hide the one that has its
+ * number there. Any other fault lets the backup begin and fail, so that it is seen. */
+static bool may_begin(struct node *n)
+{
+    const char *why = NULL;
+    return node_tier_bucket_check(n, &why) != -KB_EAGAIN && node_folder_mismatch(n) == NULL;
+}
+
 /* The oldest scheduled backup that is no longer kept. Incomplete ones displace no complete one. */
 static const struct meta_backup *surplus(const struct node *n)
 {
@@ -187,7 +210,7 @@ static const struct meta_backup *surplus(const struct node *n)
         if (b->state != META_BACKUP_DONE || b->token != 0)
             continue;
         if ((complete ? newer_complete : newer) >= n->config.backup.keep &&
-            !meta_restore_uses_backup(n->image, meta_image_founding_id(n->image), b->sequence))
+            !meta_restore_uses_backup(n->image, meta_bucket_folder(n->image), b->sequence))
             oldest = b;
         newer++;
         newer_complete += complete;
@@ -200,7 +223,7 @@ static void continue_making(struct duty *d)
     const struct meta_backup *active = meta_backup_active(d->node->image);
     if (active != NULL && active->state == META_BACKUP_WRITTEN)
         write_summary(d, active);
-    else if (active == NULL && is_due(d->node))
+    else if (active == NULL && is_due(d->node) && may_begin(d->node))
         send_update(d, meta_backup_last_sequence(d->node->image) + 1, META_BACKUP_RUNNING);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/node/backup/private.h"
+#include "broker/node/tier/folder_listing.h"
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/load.h"
 #include "replication/tier/pins.h"
@@ -129,6 +130,27 @@ static void delete_summaries(struct node_backup_former *f)
     delete_next(f);
 }
 
+static void on_markers(void *arg, const struct kb_bucket_result *r)
+{
+    struct node_backup_former *f = arg;
+    if (!call_ended(f, r))
+        return;
+    for (size_t i = 0; i < r->entries_count; i++) {
+        const char *key = r->entries[i].key;
+        if (tier_marker_parse(key, &(struct meta_folder_marker){0}) == 0)
+            kb_buf_append(&f->garbage, key, strlen(key) + 1);
+    }
+    delete_summaries(f);
+}
+
+/* The folder no longer matches the metadata that names its marker (rule 15.21). */
+static void list_markers(struct node_backup_former *f)
+{
+    char prefix[TIER_NAME_SIZE];
+    tier_marker_prefix(f->id.bootstrap_id, prefix);
+    f->call = kb_bucket_list(f->node->env, prefix, false, NULL, on_markers, f);
+}
+
 static void list_objects(struct node_backup_former *f);
 
 static void on_objects(void *arg, const struct kb_bucket_result *r)
@@ -146,7 +168,7 @@ static void on_objects(void *arg, const struct kb_bucket_result *r)
         f->deadline_ms = node_now(f->node) + STEP_MS;
     (void)kb_free(f->token);
     f->token = r->next != NULL ? kb_strdup(r->next) : NULL;
-    f->then = r->next != NULL ? list_objects : delete_summaries;
+    f->then = r->next != NULL ? list_objects : list_markers;
     delete_next(f);
 }
 

@@ -218,7 +218,7 @@ Kvorum__BackupSummary *backup_summary_new(const struct meta_image *image,
     s->has_started_ms = s->has_topics = s->has_partitions = s->has_groups = s->has_missing = true;
     s->has_data_bytes = s->has_uploaded_bytes = s->has_attempt = s->has_index_bytes = true;
     s->has_finished_ms = b->state != META_BACKUP_RUNNING;
-    s->bootstrap_id = meta_image_founding_id(image);
+    s->bootstrap_id = meta_bucket_folder(image);
     s->has_origin_id = true;
     s->origin_id = meta_backup_origin_id(image);
     s->sequence = b->sequence;

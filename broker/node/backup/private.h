@@ -7,6 +7,7 @@
 #include "broker/node/backup/backup.h"
 #include "broker/node/backup/catalog.h"
 #include "broker/node/base/state.h"
+#include "broker/node/tier/folder.h"
 #include "proto/base/bucket.h"
 
 enum { BACKUP_RETRY_MS = 500 };
@@ -14,7 +15,7 @@ enum { BACKUP_RETRY_MS = 500 };
 /* Each part is NULL until it is needed. */
 struct node_backups {
     bool stopped;
-    uint64_t bootstrap_id;       /* a quorum recovery changes it, and backups count from 1 again */
+    uint64_t bootstrap_id;       /* meta_bucket_folder; in a new one, backups count from 1 again */
     struct backup_index *cached; /* catalog.c */
     struct kb_timer *cache_timer;
     struct backup_saves *saves; /* on any leader */

@@ -6,7 +6,6 @@
 #include "broker/node/backup/run_private.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/quorum/quorum.h"
-#include "broker/node/tier/identity.h"
 #include "coordinator/metadata/backup_admin.h"
 #include "coordinator/metadata/mirror.h"
 #include "proto/base/mutant.h"
@@ -138,11 +137,15 @@ static void on_previous(void *arg, enum kw_error error, const char *why, struct 
         bucket_failed(r, why);
 }
 
-static bool has_right_bucket(struct backup_run *r)
+/* Leaders must find the first claim's marker in their buckets. The second claim outdates each copy
+ * of the bucket that lacks a part of this backup (rule 16.20). */
+static bool claim_folder(struct backup_run *r)
 {
     const char *why = NULL;
-    int result = node_tier_bucket_check(r->node, &why);
-    if (result == -KB_EIO)
+    int result = node_folder_claim(r->node, &r->claim, &why);
+    if (result == -KB_EIO && node_folder_mismatch(r->node) != NULL)
+        backup_run_fail(r, "on broker %d, %s", r->node->config.node_id, why);
+    else if (result == -KB_EIO)
         bucket_failed(r, why);
     return result == 0;
 }
@@ -151,13 +154,13 @@ static bool load_previous(struct backup_run *r)
 {
     const struct meta_image *image = r->node->image;
     const struct meta_backup *previous = meta_backup_last_done(image, false);
-    if (!has_right_bucket(r))
+    if (!claim_folder(r))
         return false;
     if (r->load == NULL && (previous == NULL || meta_backup_find(image, r->sequence)->full))
         return true;
     if (may_call(r))
         r->load = node_backup_load(
-            r->node, (struct meta_backup_id){meta_image_founding_id(image), previous->sequence},
+            r->node, (struct meta_backup_id){meta_bucket_folder(image), previous->sequence},
             on_previous, r);
     return r->answered;
 }
@@ -175,7 +178,7 @@ static void on_put(void *arg, const struct kb_bucket_result *result)
 static bool put_file(struct backup_run *r, enum meta_backup_file file)
 {
     const struct meta_backup_key key = {
-        {meta_image_founding_id(r->node->image), r->sequence}, r->attempt, file};
+        {meta_bucket_folder(r->node->image), r->sequence}, r->attempt, file};
     char name[META_BACKUP_KEY_SIZE];
     struct kb_buf bytes = {0};
     if (!may_call(r))
@@ -222,6 +225,7 @@ static bool advance(struct backup_run *r)
         finish_index,
         put_pins,
         put_index,
+        claim_folder,
         commit,
     };
     bool (*step)(struct backup_run *) = steps[r->step];
@@ -263,6 +267,7 @@ void backup_run_tick(struct node *n, uint64_t now_ms)
     struct backup_run *r = n->backups->run;
     while (advance(r)) {
         r->step++;
+        r->claim = (struct node_folder_claim){0};
         r->answered = false;
         r->failing_since_ms = r->retry_ms = 0;
     }

@@ -102,7 +102,7 @@ static void add_summary(struct backup_run *r, struct kb_arena *arena)
 static void check_readable(struct backup_run *r)
 {
     const struct meta_backup_key key = {
-        {meta_image_founding_id(r->node->image), r->sequence}, r->attempt, META_BACKUP_INDEX};
+        {meta_bucket_folder(r->node->image), r->sequence}, r->attempt, META_BACKUP_INDEX};
     Kvorum__BackupIndex *parsed = NULL;
     struct kb_arena arena;
     kb_arena_init(&arena, backup_index_memory_bytes(r->node));

@@ -58,6 +58,7 @@ struct backup_run {
     struct node_update *update;
     struct node_backup_load *load;
     struct kb_bucket_call *put;
+    struct node_folder_claim claim;
     struct backup_shard *shards;
     size_t shards_count;
 

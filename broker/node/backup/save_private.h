@@ -13,6 +13,9 @@ struct backup_saved {
     int64_t start_offset, end_offset;
     int64_t tiered_end; /* 0: nothing is tiered */
     int32_t last_epoch;
+    struct backup_compaction {
+        int64_t cleaned_below, purged_below;
+    } compaction; /* of the leader's log */
     char manifest[TIER_NAME_SIZE], tiered_manifest[TIER_NAME_SIZE];
 };
 

@@ -11,7 +11,7 @@ enum {
 };
 
 struct backup_saves {
-    uint64_t sequence;
+    uint64_t sequence, attempt;
     struct backup_save *by_key;
     TAILQ_HEAD(, backup_save) unfinished; /* in the order of their arrival */
     struct kb_timer *timer;
@@ -109,6 +109,7 @@ static struct backup_saved saved_of(const Kvorum__BackupPartition *from)
     saved.end_offset = from->end_offset;
     saved.tiered_end = from->tiered_end;
     saved.last_epoch = from->last_epoch;
+    saved.compaction = (struct backup_compaction){from->cleaned_below, from->purged_below};
     (void)snprintf(saved.manifest, TIER_NAME_SIZE, "%s", from->manifest);
     if (from->tiered_manifest != NULL)
         (void)snprintf(saved.tiered_manifest, TIER_NAME_SIZE, "%s", from->tiered_manifest);
@@ -198,6 +199,10 @@ static Kvorum__BackupPartition *describe(struct backup_save *s, struct kb_arena 
     p->data_bytes = s->total.data_bytes;
     p->records = s->total.records;
     p->max_timestamp = s->total.max_timestamp;
+    p->cleaned_below = s->saved.compaction.cleaned_below;
+    p->purged_below = s->saved.compaction.purged_below;
+    p->has_cleaned_below = p->cleaned_below > 0;
+    p->has_purged_below = p->purged_below > 0;
     if (s->saved.tiered_end > 0)
         describe_tier(s, arena, p);
     return p;
@@ -237,6 +242,9 @@ void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, stru
         TAILQ_INIT(&n->backups->saves->unfinished);
     }
     KB_ASSERT(n->backups->saves->sequence == q->sequence);
+    if (n->backups->saves->attempt != q->attempt)
+        node_folder_require_current(n);
+    n->backups->saves->attempt = q->attempt;
     ret->n_partitions = q->n_partitions;
     ret->partitions = kb_arena_calloc(arena, q->n_partitions, sizeof(void *));
     for (size_t i = 0; i < q->n_partitions; i++) {

@@ -42,6 +42,7 @@ struct backup_sweep {
     struct kb_bucket_call *list;
     char **garbage; /* of the last page */
     size_t garbage_count, garbage_capacity;
+    struct node_folder_claim claim; /* for that page */
     struct deletion deletions[DELETES_MAX];
     uint64_t deleted;
 
@@ -78,7 +79,8 @@ static bool take_outcome(struct backup_sweep *s, const struct kb_bucket_result *
 static bool has_right_bucket(struct backup_sweep *s)
 {
     const char *why = NULL;
-    int result = node_tier_bucket_check(s->node, &why);
+    int result = s->garbage_count > 0 ? node_folder_claim(s->node, &s->claim, &why)
+                                      : node_tier_bucket_check(s->node, &why);
     if (result == -KB_EIO)
         note_failure(s, why);
     return result == 0;
@@ -108,6 +110,7 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
         kb_array_reserve(s->garbage, s->garbage_count, s->garbage_capacity);
         s->garbage[s->garbage_count++] = kb_strdup(r->entries[i].key);
     }
+    s->claim = (struct node_folder_claim){0};
     (void)kb_free(s->token);
     s->token = r->next != NULL ? kb_strdup(r->next) : NULL;
     if (r->next == NULL)
@@ -182,7 +185,7 @@ static void pin_files(struct backup_sweep *s, const struct meta_backup *b)
 {
     static const enum meta_backup_file files[] = {META_BACKUP_SUMMARY, META_BACKUP_INDEX,
                                                   META_BACKUP_PINS};
-    struct meta_backup_key key = {.id = {meta_image_founding_id(s->node->image), b->sequence},
+    struct meta_backup_key key = {.id = {meta_bucket_folder(s->node->image), b->sequence},
                                   .attempt = b->attempt};
     char name[META_BACKUP_KEY_SIZE];
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {

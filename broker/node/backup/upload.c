@@ -69,7 +69,7 @@ static void load_failed(struct backup_save *s, const char *what, int result)
 
 static void new_name(const struct backup_save *s, enum tier_kind kind, char ret[TIER_NAME_SIZE])
 {
-    tier_name_format(&(struct tier_name){.bootstrap_id = meta_image_founding_id(s->node->image),
+    tier_name_format(&(struct tier_name){.bootstrap_id = meta_bucket_folder(s->node->image),
                                          .area = TIER_AREA_BACKUP,
                                          .topic_id = s->topic_id,
                                          .partition = s->key.index,

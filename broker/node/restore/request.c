@@ -263,7 +263,7 @@ static void find_backup(struct node_restore_request *r)
     struct meta_backup_id *id = kb_arena_new(&r->task.arena, struct meta_backup_id);
     if (r->wanted.backup == NULL) {
         r->list = node_backup_list(n, on_listed, r);
-    } else if (meta_backup_id_parse(r->wanted.backup, meta_image_founding_id(n->image), id) < 0) {
+    } else if (meta_backup_id_parse(r->wanted.backup, meta_bucket_folder(n->image), id) < 0) {
         finish(r, KW_INVALID_REQUEST, "This is not the id of a backup. See: kvorum backup ls");
     } else {
         const char *why =

@@ -10,7 +10,7 @@ enum { TOPIC_EPOCHS_MAX = 20000 }; /* inherited by all its partitions */
 
 bool restore_is_own(const struct meta_image *image, const Kvorum__BackupSummary *backup)
 {
-    return backup->bootstrap_id == meta_image_founding_id(image) ||
+    return backup->bootstrap_id == meta_bucket_folder(image) ||
            meta_backup_is_former(image, backup->bootstrap_id);
 }
 

@@ -168,11 +168,8 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
 static void list(struct tier_adoption *a, const char *token)
 {
     const struct tier_task *t = a->task;
-    const uint64_t *ids = NULL;
     char folder[TIER_NAME_SIZE];
-    size_t count = meta_image_previous_founding_ids(t->node->image, &ids);
-    KB_ASSERT(a->history < count);
-    const struct tier_name name = {.bootstrap_id = ids[a->history],
+    const struct tier_name name = {.bootstrap_id = meta_history_folder(t->node->image, a->history),
                                    .area = TIER_AREA_TIER,
                                    .topic_id = t->topic_id,
                                    .partition = t->index};
@@ -194,7 +191,7 @@ struct tier_adoption *tier_adoption_start(struct tier_task *t, const struct meta
         a->sequence_min = record->sequence + 1;
     /* A manifest that those histories have inherited precedes all of their own. */
     for (size_t i = a->history; i < count && tier_name_parse(a->name, &name) == 0; i++) {
-        if (name.bootstrap_id == ids[i])
+        if (name.bootstrap_id == meta_history_folder(t->node->image, i))
             a->latest = name;
     }
     list(a, NULL);

@@ -149,15 +149,21 @@ static int check(struct node *n, uint64_t result_ms, const char **ret_why)
     return -KB_EAGAIN;
 }
 
-int node_tier_bucket_check(struct node *n, const char **ret_why)
+int tier_identity_check(struct node *n, const char **ret_why)
 {
     return check(n, RESULT_MS, ret_why);
+}
+
+int node_tier_bucket_check(struct node *n, const char **ret_why)
+{
+    int r = tier_identity_check(n, ret_why);
+    return r < 0 ? r : tier_folder_check(n, ret_why);
 }
 
 bool tier_bucket_may_be_wrong(struct node *n)
 {
     const char *why = NULL;
-    return meta_bucket_id(n->image) != 0 && check(n, RETRY_MS, &why) < 0;
+    return meta_bucket_id(n->image) != 0 && (check(n, RETRY_MS, &why) < 0 || !tier_folder_tick(n));
 }
 
 void tier_identity_free(struct node *n)

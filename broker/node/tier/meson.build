@@ -9,6 +9,8 @@ node_tier_sources = files(
   'cleanup.c',
   'copy.c',
   'due.c',
+  'folder.c',
+  'folder_listing.c',
   'identity.c',
   'load.c',
   'pins.c',

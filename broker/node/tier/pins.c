@@ -92,8 +92,7 @@ static const struct meta_backup *forget_removed(struct node *n)
         loaded += first->sequence <= p->last_sequence;
         next = first->sequence > p->last_sequence ? first : next;
     }
-    if (loaded == p->backups_count &&
-        p->loading.id.bootstrap_id == meta_image_founding_id(n->image))
+    if (loaded == p->backups_count && p->loading.id.bootstrap_id == meta_bucket_folder(n->image))
         return next;
     tier_pins_release(&p->all);
     p->backups_count = 0;
@@ -129,7 +128,7 @@ const struct tier_pins *node_tier_pins(struct node *n)
     }
     if (node_now(n) >= p->retry_ms) {
         p->loading = (struct meta_backup_key){
-            {meta_image_founding_id(n->image), next->sequence}, next->attempt, META_BACKUP_PINS};
+            {meta_bucket_folder(n->image), next->sequence}, next->attempt, META_BACKUP_PINS};
         meta_backup_key_format(&p->loading, key);
         p->call = kb_bucket_get(n->env, key, 0, TIER_PINS_BYTES_MAX, on_got, n);
     }

@@ -37,7 +37,8 @@ struct tier_sweep {
     char *token;           /* of the listing's next page */
     struct kb_buf garbage; /* names of this page, each with its NUL */
     size_t next_garbage;
-    bool awaits_pins;
+    struct node_folder_claim claim; /* for this page */
+    bool waits;                     /* for the pins or the claim */
     uint64_t listed, held, pins_version;
 };
 
@@ -151,15 +152,26 @@ static void on_deleted(void *arg, const struct kb_bucket_result *r)
     delete_next(s);
 }
 
+static void delete_if_claimed(struct tier_sweep *s)
+{
+    const char *why = NULL;
+    int r = node_folder_claim(s->node, &s->claim, &why);
+    s->waits = r == -KB_EAGAIN;
+    if (r == 0)
+        s->call = kb_bucket_delete(s->node->env, next_garbage(s), on_deleted, s);
+    else if (!s->waits)
+        finish(s, next_garbage(s), why);
+}
+
 static void delete_next(struct tier_sweep *s)
 {
     for (; s->next_garbage < s->garbage.size; s->next_garbage += strlen(next_garbage(s)) + 1) {
         const struct tier_pins *pins = s->second_listing ? node_tier_pins(s->node) : NULL;
-        s->awaits_pins = s->second_listing && pins == NULL;
-        if (s->awaits_pins)
+        s->waits = s->second_listing && pins == NULL;
+        if (s->waits)
             return;
         if (pins == NULL || !tier_pins_hold(pins, next_garbage(s))) {
-            s->call = kb_bucket_delete(s->node->env, next_garbage(s), on_deleted, s);
+            delete_if_claimed(s);
             return;
         }
         s->held++;
@@ -193,6 +205,7 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
     (void)kb_free(s->token);
     s->token = r->next != NULL ? kb_strdup(r->next) : NULL;
     s->garbage.size = s->next_garbage = 0;
+    s->claim = (struct node_folder_claim){0};
     for (size_t i = 0; i < r->entries_count; i++) {
         const char *key = r->entries[i].key;
         struct tier_name name;
@@ -286,7 +299,7 @@ void tier_sweep_start(struct node *n, const struct tier_sweep_scope *scope,
                       struct tier_sweep_schedule *schedule, struct tier_sweep **owner)
 {
     struct tier_sweep *s = kb_new(struct tier_sweep);
-    const struct tier_name name = {.bootstrap_id = meta_image_founding_id(n->image),
+    const struct tier_name name = {.bootstrap_id = meta_bucket_folder(n->image),
                                    .area = TIER_AREA_TIER,
                                    .topic_id = scope->topic_id,
                                    .partition = scope->partition};
@@ -313,7 +326,7 @@ void tier_sweeps_tick(struct node *n, uint64_t now_ms)
         return;
     TAILQ_FOREACH_SAFE(s, &all->running, entries, next)
     {
-        if (s->awaits_pins)
+        if (s->waits)
             delete_next(s);
     }
     while (all->running_count < RUNNING_MAX && (s = TAILQ_FIRST(&all->waiting)) != NULL &&

@@ -49,6 +49,8 @@ static void stop_work(struct tier_task *t)
 {
     t->node->tier->running -= t->upload != NULL || t->adoption != NULL;
     t->upload = tier_upload_free(t->upload);
+    t->claim = (struct node_folder_claim){0};
+    t->claimed = false;
     t->adoption = tier_adoption_free(t->adoption);
 }
 
@@ -156,6 +158,25 @@ void tier_task_propose(struct tier_task *t, const struct meta_tier *record,
     t->update = node_update_send(t->node, NODE_UPDATE_TIER, &body.base, on_response, t);
 }
 
+/* Like tier_upload_is_stored, but also waits for the claim that must follow (rule 15.20). */
+static bool is_upload_ready(struct tier_task *t, struct meta_tier *ret, int64_t *ret_appended_from)
+{
+    const char *why = NULL;
+    if (!t->claimed && tier_upload_is_stored(t->upload, &(struct meta_tier){0}, &(int64_t){0})) {
+        int r = node_folder_claim(t->node, &t->claim, &why);
+        t->claimed = r == 0;
+        if (r == -KB_EIO)
+            tier_task_end_work(t, why);
+    }
+    return t->claimed && tier_upload_is_stored(t->upload, ret, ret_appended_from);
+}
+
+/* Its objects become garbage only when a record takes their sequence number (rule 15.6). */
+static bool has_abandoned_upload(const struct tier_task *t, const struct meta_tier *record)
+{
+    return t->used_sequence > record->sequence && t->upload == NULL && t->due_ms == 0;
+}
+
 /* A higher log start needs no request to the bucket, so it does not wait for an upload (15.4). */
 static void propose_changes(struct tier_task *t, struct node_partition *p,
                             const struct meta_tier *record)
@@ -166,7 +187,8 @@ static void propose_changes(struct tier_task *t, struct node_partition *p,
     int64_t start = tier_start_offset(p, record);
     bool start_moved = record->manifest != NULL ? start > record->start_offset
                                                 : node_partition_awaits_start(p);
-    if (!tier_upload_is_stored(t->upload, &next, &appended_from) && !start_moved)
+    if (!is_upload_ready(t, &next, &appended_from) && !start_moved &&
+        !has_abandoned_upload(t, record))
         return;
     next.start_offset = start > next.start_offset ? start : next.start_offset;
     if (next.manifest == NULL || next.start_offset >= next.end_offset) {

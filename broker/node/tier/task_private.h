@@ -5,6 +5,7 @@
  * leader epoch. Nothing in it must survive: the next leader continues from the tier record. */
 
 #include "broker/node/controller/update.h"
+#include "broker/node/tier/folder.h"
 #include "broker/node/tier/sweep_private.h"
 #include "broker/node/tier/tier.h"
 #include "coordinator/metadata/tier.h"
@@ -30,6 +31,9 @@ struct tier_task {
     /* At most one of these two. */
     struct tier_upload *upload;
     struct tier_adoption *adoption;
+    struct node_folder_claim claim; /* between storing the upload and proposing it */
+    bool claimed;
+    uint64_t used_sequence;    /* in the name of the last object that it began to store */
     uint32_t uploads;          /* begun so far */
     struct tier_oldest oldest; /* the committed manifest's first entry */
     int64_t gap_end;           /* the log has no batch to upload below this offset */
@@ -55,6 +59,7 @@ struct node_tier {
     uint64_t retry_ms;
     bool notice_outdated;
     struct tier_identity *identity;
+    struct tier_folder *folder;
     struct tier_sweeps *sweeps;
     struct tier_cleanups *cleanups;
     struct node_tier_stats stats;
@@ -63,6 +68,8 @@ struct node_tier {
 
 /* Creates n->tier if necessary. */
 struct node_tier *tier_of(struct node *n);
+/* Continues the tasks that wait for a check or a claim of the folder. */
+void tier_tasks_wake(struct node *n);
 
 /* ---- task.c ---- */
 
@@ -124,9 +131,21 @@ struct tier_adoption *tier_adoption_free(struct tier_adoption *a);
 
 /* ---- identity.c ---- */
 
-/* The cluster has a marker, and this broker has not found it yet. It looks every few seconds. */
+/* The first half of node_tier_bucket_check. A success holds until the process ends. */
+int tier_identity_check(struct node *n, const char **ret_why);
+/* The cluster has used a bucket, and this broker's is not known to match. Call it on each tick. */
 bool tier_bucket_may_be_wrong(struct node *n);
 void tier_identity_free(struct node *n);
+
+/* ---- folder.c; the first two only after tier_identity_check has succeeded ---- */
+
+/* The second half of node_tier_bucket_check. */
+int tier_folder_check(struct node *n, const char **ret_why);
+/* Returns whether this broker has claimed the folder, and found no mismatch since. */
+bool tier_folder_tick(struct node *n);
+/* Call for each applied batch. Returns whether the cluster has got a new folder. */
+bool tier_folder_applied(struct node *n);
+void tier_folder_free(struct node *n);
 
 /* ---- cleanup.c: the objects of topics that are gone for good ---- */
 

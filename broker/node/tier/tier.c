@@ -59,9 +59,22 @@ static void look_at_topic(struct node *n, const struct meta_topic *topic)
         look_at_partition(n, topic->partitions[i]);
 }
 
+/* No sweep may continue in the old folder, where no backup pins anything now. */
+static void leave_folder(struct node *n)
+{
+    tier_cleanups_free(n);
+    for (struct tier_task *t = n->tier->tasks; t != NULL; t = t->hh.next) {
+        t->sweep = tier_sweep_cancel(t->sweep);
+        t->oldest = (struct tier_oldest){0}; /* so the manifest is loaded, and stored again */
+        t->retry_ms = n->tier->retry_ms = 0;
+    }
+}
+
 void node_tier_applied(struct node *n, const struct meta_delta *delta)
 {
     const struct kb_uuid *ids = NULL;
+    if (tier_folder_applied(n))
+        leave_folder(n);
     if (tier_has_bucket(n) &&
         (meta_tier_cleanups(n->image, &ids) > 0 || meta_bucket_id(n->image) != 0))
         (void)tier_of(n);
@@ -103,6 +116,18 @@ static void update_notice(struct node *n)
         stale ? "It serves nothing until then." : "Its records stay on the disks until then.");
 }
 
+void tier_tasks_wake(struct node *n)
+{
+    struct tier_task *t = NULL;
+    struct tier_task *next = NULL;
+    HASH_ITER(hh, n->tier->tasks, t, next)
+    {
+        if (t->upload != NULL)
+            tier_task_check(t);
+    }
+    tier_tasks_start_waiting(n);
+}
+
 void node_tier_tick(struct node *n, uint64_t now_ms)
 {
     struct tier_task *t = NULL;
@@ -135,6 +160,7 @@ void node_tier_free(struct node *n)
         tier_task_free(n->tier->tasks);
     tier_cleanups_free(n);
     tier_sweeps_free(n);
+    tier_folder_free(n);
     tier_identity_free(n);
     n->tier = kb_free(n->tier);
 }

@@ -173,6 +173,7 @@ static bool copy_due(struct tier_upload *u, struct node_partition *p,
                          p->topic, p->index, (long long)due.from,
                          (long long)node_partition_local_start(p));
     u->copy_to = due.to;
+    u->task->used_sequence = u->name.sequence;
     u->copy = node_tier_copy(p, name, due.from, due.to, on_copied, u);
     return true;
 }
@@ -286,7 +287,7 @@ struct tier_upload *tier_upload_start(struct tier_task *t, const struct meta_tie
     struct tier_upload *u = kb_new(struct tier_upload);
     u->task = t;
     u->name = (struct tier_name){
-        .bootstrap_id = meta_image_founding_id(n->image),
+        .bootstrap_id = meta_bucket_folder(n->image),
         .area = TIER_AREA_TIER,
         .topic_id = t->topic_id,
         .partition = t->index,

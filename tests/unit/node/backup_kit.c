@@ -242,8 +242,10 @@ const char *kit_records(const Kvorum__BackupSummary *b, const char *topic)
 size_t kit_count(const char *part)
 {
     size_t count = 0;
-    for (size_t i = 0; i < sim_bucket_count(kit_bucket); i++)
-        count += strstr(sim_bucket_at(kit_bucket, i)->key, part) != NULL;
+    for (size_t i = 0; i < sim_bucket_count(kit_bucket); i++) {
+        const char *key = sim_bucket_at(kit_bucket, i)->key;
+        count += strstr(key, part) != NULL && strstr(key, ".marker") == NULL;
+    }
     return count;
 }
 

@@ -44,7 +44,7 @@ const Kvorum__BackupPartition *kit_partition(const Kvorum__BackupSummary *b, con
 /* Partition 0 as "key=value " for each record, with "key= " for a tombstone and "| " for a marker.
  */
 const char *kit_records(const Kvorum__BackupSummary *b, const char *topic);
-/* The keys that contain this text. */
+/* The keys that contain this text. A folder's marker is not counted. */
 size_t kit_count(const char *part);
 const char *kit_first_key(const char *part);
 /* count times this text. */

@@ -266,6 +266,24 @@ START_TEST(faults__and_leader_changes_leave_all_records_and_no_garbage)
 }
 END_TEST
 
+START_TEST(upload__that_retention_overtakes_leaves_no_object)
+{
+    tiered_begin(15);
+    fill_and_upload(1, 2);
+    tiered_faults->delay_us_min = tiered_faults->delay_us_max = 500000;
+    (void)tiered_fill(1, 2);
+    tiered_until(remote_end() == 4);
+    node_log_start_delete(tiered_leader(), 4);
+    tiered_until(tiered_stored() == 0);
+    (void)tiered_fill(1, 2);
+    tiered_until(tiered_stored() == 1);
+    node_log_start_delete(tiered_leader(), 6);
+    fleet_run_for(20000);
+    ck_assert_uint_eq(tiered_stored(), 0);
+    fleet_end();
+}
+END_TEST
+
 START_TEST(bucket__of_another_cluster_is_reported_and_not_written)
 {
     tiered_begin(15);
@@ -469,7 +487,7 @@ START_TEST(log_start__is_committed_beside_an_upload_that_hangs)
 {
     tiered_begin(23);
     fill_and_upload(3, 4);
-    tiered_faults->delay_us_min = tiered_faults->delay_us_max = 1000000;
+    tiered_faults->delay_us_min = tiered_faults->delay_us_max = 500000; /* an upload takes 6 s */
     (void)tiered_fill(2, 4);
     for (int64_t offset = 1; offset <= 9; offset++) {
         node_log_start_delete(tiered_leader(), offset);
@@ -687,6 +705,7 @@ UNIT_MAIN("node_tier", upload__takes_closed_segments_and_pages_the_manifest,
           outage__is_reported_and_moves_no_leader,
           faults__and_leader_changes_leave_all_records_and_no_garbage,
           bucket__of_another_cluster_is_reported_and_not_written,
+          upload__that_retention_overtakes_leaves_no_object,
           reassignment__inside_a_transaction_copies_only_the_local_part,
           local_start__above_the_remote_end_is_a_gap_and_deletes_nothing,
           local_start__passes_the_remote_end_only_after_the_record,

@@ -102,7 +102,14 @@ static void create_topic(void)
 
 void tiered_begin(uint64_t seed)
 {
+    tiered_begin_at(seed, 0);
+}
+
+void tiered_begin_at(uint64_t seed, int16_t level_max)
+{
     fleet_begin(seed);
+    for (int id = 1; id <= 3; id++)
+        fleet[id].level_max = level_max;
     fleet_adjust = fleet[1].solo.adjust;
     for (int id = 1; id <= 3; id++)
         fleet[id].solo.adjust = adjust;
@@ -252,8 +259,10 @@ const char *tiered_marker(void)
 size_t tiered_stored(void)
 {
     size_t count = 0;
-    for (size_t i = 0; i < sim_bucket_count(tiered_bucket); i++)
-        count += strstr(sim_bucket_at(tiered_bucket, i)->key, NODE_TIER_MARKER_PREFIX) == NULL;
+    for (size_t i = 0; i < sim_bucket_count(tiered_bucket); i++) {
+        const char *key = sim_bucket_at(tiered_bucket, i)->key;
+        count += strstr(key, NODE_TIER_MARKER_PREFIX) == NULL && strstr(key, ".marker") == NULL;
+    }
     return count;
 }
 

@@ -1,0 +1,430 @@
+/* One round runs at a time. It lists the markers and compares them with the image. For a claim, it
+ * then stores the next marker, commits it, and deletes the earlier ones. */
+#include "broker/node/tier/folder.h"
+
+#include "broker/node/base/notices.h"
+#include "broker/node/tier/folder_listing.h"
+#include "broker/node/tier/task_private.h"
+#include "coordinator/metadata/backup.h"
+#include "coordinator/metadata/features.h"
+#include "proto/base/bucket.h"
+#include "proto/base/mutant.h"
+#include "proto/base/quote.h"
+#include "proto/cluster/metadata.pb-c.h"
+
+#define NOTICE "tier:folder"
+#define MARKER_TEXT                                                                                \
+    "A Kvorum cluster tells the age of this folder by this object's name. Keep it.\n"
+
+enum {
+    RESULT_MS = 250,  /* so long, callers get the last result instead of a new round */
+    RETRY_MS = 3000,  /* after a failure or another broker's claim, if nobody asks */
+    VALID_MS = 60000, /* of a success, while the image keeps its marker */
+    LISTINGS_MIN = 3, /* before a marker that keeps changing counts as missing */
+};
+
+struct round {
+    bool running, claims;
+    enum { MARKERS, CATALOG, TIER } part; /* being listed */
+    struct tier_folder_listing listing;
+    unsigned listings;
+    uint64_t goal; /* the generation that completes the claim; 0 until the first match */
+    struct kb_bucket_call *call;
+    struct node_update *update;
+};
+
+struct tier_folder {
+    struct node *node;
+    uint64_t id;
+    struct round round;
+    /* Rounds are numbered: the last that began, that a claim waits for, that claimed, that failed.
+     */
+    uint64_t begun, wanted, claimed, failed;
+    uint64_t ended_ms;
+    struct meta_folder_marker found; /* the last committed one that this bucket had */
+    uint64_t found_ms, required_generation;
+    struct meta_folder_marker next; /* a repeat uses the same name, so that none pile up */
+    char *error;                    /* of the last round */
+    char *mismatch;                 /* stays until a listing matches */
+};
+
+static bool has_markers(const struct node *n)
+{
+    return meta_kvorum_at_least(n->image, META_KVORUM_V9) && !KB_MUTANT("folder-keeps-marker");
+}
+
+/* ---- ending a round ---- */
+
+static void release_round(struct tier_folder *f)
+{
+    (void)kb_bucket_cancel(f->round.call);
+    (void)node_update_cancel(f->round.update);
+    tier_folder_listing_release(&f->round.listing);
+    f->round = (struct round){0};
+    f->ended_ms = node_now(f->node);
+    f->error = kb_free(f->error);
+}
+
+/* why is NULL after a success. */
+static void finish(struct tier_folder *f, const char *why)
+{
+    bool claims = f->round.claims;
+    release_round(f);
+    if (why != NULL) {
+        f->error = kb_strdup(why);
+        f->failed = f->begun;
+    } else {
+        f->claimed = claims ? f->begun : f->claimed;
+        f->found_ms = f->ended_ms;
+    }
+    tier_tasks_wake(f->node);
+}
+
+/* It says nothing about the bucket, so the callers wait for the tick to begin another round. */
+static void await_controller(struct tier_folder *f)
+{
+    release_round(f);
+    f->wanted = f->begun + 1;
+}
+
+static void report_mismatch(struct tier_folder *f, bool is_newer, const char *key)
+{
+    const char *bucket = kb_bucket_name(f->node->env);
+    if (f->mismatch == NULL)
+        kb_log_error("tier", "event=folder_mismatch bucket=%s older=%s object=%s", KB_QUOTE(bucket),
+                     is_newer ? "cluster" : "bucket", key);
+    (void)kb_free(f->mismatch);
+    if (is_newer)
+        f->mismatch = kb_asprintf(
+            "this cluster is older than its folder in the bucket %s, which has the object %s. An "
+            "earlier copy of the cluster was started, or another copy uses the bucket. This broker "
+            "writes and deletes nothing there. To keep that folder as it is and continue in a new "
+            "one, run: kvorum backup new-folder",
+            bucket, key);
+    else
+        f->mismatch = kb_asprintf(
+            "this broker's bucket %s is older than the cluster, or differs from the other "
+            "brokers', "
+            "because it lacks the object %s. This broker writes and deletes nothing there. Give "
+            "all "
+            "brokers the bucket that has it, or finish copying that bucket. If it is lost, run: "
+            "kvorum backup new-folder",
+            bucket, key);
+    (void)node_notice_set(f->node, NOTICE, NODE_NOTICE_PROBLEM, "%s", f->mismatch);
+    f->claimed = 0;
+    finish(f, f->mismatch);
+}
+
+static void clear_mismatch(struct tier_folder *f)
+{
+    f->mismatch = kb_free(f->mismatch);
+    (void)node_notice_clear(f->node, NOTICE);
+}
+
+/* ---- replacing the marker ---- */
+
+static void list(struct tier_folder *f);
+static void delete_next(struct tier_folder *f);
+
+/* Uploads need no permission to delete. Without it, an older cluster sees the later markers. */
+static void on_deleted(void *arg, const struct kb_bucket_result *r)
+{
+    struct tier_folder *f = arg;
+    f->round.call = NULL;
+    if (r->status == KB_BUCKET_OK)
+        delete_next(f);
+    else
+        finish(f, NULL);
+}
+
+/* Only markers that can no longer be committed go, so a late delete does no harm. */
+static void delete_next(struct tier_folder *f)
+{
+    struct tier_folder_listing *l = &f->round.listing;
+    char key[TIER_NAME_SIZE];
+    while (l->markers_count > 0) {
+        const struct meta_folder_marker m = l->markers[--l->markers_count];
+        if (m.generation > f->found.generation ||
+            (m.generation == f->found.generation && m.token == f->found.token))
+            continue;
+        tier_marker_format(f->id, m, key);
+        f->round.call = kb_bucket_delete(f->node->env, key, on_deleted, f);
+        return;
+    }
+    finish(f, NULL);
+}
+
+static void on_committed(void *arg, int32_t error, struct kb_view response)
+{
+    struct tier_folder *f = arg;
+    f->round.update = NULL;
+    if (error == KW_NONE) {
+        f->found = f->next;
+        delete_next(f);
+    } else if (error == KW_INVALID_UPDATE_VERSION) {
+        list(f); /* another broker's marker will do, if it is in this bucket */
+    } else {
+        await_controller(f);
+    }
+}
+
+static void on_stored(void *arg, const struct kb_bucket_result *result)
+{
+    struct tier_folder *f = arg;
+    Kc__FolderRecord r = KC__FOLDER_RECORD__INIT;
+    Kc__Record record = KC__RECORD__INIT;
+    f->round.call = NULL;
+    if (result->status != KB_BUCKET_OK) {
+        finish(f, result->why);
+        return;
+    }
+    r.has_folder = r.has_generation = r.has_token = true;
+    r.folder = f->id;
+    r.generation = f->next.generation;
+    r.token = f->next.token;
+    record.kind_case = KC__RECORD__KIND_FOLDER;
+    record.folder = &r;
+    f->round.update = node_update_send(f->node, NODE_UPDATE_TIER, &record.base, on_committed, f);
+}
+
+static void store_next(struct tier_folder *f)
+{
+    struct kb_chain chain = {0};
+    char key[TIER_NAME_SIZE];
+    if (f->next.generation != f->round.goal)
+        f->next = (struct meta_folder_marker){f->round.goal, kb_env_random_u64(f->node->env)};
+    tier_marker_format(f->id, f->next, key);
+    kb_chain_add_copy(&chain, MARKER_TEXT, strlen(MARKER_TEXT));
+    f->round.call = kb_bucket_put(f->node->env, key, &chain, on_stored, f);
+}
+
+/* ---- comparing ---- */
+
+/* If the listing has a committed marker and nothing newer, the round continues. */
+static bool continue_if_matching(struct tier_folder *f)
+{
+    struct round *r = &f->round;
+    const struct meta_folder_marker now = meta_folder_marker(f->node->image);
+    const struct meta_folder_marker m = tier_folder_listing_has(&r->listing, now)
+                                            ? now
+                                            : r->listing.expected;
+    char key[TIER_NAME_SIZE];
+    if (!tier_folder_listing_has(&r->listing, m) ||
+        tier_folder_listing_is_newer(&r->listing, f->node->image, key))
+        return false;
+    clear_mismatch(f);
+    f->found = m;
+    r->goal = r->goal != 0 ? r->goal : m.generation + 1;
+    if (!r->claims || !has_markers(f->node))
+        finish(f, NULL);
+    else if (m.generation >= r->goal)
+        delete_next(f);
+    else if (now.generation >= r->goal)
+        list(f);
+    else
+        store_next(f);
+    return true;
+}
+
+static void on_caught_up(void *arg, int32_t error, struct kb_view response)
+{
+    struct tier_folder *f = arg;
+    const struct tier_folder_listing *l = &f->round.listing;
+    const struct meta_folder_marker now = meta_folder_marker(f->node->image);
+    char key[TIER_NAME_SIZE];
+    f->round.update = NULL;
+    if (error != KW_INVALID_UPDATE_VERSION) {
+        await_controller(f);
+        return;
+    }
+    if (continue_if_matching(f))
+        return;
+    if (now.generation != l->expected.generation &&
+        (f->round.listings < LISTINGS_MIN || l->newest.generation >= l->expected.generation)) {
+        list(f); /* it may have shown a marker between those two */
+        return;
+    }
+    bool is_newer = tier_folder_listing_is_newer(l, f->node->image, key);
+    if (!is_newer)
+        tier_marker_format(f->id, now, key);
+    report_mismatch(f, is_newer, key);
+}
+
+/* Every controller refuses a second bucket id, and this image has then reached the controller's. */
+static void catch_up(struct tier_folder *f)
+{
+    Kc__Record record = KC__RECORD__INIT;
+    record.kind_case = KC__RECORD__KIND_BUCKET_ID;
+    record.bucket_id = meta_bucket_id(f->node->image);
+    f->round.update = node_update_send(f->node, NODE_UPDATE_TIER, &record.base, on_caught_up, f);
+}
+
+/* ---- listing ---- */
+
+static void list_part(struct tier_folder *f, const char *token);
+
+/* Without a marker, only the contents show the folder's age. The tier may be large, so it is listed
+ * only until the first claim. */
+static bool lists_next_part(const struct tier_folder *f)
+{
+    return f->round.listing.expected.generation == 0 &&
+           (f->round.part == MARKERS || (f->round.part == CATALOG && f->claimed == 0));
+}
+
+static void on_listed(void *arg, const struct kb_bucket_result *r)
+{
+    struct tier_folder *f = arg;
+    f->round.call = NULL;
+    if (r->status != KB_BUCKET_OK) {
+        finish(f, r->why);
+        return;
+    }
+    for (size_t i = 0; i < r->entries_count; i++)
+        tier_folder_listing_add(&f->round.listing, r->entries[i].key);
+    if (r->next != NULL) {
+        list_part(f, r->next);
+    } else if (lists_next_part(f)) {
+        f->round.part = f->round.part == MARKERS ? CATALOG : TIER;
+        list_part(f, NULL);
+    } else if (!continue_if_matching(f)) {
+        catch_up(f);
+    }
+}
+
+static void list_part(struct tier_folder *f, const char *token)
+{
+    char prefix[TIER_NAME_SIZE];
+    if (f->round.part == MARKERS)
+        tier_marker_prefix(f->id, prefix);
+    else if (f->round.part == CATALOG)
+        meta_backup_key_prefix(f->id, prefix);
+    else
+        tier_name_prefix(&(struct tier_name){.bootstrap_id = f->id, .area = TIER_AREA_TIER},
+                         TIER_NAME_AREA, prefix);
+    f->round.call = kb_bucket_list(f->node->env, prefix, false, token, on_listed, f);
+}
+
+static void list(struct tier_folder *f)
+{
+    tier_folder_listing_begin(&f->round.listing, f->node->image);
+    f->round.listings++;
+    f->round.part = MARKERS;
+    list_part(f, NULL);
+}
+
+/* ---- beginning a round ---- */
+
+/* A broker's first round claims, so that a copy of its stopped cluster is outdated at once. */
+static bool needs_claim(const struct tier_folder *f)
+{
+    return f->claimed == 0 || f->wanted > f->begun ||
+           (f->found.generation == 0 && has_markers(f->node));
+}
+
+static void begin_after(struct tier_folder *f, uint64_t pause_ms)
+{
+    if (f->round.running || (f->ended_ms != 0 && node_now(f->node) < f->ended_ms + pause_ms))
+        return;
+    f->round = (struct round){.running = true, .claims = needs_claim(f)};
+    f->begun++;
+    list(f);
+}
+
+static void begin_soon(struct tier_folder *f)
+{
+    begin_after(f, f->found_ms == f->ended_ms ? 0 : RESULT_MS);
+}
+
+static struct tier_folder *folder_of(struct node *n)
+{
+    if (tier_of(n)->folder == NULL) {
+        n->tier->folder = kb_new(struct tier_folder);
+        *n->tier->folder = (struct tier_folder){.node = n, .id = meta_bucket_folder(n->image)};
+    }
+    return n->tier->folder;
+}
+
+static bool found_latest(const struct tier_folder *f)
+{
+    return f->found.generation == meta_folder_marker(f->node->image).generation;
+}
+
+int tier_folder_check(struct node *n, const char **ret_why)
+{
+    struct tier_folder *f = folder_of(n);
+    if (f->claimed != 0 && f->found.generation >= f->required_generation &&
+        node_now(n) < f->found_ms + (found_latest(f) ? VALID_MS : RESULT_MS))
+        return 0;
+    if (f->mismatch != NULL || (f->error != NULL && node_now(n) < f->ended_ms + RESULT_MS)) {
+        *ret_why = f->mismatch != NULL ? f->mismatch : f->error;
+        return -KB_EIO;
+    }
+    begin_soon(f);
+    return -KB_EAGAIN;
+}
+
+int node_folder_claim(struct node *n, struct node_folder_claim *claim, const char **ret_why)
+{
+    struct tier_folder *f = folder_of(n);
+    int r = tier_identity_check(n, ret_why);
+    if (r < 0)
+        return r;
+    if (claim->round_ == 0)
+        claim->round_ = f->begun + 1;
+    if (f->claimed >= claim->round_)
+        return 0;
+    if (f->mismatch != NULL || (f->error != NULL && f->failed >= claim->round_)) {
+        *ret_why = f->mismatch != NULL ? f->mismatch : f->error;
+        claim->round_ = 0;
+        return -KB_EIO;
+    }
+    if (!f->round.claims || f->begun < claim->round_)
+        f->wanted = f->begun + 1;
+    begin_soon(f);
+    return -KB_EAGAIN;
+}
+
+void node_folder_require_current(struct node *n)
+{
+    folder_of(n)->required_generation = meta_folder_marker(n->image).generation;
+}
+
+const char *node_folder_mismatch(const struct node *n)
+{
+    return n->tier != NULL && n->tier->folder != NULL ? n->tier->folder->mismatch : NULL;
+}
+
+bool tier_folder_tick(struct node *n)
+{
+    struct tier_folder *f = folder_of(n);
+    uint64_t interval_ms = n->config.tier.task_interval_ms;
+    if (f->wanted > f->begun)
+        begin_soon(f);
+    else if (f->mismatch != NULL && meta_folder_marker(n->image).generation == 0)
+        begin_after(f, VALID_MS); /* each round lists the whole tier */
+    else if (needs_claim(f))
+        begin_after(f, RETRY_MS);
+    else
+        begin_after(f, found_latest(f) ? VALID_MS : RETRY_MS + interval_ms);
+    return f->claimed != 0;
+}
+
+bool tier_folder_applied(struct node *n)
+{
+    struct tier_folder *f = n->tier != NULL ? n->tier->folder : NULL;
+    if (f == NULL || f->id == meta_bucket_folder(n->image))
+        return false;
+    release_round(f);
+    clear_mismatch(f);
+    *f = (struct tier_folder){.node = n, .id = meta_bucket_folder(n->image), .begun = f->begun};
+    return true;
+}
+
+void tier_folder_free(struct node *n)
+{
+    if (n->tier->folder == NULL)
+        return;
+    release_round(n->tier->folder);
+    (void)kb_free(n->tier->folder->mismatch);
+    n->tier->folder = kb_free(n->tier->folder);
+}

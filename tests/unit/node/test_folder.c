@@ -1,0 +1,159 @@
+/* The folder's marker on three nodes: mismatches, folders without a marker, and a new folder. */
+#include "broker/node/controller/controller.h"
+#include "broker/node/tier/folder.h"
+#include "broker/node/tier/folder_listing.h"
+#include "coordinator/metadata/backup.h"
+#include "tests/unit/node/tiered_fleet.h"
+
+static const struct meta_image *image(void)
+{
+    return tiered_controller()->image;
+}
+
+static uint64_t writes(void)
+{
+    const uint64_t *calls = sim_bucket_counts(tiered_bucket)->calls;
+    return calls[KB_BUCKET_PUT] + calls[KB_BUCKET_DELETE];
+}
+
+static void upload(void)
+{
+    int64_t end = tiered_fill(1, 2);
+    tiered_until(tiered_record()->end_offset == end);
+}
+
+/* The committed one, or one so many generations later. Valid until the next call. */
+static const char *marker(uint64_t ahead)
+{
+    static char key[TIER_NAME_SIZE];
+    struct meta_folder_marker m = meta_folder_marker(image());
+    m.generation += ahead;
+    tier_marker_format(meta_bucket_folder(image()), m, key);
+    return key;
+}
+
+static bool all_report(const char *text)
+{
+    for (int id = 1; id <= 3; id++) {
+        const char *why = node_folder_mismatch(fleet_node(id));
+        if (text == NULL ? why != NULL : why == NULL || strstr(why, text) == NULL)
+            return false;
+    }
+    return true;
+}
+
+static void restart(void)
+{
+    fleet_start("123");
+    fleet_expect_cluster("123");
+    fleet_run_for(4000); /* the preferred leader returns */
+}
+
+static void begin(int16_t level_max)
+{
+    tiered_begin_at(1, level_max);
+    upload();
+    fleet_run_for(4000);
+    tiered_expect_tidy(0);
+}
+
+static void expect_no_writes(void)
+{
+    uint64_t before = writes();
+    (void)tiered_fill(1, 2);
+    fleet_run_for(10000);
+    ck_assert_uint_eq(writes(), before);
+}
+
+START_TEST(marker__changes_before_each_commit_and_at_a_start_but_not_while_idle)
+{
+    begin(0);
+    uint64_t generation = meta_folder_marker(image()).generation;
+    upload();
+    ck_assert_uint_gt(meta_folder_marker(image()).generation, generation);
+    tiered_expect_tidy(0);
+    generation = meta_folder_marker(image()).generation;
+    fleet_run_for(70000);
+    ck_assert_uint_eq(meta_folder_marker(image()).generation, generation);
+    sim_bucket_store(tiered_bucket, marker(1), "", 0); /* of a claim that a crash has ended */
+    restart();
+    ck_assert_uint_gt(meta_folder_marker(image()).generation, generation);
+    upload();
+    tiered_expect_tidy(0);
+    ck_assert_uint_eq(sim_bucket_count(tiered_bucket), tiered_stored() + 2);
+    ck_assert(!fleet_logged("folder_mismatch"));
+    fleet_end();
+}
+END_TEST
+
+START_TEST(marker__that_is_missing_stops_commits_and_deletions_until_it_is_back)
+{
+    begin(0);
+    upload();
+    size_t with_garbage = tiered_stored();
+    ck_assert_uint_gt(with_garbage, tiered_verify().names);
+    ck_assert_int_eq(sim_bucket_remove(tiered_bucket, marker(0)), 0);
+    tiered_until(all_report("lacks the object"));
+    ck_assert_uint_eq(tiered_stored(), with_garbage);
+    expect_no_writes();
+    sim_bucket_store(tiered_bucket, marker(0), "", 0);
+    tiered_until(all_report(NULL) && tiered_record()->end_offset == 6);
+    tiered_expect_tidy(0);
+    fleet_end();
+}
+END_TEST
+
+/* The other copy may not delete, so the committed marker is still there. */
+START_TEST(new_folder__leaves_a_newer_folder_as_it_is)
+{
+    struct meta_result result = {0};
+    begin(0);
+    sim_bucket_store(tiered_bucket, marker(2), "", 0);
+    (void)tiered_fill(1, 2);
+    tiered_until(all_report("this cluster is older"));
+    ck_assert_int_eq(tiered_record()->end_offset, 2);
+    expect_no_writes();
+    size_t old = tiered_stored();
+    meta_folder_leave(image(), 7, &result);
+    tiered_submit(&result);
+    tiered_until(all_report(NULL) && tiered_record()->end_offset == 6);
+    tiered_expect_tidy(old - 1); /* it still refers to the first object */
+    tiered_set("retention.ms", "1");
+    tiered_until(tiered_record()->manifest == NULL);
+    fleet_run_for(10000);
+    ck_assert_uint_eq(tiered_stored(), old);
+    fleet_end();
+}
+END_TEST
+
+START_TEST(unmarked_folder__shows_its_age_by_its_contents)
+{
+    enum { CRASH, TWO_UPLOADS, ONE_UPLOAD, BACKUP, MARKER, CASES };
+    for (int i = CRASH; i < CASES; i++) {
+        char key[TIER_NAME_SIZE];
+        struct tier_name name;
+        begin(8);
+        ck_assert_uint_eq(sim_bucket_count(tiered_bucket), tiered_stored() + 1);
+        ck_assert_int_eq(tier_name_parse(tiered_record()->manifest, &name), 0);
+        name.sequence += i == TWO_UPLOADS ? 2 : 1;
+        tier_name_format(&name, key);
+        if (i == BACKUP)
+            meta_backup_key_format(&(struct meta_backup_key){.id = {name.bootstrap_id, 1}}, key);
+        if (i == ONE_UPLOAD)
+            ck_assert_int_eq(sim_bucket_remove(tiered_bucket, tiered_record()->manifest), 0);
+        sim_bucket_store(tiered_bucket, i == MARKER ? marker(1) : key, "", 0);
+        restart();
+        ck_assert_msg(all_report(i == CRASH ? NULL : "this cluster is older"), "case %d", i);
+        if (i == CRASH)
+            upload();
+        else
+            expect_no_writes();
+        fleet_end();
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_folder", marker__changes_before_each_commit_and_at_a_start_but_not_while_idle,
+          marker__that_is_missing_stops_commits_and_deletions_until_it_is_back,
+          new_folder__leaves_a_newer_folder_as_it_is,
+          unmarked_folder__shows_its_age_by_its_contents)
