@@ -36,6 +36,25 @@ void backup_chain_shorten(struct tier_manifest *chain, const struct backup_chain
         tier_manifest_truncate_end(chain, chain->entries[first].start_offset);
 }
 
+void backup_chain_split(struct tier_manifest *chain, int64_t log_start, struct tier_manifest *rest)
+{
+    if (chain->count == 0 || chain->entries[0].start_offset >= log_start)
+        return;
+    *rest = *chain;
+    *chain = (struct tier_manifest){0};
+    tier_manifest_truncate_start(rest, rest->entries[0].end_offset);
+}
+
+void backup_chain_join(struct tier_manifest *chain, struct tier_manifest *rest)
+{
+    int64_t end = chain->entries[chain->count - 1].end_offset;
+    if (rest->count == 0 || end < rest->entries[0].start_offset)
+        return;
+    for (size_t i = 0; i < rest->count && end == rest->entries[0].start_offset; i++)
+        tier_manifest_append(chain, &rest->entries[i]);
+    tier_manifest_release(rest);
+}
+
 bool backup_chain_equals(const struct tier_manifest *a, const struct tier_manifest *b, size_t count)
 {
     if (a->count != count || b->count < count)

@@ -15,6 +15,7 @@ struct backup_upload {
     int64_t bound;  /* the high watermark when compaction had paused; -1 before */
     int64_t stable; /* the last stable offset at that time */
     bool has_previous, planned, copied;
+    struct tier_manifest rest;     /* of `tail`, while its first object is uploaded again */
     struct tier_manifest previous; /* all entries, to see whether its manifests still hold */
     struct tier_manifest tier, tail;
     size_t pinned; /* entries of the tier whose pages have been read */
@@ -41,6 +42,7 @@ void backup_upload_free(struct backup_save *s)
     tier_manifest_release(&u->previous);
     tier_manifest_release(&u->tier);
     tier_manifest_release(&u->tail);
+    tier_manifest_release(&u->rest);
     node_compaction_resume(s->node, &s->key);
     s->upload = kb_free(u);
 }
@@ -95,6 +97,13 @@ static bool continues_previous(const struct backup_save *s, const struct node_pa
            (rep_purged_below(p->rep) <= old->end_offset || KB_MUTANT("backup-misses-tombstone"));
 }
 
+/* Otherwise the previous objects hold records that must leave the bucket with their backups. */
+static bool is_as_compacted(const struct backup_save *s)
+{
+    return s->saved.compaction.cleaned_below <= s->previous.compaction.cleaned_below &&
+           s->saved.compaction.purged_below <= s->previous.compaction.purged_below;
+}
+
 static void on_previous(void *arg, int result, struct tier_manifest *m)
 {
     struct backup_save *s = arg;
@@ -109,7 +118,7 @@ static void on_previous(void *arg, int result, struct tier_manifest *m)
     if (result == 0)
         u->previous = *m;
     if (p != NULL && tier_manifest_total(&u->previous).end_offset == s->previous.end_offset &&
-        continues_previous(s, p)) {
+        continues_previous(s, p) && (is_as_compacted(s) || KB_MUTANT("backup-misses-tombstone"))) {
         tier_manifest_copy(&u->previous, &u->tail);
         tier_manifest_truncate_start(&u->tail, s->previous.tiered_end);
     }
@@ -163,6 +172,10 @@ static void fit_tail(struct backup_save *s, const struct node_partition *p)
                                            .segment_count = log_segment_count(p->log),
                                            .object_bytes = s->node->config.tier.object_bytes,
                                        });
+    tier_manifest_release(&u->rest);
+    backup_chain_split(&u->tail, from, &u->rest);
+    if (log_get_config(p->log)->cleanup_compact) /* the rest could miss a tombstone (rule 2.11) */
+        tier_manifest_release(&u->rest);
     u->planned = true;
 }
 
@@ -228,10 +241,12 @@ static void on_copied(void *arg, int result, const struct tier_entry *entry, con
     u->copy = NULL;
     if (result == 0) {
         tier_manifest_append(&u->tail, entry);
+        backup_chain_join(&u->tail, &u->rest);
         s->uploaded_bytes += entry->data_bytes;
         step_succeeded(s);
     } else if (result == -KB_ENOENT) { /* no batch follows */
-        u->bound = next_offset(s);
+        u->bound = u->rest.count > 0 ? u->bound : next_offset(s);
+        tier_manifest_release(&u->rest);
         step_succeeded(s);
     } else if (result == -KB_ECLOSED) { /* the next turn sees what has changed */
         s->state = BACKUP_SAVE_WAITING;
@@ -256,7 +271,8 @@ static void copy_next(struct backup_save *s, struct node_partition *p)
         return;
     }
     new_name(s, TIER_KIND_OBJECT, name);
-    u->copy = node_tier_copy(p, name, next_offset(s), u->bound, on_copied, s);
+    int64_t to = u->rest.count > 0 ? u->rest.entries[0].start_offset : u->bound;
+    u->copy = node_tier_copy(p, name, next_offset(s), to, on_copied, s);
 }
 
 uint64_t backup_upload_pending_bytes(const struct backup_save *s)
@@ -439,8 +455,11 @@ void backup_upload_continue(struct backup_save *s)
         wait_for_retry(s, KW_KAFKA_STORAGE_ERROR, kb_strdup(why));
     if (checked < 0 || (u->bound < 0 && node_compaction_is_running(p)))
         return;
-    if (u->bound < 0)
+    if (u->bound < 0) {
         set_bound(u, p);
+        s->saved.compaction = (struct backup_compaction){
+            log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), rep_purged_below(p->rep)};
+    }
     s->state = BACKUP_SAVE_RUNNING;
     if (!u->copied && store_objects(s, p))
         close_range(s, p);

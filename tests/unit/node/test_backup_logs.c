@@ -132,12 +132,14 @@ static void roll_and_compact(int times)
     }
 }
 
-START_TEST(compacted__is_uploaded_again_only_if_a_tombstone_was_missed)
+START_TEST(compacted__is_uploaded_again_only_after_a_compaction)
 {
     begin_compacted(3);
     uint64_t first_bytes = kit_backup()->data_bytes;
-    roll_and_compact(4);
+    kit_fill("state", 1, "old");
     ck_assert_uint_lt(kit_backup()->uploaded_bytes, first_bytes / 8);
+    roll_and_compact(4);
+    ck_assert_ptr_null(strstr(kit_records(kit_backup(), "state"), "k=old"));
     two_write(TARGET, "state", "gone", NULL, NULL);
     roll_and_compact(8);
     ck_assert_int_gt(rep_purged_below(kit_leader("state")->rep), 0);
@@ -301,7 +303,7 @@ END_TEST
 UNIT_MAIN("backup_logs", chain__is_extended_and_stays_short,
           chain__is_not_reused_after_an_unclean_election,
           chain__is_not_reused_for_a_new_topic_of_the_same_name,
-          compacted__is_uploaded_again_only_if_a_tombstone_was_missed,
+          compacted__is_uploaded_again_only_after_a_compaction,
           compacted__stays_in_one_state_while_it_is_uploaded,
           transactions__that_are_open_hide_no_later_record,
           transactions__that_are_committed_are_awaited,
