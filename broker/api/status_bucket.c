@@ -3,6 +3,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/restore/request.h"
+#include "broker/node/tier/folder.h"
 #include "broker/node/tier/tier.h"
 #include "coordinator/metadata/backup.h"
 #include "coordinator/metadata/tier.h"
@@ -124,6 +125,7 @@ static Kvorum__StatusBucket *make_bucket(struct node *n, struct kb_arena *arena)
     SET(w, corrupt_downloads, n->counters.corrupt_downloads);
     SET(w, backup_interval_ms, n->config.backup.interval_ms);
     fill_requests(kb_bucket_stats(n->env), arena, w);
+    w->last_error = kc_str(node_folder_mismatch(n));
     /* The server checks the bucket, and sets this notice while it fails. */
     for (const struct node_notice *notice = n->notices; notice != NULL; notice = notice->next) {
         if (strcmp(notice->key, "bucket") == 0)

@@ -10,6 +10,9 @@ READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "config
 
 # command: {situation: test}
 REMEDIES = {
+    "backup new-folder": {
+        "an older cluster": "tiering/test_folder.py::test_an_offline_copy_keeps_the_newer_backups",
+        "an older bucket": "tiering/test_folder.py::test_an_older_bucket_is_not_written"},
     "config set": {
         "a full disk": "recovery/test_remedies.py::test_a_full_disk_gets_space_or_loses_only_the_named_topic",
         "three full disks": "recovery/test_full_disk.py::test_shorter_retention_frees_three_full_nodes",

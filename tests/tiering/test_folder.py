@@ -77,6 +77,7 @@ def test_an_offline_copy_keeps_the_newer_backups(shop, bucket, tmp_path, earlier
     assert objects(folder) == before
     assert refused.returncode == 1 and OLDER_CLUSTER in refused.stderr
     wait_status(shop, OLDER_CLUSTER)
+    wait_status(shop, "FAILING on 1 of 1")
     assert admin.run("backup", "rm", ids[0], "--yes", code=None).returncode != 0
     assert done(shop) == ids
     admin("backup", "restore", ids[-1], "--topic", "orders", "--as", "newer", "--yes")
