@@ -131,6 +131,19 @@ struct log_epoch_end node_partition_epoch_end(const struct node_partition *p, in
     return end;
 }
 
+bool node_partition_is_within_tier(const struct node_partition *p)
+{
+    const struct meta_tier *tier = tier_of(p);
+    int64_t last = log_end_offset(p->log) - 1;
+    int32_t epoch = -1;
+    if (tier == NULL || meta_tier_is_stale(tiered_metadata(p)) || last < log_start_offset(p->log) ||
+        last < tier->start_offset || last >= tier->end_offset)
+        return false;
+    for (size_t i = 0; i < tier->epochs_count && tier->epoch_starts[i] <= last; i++)
+        epoch = tier->epochs[i];
+    return epoch >= 0 && epoch == log_epoch_at(p->log, last);
+}
+
 void node_partition_epochs(const struct node_partition *p, int64_t from, int64_t to, size_t max,
                            struct log_epochs *ret)
 {

@@ -35,6 +35,9 @@ bool node_partition_awaits_start(const struct node_partition *p);
 /* Like log_epoch_at and log_epoch_end_offset, but back to the log start. */
 int32_t node_partition_epoch_at(const struct node_partition *p, int64_t offset);
 struct log_epoch_end node_partition_epoch_end(const struct node_partition *p, int32_t epoch);
+/* The tier record has the epoch of the log's last batch at the same offset. So the whole log is a
+ * part of the partition's history (rule 1.1). */
+bool node_partition_is_within_tier(const struct node_partition *p);
 /* The leader epochs of [from, to), for a tier record: the newest `max` of them. The caller releases
  * ret, which must be initialized. */
 void node_partition_epochs(const struct node_partition *p, int64_t from, int64_t to, size_t max,

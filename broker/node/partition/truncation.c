@@ -6,6 +6,7 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/repair.h"
+#include "broker/node/partition/tiered.h"
 #include "replication/log/tail.h"
 
 /* The latest truncation or reset. The replica asks for one at a time. */
@@ -182,9 +183,13 @@ void node_truncate(struct node_partition *p, const struct rep_effects *fx)
 
 void node_reset(struct node_partition *p, const struct rep_effects *fx)
 {
+    struct rep_effects reset = *fx;
+    /* Rule 2.17: a log that is merely behind the leader's has nothing that an election has lost. */
+    if (fx->set_aside && rep_may_hold_lost_records(p->rep) && fx->to >= log_end_offset(p->log))
+        reset.set_aside = !node_partition_is_within_tier(p);
     kb_log_warn("partition", "event=reset tp=%s-%d to=%lld set_aside=%d", p->topic, p->index,
-                (long long)fx->to, (int)fx->set_aside);
-    begin(p, fx, true);
+                (long long)fx->to, (int)reset.set_aside);
+    begin(p, &reset, true);
 }
 
 void node_truncation_retry(struct node_partition *p)
