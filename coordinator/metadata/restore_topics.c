@@ -1,7 +1,9 @@
 /* Creating the topics of a restore. */
 #include "coordinator/metadata/mirror_admin_private.h"
+#include "coordinator/metadata/restore_configs.h"
 #include "coordinator/metadata/restore_state_private.h"
 #include "coordinator/metadata/tier_private.h"
+#include "proto/base/quote.h"
 #include "proto/cluster/unpack.h"
 
 static bool is_tiered(const Kvorum__RestoreNewTopic *t)
@@ -47,6 +49,15 @@ static void describe(const struct meta_restore_command *k, const Kvorum__Restore
     for (size_t i = 0; ret->configs != NULL && i < t->n_configs; i++)
         ret->configs[ret->configs_count++] = (struct kw_create_topics_request_config){
             .name = kw_str_of(t->configs[i]->name), .value = kw_str_of(t->configs[i]->value)};
+}
+
+/* The broker has done the same, but this node's properties file may have other defaults. */
+static void fit_configs(struct meta_restore_command *k, Kvorum__RestoreNewTopic *t)
+{
+    const char *changes = meta_restore_fit_configs(k->c->image, &k->c->config.statics, t, k->arena);
+    if (changes != NULL)
+        meta_note(k->result, "event=restore_configs_changed topic=%s why=%s", KB_QUOTE(t->name),
+                  KB_QUOTE(changes));
 }
 
 /* In the batch that creates the topic, so that no client ever sees it empty or writable. */
@@ -102,12 +113,13 @@ void meta_restore_add_topics(struct meta_restore_command *k, Kvorum__RestoreNewT
     struct kw_create_topics_response response;
     struct meta_names names = {0};
     for (size_t i = 0; i < count && !k->arena->failed; i++) {
-        const Kvorum__RestoreNewTopic *t = topics[i];
+        Kvorum__RestoreNewTopic *t = topics[i];
         if (!is_valid(t) || !meta_names_add(&names, kw_str_of(t->name))) {
             meta_restore_omit(k, kb_arena_printf(k->arena, "Topic %s is invalid in the backup.",
                                                  t->name != NULL ? t->name : ""));
             continue;
         }
+        fit_configs(k, t);
         asked[q.topics_count] = t;
         epochs[q.topics_count] = t->leader_epoch;
         describe(k, t, &q.topics[q.topics_count++]);

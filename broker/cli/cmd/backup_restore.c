@@ -6,6 +6,7 @@ enum { STRAGGLER_MS = 10000, STRAGGLER_POLL_MS = 50 };
 struct restore {
     uint64_t id;
     json_t *plan;
+    uint32_t planned_topics;
     const Kvorum__RestoreStatus *status; /* the last one; in the arena */
 };
 
@@ -84,6 +85,38 @@ static void await_brokers(const struct cli_backup_run *run)
     } while (is_behind && cli_now_ms() < deadline_ms && cli_pause(STRAGGLER_POLL_MS));
 }
 
+/* The cluster may have changed since the plan: a client may have created one of its topics, or a
+ * broker may have left. Prints the differences. Topics that ACLs hide are only counted. */
+static bool fulfils_plan(struct cli_backup_run *run)
+{
+    const struct restore *restore = run->arg;
+    const json_t *topics = json_object_get(restore->plan, "topics");
+    struct cli_client *c = &run->client;
+    bool fulfils = restore->status->topics >= restore->planned_topics;
+    if (!fulfils)
+        cli_error("only %u of the plan's %u topics are restored. A restore leaves out a topic that "
+                  "a client creates meanwhile",
+                  restore->status->topics, restore->planned_topics);
+    c->deadline_ms = cli_now_ms() + (uint64_t)run->args->timeout_ms;
+    if (cli_refresh_for(c, "cannot check the restored topics", NULL, 0) != CLI_OK)
+        return false;
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        const char *name = NULL;
+        int factor = 0;
+        if (json_unpack(json_array_get(topics, i), "{s:s, s:i, s:n}", "name", &name,
+                        "replication_factor", &factor, "skipped") != 0)
+            continue;
+        const struct kw_metadata_response_topic *t = cli_client_topic(c, kw_str_of(name));
+        if (t == NULL || t->partitions_count == 0 || t->partitions[0].replica_nodes_count >= factor)
+            continue;
+        cli_error("topic %s has %d of the plan's %d replicas. To add the others: kvorum topic "
+                  "alter %s -r %d",
+                  name, t->partitions[0].replica_nodes_count, factor, name, factor);
+        fulfils = false;
+    }
+    return fulfils;
+}
+
 static int report(struct cli_backup_run *run)
 {
     const struct cli_args *args = run->args;
@@ -91,13 +124,15 @@ static int report(struct cli_backup_run *run)
     const bool is_done = kw_str_is(kw_str_of(s->phase), "done");
     if (is_done)
         await_brokers(run);
+    const bool is_complete = is_done && s->omissions_count == 0 && fulfils_plan(run);
+    const char *failure = is_done ? "incomplete" : s->running ? "stuck" : "cancelled";
     if (args->json)
-        print_json(run, is_done ? "restored" : s->running ? "stuck" : "cancelled");
+        print_json(run, is_complete ? "restored" : failure);
     else
         cli_restore_print_findings(args, s);
     if (is_done && !args->json)
-        cli_say(args, "%u topic%s restored and writable.", s->topics,
-                s->topics == 1 ? " is" : "s are");
+        cli_say(args, "%u topic%s %swritable.", s->topics, s->topics == 1 ? " is" : "s are",
+                is_complete ? "restored and " : "");
     (void)fflush(args->out);
     if (s->running)
         cli_error("the restore keeps trying, but cannot finish without these objects. Put them "
@@ -105,7 +140,10 @@ static int report(struct cli_backup_run *run)
                   "restore --cancel");
     else if (!is_done)
         cli_error("the restore has been cancelled");
-    return is_done && s->omissions_count == 0 ? CLI_OK : CLI_FAILED;
+    else if (!is_complete)
+        cli_error("the restore is incomplete. %s",
+                  s->n_omissions > 0 ? s->omissions[0] : "See above.");
+    return is_complete ? CLI_OK : CLI_FAILED;
 }
 
 /* ---- starting ---- */
@@ -213,6 +251,7 @@ static int restore_backup(struct cli_backup_run *run)
         restore->id = running->id;
     } else {
         restore->plan = cli_restore_plan_json(plan);
+        restore->planned_topics = plan->topics_count;
         r = show_plan(run, plan);
         if (r != CLI_OK || args->dry_run)
             return r;

@@ -343,9 +343,12 @@ static void print_restore_status(const struct cli_args *args, const Kvorum__Rest
     struct kb_buf line = {0};
     char time[40];
     cli_time_text(s->started_ms, time);
+    const bool lacks = s->omissions_count > 0 && kw_str_is(kw_str_of(s->phase), "done");
     cli_say(args, "restore of backup %s, started at %s: %s",
             cli_backup_str(s->options != NULL ? s->options->backup : NULL), time,
-            s->running ? "running" : cli_backup_str(s->phase));
+            s->running ? "running"
+            : lacks    ? "incomplete"
+                       : cli_backup_str(s->phase));
     if (s->running) {
         cli_restore_progress(s, &line);
         print_line(args, &line);

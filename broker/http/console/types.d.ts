@@ -170,6 +170,7 @@ interface Backup {
 }
 interface Restore {
   backup: string; running: boolean; total_bytes: number; done_bytes: number; problems: { text: string; lasting: boolean }[];
+  omissions: string[];
 }
 interface Backups {
   backups: Backup[]; restore: Restore | null;

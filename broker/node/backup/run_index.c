@@ -4,6 +4,7 @@
 #include "broker/node/backup/run_private.h"
 #include "broker/node/base/image.h"
 #include "coordinator/metadata/backup_admin.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 enum { MISSING_LOGGED_MAX = 20 };
@@ -56,7 +57,10 @@ static void add_topic(struct backup_run *r, const struct backup_run_topic *saved
     t.name = kc_str(saved->name);
     t.has_topic_id = t.has_replication_factor = true;
     t.topic_id = kc_uuid_field(&saved->id);
-    t.replication_factor = (int32_t)meta_replication_factor(from->partitions[0]);
+    for (size_t i = 0; i < from->partitions_count; i++) {
+        int32_t factor = (int32_t)meta_replication_factor(from->partitions[i]);
+        t.replication_factor = factor > t.replication_factor ? factor : t.replication_factor;
+    }
     add_configs(r->node, from, arena, &t);
     t.n_partitions = saved->count;
     t.partitions = kb_arena_calloc(arena, saved->count, sizeof(void *));
@@ -83,6 +87,28 @@ static void add_record(void *arg, const Kc__Record *record)
     part.records = list;
     part.n_records = 1;
     (void)kc_pack(arg, &part.base);
+}
+
+/* A new cluster may lack the properties files. Without these values, it would delete records
+ * sooner, refuse the applications' records, or acknowledge them on fewer replicas. */
+static void add_topic_defaults(struct backup_run *r)
+{
+    static const enum meta_topic_key keys[] = {META_DELETE_RETENTION_MS, META_MIN_COMPACTION_LAG_MS,
+                                               META_TIMESTAMP_TYPE, META_MAX_MESSAGE_BYTES,
+                                               META_MIN_INSYNC_REPLICAS};
+    const struct meta_static_configs statics = node_static_configs(r->node);
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        Kvorum__BackupIndex part = KVORUM__BACKUP_INDEX__INIT;
+        Kc__ConfigEntry entry = KC__CONFIG_ENTRY__INIT;
+        Kc__ConfigEntry *list[] = {&entry};
+        enum meta_config_source source = META_SOURCE_DEFAULT;
+        entry.name = kc_str(meta_topic_key_info(keys[i])->name);
+        entry.value = kc_str(meta_topic_value(r->node->image, NULL, &statics, keys[i], &source));
+        part.topic_defaults = list;
+        part.n_topic_defaults = 1;
+        if (source != META_SOURCE_DEFAULT)
+            (void)kc_pack(&r->index, &part.base);
+    }
 }
 
 static void add_summary(struct backup_run *r, struct kb_arena *arena)
@@ -132,6 +158,8 @@ void backup_run_finish_index(struct backup_run *r)
         kb_arena_reset(&arena);
     }
     meta_backup_export(image, add_record, &r->index);
+    if (meta_kvorum_at_least(image, META_KVORUM_V9))
+        add_topic_defaults(r);
     add_summary(r, &arena);
     kb_arena_release(&arena);
     backup_file_finish(&r->index, META_BACKUP_INDEX);

@@ -156,6 +156,8 @@ static void take_topics(struct restore_driver *d, const struct meta_restore *r,
                         const Kvorum__BackupIndex *index)
 {
     struct kb_arena *arena = &d->task.scratch;
+    const struct restore_target target = {d->task.node->image, node_static_configs(d->task.node),
+                                          &r->options, index};
     size_t bytes = 0;
     size_t partitions = 0;
     size_t at = r->next_item;
@@ -167,8 +169,8 @@ static void take_topics(struct restore_driver *d, const struct meta_restore *r,
         if (d->step.n_topics == STEP_TOPICS || bytes >= RESTORE_STEP_BYTES ||
             (partitions > 0 && partitions + from->n_partitions > STEP_PARTITIONS))
             break;
-        Kvorum__RestoreNewTopic *t = restore_new_topic(d->task.node, &r->options, index, from,
-                                                       arena);
+        const char *changes = NULL; /* the plan has shown them */
+        Kvorum__RestoreNewTopic *t = restore_new_topic(&target, from, arena, &changes);
         size_t missing = restore_missing_partitions(from);
         *SYNC_PUSH(arena, d->step.topics, d->step.n_topics) = t;
         bytes += protobuf_c_message_get_packed_size(&t->base);
@@ -181,9 +183,20 @@ static void take_topics(struct restore_driver *d, const struct meta_restore *r,
     }
     d->step.items = (uint32_t)(at - r->next_item);
     d->step.last = at >= index->n_topics;
+    struct restore_gaps gaps = restore_gaps_of(&r->options, index);
+    if (d->step.last && gaps.groups)
+        restore_omit(d, kc_str(RESTORE_LACKS_GROUPS));
+    if (d->step.last && gaps.commits)
+        restore_omit(d, kc_str(RESTORE_LACKS_COMMITS));
 }
 
 /* ---- the loop ---- */
+
+/* All topics exist, and none can be sealed yet. */
+static bool follows_topics(const struct meta_restore *r)
+{
+    return r->phase == META_RESTORE_GROUPS && r->next_item == 0;
+}
 
 static void take_step(struct restore_driver *d, const struct meta_restore *r,
                       const Kvorum__BackupIndex *index)
@@ -193,6 +206,8 @@ static void take_step(struct restore_driver *d, const struct meta_restore *r,
     s->has_phase = s->has_next_item = s->has_items = s->has_last = true;
     s->phase = r->phase;
     s->next_item = r->next_item;
+    if (follows_topics(r))
+        restore_omit_inherited(d);
     if (r->phase == META_RESTORE_SETTINGS)
         take_settings(d, r, index);
     else if (r->phase == META_RESTORE_TOPICS)
@@ -228,7 +243,8 @@ static void next_step(struct sync_task *t)
         restore_trouble_shown(index != NULL ? &d->trouble : &d->all->load_trouble);
     if (problem.text != NULL && restore_problem_is_news(problem, r->problem, true))
         send_problem(d, problem);
-    else if (index == NULL || node_now(t->node) < d->trouble.retry_ms)
+    else if (index == NULL || node_now(t->node) < d->trouble.retry_ms ||
+             (follows_topics(r) && !restore_check_inherited(d)))
         sync_after(t, POLL_MS, next_step);
     else
         take_step(d, r, index);
@@ -259,6 +275,7 @@ struct restore_driver *restore_driver_free(struct restore_driver *d)
     if (d == NULL)
         return NULL;
     (void)node_update_cancel(d->update);
+    (void)restore_inherited_free(d->inherited);
     restore_cancel_share_writes(d);
     restore_trouble_clear(&d->trouble);
     sync_task_release(&d->task);

@@ -29,8 +29,13 @@ static void add_ids(struct restore_candidates *to, const Kvorum__BackupSummary *
                     struct kb_arena *arena)
 {
     for (size_t i = 0; i < count; i++)
-        *SYNC_PUSH(arena, to->ids, to->count) = (struct meta_backup_id){from[i]->bootstrap_id,
-                                                                        from[i]->sequence};
+        *SYNC_PUSH(arena, to->items, to->count) = (struct restore_candidate){
+            .id = {from[i]->bootstrap_id, from[i]->sequence},
+            .name = kb_arena_printf(arena, "%s", from[i]->id),
+            .origin_id = from[i]->origin_id,
+            .incomplete = from[i]->missing > 0,
+            .damaged = from[i]->damaged > 0,
+        };
 }
 
 static const char *several_clusters(const struct choice *c, struct kb_arena *arena)

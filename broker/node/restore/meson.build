@@ -2,6 +2,7 @@ node_restore_sources = files(
   'download.c',
   'drive.c',
   'groups.c',
+  'inherited.c',
   'latest.c',
   'plan.c',
   'request.c',

@@ -4,10 +4,9 @@
 
 #include "broker/node/restore/private.h"
 #include "broker/node/share/share.h"
-#include "broker/node/txn/txn.h"
 #include "coordinator/metadata/tier.h"
 
-enum { TOPICS_LISTED = 10000 };
+enum { TOPICS_LISTED = 10000, CHANGES_LISTED = 20 };
 
 /* Topics of which the same is to be said. */
 struct tally {
@@ -15,7 +14,9 @@ struct tally {
     const char *first;
 };
 struct survey {
-    struct tally fewer_replicas, no_data, untiered, inheriting, expiring;
+    struct restore_target target;
+    struct tally fewer_replicas, no_data, untiered, inheriting, expiring, changed_unlisted;
+    size_t changed;
     uint64_t certain_bytes; /* of needed_bytes: what tiering cannot move off the disks */
     struct kb_uuid *ids;    /* in the backup, of the topics to create */
     size_t ids_count;
@@ -92,12 +93,40 @@ static void count_topic(struct restore_planner *p, struct survey *s,
     count_if(&s->expiring, item->records > 0 && expires(p, from), item->name);
 }
 
+static void find_changes(struct restore_planner *p, struct survey *s, const char *name,
+                         const char *changes)
+{
+    if (s->changed++ < CHANGES_LISTED)
+        restore_find(p, false, "configs",
+                     kb_arena_printf(p->arena, "Topic %s: %s.", name, changes));
+    else
+        count_if(&s->changed_unlisted, true, name);
+}
+
+/* The backup's configs of all brokers are restored before its topics. They are sorted by name. */
+static struct meta_static_configs future_defaults(struct restore_planner *p)
+{
+    struct meta_static_configs defaults = node_static_configs(p->node);
+    struct meta_configs *added = kb_arena_new(p->arena, struct meta_configs);
+    for (size_t i = 0; p->options->topic == NULL && i < p->index->n_records; i++) {
+        const Kc__Record *r = p->index->records[i];
+        if (r->kind_case == KC__RECORD__KIND_CONFIG &&
+            r->config->resource_type == META_RESOURCE_BROKER &&
+            meta_restore_judge(p->node->image, r, NULL) == META_SETTING_NEW)
+            *SYNC_PUSH(p->arena, added->entries, added->count) =
+                (struct meta_config_entry){r->config->name, r->config->value};
+    }
+    if (added->count > 0)
+        defaults.dynamic = added;
+    return defaults;
+}
+
 static void plan_topic(struct restore_planner *p, struct survey *s, const Kvorum__BackupTopic *from,
                        struct kb_arena *scratch)
 {
     const struct meta_image *image = p->node->image;
-    const Kvorum__RestoreNewTopic *t = restore_new_topic(p->node, p->options, p->index, from,
-                                                         scratch);
+    const char *changes = NULL;
+    const Kvorum__RestoreNewTopic *t = restore_new_topic(&s->target, from, scratch, &changes);
     Kvorum__RestorePlan__Topic *item = kb_arena_new(p->arena, Kvorum__RestorePlan__Topic);
     kvorum__restore_plan__topic__init(item);
     item->has_partitions = item->has_replication_factor = item->has_records = true;
@@ -117,6 +146,8 @@ static void plan_topic(struct restore_planner *p, struct survey *s, const Kvorum
         item->skipped = kc_str("a topic of this name exists");
     else
         count_topic(p, s, from, t, item);
+    if (item->skipped == NULL && changes != NULL)
+        find_changes(p, s, t->name, changes);
     if (p->plan.n_topics < TOPICS_LISTED)
         *SYNC_PUSH(p->arena, p->plan.topics, p->plan.n_topics) = item;
 }
@@ -127,8 +158,10 @@ static void find_about_topics(struct restore_planner *p, const struct survey *s)
                "the replication factor is lowered to the number of brokers. To keep it, start "
                "more brokers first.");
     find_about(p, s->no_data, false, "no_data",
-               "the backup has no data for some partitions, which will be empty. An older backup "
-               "may have it.");
+               "the backup has no data for some partitions, which will be empty. --latest chooses "
+               "the newest complete backup.");
+    find_about(p, s->changed_unlisted, false, "configs",
+               "conflicting configs are changed too. --dry-run with --topic shows how.");
     find_about(p, s->untiered, false, "tiering",
                "tiering is off here, so the whole history goes to the disks. To keep it in the "
                "bucket, first set remote.log.storage.system.enable=true on every broker.");
@@ -228,25 +261,28 @@ static void plan_groups(struct restore_planner *p, const struct survey *s)
     }
 }
 
-/* The first of the coordinators' partitions that the backup lacks, for offsets and for markers. */
-static void check_coordinators(struct restore_planner *p)
+static void check_gaps(struct restore_planner *p, const struct survey *s)
 {
-    bool told_groups = p->options->topic != NULL && !p->options->groups;
-    bool told_commits = false;
-    for (size_t i = 0; i < p->index->n_missing; i++) {
-        const Kvorum__BackupMissing *m = p->index->missing[i];
-        bool commits = strcmp(m->topic, NODE_TRANSACTIONS_TOPIC) == 0;
-        bool *told = commits ? &told_commits : &told_groups;
-        if (*told || !meta_topic_name_internal(m->topic))
-            continue;
-        *told = true;
-        restore_find(p, false, commits ? "transactions" : "groups",
+    struct restore_gaps gaps = restore_gaps_of(p->options, p->index);
+    const char *id = p->index->summary->id;
+    if (gaps.records && s->no_data.count == 0)
+        restore_find(p, false, "no_data",
+                     kb_arena_printf(
+                         p->arena, "The backup lacks some records. See: kvorum backup ls %s", id));
+    if (p->index->summary->damaged > 0)
+        restore_find(p, false, "bucket",
                      kb_arena_printf(p->arena,
-                                     "The backup is incomplete, so %s. See: kvorum backup ls %s",
-                                     commits ? "a committed transaction may be restored as aborted"
-                                             : "some groups may get no offsets",
-                                     p->index->summary->id));
-    }
+                                     "The backup is damaged, so the restore may not finish. See: "
+                                     "kvorum backup verify %s",
+                                     id));
+    if (gaps.groups)
+        restore_find(
+            p, false, "groups",
+            kb_arena_printf(p->arena, RESTORE_LACKS_GROUPS " See: kvorum backup ls %s", id));
+    if (gaps.commits)
+        restore_find(
+            p, false, "transactions",
+            kb_arena_printf(p->arena, RESTORE_LACKS_COMMITS " See: kvorum backup ls %s", id));
 }
 
 static void plan_settings(struct restore_planner *p)
@@ -254,6 +290,7 @@ static void plan_settings(struct restore_planner *p)
     const Kvorum__BackupIndex *index = p->index;
     const char *user = NULL;
     struct tally kept = {0};
+    struct tally present = {0};
     size_t denials = 0;
     for (size_t i = 0; i < index->n_records; i++) {
         const Kc__Record *r = index->records[i];
@@ -263,6 +300,9 @@ static void plan_settings(struct restore_planner *p)
         p->plan.acls += added && r->kind_case == KC__RECORD__KIND_ACL;
         p->plan.quotas += added && r->kind_case == KC__RECORD__KIND_QUOTA;
         p->plan.configs += added && r->kind_case == KC__RECORD__KIND_CONFIG;
+        if (r->kind_case == KC__RECORD__KIND_CONFIG || r->kind_case == KC__RECORD__KIND_QUOTA)
+            count_if(&present, verdict == META_SETTING_PRESENT,
+                     r->kind_case == KC__RECORD__KIND_CONFIG ? r->config->name : "a quota");
         if (r->kind_case != KC__RECORD__KIND_SCRAM || verdict == META_SETTING_INVALID ||
             (user != NULL && strcmp(user, r->scram->user) == 0))
             continue;
@@ -276,6 +316,12 @@ static void plan_settings(struct restore_planner *p)
                                      "%zu user(s) exist here already, such as %s, and keep their "
                                      "present passwords.",
                                      kept.count, kept.first));
+    if (present.count > 0)
+        restore_find(p, false, "settings",
+                     kb_arena_printf(p->arena,
+                                     "%zu quota(s) and dynamic config(s) are set here already, "
+                                     "such as %s, and keep their present values.",
+                                     present.count, present.first));
     if (denials > 0)
         restore_find(p, false, "acls",
                      kb_arena_printf(p->arena,
@@ -294,7 +340,7 @@ void restore_plan(struct restore_planner *p)
 {
     Kvorum__RestorePlan *plan = &p->plan;
     const Kvorum__BackupSummary *backup = p->index->summary;
-    struct survey s = {0};
+    struct survey s = {.target = {p->node->image, future_defaults(p), p->options, p->index}};
     struct kb_arena scratch;
     plan->has_backup_ms = plan->has_own_backup = plan->has_topics_count = true;
     plan->has_partitions = plan->has_groups = plan->has_share_groups = plan->has_users = true;
@@ -316,7 +362,7 @@ void restore_plan(struct restore_planner *p)
     check_space(p, &s);
     find_about_topics(p, &s);
     plan_groups(p, &s);
-    check_coordinators(p);
+    check_gaps(p, &s);
     if (p->options->topic == NULL)
         plan_settings(p);
 }

@@ -4,6 +4,7 @@
 /* Shared by the files of a restore. Arenas here never refuse. */
 
 #include "broker/node/backup/catalog.h"
+#include "broker/node/base/image.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/mirror/sync_task.h"
 #include "broker/node/restore/request.h"
@@ -84,6 +85,7 @@ struct restore_driver {
     struct node_update *update;
     struct restore_trouble trouble;
     LIST_HEAD(, restore_share_write) share_writes;
+    struct restore_inherited *inherited; /* NULL before that check */
 };
 struct restore_driver *restore_driver_new(struct node_restores *all);
 /* NULL accepted; returns NULL. */
@@ -94,26 +96,57 @@ void restore_omit(struct restore_driver *d, char *text);
 void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *index);
 void restore_cancel_share_writes(struct restore_driver *d);
 
+/* ---- inherited.c ---- */
+
+/* Continues the check of the objects that the created topics inherit. True once it has ended. */
+bool restore_check_inherited(struct restore_driver *d);
+/* Adds what it has found to the step. */
+void restore_omit_inherited(struct restore_driver *d);
+/* NULL accepted; returns NULL. */
+struct restore_inherited *restore_inherited_free(struct restore_inherited *all);
+
 /* ---- topic.c ---- */
 
 /* This cluster, or one whose metadata it has recovered, made the backup. */
 bool restore_is_own(const struct meta_image *image, const Kvorum__BackupSummary *backup);
 bool restore_selects(const struct meta_restore_options *o, const Kvorum__BackupTopic *t);
-/* What the controller is to create for it. Borrows from the arguments. */
-Kvorum__RestoreNewTopic *restore_new_topic(struct node *n, const struct meta_restore_options *o,
-                                           const Kvorum__BackupIndex *index,
-                                           const Kvorum__BackupTopic *t, struct kb_arena *arena);
+struct restore_target {
+    const struct meta_image *image;
+    struct meta_static_configs defaults; /* as they are when the topics are created */
+    const struct meta_restore_options *options;
+    const Kvorum__BackupIndex *index;
+};
+/* What the controller is to create for t. Borrows from the arguments. *ret_changes describes the
+ * configs that had to be changed, or is NULL. */
+Kvorum__RestoreNewTopic *restore_new_topic(const struct restore_target *target,
+                                           const Kvorum__BackupTopic *t, struct kb_arena *arena,
+                                           const char **ret_changes);
 /* NULL if it is not set. */
 const char *restore_config(Kc__ConfigEntry *const *configs, size_t count, const char *name);
 bool restore_is_tiered(Kc__ConfigEntry *const *configs, size_t count);
 size_t restore_missing_partitions(const Kvorum__BackupTopic *t);
+/* What the backup lacks, as far as this restore needs it. */
+struct restore_gaps {
+    bool records, groups, commits;
+};
+struct restore_gaps restore_gaps_of(const struct meta_restore_options *o,
+                                    const Kvorum__BackupIndex *index);
+#define RESTORE_LACKS_GROUPS "The backup is incomplete, so some groups may get no offsets."
+#define RESTORE_LACKS_COMMITS                                                                      \
+    "The backup is incomplete, so a committed transaction may be restored as aborted."
 
 /* ---- latest.c ---- */
 
-/* Of the listed backups, those in which to look, in this order. With a topic, the first that has it
- * is the latest; without one, the first is. */
+struct restore_candidate {
+    struct meta_backup_id id;
+    const char *name;
+    uint64_t origin_id;
+    bool incomplete, damaged; /* in some part */
+};
+/* Of the listed backups, those in which to look, in this order. The latest is the first one that
+ * has all that is to be restored. */
 struct restore_candidates {
-    struct meta_backup_id *ids;
+    struct restore_candidate *items;
     size_t count;
     /* Why there are no more: KW_INVALID_REQUEST if several clusters have backups. */
     enum kw_error error;

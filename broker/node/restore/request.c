@@ -13,6 +13,11 @@ struct node_restore_request {
     struct meta_restore_options options; /* the same */
     struct restore_candidates candidates;
     size_t next_candidate;
+    struct {
+        const struct restore_candidate *newest; /* NULL: none */
+        size_t count;
+    } flawed;               /* candidates that were passed over */
+    const char *unreadable; /* about a summary, which may be that of the latest backup */
     struct node_backup_list *list;
     struct node_backup_load *load;
     struct backup_index *index;
@@ -196,30 +201,82 @@ static void read_space(struct sync_task *t)
 
 static void load_next(struct sync_task *t);
 
+static void pass_over(struct node_restore_request *r, const struct restore_candidate *c)
+{
+    if (r->flawed.count++ == 0)
+        r->flawed.newest = c;
+}
+
+/* A backup that lacks only other topics is complete for this one. */
+static bool is_flawed_for(const struct node_restore_request *r, const struct restore_candidate *c,
+                          const Kvorum__BackupIndex *index)
+{
+    struct restore_gaps gaps = restore_gaps_of(&r->options, index);
+    return c->damaged || (c->incomplete && (gaps.records || gaps.groups || gaps.commits));
+}
+
+static void choose(struct node_restore_request *r, struct backup_index *index)
+{
+    struct kb_arena *arena = &r->task.arena;
+    r->index = index;
+    r->wanted.backup = index->contents->summary->id;
+    if (r->flawed.newest != NULL)
+        restore_find(
+            &r->planner, false, "latest",
+            kb_arena_printf(arena,
+                            "This is the newest complete backup. %zu later one(s) are incomplete "
+                            "or damaged, but may have newer records. See: kvorum backup ls %s",
+                            r->flawed.count, r->flawed.newest->name));
+    if (r->unreadable != NULL)
+        restore_find(&r->planner, true, "bucket",
+                     kb_arena_printf(arena, "%s To restore this one, give its id: %s",
+                                     r->unreadable, r->wanted.backup));
+    sync_then(&r->task, read_space);
+}
+
 static void on_index(void *arg, enum kw_error error, const char *why, struct backup_index *index)
 {
     struct node_restore_request *r = arg;
+    const struct restore_candidate *c = &r->candidates.items[r->next_candidate++];
     r->load = NULL;
-    if (error != KW_NONE) {
+    if (error != KW_NONE && !c->damaged) {
         finish(r, error, why);
-    } else if (r->wanted.topic != NULL &&
-               backup_index_topic(index->contents, r->wanted.topic) == NULL) {
-        (void)backup_index_unref(index);
-        sync_then(&r->task, load_next);
-    } else {
-        r->index = index;
-        r->wanted.backup = index->contents->summary->id;
-        sync_then(&r->task, read_space);
+        return;
     }
+    const Kvorum__BackupTopic *t = error == KW_NONE && r->wanted.topic != NULL
+                                       ? backup_index_topic(index->contents, r->wanted.topic)
+                                       : NULL;
+    if (error != KW_NONE || (t != NULL && is_flawed_for(r, c, index->contents))) {
+        pass_over(r, c);
+    } else if (t != NULL || r->wanted.topic == NULL) {
+        choose(r, index);
+        return;
+    }
+    (void)backup_index_unref(index);
+    sync_then(&r->task, load_next);
 }
 
 static void load_next(struct sync_task *t)
 {
     struct node_restore_request *r = request_of(t);
-    if (r->next_candidate == r->candidates.count)
+    for (; r->next_candidate < r->candidates.count; r->next_candidate++) {
+        const struct restore_candidate *c = &r->candidates.items[r->next_candidate];
+        if (r->flawed.newest != NULL && r->flawed.newest->origin_id != c->origin_id)
+            break; /* another cluster's backup is no substitute */
+        if (r->wanted.topic != NULL || !(c->incomplete || c->damaged)) {
+            r->load = node_backup_load(t->node, c->id, on_index, r);
+            return;
+        }
+        pass_over(r, c);
+    }
+    if (r->flawed.newest == NULL)
         finish(r, r->candidates.error, r->candidates.why);
     else
-        r->load = node_backup_load(t->node, r->candidates.ids[r->next_candidate++], on_index, r);
+        finish(r, KW_POLICY_VIOLATION,
+               kb_arena_printf(&t->arena,
+                               "Every backup is incomplete or damaged. To restore what the newest "
+                               "one has, give its id. See: kvorum backup ls %s",
+                               r->flawed.newest->name));
 }
 
 static void on_listed(void *arg, const struct node_backup_listing *listing)
@@ -236,7 +293,7 @@ static void on_listed(void *arg, const struct node_backup_listing *listing)
     if (listing->unreadable_count > 0) {
         const char *text = kb_arena_printf(arena, "A later backup may be unreadable. %s",
                                            listing->unreadable[0]);
-        restore_find(&r->planner, false, "bucket", text);
+        r->unreadable = text;
         r->candidates.why = kb_arena_printf(arena, "%s %s", r->candidates.why, text);
     }
     sync_then(&r->task, load_next);
@@ -260,16 +317,16 @@ static const char *check_options(const Kvorum__RestoreOptions *o)
 static void find_backup(struct node_restore_request *r)
 {
     struct node *n = r->task.node;
-    struct meta_backup_id *id = kb_arena_new(&r->task.arena, struct meta_backup_id);
+    struct restore_candidate *c = kb_arena_new(&r->task.arena, struct restore_candidate);
     if (r->wanted.backup == NULL) {
         r->list = node_backup_list(n, on_listed, r);
-    } else if (meta_backup_id_parse(r->wanted.backup, meta_bucket_folder(n->image), id) < 0) {
+    } else if (meta_backup_id_parse(r->wanted.backup, meta_bucket_folder(n->image), &c->id) < 0) {
         finish(r, KW_INVALID_REQUEST, "This is not the id of a backup. See: kvorum backup ls");
     } else {
         const char *why =
             kb_arena_printf(&r->task.arena, "The backup has no topic %s. See: kvorum backup ls %s",
                             r->wanted.topic != NULL ? r->wanted.topic : "", r->wanted.backup);
-        r->candidates = (struct restore_candidates){id, 1, KW_RESOURCE_NOT_FOUND, why};
+        r->candidates = (struct restore_candidates){c, 1, KW_RESOURCE_NOT_FOUND, why};
         load_next(&r->task);
     }
 }

@@ -1,8 +1,9 @@
 /* What a backup's topic becomes in this cluster. The plan and the restore both use it. */
 #include <inttypes.h>
 
-#include "broker/node/base/image.h"
 #include "broker/node/restore/private.h"
+#include "broker/node/txn/txn.h"
+#include "coordinator/metadata/restore_configs.h"
 #include "coordinator/metadata/tier.h"
 #include "proto/base/mutant.h"
 
@@ -25,6 +26,22 @@ size_t restore_missing_partitions(const Kvorum__BackupTopic *t)
     for (size_t i = 0; i < t->n_partitions; i++)
         count += t->partitions[i]->missing != 0;
     return count;
+}
+
+struct restore_gaps restore_gaps_of(const struct meta_restore_options *o,
+                                    const Kvorum__BackupIndex *index)
+{
+    struct restore_gaps gaps = {0};
+    for (size_t i = 0; i < index->n_missing; i++) {
+        const char *topic = index->missing[i]->topic;
+        if (strcmp(topic, NODE_TRANSACTIONS_TOPIC) == 0)
+            gaps.commits = true;
+        else if (meta_topic_name_internal(topic))
+            gaps.groups = o->topic == NULL || o->groups;
+        else
+            gaps.records |= o->topic == NULL || strcmp(o->topic, topic) == 0;
+    }
+    return gaps;
 }
 
 /* ---- configs ---- */
@@ -70,12 +87,12 @@ static bool is_about_tiering(const char *name)
 }
 
 /* Another default for any of these would delete records that the original kept. */
-static void add_former_defaults(struct node *n, const Kvorum__BackupTopic *t,
+static void add_former_defaults(const struct restore_target *target, const Kvorum__BackupTopic *t,
                                 struct kb_arena *arena, Kvorum__RestoreNewTopic *to)
 {
     static const char *const policies[] = {"", "delete", "compact", "compact,delete"};
     struct meta_log_config here;
-    node_topic_log_config(n, &(struct kb_uuid){0}, &here);
+    meta_log_config(target->image, NULL, &target->defaults, &here);
     if (t->has_cleanup_delete && ((t->cleanup_delete != 0) != here.cleanup_delete ||
                                   (t->cleanup_compact != 0) != here.cleanup_compact))
         add_config(to, arena, "cleanup.policy",
@@ -86,12 +103,30 @@ static void add_former_defaults(struct node *n, const Kvorum__BackupTopic *t,
         add_number(to, arena, "retention.bytes", t->retention_bytes);
 }
 
-static void add_configs(struct node *n, const struct meta_restore_options *o,
-                        const Kvorum__BackupTopic *t, struct kb_arena *arena,
-                        Kvorum__RestoreNewTopic *to)
+static void add_recorded_defaults(const struct restore_target *target, struct kb_arena *arena,
+                                  Kvorum__RestoreNewTopic *to)
 {
+    for (size_t i = 0; i < target->index->n_topic_defaults; i++) {
+        const Kc__ConfigEntry *e = target->index->topic_defaults[i];
+        int key = e->name != NULL && e->value != NULL ? meta_topic_key_find(e->name) : -1;
+        enum meta_config_source source = META_SOURCE_DEFAULT;
+        if (key < 0)
+            continue;
+        const char *here = meta_topic_value(target->image, NULL, &target->defaults,
+                                            (enum meta_topic_key)key, &source);
+        /* The built-in minimum ISR depends on the replication factor. */
+        if (strcmp(here, e->value) != 0 ||
+            (key == META_MIN_INSYNC_REPLICAS && source == META_SOURCE_DEFAULT))
+            add_config(to, arena, e->name, e->value);
+    }
+}
+
+static void add_configs(const struct restore_target *target, const Kvorum__BackupTopic *t,
+                        struct kb_arena *arena, Kvorum__RestoreNewTopic *to)
+{
+    const struct meta_restore_options *o = target->options;
     bool tiered = restore_is_tiered(t->configs, t->n_configs);
-    bool untiered = tiered && meta_broker_without(n->image, META_ABILITY_TIERING) >= 0;
+    bool untiered = tiered && meta_broker_without(target->image, META_ABILITY_TIERING) >= 0;
     const char *disabled = restore_config(t->configs, t->n_configs, "remote.log.copy.disable");
     bool uploads = tiered && !untiered && (disabled == NULL || strcmp(disabled, "true") != 0);
     if (o->unlimited_retention)
@@ -106,7 +141,8 @@ static void add_configs(struct node *n, const struct meta_restore_options *o,
     }
     if (o->unlimited_retention && uploads && t->retention_ms > 0)
         add_number(to, arena, "local.retention.ms", t->retention_ms);
-    add_former_defaults(n, t, arena, to);
+    add_former_defaults(target, t, arena, to);
+    add_recorded_defaults(target, arena, to);
 }
 
 /* ---- partitions ---- */
@@ -156,20 +192,22 @@ static void add_partitions(const Kvorum__BackupTopic *t, bool inherits, struct k
     }
 }
 
-Kvorum__RestoreNewTopic *restore_new_topic(struct node *n, const struct meta_restore_options *o,
-                                           const Kvorum__BackupIndex *index,
-                                           const Kvorum__BackupTopic *t, struct kb_arena *arena)
+Kvorum__RestoreNewTopic *restore_new_topic(const struct restore_target *target,
+                                           const Kvorum__BackupTopic *t, struct kb_arena *arena,
+                                           const char **ret_changes)
 {
+    const struct meta_restore_options *o = target->options;
     Kvorum__RestoreNewTopic *to = kb_arena_new(arena, Kvorum__RestoreNewTopic);
     kvorum__restore_new_topic__init(to);
     to->name = o->new_name != NULL ? o->new_name : t->name;
     to->has_source_topic_id = to->has_replication_factor = to->has_leader_epoch = true;
     to->source_topic_id = t->topic_id;
     to->replication_factor = t->replication_factor;
-    add_configs(n, o, t, arena, to);
+    add_configs(target, t, arena, to);
+    *ret_changes = meta_restore_fit_configs(target->image, &target->defaults, to, arena);
     /* Within a cluster, the original's retention would delete the objects. */
     bool inherits = restore_is_tiered(to->configs, to->n_configs) && !o->copy_history &&
-                    (!restore_is_own(n->image, index->summary) ||
+                    (!restore_is_own(target->image, target->index->summary) ||
                      KB_MUTANT("restore-inherits-own-objects"));
     add_partitions(t, inherits, arena, to);
     if (inherits && protobuf_c_message_get_packed_size(&to->base) > RESTORE_TOPIC_BYTES)

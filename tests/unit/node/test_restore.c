@@ -269,6 +269,31 @@ START_TEST(latest__is_not_the_backup_of_a_new_cluster_with_empty_topics)
 }
 END_TEST
 
+START_TEST(latest__passes_over_a_backup_that_lacks_a_partition)
+{
+    struct kw_create_topics_request_topic single = {KW_STR("orders"), 3, 1};
+    kit_begin(12, "");
+    (void)two_call(TARGET, KW_API_CREATE_TOPICS, 7,
+                   &(struct kw_create_topics_request){&single, 1, 10000});
+    make_topic(TARGET, "safe", 1, 1);
+    kit_fill(TARGET, "orders", 1);
+    char *complete = kit_backup(TARGET);
+    fleet_kill("3");
+    char *incomplete = kit_backup(TARGET);
+    const Kvorum__RestoreResponse *r = kit_plan(SOURCE, OPTIONS(0));
+    ck_assert_str_eq(r->plan->backup, complete);
+    ck_assert_ptr_nonnull(strstr(kit_finding(r, "latest")->text, incomplete));
+    ck_assert_str_eq(kit_plan(SOURCE, OPTIONS(.topic = ORDERS))->plan->backup, complete);
+    ck_assert_str_eq(kit_plan(SOURCE, OPTIONS(.topic = kc_str("safe")))->plan->backup, incomplete);
+
+    ck_assert_int_eq(kit_remove_backup(TARGET, complete), KW_NONE);
+    TWO_UNTIL(kit_plan(SOURCE, OPTIONS(0))->error == KW_POLICY_VIOLATION)
+    ck_assert_int_eq(kit_start(SOURCE, OPTIONS(incomplete), 1)->error, KW_NONE);
+    ck_assert_uint_eq(kit_await(SOURCE)->omissions_count, 1);
+    two_end();
+}
+END_TEST
+
 static void stay_at_level_7(struct node_config *c)
 {
     c->kvorum_version_max = 7;
@@ -560,6 +585,7 @@ END_TEST
 UNIT_MAIN("restore", restore__brings_back_a_whole_cluster, restore__does_not_lock_the_operator_out,
           plan__refuses_what_would_overwrite_or_guess,
           latest__is_not_the_backup_of_a_new_cluster_with_empty_topics,
+          latest__passes_over_a_backup_that_lacks_a_partition,
           requests__are_refused_below_their_feature_level, groups__are_restored_in_several_steps,
           partition__is_complete_only_once_committed_and_under_that_leader,
           topic__comes_back_beside_the_original_or_in_its_place,

@@ -1,4 +1,4 @@
-// The bucket, this cluster's backups, and a running restore.
+// The bucket, this cluster's backups, and the last restore.
 import { get, poll } from "../lib/api.js";
 import { cluster } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
@@ -34,6 +34,7 @@ const notices = ({ backups, progress, restore }) => [
     notice("info", `Restoring backup ${restore.backup}: ${bytes(restore.done_bytes)} of ${bytes(restore.total_bytes)}.`),
     restore.problems.slice(0, PROBLEMS_SHOWN).map((p) => notice(p.lasting ? "bad" : "warn", p.text)),
   ],
+  restore?.omissions.slice(0, PROBLEMS_SHOWN).map((text) => notice("bad", `The restore of backup ${restore.backup} is incomplete. ${text}`)),
 ];
 
 /** @param {Bucket} bucket */
