@@ -14,6 +14,7 @@
 #include "broker/node/peer/route.h"
 
 #include "broker/node/request/visitor.h"
+#include "broker/node/restore/restore.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"
 #include "broker/node/lifecycle/disk_speed.h"
@@ -633,6 +634,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_settings(&b);
     fill_cleanup_defaults(&b);
     fill_limits(&b);
+    node_restores_check_replicas(b.n);
     fill_notices(&b);
     fill_raft(&b);
     fill_voters(&b);

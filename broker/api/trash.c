@@ -9,7 +9,10 @@
 #include "broker/node/request/quota.h"
 #include "coordinator/metadata/dynamic_config.h"
 #include "coordinator/metadata/settings.h"
+#include "coordinator/metadata/directory.h"
 #include "coordinator/metadata/features.h"
+#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/tier.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "replication/log/dir/trash.h"
 #include "replication/log/ranges.h"
@@ -91,6 +94,33 @@ static Kvorum__TrashRange *describe_range(struct node_request *rq, int64_t from,
     return ret;
 }
 
+static size_t uncordoned_brokers(const struct meta_image *image)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < meta_image_brokers_count(image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(image, i);
+        count += !b->controller_only && !meta_broker_cordoned(image, b->id);
+    }
+    return count;
+}
+
+static void describe_deleted(struct node_request *rq, const struct meta_partition *p,
+                             size_t uncordoned, Kvorum__TrashPartition *ret)
+{
+    const struct meta_image *image = rq->node->image;
+    ret->has_replication_factor = ret->has_possible_replicas = 1;
+    ret->replication_factor = (uint32_t)meta_trash_replication(p);
+    ret->possible_replicas = (uint32_t)uncordoned;
+    ret->has_in_bucket = ret->in_bucket = meta_partition_tier(p) != NULL;
+    ret->removed = api_new_array(rq, int32_t, p->replicas_count);
+    for (size_t i = 0; ret->removed != NULL && i < p->replicas_count; i++) {
+        if (meta_trash_replica_removed(image, p, i))
+            ret->removed[ret->n_removed++] = p->replicas[i];
+        else
+            ret->possible_replicas += meta_broker_cordoned(image, p->replicas[i]);
+    }
+}
+
 static void describe_partition(struct node_request *rq, const struct meta_partition *p,
                                Kvorum__TrashPartition *ret)
 {
@@ -123,6 +153,8 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
     struct log_range range;
     ret->has_end_offset = 1;
     ret->end_offset = rep_usable_end(local->rep);
+    ret->has_deleted_end = local->deleted_end > 0;
+    ret->deleted_end = local->deleted_end;
     if (log_range_next(local->log, 0, &range))
         ret->corrupt = describe_range(rq, range.from, range.to);
 }
@@ -148,9 +180,13 @@ static Kvorum__TrashTopic *describe_topic(struct node_request *rq, const struct 
     ret->expires_ms = t->expires_ms;
     ret->n_partitions = t->partitions_count;
     ret->partitions = list;
+    ret->has_unfinished = ret->unfinished = meta_topic_awaits_backup(t);
+    size_t uncordoned = uncordoned_brokers(rq->node->image);
     for (size_t i = 0; i < t->partitions_count; i++) {
         list[i] = &items[i];
         describe_partition(rq, t->partitions[i], list[i]);
+        if (t->expires_ms != 0)
+            describe_deleted(rq, t->partitions[i], uncordoned, list[i]);
     }
     return ret;
 }
@@ -318,7 +354,9 @@ static int16_t restore(struct command *k, const Kvorum__TrashRestore *req)
         return refuse(k, KW_TOPIC_AUTHORIZATION_FAILED,
                       "Restoring needs Delete on the deleted topic and Create on its new name. If "
                       "the name changes, it also needs Read on the deleted topic.");
-    return meta_controller_restore(k->c, &id, req->name, &k->rq->arena, &k->result, &k->why);
+    const struct meta_trash_restore q = {id, req->name, node_latest_ms(k->rq->node),
+                                         req->accept_loss};
+    return meta_controller_restore(k->c, &q, &k->rq->arena, &k->result, &k->why);
 }
 
 static int16_t restore_strays(struct command *k, const Kvorum__TrashRestoreStrays *req)

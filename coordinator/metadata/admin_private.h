@@ -67,6 +67,9 @@ struct meta_spread *meta_placer_spread(struct meta_placer *p);
 /* Choose replicas for new partitions, rf ids each, the preferred leader (a live broker) first.
  * 0, or -KB_ELIMIT: fewer than rf brokers, or none is live. */
 int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret);
+/* Appends to the `count` registered brokers of a partition that is not in the image, until it has
+ * rf or no uncordoned broker is left. Returns the new count. */
+size_t meta_place_more(struct meta_placer *p, int32_t *replicas, size_t count, size_t rf);
 /* Call before meta_place. Refuses if cordons leave too few brokers. */
 struct meta_verdict meta_place_check_cordons(const struct meta_placer *p, struct kb_arena *arena,
                                              size_t rf);

@@ -374,6 +374,7 @@ static int apply_topic(struct meta_image *image, uint64_t index, const Kc__Topic
     struct meta_topic *t = kb_new(struct meta_topic);
     t->id = id;
     t->restored_epoch = r->restored_epoch;
+    t->restored_ms = r->restored_ms;
     meta_mirrored_restore(image, t, meta_trash_find(image, &id), delta);
     meta_tiered_restore(t, (struct meta_topic *)meta_trash_find(image, &id));
     (void)meta_trash_drop(&image->trash, &id, NULL);

@@ -135,6 +135,7 @@ struct meta_topic *meta_topic_copy(const struct meta_topic *from)
     t->name = kb_strdup(from->name);
     t->created_index = from->created_index;
     t->restored_epoch = from->restored_epoch;
+    t->restored_ms = from->restored_ms;
     t->deleted_ms = from->deleted_ms;
     t->expires_ms = from->expires_ms;
     meta_topic_set_strays(t, from->strays, from->strays_count);

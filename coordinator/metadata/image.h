@@ -124,6 +124,7 @@ struct meta_topic {
     size_t partitions_capacity;
     struct meta_configs configs; /* set on the topic */
     int32_t restored_epoch;      /* the leader epoch at which it was last restored; 0 = never */
+    int64_t restored_ms;         /* when it left the trash, from kvorum.version 9; or 0 */
     char **strays;               /* per partition: the stray log it was restored from, or "" */
     size_t strays_count;
     int64_t deleted_ms; /* these two only in the trash (trash.h); wall clock */

@@ -252,6 +252,24 @@ int meta_place(struct meta_placer *p, size_t partitions, size_t rf, int32_t *ret
     return 0;
 }
 
+size_t meta_place_more(struct meta_placer *p, int32_t *replicas, size_t count, size_t rf)
+{
+    size_t spare = p->count - p->cordoned_count;
+    begin_partition(p);
+    for (size_t r = 0; r < count; r++) {
+        struct candidate *c = candidate_of(p, replicas[r]);
+        KB_ASSERT(c != NULL);
+        c->chosen = true;
+        c->replicas++;
+        c->own_replicas++;
+        p->rack_used[c->rack]++;
+        spare -= !c->cordoned;
+    }
+    for (; count < rf && spare > 0; count++, spare--)
+        replicas[count] = pick(p, count == 0, NULL)->broker->id;
+    return count;
+}
+
 struct meta_verdict meta_place_admit(struct meta_placer *p, struct kb_arena *arena,
                                      const int32_t *replicas, size_t partitions, size_t rf,
                                      size_t stride)

@@ -36,6 +36,8 @@ void meta_topic_record_fill(Kc__TopicRecord *m, const struct meta_topic *t)
     m->name = t->name;
     m->has_restored_epoch = t->restored_epoch > 0;
     m->restored_epoch = t->restored_epoch;
+    m->has_restored_ms = t->restored_ms != 0;
+    m->restored_ms = t->restored_ms;
     m->n_strays = t->strays_count;
     m->strays = t->strays;
 }

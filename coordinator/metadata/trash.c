@@ -87,6 +87,13 @@ void meta_trash_release(struct meta_trash *t)
     (void)kb_free(t->cleanups.ids);
 }
 
+bool meta_trash_replica_removed(const struct meta_image *image, const struct meta_partition *p,
+                                size_t i)
+{
+    const struct meta_broker *b = meta_image_broker(image, p->replicas[i]);
+    return b == NULL || b->controller_only;
+}
+
 /* A partition that was added after the restore has had a leader, so one of its lists has a member.
  */
 bool meta_partition_is_restoring(const struct meta_partition *p)

@@ -20,6 +20,15 @@ const struct meta_topic *meta_trash_at(const struct meta_image *image, size_t i)
 /* NULL if it is not in the trash. */
 const struct meta_topic *meta_trash_find(const struct meta_image *image, const struct kb_uuid *id);
 
+/* The replication factor with which a deleted partition returns. */
+static inline size_t meta_trash_replication(const struct meta_partition *p)
+{
+    return meta_partition_moving(p) ? p->target_count : p->replicas_count;
+}
+/* The broker of a deleted partition's replica i has left the cluster. */
+bool meta_trash_replica_removed(const struct meta_image *image, const struct meta_partition *p,
+                                size_t i);
+
 /* The partition was restored and has had no leader since (rule 8.7). */
 bool meta_partition_is_restoring(const struct meta_partition *p);
 /* The name of the stray log that this broker must take as its replica, or NULL. */
@@ -41,10 +50,18 @@ void meta_controller_expire_trash(struct meta_controller *c, int64_t wall_ms,
 int16_t meta_controller_purge(struct meta_controller *c, const struct kb_uuid *ids, size_t count,
                               struct kb_arena *arena, struct meta_result *result,
                               struct kw_str *ret_why);
+
+struct meta_trash_restore {
+    struct kb_uuid id;
+    const char *name;
+    int64_t wall_ms;
+    /* Otherwise it is refused if a partition has lost all its brokers or gets too few replicas. */
+    bool accept_loss;
+};
 /* Succeeds without records if the topic has been restored under this name already. */
-int16_t meta_controller_restore(struct meta_controller *c, const struct kb_uuid *id,
-                                const char *name, struct kb_arena *arena,
-                                struct meta_result *result, struct kw_str *ret_why);
+int16_t meta_controller_restore(struct meta_controller *c, const struct meta_trash_restore *q,
+                                struct kb_arena *arena, struct meta_result *result,
+                                struct kw_str *ret_why);
 
 struct meta_stray_source {
     int32_t partition;

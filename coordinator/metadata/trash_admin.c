@@ -5,6 +5,7 @@
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/assert.h"
+#include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 
 enum {
@@ -95,6 +96,7 @@ struct restore {
     struct meta_result *result;
     struct meta_placer *placer;
     struct meta_topic topic; /* as it will be, without its partitions; borrows */
+    bool accept_loss;
 };
 
 /* former_name: NULL unless the topic comes from the trash. */
@@ -180,8 +182,31 @@ static struct meta_verdict place(struct restore *r, size_t count, int32_t *ret)
 
 /* ---- from the trash ---- */
 
-/* A reassignment continues, because a replica that it added may have the only complete log. If a
- * broker has been unregistered since, the partition simply keeps the other replicas. */
+/* Rule 8.7. The new replicas come last and start empty, so they lose the first election. */
+static struct meta_verdict replace_removed(struct restore *r, struct meta_partition *p, size_t rf)
+{
+    if (p->replicas_count == 0 && !r->accept_loss)
+        return meta_refuse(r->arena, KW_POLICY_VIOLATION,
+                           "All brokers of partition %d have been removed. Start one of them "
+                           "again, or add --accept-loss.",
+                           p->index);
+    if (p->replicas_count > 0 && KB_MUTANT("restore-keeps-fewer-replicas"))
+        return meta_fine();
+    p->replicas_count = meta_place_more(r->placer, p->replicas, p->replicas_count, rf);
+    if (p->replicas_count < (r->accept_loss ? 1 : rf))
+        return meta_refuse(r->arena, KW_INVALID_REPLICATION_FACTOR,
+                           "Partition %d would get %zu of its %zu replicas. Add or uncordon a "
+                           "broker, or add --accept-loss.",
+                           p->index, p->replicas_count, rf);
+    if (p->replicas_count > rf) { /* what is left of a reassignment */
+        p->target_count = rf;
+        p->original = p->replicas;
+        p->original_count = p->replicas_count;
+    }
+    return meta_fine();
+}
+
+/* A reassignment continues, because a replica that it added may have the only complete log. */
 static struct meta_verdict restore_partition(struct restore *r, const struct meta_partition *old)
 {
     int32_t replicas[META_REPLICAS_MAX];
@@ -195,7 +220,7 @@ static struct meta_verdict restore_partition(struct restore *r, const struct met
         .last_removal_epoch = old->last_removal_epoch,
     };
     for (size_t i = 0; i < old->replicas_count; i++) {
-        if (!is_broker(r, old->replicas[i]))
+        if (meta_trash_replica_removed(r->c->image, old, i))
             continue;
         directories[p.replicas_count] = old->directories[i];
         replicas[p.replicas_count++] = old->replicas[i];
@@ -204,10 +229,9 @@ static struct meta_verdict restore_partition(struct restore *r, const struct met
         p.target_count = old->target_count;
         p.original = old->original;
         p.original_count = old->original_count;
+        return emit_partition(r, p);
     }
-    struct meta_verdict v = meta_fine();
-    if (p.replicas_count == 0)
-        v = place(r, ++p.replicas_count, replicas);
+    struct meta_verdict v = replace_removed(r, &p, meta_trash_replication(old));
     return v.error == KW_NONE ? emit_partition(r, p) : v;
 }
 
@@ -229,15 +253,15 @@ static struct meta_verdict restore_deleted(struct restore *r, const struct meta_
     return v;
 }
 
-int16_t meta_controller_restore(struct meta_controller *c, const struct kb_uuid *id,
-                                const char *name, struct kb_arena *arena,
-                                struct meta_result *result, struct kw_str *ret_why)
+int16_t meta_controller_restore(struct meta_controller *c, const struct meta_trash_restore *q,
+                                struct kb_arena *arena, struct meta_result *result,
+                                struct kw_str *ret_why)
 {
-    const struct meta_topic *live = meta_image_topic_by_id(c->image, id);
-    const struct meta_topic *old = meta_trash_find(c->image, id);
+    const struct meta_topic *live = meta_image_topic_by_id(c->image, &q->id);
+    const struct meta_topic *old = meta_trash_find(c->image, &q->id);
     struct meta_verdict v = check_level(c, arena);
     if (v.error != KW_NONE ||
-        (live != NULL && live->restored_epoch > 0 && strcmp(live->name, name) == 0))
+        (live != NULL && live->restored_epoch > 0 && strcmp(live->name, q->name) == 0))
         return conclude(v, result, ret_why);
     if (old == NULL)
         return conclude(meta_refuse(arena, KW_UNKNOWN_TOPIC_ID,
@@ -247,7 +271,10 @@ int16_t meta_controller_restore(struct meta_controller *c, const struct kb_uuid 
                         .arena = arena,
                         .result = result,
                         .placer = meta_placer_new(c),
-                        .topic = {.id = *id, .name = kc_str(name)}};
+                        .topic = {.id = q->id, .name = kc_str(q->name)},
+                        .accept_loss = q->accept_loss};
+    if (meta_kvorum_at_least(c->image, META_KVORUM_V9))
+        r.topic.restored_ms = q->wall_ms;
     v = restore_deleted(&r, old);
     (void)meta_placer_free(r.placer);
     return conclude(v, result, ret_why);

@@ -58,7 +58,10 @@ REMEDIES = {
         "a truncated tail": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},
     "stray rm": {
         "stray logs that are restored": "recovery/test_trash.py::test_stray_logs_become_a_topic"},
+    "topic alter": {
+        "replicas that an earlier restore left out": "upgrade/lost_replicas.py::lost_replicas"},
     "topic restore": {
+        "a retiring node has the last copy": "recovery/test_trash_losses.py::test_the_last_copies_leave_with_a_broker",
         "a deleted topic": "recovery/test_trash.py::test_a_deleted_topic_returns_after_a_restart_of_all_nodes"},
     "topic rm": {
         "three full disks": "recovery/test_full_disk.py::test_deletion_frees_three_full_nodes_after_a_crash"},

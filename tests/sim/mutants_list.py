@@ -343,6 +343,8 @@ mutant("restore-without-journal-fence", "P28", "journal entries of an earlier lo
        "node_trash", "the power must fail before the journal's next checkpoint")
 mutant("restore-before-checkpoints", "P28", "a log leaves the trash before the checkpoints have its offsets", "log_trash",
        "it needs a power loss between two file calls of a restore")
+mutant("restore-keeps-fewer-replicas", "P28", "a topic leaves the trash without the replicas of removed brokers", "metadata_trash",
+       "a broker must be removed while the topic is deleted")
 mutant("trash-never-gives-way", "P29", "a full disk keeps its trash")
 mutant("repeat-hits-newer-topic", "P28", "a repeated admin request changes a topic that was created in between (rule 6.12)", "api_repeats",
        "the simulator's clients wait for one admin request before they send the next")
@@ -456,6 +458,8 @@ mutant("restore-inherits-own-objects", "P47", "a restored topic shares objects w
        "the backup stays until the run ends")
 mutant("restore-backup-removable", "P47", "a backup can be removed while it is restored", RESTORE, "the backup stays until the run ends")
 mutant("restore-latest-is-own", "P50", "a new cluster's empty backup counts as the latest", RESTORE, "a tiered run names its backup")
+mutant("restore-purges-tombstones", "P17", "a restored topic loses its expired tombstones and markers at once", "node_restore_logs",
+       "nobody writes to a restored topic there")
 mutant("restore-locks-out", "P50", "restored ACLs lock the operator out", RESTORE, "a tiered run has no ACLs")
 mutant("restore-replaces-users", "P50", "a restore replaces existing users", RESTORE, "a tiered run has no users")
 mutant("restore-skips-groups", "P51", "a restore leaves out the group offsets")

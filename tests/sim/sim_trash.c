@@ -124,6 +124,7 @@ static void restore(struct sim_trash *t, const char *name)
     body.has_topic_id = 1;
     body.topic_id = kc_uuid_field(&t->topic.id);
     body.name = kc_str(name);
+    body.has_accept_loss = body.accept_loss = t->stopped; /* no broker will be added any more */
     rq.kind_case = KVORUM__TRASH_REQUEST__KIND_RESTORE;
     rq.restore = &body;
     call_trash(t, &rq);

@@ -5,11 +5,12 @@ import first_release
 import second_release
 import third_release
 from access import access_control
+from lost_replicas import lost_replicas
 from runner import Scenario, Suite
 
 SCENARIOS = (first_release.rolling, first_release.mixed_bootstrap, first_release.bootstrap_servers, first_release.retention,
              access_control, second_release.combined, second_release.separate_tls, second_release.second_directory,
-             second_release.unreplicated, third_release.storage)
+             second_release.unreplicated, third_release.storage, lost_replicas)
 
 
 class Upgrade(Suite):

@@ -1,211 +1,7 @@
 /* kvorum topic restore: brings a deleted topic back from the trash. */
 #include "broker/cli/cmd/trash.h"
-#include "broker/cli/cmd/unclean.h"
 
 enum { PLAN_ROWS_MAX = 20 }; /* beyond that, only partitions that lack something */
-
-/* ---- waiting for leaders ---- */
-
-static int describe(struct cli_client *c, struct kb_arena *arena, const char *name,
-                    const Kvorum__TrashTopic **ret)
-{
-    Kvorum__TrashList list = KVORUM__TRASH_LIST__INIT;
-    Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
-    const Kvorum__TrashResponse *got = NULL;
-    list.n_live = 1;
-    list.live = (char **)(uintptr_t)&name;
-    list.has_only_live = list.only_live = 1;
-    request.kind_case = KVORUM__TRASH_REQUEST__KIND_LIST;
-    request.list = &list;
-    int r = cli_trash_call(c, arena, "cannot describe the topic", CLI_ANY_NODE, &request, &got);
-    *ret = r == CLI_OK ? cli_trash_live(got, name) : NULL;
-    return r;
-}
-
-/* A replica whose broker is not running, or -1. */
-static int32_t absent_replica(const struct cli_client *c, const Kvorum__TrashPartition *p)
-{
-    for (size_t i = 0; i < p->n_replicas; i++) {
-        bool running = false;
-        for (int32_t k = 0; k < c->metadata->brokers_count; k++)
-            running = running || c->metadata->brokers[k].node_id == p->replicas[i];
-        if (!running)
-            return p->replicas[i];
-    }
-    return -1;
-}
-
-struct progress {
-    size_t electing; /* the controller does that by itself */
-    size_t blocked;
-    int32_t absent; /* a broker that one of the blocked ones waits for */
-};
-
-static struct progress progress_of(const struct cli_client *c, const Kvorum__TrashTopic *t)
-{
-    struct progress p = {.electing = t == NULL, .absent = -1};
-    for (size_t i = 0; t != NULL && i < t->n_partitions; i++) {
-        int32_t absent = t->partitions[i]->restoring ? absent_replica(c, t->partitions[i]) : -1;
-        p.electing += t->partitions[i]->restoring && absent < 0;
-        p.blocked += absent >= 0;
-        p.absent = absent >= 0 ? absent : p.absent;
-    }
-    return p;
-}
-
-static int wait_for_leaders(struct cli_client *c, const char *name, struct progress *ret)
-{
-    uint64_t deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    struct kb_arena arena;
-    int r = CLI_OK;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
-    do {
-        const Kvorum__TrashTopic *t = NULL;
-        kb_arena_reset(&arena);
-        r = describe(c, &arena, name, &t);
-        if (r == CLI_OK)
-            r = cli_refresh_for(c, "cannot list the brokers", NULL, 0);
-        if (r == CLI_OK)
-            *ret = progress_of(c, t);
-        c->deadline_ms = deadline_ms;
-    } while (r == CLI_OK && ret->electing > 0 && cli_client_pause(c));
-    kb_arena_release(&arena);
-    return r;
-}
-
-static int elect_without_absent(struct cli_client *c, struct kb_arena *arena, const char *name,
-                                const bool *elect, size_t count)
-{
-    struct cli_unclean_item *items = kb_arena_new_array(arena, struct cli_unclean_item, count);
-    struct cli_unclean what = {.items = items, .confirmed = true};
-    json_t *unused = NULL;
-    for (size_t i = 0; i < count; i++) {
-        if (elect[i])
-            items[what.count++] =
-                (struct cli_unclean_item){.topic = name, .partition = (int32_t)i, .node = -1};
-    }
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    int r = what.count > 0 ? cli_unclean_elect(c, arena, &what, &unused) : CLI_OK;
-    json_decref(unused);
-    return r;
-}
-
-static int bring_online(struct cli_client *c, struct kb_arena *arena, const char *name,
-                        const bool *elect, size_t count)
-{
-    struct progress p = {0};
-    int r = wait_for_leaders(c, name, &p);
-    if (r == CLI_OK && p.blocked > 0 && elect != NULL) {
-        (void)elect_without_absent(c, arena, name, elect, count); /* what is left is told below */
-        r = wait_for_leaders(c, name, &p);
-    }
-    if (r != CLI_OK || p.blocked + p.electing == 0)
-        return r;
-    if (p.blocked == 0) {
-        cli_error(
-            "\"%s\" is being restored, but its brokers are still reading %zu of its partitions. "
-            "The restore finishes by itself. Check with: kvorum topic describe %s",
-            name, p.electing, name);
-        return CLI_TIMEOUT;
-    }
-    cli_error("\"%s\" is restored, but a broker that is down, such as node %d, keeps %zu of its "
-              "partitions offline. Start it, or accept data loss: kvorum leader elect --unclean %s",
-              name, p.absent, p.blocked, name);
-    return CLI_FAILED;
-}
-
-/* ---- checking the restored logs ---- */
-
-/* The longest open log of the partition; of equal ones, one that is intact. NULL: none is open. */
-static const Kvorum__TrashPartition *best_log(const struct cli_trash *trash, const char *name,
-                                              size_t index)
-{
-    const Kvorum__TrashPartition *best = NULL;
-    for (size_t i = 0; i < trash->count; i++) {
-        const Kvorum__TrashResponse *list = trash->brokers[i];
-        const Kvorum__TrashTopic *t = list != NULL ? cli_trash_live(list, name) : NULL;
-        if (t == NULL || index >= t->n_partitions || !t->partitions[index]->has_end_offset)
-            continue;
-        const Kvorum__TrashPartition *p = t->partitions[index];
-        if (best == NULL || p->end_offset > best->end_offset ||
-            (p->end_offset == best->end_offset && p->corrupt == NULL))
-            best = p;
-    }
-    return best;
-}
-
-/* 0 unless the plan states it. Its rows are in order, but some partitions may have none. */
-static int64_t planned_end(const json_t *plan, size_t index)
-{
-    const json_t *rows = json_object_get(plan, "partitions");
-    for (size_t i = index + 1; i-- > 0;) {
-        const json_t *row = json_array_get(rows, i);
-        if (row != NULL &&
-            json_integer_value(json_object_get(row, "partition")) == (json_int_t)index)
-            return json_integer_value(json_object_get(row, "end_offset"));
-    }
-    return 0;
-}
-
-/* Prints what the partition lacks, if anything. */
-static bool is_intact(const Kvorum__TrashPartition *p, const char *name, size_t index,
-                      int64_t planned)
-{
-    if (p->end_offset < planned)
-        cli_error("%s-%zu ends at offset %" PRId64 " instead of %" PRId64
-                  ", because its broker cannot read past the corruption there. See: kvorum health, "
-                  "and kvorum stray ls",
-                  name, index, p->end_offset, planned);
-    if (p->corrupt != NULL)
-        cli_error("%s-%zu is restored, but corrupt at offsets %" PRId64 " to %" PRId64
-                  ". Unless another replica has them, the partition is unavailable until you run: "
-                  "kvorum log repair %s:%zu --accept-loss",
-                  name, index, p->corrupt->from_offset, p->corrupt->to_offset - 1, name, index);
-    return p->end_offset >= planned && p->corrupt == NULL;
-}
-
-/* Consumers and new replicas stop at a corrupt range, so a leader alone is no success. */
-static int check_logs(struct cli_client *c, struct kb_arena *arena, const char *name,
-                      const json_t *plan, bool *ret_corrupt)
-{
-    struct cli_trash trash = {0};
-    int r = cli_trash_load(c, arena, &name, 1, &trash);
-    const Kvorum__TrashTopic *t = r == CLI_OK ? cli_trash_live(trash.listed, name) : NULL;
-    for (size_t i = 0; t != NULL && i < t->n_partitions; i++) {
-        const Kvorum__TrashPartition *p = best_log(&trash, name, i);
-        if (p != NULL && !is_intact(p, name, i, planned_end(plan, i)))
-            *ret_corrupt = true;
-    }
-    return *ret_corrupt ? CLI_FAILED : r;
-}
-
-int cli_restore_finish(struct cli_client *c, struct kb_arena *arena, const char *name, json_t *plan,
-                       const bool *elect, size_t count)
-{
-    const struct cli_args *args = c->args;
-    int r = args->dry_run ? CLI_OK : bring_online(c, arena, name, elect, count);
-    bool corrupt = false;
-    if (r == CLI_OK && !args->dry_run)
-        r = check_logs(c, arena, name, plan, &corrupt);
-    const char *failure = corrupt ? "corrupt" : "waiting";
-    const char *status = r == CLI_OK ? "restored" : failure;
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:o, s:s, s:o?}", "topic", cli_str_json(kw_str_of(name)),
-                                       "status", args->dry_run ? "planned" : status, "plan", plan));
-        return r;
-    }
-    if (r == CLI_OK && !args->dry_run)
-        (void)fprintf(args->out, "restored \"%s\"\n", name);
-    json_decref(plan);
-    return r;
-}
-
-int cli_restore_repeat(struct cli_client *c, struct kb_arena *arena, const char *name)
-{
-    if (!c->args->json)
-        (void)fprintf(c->args->out, "The restore of \"%s\" was requested earlier.\n", name);
-    return cli_restore_finish(c, arena, name, NULL, NULL, 0);
-}
 
 /* ---- the plan ---- */
 
@@ -220,13 +16,60 @@ struct restore {
     size_t incomplete;
 };
 
-static const char *outlook(struct cli_copies copies)
+/* What a restore is known not to bring back, in partitions. */
+struct losses {
+    size_t records, replicas;
+    size_t first; /* that lacks records */
+    bool everything;
+};
+
+/* Brokers before 0.6.0 state neither number. */
+static size_t former_replicas(const Kvorum__TrashPartition *p)
+{
+    return p->has_replication_factor ? p->replication_factor : p->n_replicas;
+}
+
+static size_t future_replicas(const Kvorum__TrashPartition *p)
+{
+    return p->has_possible_replicas && p->possible_replicas < former_replicas(p)
+               ? p->possible_replicas
+               : former_replicas(p);
+}
+
+static struct losses losses_of(const struct restore *r)
+{
+    struct losses l = {.everything = true};
+    for (size_t i = 0; i < r->topic->n_partitions; i++) {
+        const Kvorum__TrashPartition *p = r->topic->partitions[i];
+        struct cli_copies copies = cli_trash_copies(&r->trash, r->topic, i);
+        l.first = l.records == 0 ? i : l.first;
+        l.records += r->topic->unfinished || copies.complete + copies.silent_complete == 0;
+        l.replicas += future_replicas(p) < former_replicas(p);
+        l.everything &= copies.count + copies.silent == 0 && !p->in_bucket;
+    }
+    return l;
+}
+
+static json_t *losses_json(struct losses l)
+{
+    json_t *list = json_array();
+    if (l.records > 0)
+        (void)json_array_append_new(list, json_string("records"));
+    if (l.replicas > 0)
+        (void)json_array_append_new(list, json_string("replicas"));
+    return list;
+}
+
+static const char *outlook(const Kvorum__TrashTopic *t, size_t index, struct cli_copies copies)
 {
     if (copies.complete > 0)
-        return "all";
-    if (copies.silent > 0)
+        return t->unfinished ? "some: its restore from a backup had not finished" : "all";
+    if (copies.silent_complete > 0)
         return "unknown: waits for a broker that is down";
-    return copies.count > 0 ? "some: only copies that lagged are left" : "none: no copy is left";
+    if (copies.count + copies.silent > 0)
+        return "some: only copies that lagged are left";
+    return t->partitions[index]->in_bucket ? "some: only those in the bucket"
+                                           : "none: no copy is left";
 }
 
 static void print_heading(const struct restore *r)
@@ -239,6 +82,24 @@ static void print_heading(const struct restore *r)
                   "\"%s\" was deleted at %s. It has %zu partition%s, and %s in the trash.\n",
                   r->topic->name, deleted, r->topic->n_partitions,
                   r->topic->n_partitions == 1 ? "" : "s", size);
+}
+
+static void print_replicas(const struct restore *r)
+{
+    size_t fewer = losses_of(r).replicas;
+    size_t replaced = 0;
+    for (size_t i = 0; i < r->topic->n_partitions; i++)
+        replaced += r->topic->partitions[i]->n_removed > 0;
+    if (fewer > 0)
+        (void)fprintf(r->c->args->out,
+                      "%zu partition(s) get fewer replicas than they had, because too few brokers "
+                      "are left.\n",
+                      fewer);
+    else if (replaced > 0)
+        (void)fprintf(r->c->args->out,
+                      "%zu partition(s) get new replicas in place of removed brokers. They copy "
+                      "the records after the restore; see: kvorum health --wait\n",
+                      replaced);
 }
 
 /* Prints it unless the output is JSON. */
@@ -259,12 +120,13 @@ static json_t *show_plan(struct restore *r)
         cli_bytes_text(copies.size_bytes, size);
         if (t->n_partitions <= PLAN_ROWS_MAX || !r->complete[i])
             cli_table_row(table, "%zu\t%zu of %zu\t%s\t%s", i, copies.count,
-                          t->partitions[i]->n_replicas, size, outlook(copies));
+                          t->partitions[i]->n_replicas, size, outlook(t, i, copies));
         (void)json_array_append_new(
-            rows,
-            json_pack("{s:I, s:I, s:I, s:b, s:I}", "partition", (json_int_t)i, "copies",
-                      (json_int_t)copies.count, "replicas_down", (json_int_t)copies.silent,
-                      "complete", r->complete[i], "size_bytes", (json_int_t)copies.size_bytes));
+            rows, json_pack("{s:I, s:I, s:I, s:I, s:b, s:I}", "partition", (json_int_t)i,
+                            "replicas", (json_int_t)future_replicas(t->partitions[i]), "copies",
+                            (json_int_t)copies.count, "replicas_down", (json_int_t)copies.silent,
+                            "complete", r->complete[i] && !t->unfinished, "size_bytes",
+                            (json_int_t)copies.size_bytes));
     }
     if (!args->json)
         print_heading(r);
@@ -272,13 +134,52 @@ static json_t *show_plan(struct restore *r)
         cli_table_free(table);
     else
         cli_table_print(table);
+    if (!args->json)
+        print_replicas(r);
     (void)fflush(args->out);
-    return json_pack("{s:o, s:o, s:I, s:o}", "deleted_topic", cli_str_json(kw_str_of(t->name)),
+    return json_pack("{s:o, s:o, s:I, s:o, s:o}", "deleted_topic", cli_str_json(kw_str_of(t->name)),
                      "topic_id", cli_uuid_json(&id), "deleted_ms", (json_int_t)t->deleted_ms,
-                     "partitions", rows);
+                     "partitions", rows, "losses", losses_json(losses_of(r)));
 }
 
 /* ---- the command ---- */
+
+/* While the topic is in the trash, a removed broker can still bring its copies back. */
+static int check_losses(const struct restore *r)
+{
+    const struct losses l = losses_of(r);
+    const char *name = r->topic->name;
+    if (l.everything) {
+        cli_error("cannot restore \"%s\": no broker has a copy of %s-0%s. If a removed broker "
+                  "still has its disk, start it again. Otherwise see: kvorum backup ls",
+                  name, name, r->topic->n_partitions > 1 ? " or another partition" : "");
+        return CLI_FAILED;
+    }
+    if (r->c->args->accept_loss || l.records + l.replicas == 0)
+        return CLI_OK;
+    if (l.records > 0)
+        cli_error(
+            "cannot restore \"%s\": %zu of its partitions, such as %s-%zu, have no complete copy. "
+            "A removed broker or a backup may have one. To restore what is left, add --accept-loss",
+            name, l.records, name, l.first);
+    if (l.replicas > 0)
+        cli_error("cannot restore \"%s\": %zu of its partitions would get fewer replicas than they "
+                  "had. Add or uncordon a broker, or add --accept-loss",
+                  name, l.replicas);
+    return CLI_FAILED;
+}
+
+/* A broker may have erased its copies while the question was waiting. */
+static int check_again(struct restore *r)
+{
+    size_t planned = losses_of(r).records;
+    int result = cli_trash_load(r->c, r->arena, &r->name, 1, &r->trash);
+    if (result != CLI_OK || losses_of(r).records <= planned)
+        return result;
+    cli_error("cannot restore \"%s\": it has lost copies since the plan. Run the command again",
+              r->topic->name);
+    return CLI_FAILED;
+}
 
 static int confirm_and_request(struct restore *r)
 {
@@ -292,6 +193,9 @@ static int confirm_and_request(struct restore *r)
                                              "This restores it as \"%s\", with its configs and its "
                                              "groups' offsets.%s",
                                              r->name, r->incomplete > 0 ? lack : ""));
+    if (result == CLI_OK && !r->c->args->yes)
+        result = check_again(r);
+    restore.has_accept_loss = restore.accept_loss = r->c->args->accept_loss;
     restore.has_topic_id = 1;
     restore.topic_id = r->topic->topic_id;
     restore.name = (char *)(uintptr_t)r->name;
@@ -389,7 +293,13 @@ static int restore(struct cli_client *c, struct kb_arena *arena)
         return CLI_FAILED;
     }
     json_t *plan = show_plan(&r);
-    result = c->args->dry_run ? CLI_OK : confirm_and_request(&r);
+    result = c->args->dry_run ? CLI_OK : check_losses(&r);
+    if (result != CLI_OK && c->args->json)
+        cli_json_print(c->args,
+                       json_pack("{s:o, s:s, s:O}", "topic", cli_str_json(kw_str_of(r.name)),
+                                 "status", "refused", "plan", plan));
+    if (result == CLI_OK && !c->args->dry_run)
+        result = confirm_and_request(&r);
     if (result == CLI_OK)
         return cli_restore_finish(c, arena, r.name, plan, r.complete, r.topic->n_partitions);
     json_decref(plan);

@@ -32,6 +32,8 @@ static int prepare(struct scale *s)
         r = plan_drain(s, &any);
     if (r == CLI_OK && !s->args->cancel && scale_open_brokers(s) == 0)
         r = scale_fail(s, CLI_FAILED, "no broker would be left for new topics. Add one first");
+    if (r == CLI_OK && !s->args->cancel)
+        r = scale_plan_trash(s);
     for (int32_t i = 0; r == CLI_OK && i < s->nodes.count; i++) {
         if (changes_cordon(s, s->nodes.at[i]))
             scale_step(s, s->args->cancel ? SCALE_UNCORDON : SCALE_CORDON, s->nodes.at[i]);

@@ -91,9 +91,10 @@ struct scale {
     struct cli_cluster cluster;
     struct plan_list nodes;
     struct scale_directory_moves directory_moves;
-    json_t *steps;  /* of the plan, other than moves */
-    json_t *report; /* NULL until the plan is shown */
-    bool started;   /* changes may have been made */
+    json_t *steps;          /* of the plan, other than moves */
+    json_t *deleted_topics; /* that lose copies; NULL unless nodes are drained */
+    json_t *report;         /* NULL until the plan is shown */
+    bool started;           /* changes may have been made */
     struct cli_progress line;
 };
 
@@ -193,6 +194,13 @@ int scale_configured_min_isr(struct scale *s, struct kw_str topic, int64_t *ret)
 /* Check that those of s->nodes that vote can leave the quorum, and add the steps to the plan. */
 int scale_plan_voter_removal(struct scale *s);
 int scale_remove_voters(struct scale *s);
+
+/* ---- trash.c ---- */
+
+/* Set s->deleted_topics for s->nodes. */
+int scale_plan_trash(struct scale *s);
+/* On stderr, also with --quiet. */
+void scale_warn_of_trash(const struct scale *s);
 
 /* ---- show.c ---- */
 

@@ -20,6 +20,7 @@ int scale_run(const struct cli_args *args, const char *what, int (*run)(struct s
         scale_show_result(&s, r);
     json_decref(s.report);
     json_decref(s.steps);
+    json_decref(s.deleted_topics);
     (void)kb_free(s.directory_moves.items);
     scale_state_release(&s.state);
     cli_cluster_release(&s.cluster);
@@ -97,6 +98,7 @@ int scale_confirm(struct scale *s)
             "this needs kvorum.version %d. Upgrade all nodes, then run: kvorum feature upgrade",
             KVORUM_VERSION_MIN);
     bool is_new = scale_show_plan(s);
+    scale_warn_of_trash(s);
     if (s->args->dry_run)
         return CLI_OK;
     int r = is_new ? cli_confirm(s->args, "This plan changes the cluster.") : CLI_OK;

@@ -260,6 +260,8 @@ bool scale_show_plan(struct scale *s)
         t.bytes += scale_copy_bytes(p);
     }
     s->report = plan_json(s, t.bytes);
+    if (s->deleted_topics != NULL)
+        (void)json_object_set(s->report, "deleted_topics", s->deleted_topics);
     if (!args->json)
         print_plan(s, t, args->out);
     else if (!args->yes && !args->dry_run && isatty(STDIN_FILENO))

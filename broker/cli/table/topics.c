@@ -87,11 +87,12 @@ static const struct cli_command commands[] = {
     {.noun = "topic",
      .verb = "restore",
      .run = cli_topic_restore,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(AS),
+     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(AS) | CLI_BIT(ACCEPT_LOSS),
      .operands = {"TOPIC|ID", 1, 1},
      .summary = "bring a deleted topic back from the trash",
      .description = "The topic returns with its records, configs and the offsets of its groups. If "
-                    "several deleted topics have the name, give the topic id from kvorum trash ls.",
+                    "several deleted topics have the name, give the topic id from kvorum trash ls. "
+                    "If records or replicas would be missing, it needs --accept-loss.",
      .examples = {"kvorum topic restore orders", "kvorum topic restore orders --as orders-old"}},
     {.noun = "trash",
      .verb = "ls",

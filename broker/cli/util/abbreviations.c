@@ -11,6 +11,7 @@ static const struct {
     const char *option;
     const char *const *commands;
 } kept[] = {
+    {{"a"}, "as", COMMANDS("topic restore")},
     {{"c", "co"}, "codec", COMMANDS("produce")},
     {{"c", "co"}, "config", COMMANDS("topic create", "topic alter")},
     {{"c", "co"}, "count", COMMANDS("consume")},

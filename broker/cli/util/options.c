@@ -92,7 +92,7 @@ const struct cli_option_row cli_option_rows[CLI_OPT_COUNT_] = {
     [CLI_OPT_VERIFY] = {0, "verify", NULL, CLI_SWITCH, AT(verify), 0, 0,
                         "print only problems and totals; exit with 1 if there are problems"},
     [CLI_OPT_ACCEPT_LOSS] = {0, "accept-loss", NULL, CLI_SWITCH, AT(accept_loss), 0, 0,
-                             "give up the corrupt records that no replica has"},
+                             "go on without what cannot be recovered"},
     [CLI_OPT_TXN] = {0, "txn", "PRODUCER=OUTCOME", CLI_TXNS, 0, 0, 0,
                      "commit, abort or open, if a lost marker is unknown; may be repeated"},
     [CLI_OPT_FROM] = {0, "from", "ID", CLI_NUMBER, AT(from_node), 0, INT32_MAX,

@@ -293,6 +293,8 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
     if (found->state == LOG_MISSING) {
         p->log = log_free(log);
         node_partition_set_state(p, NODE_PARTITION_MISSING);
+        if (p->assigned) /* it left the trash without segments, and the election waits for a log */
+            p->retry_ms = node_now(p->node);
     } else {
         kb_log_at_(found->state == LOG_WHOLE ? KB_LOG_DEBUG : KB_LOG_WARN, "partition",
                    "event=recovered tp=%s-%d state=%s start=%lld end=%lld epoch=%d", p->topic,

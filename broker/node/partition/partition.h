@@ -79,9 +79,10 @@ struct node_partition {
     uint64_t rep_deadline_ms;
     struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
     struct node_truncation *truncation; /* truncation.c; NULL before the first one */
-    struct node_log_start *log_start;   /* log_start.c; NULL until the start moves */
-    uint64_t checkpoint_retry_ms;       /* one of these two found no space: retry then; 0 = no */
-    struct node_mirror_writer *mirror;  /* mirror_append.c; NULL unless it leads a copy */
+    int64_t deleted_end; /* restore.c: the high watermark with which its log left the trash */
+    struct node_log_start *log_start;  /* log_start.c; NULL until the start moves */
+    uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
+    struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */
     int32_t last_leader;
     int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
     uint64_t led_since_ms;

@@ -2,6 +2,7 @@
  */
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/trash.h"
+#include "coordinator/metadata/mirror.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "replication/log/dir/trash.h"
@@ -42,6 +43,8 @@ static void on_marks(void *arg, int result)
     const char *source = source_of(p);
     if (p->state != NODE_PARTITION_CREATING)
         return; /* the broker stops */
+    if (result == 0 && log_trash_find(p->dir->store, &p->topic_id, p->index) != NULL)
+        p->deleted_end = log_dir_mark_get(p->dir_log, LOG_DIR_HIGH_WATERMARK);
     if (result < 0 || source == NULL)
         on_adopted(p, result < 0 ? result : -KB_ENOENT);
     else if (log_dir_marks_gone(p->dir->store, p->dir_log, on_marks, p))
@@ -113,4 +116,23 @@ void node_restore_abort_txns(struct node_partition *p)
            rep_check_append(p->rep, 1, node_now(p->node)) == REP_APPEND_OK &&
            find_open_txn(p, &txn) && abort_txn(p, &txn))
         continue;
+}
+
+/* ---- tombstones (rule 17.6) ---- */
+
+/* Delete horizons run on while nobody can read the topic. A backup may also join an old object that
+ * has a value or an aborted record to a newer one whose tombstone or marker has long expired. */
+bool node_restore_keeps_tombstones(const struct node_partition *p, uint64_t delete_retention_ms,
+                                   int64_t wall_ms)
+{
+    const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
+    if (t == NULL || KB_MUTANT("restore-purges-tombstones"))
+        return false;
+    int64_t since_ms = t->restored_ms;
+    if (meta_topic_is_from_backup(t) && meta_topic_is_read_only(t))
+        return true;
+    if (meta_topic_is_from_backup(t) && t->mirrored->state_ms > since_ms)
+        since_ms = t->mirrored->state_ms;
+    return since_ms > 0 &&
+           (wall_ms < since_ms || (uint64_t)(wall_ms - since_ms) < delete_retention_ms);
 }

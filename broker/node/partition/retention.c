@@ -10,6 +10,7 @@
 #include "broker/node/partition/compaction.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
+#include "broker/node/partition/trash.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/shares.h"
@@ -544,6 +545,8 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
         .first_dirty = best->plan.first_dirty,
         .end_offset = best->plan.end_offset,
         .replicated_offset = rep_replicated_offset(p->rep),
+        .keeps_expired = node_restore_keeps_tombstones(p, best->config.delete_retention_ms,
+                                                       wall_ms),
         .config = best->config,
         .now_wall_ms = wall_ms,
         .horizon_from_ms = node_latest_ms(n),

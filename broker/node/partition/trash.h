@@ -32,4 +32,9 @@ bool node_restore_has_open_txn(const struct node_partition *p);
 /* Aborts them if p leads. The log may be busy or full, so call it again from time to time. */
 void node_restore_abort_txns(struct node_partition *p);
 
+/* Compaction may purge no tombstone or marker at this time, because consumers of a restored topic
+ * have not had delete.retention.ms to read them (rule 17.6). */
+bool node_restore_keeps_tombstones(const struct node_partition *p, uint64_t delete_retention_ms,
+                                   int64_t wall_ms);
+
 #endif

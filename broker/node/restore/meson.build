@@ -5,6 +5,7 @@ node_restore_sources = files(
   'inherited.c',
   'latest.c',
   'plan.c',
+  'replicas.c',
   'request.c',
   'restore.c',
   'status.c',

@@ -10,4 +10,8 @@ void node_restores_leadership_changed(struct node *n);
 /* Before the partitions close. May be repeated. */
 void node_restores_stop(struct node *n);
 
+/* Updates the notice about topics that have left the trash with too few replicas. It visits every
+ * topic, so it is for the status request. */
+void node_restores_check_replicas(struct node *n);
+
 #endif

@@ -70,6 +70,7 @@ struct log_compact_input {
     int64_t end_offset; /* where the segments end */
     /* Tombstones and markers from here on stay past their horizon: a replica may lack them. */
     int64_t replicated_offset;
+    bool keeps_expired; /* all of them stay */
     struct log_compact_config config;
     int64_t now_wall_ms;     /* what is old by this is old */
     int64_t horizon_from_ms; /* new delete horizons count from here, if that is later */

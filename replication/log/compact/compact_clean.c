@@ -120,7 +120,8 @@ static bool is_last_of_producer(const struct compact *c, const struct kw_batch *
 static bool may_purge(const struct compact *c, const struct kw_batch *b)
 {
     return kw_batch_is(b, KW_BATCH_HORIZON) && b->base_timestamp <= c->in->now_wall_ms &&
-           kw_batch_last_offset(b) < c->in->replicated_offset && !KB_MUTANT("tombstones-for-ever");
+           kw_batch_last_offset(b) < c->in->replicated_offset && !c->in->keeps_expired &&
+           !KB_MUTANT("tombstones-for-ever");
 }
 
 static int64_t new_horizon(const struct compact *c)

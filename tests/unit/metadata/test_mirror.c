@@ -494,7 +494,8 @@ START_TEST(restored_copy__is_sealed_and_leaves_its_mirror)
     struct kw_str why;
     begin();
     struct kb_uuid id = delete_topic("a");
-    ck_assert_int_eq(meta_controller_restore(t->c, &id, "a", &t->arena, &t->result, &why), KW_NONE);
+    const struct meta_trash_restore restore = {.id = id, .name = "a"};
+    ck_assert_int_eq(meta_controller_restore(t->c, &restore, &t->arena, &t->result, &why), KW_NONE);
     commit();
     const struct meta_partition *p = toy_partition(t, "a", 1);
     ck_assert(meta_topic_is_read_only(p->topic));

@@ -328,7 +328,8 @@ START_TEST(trash__keeps_the_record_until_the_topic_is_gone_for_good)
     ck_assert_int_eq(propose(0, 10, 0), KW_NONE);
     struct kb_uuid id = delete_until("a", 1000);
     ck_assert_uint_eq(cleanups(), 0);
-    ck_assert_int_eq(meta_controller_restore(t->c, &id, "a", &t->arena, &t->result, &why), KW_NONE);
+    const struct meta_trash_restore restore = {.id = id, .name = "a"};
+    ck_assert_int_eq(meta_controller_restore(t->c, &restore, &t->arena, &t->result, &why), KW_NONE);
     (void)toy_commit(t);
     ck_assert(meta_topic_is_tiered(meta_image_topic(t->committed, "a")));
     ck_assert_int_eq(state(0)->end_offset, 10);

@@ -26,12 +26,17 @@ static struct kb_uuid delete_until(struct toy *t, const char *name, int64_t expi
     return id;
 }
 
-static int16_t restore(struct toy *t, const struct kb_uuid *id, const char *name)
+static int16_t request(struct toy *t, struct meta_trash_restore q)
 {
-    int16_t error = meta_controller_restore(t->c, id, name, &t->arena, &t->result, &why);
+    int16_t error = meta_controller_restore(t->c, &q, &t->arena, &t->result, &why);
     size_t records = toy_commit(t);
     ck_assert(error == KW_NONE || records == 0);
     return error;
+}
+
+static int16_t restore(struct toy *t, const struct kb_uuid *id, const char *name)
+{
+    return request(t, (struct meta_trash_restore){*id, name, 500, false});
 }
 
 static void expect_same_after_snapshot(const struct toy *t)
@@ -64,6 +69,7 @@ START_TEST(restore__keeps_id_replicas_and_configs_in_a_new_epoch)
     const struct meta_topic *b = meta_image_topic_by_id(t->committed, &id);
     ck_assert_str_eq(meta_configs_get(&b->configs, "retention.ms"), "5");
     ck_assert_uint_eq(b->partitions_count, 2);
+    ck_assert_int_eq(b->restored_ms, 0); /* an older release would not keep it */
     ck_assert_int_eq(b->partitions[1]->replicas[0], 3);
     ck_assert_int_gt(b->partitions[1]->leader_epoch, 0);
     ck_assert(meta_partition_is_restoring(b->partitions[1]));
@@ -74,24 +80,36 @@ START_TEST(restore__keeps_id_replicas_and_configs_in_a_new_epoch)
 }
 END_TEST
 
-START_TEST(restore__leaves_out_a_broker_that_was_unregistered)
+START_TEST(restore__replaces_a_broker_that_was_unregistered)
 {
     struct toy *t = begin();
+    toy_finalize(t, META_KVORUM_V9);
     toy_join(t, 4);
-    (void)toy_topic(t, "a", "4,2", NULL);
+    (void)toy_topic(t, "a", "4,2,1", NULL);
+    (void)toy_topic(t, "c", "1,2,3,4", NULL);
     (void)toy_topic(t, "b", "4", NULL);
     struct kb_uuid a = delete_until(t, "a", 1000);
     struct kb_uuid b = delete_until(t, "b", 1000);
+    struct kb_uuid c = delete_until(t, "c", 1000);
     toy_kill(t, 4);
     toy_run(t, 2000);
     ck_assert_int_eq(meta_controller_unregister(t->c, t->now_ms, 4, &t->arena, &t->result, &why),
                      KW_NONE);
     (void)toy_commit(t);
     ck_assert_int_eq(restore(t, &a, "a"), KW_NONE);
-    ck_assert_int_eq(restore(t, &b, "b"), KW_NONE);
-    ck_assert_uint_eq(toy_partition(t, "a", 0)->replicas_count, 1);
-    ck_assert_int_eq(toy_partition(t, "a", 0)->replicas[0], 2);
+    ck_assert_uint_eq(toy_partition(t, "a", 0)->replicas_count, 3);
+    ck_assert_mem_eq(toy_partition(t, "a", 0)->replicas, ((int32_t[]){2, 1, 3}),
+                     3 * sizeof(int32_t));
+    ck_assert_int_eq(meta_min_isr(t->committed, toy_partition(t, "a", 0)), 2);
+    ck_assert_int_eq(toy_partition(t, "a", 0)->topic->restored_ms, 500);
+
+    ck_assert_int_eq(restore(t, &b, "b"), KW_POLICY_VIOLATION);
+    ck_assert_int_eq(restore(t, &c, "c"), KW_INVALID_REPLICATION_FACTOR);
+    ck_assert_int_eq(request(t, (struct meta_trash_restore){b, "b", 500, true}), KW_NONE);
+    ck_assert_int_eq(request(t, (struct meta_trash_restore){c, "c", 500, true}), KW_NONE);
     ck_assert_int_ne(toy_partition(t, "b", 0)->replicas[0], 4);
+    ck_assert_uint_eq(toy_partition(t, "c", 0)->replicas_count, 3);
+    expect_same_after_snapshot(t);
     (void)toy_free(t);
 }
 END_TEST
@@ -151,6 +169,6 @@ START_TEST(strays__lead_the_replicas_of_a_new_topic)
 END_TEST
 
 UNIT_MAIN("metadata_trash", restore__keeps_id_replicas_and_configs_in_a_new_epoch,
-          restore__leaves_out_a_broker_that_was_unregistered,
+          restore__replaces_a_broker_that_was_unregistered,
           trash__loses_what_expires_or_is_purged_or_is_oldest,
           strays__lead_the_replicas_of_a_new_topic)

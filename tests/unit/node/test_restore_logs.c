@@ -145,6 +145,62 @@ START_TEST(compacted__keeps_its_offsets_and_deletions)
 }
 END_TEST
 
+struct deletions {
+    int tombstones, markers; /* with a delete horizon */
+};
+
+static struct deletions deletions_of(int node)
+{
+    struct deletions found = {0};
+    const int64_t end = kit_fetch(node, "state", 0, 0)->high_watermark;
+    for (int64_t offset = 0; offset < end;) {
+        const struct kw_fetch_response_partition *p = kit_fetch(node, "state", 0, offset);
+        struct kw_batch b;
+        ck_assert_int_eq(kw_batch_parse(p->records.data, (size_t)p->records.size, &b),
+                         KW_BATCH_WHOLE);
+        if (b.record_count > 0 && kw_batch_is(&b, KW_BATCH_HORIZON))
+            ++*(kw_batch_is(&b, KW_BATCH_CONTROL) ? &found.markers : &found.tombstones);
+        offset = kw_batch_last_offset(&b) + 1;
+    }
+    return found;
+}
+
+static void expect_deletions(int node, int count)
+{
+    ck_assert_int_eq(deletions_of(node).tombstones, count);
+    ck_assert_int_eq(deletions_of(node).markers, count);
+}
+
+START_TEST(compacted__keeps_expired_tombstones_and_markers_for_another_period)
+{
+    kit_begin(4, "");
+    two_create_topic(SOURCE, "state", 1);
+    two_set_config(SOURCE, "state", "cleanup.policy", "compact");
+    two_set_config(SOURCE, "state", "delete.retention.ms", "10000");
+    two_set_config(SOURCE, "state", "min.cleanable.dirty.ratio", "0");
+    two_set_config(SOURCE, "state", "segment.ms", "100");
+    struct two_producer p = two_producer(SOURCE, "first");
+    two_write(SOURCE, "state", "aborted", "1", &p);
+    two_end_txn(&p, false);
+    two_write(SOURCE, "state", "committed", "1", &p);
+    two_end_txn(&p, true);
+    two_write(SOURCE, "state", "gone", NULL, NULL);
+    compact(SOURCE, 10);
+    (void)kit_backup(SOURCE);
+    expect_deletions(SOURCE, 1);
+    compact(SOURCE, 24);
+    expect_deletions(SOURCE, 0);
+
+    kit_restore(TARGET, OPTIONS(0));
+    compact(TARGET, 12);
+    expect_deletions(TARGET, 1);
+    compact(TARGET, 14);
+    expect_deletions(TARGET, 0);
+    two_end();
+}
+END_TEST
+
 UNIT_MAIN("restore_logs", transactions__keep_their_outcomes_and_open_ones_are_aborted,
           transactions__stay_aborted_in_and_above_inherited_objects,
-          compacted__keeps_its_offsets_and_deletions)
+          compacted__keeps_its_offsets_and_deletions,
+          compacted__keeps_expired_tombstones_and_markers_for_another_period)

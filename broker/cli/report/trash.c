@@ -1,8 +1,9 @@
 /* Asking a cluster about its trash. */
+#include "broker/cli/report/trash.h"
+
 #include <errno.h>
 
 #include "broker/cli/client/private_response.h"
-#include "broker/cli/cmd/trash.h"
 
 enum { LEVEL_WITH_TRASH = 6 }; /* of kvorum.version */
 
@@ -112,7 +113,7 @@ int cli_trash_load(struct cli_client *c, struct kb_arena *arena, const char *con
     request.kind_case = KVORUM__TRASH_REQUEST__KIND_LIST;
     request.list = &list;
     int r = cli_trash_call(c, arena, "cannot list the trash", CLI_ANY_NODE, &request, &ret->listed);
-    if (r != CLI_OK)
+    if (r != CLI_OK || ret->listed->n_topics + count == 0) /* no broker need be waited for */
         return r;
     ret->count = (size_t)c->metadata->brokers_count;
     ret->ids = kb_arena_new_array(arena, int32_t, ret->count);
@@ -173,22 +174,44 @@ static const Kvorum__TrashResponse *response_of(const struct cli_trash *trash, i
     return NULL;
 }
 
+static bool has_id(const int32_t *ids, size_t count, int32_t id)
+{
+    while (count > 0 && ids[count - 1] != id)
+        count--;
+    return count > 0;
+}
+
+void cli_trash_add_copy(const struct cli_trash *trash, const Kvorum__TrashTopic *t,
+                        size_t partition, size_t replica, struct cli_copies *sum)
+{
+    const Kvorum__TrashPartition *p = t->partitions[partition];
+    const int32_t id = p->replicas[replica];
+    const Kvorum__TrashResponse *list = response_of(trash, id);
+    const Kvorum__TrashTopic *there = list != NULL ? same_topic(list, t) : NULL;
+    bool eligible = has_id(p->eligible, p->n_eligible, id);
+    if (list == NULL && !has_id(p->removed, p->n_removed, id)) {
+        sum->silent++;
+        sum->silent_complete += eligible;
+    }
+    if (there == NULL || partition >= there->n_partitions ||
+        !there->partitions[partition]->has_size_bytes)
+        return;
+    sum->count++;
+    sum->size_bytes += there->partitions[partition]->size_bytes;
+    sum->complete += eligible;
+}
+
 struct cli_copies cli_trash_copies(const struct cli_trash *trash, const Kvorum__TrashTopic *t,
                                    size_t partition)
 {
     const Kvorum__TrashPartition *p = t->partitions[partition];
     struct cli_copies copies = {0};
-    for (size_t i = 0; i < p->n_replicas; i++) {
-        const Kvorum__TrashResponse *list = response_of(trash, p->replicas[i]);
-        const Kvorum__TrashTopic *there = list != NULL ? same_topic(list, t) : NULL;
-        copies.silent += list == NULL;
-        if (there == NULL || partition >= there->n_partitions ||
-            !there->partitions[partition]->has_size_bytes)
-            continue;
-        copies.count++;
-        copies.size_bytes += there->partitions[partition]->size_bytes;
-        for (size_t k = 0; k < p->n_eligible; k++)
-            copies.complete += p->eligible[k] == p->replicas[i];
+    for (size_t i = 0; i < p->n_replicas; i++)
+        cli_trash_add_copy(trash, t, partition, i, &copies);
+    /* It was deleted before an election. The best of all its logs has what it had then. */
+    if (p->n_eligible == 0 && copies.count + copies.silent == p->n_replicas) {
+        copies.complete = copies.silent == 0;
+        copies.silent_complete = copies.silent;
     }
     return copies;
 }
