@@ -285,10 +285,19 @@ static enum rep_fetch_result judge_sender(const struct rep *r, const struct rep_
                                                                    : REP_FETCH_OK;
 }
 
-/* 2.6: in a clean epoch nobody holds a HW above what the leader started with and committed since.
- * A follower from before the last unclean election proves nothing. */
-static bool proves_loss(const struct rep *r, const struct rep_fetch *f)
+static bool is_trusted(const struct rep_peer *p)
 {
+    return p->meta.in_isr || p->meta.in_elr || p->joining;
+}
+
+/* 2.6: in a clean epoch nobody holds a HW above what the leader started with and committed since.
+ * A follower from before the last unclean election proves nothing. Nor does one outside the ISR and
+ * ELR, while another member could say so: it would take all of them out in turn. It keeps its
+ * records and halts instead. */
+static bool proves_loss(const struct rep *r, const struct rep_fetch *f, const struct rep_peer *p)
+{
+    if (!is_trusted(p) && rep_isr_size(r) > 1 && !KB_MUTANT("outsider-accuses-leader"))
+        return false;
     return f->last_epoch >= r->image.last_unclean_epoch && f->high_watermark > r->epoch_start &&
            f->high_watermark > r->hw;
 }
@@ -299,11 +308,6 @@ static bool may_begin_below_start(const struct rep *r, const struct rep_fetch *f
 {
     return f->last_epoch < 0 && r->log_start < r->log_end && r->view.first_base != NULL &&
            f->offset >= r->view.first_base(r->view.arg);
-}
-
-static bool is_trusted(const struct rep_peer *p)
-{
-    return p->meta.in_isr || p->meta.in_elr || p->joining;
 }
 
 /* Where an empty log begins. The producer state that goes with it is known only up to the HW. */
@@ -404,7 +408,7 @@ enum rep_fetch_result rep_follower_fetch(struct rep *r, const struct rep_fetch *
     rep_fx_begin(fx);
     memset(ret, 0, sizeof(*ret));
     ret->leader_epoch = r->image.leader_epoch;
-    if (result == REP_FETCH_OK && proves_loss(r, fetch)) {
+    if (result == REP_FETCH_OK && proves_loss(r, fetch, p)) {
         kb_log_debug("replica", "event=loss_proved node=%d epoch=%d follower=%d hw=%lld start=%lld",
                      r->config.node_id, r->image.leader_epoch, fetch->follower,
                      (long long)fetch->high_watermark, (long long)r->epoch_start);

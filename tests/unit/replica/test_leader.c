@@ -474,6 +474,20 @@ START_TEST(follower_with_higher_hw__proves_nothing_after_an_unclean_election)
 }
 END_TEST
 
+START_TEST(follower_with_higher_hw__outside_the_isr_does_not_outweigh_its_members)
+{ /* 2.6 */
+    for (int alone = 0; alone < 2; alone++) {
+        lead(4);
+        toy_image_isr(&m, alone ? 1 : 5, 0);
+        toy_node_image(&t, &m.image, 1001);
+        struct rep_fetch f = request(2, 14, 3);
+        f.high_watermark = 14;
+        ck_assert_int_eq(ask(&f, 1002), alone ? REP_FETCH_NOT_LEADER : REP_FETCH_DIVERGING);
+        ck_assert_int_eq(rep_state(t.rep), alone ? REP_HALTED : REP_LEADER);
+    }
+}
+END_TEST
+
 START_TEST(append__acks_all_needs_the_minimum)
 { /* 3.6, P9 */
     lead(0);
@@ -653,6 +667,7 @@ UNIT_MAIN("replica leader", cut_off__a_request_judged_late_is_no_younger,
           position_that_falls__takes_the_durable_end_along,
           follower_with_higher_hw__proves_the_leader_damaged,
           follower_with_higher_hw__proves_nothing_after_an_unclean_election,
+          follower_with_higher_hw__outside_the_isr_does_not_outweigh_its_members,
           append__acks_all_needs_the_minimum, append__acks_all_needs_members_that_are_heard,
           append__acknowledged_by_hw_or_own_disk, cut_off__needs_silence_of_controller_and_members,
           cut_off__ends_what_is_parked_once, cut_off__never_without_other_members,
