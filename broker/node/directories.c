@@ -9,6 +9,7 @@
 #include "broker/node/quorum/staleness.h"
 #include "coordinator/metadata/directory.h"
 #include "proto/base/quote.h"
+#include "replication/log/dir/copies.h"
 #include "replication/log/dir/offline.h"
 
 enum { LEVEL_WAIT_MS = 2000 }; /* the first peer that is heard may lag too */
@@ -387,6 +388,8 @@ const char *node_directories_tick(struct node *n, uint64_t now_ms)
             continue;
         if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
             log_dir_enable_journal(d->store);
+        if (meta_kvorum_at_least(n->image, META_KVORUM_V9))
+            log_dir_enable_copies(d->store);
         (void)log_dir_due(d->store, now_ms);
         log_dir_space_tick(d->store, now_ms);
         if (has_level && n->cluster_id != NULL)

@@ -140,6 +140,11 @@ static int save_missing_snapshot(struct kb_fs *fs, const struct clean_job *c)
 static int clean_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct clean_job *c = (struct clean_job *)LOG_JOB_OF(job);
+    /* First, or recovery would take these segments for lost. */
+    int noted = KB_MUTANT("deletion-not-recorded") ? 0
+                                                   : log_offsets_raise(fs, c->dir, c->new_base, 0);
+    if (noted < 0)
+        return noted;
     for (size_t i = 0; i < c->count; i++) {
         for (size_t k = 0; k < CLEAN_SUFFIX_COUNT; k++) {
             char *from = log_segment_path(c->dir, c->bases[i], clean_suffixes[k]);

@@ -135,16 +135,6 @@ int log_epochs_save(struct kb_fs *fs, const char *dir, const struct log_epochs *
     return r == 0 ? epochs_replace(fs, dir, LOG_FILE_EPOCHS, e) : r;
 }
 
-int log_cut_limit_save(struct kb_fs *fs, const char *dir, enum log_cut_kind kind, int64_t offset)
-{
-    struct kb_buf text = {0};
-    kb_buf_printf(&text, "0\n%s %lld\n", kind == LOG_CUT_RESET ? "reset" : "cut",
-                  (long long)offset);
-    int r = replace_text(fs, dir, LOG_FILE_CUT_LIMIT, &text);
-    kb_buf_release(&text);
-    return r;
-}
-
 static int note_save(struct kb_fs *fs, const char *dir, const char *name)
 {
     struct kb_buf text = {0};
@@ -230,6 +220,8 @@ static int reset_begin(struct kb_fs *fs, const char *dir, int64_t start_offset,
     if (r == 0)
         r = kb_fs_sync_dir(fs, dir);
     if (r == 0)
+        r = log_offsets_remove(fs, dir);
+    if (r == 0)
         r = log_cut_limit_save(fs, dir, LOG_CUT_RESET, start_offset);
     free(staged);
     return r;
@@ -275,23 +267,6 @@ int log_reset_run(struct kb_fs *fs, const char *dir, int64_t start_offset, struc
     return r == 0 ? log_reset_finish(fs, dir, start_offset) : r;
 }
 
-void log_metadata_format(const struct kb_uuid *topic_id, int64_t gaps_below, struct kb_buf *ret)
-{
-    char text[KB_UUID_TEXT_SIZE];
-    kb_uuid_format(topic_id, text);
-    kb_buf_printf(ret, "version: 0\ntopic_id: %s\ngaps_below: %lld\n", text, (long long)gaps_below);
-}
-
-int log_metadata_save(struct kb_fs *fs, const char *dir, const struct kb_uuid *topic_id,
-                      int64_t gaps_below)
-{
-    struct kb_buf b = {0};
-    log_metadata_format(topic_id, gaps_below, &b);
-    int r = replace_text(fs, dir, LOG_FILE_METADATA, &b);
-    kb_buf_release(&b);
-    return r;
-}
-
 /* Durably or not at all: a start after a clean stop syncs no directory, and would build on a name
  * that a power cut takes. */
 static int first_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
@@ -333,6 +308,8 @@ int log_create_run(struct kb_fs *fs, const char *dir, int64_t first_offset,
             r = -KB_EEXIST;
         free(path);
     }
+    if (r == 0)
+        r = log_offsets_remove(fs, dir);
     if (r == 0)
         r = log_segments_unlink_above(fs, dir, -1);
     if (r == 0)

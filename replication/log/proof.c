@@ -36,7 +36,9 @@ static int widen_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct widen_job *w = (struct widen_job *)LOG_JOB_OF(job);
     int r = log_epochs_copy_save(fs, w->dir, &w->epochs);
-    return r == 0 ? log_metadata_save(fs, w->dir, &w->topic_id, w->gaps_below) : r;
+    if (r == 0)
+        r = log_metadata_save(fs, w->dir, &w->topic_id, w->gaps_below);
+    return r == 0 ? log_offsets_raise(fs, w->dir, 0, w->gaps_below) : r;
 }
 
 static void widen_finish(struct log *log, struct log_job *j, int result)

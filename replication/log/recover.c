@@ -7,9 +7,11 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/base/log.h"
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/crossing.h"
+#include "replication/log/format/text.h"
 #include "replication/log/trim.h"
 
 /* Order of work: leftovers → what the small files say → closed segments, oldest first → the newest
@@ -61,62 +63,28 @@ static void add_segment(struct log_recovery *rc, const struct log_rebuild *b)
 
 /* ---- small files ---- */
 
-static int read_small(struct kb_fs *fs, const char *dir, const char *name, struct kb_buf *ret)
-{
-    char *path = kb_asprintf("%s/%s", dir, name);
-    int r = kb_fs_read_all(fs, path, 64u << 20, ret);
-    free(path);
-    if (r == 0) /* text: let it end with a NUL */
-        kb_buf_append(ret, "", 1);
-    return r == -KB_ENOENT || r == -KB_ETOOBIG ? 0 : r;
-}
-
 static int read_metadata(struct kb_fs *fs, struct log_recovery *rc)
 {
-    struct kb_buf b = {0};
-    int r = read_small(fs, rc->dir, LOG_FILE_METADATA, &b);
-    if (r == 0 && b.size != 0) {
-        static const char key[] = "topic_id: ";
-        const char *p = strstr((const char *)b.data, key);
-        char text[KB_UUID_TEXT_SIZE] = {0};
-        if (p != NULL) {
-            (void)snprintf(text, sizeof(text), "%s", p + sizeof(key) - 1);
-            text[strcspn(text, "\r\n")] = 0;
-        }
-        struct kb_uuid id;
-        if (kb_uuid_parse(text, &id) == 0)
-            rc->found.topic_id = id;
-        long long gaps = -1;
-        p = strstr((const char *)b.data, "\ngaps_below: ");
-        if (p != NULL && sscanf(p, "\ngaps_below: %lld\n", &gaps) == 1 && gaps >= 0)
-            rc->gaps_below = gaps;
-    }
-    kb_buf_release(&b);
-    return r;
+    struct log_metadata m;
+    int r = log_metadata_load(fs, rc->dir, &m);
+    rc->found.topic_id = m.topic_id;
+    rc->gaps_below = m.gaps_below;
+    return r == -KB_ENOENT || r == -KB_ECORRUPT ? 0 : r;
 }
 
-static int read_cut_limit(struct kb_fs *fs, const char *dir, enum log_cut_kind *ret_kind,
-                          int64_t *ret_offset)
+/* A reset removes log-offsets first, so one that is found beside that file is long over. In place
+ * of a bad file no mark can be believed, and everything is judged as above it. */
+static int read_cut_limit(struct kb_fs *fs, const char *dir, struct log_cut_limit *ret)
 {
-    struct kb_buf b = {0};
-    int r = read_small(fs, dir, LOG_FILE_CUT_LIMIT, &b);
-    *ret_kind = LOG_CUT_NONE;
-    *ret_offset = -1;
-    if (r == 0 && b.size != 0) {
-        char kind[8] = {0};
-        unsigned long long offset = 0;
-        char end = 0;
-        /* Garbled: no mark can be believed, so everything is judged as above it. */
-        *ret_kind = LOG_CUT_TO;
-        *ret_offset = 0;
-        if (sscanf((const char *)b.data, "0\n%7s %19llu%c", kind, &offset, &end) == 3 &&
-            end == '\n' && offset <= INT64_MAX) {
-            *ret_kind = strcmp(kind, "reset") == 0 ? LOG_CUT_RESET : LOG_CUT_TO;
-            *ret_offset = (int64_t)offset;
-        }
-    }
-    kb_buf_release(&b);
-    return r;
+    struct log_offsets offsets;
+    int r = log_cut_limit_load(fs, dir, ret);
+    bool stale = r == 0 && ret->kind == LOG_CUT_RESET && log_offsets_load(fs, dir, &offsets) == 0;
+    if (r != -KB_ECORRUPT && !stale)
+        return r;
+    log_text_ignored(dir, LOG_FILE_CUT_LIMIT, stale ? "it is an older version" : "it is corrupt",
+                     "recovering the log without its recovery point");
+    *ret = (struct log_cut_limit){LOG_CUT_TO, 0};
+    return stale ? log_cut_limit_save(fs, dir, ret->kind, ret->offset) : 0;
 }
 
 struct leftovers {
@@ -144,19 +112,21 @@ static int read_table(const struct recover_try *t, const char *name, struct log_
     int r = kb_fs_read_all(t->fs, path, 64u << 20, &b);
     free(path);
     log_epochs_truncate_end(ret, 0);
-    if (r == 0)
-        (void)log_epochs_parse(b.data, b.size, ret);
+    /* The parser also takes Kafka's files, but every release has written the checksum. */
+    bool lacks_crc = b.size > strlen("0\n0\n") && b.data[b.size - 2] > ' ';
+    if (r == 0 && (lacks_crc || log_epochs_parse(b.data, b.size, ret) < 0))
+        log_text_ignored(t->rc->dir, name, "it is corrupt", "rebuilding it");
     kb_buf_release(&b);
     return r == -KB_ENOENT || r == -KB_ETOOBIG ? 0 : r;
 }
 
-/* Of a log that lacks offsets there are two: the one that is lost is made again from the other. */
+/* Of a log that lacks offsets there are two: a lost or older one is made again from the other. */
 static int mend_epochs(struct recover_try *t)
 {
     struct log_epochs *e = &t->rc->epochs;
     struct log_epochs copy = {0};
     int r = read_table(t, LOG_FILE_EPOCHS_COPY, &copy);
-    if (r == 0 && e->count == 0 && copy.count != 0) {
+    if (r == 0 && log_epochs_last(&copy) > log_epochs_last(e)) {
         log_epochs_copy(e, &copy);
         r = log_epochs_save(t->fs, t->rc->dir, e);
     } else if (r == 0 && log_epochs_join(&copy, 0, e)) {
@@ -267,6 +237,14 @@ static int scan_closed(struct recover_try *t, struct kb_fd *fd, int64_t next_bas
     return r == -KB_ENOSPC ? 0 : r; /* an index can be made again later */
 }
 
+/* A truncated or older time index would make retention delete the segment too early. */
+static int stop_if_newer(void *arg, const struct log_head *h, const uint8_t *batch,
+                         uint64_t position)
+{
+    const struct log_rebuild *b = arg;
+    return h->max_timestamp > b->index.max_timestamp && !KB_MUTANT("time-index-end-unchecked");
+}
+
 /* Load a segment's index files and scan only behind their last entry. 0 or RECOVER_AGAIN. */
 static int trust_indexed(struct recover_try *t, struct kb_fd *fd, struct log_rebuild *b)
 {
@@ -291,11 +269,16 @@ static int trust_indexed(struct recover_try *t, struct kb_fd *fd, struct log_reb
         s->position = last->position;
         indexed_end = s->segment_base + last->relative_offset + 1;
     }
-    s->fn = NULL; /* the index is complete */
+    s->fn = stop_if_newer;
+    s->arg = b;
     r = log_scan_run(t->fs, fd, s);
     if (r < 0)
         return r;
-    return s->bad || s->next_offset < indexed_end ? RECOVER_AGAIN : 0;
+    /* An older epoch file lacks the last epochs. */
+    bool epoch_known = s->epoch < 0 ||
+                       s->epoch == log_epochs_at(&t->rc->epochs, s->next_offset - 1);
+    return s->bad || s->stopped != 0 || s->next_offset < indexed_end || !epoch_known ? RECOVER_AGAIN
+                                                                                     : 0;
 }
 
 static int recover_closed(struct recover_try *t, size_t i)
@@ -573,6 +556,26 @@ static int read_write_times(struct kb_fs *fs, struct log_recovery *rc)
     return r;
 }
 
+/* If the log began with the first segment that is left, the other replicas would follow its start
+ * and delete their copies. An empty segment turns the missing offsets into a corrupt range. */
+static int replace_lost_front(struct kb_fs *fs, const struct log_recovery *rc,
+                              struct log_bases *bases)
+{
+    struct log_offsets offsets;
+    int64_t found = bases->bases[0];
+    if (!rc->keep_ranges || found == 0 || found <= rc->start_offset ||
+        KB_MUTANT("lost-segments-raise-start") || log_offsets_load(fs, rc->dir, &offsets) < 0 ||
+        found <= offsets.first_segment)
+        return 0;
+    kb_log_error("log",
+                 "event=segments_missing file=%s/%020" PRId64 ".log from=%" PRId64 " to=%" PRId64,
+                 rc->dir, offsets.first_segment, offsets.first_segment, found);
+    int r = log_segment_create(fs, rc->dir, offsets.first_segment, 0);
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, rc->dir);
+    return r < 0 ? r : log_bases_list(fs, rc->dir, ".log", bases);
+}
+
 static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool suspect)
 {
     struct log_bases bases = {0};
@@ -591,11 +594,16 @@ static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool susp
         goto out;
     }
     if (r == 0)
+        r = replace_lost_front(fs, rc, &bases);
+    if (r == 0)
         r = recover_once(&t);
     for (int done = 0; r > 0; r = r < 0 ? r : recover_once(&t)) {
         KB_ASSERT((done & r) == 0);
         done |= r;
         t.trust = false;
+        if (r == RECOVER_NO_TABLE)
+            log_text_ignored(rc->dir, LOG_FILE_EPOCHS, "it contradicts the batches",
+                             "rebuilding it");
         t.table_bad = t.table_bad || r == RECOVER_NO_TABLE;
         r = log_bases_list(fs, rc->dir, ".log", &bases);
     }
@@ -627,8 +635,7 @@ int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc)
         return 0;
     }
     struct leftovers left = {fs, rc->dir};
-    enum log_cut_kind kind = LOG_CUT_NONE;
-    int64_t offset = -1;
+    struct log_cut_limit limit = {LOG_CUT_NONE, -1};
     bool suspect = false;
     /* 8.1 holds for names too: what a dying process removed or made may be undone by a power cut,
      * after this life has built on it. */
@@ -640,15 +647,15 @@ int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc)
     if (r == 0)
         r = read_metadata(fs, rc);
     if (r == 0)
-        r = read_cut_limit(fs, rc->dir, &kind, &offset);
+        r = read_cut_limit(fs, rc->dir, &limit);
     if (r == 0 && rc->remember_cut)
         r = look_for_note(fs, rc->dir, LOG_FILE_CUT_TAIL, &rc->cut_noted);
     if (r == 0)
         r = look_for_note(fs, rc->dir, LOG_FILE_SUSPECT, &suspect);
-    if (r == 0 && kind == LOG_CUT_RESET)
-        r = log_reset_finish(fs, rc->dir, offset);
+    if (r == 0 && limit.kind == LOG_CUT_RESET)
+        r = log_reset_finish(fs, rc->dir, limit.offset);
     if (r < 0)
         return r;
-    rc->cut_limit = kind == LOG_CUT_NONE ? -1 : offset;
+    rc->cut_limit = limit.offset;
     return recover_segments(fs, rc, suspect);
 }

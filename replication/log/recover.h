@@ -1,7 +1,10 @@
 #ifndef LOG_RECOVER_H
 #define LOG_RECOVER_H
 
+#include "replication/log/format/cut_limit.h"
+#include "replication/log/format/metadata.h"
 #include "replication/log/format/names.h"
+#include "replication/log/format/offsets.h"
 #include "replication/log/format/range.h"
 #include "replication/log/log.h"
 #include "replication/log/format/scan.h"
@@ -13,7 +16,7 @@
  * "gaps_below: N" on no offset was ever left out, so that each batch begins where the one before it
  * ends; durable before a compaction or a copy of compacted batches leaves one out. Logs of earlier
  * versions do not say, and anything goes), leader-epoch-checkpoint (Kafka's), and
- * cut-limit, ours: "0\n<kind> <offset>\n". It is made durable before a truncation or reset touches
+ * cut-limit, ours (format/cut_limit.h). It is made durable before a truncation or reset touches
  * anything. Kind "cut": durable marks above the offset are void, they were persisted before the
  * cut. Kind "reset": the log was being emptied to begin at the offset; recovery finishes that.
  * leader-epoch-copy, ours: the same as leader-epoch-checkpoint, of a log that offsets were left out
@@ -87,16 +90,10 @@ int log_segment_close_at(struct kb_fs *fs, const char *dir, const struct log_reb
 /* Of a segment that holds records. Never -KB_ENOSPC, which would be waited for: the pages that
  * found no space are given up, and the next sync succeeds without them (rule 9.3). */
 int log_segment_sync(struct kb_fs *fs, struct kb_fd *fd);
-/* Kafka's two lines and ours. */
-void log_metadata_format(const struct kb_uuid *topic_id, int64_t gaps_below, struct kb_buf *ret);
-int log_metadata_save(struct kb_fs *fs, const char *dir, const struct kb_uuid *topic_id,
-                      int64_t gaps_below);
 /* The epoch file, and its copy if there is one. */
 int log_epochs_save(struct kb_fs *fs, const char *dir, const struct log_epochs *e);
 /* The copy: before the first offset is left out. */
 int log_epochs_copy_save(struct kb_fs *fs, const char *dir, const struct log_epochs *e);
-enum log_cut_kind { LOG_CUT_NONE, LOG_CUT_TO, LOG_CUT_RESET };
-int log_cut_limit_save(struct kb_fs *fs, const char *dir, enum log_cut_kind kind, int64_t offset);
 int log_cut_tail_save(struct kb_fs *fs, const char *dir);
 /* A full disk is none of its errors: then the next start will not know. */
 int log_suspect_save(struct kb_fs *fs, const char *dir);

@@ -1,10 +1,12 @@
 /* Chooses the producer snapshot from which recovery or a truncation replays the log. Runs in jobs.
  */
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "replication/log/format/text.h"
 #include "replication/log/recover.h"
 
 #define FILE_BYTES_MAX (256u << 20)
@@ -70,6 +72,8 @@ static int load_producers(const struct restore *s, int64_t offset)
                     "event=producers_lost file=%s why=\"it is corrupt; no record is lost, but this "
                     "replica forgets producers whose records are all deleted\"",
                     path);
+    else if (r == 0)
+        log_text_ignored(s->dir, path + strlen(s->dir) + 1, "it is corrupt", "replaying the log");
     kb_buf_release(&bytes);
     free(path);
     return r;

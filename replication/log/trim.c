@@ -6,6 +6,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "replication/log/format/text.h"
 #include "replication/log/impl.h"
 #include "replication/log/ranges.h"
 
@@ -235,6 +236,8 @@ static int commit_run(struct kb_job *job, struct kb_fs *fs)
     char *segment = log_segment_path(t->dir, t->facts.base_offset, ".log");
     int r = save_producers(fs, t);
     if (r == 0)
+        r = log_offsets_raise(fs, t->dir, t->facts.base_offset, 0);
+    if (r == 0)
         r = kb_fs_open(fs, marker, KB_FS_WRITE | KB_FS_CREATE, &fd);
     (void)kb_fs_close(fs, fd);
     if (r == 0)
@@ -262,6 +265,18 @@ static int remove_segment(struct kb_fs *fs, const char *dir, int64_t base)
     return r < 0 ? r : kb_fs_sync_dir(fs, dir);
 }
 
+/* A marker is only a name, so log-offsets has to agree before it deletes anything. */
+static bool is_confirmed(struct kb_fs *fs, const char *dir, int64_t base)
+{
+    struct log_offsets offsets;
+    if (log_offsets_load(fs, dir, &offsets) < 0 || offsets.first_segment >= base)
+        return true;
+    char *name = kb_asprintf("%020lld" TRIM_MARKER, (long long)base);
+    log_text_ignored(dir, name, "it contradicts " LOG_FILE_OFFSETS, "keeping the segments");
+    free(name);
+    return false;
+}
+
 static int resolve_marker(struct kb_fs *fs, const char *dir, int64_t base)
 {
     struct log_bases segments = {0};
@@ -269,7 +284,8 @@ static int resolve_marker(struct kb_fs *fs, const char *dir, int64_t base)
     int r = log_bases_list(fs, dir, ".log", &segments);
     while (below < segments.count && segments.bases[below] < base)
         below++;
-    bool committed = below < segments.count && segments.bases[below] == base;
+    bool committed = below < segments.count && segments.bases[below] == base &&
+                     is_confirmed(fs, dir, base);
     for (size_t i = 0; committed && i < below && r == 0; i++)
         r = remove_segment(fs, dir, segments.bases[i]);
     log_bases_release(&segments);

@@ -1,10 +1,14 @@
 /* Any bytes as the file `set-aside` of a log in the trash, and as the name of its directory. What
- * is accepted is what its values are written as. */
+ * is accepted is what its values are written as. The same bytes are also given to the parsers of
+ * the other small files. */
 #include <string.h>
 
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_text.h"
+#include "replication/log/format/cut_limit.h"
+#include "replication/log/format/metadata.h"
+#include "replication/log/format/offsets.h"
 #include "tests/fuzz/input.h"
 
 static void check_file(struct kb_view text)
@@ -25,6 +29,22 @@ static void check_file(struct kb_view text)
     kb_buf_release(&written);
 }
 
+static void check_other_files(struct kb_view text)
+{
+    struct log_offsets offsets;
+    struct log_metadata metadata;
+    struct log_cut_limit limit;
+    struct dir_checkpoint_label label;
+    if (log_offsets_parse(text, &offsets) == 0)
+        KB_ASSERT(offsets.first_segment >= 0);
+    if (log_metadata_parse(text, &metadata) < 0)
+        KB_ASSERT(metadata.gaps_below == INT64_MAX);
+    if (log_cut_limit_parse(text, &limit) == 0)
+        KB_ASSERT(limit.offset >= 0);
+    if (dir_checkpoint_verify(text, &label) == 0)
+        KB_ASSERT(label.sequence <= LOG_OFFSETS_SEQUENCE_MAX);
+}
+
 static void check_name(const char *name)
 {
     struct kb_uuid id;
@@ -42,6 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *name = kb_strndup(size > 0 ? (const char *)data : "", size);
     check_file(kb_view_of(data, size));
+    check_other_files(kb_view_of(data, size));
     check_name(name);
     (void)kb_free(name);
     return 0;

@@ -349,6 +349,24 @@ mutant("trash-never-gives-way", "P29", "a full disk keeps its trash")
 mutant("repeat-hits-newer-topic", "P28", "a repeated admin request changes a topic that was created in between (rule 6.12)", "api_repeats",
        "the simulator's clients wait for one admin request before they send the next")
 
+# ---- checkpoints and the small files of a log
+ONE_FILE = "one particular file must be wrong at a start"
+mutant("checkpoint-crc-ignored", "P16", "an offset checkpoint is believed without its checksum", "log_side_files", ONE_FILE)
+mutant("log-offsets-crc-ignored", "P16", "log-offsets is believed without its checksum", "log_side_files", ONE_FILE)
+mutant("partition-metadata-crc-ignored", "P20", "partition.metadata is believed without its checksum", "log_side_files", ONE_FILE)
+mutant("cut-limit-crc-ignored", "P20", "cut-limit is believed without its checksum", "log_side_files", ONE_FILE)
+mutant("set-aside-crc-ignored", "P28", "set-aside is believed without its checksum", "log_side_files", ONE_FILE)
+mutant("epochs-crc-ignored", "P20", "the epoch file is believed without its checksum", "log_epochs", ONE_FILE)
+mutant("producer-snapshot-crc-ignored", "P11", "a producer snapshot is believed without its checksum", "log_producers", ONE_FILE)
+mutant("aborted-crc-ignored", "P20", "the index of aborted transactions is believed without its checksum", "log_transactions", ONE_FILE)
+mutant("old-checkpoint-believed", "P16", "an older version of a checkpoint is used", "log_offsets", ONE_FILE)
+mutant("offsets-stay-behind", "P16", "a start does not use the offsets in log-offsets", "log_offsets", ONE_FILE)
+mutant("unknown-purge-is-zero", "P17", "a lost purge offset means that nothing was purged", "log_offsets", ONE_FILE)
+mutant("lost-segments-raise-start", "P16", "a log starts at the first segment that is left", "log_side_files", ONE_FILE)
+mutant("deletion-not-recorded", "P20", "retention deletes segments that log-offsets still expects", "log_side_files", ONE_FILE)
+mutant("time-index-end-unchecked", "P16", "a truncated time index gives the age of its segment", "log_side_files", ONE_FILE)
+mutant("outsider-accuses-leader", "P1", "a replica outside the ISR takes out each leader (rule 2.6)", "replica_leader", ONE_FILE)
+
 # ---- mirrors
 mutant("mirror-gap-renumbered", "P32", "a copy closes the gaps of a compacted source")
 mutant("mirror-skips-ahead", "P32", "a copy continues behind records that the source has deleted")

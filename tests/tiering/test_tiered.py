@@ -4,6 +4,7 @@ import random
 import shutil
 from pathlib import Path
 
+import pytest
 import s3
 from applications import ShareConsumer, retry
 from confluent_kafka import (
@@ -251,7 +252,8 @@ def test_a_broker_with_another_bucket_uploads_nothing(new_cluster, bucket, tmp_p
     assert len(records(cluster, "events")) == len(records(cluster, "orders")) == 30
 
 
-def test_deleted_segment_files_leave_a_gap_and_the_history(new_cluster, bucket):
+@pytest.mark.parametrize("noticed", [True, False], ids=["with-log-offsets", "without"])
+def test_deleted_segment_files_leave_a_gap_and_the_history(new_cluster, bucket, noticed):
     cluster = new_cluster(bucket)
     admin = admin_of(cluster)
     admin("topic", "create", "events", "-p", "1", *TIERED)
@@ -266,14 +268,19 @@ def test_deleted_segment_files_leave_a_gap_and_the_history(new_cluster, bucket):
     for path in log.glob("0*"):
         if path.name < second.stem:
             path.unlink()
+    if not noticed:
+        (log / "log-offsets").unlink()
     away.rename(bucket)
     cluster.start()
+    if noticed:
+        wait_until("health reports the loss", lambda: "--accept-loss" in admin.run("health", code=None).stdout, pause=0.2)
+        admin("log", "repair", "events:0", "--accept-loss", "--yes")
     admin("health", "--wait")
     expected = [f"value-{i}" for i in (*range(10), *range(int(second.stem), 30))]
     assert values(cluster, "events") == expected
     wait_remote(cluster, "events")
     assert values(cluster, "events") == expected
-    assert "event=records_missing" in Path(cluster.brokers[0].log).read_text()
+    assert ("event=segments_missing" if noticed else "event=records_missing") in Path(cluster.brokers[0].log).read_text()
 
 
 def test_consumers_get_corrupt_local_records_from_the_bucket(new_cluster, bucket):

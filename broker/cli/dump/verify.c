@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 
 #include "replication/log/dir/dir_text.h"
+#include "replication/log/format/metadata.h"
 #include "replication/log/format/names.h"
+#include "replication/log/format/offsets.h"
 #include "replication/log/format/scan.h"
 
 enum {
@@ -87,23 +89,27 @@ static int64_t last_segment(const struct listing *l)
 
 static int64_t load_gaps_below(struct cli_verify *v, const char *path)
 {
-    static const char key[] = "\ngaps_below: ";
     struct kb_buf text = {0};
-    struct kb_uuid id;
-    int64_t gaps_below = INT64_MAX;
-    if (cli_verify_read(v, path, LOG_FILE_METADATA, &text)) {
-        char *value = strstr((char *)text.data, key);
-        if (dir_partition_metadata_parse(kb_view_of(text.data, text.size), &id) < 0)
-            cli_verify_problem(v, path, LOG_FILE_METADATA " is corrupt");
-        if (value != NULL) {
-            value += sizeof(key) - 1;
-            value[strcspn(value, "\n")] = '\0';
-            if (!cli_parse_number(value, 0, INT64_MAX, &gaps_below))
-                gaps_below = INT64_MAX;
-        }
-    }
+    struct log_metadata metadata = {.gaps_below = INT64_MAX};
+    if (cli_verify_read(v, path, LOG_FILE_METADATA, &text) &&
+        log_metadata_parse(kb_view_of(text.data, text.size), &metadata) < 0)
+        cli_verify_problem(v, path, LOG_FILE_METADATA " is corrupt");
     kb_buf_release(&text);
-    return gaps_below;
+    return metadata.gaps_below;
+}
+
+/* The offset from which the log must have its segments, or INT64_MAX. */
+static int64_t load_first_segment(struct cli_verify *v, const char *path)
+{
+    struct kb_buf text = {0};
+    struct log_offsets offsets = {.first_segment = INT64_MAX};
+    /* A power loss may leave it incomplete. */
+    if (cli_verify_read(v, path, LOG_FILE_OFFSETS, &text) &&
+        log_offsets_parse(kb_view_of(text.data, text.size), &offsets) < 0 &&
+        cli_data_dir_is_clean(v->data))
+        cli_verify_problem(v, path, LOG_FILE_OFFSETS " is corrupt");
+    kb_buf_release(&text);
+    return offsets.start > offsets.first_segment ? offsets.start : offsets.first_segment;
 }
 
 static void check_file(struct cli_verify *v, const char *directory, const char *name,
@@ -170,8 +176,13 @@ static void check_log(struct cli_verify *v, const struct listing *l, const char 
         (void)log_epochs_parse(text.data, text.size, &epochs); /* check_files reports an error */
     if (first < 0 && synced > 0)
         cli_verify_problem(v, l->path, "all segments are missing");
+    int64_t owed = load_first_segment(v, l->path);
+    if (first > owed && first > start)
+        cli_verify_problem(v, l->path,
+                           "the segments for offsets %" PRId64 " to %" PRId64 " are missing", owed,
+                           first - 1);
     /* The checkpoint may lag behind retention, even after a clean shutdown. */
-    if (start >= 0 && first > start && cli_data_dir_is_clean(v->data))
+    if (owed == INT64_MAX && start >= 0 && first > start && cli_data_dir_is_clean(v->data))
         cli_error("warning: \"%s\" has no segments for offsets %" PRId64 " to %" PRId64
                   ". Either retention has deleted them, or the copy lacks them",
                   l->path, start, first - 1);

@@ -5,6 +5,7 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/partition/truncation.h"
 #include "coordinator/metadata/tier.h"
+#include "replication/log/dir/copies.h"
 
 struct node_log_start {
     int64_t durable;
@@ -147,6 +148,9 @@ void node_log_start_lower(struct node_partition *p)
 
 void node_log_start_forget(struct node_partition *p)
 {
+    if (log_start_offset(p->log) > 0)
+        log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_START, log_start_offset(p->log));
+    log_dir_copy_again(p->dir->store, p->dir_log);
     if (p->log_start == NULL)
         return;
     p->log_start->durable = 0;

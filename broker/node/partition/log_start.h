@@ -26,7 +26,7 @@ struct node_deletion node_log_start_deleted(const struct node_partition *p);
 int64_t node_log_start_durable(const struct node_partition *p);
 /* Lower a checkpoint that lies above the log's start, if the replica leads or follows. */
 void node_log_start_lower(struct node_partition *p);
-/* The log was reset, so earlier flushes say nothing about it. */
+/* The log was reset, so earlier flushes say nothing about it. Its new start is saved. */
 void node_log_start_forget(struct node_partition *p);
 /* Repeat a flush that found no space. Otherwise it does nothing. */
 void node_log_start_retry(struct node_partition *p);

@@ -9,6 +9,7 @@
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/partition/tiered.h"
+#include "replication/log/dir/copies.h"
 #include "replication/log/ranges.h"
 #include "broker/node/partition/truncation.h"
 
@@ -213,6 +214,18 @@ static enum rep_log_state rep_state_of(enum log_state s)
     return REP_LOG_DAMAGED;
 }
 
+/* If the offset is lost, tombstones may be missing wherever the log may have gaps. */
+static int64_t settle_purge_offset(struct node_partition *p)
+{
+    int64_t purged = log_dir_mark_get(p->dir_log, LOG_DIR_PURGED);
+    if (purged != LOG_DIR_PURGED_UNKNOWN)
+        return purged;
+    int64_t end = log_end_offset(p->log);
+    purged = log_gaps_below(p->log) < end ? log_gaps_below(p->log) : end;
+    log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_PURGED, purged > 0 ? purged : -1);
+    return purged;
+}
+
 /* Tell the replica about its log and hand it the newest image. */
 void node_partition_opened(struct node_partition *p)
 {
@@ -228,7 +241,7 @@ void node_partition_opened(struct node_partition *p)
         .high_watermark = hw < 0 ? 0 : hw,
         .last_epoch = log_last_epoch(p->log),
         .lone_from = p->lone_from,
-        .purged_below = log_dir_mark_get(p->dir_log, LOG_DIR_PURGED),
+        .purged_below = settle_purge_offset(p),
         .end_hidden = p->log_state == LOG_CUT &&
                       log_range_at(p->log, log_end_offset(p->log) - 1, NULL),
     };

@@ -5,6 +5,7 @@
 #include "proto/base/mem.h"
 #include "replication/log/compact/compact_internal.h"
 #include "replication/log/format/names.h"
+#include "replication/log/format/text.h"
 
 /* From cleaned files to the log's own, so that a crash at any point leaves the old segments or the
  * new one. The rename NNN.log.cleaned -> NNN.log.swap, made durable, is the moment of truth: before
@@ -278,6 +279,16 @@ static int drop_damaged(struct kb_fs *fs, const char *dir, int64_t base, const s
     return r < 0 ? r : compact_unlink(fs, dir, base, ".log", ".swap");
 }
 
+/* A swap that ends inside a closed segment is truncated, or from an earlier compaction. It would
+ * delete the rest of that segment. */
+static bool ends_inside_segment(const struct listing *l, int64_t next)
+{
+    for (size_t i = 0; i < l->segment_count; i++)
+        if (l->segments[i] >= next)
+            return l->segments[i] > next;
+    return false;
+}
+
 static int finish_swap(struct kb_fs *fs, const char *dir, int64_t base, const struct listing *l)
 {
     int64_t next = -1;
@@ -285,6 +296,13 @@ static int finish_swap(struct kb_fs *fs, const char *dir, int64_t base, const st
     size_t count = 1;
     old[0] = base;
     int r = segment_end(fs, dir, base, ".swap", &next);
+    if (r == -KB_ECORRUPT || (r == 0 && ends_inside_segment(l, next))) {
+        char *name = kb_asprintf("%020lld.log.swap", (long long)base);
+        log_text_ignored(dir, name, "it is corrupt or an older version",
+                         "keeping the old segments if they are complete");
+        (void)kb_free(name);
+        r = -KB_ECORRUPT;
+    }
     for (size_t i = 0; i < l->segment_count && r == 0; i++)
         if (l->segments[i] > base && l->segments[i] < next)
             old[count++] = l->segments[i];

@@ -6,9 +6,11 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "replication/log/dir/copies.h"
 #include "replication/log/dir/stray.h"
 #include "replication/log/dir/trash_private.h"
 #include "replication/log/format/names.h"
+#include "replication/log/format/text.h"
 
 /* What the jobs work on; kept in op->data. */
 struct adoption {
@@ -42,11 +44,30 @@ static struct dir_op *op_new(struct log_dir *dir, struct log_dir_log *log, const
 
 /* ---- the marks ---- */
 
+/* Without set-aside and log-offsets, only the log's gaps tell what compaction may have purged. */
+static int load_marks(struct kb_fs *fs, const char *path, struct adoption *a)
+{
+    struct log_offsets copy;
+    int saved = dir_aside_load(fs, path, &a->aside);
+    if (saved == -KB_ECORRUPT || (saved == -KB_ENOENT && a->from_trash))
+        log_text_ignored(path, LOG_FILE_SET_ASIDE, "it is missing or corrupt",
+                         "using " LOG_FILE_OFFSETS " and the segments");
+    for (int m = 0; saved < 0 && m < LOG_DIR_MARK_COUNT_; m++)
+        a->aside.marks[m] = -1;
+    if (log_offsets_load(fs, path, &copy) == 0)
+        dir_marks_merge(a->aside.marks, &copy);
+    else if (saved < 0)
+        a->aside.marks[LOG_DIR_PURGED] = LOG_DIR_PURGED_UNKNOWN;
+    if (KB_MUTANT("trash-forgets-log-start"))
+        a->aside.marks[LOG_DIR_START] = -1;
+    return saved;
+}
+
 static int marks_run(struct dir_op *op, struct kb_fs *fs)
 {
     struct adoption *a = adoption_of(op);
     struct log_stray_facts facts;
-    int saved = dir_aside_load(fs, op->path, &a->aside);
+    int saved = load_marks(fs, op->path, a);
     if (saved < 0 && saved != -KB_ENOENT && saved != -KB_ECORRUPT)
         return saved;
     if (saved == 0 && a->from_trash)
@@ -61,8 +82,6 @@ static int marks_run(struct dir_op *op, struct kb_fs *fs)
     }
     if (r < 0)
         return r;
-    for (int m = 0; saved < 0 && m < LOG_DIR_MARK_COUNT_; m++)
-        a->aside.marks[m] = -1;
     /* It was synced when it was closed. Recovery must not take corruption for a torn tail and
      * truncate the records behind it. */
     a->aside.marks[LOG_DIR_DURABLE] = facts.end_offset;
@@ -95,36 +114,30 @@ void log_adopt_marks(struct log_dir *dir, struct log_dir_log *log, const char *n
 
 /* ---- the files ---- */
 
-static int replace_file(struct kb_fs *fs, const char *dir, const char *name, struct kb_view text)
+/* A stray log may be corrupt, so all of it is read. Its log-offsets has the former topic id. */
+static int prepare_stray(struct kb_fs *fs, const char *dir)
 {
-    char *path = dir_join(dir, name);
-    int r = kb_fs_replace(fs, path, text.data, text.size);
-    (void)kb_free(path);
-    return r;
+    struct kb_buf text = {0};
+    kb_buf_append_str(&text, "0\n");
+    int r = log_text_replace(fs, dir, LOG_FILE_SUSPECT, &text);
+    return r < 0 ? r : log_offsets_remove(fs, dir);
 }
 
-/* Without `gaps_below`, gaps may be anywhere. A stray log may be corrupt, so all of it is read. */
-static int prepare_stray(struct kb_fs *fs, const char *dir, const struct kb_uuid *topic_id)
+static int set_topic_id(struct kb_fs *fs, const char *dir, const struct adoption *a)
 {
-    struct kb_buf old = {0};
-    struct kb_buf text = {0};
-    char id[KB_UUID_TEXT_SIZE];
-    char *path = dir_join(dir, LOG_FILE_METADATA);
-    int r = kb_fs_read_all(fs, path, DIR_SMALL_FILE_MAX, &old);
-    const uint8_t *gaps = r == 0 && old.size > 0 ? memmem(old.data, old.size, "\ngaps_below: ", 13)
-                                                 : NULL;
-    kb_uuid_format(topic_id, id);
-    kb_buf_printf(&text, "version: 0\ntopic_id: %s", id);
-    if (gaps != NULL)
-        kb_buf_append(&text, gaps, old.size - (size_t)(gaps - old.data));
-    if (r == 0 || r == -KB_ENOENT || r == -KB_ETOOBIG)
-        r = replace_file(fs, dir, LOG_FILE_SUSPECT, kb_view_str("0\n"));
-    if (r == 0)
-        r = replace_file(fs, dir, LOG_FILE_METADATA, kb_view_of(text.data, text.size));
-    kb_buf_release(&old);
-    kb_buf_release(&text);
-    (void)kb_free(path);
-    return r;
+    struct log_metadata m;
+    struct log_offsets copy;
+    int r = log_metadata_load(fs, dir, &m);
+    if (r < 0 && r != -KB_ENOENT && r != -KB_ECORRUPT)
+        return r;
+    bool bad = r < 0 ||
+               (log_offsets_load(fs, dir, &copy) == 0 && dir_metadata_contradicts(&m, &copy));
+    if (!bad && kb_uuid_equal(&m.topic_id, &a->topic_id))
+        return 0;
+    if (bad)
+        log_text_ignored(dir, LOG_FILE_METADATA, "it is missing, corrupt or an older version",
+                         "writing it again");
+    return log_metadata_save(fs, dir, &a->topic_id, bad ? INT64_MAX : m.gaps_below);
 }
 
 /* The journal knows logs by name, and may still hold entries of one that had this name before. */
@@ -132,7 +145,9 @@ static int move_run(struct dir_op *op, struct kb_fs *fs)
 {
     struct adoption *a = adoption_of(op);
     const struct log_journal_debt debt = {.segment = op->to, .fence = a->fence};
-    int r = a->from_trash ? 0 : prepare_stray(fs, op->path, &a->topic_id);
+    int r = a->from_trash ? 0 : prepare_stray(fs, op->path);
+    if (r == 0)
+        r = set_topic_id(fs, op->path, a);
     if (r == 0 && a->has_fence && !KB_MUTANT("restore-without-journal-fence"))
         r = log_journal_debt_fence(fs, &debt, op->path);
     if (r == 0)
@@ -155,6 +170,8 @@ static void move_settle(struct dir_op *op, int result)
 {
     const struct adoption *a = adoption_of(op);
     op->verdict = a->verdict;
+    if (result == 0 && a->verdict == 0)
+        log_dir_copy_again(op->dir, op->log);
     if (!a->from_trash)
         return;
     struct log_trash_entry *e = dir_trash_find_named(op->dir, op->spare);

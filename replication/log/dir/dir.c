@@ -94,7 +94,7 @@ static int refuse_run(struct dir_op *op, struct kb_fs *fs)
 }
 
 /* After a failure nothing more is written: what the disk holds is not known (9.3). */
-void dir_op_submit(struct dir_op *op)
+void dir_op_submit_to(struct dir_op *op, enum kb_lane_kind lane)
 {
     struct log_dir *dir = op->dir;
     KB_ASSERT(dir->opening == NULL);
@@ -105,7 +105,12 @@ void dir_op_submit(struct dir_op *op)
     op->job.run = op_run;
     op->job.done = op_done;
     TAILQ_INSERT_TAIL(&dir->ops, op, link);
-    kb_lane_job(dir->env, kb_lane_of(dir->disk, KB_LANE_RAFT), &op->job);
+    kb_lane_job(dir->env, kb_lane_of(dir->disk, lane), &op->job);
+}
+
+void dir_op_submit(struct dir_op *op)
+{
+    dir_op_submit_to(op, KB_LANE_RAFT);
 }
 
 void dir_op_submit_background(struct dir_op *op)
@@ -299,6 +304,8 @@ static void close_step(struct log_dir *dir)
             dir->close_tried[m] = dir->checkpoints[m].changed;
             dir_checkpoint_start(dir, (enum log_dir_mark)m);
         }
+    if (TAILQ_EMPTY(&dir->ops) && dir->failed == 0)
+        dir_copies_close(dir);
     if (!TAILQ_EMPTY(&dir->ops) || (dir->journal != NULL && !log_journal_close(dir->journal)))
         return;
     struct dir_op *op = dir_op_new(dir, DIR_FILE_MARKER, farewell_run, dir->close_fn,
@@ -349,14 +356,7 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
             .topic_id = s->logs[i].topic_id,
             .log = log_dir_log_add(dir, s->logs[i].topic, s->logs[i].partition),
         };
-    for (size_t i = 0; i < s->mark_count; i++) {
-        const struct dir_start_mark *m = &s->marks[i];
-        struct log_dir_log *log = log_dir_log_find(dir, m->topic, m->partition);
-        if (log != NULL)
-            log->marks[m->mark] = m->offset;
-        else
-            dir_mark_gone(dir, m->mark);
-    }
+    dir_take_marks(dir, s);
     *found = (struct log_dir_found){
         .directory_id = s->meta.directory_id,
         .fresh = s->fresh,
@@ -415,6 +415,9 @@ struct log_dir *log_dir_open(struct kb_env *env, const struct log_dir_options *o
     dir->opening = o;
     TAILQ_INIT(&dir->ops);
     TAILQ_INIT(&dir->sweeps);
+    TAILQ_INIT(&dir->copies.queue);
+    TAILQ_INIT(&dir->copies.file.waiters);
+    TAILQ_INIT(&dir->copies.file.ready);
     for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
         TAILQ_INIT(&dir->checkpoints[m].waiters);
         TAILQ_INIT(&dir->checkpoints[m].ready);
@@ -455,6 +458,7 @@ struct log_dir *log_dir_free(struct log_dir *dir)
         TAILQ_REMOVE(&dir->ops, op, link);
         op_free(op);
     }
+    TAILQ_CONCAT(&dir->checkpoints[0].waiters, &dir->copies.file.waiters, link);
     for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
         while ((w = TAILQ_FIRST(&dir->checkpoints[m].waiters)) != NULL) {
             TAILQ_REMOVE(&dir->checkpoints[m].waiters, w, link);

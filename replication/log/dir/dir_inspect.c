@@ -218,21 +218,6 @@ static int log_entry(void *arg, const char *name, enum kb_fs_type type)
     return check_version(w, name);
 }
 
-static int read_topic_id(struct dir_start *s, struct kb_fs *fs, const char *name,
-                         struct kb_uuid *ret)
-{
-    struct kb_buf text = {0};
-    char *file = dir_join(name, LOG_FILE_METADATA);
-    int r = dir_start_read(s, fs, file, DIR_SMALL_FILE_MAX, &text);
-    (void)kb_free(file);
-    if (r == 0)
-        (void)dir_partition_metadata_parse(kb_view_of(text.data, text.size), ret);
-    kb_buf_release(&text);
-    if (r < 0 && r != -KB_ENOENT && r != -KB_ETOOBIG) /* without its id it would become a stray */
-        return dir_start_fail(s, r, "a log's partition.metadata cannot be read");
-    return 0;
-}
-
 static int inspect_log(struct dir_start *s, struct kb_fs *fs, const char *name, size_t topic_size,
                        int32_t partition)
 {
@@ -247,7 +232,10 @@ static int inspect_log(struct dir_start *s, struct kb_fs *fs, const char *name, 
     kb_array_reserve(s->logs, s->log_count, s->log_capacity);
     struct dir_start_log *log = &s->logs[s->log_count++];
     *log = (struct dir_start_log){.topic = kb_strndup(name, topic_size), .partition = partition};
-    return read_topic_id(s, fs, name, &log->topic_id);
+    path = dir_join(s->path, name);
+    r = dir_identify_log(s, fs, path, log);
+    (void)kb_free(path);
+    return r;
 }
 
 static void add_leftover(struct dir_start *s, const char *name)
@@ -256,14 +244,15 @@ static void add_leftover(struct dir_start *s, const char *name)
     s->leftovers[s->leftover_count++] = kb_strdup(name);
 }
 
-/* Without partition.metadata it was being erased. */
+/* Without partition.metadata and log-offsets it may be partly erased. */
 static int inspect_trash(struct dir_start *s, struct kb_fs *fs, const char *name)
 {
     struct kb_fs_stat st;
     char *path = dir_join(s->path, name);
     char *file = dir_join(path, LOG_FILE_METADATA);
     int r = kb_fs_stat(fs, file, &st);
-    if (r == 0 && st.type == KB_FS_NONE) {
+    struct log_offsets copy;
+    if (r == 0 && st.type == KB_FS_NONE && log_offsets_load(fs, path, &copy) == -KB_ENOENT) {
         add_leftover(s, name);
     } else if (r == 0) {
         kb_array_reserve(s->trash, s->trash_count, s->trash_capacity);

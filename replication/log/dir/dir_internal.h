@@ -6,6 +6,8 @@
 
 #include "replication/log/dir/dir.h"
 #include "replication/log/dir/dir_text.h"
+#include "replication/log/format/metadata.h"
+#include "replication/log/format/offsets.h"
 
 /* Inside of the data directory, shared by the files of this folder. */
 
@@ -22,6 +24,17 @@ const char *dir_mark_file(enum log_dir_mark mark);
 /* dir/name, a new string. */
 char *dir_join(const char *dir, const char *name);
 
+bool dir_is_metadata_log(const char *topic);
+
+/* The state of a log's log-offsets (copies.c). */
+struct dir_copy {
+    uint64_t due[LOG_DIR_MARK_COUNT_]; /* it follows this change of that checkpoint; 0: none */
+    uint64_t queued;                   /* its change among the copies; 0: not in the queue */
+    uint64_t gone;                     /* by this change no write for a former log is under way */
+    bool exists, unsynced;
+    TAILQ_ENTRY(log_dir_log) link;
+};
+
 struct log_dir_log {
     char *name; /* "topic-partition", the key */
     char *topic;
@@ -29,6 +42,7 @@ struct log_dir_log {
     int32_t partition;
     int64_t marks[LOG_DIR_MARK_COUNT_];
     uint64_t gone[LOG_DIR_MARK_COUNT_]; /* by this change no mark of a former log is left */
+    struct dir_copy copy;
     UT_hash_handle hh;
 };
 
@@ -37,6 +51,15 @@ struct dir_start_log {
     char *topic;
     int32_t partition;
     struct kb_uuid topic_id;
+    struct log_offsets copy;
+    int copy_result;   /* 0, -KB_ENOENT or -KB_ECORRUPT */
+    bool bad_metadata; /* partition.metadata is to be rebuilt */
+    bool has_gaps;     /* or may have */
+};
+enum dir_checkpoint_state { DIR_CHECKPOINT_ABSENT, DIR_CHECKPOINT_GOOD, DIR_CHECKPOINT_LOST };
+struct dir_start_checkpoint {
+    enum dir_checkpoint_state state;
+    int64_t sequence; /* the highest that it is known to have had */
 };
 struct dir_start_mark {
     enum log_dir_mark mark;
@@ -64,6 +87,7 @@ struct dir_start {
     char *reason; /* on failure */
     struct dir_start_log *logs;
     size_t log_count, log_capacity;
+    struct dir_start_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
     struct dir_start_mark *marks;
     size_t mark_count, mark_capacity;
     char **leftovers; /* names of deleted logs */
@@ -86,6 +110,16 @@ enum { DIR_SMALL_FILE_MAX = 4096 };
 int dir_inspect_owner(struct dir_start *s, struct kb_fs *fs);
 /* Fill logs, leftovers and strays, and check all format versions. Needs s->state. Only reads. */
 int dir_inspect_contents(struct dir_start *s, struct kb_fs *fs);
+
+/* Steps of the start in crosscheck.c, in this order. The first fills a log whose topic and
+ * partition are set, and only reads. The others need s->meta. */
+int dir_identify_log(struct dir_start *s, struct kb_fs *fs, const char *path,
+                     struct dir_start_log *log);
+int dir_mend_metadata(struct dir_start *s, struct kb_fs *fs);
+int dir_load_checkpoints(struct dir_start *s, struct kb_fs *fs);
+bool dir_metadata_contradicts(const struct log_metadata *m, const struct log_offsets *copy);
+/* Keeps the safe one of each two values. */
+void dir_marks_merge(int64_t marks[LOG_DIR_MARK_COUNT_], const struct log_offsets *copy);
 
 /* Remove the broker's files from a log's directory, then the directory if it is empty, or the
  * symbolic link that stands for it. Nothing is synced. -KB_ENOENT: it does not exist. */

@@ -6,25 +6,53 @@
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_private.h"
 
-static void checkpoint_settle(struct dir_op *op, int result)
+void dir_waiters_tell(struct dir_checkpoint *c, uint64_t version, int result)
 {
-    struct log_dir *dir = op->dir;
-    struct dir_checkpoint *c = &dir->checkpoints[op->mark];
     struct dir_waiter *w = NULL;
-    c->writing = false;
-    if (result == 0)
-        c->saved = op->version;
-    while ((w = TAILQ_FIRST(&c->waiters)) != NULL && w->version <= op->version) {
+    while ((w = TAILQ_FIRST(&c->waiters)) != NULL && w->version <= version) {
         TAILQ_REMOVE(&c->waiters, w, link);
         TAILQ_INSERT_TAIL(&c->ready, w, link);
     }
-    if (!TAILQ_EMPTY(&c->waiters))
-        dir_checkpoint_start(dir, op->mark);
     while ((w = TAILQ_FIRST(&c->ready)) != NULL) {
         TAILQ_REMOVE(&c->ready, w, link);
         w->fn(w->arg, result); /* may forget others of them */
         (void)kb_free(w);
     }
+}
+
+static void wait_for(struct dir_checkpoint *c, log_dir_done_fn *fn, void *arg)
+{
+    struct dir_waiter *w = kb_new(struct dir_waiter);
+    *w = (struct dir_waiter){.version = c->changed, .fn = fn, .arg = arg};
+    TAILQ_INSERT_TAIL(&c->waiters, w, link);
+}
+
+static void pass_on_to_copies(struct log_dir *dir, struct dir_checkpoint *c)
+{
+    struct dir_waiter *w = NULL;
+    while ((w = TAILQ_FIRST(&c->waiters)) != NULL && w->version <= c->saved) {
+        TAILQ_REMOVE(&c->waiters, w, link);
+        w->version = dir->copies.file.changed;
+        TAILQ_INSERT_TAIL(&dir->copies.file.waiters, w, link);
+    }
+}
+
+static void checkpoint_settle(struct dir_op *op, int result)
+{
+    struct log_dir *dir = op->dir;
+    struct dir_checkpoint *c = &dir->checkpoints[op->mark];
+    c->writing = false;
+    if (result == 0) {
+        c->saved = op->version;
+        c->sequence++;
+        dir_copies_follow(dir, op->mark);
+        if (dir_copies_pending(dir))
+            pass_on_to_copies(dir, c);
+    }
+    if (!TAILQ_EMPTY(&c->waiters) &&
+        TAILQ_LAST(&c->waiters, dir_waiter_list)->version > op->version)
+        dir_checkpoint_start(dir, op->mark);
+    dir_waiters_tell(c, op->version, result);
 }
 
 void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark)
@@ -39,6 +67,9 @@ void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark)
     for (log = dir->logs; log != NULL; log = log->hh.next)
         if (log->marks[mark] >= 0)
             dir_checkpoint_line(&op->data, log->topic, log->partition, log->marks[mark]);
+    const struct dir_checkpoint_label label = {kb_view_str(dir_mark_file(mark)),
+                                               dir->meta.directory_id, c->sequence + 1};
+    dir_checkpoint_end(&op->data, &label);
     op->path = dir_join(dir->path, dir_mark_file(mark));
     op->settle = checkpoint_settle;
     op->mark = mark;
@@ -57,15 +88,16 @@ static int nothing_run(struct dir_op *op, struct kb_fs *fs)
 void log_dir_mark_flush(struct log_dir *dir, enum log_dir_mark mark, log_dir_done_fn *fn, void *arg)
 {
     struct dir_checkpoint *c = &dir->checkpoints[mark];
-    if (c->saved == c->changed) {
+    if (c->saved != c->changed) {
+        wait_for(c, fn, arg);
+        if (!c->writing)
+            dir_checkpoint_start(dir, mark);
+    } else if (dir_copies_pending(dir)) {
+        wait_for(&dir->copies.file, fn, arg);
+        dir_copies_start(dir);
+    } else {
         dir_op_submit(dir_op_new(dir, "flush", nothing_run, fn, arg));
-        return;
     }
-    struct dir_waiter *w = kb_new(struct dir_waiter);
-    *w = (struct dir_waiter){.version = c->changed, .fn = fn, .arg = arg};
-    TAILQ_INSERT_TAIL(&c->waiters, w, link);
-    if (!c->writing)
-        dir_checkpoint_start(dir, mark);
 }
 
 static void forget_waiters(struct dir_waiter_list *list, const void *arg)
@@ -88,6 +120,8 @@ void log_dir_forget(struct log_dir *dir, const void *arg)
         forget_waiters(&dir->checkpoints[m].waiters, arg);
         forget_waiters(&dir->checkpoints[m].ready, arg);
     }
+    forget_waiters(&dir->copies.file.waiters, arg);
+    forget_waiters(&dir->copies.file.ready, arg);
     TAILQ_FOREACH(op, &dir->ops, link)
     {
         if (op->arg == arg)
@@ -154,6 +188,7 @@ void log_dir_log_renew(struct log_dir *dir, struct log_dir_log *log)
         log->marks[m] = -1;
         log->gone[m] = dir->checkpoints[m].gone;
     }
+    dir_copy_forget(dir, log);
 }
 
 bool log_dir_marks_gone(struct log_dir *dir, const struct log_dir_log *log, log_dir_done_fn *fn,
@@ -165,7 +200,10 @@ bool log_dir_marks_gone(struct log_dir *dir, const struct log_dir_log *log, log_
             return false;
         }
     }
-    return true;
+    if (dir->copies.file.saved >= log->copy.gone)
+        return true;
+    wait_for(&dir->copies.file, fn, arg);
+    return false;
 }
 
 struct log_dir_log *log_dir_log_remove(struct log_dir *dir, struct log_dir_log *log)
@@ -178,6 +216,11 @@ struct log_dir_log *log_dir_log_remove(struct log_dir *dir, struct log_dir_log *
     (void)kb_free(log->topic);
     (void)kb_free(log->path);
     return kb_free(log);
+}
+
+bool dir_is_metadata_log(const char *topic)
+{
+    return strcmp(topic, "__cluster_metadata") == 0;
 }
 
 const char *log_dir_log_path(const struct log_dir_log *log)
@@ -193,8 +236,10 @@ int64_t log_dir_mark_get(const struct log_dir_log *log, enum log_dir_mark mark)
 void log_dir_mark_set(struct log_dir *dir, struct log_dir_log *log, enum log_dir_mark mark,
                       int64_t offset)
 {
-    if (log->marks[mark] == offset)
+    int64_t before = log->marks[mark];
+    if (before == offset)
         return;
     log->marks[mark] = offset;
     dir->checkpoints[mark].changed++;
+    dir_copy_note(dir, log, mark, before);
 }

@@ -44,9 +44,17 @@ struct dir_checkpoint {
     uint64_t changed; /* counts changes */
     uint64_t saved;   /* as of this change */
     uint64_t gone;    /* the last change that took a mark out */
+    int64_t sequence; /* of the last durable file */
     bool writing;
     struct dir_waiter_list waiters;
     struct dir_waiter_list ready; /* being told */
+};
+
+struct dir_copies {
+    struct dir_checkpoint file; /* all of them as one: only its changes and waiters are used */
+    TAILQ_HEAD(, log_dir_log) queue;
+    uint64_t writing; /* the change that the running batch completes; 0: none */
+    bool enabled;
 };
 
 struct dir_space {
@@ -83,6 +91,7 @@ struct log_dir {
     int failed;                /* first final error */
     struct log_dir_log *logs;  /* uthash by name */
     struct dir_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
+    struct dir_copies copies;
     uint64_t last_checkpoint_ms;
     struct dir_op_list ops;    /* in flight, in order */
     struct dir_op_list sweeps; /* removals that wait for their turn */
@@ -101,6 +110,7 @@ struct dir_op *dir_op_new(struct log_dir *dir, const char *what,
                           void *arg);
 /* In order, on the Raft lane. */
 void dir_op_submit(struct dir_op *op);
+void dir_op_submit_to(struct dir_op *op, enum kb_lane_kind lane);
 /* In no order, on a worker. */
 void dir_op_submit_background(struct dir_op *op);
 /* The same, but refused after a failure like an operation of the lane. */
@@ -113,5 +123,24 @@ void dir_space_adopt(struct log_dir *dir, const struct log_volume_check *check);
 void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark);
 /* Notes that the checkpoint file has a line that is no longer valid. */
 void dir_mark_gone(struct log_dir *dir, int mark);
+/* Calls those who wait for this change or an earlier one. */
+void dir_waiters_tell(struct dir_checkpoint *c, uint64_t version, int result);
+/* Gives the logs that the start has found their offsets. */
+void dir_take_marks(struct log_dir *dir, const struct dir_start *s);
+
+/* ---- copies.c ---- */
+
+/* The mark has just changed from this value. */
+void dir_copy_note(struct log_dir *dir, struct log_dir_log *log, enum log_dir_mark mark,
+                   int64_t before);
+void dir_copy_enqueue(struct log_dir *dir, struct log_dir_log *log);
+/* The log is gone, and another one may take its path. */
+void dir_copy_forget(struct log_dir *dir, struct log_dir_log *log);
+/* This checkpoint has become durable. */
+void dir_copies_follow(struct log_dir *dir, enum log_dir_mark mark);
+bool dir_copies_pending(const struct log_dir *dir);
+void dir_copies_start(struct log_dir *dir);
+/* Starts what is left to write or sync, if anything. No other operation may be under way. */
+void dir_copies_close(struct log_dir *dir);
 
 #endif

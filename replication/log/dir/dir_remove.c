@@ -24,7 +24,9 @@ static int remove_entry(void *arg, const char *name, enum kb_fs_type type)
 int dir_log_remove_in_place(struct kb_fs *fs, const char *path)
 {
     struct removal w = {.fs = fs, .path = path};
-    int r = remove_entry(&w, LOG_FILE_METADATA, KB_FS_FILE);
+    int r = log_offsets_remove(fs, path);
+    if (r == 0)
+        r = remove_entry(&w, LOG_FILE_METADATA, KB_FS_FILE);
     if (r == 0)
         r = kb_fs_sync_dir(fs, path);
     return r < 0 ? r : dir_log_remove(fs, path);

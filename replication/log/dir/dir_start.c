@@ -6,6 +6,9 @@
 #include "proto/base/mutant.h"
 #include "replication/log/dir/dir_internal.h"
 #include "replication/log/dir/dir_state.h"
+#include "replication/log/dir/offline.h"
+#include "replication/log/format/names.h"
+#include "replication/log/format/text.h"
 #include "replication/log/journal/check.h"
 #include "replication/log/journal/replay.h"
 
@@ -258,69 +261,30 @@ static int check_journal(struct dir_start *s, struct kb_fs *fs)
     return -KB_EINVAL;
 }
 
-/* An earlier version has run here, or what this one wrote is lost: kvorum.state has no copy of
- * meta.properties. Offsets may have been left out since where no partition.metadata says so, and
- * what they say proves nothing any more (proof.c). */
-static int forget_gaps(struct dir_start *s, struct kb_fs *fs)
+/* A missing file does not prove that the entry was being erased, so its records are kept. */
+static int release_incomplete_trash(struct dir_start *s, struct kb_fs *fs, const char *path,
+                                    size_t index)
 {
-    int r = 0;
-    for (size_t i = 0; i < s->log_count && s->state.meta.node_id < 0 && r == 0; i++) {
-        struct kb_buf text = {0};
-        char *name = kb_asprintf("%s-%d/partition.metadata", s->logs[i].topic,
-                                 s->logs[i].partition);
-        if (dir_start_read(s, fs, name, DIR_SMALL_FILE_MAX, &text) == 0) {
-            const char *p = memmem(text.data, text.size, "\ngaps_below: ", 13);
-            if (p != NULL) {
-                text.size = (size_t)(p - (const char *)text.data);
-                r = replace_text(s, fs, name, &text);
-            }
-        }
-        kb_buf_release(&text);
-        (void)kb_free(name);
-    }
-    return r < 0 ? dir_start_fail(s, r, "partition.metadata cannot be written") : 0;
-}
-
-struct mark_walk {
-    struct dir_start *start;
-    enum log_dir_mark mark;
-};
-
-static void take_mark(void *arg, const char *topic, size_t topic_size, int32_t partition,
-                      int64_t offset)
-{
-    struct mark_walk *w = arg;
-    struct dir_start *s = w->start;
-    kb_array_reserve(s->marks, s->mark_count, s->mark_capacity);
-    s->marks[s->mark_count++] = (struct dir_start_mark){
-        .mark = w->mark,
-        .topic = kb_strndup(topic, topic_size),
-        .partition = partition,
-        .offset = offset,
-    };
-}
-
-/* A checkpoint that cannot be understood is as good as none: all of them can be. */
-static int load_marks(struct dir_start *s, struct kb_fs *fs)
-{
-    for (int mark = 0; mark < LOG_DIR_MARK_COUNT_; mark++) {
-        struct mark_walk w = {.start = s, .mark = (enum log_dir_mark)mark};
-        struct kb_buf text = {0};
-        int r = dir_start_read(s, fs, dir_mark_file(w.mark), DIR_TEXT_BYTES_MAX, &text);
-        if (r == -KB_ECRASHED)
-            return r;
-        if (r == 0)
-            (void)dir_checkpoint_parse(kb_view_of(text.data, text.size), take_mark, &w);
-        kb_buf_release(&text);
-    }
-    return 0;
+    const char *name = s->leftovers[index];
+    char *log = kb_strndup(name, (size_t)(strrchr(name, '.') - name));
+    char *to = log_dir_offline_stray_path(s->path, log,
+                                          kb_get_be64(s->new_directory_id.bytes) + index);
+    int r = kb_fs_rename(fs, path, to);
+    if (r == 0)
+        log_text_ignored(path, LOG_FILE_METADATA, "it is missing",
+                         "keeping the rest as a stray log");
+    (void)kb_free(to);
+    (void)kb_free(log);
+    return r == -KB_ENOSPC ? 0 : r;
 }
 
 static int sweep(struct dir_start *s, struct kb_fs *fs)
 {
     for (size_t i = 0; i < s->leftover_count; i++) {
         char *path = dir_join(s->path, s->leftovers[i]);
-        int r = dir_log_remove(fs, path);
+        bool deleted = dir_log_name_is_aside(s->leftovers[i], DIR_SUFFIX_DELETE) ||
+                       dir_log_bytes(fs, path) == 0;
+        int r = deleted ? dir_log_remove(fs, path) : release_incomplete_trash(s, fs, path, i);
         (void)kb_free(path);
         if (r < 0)
             return dir_start_fail(s, r, "a deleted log cannot be removed");
@@ -386,7 +350,7 @@ static int replay_journal(struct dir_start *s, struct kb_fs *fs)
     char **names = kb_new_array(char *, s->log_count);
     size_t count = 0;
     for (size_t i = 0; i < s->log_count; i++)
-        if (strcmp(s->logs[i].topic, "__cluster_metadata") != 0) /* it has no entries */
+        if (!dir_is_metadata_log(s->logs[i].topic)) /* it has no entries */
             names[count++] = kb_asprintf("%s-%d", s->logs[i].topic, s->logs[i].partition);
     int r = log_journal_replay(fs, s->path, names, count);
     if (r == -KB_ENOSPC) { /* a power loss can undo the space reservations of segments */
@@ -431,9 +395,9 @@ int dir_start_run(struct dir_start *s, struct kb_fs *fs)
     if (r == 0)
         r = sync_names(s, fs);
     if (r == 0)
-        r = forget_gaps(s, fs);
+        r = dir_mend_metadata(s, fs);
     if (r == 0)
-        r = load_marks(s, fs);
+        r = dir_load_checkpoints(s, fs);
     if (r == 0)
         r = sweep(s, fs);
     if (r == 0 && s->has_journal)

@@ -8,57 +8,21 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "replication/log/format/metadata.h"
+#include "replication/log/format/offsets.h"
+#include "replication/log/format/text.h"
 
 /* ---- lines and numbers ---- */
 
-/* Take the next line off text, without its end; false at the end. */
-static bool next_line(struct kb_view *text, struct kb_view *ret)
+/* Take the next word up to the separator. */
+static struct kb_view next_word(struct kb_view *line, char separator)
 {
-    if (text->size == 0)
-        return false;
-    const uint8_t *end = memchr(text->data, '\n', text->size);
-    size_t size = end == NULL ? text->size : (size_t)(end - text->data);
-    size_t taken = end == NULL ? size : size + 1;
-    *ret = kb_view_of(text->data, size);
-    if (ret->size != 0 && ret->data[ret->size - 1] == '\r')
-        ret->size--;
-    *text = kb_view_of(text->data + taken, text->size - taken);
-    return true;
-}
-
-/* Take the next word up to a blank. */
-static struct kb_view next_word(struct kb_view *line)
-{
-    const uint8_t *end = line->size == 0 ? NULL : memchr(line->data, ' ', line->size);
+    const uint8_t *end = line->size == 0 ? NULL : memchr(line->data, separator, line->size);
     size_t size = end == NULL ? line->size : (size_t)(end - line->data);
     size_t taken = end == NULL ? size : size + 1;
     struct kb_view word = kb_view_of(line->data, size);
     *line = kb_view_of(line->data + taken, line->size - taken);
     return word;
-}
-
-/* A decimal number that fills the view. */
-static bool parse_int(struct kb_view v, int64_t min, int64_t max, int64_t *ret)
-{
-    size_t i = 0;
-    bool negative = v.size > 1 && v.data[0] == '-';
-    uint64_t n = 0;
-    if (negative)
-        i = 1;
-    if (i == v.size || v.size - i > 19)
-        return false;
-    for (; i < v.size; i++) {
-        if (v.data[i] < '0' || v.data[i] > '9')
-            return false;
-        n = n * 10 + (uint64_t)(v.data[i] - '0');
-    }
-    if (n > (uint64_t)INT64_MAX)
-        return false;
-    int64_t value = negative ? -(int64_t)n : (int64_t)n;
-    if (value < min || value > max)
-        return false;
-    *ret = value;
-    return true;
 }
 
 static bool copy_text(struct kb_view v, char *ret, size_t capacity)
@@ -70,23 +34,6 @@ static bool copy_text(struct kb_view v, char *ret, size_t capacity)
     return true;
 }
 
-/* The value of "key=value" or, for Kafka's other files, "key: value". */
-static bool value_of(struct kb_view line, const char *key, struct kb_view *ret)
-{
-    size_t size = strlen(key);
-    if (line.size < size || memcmp(line.data, key, size) != 0)
-        return false;
-    *ret = kb_view_of(line.data + size, line.size - size);
-    return true;
-}
-
-static bool parse_uuid(struct kb_view v, struct kb_uuid *ret)
-{
-    char text[KB_UUID_TEXT_SIZE];
-    return copy_text(v, text, sizeof(text)) && kb_uuid_parse(text, ret) == 0 &&
-           !kb_uuid_is_zero(ret);
-}
-
 /* ---- meta.properties ---- */
 
 int dir_meta_parse(struct kb_view text, struct dir_meta *ret)
@@ -96,15 +43,15 @@ int dir_meta_parse(struct kb_view text, struct dir_meta *ret)
     struct kb_view v;
     int64_t version = -1;
     int64_t number = -1;
-    while (next_line(&text, &line)) {
+    while (log_text_line(&text, &line)) {
         bool good = true;
-        if (value_of(line, "version=", &v))
-            good = parse_int(v, 0, INT32_MAX, &version);
-        else if (value_of(line, "node.id=", &v))
-            good = parse_int(v, 0, INT32_MAX, &number);
-        else if (value_of(line, "directory.id=", &v))
-            good = parse_uuid(v, &m.directory_id);
-        else if (value_of(line, "cluster.id=", &v))
+        if (log_text_value(line, "version=", &v))
+            good = log_text_int(v, 0, INT32_MAX, &version);
+        else if (log_text_value(line, "node.id=", &v))
+            good = log_text_int(v, 0, INT32_MAX, &number);
+        else if (log_text_value(line, "directory.id=", &v))
+            good = log_text_uuid(v, &m.directory_id);
+        else if (log_text_value(line, "cluster.id=", &v))
             good = v.size != 0 && copy_text(v, m.cluster_id, sizeof(m.cluster_id));
         if (!good)
             return -KB_ECORRUPT;
@@ -145,23 +92,23 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
     int64_t node = -1;
     bool summed = false;
     const uint8_t *line_start = rest.data;
-    while (next_line(&rest, &line)) {
+    while (log_text_line(&rest, &line)) {
         bool good = !summed; /* the checksum is the last line */
-        if (value_of(line, "version=", &v))
-            good = good && parse_int(v, 1, 2, &version);
-        else if (value_of(line, "broker.epoch=", &v))
-            good = good && parse_int(v, -1, INT64_MAX, &s.broker_epoch);
-        else if (value_of(line, "boot.id=", &v))
+        if (log_text_value(line, "version=", &v))
+            good = good && log_text_int(v, 1, 2, &version);
+        else if (log_text_value(line, "broker.epoch=", &v))
+            good = good && log_text_int(v, -1, INT64_MAX, &s.broker_epoch);
+        else if (log_text_value(line, "boot.id=", &v))
             good = good && copy_text(v, s.boot_id, sizeof(s.boot_id));
-        else if (value_of(line, "creations.index=", &v))
-            good = good && parse_int(v, 0, INT64_MAX, &index);
-        else if (value_of(line, "cluster.id=", &v))
+        else if (log_text_value(line, "creations.index=", &v))
+            good = good && log_text_int(v, 0, INT64_MAX, &index);
+        else if (log_text_value(line, "cluster.id=", &v))
             good = good && copy_text(v, s.meta.cluster_id, sizeof(s.meta.cluster_id));
-        else if (value_of(line, "directory.id=", &v))
-            good = good && parse_uuid(v, &s.meta.directory_id);
-        else if (value_of(line, "node.id=", &v))
-            good = good && parse_int(v, 0, INT32_MAX, &node);
-        else if (value_of(line, "crc=", &v)) {
+        else if (log_text_value(line, "directory.id=", &v))
+            good = good && log_text_uuid(v, &s.meta.directory_id);
+        else if (log_text_value(line, "node.id=", &v))
+            good = good && log_text_int(v, 0, INT32_MAX, &node);
+        else if (log_text_value(line, "crc=", &v)) {
             char want[9];
             uint32_t crc = kb_crc32c(0, text.data, (size_t)(line_start - text.data));
             (void)snprintf(want, sizeof(want), "%08x", crc);
@@ -194,7 +141,7 @@ void dir_state_format(const struct dir_state *s, struct kb_buf *ret)
         kb_buf_printf(ret, "cluster.id=%s\ndirectory.id=%s\nnode.id=%d\n", s->meta.cluster_id, id,
                       s->meta.node_id);
     }
-    kb_buf_printf(ret, "crc=%08x\n", kb_crc32c(0, ret->data + start, ret->size - start));
+    log_text_append_crc(ret, start);
 }
 
 /* ---- the clean marker, partition.metadata ---- */
@@ -212,7 +159,7 @@ int dir_marker_parse(struct kb_view text, int64_t *ret_broker_epoch)
     size_t size = 0;
     while (at + size < end && (at[size] == '-' || (at[size] >= '0' && at[size] <= '9')))
         size++;
-    return parse_int(kb_view_of(at, size), -1, INT64_MAX, ret_broker_epoch) ? 0 : -KB_ECORRUPT;
+    return log_text_int(kb_view_of(at, size), -1, INT64_MAX, ret_broker_epoch) ? 0 : -KB_ECORRUPT;
 }
 
 void dir_marker_format(int64_t broker_epoch, struct kb_buf *ret)
@@ -222,19 +169,11 @@ void dir_marker_format(int64_t broker_epoch, struct kb_buf *ret)
 
 int dir_partition_metadata_parse(struct kb_view text, struct kb_uuid *ret_topic_id)
 {
-    struct kb_view line;
-    struct kb_view v;
-    bool found = false;
-    while (next_line(&text, &line)) {
-        if (value_of(line, "version: ", &v) && !kb_view_equal(v, kb_view_str("0")))
-            return -KB_ECORRUPT;
-        if (value_of(line, "topic_id: ", &v)) {
-            if (!parse_uuid(v, ret_topic_id))
-                return -KB_ECORRUPT;
-            found = true;
-        }
-    }
-    return found ? 0 : -KB_ECORRUPT;
+    struct log_metadata m;
+    int r = log_metadata_parse(text, &m);
+    if (r == 0)
+        *ret_topic_id = m.topic_id;
+    return r;
 }
 
 /* ---- set-aside ---- */
@@ -251,15 +190,7 @@ void dir_aside_format(const struct dir_aside *a, struct kb_buf *ret)
     kb_buf_printf(ret, "version=1\npartition=%d\n", a->partition);
     for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
         kb_buf_printf(ret, "%s%lld\n", aside_keys[m], (long long)a->marks[m]);
-    kb_buf_printf(ret, "crc=%08x\n", kb_crc32c(0, ret->data + start, ret->size - start));
-}
-
-static bool take_number(struct kb_view *text, const char *key, int64_t min, int64_t max,
-                        int64_t *ret)
-{
-    struct kb_view line;
-    struct kb_view v;
-    return next_line(text, &line) && value_of(line, key, &v) && parse_int(v, min, max, ret);
+    log_text_append_crc(ret, start);
 }
 
 /* Nobody edits this file, so it must be exactly what its values format to. */
@@ -269,14 +200,15 @@ int dir_aside_parse(struct kb_view text, struct dir_aside *ret)
     struct kb_view rest = text;
     struct kb_buf again = {0};
     int64_t number = 0;
-    bool good = take_number(&rest, "version=", 1, 1, &number) &&
-                take_number(&rest, "partition=", 0, INT32_MAX, &number);
+    bool good = log_text_take_int(&rest, "version=", 1, 1, &number) &&
+                log_text_take_int(&rest, "partition=", 0, INT32_MAX, &number);
     a.partition = (int32_t)number;
     for (int m = 0; good && m < LOG_DIR_MARK_COUNT_; m++)
-        good = take_number(&rest, aside_keys[m], -1, INT64_MAX, &a.marks[m]);
+        good = log_text_take_int(&rest, aside_keys[m], -1, INT64_MAX, &a.marks[m]);
     if (good)
         dir_aside_format(&a, &again);
-    good = good && kb_view_equal(text, kb_view_of(again.data, again.size));
+    good = good && (kb_view_equal(text, kb_view_of(again.data, again.size)) ||
+                    KB_MUTANT("set-aside-crc-ignored"));
     kb_buf_release(&again);
     if (!good)
         return -KB_ECORRUPT;
@@ -289,40 +221,84 @@ int dir_aside_parse(struct kb_view text, struct dir_aside *ret)
 static bool parse_line(struct kb_view line, struct kb_view *ret_topic, int64_t *ret_partition,
                        int64_t *ret_offset)
 {
-    *ret_topic = next_word(&line);
-    struct kb_view partition = next_word(&line);
+    *ret_topic = next_word(&line, ' ');
+    struct kb_view partition = next_word(&line, ' ');
     return ret_topic->size != 0 && ret_topic->size <= 249 &&
-           parse_int(partition, 0, INT32_MAX, ret_partition) &&
-           parse_int(line, 0, INT64_MAX, ret_offset);
+           log_text_int(partition, 0, INT32_MAX, ret_partition) &&
+           log_text_int(line, 0, INT64_MAX, ret_offset);
+}
+
+/* No topic's name has either character. Two, so that one corrupt byte cannot hide the label. */
+static bool is_label(struct kb_view topic)
+{
+    return topic.data[0] == '#' || memchr(topic.data, ':', topic.size) != NULL;
+}
+
+static bool parse_label(struct kb_view v, struct dir_checkpoint_label *ret)
+{
+    if (!log_text_value(v, "#", &v))
+        return false;
+    ret->file = next_word(&v, ':');
+    return log_text_uuid(next_word(&v, ':'), &ret->directory_id) &&
+           log_text_int(v, 1, LOG_OFFSETS_SEQUENCE_MAX, &ret->sequence);
+}
+
+/* fn may be NULL. */
+static int walk_checkpoint(struct kb_view text, dir_checkpoint_fn *fn, void *arg,
+                           struct dir_checkpoint_label *label)
+{
+    struct kb_view rest = text;
+    struct kb_view line = {0};
+    struct kb_view topic;
+    int64_t count = -1;
+    int64_t partition = -1;
+    int64_t offset = -1;
+    if (!log_text_take_int(&rest, "", 0, 0, &count) ||
+        !log_text_take_int(&rest, "", 0, INT32_MAX, &count) || text.data[text.size - 1] != '\n')
+        return -KB_ECORRUPT;
+    for (int64_t i = 0; i < count; i++) {
+        if (!log_text_line(&rest, &line) || !parse_line(line, &topic, &partition, &offset))
+            return -KB_ECORRUPT;
+        if (is_label(topic)) {
+            uint32_t crc = kb_crc32c(0, text.data, (size_t)(topic.data - text.data) + topic.size);
+            if (i != count - 1 || partition != 0 || !parse_label(topic, label) ||
+                (offset != crc && !KB_MUTANT("checkpoint-crc-ignored")))
+                return -KB_ECORRUPT;
+        } else if (fn != NULL) {
+            fn(arg, (const char *)topic.data, topic.size, (int32_t)partition, offset);
+        }
+    }
+    return rest.size == 0 ? 0 : -KB_ECORRUPT;
+}
+
+int dir_checkpoint_verify(struct kb_view text, struct dir_checkpoint_label *ret)
+{
+    struct dir_checkpoint_label label = {0};
+    int r = walk_checkpoint(text, NULL, NULL, &label);
+    if (r == 0)
+        *ret = label;
+    return r;
 }
 
 int dir_checkpoint_parse(struct kb_view text, dir_checkpoint_fn *fn, void *arg)
 {
-    struct kb_view line = {0};
-    struct kb_view topic;
-    int64_t version = -1;
-    int64_t count = -1;
-    int64_t partition = -1;
-    int64_t offset = -1;
-    if (!next_line(&text, &line) || !parse_int(line, 0, 0, &version) || !next_line(&text, &line) ||
-        !parse_int(line, 0, INT32_MAX, &count))
-        return -KB_ECORRUPT;
-    struct kb_view rest = text;
-    for (int64_t i = 0; i < count; i++)
-        if (!next_line(&rest, &line) || !parse_line(line, &topic, &partition, &offset))
-            return -KB_ECORRUPT;
-    if (rest.size != 0)
-        return -KB_ECORRUPT;
-    while (next_line(&text, &line)) {
-        (void)parse_line(line, &topic, &partition, &offset);
-        fn(arg, (const char *)topic.data, topic.size, (int32_t)partition, offset);
-    }
-    return 0;
+    struct dir_checkpoint_label label;
+    int r = dir_checkpoint_verify(text, &label);
+    return r < 0 ? r : walk_checkpoint(text, fn, arg, &label);
 }
 
 void dir_checkpoint_begin(struct kb_buf *b, size_t count)
 {
-    kb_buf_printf(b, "0\n%zu\n", count);
+    kb_buf_printf(b, "0\n%zu\n", count + 1);
+}
+
+void dir_checkpoint_end(struct kb_buf *b, const struct dir_checkpoint_label *label)
+{
+    char id[KB_UUID_TEXT_SIZE];
+    kb_uuid_format(&label->directory_id, id);
+    kb_buf_printf(b, "#%.*s:%s:%lld", (int)label->file.size, (const char *)label->file.data, id,
+                  (long long)label->sequence);
+    kb_buf_printf(b, " 0 %u\n", kb_crc32c(0, b->data, b->size));
 }
 
 void dir_checkpoint_line(struct kb_buf *b, const char *topic, int32_t partition, int64_t offset)
@@ -338,7 +314,7 @@ bool dir_log_name_parse(const char *name, size_t *ret_topic_size, int32_t *ret_p
     int64_t partition = -1;
     if (dash == NULL || dash == name || dash - name > 249 || dash[1] == '-' ||
         (dash[1] == '0' && dash[2] != '\0') ||
-        !parse_int(kb_view_str(dash + 1), 0, INT32_MAX, &partition))
+        !log_text_int(kb_view_str(dash + 1), 0, INT32_MAX, &partition))
         return false;
     for (const char *c = name; c < dash; c++) {
         bool legal = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') ||

@@ -61,6 +61,16 @@ typedef void dir_checkpoint_fn(void *arg, const char *topic, size_t topic_size, 
 int dir_checkpoint_parse(struct kb_view text, dir_checkpoint_fn *fn, void *arg);
 void dir_checkpoint_begin(struct kb_buf *b, size_t count);
 void dir_checkpoint_line(struct kb_buf *b, const char *topic, int32_t partition, int64_t offset);
+/* The last entry is "#FILE:DIRECTORY:SEQUENCE 0 CRC". The count includes it, so it cannot be cut
+ * off. Kafka and earlier releases take it for a log that is not there. */
+struct dir_checkpoint_label {
+    struct kb_view file; /* borrowed */
+    struct kb_uuid directory_id;
+    int64_t sequence; /* counts the writes of this file; 0: it has no label and no checksum */
+};
+/* The buffer holds only this checkpoint. */
+void dir_checkpoint_end(struct kb_buf *b, const struct dir_checkpoint_label *label);
+int dir_checkpoint_verify(struct kb_view text, struct dir_checkpoint_label *ret);
 
 /* "topic-partition", the name of a log's directory. False when it is none (also -stray, -delete,
  * -future). *ret_topic_size bytes of name are the topic. */

@@ -48,15 +48,34 @@ static bool verify_aside(struct kb_view bytes)
     return dir_aside_parse(bytes, &aside) == 0;
 }
 
+static bool verify_checkpoint(struct kb_view bytes)
+{
+    struct dir_checkpoint_label label;
+    return dir_checkpoint_verify(bytes, &label) == 0 && label.sequence > 0;
+}
+
+static bool verify_metadata(struct kb_view bytes)
+{
+    struct log_metadata metadata;
+    return log_metadata_parse(bytes, &metadata) == 0 && metadata.verified;
+}
+
+static bool verify_offsets(struct kb_view bytes)
+{
+    struct log_offsets offsets;
+    return log_offsets_parse(bytes, &offsets) == 0;
+}
+
 const struct dir_format *dir_format_find(const char *name)
 {
-    static const struct dir_format checkpoint = {"offset checkpoint", "", 0, NULL};
+    static const struct dir_format checkpoint = {"offset checkpoint", "", 0, verify_checkpoint};
     static const struct dir_format producers = {"producer snapshot", NULL, 1, verify_producers};
     static const struct dir_format named[] = {
         {DIR_FILE_META, "version=", 2, NULL},
         {DIR_FILE_STATE, "version=", 2, verify_state},
         {DIR_FILE_MARKER, "{\"version\":", 0, NULL},
-        {LOG_FILE_METADATA, "version: ", 0, NULL},
+        {LOG_FILE_METADATA, "version: ", 0, verify_metadata},
+        {LOG_FILE_OFFSETS, "version=", 1, verify_offsets},
         {LOG_FILE_EPOCHS, "", 0, verify_epochs},
         {LOG_FILE_EPOCHS_COPY, "", 0, verify_epochs},
         {LOG_FILE_CUT_LIMIT, "", 0, NULL},

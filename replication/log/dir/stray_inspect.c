@@ -46,16 +46,6 @@ static int unless_absent(int r)
     return r == -KB_ENOENT || r == -KB_ECORRUPT ? 0 : r;
 }
 
-static int64_t parse_gaps_below(struct kb_buf *metadata)
-{
-    static const char key[] = "\ngaps_below: ";
-    char *end = NULL;
-    kb_buf_append(metadata, "", 1);
-    const char *line = strstr((const char *)metadata->data, key);
-    int64_t offset = line != NULL ? strtoll(line + strlen(key), &end, 10) : -1;
-    return offset >= 0 && *end == '\n' ? offset : INT64_MAX;
-}
-
 /* The epoch file has a checksum, and the epoch in a batch has none. */
 static int read_small_files(struct inspection *in)
 {
@@ -65,12 +55,10 @@ static int read_small_files(struct inspection *in)
     struct kb_buf text = {0};
     struct log_epochs epochs = {0};
     struct dir_aside aside = {0};
-    int r = read_file(fs, path, LOG_FILE_METADATA, DIR_SMALL_FILE_MAX, &text);
-    if (r == 0) {
-        (void)dir_partition_metadata_parse(kb_view_of(text.data, text.size), &f->topic_id);
-        in->gaps_below = parse_gaps_below(&text);
-    }
-    kb_buf_release(&text);
+    struct log_metadata metadata;
+    int r = log_metadata_load(fs, path, &metadata);
+    f->topic_id = metadata.topic_id;
+    in->gaps_below = metadata.gaps_below;
     if (unless_absent(r) == 0)
         r = read_file(fs, path, LOG_FILE_EPOCHS, DIR_TEXT_BYTES_MAX, &text);
     if (r == 0 && log_epochs_parse(text.data, text.size, &epochs) == 0)

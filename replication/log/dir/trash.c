@@ -129,8 +129,6 @@ void dir_aside_of(const struct log_dir_log *log, struct kb_buf *ret)
 {
     struct dir_aside aside = {.partition = log->partition};
     memcpy(aside.marks, log->marks, sizeof(aside.marks));
-    if (KB_MUTANT("trash-forgets-log-start"))
-        aside.marks[LOG_DIR_START] = -1;
     dir_aside_format(&aside, ret);
 }
 
@@ -142,10 +140,10 @@ int dir_aside_save(struct kb_fs *fs, const char *path, const struct kb_buf *text
     return r;
 }
 
-static char *stray_path(struct log_dir *dir, const char *trash_name)
+static char *aside_path(struct log_dir *dir, const char *trash_name, const char *suffix)
 {
     char *log = kb_strndup(trash_name, (size_t)(strrchr(trash_name, '.') - trash_name));
-    char *name = dir_log_name_aside(log, kb_env_random_u64(dir->env), DIR_SUFFIX_STRAY);
+    char *name = dir_log_name_aside(log, kb_env_random_u64(dir->env), suffix);
     char *path = dir_join(dir->path, name);
     (void)kb_free(log);
     (void)kb_free(name);
@@ -197,7 +195,7 @@ void log_trash_put(struct log_dir *dir, struct log_dir_log *log, const struct kb
     op->log = log;
     op->path = kb_strdup(log->path);
     op->to = dir_join(dir->path, name);
-    op->spare = stray_path(dir, name);
+    op->spare = aside_path(dir, name, DIR_SUFFIX_STRAY);
     op->parent = kb_strdup(dir->path);
     op->settle = put_settle;
     dir_aside_of(log, &op->data);
@@ -207,10 +205,17 @@ void log_trash_put(struct log_dir *dir, struct log_dir_log *log, const struct kb
 
 /* ---- the ways out ---- */
 
-/* partition.metadata goes first, so a start removes what a crash leaves. */
+/* The new name lets a start remove what a crash leaves. Without space for it, that becomes stray.
+ */
 static int erase_run(struct dir_op *op, struct kb_fs *fs)
 {
-    int r = dir_log_remove_in_place(fs, op->path);
+    int r = kb_fs_rename(fs, op->path, op->to);
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, op->parent);
+    if (r == 0)
+        r = dir_log_remove(fs, op->to);
+    else if (r == -KB_ENOSPC)
+        r = dir_log_remove_in_place(fs, op->path);
     return r == -KB_ENOENT ? 0 : r;
 }
 
@@ -251,7 +256,7 @@ static void start_jobs(struct log_dir *dir)
                                        erase ? erase_run : release_run, NULL, NULL);
         TAILQ_REMOVE(&t->waiting, item, waiting);
         op->path = dir_join(dir->path, item->entry.name);
-        op->to = erase ? NULL : stray_path(dir, item->entry.name);
+        op->to = aside_path(dir, item->entry.name, erase ? DIR_SUFFIX_DELETE : DIR_SUFFIX_STRAY);
         op->parent = kb_strdup(dir->path);
         op->settle = leave_settle;
         t->jobs++;

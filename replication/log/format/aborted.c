@@ -7,6 +7,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 void log_aborted_release(struct log_aborted *a)
 {
@@ -133,7 +134,8 @@ int log_aborted_parse(const uint8_t *data, size_t size, struct log_aborted *ret,
     if (kb_get_be16(data) != LOG_ABORTED_VERSION)
         return -KB_EUNSUPPORTED;
     if ((size - HEADER_SIZE) % ENTRY_SIZE != 0 ||
-        kb_get_be32(data + CRC_AT) != kb_crc32c(0, data + START_AT, size - START_AT))
+        (kb_get_be32(data + CRC_AT) != kb_crc32c(0, data + START_AT, size - START_AT) &&
+         !KB_MUTANT("aborted-crc-ignored")))
         return -KB_ECORRUPT;
     struct log_aborted a = {.start_offset = (int64_t)kb_get_be64(data + START_AT),
                             .has_file = true};

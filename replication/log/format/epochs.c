@@ -179,7 +179,7 @@ static int crc_take(struct kb_buf *text)
         return 0;
     crc_format(kb_crc32c(0, text->data, end), want);
     if (end == 0 || text->size - 1 - end != CRC_BITS ||
-        memcmp(text->data + end, want, CRC_BITS) != 0)
+        (memcmp(text->data + end, want, CRC_BITS) != 0 && !KB_MUTANT("epochs-crc-ignored")))
         return -KB_ECORRUPT;
     text->data[end] = '\n';
     text->size = end + 1;

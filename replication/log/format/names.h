@@ -6,6 +6,7 @@
 /* The names of the files in a partition's directory. FORMAT.md describes their contents. */
 
 #define LOG_FILE_METADATA "partition.metadata"
+#define LOG_FILE_OFFSETS "log-offsets"
 #define LOG_FILE_EPOCHS "leader-epoch-checkpoint"
 #define LOG_FILE_EPOCHS_COPY "leader-epoch-copy"
 #define LOG_FILE_CUT_LIMIT "cut-limit"

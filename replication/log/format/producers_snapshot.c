@@ -291,7 +291,8 @@ int log_producers_load(struct log_producers *p, const uint8_t *data, size_t size
     if (kb_get_be16(data) != SNAPSHOT_VERSION)
         return -KB_EUNSUPPORTED;
     if (kb_get_be32(data + SNAPSHOT_CRC_AT) !=
-        kb_crc32c(0, data + SNAPSHOT_BODY_AT, size - SNAPSHOT_BODY_AT))
+            kb_crc32c(0, data + SNAPSHOT_BODY_AT, size - SNAPSHOT_BODY_AT) &&
+        !KB_MUTANT("producer-snapshot-crc-ignored"))
         return -KB_ECORRUPT;
     /* The limit on the count is for live producers; it is kept from the next new one on. */
     struct log_producers_config unlimited = p->config;

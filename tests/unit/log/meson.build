@@ -8,11 +8,13 @@ test('log_dir', executable('test_log_dir', 'test_dir.c', 'dir_life.c',
 test('log_trash', executable('test_log_trash', 'test_trash.c', 'dir_life.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 log_world = static_library('log_world', 'log_world.c', dependencies: [log_dep, sim_dep, check_dep])
-foreach name : ['create', 'cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'queue', 'recover', 'replace', 'replace_live', 'scrub', 'settings', 'trim', 'transactions']
+foreach name : ['create', 'cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'queue', 'recover', 'replace', 'replace_live', 'scrub', 'settings', 'side_files', 'trim', 'transactions']
   test('log_' + name, executable('test_log_' + name, 'test_' + name + '.c',
     link_with: log_world, dependencies: [log_dep, sim_dep, check_dep]),
     suite: 'unit', protocol: 'exitcode')
 endforeach
+test('log_offsets', executable('test_log_offsets', 'test_offsets.c', 'dir_life.c',
+  dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('log_compact', executable('test_log_compact', 'test_compact.c', 'compact_kit.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('log_owner', executable('test_log_owner', 'test_owner.c',

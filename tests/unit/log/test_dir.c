@@ -482,7 +482,7 @@ START_TEST(open__after_an_earlier_version_believes_no_gaps)
         ck_assert(life_open(&l));
         ck_assert_int_eq(
             sim_disk_view(sim_host_disk(l.host), ROOT "/orders-0/partition.metadata", true, &v), 0);
-        ck_assert_int_eq(memmem(v.data, v.size, "gaps_below", 10) == NULL, earlier);
+        ck_assert_int_eq(memmem(v.data, v.size, "gaps_below: 5", 13) == NULL, earlier);
         ck_assert_ptr_nonnull(memmem(v.data, v.size, "topic_id: AAAAAAAAQACAAAAAAAAAAQ", 32));
         life_release(&l);
     }
