@@ -4,12 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/folder_private.h"
-#include "coordinator/metadata/image.h"
 #include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/folder_private.h"
+#include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/restore_private.h"
+#include "coordinator/metadata/scrub_private.h"
 #include "coordinator/metadata/tier_private.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/arena.h"
@@ -704,6 +705,8 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return meta_folder_apply(image, record->folder, snapshot, delta);
     case KC__RECORD__KIND_BACKUP:
         return meta_backup_apply(image, index, kc_view(&record->backup), snapshot, delta);
+    case KC__RECORD__KIND_SCRUB:
+        return meta_scrub_apply(image, kc_view(&record->scrub));
     case KC__RECORD__KIND_RESTORE:
         return meta_restore_apply(image, index, kc_view(&record->restore), snapshot, delta);
     default:

@@ -6,6 +6,7 @@
 #include "coordinator/metadata/backup_admin.h"
 #include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/folder_private.h"
+#include "coordinator/metadata/scrub_private.h"
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 
@@ -66,11 +67,16 @@ const struct meta_backup *meta_backup_active(const struct meta_image *image)
     return active(backups_of(image));
 }
 
+bool meta_backup_is_complete(const struct meta_image *image, const struct meta_backup *b)
+{
+    return b->totals.missing == 0 && meta_backup_damage(image, b->sequence) == 0;
+}
+
 const struct meta_backup *meta_backup_last_done(const struct meta_image *image, bool complete)
 {
     for (size_t i = backups_of(image)->count; i > 0; i--) {
         const struct meta_backup *b = &backups_of(image)->items[i - 1];
-        if (b->state == META_BACKUP_DONE && (!complete || b->totals.missing == 0))
+        if (b->state == META_BACKUP_DONE && (!complete || meta_backup_is_complete(image, b)))
             return b;
     }
     return NULL;
@@ -210,6 +216,7 @@ struct meta_backups *meta_backups_free(struct meta_backups *all)
 void meta_backups_recover(struct meta_image *image)
 {
     image->backups = meta_backups_free(image->backups);
+    meta_scrub_forget_backups(image);
 }
 
 bool meta_backup_may_move(enum meta_backup_state from, uint32_t to)

@@ -56,6 +56,8 @@ struct meta_backup {
 size_t meta_image_backups(const struct meta_image *image, const struct meta_backup **ret);
 /* The last sequence number that was used; 0 = none. */
 uint64_t meta_backup_last_sequence(const struct meta_image *image);
+/* It lacked nothing when it was made, and no object of it is known to be missing or corrupt. */
+bool meta_backup_is_complete(const struct meta_image *image, const struct meta_backup *b);
 /* Each of these four returns NULL if there is none. */
 const struct meta_backup *meta_backup_find(const struct meta_image *image, uint64_t sequence);
 const struct meta_backup *meta_backup_active(const struct meta_image *image); /* RUNNING, WRITTEN */

@@ -15,7 +15,7 @@ struct meta_backups *meta_backups_copy(const struct meta_backups *from);
 struct meta_backups *meta_backups_free(struct meta_backups *all);
 /* For snapshots; the records follow all topics. */
 void meta_backups_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg);
-/* Part of meta_image_recover, after the bootstrap id has changed. */
+/* After a quorum recovery or an operator has given the cluster a new folder. */
 void meta_backups_recover(struct meta_image *image);
 
 bool meta_backup_may_move(enum meta_backup_state from, uint32_t to);

@@ -54,7 +54,7 @@ int meta_folder_apply(struct meta_image *image, const Kc__FolderRecord *r, bool 
         return -KB_ECORRUPT;
     image->new_folders[r->history] = r->folder;
     image->folder_marker = (struct meta_folder_marker){0};
-    image->backups = meta_backups_free(image->backups);
+    meta_backups_recover(image);
     if (delta != NULL)
         delta->backups = true;
     return 0;

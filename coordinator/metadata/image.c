@@ -6,6 +6,7 @@
 #include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/restore_private.h"
+#include "coordinator/metadata/scrub_private.h"
 #include "coordinator/metadata/tier_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -228,6 +229,7 @@ struct meta_image *meta_image_free(struct meta_image *image)
     meta_acls_release(&image->acls);
     meta_mirrors_release(&image->mirrors);
     (void)meta_backups_free(image->backups);
+    (void)meta_scrub_free(image->scrub);
     (void)meta_restores_free(image->restores);
     return kb_free(image);
 }
@@ -269,6 +271,7 @@ struct meta_image *meta_image_clone(const struct meta_image *image)
     meta_acls_copy(&to->acls, &image->acls);
     meta_mirrors_copy(&to->mirrors, &image->mirrors);
     to->backups = meta_backups_copy(image->backups);
+    to->scrub = meta_scrub_copy(image->scrub);
     to->restores = meta_restores_copy(image->restores);
     to->resources = kb_new_array(struct meta_resource_configs, image->resources_count);
     to->resources_capacity = image->resources_count;

@@ -86,6 +86,7 @@ struct meta_image {
     uint64_t new_folders[META_RECOVERIES_MAX + 1]; /* by history; 0: its bootstrap id */
     struct meta_folder_marker folder_marker;
     struct meta_backups *backups;   /* NULL until a record needs it */
+    struct meta_scrub *scrub;       /* likewise */
     struct meta_restores *restores; /* likewise */
 };
 

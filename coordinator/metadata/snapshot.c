@@ -4,11 +4,12 @@
  *   u32 size | u32 CRC32C of the record | record      (big-endian, repeated) */
 #include <string.h>
 
+#include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/folder_private.h"
 #include "coordinator/metadata/image.h"
-#include "coordinator/metadata/backup_private.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/restore_private.h"
+#include "coordinator/metadata/scrub_private.h"
 #include "coordinator/metadata/tier_private.h"
 #include "proto/base/arena.h"
 #include "proto/base/crc32c.h"
@@ -347,6 +348,7 @@ static void emit_all(const struct meta_image *image, meta_emit_fn *emit, void *a
     meta_bucket_id_emit(image, emit, arg);
     meta_folders_emit(image, emit, arg);
     meta_backups_emit(image, emit, arg);
+    meta_scrub_emit(image, emit, arg);
     meta_restores_emit(image, emit, arg);
     meta_scram_emit(&image->scram, emit, arg);
     meta_quotas_emit(&image->quotas, emit, arg);

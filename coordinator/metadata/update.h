@@ -25,6 +25,8 @@ int16_t meta_controller_tier_update(struct meta_controller *c, const struct meta
  * legal now, so a late or repeated request is harmless. */
 int16_t meta_controller_backup_update(struct meta_controller *c, const struct meta_update *u);
 int16_t meta_controller_restore_update(struct meta_controller *c, const struct meta_update *u);
+/* The body is a ScrubUpdate. */
+int16_t meta_controller_scrub_update(struct meta_controller *c, const struct meta_update *u);
 /* The body is a DirectoryUpdate, and the response a DirectoryResult with the verdicts. */
 int16_t meta_controller_directory_update(struct meta_controller *c, uint64_t now_ms,
                                          const struct meta_update *u);

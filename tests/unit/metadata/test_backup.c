@@ -1,6 +1,7 @@
 /* Backups in the image: their states, snapshots and names. */
 #include "coordinator/metadata/backup_admin.h"
 #include "coordinator/metadata/backup_private.h"
+#include "coordinator/metadata/scrub_private.h"
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/unit.h"
@@ -75,6 +76,50 @@ START_TEST(snapshot__keeps_the_sequence_number_of_a_removed_backup)
 }
 END_TEST
 
+static int change(struct meta_image *image, enum meta_scrub_operation operation,
+                  struct meta_scrub_entry entry)
+{
+    struct kb_buf body = {0};
+    meta_scrub_change_pack(&(struct meta_scrub_change){.operation = operation, .entry = entry},
+                           &body);
+    int r = meta_scrub_apply(image, kb_view_of(body.data, body.size));
+    kb_buf_release(&body);
+    return r;
+}
+
+START_TEST(findings__mark_their_backups_also_in_a_snapshot)
+{
+    struct meta_image *image = meta_image_new();
+    struct meta_image *read = NULL;
+    struct kb_buf bytes = {0};
+    struct meta_scrub_entry f = {.name = "a.object", .first_backup = 3, .last_backup = 3};
+    for (uint64_t sequence = 1; sequence <= 3; sequence++)
+        advance(image, sequence, META_BACKUP_DONE);
+    ck_assert_int_eq(change(image, META_SCRUB_ADD, (struct meta_scrub_entry){.start_offset = 1}),
+                     -KB_ECORRUPT);
+    ck_assert_int_eq(change(image, META_SCRUB_UPDATE, f), 0);
+    ck_assert_uint_eq(meta_backup_damage(image, 3), 0);
+    ck_assert_int_eq(change(image, META_SCRUB_ADD, f), 0);
+    ck_assert(!meta_findings_are_compared(image));
+    f.first_backup = f.last_backup = 2;
+    f.compared_backup = 3;
+    ck_assert_int_eq(change(image, META_SCRUB_UPDATE, f), 0);
+    struct meta_image *clone = meta_image_clone(image);
+    ck_assert_int_eq(change(image, META_SCRUB_REMOVE, f), 0);
+    ck_assert_uint_eq(meta_backup_last_done(image, true)->sequence, 3);
+    meta_snapshot_write(clone, &bytes);
+    ck_assert_int_eq(meta_snapshot_read(kb_view_of(bytes.data, bytes.size), &read), 0);
+    ck_assert(meta_findings_are_compared(read));
+    ck_assert_uint_eq(meta_backup_last_done(read, true)->sequence, 1);
+    meta_backups_recover(read);
+    ck_assert_uint_eq(meta_backup_damage(read, 2), 0);
+    kb_buf_release(&bytes);
+    (void)meta_image_free(image);
+    (void)meta_image_free(clone);
+    (void)meta_image_free(read);
+}
+END_TEST
+
 START_TEST(names__are_parsed_exactly)
 {
     static const char *const bad_ids[] = {"", "-1", "1 ", "ab-1", "00000000000000ab-", "1/../2"};
@@ -97,4 +142,5 @@ START_TEST(names__are_parsed_exactly)
 END_TEST
 
 UNIT_MAIN("backup", replay__accepts_only_legal_moves_and_keeps_the_last_failure,
-          snapshot__keeps_the_sequence_number_of_a_removed_backup, names__are_parsed_exactly)
+          snapshot__keeps_the_sequence_number_of_a_removed_backup,
+          findings__mark_their_backups_also_in_a_snapshot, names__are_parsed_exactly)
