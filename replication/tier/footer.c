@@ -43,7 +43,7 @@ uint32_t tier_footer_format(const struct tier_footer *f, struct kb_buf *ret)
     return tier_put_trailer(ret, from, TIER_FOOTER_MAGIC);
 }
 
-static void get_chunks(struct kw_reader *rd, const struct tier_entry *entry, struct tier_footer *f)
+static void get_chunks(struct kw_reader *rd, struct tier_footer *f, struct tier_entry *ret_sums)
 {
     uint64_t position = 0;
     int64_t offset = f->start_offset;
@@ -65,8 +65,8 @@ static void get_chunks(struct kw_reader *rd, const struct tier_entry *entry, str
         if (c->max_timestamp > max_timestamp)
             max_timestamp = c->max_timestamp;
     }
-    tier_require(rd, position == entry->data_bytes);
-    tier_require(rd, max_timestamp == entry->max_timestamp);
+    ret_sums->data_bytes = position;
+    ret_sums->max_timestamp = max_timestamp;
 }
 
 static void get_epochs(struct kw_reader *rd, struct tier_footer *f)
@@ -104,32 +104,67 @@ static void get_aborted(struct kw_reader *rd, struct tier_footer *f)
     }
 }
 
-int tier_footer_parse(struct kb_view bytes, const struct tier_entry *entry, struct tier_footer *ret)
+/* Checks the entry's name and size, and sets what the footer says of the rest. The caller releases
+ * f, also after an error. */
+static int parse(struct kb_view bytes, struct tier_entry *e, struct tier_footer *f)
 {
     struct kw_reader rd;
-    struct tier_footer f = {0};
-    uint32_t crc = 0;
-    int r = tier_open_body(bytes, TIER_FOOTER_MAGIC, &rd, &crc);
+    int r = tier_open_body(bytes, TIER_FOOTER_MAGIC, &rd, &e->crc);
     if (r < 0)
         return r;
-    tier_require(&rd, crc == entry->crc);
-    tier_require(&rd, bytes.size == entry->size_bytes - entry->data_bytes);
-    tier_get_name(&rd, f.name);
-    f.topic_id = kw_get_uuid(&rd);
-    f.partition = kw_get_int32(&rd);
-    f.start_offset = kw_get_int64(&rd);
-    f.end_offset = kw_get_int64(&rd);
-    tier_require(&rd, strcmp(f.name, entry->name) == 0);
-    tier_require(&rd, f.start_offset == entry->start_offset);
-    tier_require(&rd, f.end_offset == entry->end_offset);
-    get_chunks(&rd, entry, &f);
-    get_epochs(&rd, &f);
-    get_aborted(&rd, &f);
-    if (kw_reader_finish(&rd) < 0) {
+    tier_get_name(&rd, f->name);
+    f->topic_id = kw_get_uuid(&rd);
+    f->partition = kw_get_int32(&rd);
+    f->start_offset = e->start_offset = kw_get_int64(&rd);
+    f->end_offset = e->end_offset = kw_get_int64(&rd);
+    tier_require(&rd, strcmp(f->name, e->name) == 0);
+    tier_require(&rd, f->start_offset >= 0 && f->start_offset < f->end_offset);
+    get_chunks(&rd, f, e);
+    tier_require(&rd, bytes.size + e->data_bytes == e->size_bytes);
+    get_epochs(&rd, f);
+    get_aborted(&rd, f);
+    e->last_epoch = log_epochs_last(&f->epochs);
+    return kw_reader_finish(&rd) < 0 ? -KB_ECORRUPT : 0;
+}
+
+int tier_footer_parse(struct kb_view bytes, const struct tier_entry *entry, struct tier_footer *ret)
+{
+    struct tier_footer f = {0};
+    struct tier_entry e = *entry;
+    int r = parse(bytes, &e, &f);
+    if (r == 0 && (e.crc != entry->crc || e.start_offset != entry->start_offset ||
+                   e.end_offset != entry->end_offset || e.data_bytes != entry->data_bytes ||
+                   e.max_timestamp != entry->max_timestamp))
+        r = -KB_ECORRUPT;
+    if (r < 0)
         tier_footer_release(&f);
+    else
+        *ret = f;
+    return r;
+}
+
+size_t tier_footer_size(struct kb_view last_bytes)
+{
+    if (last_bytes.size < TIER_TRAILER_BYTES)
+        return 0;
+    size_t size = kb_get_be32(last_bytes.data + last_bytes.size - TIER_TRAILER_BYTES);
+    return size <= TIER_FOOTER_BYTES_MAX ? size : 0;
+}
+
+int tier_footer_describe(struct kb_view last_bytes, struct tier_entry *entry)
+{
+    struct tier_footer f = {0};
+    struct tier_entry e = *entry;
+    size_t size = tier_footer_size(last_bytes);
+    if (size == 0 || size > last_bytes.size)
         return -KB_ECORRUPT;
-    }
-    *ret = f;
+    int r = parse(kb_view_of(last_bytes.data + last_bytes.size - size, size), &e, &f);
+    tier_footer_release(&f);
+    if (r < 0)
+        return r;
+    e.record_count = (uint64_t)(e.end_offset - e.start_offset);
+    e.object_count = 1;
+    *entry = e;
     return 0;
 }
 

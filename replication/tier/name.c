@@ -84,6 +84,15 @@ int tier_name_parse(const char *text, struct tier_name *ret)
     return 0;
 }
 
+int tier_name_order(const struct tier_name *a, const struct tier_name *b)
+{
+    if (a->leader_epoch != b->leader_epoch)
+        return a->leader_epoch > b->leader_epoch ? 1 : -1;
+    if (a->sequence != b->sequence)
+        return a->sequence > b->sequence ? 1 : -1;
+    return (a->random > b->random) - (a->random < b->random);
+}
+
 bool tier_name_is_safe(const char *text)
 {
     static const char allowed[] =

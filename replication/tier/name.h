@@ -34,6 +34,9 @@ void tier_name_format(const struct tier_name *name, char ret[TIER_NAME_SIZE]);
 /* 0, or -KB_EINVAL unless tier_name_format gives exactly this text. */
 int tier_name_parse(const char *text, struct tier_name *ret);
 
+/* The order in which the leaders of one partition have chosen two names in one tier folder. */
+int tier_name_order(const struct tier_name *a, const struct tier_name *b);
+
 enum tier_name_depth { TIER_NAME_CLUSTER, TIER_NAME_AREA, TIER_NAME_TOPIC, TIER_NAME_PARTITION };
 /* The beginning of the name, up to the slash after that part. Later fields are not read. */
 void tier_name_prefix(const struct tier_name *name, enum tier_name_depth depth,

@@ -77,6 +77,12 @@ int tier_builder_finish(struct tier_builder *b, int64_t end_offset,
  * release; -KB_ECORRUPT, also if it is not the entry's; -KB_EUNSUPPORTED for a later version. */
 int tier_footer_parse(struct kb_view bytes, const struct tier_entry *entry,
                       struct tier_footer *ret);
+/* For an object that no manifest describes. The size of the footer that these last bytes of it
+ * claim, unverified; or 0. */
+size_t tier_footer_size(struct kb_view last_bytes);
+/* Completes an entry that has only its name, size and creation time, from last bytes that include
+ * the footer. Its record count is an upper limit. Errors as for tier_footer_parse. */
+int tier_footer_describe(struct kb_view last_bytes, struct tier_entry *entry);
 /* The index of the first chunk that ends above offset, or chunk_count. */
 size_t tier_footer_find(const struct tier_footer *f, int64_t offset);
 /* Consecutive chunks that hold all batches of [start_offset, end_offset). None for a final gap. */

@@ -68,6 +68,13 @@ static void check_object(struct kb_view in)
     kb_buf_append(&bytes, in.data, in.size);
     entry.crc = tier_put_trailer(&bytes, 0, TIER_FOOTER_MAGIC);
     entry.size_bytes = data.size + bytes.size;
+    struct tier_entry described = {.name = "o", .size_bytes = entry.size_bytes};
+    (void)tier_footer_describe(in, &described);
+    if (tier_footer_describe(view_of(&bytes), &described) == 0) {
+        int r = tier_footer_parse(view_of(&bytes), &described, &f);
+        KB_ASSERT(r == 0);
+        tier_footer_release(&f);
+    }
     if (tier_footer_parse(view_of(&bytes), &entry, &f) == 0) {
         (void)tier_footer_format(&f, &again);
         KB_ASSERT(kb_view_equal(view_of(&bytes), view_of(&again)));

@@ -131,9 +131,7 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
 /* A leader begins from the last committed manifest, and only its last one can be uncommitted. */
 static bool is_later(const struct tier_name *a, const struct tier_name *b)
 {
-    if (a->leader_epoch != b->leader_epoch)
-        return a->leader_epoch > b->leader_epoch;
-    return a->sequence != b->sequence ? a->sequence > b->sequence : a->random > b->random;
+    return tier_name_order(a, b) > 0;
 }
 
 static void list(struct tier_adoption *a, const char *token);
