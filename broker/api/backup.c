@@ -231,7 +231,7 @@ static void on_loaded(void *arg, enum kw_error error, const char *why, struct ba
         describe(op->rq, index->contents);
     } else {
         op->summary = index->contents->summary;
-        op->verify = node_backup_verify(op->rq->node, index, op->cursor, on_verified, op);
+        op->verify = node_backup_verify(op->rq->node, index, op->cursor, NULL, on_verified, op);
     }
     (void)backup_index_unref(index);
 }

@@ -3,6 +3,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/restore/request.h"
+#include "broker/node/tier/findings.h"
 #include "broker/node/tier/folder.h"
 #include "broker/node/tier/tier.h"
 #include "coordinator/metadata/backup.h"
@@ -153,6 +154,18 @@ static Kvorum__StatusBackups__Restore *make_restore(struct node *n, struct kb_ar
     return w;
 }
 
+static void fill_scrub(const struct node *n, int64_t now_ms, Kvorum__StatusBackups *w)
+{
+    const struct node_finding_counts counts = node_finding_counts(n);
+    const struct meta_scrub_cursor *at = &node_findings(n)->cursor;
+    SET(w, damaged_objects, counts.objects);
+    SET(w, lost_objects, counts.lost);
+    SET(w, damaged_backups, counts.backups);
+    SET(w, scrub_running, at->phase != META_SCRUB_IDLE);
+    if (at->finished_ms > 0)
+        SET(w, scrub_age_ms, now_ms > at->finished_ms ? (uint64_t)(now_ms - at->finished_ms) : 0);
+}
+
 static Kvorum__StatusBackups *make_backups(struct node *n, struct kb_arena *arena)
 {
     const struct meta_backup *complete = meta_backup_last_done(n->image, true);
@@ -166,6 +179,7 @@ static Kvorum__StatusBackups *make_backups(struct node *n, struct kb_arena *aren
     kvorum__status_backups__init(w);
     SET(w, coordinator, meta_bucket_broker(n->image));
     w->restore = make_restore(n, arena);
+    fill_scrub(n, now_ms, w);
     if (complete != NULL) {
         SET(w, last_sequence, complete->sequence);
         SET(w, last_age_ms,
@@ -177,7 +191,7 @@ static Kvorum__StatusBackups *make_backups(struct node *n, struct kb_arena *aren
     if (failed != NULL) {
         SET(w, failed_sequence, failed->sequence);
         w->failure = failed->error;
-    } else if (done != complete) {
+    } else if (done != NULL && done->totals.missing > 0) {
         SET(w, failed_sequence, done->sequence);
         w->failure = kb_arena_printf(arena, "it lacks %u partition%s", done->totals.missing,
                                      done->totals.missing == 1 ? "" : "s");

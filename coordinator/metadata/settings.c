@@ -594,6 +594,17 @@ static const struct meta_key settings[] = {
             "Time between scheduled backups. 0 turns the schedule off.")},
     {NUMBER("kvorum.backup.keep", INT, "7", 0, INT32_MAX,
             "How many scheduled backups are kept. 0 keeps all.")},
+    {NUMBER("kvorum.backup.check.bytes", LONG, "1073741824", 0, INT64_MAX,
+            "How much a broker downloads for each backup to verify the objects that it reuses. "
+            "For the others it checks that they exist with the right size.")},
+    {NUMBER("kvorum.bucket.scrub.requests.per.hour", INT, "1000", 0, INT32_MAX,
+            "The cluster's budget for verifying tiered objects and backups in the background. A "
+            "request downloads about 4 MiB of records at most. 0 turns the scrub off.")},
+    {NUMBER("kvorum.bucket.scrub.interval.ms", LONG, "86400000", 1, INT64_MAX,
+            "The shortest time between the starts of two passes of the bucket scrub.")},
+    {KEY("kvorum.tier.read.back.enable", BOOLEAN, "true",
+         "Local retention deletes a segment only after its records were downloaded from the bucket "
+         "and verified.")},
     {NUMBER("kvorum.slow.disk.wait.ms", INT, "10", 0, INT32_MAX,
             "A disk counts as slow only if appends wait this long. 0 turns the detection off.")},
     {NUMBER("kvorum.slow.disk.recovery.ms", INT, "30000", 1000, 3600000,

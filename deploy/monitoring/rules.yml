@@ -168,6 +168,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has read corrupt data from the bucket. Run kvorum status and kvorum backup verify --latest."
+      - alert: KvorumTieredRecordsLost
+        expr: max by (env) (kvorum_tier_lost_objects) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Tiered records are missing or corrupt in the bucket, and no broker can upload them again. kvorum status names the offsets."
+      - alert: KvorumBucketDamaged
+        expr: max by (env) (kvorum_bucket_damaged_objects) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} objects that backups or tiered topics need are missing or corrupt. Run kvorum status."
       - alert: KvorumBackupFailed
         expr: max by (env) (kvorum_backup_failed) == 1
         for: 15m

@@ -280,12 +280,8 @@ int log_clean_by_retention(struct log *log, int64_t wall_ms, int64_t bound)
     return log_clean_by_limits(log, wall_ms, log_own_retention(log, bound));
 }
 
-int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention limits)
+static size_t surplus_segments(const struct log *log, int64_t wall_ms, struct log_retention limits)
 {
-    if (!log_clean_allowed(log))
-        return 0;
-    if (log->producers != NULL)
-        (void)log_producers_expire(log->producers, kb_env_now_ms(log->env));
     uint64_t size = log_written_bytes(log);
     size_t count = 0;
     for (; count + 1 < log->segment_count && count < CLEAN_SEGMENTS_MAX; count++) {
@@ -299,6 +295,21 @@ int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention l
             break;
         size -= s->size_bytes;
     }
+    return count;
+}
+
+int64_t log_retention_end(const struct log *log, int64_t wall_ms, struct log_retention limits)
+{
+    return log->segments[surplus_segments(log, wall_ms, limits)]->base_offset;
+}
+
+int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention limits)
+{
+    if (!log_clean_allowed(log))
+        return 0;
+    if (log->producers != NULL)
+        (void)log_producers_expire(log->producers, kb_env_now_ms(log->env));
+    size_t count = surplus_segments(log, wall_ms, limits);
     const struct log_segment *last = log_active(log);
     if (count + 1 == log->segment_count && last->size_bytes != 0 && log->end <= limits.bound &&
         (is_expired(last, limits, wall_ms) || limits.bytes == 0) && !log->rolling)

@@ -14,6 +14,8 @@ struct log_retention {
 struct log_retention log_own_retention(const struct log *log, int64_t bound);
 /* Like log_clean_by_retention. */
 int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention limits);
+/* The base offset of the first segment that log_clean_by_limits would keep. */
+int64_t log_retention_end(const struct log *log, int64_t wall_ms, struct log_retention limits);
 
 /* The age by which a tiered log's segment is closed, from its age by the records' timestamps and by
  * the clock. Timestamps count only after five minutes, or a backfill would make an object of each

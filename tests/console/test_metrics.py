@@ -82,6 +82,8 @@ DISASTERS = {
     "KvorumBucketDown": {"kvorum_bucket_up": ("1x1500", "0x1500")},
     "KvorumUploadsBehind": {"kvorum_tier_upload_lag_seconds": ("20x1500", "600x1500")},
     "KvorumCorruptDownloads": {"kvorum_bucket_corrupt_downloads_total": ("3x1500", "3x1480 4x20")},
+    "KvorumTieredRecordsLost": {"kvorum_tier_lost_objects": ("0x1500", "1x1500")},
+    "KvorumBucketDamaged": {"kvorum_bucket_damaged_objects": ("0x1500", "1x1500")},
     "KvorumBackupFailed": {"kvorum_backup_failed": ("0x1500", "1x1500")},
     "KvorumBackupOverdue": {"kvorum_backup_age_seconds": ("20000x1500", "20000x1500"), "kvorum_backup_interval_seconds": ("0x1500", "3600x1500")},
     "KvorumLagUnknown": {"kvorum_consumergroup_scrape_complete": ("1x1500", "0x1500")},

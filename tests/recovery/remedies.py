@@ -10,6 +10,8 @@ READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "config
 
 # command: {situation: test}
 REMEDIES = {
+    "backup create": {
+        "a damaged backup": "tiering/test_healing.py::test_a_backup_uploads_again_what_is_bad"},
     "backup new-folder": {
         "an older cluster": "tiering/test_folder.py::test_an_offline_copy_keeps_the_newer_backups",
         "an older bucket": "tiering/test_folder.py::test_an_older_bucket_is_not_written"},
@@ -75,6 +77,8 @@ REMEDIES = {
 
 # Likewise for remedies that are no command.
 BY_HAND = {
+    "put the object back": {
+        "lost tiered records": "tiering/test_healing.py::test_the_advice_for_a_lost_object_keeps_the_rest"},
     "repair the bucket": {
         "a full disk": "tiering/test_advice.py::test_a_disk_that_fills_while_the_bucket_fails_needs_only_the_bucket"},
     "enlarge the volume": {

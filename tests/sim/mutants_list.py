@@ -425,6 +425,11 @@ mutant("folder-keeps-marker", "P47", "a copy of a cluster or of its bucket is ne
 mutant("tier-deleted-topic-stays", "P48", "the objects of a purged topic are not deleted")
 mutant("tier-deposed-objects-stay", "P48", "a former leader's uncommitted objects are not deleted", "node_tier",
        "the next upload takes their sequence number")
+mutant("tier-retention-trusts-bucket", "P46", "local retention deletes a segment whose object is damaged", "node_tier_heal",
+       "the scrub of a simulated run may repair the object first")
+mutant("tier-rebuild-ignores-epochs", "P45", "a rebuilt manifest takes an abandoned upload of a discarded history", "node_tier_heal",
+       "the manifest and the committed object must both be lost")
+mutant("backup-reuses-unchecked", "P50", "a backup reuses a lost or corrupt object")
 mutant("tier-chunk-crc-ignored", "P49", "downloaded batches are served without their checksum")
 mutant("tier-aborts-not-uploaded", "P49", "an object lists no aborted transactions")
 mutant("tier-aborts-not-listed", "P49", "a response from the bucket lists no aborted transactions")

@@ -100,7 +100,7 @@ int sim_bucket_remove(struct sim_bucket *b, const char *key)
 void sim_bucket_store(struct sim_bucket *b, const char *key, const void *data, size_t size)
 {
     const struct sim_object o = {kb_strdup(key), kb_view_of(kb_strndup(data, size), size),
-                                 sim_world_wall_ms(b->world)};
+                                 sim_world_wall_ms(b->world), SIM_OBJECT_INTACT, 0};
     (void)sim_bucket_remove(b, o.key);
     size_t i = sim_bucket_lower_bound(b, o.key);
     kb_array_reserve(b->objects, b->count, b->capacity);
@@ -115,6 +115,15 @@ int sim_bucket_flip_bit(struct sim_bucket *b, const char *key, uint64_t position
         return -KB_ENOENT;
     ((uint8_t *)o->bytes.data)[position] ^= (uint8_t)(1U << bit);
     return 0;
+}
+
+void sim_bucket_damage(struct sim_bucket *b, const char *key, enum sim_object_damage damage)
+{
+    struct sim_object *o = (struct sim_object *)sim_bucket_find(b, key);
+    if (o == NULL)
+        return;
+    o->damage = damage;
+    o->corrupt_position = kb_prng_below(&b->prng, o->bytes.size);
 }
 
 /* ---- chance ---- */
@@ -219,7 +228,7 @@ static void send_change(struct sim_bucket *b, struct call *c, uint64_t in_us)
 static void get(struct sim_bucket *b, struct call *c)
 {
     const struct sim_object *o = sim_bucket_find(b, c->base.key);
-    if (o == NULL) {
+    if (o == NULL || o->damage == SIM_OBJECT_LOST) {
         fail(c, KB_BUCKET_NOT_FOUND, "the object does not exist");
         return;
     }
@@ -228,6 +237,9 @@ static void get(struct sim_bucket *b, struct call *c)
     c->result.block = kb_block_copy(o->bytes.data + from, size);
     c->result.size = size;
     c->result.object_size = size > 0 ? o->bytes.size : 0;
+    if (o->damage == SIM_OBJECT_CORRUPT && o->corrupt_position >= from &&
+        o->corrupt_position < from + size)
+        c->result.block->data[o->corrupt_position - from] ^= 0xff;
     if (size > 0 && strikes(b, &b->settings.corrupt_next, b->settings.corrupt_ppm)) {
         uint64_t bit = kb_prng_below(&b->prng, size * 8);
         c->result.block->data[bit / 8] ^= (uint8_t)(1U << bit % 8);
@@ -248,7 +260,7 @@ static void list(struct sim_bucket *b, struct call *c)
         const char *slash = c->base.folders ? strchr(o->key + prefix_size, '/') : NULL;
         size_t size = slash != NULL ? (size_t)(slash + 1 - o->key) : strlen(o->key);
         /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): a folder ends at its slash */
-        if (strncmp(o->key, last, size) <= 0)
+        if (strncmp(o->key, last, size) <= 0 || o->damage == SIM_OBJECT_LOST)
             continue;
         if (count == b->settings.page_entries) {
             c->result.next = last;

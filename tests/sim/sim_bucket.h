@@ -45,10 +45,13 @@ size_t sim_bucket_in_flight(const struct sim_bucket *b);
 
 /* ---- looking, without time or faults; borrowed until the bucket changes ---- */
 
+enum sim_object_damage { SIM_OBJECT_INTACT, SIM_OBJECT_LOST, SIM_OBJECT_CORRUPT };
 struct sim_object {
     const char *key;
     struct kb_view bytes;
     int64_t modified_wall_ms;
+    enum sim_object_damage damage;
+    uint64_t corrupt_position;
 };
 size_t sim_bucket_count(const struct sim_bucket *b);
 /* Sorted by key. */
@@ -66,6 +69,8 @@ void sim_bucket_set_witness(struct sim_bucket *b, sim_bucket_witness_fn *fn, voi
 /* ---- meddling ---- */
 
 void sim_bucket_store(struct sim_bucket *b, const char *key, const void *data, size_t size);
+/* Only processes see this damage, so checkers still know what was stored. A put ends it. */
+void sim_bucket_damage(struct sim_bucket *b, const char *key, enum sim_object_damage damage);
 /* Both return 0 or -KB_ENOENT. */
 int sim_bucket_remove(struct sim_bucket *b, const char *key);
 int sim_bucket_flip_bit(struct sim_bucket *b, const char *key, uint64_t position, unsigned bit);

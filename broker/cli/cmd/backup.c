@@ -171,7 +171,8 @@ static json_t *show_removal(struct cli_backup_run *run, const Kvorum__BackupResp
     for (size_t i = 0; i < all->n_backups; i++) {
         const Kvorum__BackupSummary *b = all->backups[i];
         const bool goes = includes(run->arg, b);
-        complete[goes] += b->state == CLI_BACKUP_DONE && b->missing == 0 && !b->foreign;
+        complete[goes] += b->state == CLI_BACKUP_DONE && b->missing == 0 && b->damaged == 0 &&
+                          !b->foreign;
         if (goes)
             (void)json_array_append_new(list, cli_backup_json(b));
         if (!goes || args->json)

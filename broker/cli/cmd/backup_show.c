@@ -39,7 +39,9 @@ static const char *state_of(const Kvorum__BackupSummary *b)
     case CLI_BACKUP_WRITTEN:
         return "running";
     case CLI_BACKUP_DONE:
-        return b->missing > 0 ? "incomplete" : "done";
+        if (b->missing > 0)
+            return "incomplete";
+        return b->damaged > 0 ? "damaged" : "done";
     case CLI_BACKUP_REMOVING:
     case CLI_BACKUP_REMOVED:
         return "removing";
@@ -65,15 +67,15 @@ const char *cli_backup_text(struct cli_backup_run *run, const Kvorum__BackupSumm
 json_t *cli_backup_json(const Kvorum__BackupSummary *b)
 {
     return json_pack(
-        "{s:o, s:I, s:s, s:o, s:b, s:b, s:b, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "id",
-        text_json(b->id), "sequence", (json_int_t)b->sequence, "state", state_of(b), "cluster_id",
-        text_json(b->cluster_id), "foreign", b->foreign, "before_recovery", b->former, "scheduled",
-        b->scheduled, "started_ms", (json_int_t)b->started_ms, "finished_ms",
+        "{s:o, s:I, s:s, s:o, s:b, s:b, s:b, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I}",
+        "id", text_json(b->id), "sequence", (json_int_t)b->sequence, "state", state_of(b),
+        "cluster_id", text_json(b->cluster_id), "foreign", b->foreign, "before_recovery", b->former,
+        "scheduled", b->scheduled, "started_ms", (json_int_t)b->started_ms, "finished_ms",
         b->finished_ms > 0 ? json_integer(b->finished_ms) : json_null(), "topics",
         (json_int_t)b->topics, "partitions", (json_int_t)b->partitions, "groups",
         (json_int_t)b->groups, "missing_partitions", (json_int_t)b->missing, "data_bytes",
         (json_int_t)b->data_bytes, "uploaded_bytes", (json_int_t)b->uploaded_bytes, "error",
-        text_json(b->error));
+        text_json(b->error), "damaged_objects", (json_int_t)b->damaged);
 }
 
 static json_t *backups_json(const Kvorum__BackupResponse *all)
@@ -100,7 +102,7 @@ static void print_row(const struct cli_args *args, struct libscols_table *t,
     else
         cli_table_row(t, "%s\t%s\t%s\t%u\t%u\t%s\t%s\t%s", cli_backup_str(b->id), time, state_of(b),
                       b->topics, b->groups, size, uploaded, origin);
-    if (b->state == CLI_BACKUP_FAILED || b->missing > 0)
+    if (b->state == CLI_BACKUP_FAILED || b->missing > 0 || b->damaged > 0)
         cli_table_color(args, t, CLI_RED);
 }
 
@@ -117,6 +119,10 @@ static void print_backups(const struct cli_args *args, const Kvorum__BackupRespo
         if (all->backups[i]->error != NULL)
             cli_error("warning: backup %s has failed: %s", cli_backup_str(all->backups[i]->id),
                       all->backups[i]->error);
+        if (all->backups[i]->damaged > 0)
+            cli_error(
+                "warning: a backup needs missing or corrupt objects. See: kvorum backup verify %s",
+                cli_backup_str(all->backups[i]->id));
     }
 }
 

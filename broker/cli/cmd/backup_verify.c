@@ -41,16 +41,23 @@ static int find_latest(struct cli_backup_run *run, char **ret_id)
 static void take_problem(struct cli_backup_run *run, const Kvorum__BackupVerifyStep__Problem *p)
 {
     struct verification *v = run->arg;
+    bool has_range = p->topic != NULL && p->end_offset > 0;
     (void)json_array_append_new(
         v->problems,
-        json_pack("{s:o, s:o, s:o, s:o}", "topic", cli_str_json(kw_str_of(p->topic)), "partition",
-                  p->topic != NULL ? json_integer(p->partition) : json_null(), "object",
-                  cli_str_json(kw_str_of(p->object)), "reason",
-                  cli_str_json(kw_str_of(p->reason))));
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "topic", cli_str_json(kw_str_of(p->topic)),
+                  "partition", p->topic != NULL ? json_integer(p->partition) : json_null(),
+                  "object", cli_str_json(kw_str_of(p->object)), "reason",
+                  cli_str_json(kw_str_of(p->reason)), "start_offset",
+                  has_range ? json_integer(p->start_offset) : json_null(), "end_offset",
+                  has_range ? json_integer(p->end_offset) : json_null()));
     if (run->args->json)
         return;
     cli_progress_end(&run->line);
-    if (p->topic != NULL)
+    if (has_range)
+        cli_say(run->args, "problem: %s-%d: %s: %s (offsets %" PRId64 " to %" PRId64 ")", p->topic,
+                p->partition, cli_backup_str(p->object), cli_backup_str(p->reason), p->start_offset,
+                p->end_offset - 1);
+    else if (p->topic != NULL)
         cli_say(run->args, "problem: %s-%d: %s: %s", p->topic, p->partition,
                 cli_backup_str(p->object), cli_backup_str(p->reason));
     else
@@ -117,7 +124,9 @@ static int report(struct cli_backup_run *run)
                                  "intact", problems == 0, "objects", (json_int_t)v->objects,
                                  "data_bytes", (json_int_t)v->data_bytes, "problems", v->problems));
     else if (problems > 0)
-        cli_say(args, "%s has %zu problem%s. Make a new one with: kvorum backup create --full",
+        cli_say(args,
+                "%s has %zu problem%s. A new backup uploads again what the brokers still have: "
+                "kvorum backup create --full",
                 text, problems, cli_plural(problems));
     else
         cli_say(args, "%s is intact: %" PRIu64 " object%s checked.", text, v->objects,

@@ -60,19 +60,31 @@ static json_t *restore_json(const Kvorum__StatusBackups__Restore *r)
                      "done_bytes", (json_int_t)r->done_bytes, "stuck", r->stuck);
 }
 
+static json_t *scrub_json(const Kvorum__StatusBackups *b)
+{
+    if (!b->has_damaged_objects)
+        return json_null();
+    return json_pack("{s:b, s:o, s:I, s:I, s:I}", "running", b->scrub_running, "age_ms",
+                     b->has_scrub_age_ms ? json_integer((json_int_t)b->scrub_age_ms) : json_null(),
+                     "damaged_objects", (json_int_t)b->damaged_objects, "lost_objects",
+                     (json_int_t)b->lost_objects, "damaged_backups",
+                     (json_int_t)b->damaged_backups);
+}
+
 json_t *cli_bucket_json(const struct cli_cluster *c)
 {
     const struct totals sum = totals_of(c);
     if (sum.name == NULL)
         return json_null();
-    return json_pack("{s:o, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o}", "name",
+    return json_pack("{s:o, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o, s:o}", "name",
                      cli_str_json(kw_str_of(sum.name)), "state", sum.failing > 0 ? "failing" : "ok",
                      "tiering", sum.tiering, "tiered_partitions", (json_int_t)sum.partitions,
                      "remote_bytes", (json_int_t)sum.remote_bytes, "upload_lag_bytes",
                      (json_int_t)sum.lag_bytes, "upload_lag_ms", (json_int_t)sum.lag_ms,
                      "last_backup", last_backup_json(sum.backups), "backup_running",
                      sum.backups->has_running_sequence, "backup_interval_ms",
-                     (json_int_t)sum.interval_ms, "restore", restore_json(sum.backups->restore));
+                     (json_int_t)sum.interval_ms, "restore", restore_json(sum.backups->restore),
+                     "scrub", scrub_json(sum.backups));
 }
 
 static void describe_bucket(const struct totals *sum, struct kb_buf *ret)
@@ -83,8 +95,14 @@ static void describe_bucket(const struct totals *sum, struct kb_buf *ret)
     cli_escape_controls(kw_str_of(sum->name), ret);
     if (sum->failing > 0)
         kb_buf_printf(ret, ": FAILING on %zu of %zu brokers", sum->failing, sum->brokers);
+    else if (sum->backups->damaged_objects > 0)
+        kb_buf_printf(ret, ": %u DAMAGED object%s", sum->backups->damaged_objects,
+                      sum->backups->damaged_objects == 1 ? "" : "s");
     else
         kb_buf_append_str(ret, ": OK");
+    cli_duration_text((int64_t)sum->backups->scrub_age_ms, time);
+    if (sum->backups->has_scrub_age_ms)
+        kb_buf_printf(ret, " · scrubbed %s ago", time);
     if (sum->partitions == 0)
         return;
     cli_bytes_text(sum->remote_bytes, size);

@@ -68,6 +68,22 @@ static void print_topics(FILE *out, const Kvorum__StatusMetrics *m)
     }
 }
 
+static void print_scrub(FILE *out, const Kvorum__StatusBackups *b)
+{
+    http_metric_single(out, "kvorum_bucket_damaged_objects", "gauge",
+                       "Needed objects that are known to be missing or corrupt.",
+                       b->damaged_objects);
+    http_metric_single(out, "kvorum_tier_lost_objects", "gauge",
+                       "Damaged objects of tiered topics that cannot be uploaded again.",
+                       b->lost_objects);
+    http_metric_single(out, "kvorum_backups_damaged", "gauge",
+                       "Backups that need a damaged object.", b->damaged_backups);
+    if (b->has_scrub_age_ms)
+        http_metric_single(out, "kvorum_bucket_scrub_age_seconds", "gauge",
+                           "Time since the scrub last finished a pass.",
+                           (double)b->scrub_age_ms / 1000);
+}
+
 static void print_backups(FILE *out, const Kvorum__StatusBackups *b, uint64_t interval_ms)
 {
     http_metric_single(out, "kvorum_backup_interval_seconds", "gauge",
@@ -79,6 +95,7 @@ static void print_backups(FILE *out, const Kvorum__StatusBackups *b, uint64_t in
                        b->has_failed_sequence);
     http_metric_single(out, "kvorum_restore_running", "gauge", "1 while a backup is restored.",
                        b->restore != NULL);
+    print_scrub(out, b);
     if (!b->has_last_sequence)
         return;
     http_metric_single(out, "kvorum_backup_age_seconds", "gauge",

@@ -28,6 +28,8 @@ static void resign(struct node *n)
     backup_run_free(n);
     backup_duties_free(n);
     backup_sweep_free(n);
+    backup_scrub_free(n);
+    backup_damage_free(n);
 }
 
 void node_backups_tick(struct node *n, uint64_t now_ms)
@@ -47,6 +49,10 @@ void node_backups_tick(struct node *n, uint64_t now_ms)
     backup_run_tick(n, now_ms);
     backup_sweep_tick(n, now_ms);
     backup_duties_tick(n, now_ms);
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V9)) {
+        backup_scrub_tick(n, now_ms);
+        backup_damage_tick(n, now_ms);
+    }
 }
 
 struct node_backup_report node_backup_report(struct node *n)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/node/backup/private.h"
+#include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
 #include "proto/base/bucket.h"
 
@@ -298,7 +299,7 @@ struct node_backup_load {
     struct meta_backup_key key; /* of the file that is being read */
     struct kb_timer *timer;
     struct kb_bucket_call *call;
-    unsigned attempts;
+    struct node_tier_attempts attempts;
     struct backup_index *index; /* its arena also holds the summary */
     Kvorum__BackupSummary *summary;
 };
@@ -364,6 +365,7 @@ static void load_fail(struct node_backup_load *l, enum kw_error error, const cha
 static void load_fail_by(struct node_backup_load *l, int result)
 {
     char id[META_BACKUP_ID_SIZE];
+    char key[META_BACKUP_KEY_SIZE];
     enum kw_error error = result == -KB_EIO ? KW_KAFKA_STORAGE_ERROR : KW_CORRUPT_MESSAGE;
     if (result == -KB_ENOENT && l->key.file == META_BACKUP_SUMMARY) {
         load_fail(l, KW_RESOURCE_NOT_FOUND, META_BACKUP_NOT_FOUND);
@@ -372,11 +374,13 @@ static void load_fail_by(struct node_backup_load *l, int result)
     if (result == -KB_EUNSUPPORTED || result == -KB_ENOMEM)
         error = result == -KB_ENOMEM ? KW_MESSAGE_TOO_LARGE : KW_UNSUPPORTED_VERSION;
     meta_backup_id_format(l->key.id, id);
-    char *why = kb_asprintf("The %s of backup %s cannot be read: %s.",
+    meta_backup_key_format(&l->key, key);
+    char *why = kb_asprintf("The %s of backup %s cannot be read: %s. The object is %s.",
                             l->key.file == META_BACKUP_INDEX ? "index" : "summary", id,
                             result == -KB_ENOMEM
                                 ? "it is too large for this broker. Raise kvorum.memory.max.bytes"
-                                : node_tier_load_why(l->node, result));
+                                : node_tier_load_why(l->node, result),
+                            key);
     load_fail(l, error, why);
     (void)kb_free(why);
 }
@@ -392,7 +396,6 @@ static void load_index(struct node_backup_load *l)
     }
     l->key.file = META_BACKUP_INDEX;
     l->key.attempt = l->summary->attempt;
-    l->attempts = 0;
     if (l->summary->index_bytes > backup_index_memory_bytes(l->node))
         load_fail_by(l, -KB_ENOMEM);
     else
@@ -410,8 +413,9 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
         result = backup_summary_parse(bytes_of(r), l->key.id, arena, &l->summary);
     else if (result == 0)
         result = backup_index_parse(bytes_of(r), &l->key, arena, &contents);
-    l->node->counters.corrupt_downloads += result == -KB_ECORRUPT;
-    if (result == -KB_ECORRUPT && ++l->attempts < ATTEMPTS_MAX) {
+    result = node_tier_attempt(l->node, &l->attempts, r, result);
+    node_findings_note_file(l->node, &l->key, result);
+    if (result == -KB_EAGAIN) {
         l->call = backup_get_file(l->node, &l->key, on_file, l);
     } else if (result < 0) {
         load_fail_by(l, result);

@@ -9,6 +9,7 @@
 #include "broker/node/tier/identity.h"
 #include "coordinator/metadata/backup_admin.h"
 #include "coordinator/metadata/restore.h"
+#include "coordinator/metadata/scrub.h"
 
 #define NOTICE "backup-summary"
 enum {
@@ -124,21 +125,26 @@ static void summary_key(const struct node *n, uint64_t sequence, char ret[META_B
 }
 
 /* Its bytes follow from the committed record, so any coordinator may write it at any time. */
-static void write_summary(struct duty *d, const struct meta_backup *b)
+struct kb_bucket_call *backup_put_summary(struct node *n, const struct meta_backup *b,
+                                          kb_bucket_fn *fn, void *arg)
 {
     char key[META_BACKUP_KEY_SIZE];
     struct kb_buf bytes = {0};
     struct kb_arena arena;
-    if (!advance(d, b, META_BACKUP_DONE))
-        return;
     kb_arena_init(&arena, SIZE_MAX / 2);
-    Kvorum__BackupSummary *summary = backup_summary_new(d->node->image, b, &arena);
+    Kvorum__BackupSummary *summary = backup_summary_new(n->image, b, &arena);
     summary->state = META_BACKUP_DONE;
     (void)kc_pack(&bytes, &summary->base);
     kb_arena_release(&arena);
     backup_file_finish(&bytes, META_BACKUP_SUMMARY);
-    summary_key(d->node, b->sequence, key);
-    d->call = backup_put(d->node, key, &bytes, on_summary_changed, d);
+    summary_key(n, b->sequence, key);
+    return backup_put(n, key, &bytes, fn, arg);
+}
+
+static void write_summary(struct duty *d, const struct meta_backup *b)
+{
+    if (advance(d, b, META_BACKUP_DONE))
+        d->call = backup_put_summary(d->node, b, on_summary_changed, d);
 }
 
 static void delete_summary(struct duty *d, const struct meta_backup *b)
@@ -197,16 +203,19 @@ static bool may_begin(struct node *n)
     return node_tier_bucket_check(n, &why) != -KB_EAGAIN && node_folder_mismatch(n) == NULL;
 }
 
-/* The oldest scheduled backup that is no longer kept. Incomplete ones displace no complete one. */
+/* The oldest scheduled backup that is no longer kept. Incomplete and damaged ones displace no
+ * complete one. */
 static const struct meta_backup *surplus(const struct node *n)
 {
     const struct meta_backup *all = NULL;
     const struct meta_backup *oldest = NULL;
     size_t newer = 0;
     size_t newer_complete = 0;
+    if (!meta_findings_are_compared(n->image))
+        return NULL;
     for (size_t i = meta_image_backups(n->image, &all); n->config.backup.keep > 0 && i > 0; i--) {
         const struct meta_backup *b = &all[i - 1];
-        bool complete = b->totals.missing == 0;
+        bool complete = meta_backup_is_complete(n->image, b);
         if (b->state != META_BACKUP_DONE || b->token != 0)
             continue;
         if ((complete ? newer_complete : newer) >= n->config.backup.keep &&

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "coordinator/metadata/scrub.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"
@@ -234,6 +235,8 @@ Kvorum__BackupSummary *backup_summary_new(const struct meta_image *image,
     s->partitions = b->totals.partitions;
     s->groups = b->totals.groups;
     s->missing = b->totals.missing;
+    s->damaged = meta_backup_damage(image, b->sequence);
+    s->has_damaged = s->damaged > 0;
     s->data_bytes = b->totals.data_bytes;
     s->uploaded_bytes = b->totals.uploaded_bytes;
     s->attempt = b->attempt;

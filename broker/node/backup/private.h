@@ -19,9 +19,11 @@ struct node_backups {
     struct backup_index *cached; /* catalog.c */
     struct kb_timer *cache_timer;
     struct backup_saves *saves; /* on any leader */
-    struct backup_run *run;     /* these three only on the coordinator */
+    struct backup_run *run;     /* these only on the coordinator */
     struct backup_duties *duties;
     struct backup_sweep *sweep;
+    struct backup_scrub *scrub;
+    struct backup_damage *damage;
 };
 
 /* ---- backup.c ---- */
@@ -87,9 +89,23 @@ void backup_run_free(struct node *n);
 
 /* ---- duties.c: the schedule, and the summaries in the bucket ---- */
 
+struct kb_bucket_call *backup_put_summary(struct node *n, const struct meta_backup *b,
+                                          kb_bucket_fn *fn, void *arg);
 void backup_duties_tick(struct node *n, uint64_t now_ms);
 void backup_duties_report(const struct node *n, struct node_backup_report *ret);
 void backup_duties_free(struct node *n);
+
+/* ---- scrub.c: verifying the bucket in the background ---- */
+
+void backup_scrub_tick(struct node *n, uint64_t now_ms);
+void backup_scrub_free(struct node *n);
+
+/* ---- damage.c: what findings mean for the backups ---- */
+
+/* Whether this cluster's summary in the bucket calls its backup damaged. For any broker. */
+void backup_damage_note_summary(struct node *n, const struct meta_backup_key *key, bool marked);
+void backup_damage_tick(struct node *n, uint64_t now_ms);
+void backup_damage_free(struct node *n);
 
 /* ---- sweep.c: deleting what no backup refers to ---- */
 

@@ -128,6 +128,8 @@ static void take_report(struct backup_run *r, const struct leader *l,
     if (report->saved != NULL && backup_partition_is_valid(report->saved)) {
         p->pins = kb_view_of(kb_arena_memdup(&r->arena, report->pins.data, report->pins.len),
                              report->pins.len);
+        if (report->error == KW_CORRUPT_MESSAGE && report->message != NULL)
+            p->why_missing = kb_arena_printf(&r->arena, "%s", report->message);
         set_result(r, p, report->saved);
     } else if (report->saved != NULL || report->error != KW_NONE) {
         take_failure(r, l, p, report->error, report->message);

@@ -18,7 +18,7 @@ struct backup_run_partition {
     const Kvorum__BackupPartition *previous; /* may be NULL */
     Kvorum__BackupPartition *result;         /* NULL while it is unfinished */
     struct kb_view pins;                     /* hashes of what the result refers to */
-    const char *why_missing;
+    const char *why_missing;                 /* also if the result lacks only some records */
     bool is_asked;
     uint64_t failing_since_ms;
     uint64_t uploaded_bytes, pending_bytes;

@@ -5,6 +5,7 @@
 
 #include "broker/node/backup/private.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/tier/findings.h"
 #include "replication/tier/manifest.h"
 #include "replication/tier/pins.h"
 
@@ -38,6 +39,7 @@ struct backup_save {
 
     enum kw_error error; /* of the last step */
     char *why;
+    char *lacks; /* what is lost of its tiered part, or NULL */
     uint64_t uploaded_bytes;
     struct backup_saved saved; /* these four once it is done */
     struct backup_size {
@@ -56,6 +58,28 @@ struct backup_save {
 
 /* A turn is free: give it to the next save without waiting for the tick. */
 void backup_saves_wake(struct node *n);
+/* Takes the bytes from kvorum.backup.check.bytes, if so many are left for this backup. */
+bool backup_saves_may_download(struct node *n, uint64_t bytes);
+
+/* ---- reuse.c ---- */
+
+struct backup_reuse_result {
+    size_t count;            /* of the objects and pages that cannot be read */
+    struct tier_entry first; /* of those, with its error of load.h */
+    int error;
+    bool repairable; /* the leader had not given up on all of them */
+};
+/* Runs once, in a later event, and frees the check. */
+typedef void backup_reuse_fn(struct backup_save *s, const struct backup_reuse_result *result);
+/* Copies m. With is_tier, it also pins the objects, and waits for the repair of bad ones. The save
+ * waits meanwhile, and while the bucket fails; call backup_reuse_continue at its next turn. */
+struct backup_reuse *backup_reuse_start(struct backup_save *s, const struct tier_manifest *m,
+                                        bool is_tier, backup_reuse_fn *fn);
+void backup_reuse_continue(struct backup_reuse *r);
+/* NULL accepted; returns NULL. */
+struct backup_reuse *backup_reuse_free(struct backup_reuse *r);
+/* What a backup lacks with such a tier, for the caller to free. */
+char *backup_reuse_describe(const struct node *n, const struct backup_reuse_result *r);
 
 /* ---- upload.c ---- */
 
@@ -63,6 +87,9 @@ void backup_saves_wake(struct node *n);
 struct node_partition *backup_save_partition(const struct backup_save *s);
 /* Continue a waiting save. It goes on by itself until it is done or has to wait again. */
 void backup_upload_continue(struct backup_save *s);
+/* The save waits for a retry. result is an error of load.h. */
+void backup_upload_load_failed(struct backup_save *s, const char *what, int result);
+struct node_referrer backup_save_referrer(const struct backup_save *s, bool is_tier);
 uint64_t backup_upload_pending_bytes(const struct backup_save *s);
 /* Cancels its call and lets compaction resume. */
 void backup_upload_free(struct backup_save *s);

@@ -16,6 +16,7 @@ struct backup_saves {
     TAILQ_HEAD(, backup_save) unfinished; /* in the order of their arrival */
     struct kb_timer *timer;
     size_t charged_bytes;
+    uint64_t checked_bytes;
 };
 
 static void save_free(struct backup_saves *all, struct backup_save *s)
@@ -27,6 +28,7 @@ static void save_free(struct backup_saves *all, struct backup_save *s)
     log_epochs_release(&s->tiered_epochs);
     tier_pins_release(&s->pins);
     (void)kb_free(s->why);
+    (void)kb_free(s->lacks);
     (void)kb_free(s);
 }
 
@@ -99,6 +101,14 @@ void backup_saves_wake(struct node *n)
     kb_timer_arm(n->backups->saves->timer, 0);
 }
 
+bool backup_saves_may_download(struct node *n, uint64_t bytes)
+{
+    if (bytes > n->config.backup.check_bytes - n->backups->saves->checked_bytes)
+        return false;
+    n->backups->saves->checked_bytes += bytes;
+    return true;
+}
+
 /* ---- the coordinator's requests ---- */
 
 static struct backup_saved saved_of(const Kvorum__BackupPartition *from)
@@ -106,6 +116,7 @@ static struct backup_saved saved_of(const Kvorum__BackupPartition *from)
     struct backup_saved saved = {0};
     if (from == NULL || from->manifest == NULL || !backup_partition_is_valid(from))
         return saved;
+    saved.start_offset = from->start_offset;
     saved.end_offset = from->end_offset;
     saved.tiered_end = from->tiered_end;
     saved.last_epoch = from->last_epoch;
@@ -225,6 +236,8 @@ static void report(struct backup_save *s, bool with_result, struct kb_arena *are
     ret->pending_bytes = backup_upload_pending_bytes(s);
     if (s->state == BACKUP_SAVE_DONE && with_result) {
         ret->saved = describe(s, arena);
+        ret->error = s->lacks != NULL ? KW_CORRUPT_MESSAGE : KW_NONE;
+        ret->message = s->lacks;
         ret->has_pins = s->pins.hashes.size > 0;
         ret->pins = (ProtobufCBinaryData){s->pins.hashes.size, s->pins.hashes.data};
     }

@@ -11,6 +11,8 @@
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
 
+enum { REPAIR_ROUNDS_MAX = 3 };
+
 struct backup_upload {
     int64_t bound;  /* the high watermark when compaction had paused; -1 before */
     int64_t stable; /* the last stable offset at that time */
@@ -18,7 +20,12 @@ struct backup_upload {
     struct tier_manifest rest;     /* of `tail`, while its first object is uploaded again */
     struct tier_manifest previous; /* all entries, to see whether its manifests still hold */
     struct tier_manifest tier, tail;
-    size_t pinned; /* entries of the tier whose pages have been read */
+    struct {
+        bool tiered_manifest, chain, tier;
+    } checked;
+    unsigned repair_rounds;
+    char tier_manifest[TIER_NAME_SIZE]; /* that `tier` is from */
+    struct backup_reuse *reuse;
     char putting[TIER_NAME_SIZE];
     struct node_tier_load *load;
     struct node_tier_copy *copy;
@@ -39,6 +46,7 @@ void backup_upload_free(struct backup_save *s)
     (void)node_tier_load_cancel(u->load);
     (void)node_tier_copy_cancel(u->copy);
     (void)kb_bucket_cancel(u->put);
+    (void)backup_reuse_free(u->reuse);
     tier_manifest_release(&u->previous);
     tier_manifest_release(&u->tier);
     tier_manifest_release(&u->tail);
@@ -63,7 +71,7 @@ static void step_succeeded(struct backup_save *s)
     backup_upload_continue(s);
 }
 
-static void load_failed(struct backup_save *s, const char *what, int result)
+void backup_upload_load_failed(struct backup_save *s, const char *what, int result)
 {
     wait_for_retry(s, result == -KB_EIO ? KW_KAFKA_STORAGE_ERROR : KW_CORRUPT_MESSAGE,
                    kb_asprintf("%s cannot be read: %s", what, node_tier_load_why(s->node, result)));
@@ -104,16 +112,60 @@ static bool is_as_compacted(const struct backup_save *s)
            s->saved.compaction.purged_below <= s->previous.compaction.purged_below;
 }
 
+struct node_referrer backup_save_referrer(const struct backup_save *s, bool is_tier)
+{
+    return (struct node_referrer){.kind = is_tier ? NODE_REFERRER_TIER : NODE_REFERRER_BACKUP,
+                                  .topic_id = s->topic_id,
+                                  .partition = s->key.index};
+}
+
+/* False if the bucket has failed. */
+static bool previous_has_loaded(struct backup_save *s, const char *name, int64_t end_offset,
+                                int result)
+{
+    const struct node_referrer by = backup_save_referrer(s, false);
+    const struct tier_entry e = node_finding_entry(name, s->previous.start_offset, end_offset);
+    s->upload->load = NULL;
+    node_findings_note(s->node, &by, &e, result);
+    if (result == -KB_EIO)
+        backup_upload_load_failed(s, "its previous manifest", result);
+    return result != -KB_EIO;
+}
+
+static void on_previous_tiered(void *arg, int result, struct tier_manifest *m)
+{
+    struct backup_save *s = arg;
+    if (!previous_has_loaded(s, s->previous.tiered_manifest, s->previous.tiered_end, result))
+        return;
+    if (result == 0)
+        tier_manifest_release(m);
+    else
+        s->previous.tiered_manifest[0] = '\0';
+    s->upload->checked.tiered_manifest = true;
+    step_succeeded(s);
+}
+
+/* The rest is uploaded again. A part of a compacted chain could miss a tombstone (rule 2.11). */
+static void on_chain_checked(struct backup_save *s, const struct backup_reuse_result *bad)
+{
+    struct backup_upload *u = s->upload;
+    const struct node_partition *p = backup_save_partition(s);
+    u->reuse = backup_reuse_free(u->reuse);
+    u->checked.chain = true;
+    if (bad->count > 0 && p != NULL && rep_purged_below(p->rep) <= bad->first.start_offset)
+        tier_manifest_truncate_end(&u->tail, bad->first.start_offset);
+    else if (bad->count > 0)
+        tier_manifest_release(&u->tail);
+    step_succeeded(s);
+}
+
 static void on_previous(void *arg, int result, struct tier_manifest *m)
 {
     struct backup_save *s = arg;
     struct backup_upload *u = s->upload;
     const struct node_partition *p = backup_save_partition(s);
-    u->load = NULL;
-    if (result == -KB_EIO) {
-        load_failed(s, "its previous manifest", result);
+    if (!previous_has_loaded(s, s->previous.manifest, s->previous.end_offset, result))
         return;
-    }
     u->has_previous = true;
     if (result == 0)
         u->previous = *m;
@@ -194,11 +246,28 @@ static void on_tier(void *arg, int result, struct tier_manifest *m)
             result = -KB_ECORRUPT;
     }
     if (result < 0) {
-        load_failed(s, "the manifest of its tiered part", result);
+        const struct node_referrer by = backup_save_referrer(s, true);
+        node_findings_note_manifest(s->node, &by, u->tier_manifest, result);
+        backup_upload_load_failed(s, "the manifest of its tiered part", result);
         return;
     }
     if (p != NULL)
         fit_tail(s, p);
+    step_succeeded(s);
+}
+
+/* A repair gives the tier a new manifest. */
+static void on_tier_checked(struct backup_save *s, const struct backup_reuse_result *bad)
+{
+    struct backup_upload *u = s->upload;
+    u->reuse = backup_reuse_free(u->reuse);
+    if (bad->repairable && u->repair_rounds++ < REPAIR_ROUNDS_MAX) {
+        u->planned = false;
+        tier_pins_release(&s->pins);
+    } else {
+        u->checked.tier = true;
+        s->lacks = bad->count > 0 ? backup_reuse_describe(s->node, bad) : NULL;
+    }
     step_succeeded(s);
 }
 
@@ -229,6 +298,7 @@ static void plan(struct backup_save *s, const struct node_partition *p)
         meta_partition_tier(meta_image_partition(s->node->image, &p->topic_id, p->index));
     node_partition_epochs(p, s->saved.start_offset, remote_end, META_TIER_EPOCHS_MAX,
                           &s->tiered_epochs);
+    memcpy(u->tier_manifest, tier->manifest, strlen(tier->manifest) + 1);
     u->load = node_tier_load_manifest(s->node, tier->manifest, on_tier, s);
 }
 
@@ -307,30 +377,6 @@ static void pin_all(struct backup_save *s, const struct tier_manifest *m)
 {
     for (size_t i = 0; i < m->count; i++)
         tier_pins_add(&s->pins, m->entries[i].name);
-}
-
-static void on_page(void *arg, int result, struct tier_manifest *page)
-{
-    struct backup_save *s = arg;
-    s->upload->load = NULL;
-    if (result < 0) {
-        load_failed(s, "a page of its tiered part", result);
-        return;
-    }
-    pin_all(s, page);
-    tier_manifest_release(page);
-    s->upload->pinned++;
-    step_succeeded(s);
-}
-
-static bool load_next_page(struct backup_save *s)
-{
-    struct backup_upload *u = s->upload;
-    while (u->pinned < u->tier.count && !u->tier.entries[u->pinned].is_page)
-        u->pinned++;
-    if (u->pinned < u->tier.count)
-        u->load = node_tier_load_page(s->node, &u->tier.entries[u->pinned], on_page, s);
-    return u->load != NULL;
 }
 
 /* From here on, `tail` has all entries. */
@@ -412,8 +458,6 @@ static void finish(struct backup_save *s)
 
 static void store_manifests(struct backup_save *s)
 {
-    if (load_next_page(s))
-        return;
     const char *name = next_manifest_name(s);
     if (name == NULL)
         finish(s);
@@ -421,20 +465,41 @@ static void store_manifests(struct backup_save *s)
         put_manifest(s, name == s->saved.manifest ? &s->upload->tail : &s->upload->tier);
 }
 
-/* Returns whether all objects are stored. */
+/* Returns whether `tail` has what is intact of the previous chain. */
+static bool check_previous(struct backup_save *s, const struct node_partition *p)
+{
+    struct backup_upload *u = s->upload;
+    if (u->checked.chain || s->previous.manifest[0] == '\0')
+        return true;
+    if (!u->has_previous) {
+        u->load = node_tier_load_manifest(s->node, s->previous.manifest, on_previous, s);
+    } else if (!u->checked.tiered_manifest && s->previous.tiered_manifest[0] != '\0') {
+        u->load = node_tier_load_manifest(s->node, s->previous.tiered_manifest, on_previous_tiered,
+                                          s);
+    } else {
+        tier_manifest_truncate_start(&u->tail, node_partition_log_start(p));
+        tier_manifest_truncate_start(&u->tail, node_partition_remote_end(p));
+        u->reuse = backup_reuse_start(s, &u->tail, false, on_chain_checked);
+    }
+    return false;
+}
+
+/* Returns whether all objects are stored and checked. */
 static bool store_objects(struct backup_save *s, struct node_partition *p)
 {
     struct backup_upload *u = s->upload;
-    if (!u->has_previous && s->previous.manifest[0] != '\0') {
-        u->load = node_tier_load_manifest(s->node, s->previous.manifest, on_previous, s);
+    if (!check_previous(s, p))
         return false;
-    }
     /* Retention may overtake the upload. Only the tier raises the bound, and it is slower. */
     if (!u->planned || is_overtaken(s, p))
         plan(s, p);
     if (u->planned && next_offset(s) < u->bound)
         copy_next(s, p);
-    return u->planned && next_offset(s) >= u->bound;
+    else if (u->planned && u->tier.count > 0 && !u->checked.tier)
+        u->reuse = backup_reuse_start(s, &u->tier, true, on_tier_checked);
+    else
+        return u->planned;
+    return false;
 }
 
 void backup_upload_continue(struct backup_save *s)
@@ -461,7 +526,9 @@ void backup_upload_continue(struct backup_save *s)
             log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), rep_purged_below(p->rep)};
     }
     s->state = BACKUP_SAVE_RUNNING;
-    if (!u->copied && store_objects(s, p))
+    if (u->reuse != NULL)
+        backup_reuse_continue(u->reuse);
+    else if (!u->copied && store_objects(s, p))
         close_range(s, p);
     if (u->copied)
         store_manifests(s);

@@ -1,27 +1,26 @@
 #include "broker/node/backup/verify.h"
 
 #include "broker/node/backup/private.h"
-#include "broker/node/tier/scan.h"
 #include "replication/tier/pins.h"
 
-enum { STEP_MS = 2000, PROBLEMS_MAX = 100, ATTEMPTS_MAX = 3 };
+enum { STEP_MS = 2000, PROBLEMS_MAX = 100, RECORD_MS = 2000 };
 
 struct node_backup_verify {
     struct node *node;
     struct backup_index *index;
+    struct node_backup_verify_options options;
+    bool is_own;
     node_backup_verify_fn *fn;
     void *arg;
     uint64_t deadline_ms;
     bool moved;                  /* a step may end only then */
     struct meta_backup_key file; /* that the first step is checking */
     Kvorum__BackupCursor at;
-    struct tier_manifest rest; /* of the partition at the cursor, once it is loaded */
-    bool loaded;
+    bool in_tiered_manifest; /* it is checked before the partition's whole one */
     struct kb_timer *timer;
     struct kb_bucket_call *call;
-    unsigned attempts;
-    struct node_tier_load *load;
-    struct node_tier_scan *scan; /* of the first entry */
+    struct node_tier_attempts attempts;
+    struct node_check *check;
     struct kb_arena arena;
     Kvorum__BackupVerifyStep step;
     Kvorum__BackupVerifyStep__Problem *problems[PROBLEMS_MAX];
@@ -33,12 +32,24 @@ struct node_backup_verify *node_backup_verify_cancel(struct node_backup_verify *
         return NULL;
     (void)kb_timer_free(v->timer);
     (void)kb_bucket_cancel(v->call);
-    (void)node_tier_load_cancel(v->load);
-    (void)node_tier_scan_free(v->scan);
+    (void)node_check_free(v->check);
     (void)backup_index_unref(v->index);
-    tier_manifest_release(&v->rest);
     kb_arena_release(&v->arena);
     return kb_free(v);
+}
+
+/* The operator's next command should show what this one has found. */
+static void respond(void *arg)
+{
+    struct node_backup_verify *v = arg;
+    bool is_recorded = !node_findings_are_pending(v->node) &&
+                       meta_findings_are_compared(v->node->image);
+    if (!is_recorded && v->options.checked == NULL && node_now(v->node) < v->deadline_ms) {
+        kb_timer_arm(v->timer, NODE_TICK_MS);
+        return;
+    }
+    v->fn(v->arg, &v->step, NULL);
+    (void)node_backup_verify_cancel(v);
 }
 
 static void end_step(struct node_backup_verify *v, bool last)
@@ -47,8 +58,8 @@ static void end_step(struct node_backup_verify *v, bool last)
     v->step.has_objects = v->step.has_data_bytes = true;
     v->step.next = last ? NULL : &v->at;
     v->step.problems = v->problems;
-    v->fn(v->arg, &v->step, NULL);
-    (void)node_backup_verify_cancel(v);
+    v->deadline_ms = node_now(v->node) + RECORD_MS;
+    kb_timer_arm(v->timer, 0);
 }
 
 static void bucket_failed(struct node_backup_verify *v)
@@ -74,160 +85,116 @@ static Kvorum__BackupVerifyStep__Problem *add_problem(struct node_backup_verify 
     return p;
 }
 
-static void add_partition_problem(struct node_backup_verify *v, const char *object, int result)
+static void add_partition_problem(struct node_backup_verify *v, const struct node_check_step *step)
 {
-    Kvorum__BackupVerifyStep__Problem *p = add_problem(v, object, result);
+    Kvorum__BackupVerifyStep__Problem *p = add_problem(v, step->entry->name, step->result);
     p->topic = v->index->contents->topics[v->at.topic]->name;
-    p->has_partition = true;
+    p->has_partition = p->has_start_offset = p->has_end_offset = true;
     p->partition = (int32_t)v->at.partition;
+    p->start_offset = step->entry->start_offset;
+    p->end_offset = step->entry->end_offset;
 }
 
 /* ---- partitions ---- */
 
-static void advance(void *arg);
+static void advance(struct node_backup_verify *v);
+static void check_partition(struct node_backup_verify *v, bool tiered_manifest);
 
 static const Kvorum__BackupPartition *partition_at(const struct node_backup_verify *v)
 {
     return v->index->contents->topics[v->at.topic]->partitions[v->at.partition];
 }
 
-static void move_to(struct node_backup_verify *v, int64_t offset)
+static bool is_over(const struct node_backup_verify *v)
 {
-    v->at.offset = offset;
+    return v->moved &&
+           (node_now(v->node) >= v->deadline_ms || v->step.n_problems + 2 >= PROBLEMS_MAX);
+}
+
+static void next_partition(struct node_backup_verify *v)
+{
+    bool in_topic = v->at.partition < v->index->contents->topics[v->at.topic]->n_partitions;
+    v->at.topic += !in_topic;
+    v->at.partition = in_topic ? v->at.partition + 1 : 0;
+    v->at.offset = 0;
     v->moved = true;
-    if (offset < v->rest.entries[0].end_offset)
-        return;
-    v->scan = node_tier_scan_free(v->scan);
-    tier_manifest_truncate_start(&v->rest, offset);
 }
 
-static void first_entry_failed(struct node_backup_verify *v, int result)
+static void on_step(void *arg, const struct node_check_step *step)
 {
-    if (result == -KB_EIO) {
+    struct node_backup_verify *v = arg;
+    if (step->result == -KB_EIO) {
         bucket_failed(v);
         return;
     }
-    add_partition_problem(v, v->rest.entries[0].name, result);
-    move_to(v, v->rest.entries[0].end_offset);
-    advance(v);
-}
-
-static void on_piece(void *arg, int result, const struct node_tier_piece *piece)
-{
-    struct node_backup_verify *v = arg;
-    KB_ASSERT(result != NODE_TIER_SCAN_END);
-    if (result < 0) {
-        first_entry_failed(v, result);
+    if (step->entry != NULL && v->options.checked != NULL)
+        v->options.checked(v->arg, step);
+    if (step->entry != NULL && step->result < 0)
+        add_partition_problem(v, step);
+    if (v->in_tiered_manifest) {
+        check_partition(v, false);
         return;
     }
-    (void)kb_block_unref(piece->block);
-    v->step.data_bytes += piece->size;
-    v->step.objects += piece->next_offset >= v->rest.entries[0].end_offset;
-    move_to(v, piece->next_offset);
-    advance(v);
-}
-
-static void on_page(void *arg, int result, struct tier_manifest *page)
-{
-    struct node_backup_verify *v = arg;
-    v->load = NULL;
-    if (result < 0) {
-        first_entry_failed(v, result);
-        return;
-    }
-    tier_manifest_expand(&v->rest, 0, page);
-    tier_manifest_release(page);
-    tier_manifest_truncate_start(&v->rest, v->at.offset);
-    advance(v);
-}
-
-/* Returns 0, or why m is no manifest of the partition up to that end. */
-static int check_manifest(struct node_backup_verify *v, int result, const struct tier_manifest *m,
-                          int64_t end_offset)
-{
-    if (result < 0)
-        return result;
-    struct tier_entry total = tier_manifest_total(m);
-    return total.end_offset == end_offset && total.start_offset <= partition_at(v)->start_offset
-               ? 0
-               : -KB_ECORRUPT;
-}
-
-static void on_tiered_manifest(void *arg, int result, struct tier_manifest *m)
-{
-    struct node_backup_verify *v = arg;
-    v->load = NULL;
-    result = check_manifest(v, result, m, partition_at(v)->tiered_end);
-    if (m != NULL)
-        tier_manifest_release(m);
-    if (result == -KB_EIO) {
-        bucket_failed(v);
-        return;
-    }
-    if (result < 0)
-        add_partition_problem(v, partition_at(v)->tiered_manifest, result);
-    advance(v);
-}
-
-static void on_manifest(void *arg, int result, struct tier_manifest *m)
-{
-    struct node_backup_verify *v = arg;
-    const Kvorum__BackupPartition *p = partition_at(v);
-    v->load = NULL;
-    if (result == -KB_EIO) {
-        bucket_failed(v);
-        return;
-    }
-    result = check_manifest(v, result, m, p->end_offset);
-    v->loaded = true;
-    if (m != NULL)
-        v->rest = *m;
-    tier_manifest_truncate_start(&v->rest, result < 0 ? INT64_MAX : v->at.offset);
-    if (result < 0)
-        add_partition_problem(v, p->manifest, result);
-    if (result == 0 && v->at.offset == 0 && p->has_tiered_end && p->tiered_end < p->end_offset)
-        v->load = node_tier_load_manifest(v->node, p->tiered_manifest, on_tiered_manifest, v);
-    else
+    bool moved = step->offset > v->at.offset;
+    v->moved |= moved;
+    v->at.offset = step->offset;
+    v->step.data_bytes += step->data_bytes;
+    v->step.objects += step->object_ended;
+    if (step->entry == NULL || step->offset >= partition_at(v)->end_offset) {
+        next_partition(v);
         advance(v);
+    } else if (moved && is_over(v)) {
+        end_step(v, false);
+    } else {
+        node_check_next(v->check);
+    }
 }
 
-/* Moves the cursor to a partition that has something left. False at the end. */
-static bool find_partition(struct node_backup_verify *v)
+static enum node_check_depth depth_of(void *arg, const struct tier_entry *object)
+{
+    const struct node_backup_verify *v = arg;
+    return v->options.depth != NULL ? v->options.depth(v->arg, object) : NODE_CHECK_BYTES;
+}
+
+static void check_partition(struct node_backup_verify *v, bool tiered_manifest)
+{
+    const Kvorum__BackupPartition *p = partition_at(v);
+    const struct tier_entry manifest =
+        tiered_manifest ? node_finding_entry(p->tiered_manifest, p->start_offset, p->tiered_end)
+                        : node_finding_entry(p->manifest, p->start_offset, p->end_offset);
+    struct node_check_options options = {
+        .by = {.kind = v->is_own ? NODE_REFERRER_BACKUP : NODE_REFERRER_FOREIGN,
+               .partition = (int32_t)v->at.partition,
+               .backup = v->file.id.sequence},
+        .manifest = &manifest,
+        .from = v->at.offset,
+        .to = p->end_offset,
+        .resumes = true,
+        .pace = v->options.pace,
+        .depth = depth_of,
+        .fn = on_step,
+        .arg = v};
+    memcpy(options.by.topic_id.bytes, v->index->contents->topics[v->at.topic]->topic_id.data,
+           sizeof(options.by.topic_id.bytes));
+    v->in_tiered_manifest = tiered_manifest;
+    (void)node_check_free(v->check);
+    v->check = node_check_start(v->node, &options);
+}
+
+static void advance(struct node_backup_verify *v)
 {
     const Kvorum__BackupIndex *index = v->index->contents;
-    while (v->at.topic < index->n_topics) {
-        bool in_topic = v->at.partition < index->topics[v->at.topic]->n_partitions;
-        if (in_topic && (v->loaded ? v->rest.count > 0 : partition_at(v)->manifest != NULL))
-            return true;
-        v->at.topic += !in_topic;
-        v->at.partition = in_topic ? v->at.partition + 1 : 0;
-        v->at.offset = 0;
-        v->loaded = false;
-        v->moved = true;
-        tier_manifest_release(&v->rest);
+    while (v->at.topic < index->n_topics &&
+           (v->at.partition >= index->topics[v->at.topic]->n_partitions ||
+            partition_at(v)->manifest == NULL))
+        next_partition(v);
+    if (v->at.topic >= index->n_topics || is_over(v)) {
+        end_step(v, v->at.topic >= index->n_topics);
+        return;
     }
-    return false;
-}
-
-static void advance(void *arg)
-{
-    struct node_backup_verify *v = arg;
-    if (!find_partition(v)) {
-        end_step(v, true);
-    } else if (v->moved &&
-               (node_now(v->node) >= v->deadline_ms || v->step.n_problems + 1 >= PROBLEMS_MAX)) {
-        end_step(v, false);
-    } else if (!v->loaded) {
-        v->load = node_tier_load_manifest(v->node, partition_at(v)->manifest, on_manifest, v);
-    } else if (v->rest.entries[0].is_page) {
-        v->load = node_tier_load_page(v->node, &v->rest.entries[0], on_page, v);
-    } else {
-        if (v->scan == NULL)
-            v->scan = node_tier_scan_new(
-                v->node, &(struct tier_manifest){.entries = v->rest.entries, .count = 1},
-                v->at.offset, &v->node->read_budget);
-        node_tier_scan_next(v->scan, on_piece, v);
-    }
+    const Kvorum__BackupPartition *p = partition_at(v);
+    check_partition(v, v->at.offset == 0 && p->has_tiered_end &&
+                           strcmp(p->tiered_manifest, p->manifest) != 0);
 }
 
 /* ---- the backup's own files ---- */
@@ -248,6 +215,8 @@ static int parse_file(struct node_backup_verify *v, struct kb_view bytes, const 
         result = backup_index_parse(bytes, &v->file, &arena, &index);
     else
         result = tier_pins_merge(&pins, bytes, name);
+    if (summary != NULL && v->is_own)
+        backup_damage_note_summary(v->node, &v->file, summary->damaged > 0);
     tier_pins_release(&pins);
     kb_arena_release(&arena);
     return result;
@@ -257,22 +226,23 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
 {
     struct node_backup_verify *v = arg;
     char name[META_BACKUP_KEY_SIZE];
-    int result = -KB_ENOENT;
+    int result = backup_get_result(r);
     v->call = NULL;
-    if (r->status != KB_BUCKET_OK && r->status != KB_BUCKET_NOT_FOUND) {
+    meta_backup_key_format(&v->file, name);
+    if (result == 0)
+        result = parse_file(v, kb_view_of(r->block->data, r->block->size), name);
+    result = node_tier_attempt(v->node, &v->attempts, r, result);
+    if (result == -KB_EIO) {
         bucket_failed(v);
         return;
     }
-    meta_backup_key_format(&v->file, name);
-    if (r->status == KB_BUCKET_OK)
-        result = parse_file(v, kb_view_of(r->block->data, r->block->size), name);
-    if (result == -KB_ECORRUPT && ++v->attempts < ATTEMPTS_MAX) {
+    if (result == -KB_EAGAIN) {
         check_file(v);
         return;
     }
+    node_findings_note_file(v->node, &v->file, result);
     if (result < 0)
         (void)add_problem(v, name, result);
-    v->attempts = 0;
     if (v->file.file++ == META_BACKUP_PINS)
         advance(v);
     else
@@ -284,11 +254,13 @@ static void check_file(struct node_backup_verify *v)
 {
     char name[META_BACKUP_KEY_SIZE];
     meta_backup_key_format(&v->file, name);
+    node_check_pace_charge(v->node, v->options.pace, 1);
     v->call = kb_bucket_get(v->node->env, name, 0, BACKUP_INDEX_BYTES_MAX, on_file, v);
 }
 
 struct node_backup_verify *node_backup_verify(struct node *n, struct backup_index *index,
                                               const Kvorum__BackupCursor *from,
+                                              const struct node_backup_verify_options *options,
                                               node_backup_verify_fn *fn, void *arg)
 {
     const Kvorum__BackupSummary *s = index->contents->summary;
@@ -298,18 +270,21 @@ struct node_backup_verify *node_backup_verify(struct node *n, struct backup_inde
         .index = backup_index_ref(index),
         .fn = fn,
         .arg = arg,
-        .deadline_ms = node_now(n) + STEP_MS,
+        .options = options != NULL ? *options
+                                   : (struct node_backup_verify_options){.step_ms = STEP_MS},
+        .is_own = !s->foreign && !s->former,
         .file = {{s->bootstrap_id, s->sequence}, s->attempt, META_BACKUP_SUMMARY},
         .at = KVORUM__BACKUP_CURSOR__INIT,
         .step = KVORUM__BACKUP_VERIFY_STEP__INIT};
+    v->deadline_ms = node_now(n) + v->options.step_ms;
     v->at.topic = from->topic;
     v->at.partition = from->partition;
     v->at.offset = from->offset;
     kb_arena_init(&v->arena, SIZE_MAX / 2);
-    v->timer = kb_timer_new(n->env, advance, v);
+    v->timer = kb_timer_new(n->env, respond, v);
     if (from->topic == 0 && from->partition == 0 && from->offset == 0)
         check_file(v);
     else
-        kb_timer_arm(v->timer, 0);
+        advance(v);
     return v;
 }

@@ -129,6 +129,10 @@ static const struct binding bindings[] = {
     {BIND("kvorum.tier.cache.bytes", tier.cache_bytes)},
     {BIND("kvorum.backup.interval.ms", backup.interval_ms)},
     {BIND("kvorum.backup.keep", backup.keep)},
+    {BIND("kvorum.backup.check.bytes", backup.check_bytes)},
+    {BIND("kvorum.bucket.scrub.requests.per.hour", tier.scrub_requests_per_hour)},
+    {BIND("kvorum.bucket.scrub.interval.ms", tier.scrub_interval_ms)},
+    {BIND("kvorum.tier.read.back.enable", tier.reads_back)},
 };
 enum { BINDINGS_COUNT = sizeof(bindings) / sizeof(bindings[0]) };
 

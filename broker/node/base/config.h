@@ -96,11 +96,15 @@ struct node_tier_config {
     bool follower_skips_tiered;       /* follower.fetch.last.tiered.offset.enable */
     uint32_t object_bytes;            /* kvorum.tier.object.bytes; also for backups */
     uint64_t cache_bytes;             /* kvorum.tier.cache.bytes; 0 = by memory_max_bytes */
+    bool reads_back;                  /* kvorum.tier.read.back.enable */
+    uint32_t scrub_requests_per_hour; /* kvorum.bucket.scrub.requests.per.hour; 0 = no scrub */
+    uint64_t scrub_interval_ms;       /* kvorum.bucket.scrub.interval.ms */
 };
 
 struct node_backup_config {
     uint64_t interval_ms; /* kvorum.backup.interval.ms; 0 = no schedule */
     uint32_t keep;        /* kvorum.backup.keep; 0 = all */
+    uint64_t check_bytes; /* kvorum.backup.check.bytes */
 };
 
 /* How ACLs apply, from lenient to strict. The values are sent between nodes. */

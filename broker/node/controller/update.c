@@ -213,6 +213,8 @@ static int16_t decide(struct node_control *ctl, const Kvorum__UpdateRequest *q, 
         return meta_controller_backup_update(ctl->c, u);
     case NODE_UPDATE_RESTORE:
         return meta_controller_restore_update(ctl->c, u);
+    case NODE_UPDATE_SCRUB:
+        return meta_controller_scrub_update(ctl->c, u);
     case NODE_UPDATE_DIRECTORY:
         return meta_controller_directory_update(ctl->c, now_ms, u);
     default:

@@ -14,6 +14,7 @@ enum node_update_kind {
     NODE_UPDATE_BACKUP,
     NODE_UPDATE_RESTORE,
     NODE_UPDATE_DIRECTORY,
+    NODE_UPDATE_SCRUB,
 };
 
 struct node_update;

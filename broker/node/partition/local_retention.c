@@ -3,6 +3,7 @@
 
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
 #include "coordinator/metadata/tier.h"
@@ -70,6 +71,13 @@ static int64_t forced_start(const struct node_partition *p, int64_t uploaded)
     return -1;
 }
 
+static int64_t removable_end(struct node_partition *p, int64_t wanted, bool urgent)
+{
+    if (wanted <= log_start_offset(p->log))
+        return wanted;
+    return p->node->replicas->handler->remote->removable_end(p, wanted, urgent);
+}
+
 static void raise_start(struct node_partition *p, int64_t offset)
 {
     if (offset > log_start_offset(p->log))
@@ -86,8 +94,12 @@ int node_local_retention(struct node_partition *p, int64_t wall_ms)
     int64_t start = log_start_offset(p->log);
     if (rep_is_leader(p->rep))
         raise_start(p, node_partition_log_start(p));
-    raise_start(p, forced_start(p, limits.bound));
+    raise_start(p, removable_end(p, forced_start(p, limits.bound), true));
     roll_if_due(p, wall_ms, limits);
+    int64_t wanted = log_retention_end(p->log, wall_ms, limits);
+    int64_t removable = removable_end(p, wanted, false);
+    if (removable < wanted)
+        limits.bound = removable;
     if (limits.bound < log_start_offset(p->log))
         limits = (struct log_retention){.ms = -1, .bytes = -1, .bound = log_start_offset(p->log)};
     int removed = log_clean_by_limits(p->log, wall_ms, limits);

@@ -28,6 +28,9 @@ struct node_remote_reader {
     void (*search)(struct node_partition *p, struct node_remote_search *s);
     /* done will not run. The search must be running. */
     void (*cancel_search)(struct node_remote_search *s);
+    /* Local retention wants to remove the uploaded records below `wanted`. Returns how far it may
+     * do so now, and has the rest verified (15.15). urgent: the disk is full or corrupt. */
+    int64_t (*removable_end)(struct node_partition *p, int64_t wanted, bool urgent);
 };
 
 /* Call all of the partition's fetch waits. */

@@ -2,6 +2,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/tier/cache_private.h"
+#include "broker/node/tier/heal_private.h"
 #include "proto/base/bucket.h"
 
 enum {
@@ -15,6 +16,7 @@ const struct node_remote_reader node_tier_reader = {
     .read = cache_read,
     .search = cache_search,
     .cancel_search = cache_search_cancel,
+    .removable_end = tier_removable_end,
 };
 
 void cache_continue_in(struct node_tier_cache *c, uint64_t delay_ms)

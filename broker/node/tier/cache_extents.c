@@ -2,6 +2,7 @@
  * time to take it, so readers that outnumber the cache take turns instead of evicting each other's
  * downloads. */
 #include "broker/node/tier/cache_private.h"
+#include "broker/node/tier/findings.h"
 
 enum {
     EXTENTS_MAX = 1024, /* a small extent is charged as that part of the limit */
@@ -212,8 +213,9 @@ static void on_chunks(void *arg, int result, struct kb_block *block)
 {
     struct cache_extent *e = arg;
     struct node_tier_cache *c = e->owner->cache;
+    const struct tier_entry what = node_finding_entry(e->object, e->start_offset, e->end_offset);
     e->load = NULL;
-    cache_failures_note(c->failures, e->object, result, &e->partition->key);
+    cache_failures_note(c->failures, &what, result, &e->partition->key);
     if (result < 0) {
         drop(e);
     } else {

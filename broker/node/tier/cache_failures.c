@@ -1,7 +1,9 @@
 /* Downloads that have failed, by name. One failure is normal: another broker may have removed a
- * manifest that this broker's image still names. Repeated ones are shown by `kvorum status`. */
+ * manifest that this broker's image still names. Repeated ones are shown by `kvorum status`, and
+ * missing or corrupt objects become findings. */
 #include "broker/node/base/notices.h"
 #include "broker/node/tier/cache_private.h"
+#include "broker/node/tier/heal_private.h"
 #include "proto/base/quote.h"
 
 #define NOTICE "tier-read"
@@ -63,26 +65,24 @@ static void report(struct cache_failures *f, const struct failure *e,
     struct node *n = f->node;
     const struct node_partition *p = cache_partition_of(n, key);
     const char *why = node_tier_load_why(n, e->error);
-    bool is_lost = e->error == -KB_ENOENT || e->error == -KB_ECORRUPT;
     if (p == NULL)
         return;
     kb_log_rate_warn(&f->rate, node_now(n), "tier",
                      "event=remote_read_failed tp=%s-%d object=%s why=%s", p->topic, p->index,
                      e->name, KB_QUOTE(why));
-    if (e->count < NOTICE_FAILURES)
+    if (e->count < NOTICE_FAILURES || node_tier_is_damage(e->error))
         return;
     f->noticed = e;
-    (void)node_notice_set(n, NOTICE, is_lost ? NODE_NOTICE_PROBLEM : NODE_NOTICE_WARNING,
-                          "Consumers of %s-%d wait for the object %s: %s.%s", p->topic, p->index,
-                          e->name, why,
-                          is_lost ? " Put an intact copy into the bucket, or move the consumers "
-                                    "past its records."
-                                  : "");
+    (void)node_notice_set(n, NOTICE, NODE_NOTICE_WARNING,
+                          "Consumers of %s-%d wait for the object %s: %s.", p->topic, p->index,
+                          e->name, why);
 }
 
-void cache_failures_note(struct cache_failures *f, const char *name, int result,
+void cache_failures_note(struct cache_failures *f, const struct tier_entry *what, int result,
                          const struct node_partition_key *key)
 {
+    const struct node_referrer by = tier_referrer(key);
+    const char *name = what->name;
     struct failure *e = find(f, name);
     if (result == 0) {
         if (e != NULL)
@@ -101,6 +101,7 @@ void cache_failures_note(struct cache_failures *f, const char *name, int result,
     e->count++;
     e->last_ms = node_now(f->node);
     f->node->counters.remote_read_errors++;
+    node_findings_note(f->node, &by, what, result);
     report(f, e, key);
 }
 

@@ -1,5 +1,6 @@
 /* Manifests, pages and footers, by name. Their contents never change, so they are never stale. */
 #include "broker/node/tier/cache_private.h"
+#include "broker/node/tier/findings.h"
 #include "coordinator/metadata/tier.h"
 
 enum { LOADS_MAX = 64, LOADS_BUSY = 16 };
@@ -9,6 +10,7 @@ _Static_assert((int)META_MANIFEST_NAME_MAX < (int)TIER_NAME_SIZE,
 struct item {
     struct cache_index *index;
     char name[TIER_NAME_SIZE];
+    int64_t start_offset, end_offset;
     struct node_partition_key key;
     enum tier_kind kind;
     struct node_tier_load *load; /* NULL once it is loaded */
@@ -96,9 +98,10 @@ static size_t listing_bytes(const struct cache_listing *l)
 static void loaded(struct item *it, int result)
 {
     struct cache_index *x = it->index;
+    const struct tier_entry what = node_finding_entry(it->name, it->start_offset, it->end_offset);
     it->load = NULL;
     x->loads--;
-    cache_failures_note(x->cache->failures, it->name, result, &it->key);
+    cache_failures_note(x->cache->failures, &what, result, &it->key);
     if (result < 0) {
         drop(x, it);
     } else {
@@ -133,6 +136,8 @@ static void start_load(struct cache_index *x, const struct cache_cursor *at)
     it->index = x;
     it->key = at->key;
     it->kind = at->kind;
+    it->start_offset = at->entry.start_offset;
+    it->end_offset = at->entry.end_offset;
     memcpy(it->name, at->entry.name, sizeof(it->name));
     HASH_ADD_STR(x->by_name, name, it);
     x->loads++;
@@ -174,7 +179,7 @@ int cache_index_get(struct cache_index *x, const struct cache_cursor *at,
     TAILQ_REMOVE(&x->by_use, it, by_use);
     TAILQ_INSERT_TAIL(&x->by_use, it, by_use);
     if (!matches(it, at)) {
-        cache_failures_note(x->cache->failures, it->name, -KB_ECORRUPT, &at->key);
+        cache_failures_note(x->cache->failures, &at->entry, -KB_ECORRUPT, &at->key);
         return -KB_ECORRUPT;
     }
     *ret = &it->listing;

@@ -37,8 +37,8 @@ void cache_continue_in(struct node_tier_cache *c, uint64_t delay_ms);
 
 struct cache_failures *cache_failures_new(struct node *n);
 void cache_failures_free(struct cache_failures *f);
-/* Call with the result of every download. */
-void cache_failures_note(struct cache_failures *f, const char *name, int result,
+/* Call with the result of every download. Only the name and the range of `what` are read. */
+void cache_failures_note(struct cache_failures *f, const struct tier_entry *what, int result,
                          const struct node_partition_key *key);
 /* The last error while downloads of this name must pause; otherwise 0. */
 int cache_failures_pause(const struct cache_failures *f, const char *name);

@@ -96,7 +96,7 @@ static void on_job(struct kb_job *job, int result)
     s->chunk = kb_block_unref(s->chunk);
     end_pass(s);
     if (result < 0 && s->request != NULL) {
-        cache_failures_note(s->cache->failures, s->at.entry.name, -KB_ECORRUPT, &s->key);
+        cache_failures_note(s->cache->failures, &s->at.entry, -KB_ECORRUPT, &s->key);
         finish(s, KW_KAFKA_STORAGE_ERROR);
     } else if (result == 0 && s->found_in_chunk.offset >= 0) {
         s->found = s->found_in_chunk;
@@ -112,7 +112,7 @@ static void on_chunk(void *arg, int result, struct kb_block *block)
 {
     struct tier_search *s = arg;
     s->load = NULL;
-    cache_failures_note(s->cache->failures, s->at.entry.name, result, &s->key);
+    cache_failures_note(s->cache->failures, &s->at.entry, result, &s->key);
     if (result < 0) {
         finish(s, KW_KAFKA_STORAGE_ERROR);
         return;

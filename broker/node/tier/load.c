@@ -2,10 +2,11 @@
 
 #include "broker/node/base/state.h"
 #include "proto/base/bucket.h"
+#include "proto/base/crc32c.h"
 
-enum { ATTEMPTS_MAX = 3 };
+enum { ATTEMPTS_MAX = 3, USUAL_FOOTER_BYTES = 16 << 10 };
 
-enum load_kind { LOAD_MANIFEST, LOAD_PAGE, LOAD_FOOTER, LOAD_CHUNKS };
+enum load_kind { LOAD_MANIFEST, LOAD_PAGE, LOAD_FOOTER, LOAD_ENTRY, LOAD_CHUNKS };
 
 struct node_tier_load {
     struct node *node;
@@ -17,10 +18,11 @@ struct node_tier_load {
     size_t chunk_count;
     struct kb_budget *budget;
     struct kb_bucket_call *call;
-    unsigned attempts;
+    struct node_tier_attempts attempts;
     union {
         node_tier_manifest_fn *manifest;
         node_tier_footer_fn *footer;
+        node_tier_entry_fn *entry;
         node_tier_chunks_fn *chunks;
     } fn;
     void *arg;
@@ -29,6 +31,7 @@ struct node_tier_load {
 union loaded {
     struct tier_manifest manifest;
     struct tier_footer footer;
+    struct tier_entry entry;
 };
 
 struct node_tier_load *node_tier_load_cancel(struct node_tier_load *l)
@@ -55,6 +58,9 @@ static int verify(const struct node_tier_load *l, const struct kb_bucket_result 
         return tier_page_parse(bytes, &l->entry, &ret->manifest);
     case LOAD_FOOTER:
         return tier_footer_parse(bytes, &l->entry, &ret->footer);
+    case LOAD_ENTRY:
+        ret->entry = l->entry;
+        return tier_footer_describe(bytes, &ret->entry);
     case LOAD_CHUNKS:
         return tier_chunks_verify(l->chunks, l->chunk_count, bytes);
     }
@@ -70,25 +76,65 @@ static struct kb_block *keep_block(struct kb_block *block, struct kb_budget *bud
     return kb_block_ref(block);
 }
 
+int node_tier_attempt(struct node *n, struct node_tier_attempts *a,
+                      const struct kb_bucket_result *r, int result)
+{
+    if (result == -KB_ECORRUPT) {
+        uint32_t crc = kb_crc32c(0, r->block->data, r->block->size);
+        n->counters.corrupt_downloads++;
+        a->differ |= a->count > 0 && crc != a->crc;
+        a->crc = crc;
+        if (++a->count < ATTEMPTS_MAX)
+            return -KB_EAGAIN;
+        result = a->differ ? -KB_EIO : result;
+    }
+    *a = (struct node_tier_attempts){0};
+    return result;
+}
+
+bool node_tier_is_damage(int result)
+{
+    return result == -KB_ENOENT || result == -KB_ECORRUPT;
+}
+
+static void select_last_bytes(struct node_tier_load *l, size_t size)
+{
+    l->size_bytes = (uint32_t)size;
+    l->position = l->entry.size_bytes > size ? l->entry.size_bytes - size : 0;
+}
+
+/* Extends the range if it has only a part of the footer. */
+static bool needs_more(struct node_tier_load *l, const struct kb_bucket_result *r)
+{
+    if (l->kind != LOAD_ENTRY || r->status != KB_BUCKET_OK || l->position == 0)
+        return false;
+    size_t size = tier_footer_size(kb_view_of(r->block->data, r->block->size));
+    if (size <= l->size_bytes)
+        return false;
+    select_last_bytes(l, size);
+    return true;
+}
+
 static void request(struct node_tier_load *l);
 
 static void on_got(void *arg, const struct kb_bucket_result *r)
 {
     struct node_tier_load *l = arg;
     union loaded loaded = {0};
-    int result = verify(l, r, &loaded);
+    int result = needs_more(l, r)
+                     ? -KB_EAGAIN
+                     : node_tier_attempt(l->node, &l->attempts, r, verify(l, r, &loaded));
     l->call = NULL;
-    if (result == -KB_ECORRUPT) {
-        l->node->counters.corrupt_downloads++;
-        if (l->attempts < ATTEMPTS_MAX) {
-            request(l);
-            return;
-        }
+    if (result == -KB_EAGAIN) {
+        request(l);
+        return;
     }
     const struct node_tier_load done = *l;
     (void)node_tier_load_cancel(l);
     if (done.kind == LOAD_CHUNKS)
         done.fn.chunks(done.arg, result, result == 0 ? keep_block(r->block, done.budget) : NULL);
+    else if (done.kind == LOAD_ENTRY)
+        done.fn.entry(done.arg, result, result == 0 ? &loaded.entry : NULL);
     else if (done.kind == LOAD_FOOTER)
         done.fn.footer(done.arg, result, result == 0 ? &loaded.footer : NULL);
     else
@@ -97,7 +143,6 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
 
 static void request(struct node_tier_load *l)
 {
-    l->attempts++;
     l->call = kb_bucket_get(l->node->env, l->entry.name, l->position, l->size_bytes, on_got, l);
 }
 
@@ -145,6 +190,17 @@ struct node_tier_load *node_tier_load_footer(struct node *n, const struct tier_e
     l->position = object->data_bytes;
     l->size_bytes = (uint32_t)(object->size_bytes - object->data_bytes);
     l->fn.footer = fn;
+    request(l);
+    return l;
+}
+
+struct node_tier_load *node_tier_load_entry(struct node *n, const struct tier_entry *object,
+                                            node_tier_entry_fn *fn, void *arg)
+{
+    struct node_tier_load *l = load_new(n, LOAD_ENTRY, object->name, arg);
+    l->entry = *object;
+    l->fn.entry = fn;
+    select_last_bytes(l, USUAL_FOOTER_BYTES);
     request(l);
     return l;
 }

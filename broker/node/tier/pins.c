@@ -4,6 +4,7 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
+#include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
 #include "coordinator/metadata/backup.h"
 #include "proto/base/bucket.h"
@@ -45,6 +46,7 @@ static void note_failure(struct node *n, int result)
     p->retry_ms = node_now(n) + RETRY_MS;
     if (p->failures++ < QUIET_FAILURES)
         return;
+    node_findings_note_file(n, &p->loading, result);
     (void)kb_free(p->error);
     p->error = kb_asprintf("the list of the objects of backup %" PRIu64 " cannot be read: %s",
                            p->loading.id.sequence, node_tier_load_why(n, result));

@@ -1,6 +1,7 @@
 #include "broker/node/tier/sweep_private.h"
 
 #include "broker/node/base/notices.h"
+#include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/pins.h"
 #include "broker/node/tier/task_private.h"
@@ -234,6 +235,11 @@ static bool is_in_folder(const struct tier_sweep *s, const char *name)
     return strncmp(name, s->folder, strlen(s->folder)) == 0;
 }
 
+static struct node_referrer referrer_of(const struct tier_sweep *s)
+{
+    return (struct node_referrer){NODE_REFERRER_TIER, s->scope.topic_id, s->scope.partition, 0};
+}
+
 static void mark_next(struct tier_sweep *s);
 
 static void on_page(void *arg, int result, struct tier_manifest *page)
@@ -241,6 +247,8 @@ static void on_page(void *arg, int result, struct tier_manifest *page)
     struct tier_sweep *s = arg;
     s->load = NULL;
     if (result < 0) {
+        const struct node_referrer by = referrer_of(s);
+        node_findings_note(s->node, &by, &s->manifest.entries[s->next_entry], result);
         finish(s, s->manifest.entries[s->next_entry].name, node_tier_load_why(s->node, result));
         return;
     }
@@ -271,6 +279,8 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
     struct tier_sweep *s = arg;
     s->load = NULL;
     if (result < 0) {
+        const struct node_referrer by = referrer_of(s);
+        node_findings_note_manifest(s->node, &by, s->scope.manifest, result);
         finish(s, s->scope.manifest, node_tier_load_why(s->node, result));
         return;
     }

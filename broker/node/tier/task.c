@@ -4,6 +4,7 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/staleness.h"
+#include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/task_private.h"
 #include "proto/base/bucket.h"
@@ -105,6 +106,7 @@ void tier_task_free(struct tier_task *t)
     set_error(t, NULL);
     (void)node_update_cancel(t->update);
     (void)tier_sweep_cancel(t->sweep);
+    (void)tier_read_back_free(t->read_back);
     HASH_DEL(t->node->tier->tasks, t);
     (void)kb_free(t);
 }
@@ -227,7 +229,7 @@ static bool has_work(struct tier_task *t, const struct meta_partition *m)
         t->due_ms = 0;
         return false;
     }
-    if (has_due_upload(t, p, record))
+    if (has_due_upload(t, p, record) || tier_repair_due(t) != NULL)
         return true;
     return record->manifest != NULL && (t->oldest.end_offset <= record->start_offset ||
                                         tier_is_expired(p, record, record->size_bytes, t->oldest));

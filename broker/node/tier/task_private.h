@@ -42,6 +42,12 @@ struct tier_task {
     char *error;
     uint64_t retry_ms;
 
+    struct tier_read_back *read_back; /* NULL until local retention needs it */
+    struct {
+        uint64_t next_ms, lost_ms; /* none begins before; none of what has been given up */
+        size_t turn;
+    } repairs;
+
     struct node_update *update;
     uint64_t proposed_sequence; /* of the last record that was sent */
     uint64_t propose_ms;        /* not before */
@@ -60,6 +66,8 @@ struct node_tier {
     bool notice_outdated;
     struct tier_identity *identity;
     struct tier_folder *folder;
+    struct tier_findings *findings;
+    size_t reading_back; /* tasks */
     struct tier_sweeps *sweeps;
     struct tier_cleanups *cleanups;
     struct node_tier_stats stats;
@@ -70,6 +78,8 @@ struct node_tier {
 struct node_tier *tier_of(struct node *n);
 /* Continues the tasks that wait for a check or a claim of the folder. */
 void tier_tasks_wake(struct node *n);
+/* NULL if there is none. */
+struct tier_task *tier_task_find(const struct node *n, const struct node_partition_key *key);
 
 /* ---- task.c ---- */
 
@@ -120,6 +130,8 @@ void tier_upload_settle(struct tier_task *t, const struct meta_partition *m);
  * without its sequence number and epochs. Accepts NULL. */
 bool tier_upload_is_stored(const struct tier_upload *u, struct meta_tier *ret,
                            int64_t *ret_appended_from);
+/* A name that sorts above all that the task has used. */
+void tier_upload_new_name(struct tier_upload *u, enum tier_kind kind, char ret[TIER_NAME_SIZE]);
 struct tier_upload *tier_upload_free(struct tier_upload *u);
 
 /* ---- adopt.c: a record from the bucket, after a quorum recovery ---- */

@@ -2,6 +2,7 @@
 #include "broker/node/tier/tier.h"
 
 #include "broker/node/base/notices.h"
+#include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/task_private.h"
 
 #define NOTICE "tier:upload"
@@ -15,7 +16,7 @@ struct node_tier *tier_of(struct node *n)
     return n->tier;
 }
 
-static struct tier_task *find_task(const struct node *n, const struct node_partition_key *key)
+struct tier_task *tier_task_find(const struct node *n, const struct node_partition_key *key)
 {
     struct tier_task *t = NULL;
     if (n->tier != NULL)
@@ -33,7 +34,7 @@ static void look_at_partition(struct node *n, const struct meta_partition *m)
         return;
     memcpy(key.topic_id, m->topic->id.bytes, sizeof(key.topic_id));
     key.index = m->index;
-    struct tier_task *t = find_task(n, &key);
+    struct tier_task *t = tier_task_find(n, &key);
     if (t != NULL && t->leader_epoch == m->leader_epoch) {
         t->check_ms = 0;
         return;
@@ -136,7 +137,7 @@ void node_tier_tick(struct node *n, uint64_t now_ms)
         return;
     for (struct node_partition *p = node_partition_first(n); p != NULL && n->tier->tasks != NULL;
          p = node_partition_next(p)) {
-        if (!TAILQ_EMPTY(&p->delete_waits) && (t = find_task(n, &p->key)) != NULL)
+        if (!TAILQ_EMPTY(&p->delete_waits) && (t = tier_task_find(n, &p->key)) != NULL)
             tier_task_check(t);
     }
     HASH_ITER(hh, n->tier->tasks, t, next)
@@ -145,6 +146,8 @@ void node_tier_tick(struct node *n, uint64_t now_ms)
             tier_task_check(t);
     }
     tier_tasks_start_waiting(n);
+    if (tier_has_bucket(n) && n->state == NODE_RUNNING)
+        tier_findings_tick(n, now_ms);
     tier_cleanups_tick(n, now_ms);
     if (tier_has_bucket(n) && n->state == NODE_RUNNING && !tier_bucket_may_be_wrong(n))
         tier_sweeps_tick(n, now_ms);
@@ -158,6 +161,7 @@ void node_tier_free(struct node *n)
         return;
     while (n->tier->tasks != NULL)
         tier_task_free(n->tier->tasks);
+    tier_findings_free(n);
     tier_cleanups_free(n);
     tier_sweeps_free(n);
     tier_folder_free(n);
@@ -169,7 +173,7 @@ void node_tier_free(struct node *n)
 
 bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret)
 {
-    const struct tier_task *t = find_task(p->node, &p->key);
+    const struct tier_task *t = tier_task_find(p->node, &p->key);
     if (t == NULL || tier_task_partition(t) != p ||
         !meta_topic_is_tiered(tier_task_metadata(t)->topic))
         return false;

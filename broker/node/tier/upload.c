@@ -1,10 +1,12 @@
 /* One change of a partition's manifest: load it, drop what is deleted or expired, add at most one
- * object, and store it under a new name. task.c then commits it (rule 15.1). */
+ * object, and store it under a new name. task.c then commits it (rule 15.1). A repair takes the
+ * place of the two steps in the middle. */
 #include <stdio.h>
 
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/copy.h"
+#include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
 #include "proto/base/bucket.h"
@@ -13,7 +15,7 @@ enum { FIRST_PAGE_ENTRIES = 4, UPLOADS_SHIFT = 40 };
 
 struct tier_upload {
     struct tier_task *task;
-    struct tier_name name;     /* of all that it stores, but for the kind */
+    struct tier_name name;     /* the latest that it has chosen, but for the kind */
     char base[TIER_NAME_SIZE]; /* the committed manifest that it changes; "" = none */
     struct tier_manifest manifest;
     bool changed;
@@ -24,6 +26,7 @@ struct tier_upload {
     bool stored;
     struct node_tier_load *load;
     struct node_tier_copy *copy;
+    struct tier_repair *repair;
     struct kb_bucket_call *call;
 };
 
@@ -33,6 +36,7 @@ struct tier_upload *tier_upload_free(struct tier_upload *u)
         return NULL;
     (void)node_tier_load_cancel(u->load);
     (void)node_tier_copy_cancel(u->copy);
+    (void)tier_repair_free(u->repair);
     (void)kb_bucket_cancel(u->call);
     tier_manifest_release(&u->manifest);
     return kb_free(u);
@@ -50,6 +54,20 @@ static void format_name(const struct tier_upload *u, enum tier_kind kind, char r
     struct tier_name name = u->name;
     name.kind = kind;
     tier_name_format(&name, ret);
+}
+
+/* A later name sorts higher, so that a recovery or a rebuild can tell which one counted. */
+static uint64_t next_random(struct tier_task *t)
+{
+    return (uint64_t)++t->uploads << UPLOADS_SHIFT |
+           kb_env_random_u64(t->node->env) >> (64 - UPLOADS_SHIFT);
+}
+
+void tier_upload_new_name(struct tier_upload *u, enum tier_kind kind, char ret[TIER_NAME_SIZE])
+{
+    u->name.random = next_random(u->task);
+    u->task->used_sequence = u->name.sequence;
+    format_name(u, kind, ret);
 }
 
 static bool continues(const struct tier_upload *u, const struct meta_partition *m)
@@ -100,12 +118,14 @@ static void put_manifest(struct tier_upload *u)
     put(u, u->stored_name, &bytes, on_manifest_put);
 }
 
+static void store(struct tier_upload *u);
+
 static void on_page_put(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_upload *u = arg;
     u->call = NULL;
     if (r->status == KB_BUCKET_OK)
-        put_manifest(u);
+        store(u);
     else
         finish(u, r->why);
 }
@@ -129,7 +149,7 @@ static void store(struct tier_upload *u)
             u->task->oldest = tier_oldest_of(&u->manifest.entries[0]);
         finish(u, NULL);
     } else if (tier_manifest_page_due(&u->manifest, entries)) {
-        format_name(u, TIER_KIND_PAGE, name);
+        tier_upload_new_name(u, TIER_KIND_PAGE, name);
         tier_manifest_make_page(&u->manifest, entries, name, &bytes);
         put(u, name, &bytes, on_page_put);
     } else {
@@ -185,13 +205,16 @@ static void trim(struct tier_upload *u);
 static void on_page(void *arg, int result, struct tier_manifest *page)
 {
     struct tier_upload *u = arg;
+    const struct node_referrer by = tier_referrer(&u->task->key);
     u->load = NULL;
     if (result == -KB_EIO) {
         finish(u, node_tier_load_why(u->task->node, result));
         return;
     }
+    node_findings_note(u->task->node, &by, &u->manifest.entries[0], result);
     u->keeps_page = result < 0; /* it expires as a whole, and must not stop the uploads */
     if (result == 0) {
+        node_findings_note_folders(u->task->node, &by, page);
         tier_manifest_expand(&u->manifest, 0, page);
         tier_manifest_release(page);
         u->changed = true;
@@ -241,18 +264,30 @@ static void trim(struct tier_upload *u)
         store(u);
 }
 
-static void fail_to_load(struct tier_upload *u, const struct meta_tier *record, int result)
+static void on_repaired(void *arg, bool changed, const char *why)
 {
-    const char *why = node_tier_load_why(u->task->node, result);
-    if (result != -KB_ENOENT && result != -KB_ECORRUPT) {
+    struct tier_upload *u = arg;
+    u->repair = tier_repair_free(u->repair);
+    u->changed = changed;
+    if (changed)
+        store(u);
+    else
         finish(u, why);
-        return;
-    }
-    char *text = kb_asprintf("the manifest %s is needed, but %s. If it is lost, give up what it "
-                             "lists by deleting the records below offset %lld",
-                             u->base, why, (long long)record->end_offset);
-    finish(u, text);
-    (void)kb_free(text);
+}
+
+/* result is that of loading the manifest. */
+static bool starts_repair(struct tier_upload *u, int result)
+{
+    struct tier_task *t = u->task;
+    const struct node_referrer by = tier_referrer(&t->key);
+    if (result < 0)
+        tier_manifest_release(&u->manifest);
+    node_findings_note_manifest(t->node, &by, u->base, result);
+    node_findings_note_folders(t->node, &by, &u->manifest);
+    const struct meta_scrub_entry *finding = result == 0 ? tier_repair_due(t) : NULL;
+    if (finding != NULL || node_tier_is_damage(result))
+        u->repair = tier_repair_start(t, finding, &u->manifest, on_repaired, u);
+    return u->repair != NULL;
 }
 
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
@@ -270,8 +305,10 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
     if (result == 0 &&
         (total.end_offset != record->end_offset || total.start_offset > record->start_offset))
         result = -KB_ECORRUPT;
+    if (starts_repair(u, result))
+        return;
     if (result < 0) {
-        fail_to_load(u, record, result);
+        finish(u, node_tier_load_why(u->task->node, result));
         return;
     }
     /* The cluster that wrote an inherited manifest may delete it. */
@@ -293,9 +330,7 @@ struct tier_upload *tier_upload_start(struct tier_task *t, const struct meta_tie
         .partition = t->index,
         .sequence = record->sequence + 1,
         .leader_epoch = t->leader_epoch,
-        /* A later attempt sorts higher, so that a recovery can tell which one counted. */
-        .random = (uint64_t)++t->uploads << UPLOADS_SHIFT |
-                  kb_env_random_u64(n->env) >> (64 - UPLOADS_SHIFT),
+        .random = next_random(t),
     };
     if (record->manifest == NULL)
         return copy_due(u, tier_task_partition(t), record) ? u : tier_upload_free(u);

@@ -388,7 +388,7 @@ static void end(void)
 static const struct node_notice *notice(void)
 {
     const struct node_notice *n = partition()->node->notices;
-    while (n != NULL && strcmp(n->key, "tier-read") != 0)
+    while (n != NULL && strcmp(n->key, "tier-read") != 0 && strcmp(n->key, "tier:lost") != 0)
         n = n->next;
     return n;
 }
@@ -614,7 +614,7 @@ START_TEST(lost_object__stops_its_readers_and_is_reported_until_it_returns)
     struct kb_block *intact = kb_block_copy(object->bytes.data, object->bytes.size);
     size_t first_bytes = stored(TIER_KIND_OBJECT, 0)->bytes.size;
     ck_assert_int_eq(sim_bucket_remove(b, key), 0);
-    expect_stuck(&c, NODE_NOTICE_PROBLEM, "does not have it");
+    expect_stuck(&c, NODE_NOTICE_PROBLEM, "is missing");
     ck_assert_uint_lt(model.positions[c.offset], first_bytes);
     ck_assert_uint_gt(model.positions[c.offset], first_bytes - 1000);
 
@@ -625,6 +625,7 @@ START_TEST(lost_object__stops_its_readers_and_is_reported_until_it_returns)
     ck_assert_uint_gt(model.positions[c.offset], first_bytes + 600000 - (256 << 10));
     sim_bucket_store(b, key, intact->data, intact->size);
     consume(c.offset, model.end, 1 << 20);
+    scenario_run_for(&s, 5000);
     ck_assert_ptr_null(notice());
     (void)kb_block_unref(intact);
     (void)kb_free(key);

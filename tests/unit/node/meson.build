@@ -18,6 +18,8 @@ test('node_tier', executable('test_node_tier', 'test_tier.c', 'fleet.c', 'tiered
   dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 test('node_folder', executable('test_node_folder', 'test_folder.c', 'fleet.c', 'tiered_fleet.c',
   dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
+test('node_tier_heal', executable('test_node_tier_heal', 'test_tier_heal.c', 'fleet.c', 'tiered_fleet.c',
+  dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 foreach name : ['mirror_client', 'mirror_fetch']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'scripted_source.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)

@@ -505,22 +505,6 @@ START_TEST(log_start__is_committed_beside_an_upload_that_hangs)
 }
 END_TEST
 
-START_TEST(manifest__that_is_lost_names_the_way_out)
-{
-    tiered_begin(24);
-    fill_and_upload(2, 2);
-    ck_assert_int_eq(sim_bucket_remove(tiered_bucket, tiered_record()->manifest), 0);
-    (void)tiered_fill(1, 2);
-    tiered_until(has_notice("deleting the records below offset 4"));
-    fleet_run_for(5000);
-    ck_assert_uint_eq(node_tier_stats(tiered_leader()->node).deleted_objects, 0);
-    node_log_start_delete(tiered_leader(), 4);
-    tiered_until(remote_end() == 6);
-    tiered_expect_tidy(0);
-    fleet_end();
-}
-END_TEST
-
 START_TEST(disable__deletes_the_objects)
 {
     tiered_begin(25);
@@ -712,8 +696,7 @@ UNIT_MAIN("node_tier", upload__takes_closed_segments_and_pages_the_manifest,
           copy_disable__keeps_both_parts_until_they_expire,
           sweep__deletes_only_what_no_record_can_name, retention__by_size_counts_each_byte_once,
           retention__by_time_empties_the_bucket_and_uploads_resume,
-          log_start__is_committed_beside_an_upload_that_hangs,
-          manifest__that_is_lost_names_the_way_out, disable__deletes_the_objects,
+          log_start__is_committed_beside_an_upload_that_hangs, disable__deletes_the_objects,
           trash__keeps_the_history_until_the_purge,
           recovery__adopts_the_last_manifest_and_deletes_nothing,
           recovery__forgets_what_the_lost_history_has_deleted)

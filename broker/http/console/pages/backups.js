@@ -8,7 +8,7 @@ import { badge, empty, facts, loaded, notice } from "../lib/widgets.js";
 
 const PROBLEMS_SHOWN = 10;
 /** @type {Record<string, Tone>} */
-const TONES = { done: "good", incomplete: "bad", failed: "bad", running: "info" };
+const TONES = { done: "good", incomplete: "bad", damaged: "bad", failed: "bad", running: "info" };
 
 /** Only a finished backup has totals. @param {Backup} b @param {string} text */
 const total = (b, text) => (b.state === "running" || b.state === "failed" ? "–" : text);

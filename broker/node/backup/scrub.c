@@ -1,0 +1,269 @@
+/* The bucket scrub: the coordinator downloads and verifies all tiered objects, and then the backups
+ * from the newest down. It works in stints. Each begins with the current manifest and ends by
+ * committing the cursor, from which the next coordinator continues. */
+#include "broker/node/backup/private.h"
+#include "broker/node/backup/verify.h"
+#include "broker/node/tier/identity.h"
+#include "coordinator/metadata/trash.h"
+#include "replication/tier/pins.h"
+
+enum {
+    STINT_REQUESTS = 32,
+    STINT_MS_MIN = 1000,
+    FIRST_PASS_MS = 600000, /* after the bucket has got its first records; at most the interval */
+};
+
+struct backup_scrub {
+    struct node *node;
+    struct meta_scrub_cursor at;
+    struct node_check_pace pace;
+    uint64_t first_pass_ms, retry_ms, stint_end_ms, commit_ms;
+    /* Backups share most objects with the tiers and each other. These are verified in this pass. */
+    struct tier_pins verified, unsorted;
+    struct node_check *check;
+    struct node_backup_load *load;
+    struct node_backup_verify *verify;
+};
+
+static uint64_t stint_ms(const struct backup_scrub *s)
+{
+    return STINT_MS_MIN + STINT_REQUESTS * s->pace.request_us / 1000;
+}
+
+static void end_stint(struct backup_scrub *s, bool bucket_failed)
+{
+    uint64_t now_ms = node_now(s->node);
+    s->check = node_check_free(s->check);
+    s->retry_ms = bucket_failed ? now_ms + BACKUP_RETRY_MS : 0;
+    if (now_ms < s->commit_ms || bucket_failed)
+        return;
+    s->commit_ms = now_ms + stint_ms(s) / 2;
+    node_findings_set_cursor(s->node, &s->at);
+}
+
+static void remember(void *arg, const struct node_check_step *step)
+{
+    struct backup_scrub *s = arg;
+    if (step->object_ended && step->data_bytes > 0)
+        tier_pins_add(&s->unsorted, step->entry->name);
+}
+
+/* ---- backups ---- */
+
+/* Moves to the newest backup below that sequence number, or ends the pass. */
+static void begin_backup(struct backup_scrub *s, uint64_t below, enum meta_scrub_phase phase)
+{
+    const struct meta_backup *all = NULL;
+    size_t i = meta_image_backups(s->node->image, &all);
+    while (i > 0 && (all[i - 1].sequence >= below || all[i - 1].state != META_BACKUP_DONE))
+        i--;
+    s->at = (struct meta_scrub_cursor){.started_ms = s->at.started_ms,
+                                       .finished_ms = s->at.finished_ms};
+    tier_pins_add_hashes(&s->verified,
+                         kb_view_of(s->unsorted.hashes.data, s->unsorted.hashes.size));
+    tier_pins_release(&s->unsorted);
+    if (i > 0) {
+        tier_pins_sort(&s->verified);
+        s->at.phase = phase;
+        s->at.backup = all[i - 1].sequence;
+        return;
+    }
+    tier_pins_release(&s->verified);
+    s->at.finished_ms = kb_env_wall_ms(s->node->env);
+    node_findings_set_cursor(s->node, &s->at);
+    kb_log_info("backup", "event=bucket_scrubbed damaged=%u", node_finding_counts(s->node).objects);
+}
+
+static enum node_check_depth depth_of(void *arg, const struct tier_entry *object)
+{
+    const struct backup_scrub *s = arg;
+    return tier_pins_hold(&s->verified, object->name) ? NODE_CHECK_NOTHING : NODE_CHECK_BYTES;
+}
+
+static void on_verified(void *arg, const Kvorum__BackupVerifyStep *step, const char *why)
+{
+    struct backup_scrub *s = arg;
+    s->verify = NULL;
+    if (step != NULL && step->next == NULL) {
+        begin_backup(s, s->at.backup, META_SCRUB_OLDER_BACKUPS);
+    } else if (step != NULL) {
+        s->at.topic = step->next->topic;
+        s->at.partition = step->next->partition;
+        s->at.offset = step->next->offset;
+    }
+    end_stint(s, step == NULL);
+}
+
+static void on_index(void *arg, enum kw_error error, const char *why, struct backup_index *index)
+{
+    struct backup_scrub *s = arg;
+    const Kvorum__BackupCursor from = {
+        .topic = s->at.topic, .partition = s->at.partition, .offset = s->at.offset};
+    s->load = NULL;
+    if (error == KW_NONE)
+        s->verify = node_backup_verify(
+            s->node, index, &from,
+            &(struct node_backup_verify_options){
+                .step_ms = stint_ms(s), .pace = &s->pace, .depth = depth_of, .checked = remember},
+            on_verified, s);
+    else if (error == KW_KAFKA_STORAGE_ERROR)
+        end_stint(s, true);
+    else /* it was removed, or the load has recorded a finding */
+        begin_backup(s, s->at.backup, META_SCRUB_OLDER_BACKUPS);
+    (void)backup_index_unref(index);
+}
+
+/* Backups may come and go faster than one is read, so the cursor follows the newest. */
+static void continue_backups(struct backup_scrub *s)
+{
+    const struct meta_image *image = s->node->image;
+    const struct meta_backup *b = meta_backup_find(image, s->at.backup);
+    const struct meta_backup *newest = meta_backup_last_done(image, false);
+    if (s->at.phase == META_SCRUB_NEWEST_BACKUP && newest != NULL &&
+        newest->sequence > s->at.backup && (b == NULL || b->state != META_BACKUP_DONE))
+        s->at.backup = newest->sequence;
+    node_check_pace_charge(s->node, &s->pace, 1);
+    s->load = node_backup_load(
+        s->node, (struct meta_backup_id){s->node->backups->bootstrap_id, s->at.backup}, on_index,
+        s);
+}
+
+/* ---- tiered partitions ---- */
+
+static bool is_before(const struct kb_uuid *a, const struct kb_uuid *b)
+{
+    return memcmp(a->bytes, b->bytes, sizeof(a->bytes)) < 0;
+}
+
+/* The tiered topic with the next higher id, in the trash or not; or NULL. */
+static const struct meta_topic *topic_after(const struct meta_image *image,
+                                            const struct kb_uuid *id)
+{
+    const struct meta_topic *next = NULL;
+    size_t live = meta_image_topics_count(image);
+    for (size_t i = 0; i < live + meta_trash_count(image); i++) {
+        const struct meta_topic *t = i < live ? meta_image_topic_at(image, i)
+                                              : meta_trash_at(image, i - live);
+        if (meta_topic_is_tiered(t) && is_before(id, &t->id) &&
+            (next == NULL || is_before(&t->id, &next->id)))
+            next = t;
+    }
+    return next;
+}
+
+static void on_step(void *arg, const struct node_check_step *step)
+{
+    struct backup_scrub *s = arg;
+    bool moved = step->offset > s->at.offset;
+    remember(s, step);
+    s->at.offset = step->entry != NULL ? step->offset : 0;
+    s->at.partition += step->entry == NULL;
+    if (step->entry == NULL || step->result == -KB_EIO ||
+        (moved && node_now(s->node) >= s->stint_end_ms))
+        end_stint(s, step->result == -KB_EIO);
+    else
+        node_check_next(s->check);
+}
+
+static void check_tier(struct backup_scrub *s, const struct meta_tier *tier)
+{
+    const struct tier_entry manifest = node_finding_entry(tier->manifest, tier->start_offset,
+                                                          tier->end_offset);
+    s->stint_end_ms = node_now(s->node) + stint_ms(s);
+    s->check = node_check_start(
+        s->node, &(struct node_check_options){
+                     .by = {NODE_REFERRER_TIER, s->at.topic_id, (int32_t)s->at.partition, 0},
+                     .manifest = &manifest,
+                     .from = s->at.offset,
+                     .to = tier->end_offset,
+                     .resumes = true,
+                     .pace = &s->pace,
+                     .fn = on_step,
+                     .arg = s});
+}
+
+static void continue_tiers(struct backup_scrub *s)
+{
+    const struct meta_image *image = s->node->image;
+    const struct meta_topic *t = meta_scrub_topic(image, &s->at.topic_id);
+    for (; t != NULL && s->at.partition < t->partitions_count;
+         s->at.partition++, s->at.offset = 0) {
+        const struct meta_tier *tier = meta_partition_tier(t->partitions[s->at.partition]);
+        if (tier == NULL || tier->recoveries > 0)
+            continue;
+        /* The partition may grow faster than it is read. */
+        if (s->at.offset == 0)
+            s->at.end_offset = tier->end_offset;
+        if (s->at.offset < s->at.end_offset) {
+            check_tier(s, tier);
+            return;
+        }
+    }
+    t = topic_after(image, &s->at.topic_id);
+    s->at.partition = 0;
+    s->at.offset = 0;
+    if (t != NULL)
+        s->at.topic_id = t->id;
+    else
+        begin_backup(s, UINT64_MAX, META_SCRUB_NEWEST_BACKUP);
+}
+
+/* ---- passes ---- */
+
+/* A start in the future was taken from a wrong clock. */
+static bool is_due(const struct backup_scrub *s, uint64_t now_ms)
+{
+    int64_t age_ms = kb_env_wall_ms(s->node->env) - s->at.started_ms;
+    if (s->at.started_ms == 0)
+        return now_ms >= s->first_pass_ms;
+    return (uint64_t)(age_ms < 0 ? -age_ms : age_ms) >= s->node->config.tier.scrub_interval_ms;
+}
+
+static struct backup_scrub *scrub_new(struct node *n, uint64_t now_ms)
+{
+    const struct node_tier_config *c = &n->config.tier;
+    struct backup_scrub *s = kb_new(struct backup_scrub);
+    s->node = n;
+    s->at = meta_image_scrub(n->image)->cursor;
+    s->pace.request_us = UINT64_C(3600000000) / c->scrub_requests_per_hour;
+    s->first_pass_ms = now_ms + (c->scrub_interval_ms < FIRST_PASS_MS ? c->scrub_interval_ms
+                                                                      : FIRST_PASS_MS);
+    return s;
+}
+
+void backup_scrub_tick(struct node *n, uint64_t now_ms)
+{
+    const char *why = NULL;
+    if (n->config.tier.scrub_requests_per_hour == 0 || meta_bucket_id(n->image) == 0)
+        return;
+    if (n->backups->scrub == NULL)
+        n->backups->scrub = scrub_new(n, now_ms);
+    struct backup_scrub *s = n->backups->scrub;
+    if (s->check != NULL || s->load != NULL || s->verify != NULL || now_ms < s->retry_ms ||
+        kb_env_now_us(n->env) < s->pace.next_us ||
+        (s->at.phase == META_SCRUB_IDLE && !is_due(s, now_ms)) ||
+        node_tier_bucket_check(n, &why) < 0)
+        return;
+    if (s->at.phase == META_SCRUB_IDLE) {
+        s->at.phase = META_SCRUB_TIERS;
+        s->at.started_ms = kb_env_wall_ms(n->env);
+        node_findings_set_cursor(n, &s->at);
+    }
+    if (s->at.phase == META_SCRUB_TIERS)
+        continue_tiers(s);
+    else
+        continue_backups(s);
+}
+
+void backup_scrub_free(struct node *n)
+{
+    struct backup_scrub *s = n->backups->scrub;
+    if (s == NULL)
+        return;
+    (void)node_check_free(s->check);
+    (void)node_backup_load_cancel(s->load);
+    (void)node_backup_verify_cancel(s->verify);
+    tier_pins_release(&s->verified);
+    tier_pins_release(&s->unsorted);
+    n->backups->scrub = kb_free(s);
+}

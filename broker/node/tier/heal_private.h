@@ -1,0 +1,58 @@
+#ifndef NODE_TIER_HEAL_PRIVATE_H
+#define NODE_TIER_HEAL_PRIVATE_H
+
+/* Between the files that find and repair damage in the bucket; see HEALING.md. Each _free accepts
+ * NULL and returns NULL. */
+
+#include "broker/node/tier/findings.h"
+#include "broker/node/tier/task_private.h"
+
+static inline struct node_referrer tier_referrer(const struct node_partition_key *key)
+{
+    struct node_referrer by = {.kind = NODE_REFERRER_TIER, .partition = key->index};
+    memcpy(by.topic_id.bytes, key->topic_id, sizeof(by.topic_id.bytes));
+    return by;
+}
+
+/* ---- findings.c and findings_report.c ---- */
+
+struct meta_scrub_entry tier_finding_for(const struct node_referrer *by,
+                                         const struct tier_entry *e);
+/* Where this cluster writes the partition's objects. */
+void tier_own_folder(const struct node *n, const struct node_referrer *by,
+                     char ret[TIER_NAME_SIZE]);
+void tier_findings_tick(struct node *n, uint64_t now_ms);
+void tier_findings_free(struct node *n);
+/* Sets the notices, or clears them if another broker shows them. */
+void tier_findings_show(struct node *n, bool shown);
+
+/* ---- read_back.c: verifying objects before their segments are deleted ---- */
+
+/* See node_remote_reader. */
+int64_t tier_removable_end(struct node_partition *p, int64_t wanted, bool urgent);
+struct tier_read_back *tier_read_back_free(struct tier_read_back *r);
+
+/* ---- rebuild.c: the objects of a lost manifest or page, from their footers ---- */
+
+/* Runs once, in a later event. The objects are borrowed. They are in offset order and do not
+ * overlap, but may leave gaps. why is NULL unless it has failed. */
+typedef void tier_rebuild_fn(void *arg, const struct tier_entry *objects, size_t count,
+                             const char *why);
+/* With is_first, an object may begin below the lost entry. The callback may free the rebuild. */
+struct tier_rebuild *tier_rebuild_start(struct tier_task *t, const struct tier_entry *lost,
+                                        bool is_first, tier_rebuild_fn *fn, void *arg);
+struct tier_rebuild *tier_rebuild_free(struct tier_rebuild *r);
+
+/* ---- repair.c: replacing one entry of a manifest ---- */
+
+/* The finding that the task should work on now, or NULL. */
+const struct meta_scrub_entry *tier_repair_due(const struct tier_task *t);
+/* Runs once, in a later event, and may free the repair. why is NULL unless it has failed. */
+typedef void tier_repair_fn(void *arg, bool changed, const char *why);
+/* Changes *m, the committed manifest, which must outlive the repair. Without a finding, the
+ * manifest itself is lost, and *m is empty. */
+struct tier_repair *tier_repair_start(struct tier_task *t, const struct meta_scrub_entry *finding,
+                                      struct tier_manifest *m, tier_repair_fn *fn, void *arg);
+struct tier_repair *tier_repair_free(struct tier_repair *r);
+
+#endif
