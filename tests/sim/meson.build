@@ -34,7 +34,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'sim_mirror_actor.c', 'sim_mirror_groups.c', 'sim_mirror_operator.c', 'sim_mirror_readers.c', 'sim_mirror_run.c',
     'sim_mirror_source.c', 'sim_mirror_watch.c', 'sim_mirror_writers.c',
     'sim_mirror_replicas.c', 'sim_tier_group.c', 'sim_tier_objects.c', 'sim_tier_operator.c', 'sim_tier_readers.c', 'sim_tier_run.c',
-    'sim_tier_watch.c',
+    'sim_tier_damage.c', 'sim_tier_watch.c',
     'sim_tier_brokers.c', 'sim_tier_standby.c',
     'sim_slow_disk.c',
     'sim_cluster_disks.c', 'sim_dirs_check.c', 'sim_dirs_mover.c', 'sim_dirs_probe.c', 'sim_dirs_trial.c', 'sim_faults_mount.c',

@@ -236,6 +236,8 @@ const char *sim_tier_objects_garbage(struct sim_tier_objects *o)
 {
     for (size_t i = 0; i < sim_bucket_count(o->tier->bucket); i++) {
         const char *key = sim_bucket_at(o->tier->bucket, i)->key;
+        if (sim_bucket_at(o->tier->bucket, i)->damage == SIM_OBJECT_LOST)
+            continue;
         if (is_of_source(o, key) && !is_needed(o, key) && !is_undecided(o, key))
             return key;
     }

@@ -264,7 +264,7 @@ uint64_t sim_tier_operator_backup(const struct sim_tier_operator *o)
     const struct meta_backup *b = image != NULL && meta_backup_active(image) == NULL
                                       ? meta_backup_last_done(image, false)
                                       : NULL;
-    return b != NULL && b->totals.missing == 0 ? b->sequence : 0;
+    return b != NULL && meta_backup_is_complete(image, b) ? b->sequence : 0;
 }
 
 /* ---- life ---- */

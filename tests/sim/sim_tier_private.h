@@ -53,6 +53,7 @@ struct sim_tier {
     /* Offsets of records whose commit was acknowledged when the last backup began, or -1. */
     int64_t backup_commits[SIM_MIRROR_PARTITIONS][SIM_TXN_WRITERS];
     /* Set by the run. */
+    bool had_faults; /* other than the bucket's */
     struct sim_mirror_writers *writers;
     struct sim_tier_backup restored;
 };
@@ -66,6 +67,8 @@ static inline struct sim_tier *sim_tier_of(const struct sim_mirror_actor *a)
 
 struct sim_tier_watch *sim_tier_watch_new(struct sim_tier *t);
 void sim_tier_watch_free(struct sim_tier_watch *w);
+/* Of the newest image that any node has had. */
+uint64_t sim_tier_watch_index(const struct sim_tier_watch *w);
 /* The log that this leader epoch belongs to, or NULL. Valid until the watch is freed. */
 struct sim_tier_log *sim_tier_log_of(const struct sim_tier_watch *w, uint32_t partition,
                                      const struct kb_uuid *topic_id, int32_t leader_epoch);
@@ -86,6 +89,15 @@ const struct sim_tier_backup *sim_tier_objects_backup(const struct sim_tier_obje
 const char *sim_tier_objects_garbage(struct sim_tier_objects *o);
 /* The watch owns them. */
 struct sim_tier_objects *sim_tier_watch_objects(const struct sim_tier_watch *w);
+
+/* ---- sim_tier_damage.c: lost and corrupt objects, until the run is calm ---- */
+
+/* Free it with kb_free. */
+struct sim_tier_damage *sim_tier_damage_new(struct sim_tier *t, const struct sim_tier_watch *w,
+                                            uint64_t seed);
+void sim_tier_damage_tick(struct sim_tier_damage *d);
+/* No tier refers to a damaged object, and exactly those backups that do are marked. */
+bool sim_tier_damage_has_healed(const struct sim_tier_damage *d);
 
 /* ---- sim_tier_readers.c: a consumer of each isolation level ---- */
 

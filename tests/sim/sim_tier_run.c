@@ -22,6 +22,7 @@ enum {
     SWEEP_MS = 3000,   /* over 11 task intervals */
     LIMIT_MS = 100000, /* retries and last sweeps each wait for up to 30 s */
     TASK_INTERVAL_MS = 200,
+    SCRUB_INTERVAL_MS = 6000,
     BUCKET_TIMEOUT_MS = 1000,
     ARENA_BYTES = 1 << 20,
     ACKED_MIN = 100,
@@ -38,6 +39,7 @@ struct run {
     struct sim_mirror_actor probers[SIDES];
     struct sim_tier_watch *watch;
     struct sim_tier_operator *op;
+    struct sim_tier_damage *damage; /* NULL in every other run */
     struct sim_tier_readers *readers, *restored_readers;
     struct sim_tier_group *group, *restored_group;
     struct sim_mirror_actor restorer; /* its side is NULL before the restore */
@@ -47,7 +49,7 @@ struct run {
     struct node_tier_config config;
     uint64_t ticks;
     uint64_t bucket_ms; /* the bucket's faults change then; UINT64_MAX: it has none */
-    bool faulty, copies_history;
+    bool faulty, copies_history, damages;
 };
 
 bool sim_tier_wanted(uint64_t seed)
@@ -168,6 +170,8 @@ static void tick(struct run *run)
         sim_tier_brokers_tick(run->brokers);
     if (run->standby != NULL)
         sim_tier_standby_tick(run->standby);
+    if (run->damage != NULL)
+        sim_tier_damage_tick(run->damage);
     if (run->t.writers != NULL)
         sim_mirror_writers_tick(run->t.writers, m->source_stopped);
     if (!m->source_stopped)
@@ -263,6 +267,12 @@ static bool transactions_have_ended(struct run *run)
     return true;
 }
 
+/* The check reads many manifests, so it is not made at each tick. */
+static bool bucket_has_healed(struct run *run)
+{
+    return run->damage == NULL || (run->ticks % 20 == 0 && sim_tier_damage_has_healed(run->damage));
+}
+
 static bool has_backup(struct run *run)
 {
     return sim_tier_operator_backup(run->op) != 0;
@@ -308,6 +318,8 @@ static void adjust_config(void *arg, uint32_t node, struct node_config *config)
     config->tier.object_bytes = drawn->object_bytes;
     config->tier.cache_bytes = drawn->cache_bytes;
     config->tier.follower_skips_tiered = drawn->follower_skips_tiered;
+    config->tier.scrub_requests_per_hour = drawn->scrub_requests_per_hour;
+    config->tier.scrub_interval_ms = SCRUB_INTERVAL_MS;
     config->trash_retention_ms = INT64_MAX;
     config->auto_leader_rebalance = false;
 }
@@ -390,7 +402,10 @@ static bool disturb(struct run *run)
     struct sim_cluster *c = run->t.m.source.cluster;
     uint64_t elections = sim_cluster_counts(c).elections;
     run->bucket_ms = 0;
+    if (run->damages)
+        run->damage = sim_tier_damage_new(&run->t, run->watch, run->options->seed);
     run_for(run, BUCKET_ROUND_MS);
+    run->t.had_faults = true;
     sim_check(run->t.checks, SIM_CHECK_P49, sim_cluster_counts(c).elections == elections,
               "a leader has changed while only the bucket had faults");
     sim_tier_operator_upset(run->op);
@@ -412,6 +427,7 @@ static bool read_back(struct run *run)
 {
     run->t.m.source_stopped = true;
     if (!await(run, transactions_have_ended, SIM_CHECK_LIVE, "all transactions have ended") ||
+        !await(run, bucket_has_healed, SIM_CHECK_P49, "the bucket has healed") ||
         !await(run, has_backup, SIM_CHECK_P50, "a complete backup is done"))
         return false;
     sim_tier_readers_rewind(run->readers);
@@ -534,6 +550,8 @@ static void make_world(struct run *run)
     run->config.object_bytes = sim_mirror_one_in(m, 2) ? 1024 : 4096;
     run->config.cache_bytes = sim_mirror_one_in(m, 2) ? 64 << 10 : 0;
     run->config.follower_skips_tiered = sim_mirror_one_in(m, 2);
+    run->damages = sim_mirror_one_in(m, 2);
+    run->config.scrub_requests_per_hour = run->damages ? 3600000 : 36000;
     run->bucket_ms = UINT64_MAX;
     run->stable_topics = sim_mirror_topics;
     run->stable_topics.count--;
@@ -573,6 +591,7 @@ static void free_world(struct run *run)
     sim_tier_standby_free(run->standby);
     sim_tier_brokers_free(run->brokers);
     sim_tier_operator_free(run->op);
+    (void)kb_free(run->damage);
     sim_tier_watch_free(run->watch);
     for (int i = SIDES; i-- > 0;) {
         (void)sim_client_free(run->probers[i].client);

@@ -261,6 +261,11 @@ static void on_node_event(void *arg, uint32_t node)
 
 /* ---- life ---- */
 
+uint64_t sim_tier_watch_index(const struct sim_tier_watch *w)
+{
+    return w->index;
+}
+
 struct sim_tier_objects *sim_tier_watch_objects(const struct sim_tier_watch *w)
 {
     return w->objects;
