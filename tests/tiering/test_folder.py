@@ -3,7 +3,8 @@ import shutil
 from pathlib import Path
 
 import pytest
-from data import fill, values
+from admin_command import Admin
+from data import describe, fill, values
 from load import wait_until
 from mirrors import admin_of
 from tiers import TIERED, BucketSteps, objects, wait_remote, wipe
@@ -95,6 +96,31 @@ def test_an_offline_copy_keeps_the_newer_backups(shop, bucket, tmp_path, earlier
     assert objects(folder) == before
 
 
+def test_an_offline_copy_keeps_the_newer_tiered_history(shop, bucket, tmp_path):
+    admin = admin_of(shop)
+    admin("topic", "create", "events", "-p", "1", *TIERED)
+    tier(shop, range(10))
+    copy = offline_copy(shop, tmp_path / "copy")
+    tier(shop, range(10, 20))
+    newer = back_up(shop, [])
+    wait_until("the copy's manifest is deleted", lambda: len(list(bucket.glob("*/tier/*/0/*.manifest"))) == 1)
+    put_back(shop, copy)
+    folder = bucket / newer.split("-")[0]
+    before = objects(folder)
+    start(shop)
+    fill(shop, "events", range(100, 110))
+    admin.run("backup", "create", code=None)
+    assert objects(folder) == before
+    wait_status(shop, "cannot be uploaded: " + OLDER_CLUSTER)
+
+    admin("backup", "new-folder", "--yes")
+    wait_remote(shop, "events")
+    assert values(shop, "events") == numbered(range(10), range(100, 110))
+    admin("backup", "restore", newer, "--topic", "events", "--as", "newer", "--yes")
+    assert values(shop, "newer") == numbered(range(20))
+    assert objects(folder) == before
+
+
 def test_a_clone_deletes_nothing_of_the_running_original(shop, new_cluster, bucket, tmp_path):
     admin = admin_of(shop)
     admin("topic", "create", "events", "-p", "1", *TIERED)
@@ -180,10 +206,18 @@ def test_brokers_with_two_copies_of_the_bucket_write_to_one(three, bucket, tmp_p
     fill(three, "events", range(30, 60))
     wait_status(three, "node 2: this broker's bucket")
     assert "but broker 3 does not" in admin("backup", "new-folder", "--yes", code=1)
-    assert objects(bucket) == before
 
-    for broker in three.brokers[:2]:
-        switch(three, broker, bucket, new)
+    # Now the coordinator has the right bucket, and a leader has not.
+    switch(three, three.broker(1), bucket, new)
+    wait_until("broker 2 leads", lambda: any(p["leader"] == 2 for p in describe(three, "orders")["partitions"]))
+    first = Admin(three.binary, [three.broker(1)])
+
+    def is_held_up():
+        assert first.run("backup", "create", code=None, timeout="1s").returncode != 0
+        return OLDER_BUCKET in first("backup", "status")
+    wait_until("the backup waits for broker 2", is_held_up)
+    assert objects(bucket) == before
+    switch(three, three.broker(2), bucket, new)
     expect_whole(three, 60)
 
 
