@@ -98,6 +98,9 @@ static int leftover_entry(void *arg, const char *name, enum kb_fs_type type)
     const char *dot = strrchr(name, '.');
     if (type != KB_FS_FILE || dot == NULL || strcmp(dot, ".tmp") != 0 || !log_file_is_ours(name))
         return 0;
+    /* The data directory may be writing this one right now. Its next write replaces a leftover. */
+    if (strcmp(name, LOG_FILE_OFFSETS ".tmp") == 0)
+        return 0;
     char *path = kb_asprintf("%s/%s", l->dir, name);
     int r = kb_fs_unlink(l->fs, path);
     free(path);

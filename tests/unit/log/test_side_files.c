@@ -159,6 +159,18 @@ START_TEST(stale_reset_or_trim_marker__deletes_nothing)
 }
 END_TEST
 
+START_TEST(recovery__leaves_a_write_of_log_offsets_alone)
+{
+    fill();
+    lw_close(&l);
+    sim_disk_put(sim_host_disk(l.host), LW_DIR "/log-offsets.tmp", "", 0);
+    lw_open(&l, true, end);
+    ck_assert_int_eq(
+        kb_fs_rename(sim_env_fs(l.env), LW_DIR "/log-offsets.tmp", LW_DIR "/log-offsets"), 0);
+    lw_release(&l);
+}
+END_TEST
+
 START_TEST(truncated_swap__replaces_no_segment)
 {
     fill();
@@ -211,4 +223,5 @@ UNIT_MAIN("log_side_files", parse__rejects_every_flipped_bit_and_every_prefix,
           deleted_first_segments__are_no_loss_without_a_checkpoint,
           stale_reset_or_trim_marker__deletes_nothing,
           truncated_time_index__does_not_age_its_segment, truncated_swap__replaces_no_segment,
+          recovery__leaves_a_write_of_log_offsets_alone,
           older_epoch_file__is_rebuilt_after_a_clean_shutdown)
