@@ -15,6 +15,8 @@ struct tier_adoption {
     struct tier_name latest;
     uint64_t sequence_min;
     bool is_newer;
+    bool has_objects;  /* that the record's manifest may have listed */
+    bool keeps_record; /* its manifest is lost, and will be rebuilt (rule 15.17) */
     struct tier_manifest manifest;
     bool done;
     struct kb_bucket_call *call;
@@ -45,7 +47,9 @@ static void succeed(struct tier_adoption *a)
     if (m != NULL)
         kb_log_warn("tier", "event=tier_recovered tp=%s-%d recorded_end=%lld end=%lld manifest=%s",
                     m->topic->name, m->index, (long long)meta_tier_state(m)->end_offset,
-                    (long long)tier_manifest_total(&a->manifest).end_offset, a->name);
+                    (long long)(a->keeps_record ? meta_tier_state(m)->end_offset
+                                                : tier_manifest_total(&a->manifest).end_offset),
+                    a->name);
     tier_task_continue(a->task);
 }
 
@@ -77,7 +81,8 @@ void tier_adoption_propose(struct tier_adoption *a)
     if (!a->is_newer)
         tier_manifest_truncate_end(&a->manifest, old->end_offset);
     struct tier_entry total = tier_manifest_total(&a->manifest);
-    struct meta_tier record = tier_record_of(&total, a->name);
+    struct meta_tier record = a->keeps_record ? *old : tier_record_of(&total, a->name);
+    record.recoveries = 0;
     if (record.start_offset < old->start_offset)
         record.start_offset = old->start_offset;
     if (record.start_offset >= record.end_offset)
@@ -108,7 +113,9 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct tier_adoption *a = arg;
     a->load = NULL;
-    if (result == -KB_ENOENT && !a->is_newer) { /* the lost history has deleted everything */
+    if (node_tier_is_damage(result) && !a->is_newer) {
+        /* Otherwise the lost history has deleted everything. */
+        a->keeps_record = a->has_objects || result == -KB_ECORRUPT;
         succeed(a);
         return;
     }
@@ -148,8 +155,11 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
         return;
     }
     for (size_t i = 0; i < r->entries_count; i++) {
-        if (tier_name_parse(r->entries[i].key, &name) < 0 || name.kind != TIER_KIND_MANIFEST ||
-            name.sequence < a->sequence_min || !is_later(&name, &a->latest))
+        if (tier_name_parse(r->entries[i].key, &name) < 0)
+            continue;
+        a->has_objects |= name.kind == TIER_KIND_OBJECT && !is_later(&name, &a->latest);
+        if (name.kind != TIER_KIND_MANIFEST || name.sequence < a->sequence_min ||
+            !is_later(&name, &a->latest))
             continue;
         a->latest = name;
         a->is_newer = true;

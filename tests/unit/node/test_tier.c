@@ -540,7 +540,8 @@ static void trash(enum trash_step step, const struct kb_uuid *id)
     if (step == DELETE)
         (void)meta_controller_delete_topics(c, 6, &req, &period, &arena, &result, &resp);
     else if (step == RESTORE)
-        (void)meta_controller_restore(c, id, "orders", &arena, &result, &why);
+        (void)meta_controller_restore(c, &(struct meta_trash_restore){.id = *id, .name = "orders"},
+                                      &arena, &result, &why);
     else
         (void)meta_controller_purge(c, id, 1, &arena, &result, &why);
     ck_assert_uint_gt(result.records.count, 0);
@@ -683,6 +684,24 @@ START_TEST(recovery__forgets_what_the_lost_history_has_deleted)
 }
 END_TEST
 
+START_TEST(recovery__rebuilds_a_lost_manifest)
+{
+    tiered_begin(32);
+    tiered_set("min.insync.replicas", "1");
+    tiered_set("local.retention.ms", "100");
+    fill_and_upload(2, 2);
+    fleet_run_for(5000);
+    const struct meta_tier *record = tiered_record();
+    ck_assert_int_eq(sim_bucket_remove(tiered_bucket, record->manifest), 0);
+    fleet_kill("1");
+    recover_and_elect_first();
+    fill_and_upload(1, 2);
+    ck_assert_int_eq(tiered_record()->start_offset, 0);
+    (void)tiered_verify();
+    fleet_end();
+}
+END_TEST
+
 UNIT_MAIN("node_tier", upload__takes_closed_segments_and_pages_the_manifest,
           upload__waits_for_the_copy_lag, upload__waits_for_an_open_transaction_and_lists_its_abort,
           upload__keeps_to_the_copy_rate, upload__never_commits_a_bit_that_flips_after_the_check,
@@ -699,4 +718,4 @@ UNIT_MAIN("node_tier", upload__takes_closed_segments_and_pages_the_manifest,
           log_start__is_committed_beside_an_upload_that_hangs, disable__deletes_the_objects,
           trash__keeps_the_history_until_the_purge,
           recovery__adopts_the_last_manifest_and_deletes_nothing,
-          recovery__forgets_what_the_lost_history_has_deleted)
+          recovery__rebuilds_a_lost_manifest, recovery__forgets_what_the_lost_history_has_deleted)
