@@ -1,8 +1,10 @@
 """Objects, manifests and catalog files are lost or corrupt in the bucket."""
 import re
 import struct
+import subprocess
 
 import pytest
+from admin_command import Admin
 from data import delete_records, fill, values
 from load import wait_until
 from mirrors import admin_of
@@ -140,6 +142,25 @@ def test_a_manifest_is_rebuilt(new_cluster, bucket, damage):
     append(cluster, 30, 40)
     admin("backup", "create")
     assert restored(cluster, "events") == numbered(40)
+
+
+def test_a_quorum_recovery_keeps_inherited_objects_without_their_manifest(new_cluster, bucket):
+    original = new_cluster(bucket)
+    tiered(original, REMOTE, 10)("backup", "create")
+    assert original.stop()
+    cluster = new_cluster(bucket, 3)
+    admin_of(cluster)("backup", "restore", "--latest", "--yes")
+    wait_remote(cluster, "events")
+    survivor = cluster.broker(partitions(cluster, "events")[0]["leader"])
+    for node in cluster.nodes:
+        node.kill()
+    for path in files(bucket, "*", "manifest"):
+        lose(path)
+    subprocess.run([cluster.binary, "quorum", "recover", "--config", survivor.config, "--yes"], capture_output=True, timeout=120, check=True)
+    survivor.start()
+    admin = Admin(cluster.binary, [survivor])
+    wait_until("the election", lambda: admin.run("leader", "elect", "--unclean", "--all", "--yes", code=None).returncode == 0)
+    assert admin.read("events") == numbered(10)
 
 
 def test_a_rebuild_finds_inherited_objects(new_cluster, bucket):

@@ -2,6 +2,7 @@
  * says. Its last manifest replaces the record (rule 15.8). Nothing of that history is deleted. */
 #include <stdio.h>
 
+#include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
 #include "coordinator/metadata/recover.h"
@@ -109,13 +110,23 @@ static void on_footer(void *arg, int result, struct tier_footer *f)
         fail(a, node_tier_load_why(a->task->node, result));
 }
 
+/* The lost history cannot have deleted a manifest or objects in another folder. */
+static bool has_inherited(const struct tier_adoption *a)
+{
+    const struct tier_task *t = a->task;
+    const struct meta_scrub_entry *folders = NULL;
+    return a->latest.bootstrap_id == 0 ||
+           meta_scrub_of_partition(node_findings(t->node), META_SCRUB_FOLDERS, &t->topic_id,
+                                   t->index, &folders) > 0;
+}
+
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct tier_adoption *a = arg;
     a->load = NULL;
     if (node_tier_is_damage(result) && !a->is_newer) {
         /* Otherwise the lost history has deleted everything. */
-        a->keeps_record = a->has_objects || result == -KB_ECORRUPT;
+        a->keeps_record = a->has_objects || has_inherited(a) || result == -KB_ECORRUPT;
         succeed(a);
         return;
     }
