@@ -36,7 +36,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'sim_mirror_replicas.c', 'sim_tier_group.c', 'sim_tier_objects.c', 'sim_tier_operator.c', 'sim_tier_readers.c', 'sim_tier_run.c',
     'sim_tier_damage.c', 'sim_tier_watch.c',
     'sim_tier_brokers.c', 'sim_tier_standby.c',
-    'sim_slow_disk.c',
+    'sim_slow_disk.c', 'sim_faults_files.c',
     'sim_cluster_disks.c', 'sim_dirs_check.c', 'sim_dirs_mover.c', 'sim_dirs_probe.c', 'sim_dirs_trial.c', 'sim_faults_mount.c',
     'sim_workloads.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])

@@ -169,7 +169,8 @@ static void check_recovery(struct sim_cluster *c, struct member *m)
     sim_cluster_dir_of(c, chosen, dir);
     struct recovering r = {.disk = sim_cluster_log_disk(c, m->index, dir)};
     int64_t end = sim_replica_check_end(c->replicas, m->index, chosen);
-    if (c->counts.starts % RECOVERED_EVERY != 0 || sim_recovery_owed(r.disk, dir, end) == 0)
+    if (c->counts.starts % RECOVERED_EVERY != 0 || m->files_damaged ||
+        sim_recovery_owed(r.disk, dir, end) == 0)
         return;
     uint32_t topic = 0;
     sim_topics_split(c->options.topics, chosen, &topic, &r.index);
@@ -322,6 +323,12 @@ void sim_cluster_damage_vote(struct sim_cluster *c, uint32_t i)
 {
     KB_ASSERT(c->members[i].env == NULL);
     sim_raft_check_damaged(c->raft, i);
+}
+
+void sim_cluster_damage_files(struct sim_cluster *c, uint32_t i)
+{
+    KB_ASSERT(c->members[i].env == NULL);
+    c->members[i].files_damaged = true;
 }
 
 /* ---- the heal ---- */

@@ -1,3 +1,4 @@
+#include "replication/log/format/offsets.h"
 #include "tests/sim/sim_cluster_private.h"
 #include "tests/sim/sim_dirs_probe.h"
 
@@ -313,7 +314,19 @@ static void check_starts(struct sim_cluster *c, struct member *m)
     }
 }
 
-/* By the checkpoint on its disk, or by its first segment if that begins later. */
+/* -1 if its log-offsets does not tell. */
+static int64_t copied_start(struct sim_cluster *c, uint32_t node, const char *path)
+{
+    struct sim_dir dir;
+    struct kb_view text;
+    struct log_offsets offsets;
+    bool known = sim_disk_dir(sim_cluster_log_disk(c, node, path), path, true, &dir) &&
+                 sim_dir_view(&dir, "log-offsets", &text) && log_offsets_parse(text, &offsets) == 0;
+    return known ? offsets.start : -1;
+}
+
+/* By the checkpoint on its disk, or by its first segment if that begins later. The log's own copy
+ * counts only if a fault may have damaged the checkpoint. */
 static int64_t durable_start(struct sim_cluster *c, uint32_t node, uint32_t partition)
 {
     char name[64], dir[128], text[4096];
@@ -324,6 +337,8 @@ static int64_t durable_start(struct sim_cluster *c, uint32_t node, uint32_t part
     sim_topics_split(c->options.topics, partition, &topic, &index);
     (void)snprintf(name, sizeof(name), "\n%s %d ", c->options.topics->topic[topic].name, index);
     sim_cluster_dir_of(c, partition, dir);
+    int64_t copied = c->members[node].files_damaged ? copied_start(c, node, dir) : -1;
+    start = copied > start ? copied : start;
     if (sim_disk_view(sim_cluster_log_disk(c, node, dir), LOG_DIR "/log-start-offset-checkpoint",
                       true, &v) < 0 ||
         v.size >= sizeof(text))

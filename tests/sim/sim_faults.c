@@ -44,6 +44,7 @@ static const struct {
     [SIM_FAULT_LOST] = {"disk_lost", 0},
     [SIM_FAULT_ROT] = {"bit_flip", 0},
     [SIM_FAULT_ROLLBACK] = {"rollback", 0},
+    [SIM_FAULT_FILES] = {"file_damage", 0},
     [SIM_FAULT_VOTE_ROT] = {"vote_flip", 0},
     [SIM_FAULT_RAFT_ROT] = {"raft_log_flip", 0},
     [SIM_FAULT_SNAPSHOT_ROT] = {"snapshot_flip", 0},
@@ -142,7 +143,8 @@ static void fault_begin(struct episode *e)
     struct sim_cluster *c = e->faults->cluster;
     struct sim_env *env = sim_cluster_env(c, e->node);
     if (sim_faults_net_begin(e) || sim_faults_disk_begin(e) || sim_faults_race_begin(e) ||
-        sim_faults_late_begin(e) || sim_faults_stop_begin(e) || sim_faults_mount_begin(e))
+        sim_faults_late_begin(e) || sim_faults_stop_begin(e) || sim_faults_mount_begin(e) ||
+        sim_faults_files_begin(e))
         return;
     switch (e->fault) {
     case SIM_FAULT_POWER:
@@ -189,6 +191,7 @@ static void fault_end(struct episode *e)
     sim_faults_late_end(e);
     sim_faults_stop_end(e);
     sim_faults_mount_end(e);
+    sim_faults_files_end(e);
     switch (e->fault) {
     case SIM_FAULT_POWER:
     case SIM_FAULT_KILL:
@@ -293,6 +296,7 @@ static void plan_victim(struct sim_faults *f, uint64_t start_us, uint64_t end_us
         SIM_FAULT_WIPE,     SIM_FAULT_WIPE,     SIM_FAULT_LOST,         SIM_FAULT_ROT,
         SIM_FAULT_ROT,      SIM_FAULT_ROT,      SIM_FAULT_ROLLBACK,     SIM_FAULT_ROLLBACK,
         SIM_FAULT_VOTE_ROT, SIM_FAULT_RAFT_ROT, SIM_FAULT_SNAPSHOT_ROT, SIM_FAULT_IDENTITY_ROT,
+        SIM_FAULT_FILES,    SIM_FAULT_FILES,
     };
     struct kb_prng prng;
     kb_prng_init(&prng, sim_cluster_seed(f->cluster));
@@ -308,6 +312,8 @@ static void plan_victim(struct sim_faults *f, uint64_t start_us, uint64_t end_us
         e->start_us = kb_prng_range(&prng, start_us, middle_us);
         e->duration_us = middle_us - e->start_us + kb_prng_range(&prng, 0, middle_us / 4);
     }
+    if (e->fault == SIM_FAULT_FILES) /* the age of the older versions */
+        e->duration_us = kb_prng_range(&prng, 1500000, end_us - e->start_us);
     if (e->fault == SIM_FAULT_SNAPSHOT_ROT) /* when there is one */
         e->start_us = kb_prng_range(&prng, end_us - end_us / 3, end_us - 2000000);
     bool of_voter = e->fault >= SIM_FAULT_VOTE_ROT;

@@ -23,6 +23,7 @@ struct episode {
     uint32_t steps; /* left of a fault that repeats */
     uint64_t mark;  /* what a counter was when it began */
     struct sim_disk_copy *copy;
+    struct old_files *old_files;    /* sim_faults_files.c */
     struct sim_client *client;      /* of a fault that asks something of a broker: */
     const char *asked;              /* its host */
     int64_t ends[EPISODE_ENDS_MAX]; /* of partitions */
@@ -64,6 +65,9 @@ void sim_faults_net_end(struct episode *e);
 /* Faults of disks; false: this one is none. */
 bool sim_faults_disk_begin(struct episode *e);
 void sim_faults_disk_end(struct episode *e);
+/* Damage of single files; false: this one is none. */
+bool sim_faults_files_begin(struct episode *e);
+void sim_faults_files_end(struct episode *e);
 /* Sets e->disk, when it begins. */
 void sim_faults_choose_disk(struct episode *e);
 /* Disks that come and go; false: this one is none. */
