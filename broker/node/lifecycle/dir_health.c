@@ -53,6 +53,14 @@ static uint64_t stall_ms(const struct node_dir *d)
     return kb_lane_stall_ms(d->node->env, node_dir_lane(d, KB_LANE_DATA));
 }
 
+/* While no metadata changes, only the probe shows that a directory without replicas hangs. */
+uint64_t node_metadata_stall_ms(const struct node *n)
+{
+    uint64_t log_ms = kb_lane_stall_ms(n->env, kb_lane_of(0, KB_LANE_RAFT));
+    uint64_t probe_ms = n->dirs[0].holds_replicas ? 0 : stall_ms(&n->dirs[0]);
+    return log_ms > probe_ms ? log_ms : probe_ms;
+}
+
 /* ---- failure ---- */
 
 static bool is_dispensable(const struct node_dir *d)
@@ -375,18 +383,18 @@ static void describe_health(struct node_dir *d, Kvorum__PeerDirectoryHealth *w)
 void node_dirs_describe_health(struct node *n, struct kb_arena *arena, Kvorum__HeartbeatRequest *q)
 {
     q->has_disk_stall_ms = q->has_disk_full = true;
+    /* A broker that cannot store metadata learns of no ISR change, in any directory. */
+    q->disk_stall_ms = node_metadata_stall_ms(n);
     if (n->dirs_count == 1) {
         Kvorum__PeerDirectoryHealth only;
         describe_health(&n->dirs[0], &only);
-        q->disk_stall_ms = only.stall_ms;
+        q->disk_stall_ms = only.stall_ms > q->disk_stall_ms ? only.stall_ms : q->disk_stall_ms;
         q->disk_full = only.full;
         q->has_append_wait_us = q->has_durable_bytes = only.has_append_wait_us;
         q->append_wait_us = only.append_wait_us;
         q->durable_bytes = only.durable_bytes;
         return;
     }
-    /* A broker that cannot store metadata learns of no ISR change, in any directory. */
-    q->disk_stall_ms = kb_lane_stall_ms(n->env, kb_lane_of(0, KB_LANE_RAFT));
     q->disk_full = node_quorum_is_full(n);
     q->directories = kb_arena_new_array(arena, Kvorum__PeerDirectoryHealth *, n->dirs_count);
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {

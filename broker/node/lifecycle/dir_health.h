@@ -33,5 +33,7 @@ void node_dirs_describe(struct node *n, struct kb_arena *arena, Kvorum__Register
 void node_dirs_describe_health(struct node *n, struct kb_arena *arena, Kvorum__HeartbeatRequest *q);
 /* Shows the controller's verdicts on slow disks, and acts on them. */
 void node_dirs_speed_tick(struct node *n, uint64_t now_ms);
+/* For how long the disk of the metadata log has made no progress. */
+uint64_t node_metadata_stall_ms(const struct node *n);
 
 #endif

@@ -390,7 +390,9 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
         register_if_due(n);
         return;
     }
-    if (!r->fenced && !node_quorum_is_full(n)) /* else it would not learn that it was replaced */
+    /* A node that cannot store metadata would not learn that it was replaced (3.7). */
+    if (!r->fenced && !node_quorum_is_full(n) &&
+        node_metadata_stall_ms(n) < n->config.times.disk_stall_data)
         note_heard(n, sent_ms);
     y->unreachable_voters_count = 0;
     for (size_t i = 0; i < r->n_unreachable_voters && i < NODE_VOTERS_MAX; i++)
