@@ -1,5 +1,5 @@
-/* Any bytes as the file kvorum.directories, as they are and with a valid checksum. What is accepted
- * is read back the same after it is written. */
+/* Any bytes as the files kvorum.directories and origin, as they are and with a valid checksum. What
+ * is accepted is read back the same after it is written. */
 #include "broker/node/base/roster.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
@@ -10,6 +10,9 @@ static void check(struct kb_view text)
     struct node_roster roster = {0};
     struct node_roster again = {0};
     struct kb_buf written = {0};
+    struct log_origin origin;
+    if (log_origin_parse(text, &origin) == 0)
+        KB_ASSERT(origin.broker_epoch >= 0 && origin.end_offset >= 0 && origin.size_bytes >= 0);
     if (node_roster_parse(text, &roster) < 0)
         return;
     node_roster_format(&roster, &written);

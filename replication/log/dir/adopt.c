@@ -7,6 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "replication/log/dir/copies.h"
+#include "replication/log/dir/origin.h"
 #include "replication/log/dir/stray.h"
 #include "replication/log/dir/trash_private.h"
 #include "replication/log/format/names.h"
@@ -148,6 +149,8 @@ static int move_run(struct dir_op *op, struct kb_fs *fs)
     int r = a->from_trash ? 0 : prepare_stray(fs, op->path);
     if (r == 0)
         r = set_topic_id(fs, op->path, a);
+    if (r == 0) /* it may have been brought from another directory */
+        r = log_origin_remove(fs, op->path);
     if (r == 0 && a->has_fence && !KB_MUTANT("restore-without-journal-fence"))
         r = log_journal_debt_fence(fs, &debt, op->path);
     if (r == 0)

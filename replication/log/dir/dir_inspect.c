@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_internal.h"
 #include "replication/log/dir/dir_version.h"
+#include "replication/log/dir/origin.h"
 #include "replication/log/format/names.h"
 
 static bool starts_with(const char *name, const char *prefix)
@@ -69,6 +70,18 @@ static bool is_mount_placeholder(struct kb_fs *fs, const char *parent, const cha
     return empty;
 }
 
+/* An operator has moved it to a new disk (rule 9.16). */
+static bool is_moved_metadata_log(struct kb_fs *fs, const char *parent, const char *name)
+{
+    struct log_origin origin = {0};
+    if (strcmp(name, "__cluster_metadata-0") != 0)
+        return false;
+    char *path = dir_join(parent, name);
+    (void)log_origin_load(fs, path, &origin);
+    (void)kb_free(path);
+    return !kb_uuid_is_zero(&origin.directory_id);
+}
+
 struct owner {
     struct kb_fs *fs;
     const char *path;
@@ -86,7 +99,8 @@ static int owner_entry(void *arg, const char *name, enum kb_fs_type type)
              strcmp(name, dir_mark_file(LOG_DIR_DURABLE)) == 0)
         o->kafka = true;
     else if (o->foreign == NULL && !is_neutral(name, type) &&
-             !is_mount_placeholder(o->fs, o->path, name))
+             !is_mount_placeholder(o->fs, o->path, name) &&
+             !is_moved_metadata_log(o->fs, o->path, name))
         o->foreign = printable(name);
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_internal.h"
 #include "replication/log/dir/dir_state.h"
+#include "replication/log/format/text.h"
 
 /* The copy in kvorum.state has a checksum and is written first, so it goes first. */
 static int read_identity(struct kb_fs *fs, const char *root, struct dir_meta *ret)
@@ -91,6 +92,31 @@ int log_dir_offline_identify(struct kb_fs *fs, const char *root, struct dir_meta
     }
     dir_start_release(&s);
     return r;
+}
+
+int64_t log_dir_offline_broker_epoch(struct kb_fs *fs, const char *root)
+{
+    struct dir_state_found found;
+    return dir_state_load(fs, root, &found) == 0 ? found.state.broker_epoch : -1;
+}
+
+int log_dir_offline_claim(struct kb_fs *fs, const char *root, const struct dir_meta *identity)
+{
+    struct kb_buf state = {0};
+    struct kb_buf meta = {0};
+    char *reason = NULL;
+    int r = kb_fs_mkdirs(fs, root);
+    if (r == 0)
+        r = lock(fs, root, &reason);
+    (void)kb_free(reason);
+    if (r < 0 || identity == NULL)
+        return r;
+    dir_state_format(&(struct dir_state){.broker_epoch = -1, .meta = *identity}, &state);
+    r = log_text_replace(fs, root, DIR_FILE_STATE, &state);
+    if (r < 0)
+        return r;
+    dir_meta_format(identity, &meta);
+    return log_text_replace(fs, root, DIR_FILE_META, &meta);
 }
 
 char *log_dir_offline_stray_path(const char *root, const char *name, uint64_t id)

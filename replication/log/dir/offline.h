@@ -21,6 +21,12 @@ void log_dir_offline_unlock(struct kb_fs *fs, const char *root);
 int log_dir_offline_identify(struct kb_fs *fs, const char *root, struct dir_meta *ret,
                              char **ret_reason);
 
+/* The last broker epoch that the directory has stored (rule 8.4), or -1. */
+int64_t log_dir_offline_broker_epoch(struct kb_fs *fs, const char *root);
+/* For a start, before log_dir_open: takes the lock. Unlike that, it formats an unused directory
+ * that already holds a log, unless identity is NULL. */
+int log_dir_offline_claim(struct kb_fs *fs, const char *root, const struct dir_meta *identity);
+
 /* The path of the log `name` as a stray log with this id. A new string. */
 char *log_dir_offline_stray_path(const char *root, const char *name, uint64_t id);
 /* Removes a log's directory, if there is one. Syncs nothing. */

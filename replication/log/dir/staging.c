@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "replication/log/dir/dir_internal.h"
+#include "replication/log/dir/dir_private.h"
 
 static char *path_aside(const char *parent, const char *log_name, uint64_t random,
                         const char *suffix)
@@ -49,4 +50,45 @@ int log_staging_commit(struct kb_fs *fs, const struct log_staging *s)
 void log_staging_discard(struct kb_fs *fs, const struct log_staging *s)
 {
     (void)dir_log_remove(fs, s->path);
+}
+
+/* The journal knows logs by name, and may still hold entries of one that had this name before. */
+static int rename_run(struct dir_op *op, struct kb_fs *fs)
+{
+    struct log_journal_debt debt = {.segment = op->spare};
+    memcpy(&debt.fence, op->data.data, sizeof(debt.fence));
+    int r = debt.segment != NULL ? log_journal_debt_fence(fs, &debt, op->path) : 0;
+    if (r == 0)
+        r = kb_fs_rename(fs, op->path, op->to);
+    if (r == -KB_EEXIST || r == -KB_ENOENT) { /* an operator's doing, and no fault of the disk */
+        op->verdict = r;
+        return 0;
+    }
+    return r < 0 ? r : kb_fs_sync_dir(fs, op->parent);
+}
+
+void log_staging_install(struct log_dir *dir, const struct log_staging *s, struct log_dir_log *log,
+                         log_dir_done_fn *fn, void *arg)
+{
+    struct log_journal_debt debt = log_journal_debt(dir->journal, log->path);
+    struct dir_op *op = dir_op_new(dir, "moving of a log", rename_run, fn, arg);
+    op->path = kb_strdup(s->path);
+    op->to = kb_strdup(log->path);
+    op->parent = kb_strdup(s->parent);
+    op->spare = debt.segment;
+    kb_buf_append(&op->data, &debt.fence, sizeof(debt.fence));
+    dir_op_submit_unordered(op);
+}
+
+static int remove_run(struct dir_op *op, struct kb_fs *fs)
+{
+    int r = dir_log_remove(fs, op->path);
+    return r == -KB_ENOENT ? 0 : r;
+}
+
+void log_staging_remove(struct log_dir *dir, const struct log_staging *s)
+{
+    struct dir_op *op = dir_op_new(dir, "removal of a log", remove_run, NULL, NULL);
+    op->path = kb_strdup(s->path);
+    dir_op_submit_unordered(op);
 }

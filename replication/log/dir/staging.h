@@ -1,10 +1,11 @@
 #ifndef LOG_STAGING_H
 #define LOG_STAGING_H
 
-#include "proto/base/env.h"
+#include "replication/log/dir/dir.h"
 
-/* A stray log under construction. It has the name of a deleted log, which the next start removes
- * after a crash. Functions that take a kb_fs run inside jobs. The struct owns its strings. */
+/* A stray log or a copy under construction. It has the name of a deleted log, which the next start
+ * removes after a crash. Functions that take a kb_fs run inside jobs. The struct owns its strings.
+ */
 struct log_staging {
     char *parent; /* the data directory */
     char *path;   /* to create and fill */
@@ -18,5 +19,12 @@ void log_staging_release(struct log_staging *s);
 int log_staging_commit(struct kb_fs *fs, const struct log_staging *s);
 /* Remove the directory, if it exists. */
 void log_staging_discard(struct kb_fs *fs, const struct log_staging *s);
+
+/* On the state loop: make the synced directory the log of this handle, durably, then call fn. After
+ * -KB_ENOSPC, -KB_EEXIST or -KB_ENOENT it is where it was. */
+void log_staging_install(struct log_dir *dir, const struct log_staging *s, struct log_dir_log *log,
+                         log_dir_done_fn *fn, void *arg);
+/* On the state loop: remove the directory in the background. */
+void log_staging_remove(struct log_dir *dir, const struct log_staging *s);
 
 #endif

@@ -13,6 +13,8 @@
 #define LOG_FILE_CUT_TAIL "cut-tail"
 #define LOG_FILE_JOURNAL_FENCE "journal-fence"
 #define LOG_FILE_ABORTED "aborted-transactions"
+#define LOG_FILE_ORIGIN "origin"
+#define LOG_FILE_ORIGIN_COPY "origin-copy"
 #define LOG_FILE_SET_ASIDE "set-aside"
 #define LOG_FILE_SUSPECT "suspect"
 #define LOG_FILE_RESET_PRODUCERS "reset-producers"
