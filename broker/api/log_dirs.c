@@ -6,6 +6,7 @@
 
 #include "broker/api/access.h"
 #include "proto/cluster/status.pb-c.h"
+#include "broker/node/partition/move.h"
 #include "broker/node/partition/offsets.h"
 #include "coordinator/metadata/directory.h"
 
@@ -109,35 +110,44 @@ static void select_partitions(struct node_request *rq,
     }
 }
 
-/* flags NULL: all partitions. */
-static bool is_listed(const struct node_partition *p, const struct node_dir *d, const bool *flags)
+/* Returns whether d has the replica's log or, during a move, its copy. Only that has an offset lag,
+ * because a replica's own high watermark never exceeds its log end. */
+static bool describe_partition(const struct node_dir *d, const struct meta_topic *t, int32_t index,
+                               struct kw_describe_log_dirs_response_partition *ret)
 {
-    return p != NULL && p->log != NULL && p->dir == d && (flags == NULL || flags[p->index]);
+    const struct node_partition *p = node_partition_find(d->node, &t->id, index);
+    struct node_move_progress move;
+    kw_describe_log_dirs_response_partition_init(ret);
+    ret->partition_index = index;
+    if (node_move_progress(d->node, &t->id, index, &move)) {
+        ret->is_future_key = d == move.to;
+        ret->partition_size = (int64_t)(d == move.to ? move.copied_bytes : move.size_bytes);
+        ret->offset_lag = d == move.to ? move.offset_lag : 0;
+        return d == move.from || d == move.to;
+    }
+    if (p == NULL || p->log == NULL || p->dir != d)
+        return false;
+    ret->partition_size = (int64_t)node_partition_offsets(p).size_bytes;
+    return true;
 }
 
-/* Returns whether any selected partition has a log in d. The offset lag stays 0,
- * because a replica's own high watermark never exceeds its log end. */
+/* Returns whether d has any selected partition. flags NULL: all partitions. */
 static bool describe_topic(struct node_request *rq, const struct node_dir *d,
                            const struct meta_topic *t, const bool *flags,
                            struct kw_describe_log_dirs_response_topic *ret)
 {
+    struct kw_describe_log_dirs_response_partition one;
     kw_describe_log_dirs_response_topic_init(ret);
     ret->name = kw_str_of(t->name);
     size_t count = 0;
     for (size_t i = 0; i < t->partitions_count; i++)
-        count += is_listed(node_partition_find(rq->node, &t->id, (int32_t)i), d, flags);
+        count += (flags == NULL || flags[i]) && describe_partition(d, t, (int32_t)i, &one);
     if (count == 0)
         return false;
     ret->partitions = api_new_array(rq, struct kw_describe_log_dirs_response_partition, count);
     for (size_t i = 0; ret->partitions != NULL && i < t->partitions_count; i++) {
-        const struct node_partition *p = node_partition_find(rq->node, &t->id, (int32_t)i);
-        if (!is_listed(p, d, flags))
-            continue;
-        struct kw_describe_log_dirs_response_partition *out =
-            &ret->partitions[ret->partitions_count++];
-        kw_describe_log_dirs_response_partition_init(out);
-        out->partition_index = p->index;
-        out->partition_size = (int64_t)node_partition_offsets(p).size_bytes;
+        if ((flags == NULL || flags[i]) && describe_partition(d, t, (int32_t)i, &one))
+            ret->partitions[ret->partitions_count++] = one;
     }
     return ret->partitions_count > 0;
 }

@@ -1,10 +1,11 @@
-/* Only the addressed broker knows what its paths mean, so it translates them to directory ids and
- * asks the controller itself. */
+/* The addressed broker moves its replicas. Below kvorum.version 9, and to give up a directory, it
+ * asks the controller. */
 #include "broker/api/replica_dirs.h"
 
 #include "broker/api/access.h"
 #include "broker/api/log_dirs.h"
 #include "broker/node/controller/update.h"
+#include "broker/node/partition/move.h"
 #include "coordinator/metadata/directory.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/directory.pb-c.h"
@@ -80,10 +81,19 @@ static enum kw_error check_replica(const struct node *n, const struct node_dir *
     return KW_NONE;
 }
 
-static void add_move(struct alteration *a, const struct node_dir *d, const struct meta_partition *m,
+static void add_move(struct alteration *a, struct node_dir *d, const struct meta_partition *m,
                      int16_t *error)
 {
     struct node_request *rq = a->rq;
+    struct node_move_progress running;
+    bool is_moving = node_move_progress(rq->node, &m->topic->id, m->index, &running);
+    if ((is_moving ? running.to : node_dir_assigned(rq->node, m)) != d)
+        node_audit(rq, "move_replica", "tp=%s-%d dir=%s", m->topic->name, m->index,
+                   KB_QUOTE(d->absolute_path));
+    if (meta_kvorum_at_least(rq->node->image, META_KVORUM_V9)) {
+        *error = (int16_t)node_move_request(rq->node, m, d);
+        return;
+    }
     if (a->update.n_moves == MOVES_MAX) {
         *error = KW_REPLICA_NOT_AVAILABLE;
         return;
@@ -97,13 +107,10 @@ static void add_move(struct alteration *a, const struct node_dir *d, const struc
     w->topic_id = kc_uuid_field(&move->topic_id);
     w->partition = m->index;
     w->directory_id = kc_uuid_field(&d->id);
-    if (node_dir_assigned(rq->node, m) != d)
-        node_audit(rq, "move_replica", "tp=%s-%d dir=%s", m->topic->name, m->index,
-                   KB_QUOTE(d->absolute_path));
 }
 
 /* error: for all partitions, or KW_NONE to check each. */
-static void take_topic(struct alteration *a, const struct node_dir *d,
+static void take_topic(struct alteration *a, struct node_dir *d,
                        const struct kw_alter_replica_log_dirs_request_topic *q, enum kw_error error)
 {
     struct node_request *rq = a->rq;
@@ -154,7 +161,7 @@ static void alter(struct node_request *rq, enum kw_error error)
         a->update.moves = kb_arena_calloc(&rq->arena, moves, sizeof(void *));
     }
     for (int32_t d = 0; a != NULL && d < req->dirs_count; d++) {
-        const struct node_dir *dir = api_log_dir_named(rq->node, req->dirs[d].path);
+        struct node_dir *dir = api_log_dir_named(rq->node, req->dirs[d].path);
         for (int32_t i = 0; !rq->arena.failed && i < req->dirs[d].topics_count; i++)
             take_topic(a, dir, &req->dirs[d].topics[i], error);
     }

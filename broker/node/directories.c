@@ -2,10 +2,14 @@
  * on the directory's own disk, and one that hangs is given up (lifecycle/dir_health.c). */
 #include "broker/node/directories.h"
 
+#include <stdio.h>
+
 #include "broker/node/base/roster.h"
 #include "broker/node/lifecycle/dir_health.h"
+#include "broker/node/partition/origin.h"
 #include "broker/node/private.h"
 #include "broker/node/quorum/files.h"
+#include "broker/node/quorum/relocation.h"
 #include "broker/node/quorum/staleness.h"
 #include "coordinator/metadata/directory.h"
 #include "proto/base/quote.h"
@@ -37,6 +41,10 @@ struct node_directories {
     struct slot *slots;
     struct kb_timer *timer; /* until the node's own tick begins */
     struct node_roster former, roster;
+    struct {
+        struct node_roster_entry from; /* its path is borrowed */
+        struct dir_meta identity;
+    } relocation; /* of the metadata log */
     uint64_t
         below_level_ms; /* since when the cluster is known to be below level 8; 0 = it is not */
     node_directories_fn *opened;
@@ -147,7 +155,9 @@ static void take_found(struct node_dir *d, const struct log_dir_found *found)
     d->creations_index = found->creations_index;
     slot_of(d)->has_cluster_id = found->cluster_id != NULL;
     if (d->disk == 0) {
-        n->directory_id = d->id;
+        const struct log_origin *origin = &slot_of(d)->survey.metadata_origin;
+        n->directory_id = log_origin_is_of(origin, n->config.node_id) ? origin->directory_id
+                                                                      : d->id;
         n->blank = found->cluster_id == NULL;
         if (found->cluster_id != NULL)
             n->cluster_id = kb_strdup(found->cluster_id);
@@ -155,7 +165,8 @@ static void take_found(struct node_dir *d, const struct log_dir_found *found)
     if (found->fresh && n->dirs_count > 1)
         kb_log_info("dir", "event=directory_formatted dir=%s", KB_QUOTE(d->path));
     node_dir_health_watch(d);
-    node_partitions_start(d, found);
+    node_partitions_start(d, found, &slot_of(d)->survey.origins);
+    log_origins_release(&slot_of(d)->survey.origins);
     if (d->disk == 0)
         node_quorum_found(n, &node_quorum_wiring, found);
 }
@@ -218,6 +229,46 @@ static void inherit_cluster_id(struct node *n, const struct node_dir_survey *sur
     }
 }
 
+static int relocate_run(struct kb_job *job, struct kb_fs *fs)
+{
+    const struct slot *s = (struct slot *)job;
+    const struct node_directories *all = s->dir->node->directories;
+    return quorum_relocate(fs, s->dir->path, &s->survey, &all->relocation.identity,
+                           &all->relocation.from);
+}
+
+static void relocate_done(struct kb_job *job, int result)
+{
+    struct node_dir *d = ((struct slot *)job)->dir;
+    struct node_directories *all = d->node->directories;
+    if (result < 0) {
+        end_start(
+            all, result,
+            kb_asprintf("cannot make %s the metadata directory: %s", d->path, kb_err_text(result)));
+        return;
+    }
+    kb_log_info("dir", "event=metadata_log_moved from=%s dir=%s",
+                KB_QUOTE(all->relocation.from.path), KB_QUOTE(d->path));
+    open_store(d);
+}
+
+static void relocate(struct node_directories *all, const struct node_roster_entry *from)
+{
+    struct node *n = all->node;
+    struct dir_meta *identity = &all->relocation.identity;
+    uint8_t random[16];
+    kb_env_random(n->env, random, sizeof(random));
+    kb_uuid_from_random(&identity->directory_id, random);
+    identity->node_id = n->config.node_id;
+    if (n->config.cluster_id != NULL)
+        (void)snprintf(identity->cluster_id, sizeof(identity->cluster_id), "%s",
+                       n->config.cluster_id);
+    all->relocation.from = *from;
+    all->slots[0].job =
+        (struct kb_job){.run = relocate_run, .done = relocate_done, .awaited = true};
+    kb_lane_job(n->env, node_dir_lane(&n->dirs[0], KB_LANE_DATA), &all->slots[0].job);
+}
+
 static void follow_plan(struct node_directories *all, const struct node_dir_survey *surveys,
                         const struct node_dir_plan *plans)
 {
@@ -231,7 +282,10 @@ static void follow_plan(struct node_directories *all, const struct node_dir_surv
         if (plans[i].offline != NULL)
             (void)node_dir_take_offline(&n->dirs[i], plans[i].offline);
     }
-    open_store(&n->dirs[0]); /* first, so that a second process on these paths changes nothing */
+    if (plans[0].former.path != NULL)
+        relocate(all, &plans[0].former);
+    else /* first, so that a second process on these paths changes nothing */
+        open_store(&n->dirs[0]);
 }
 
 static void decide(struct node_directories *all)
@@ -247,6 +301,7 @@ static void decide(struct node_directories *all)
                          : (struct node_dir_survey){.result = -KB_ETIMEDOUT, .why = d->failure};
         surveys[i].path = d->absolute_path;
         surveys[i].holds_replicas = d->holds_replicas;
+        surveys[i].has_peers = n->config.observer || n->config.voters_count > 1;
     }
     /* Opening the only directory repairs what can be repaired, and explains the rest better. */
     int r = n->dirs_count == 1 && surveys[0].result != 0
@@ -316,28 +371,53 @@ static int read_roster(struct kb_fs *fs, const char *root, struct node_dir_surve
     return r == -KB_ENOENT || survey->roster_damaged ? 0 : r;
 }
 
-static int survey_run(struct kb_job *job, struct kb_fs *fs)
+static int survey_metadata_log(struct kb_fs *fs, const char *root, struct node_dir_survey *survey)
 {
-    struct slot *s = (struct slot *)job;
+    char *path = kb_asprintf("%s/" META_LOG_TOPIC "-0", root);
+    int r = look_for(fs, root, META_LOG_TOPIC "-0", &survey->has_metadata_log);
+    if (r == 0 && survey->has_metadata_log)
+        r = log_origin_load(fs, path, &survey->metadata_origin);
+    (void)kb_free(path);
+    return r;
+}
+
+static int survey_root(struct slot *s, struct kb_fs *fs)
+{
     const char *root = s->dir->path;
     int found = log_dir_offline_identify(fs, root, &s->survey.meta, &s->why);
     if (found != 0 && found != -KB_ENOENT)
         return found;
     int r = look_for(fs, root, META_DIRECTORY_REPLACE_FILE, &s->survey.replaced);
+    if (r == 0)
+        r = survey_metadata_log(fs, root, &s->survey);
     if (r == 0 && found == 0)
-        r = look_for(fs, root, META_LOG_TOPIC "-0", &s->survey.has_metadata_log);
+        s->survey.broker_epoch = log_dir_offline_broker_epoch(fs, root);
     if (r == 0 && found == 0)
         r = read_roster(fs, root, &s->survey);
     if (r == -KB_EUNSUPPORTED)
         s->why = kb_asprintf("%s/" NODE_ROSTER_FILE " " NODE_NEWER_FORMAT, root);
-    else if (r < 0)
-        s->why = kb_asprintf("cannot read %s: %s", root, kb_err_text(r));
     return r < 0 ? r : found;
+}
+
+static int survey_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct slot *s = (struct slot *)job;
+    int r = s->survey.origins.count == 0 ? survey_root(s, fs) : 0;
+    if (r == 0 && (s->survey.roster.count > 0 || s->survey.roster_damaged))
+        r = log_origins_scan(fs, s->dir->path, &s->survey.origins);
+    if (r < 0 && s->why == NULL)
+        s->why = kb_asprintf("cannot read %s: %s", s->dir->path, kb_err_text(r));
+    return r;
 }
 
 static void survey_done(struct kb_job *job, int result)
 {
     struct slot *s = (struct slot *)job;
+    if (result == 0 && s->survey.origins.scanned < s->survey.origins.count) {
+        s->job = (struct kb_job){.run = survey_run, .done = survey_done, .awaited = true};
+        kb_lane_job(s->dir->node->env, node_dir_lane(s->dir, KB_LANE_DATA), &s->job);
+        return;
+    }
     s->survey.result = result;
     s->survey.why = s->why;
     s->surveyed = true;
@@ -425,7 +505,9 @@ void node_directories_close(struct node *n, void (*done)(struct node *n))
     KB_ASSERT(all->phase == RUNNING);
     all->phase = CLOSING;
     all->closed = done;
+    quorum_origin_write(n);
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        node_origins_write(d);
         if (d->state == NODE_DIR_ONLINE)
             log_dir_close(d->store, is_clean(d) ? (int64_t)n->broker_epoch : -1, on_closed,
                           slot_of(d));
@@ -439,6 +521,7 @@ void node_directories_free(struct node *n)
         return;
     for (size_t i = 0; i < n->dirs_count; i++) {
         node_roster_release(&all->slots[i].survey.roster);
+        log_origins_release(&all->slots[i].survey.origins);
         (void)kb_free(all->slots[i].why);
     }
     node_roster_release(&all->former);

@@ -77,7 +77,8 @@ static const struct meta_key runtime_keys[] = {
     IGNORED("num.network.threads", INT, "3", 1, INT32_MAX),
     IGNORED("num.recovery.threads.per.data.dir", INT, "2", 1, INT32_MAX),
     IGNORED("num.replica.fetchers", INT, "1", 1, INT32_MAX),
-    THROTTLE("replica.alter.log.dirs.io.max.bytes.per.second", NO_EFFECT),
+    THROTTLE("replica.alter.log.dirs.io.max.bytes.per.second",
+             "Bytes per second that the broker copies between its log directories."),
 };
 
 static const struct meta_key group_keys[] = {

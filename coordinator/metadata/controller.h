@@ -153,7 +153,9 @@ struct meta_log_report {
     int32_t last_epoch; /* -1 = empty log */
     int64_t end_offset; /* durable end (weak topics: log end) */
     enum meta_log_state state;
-    size_t directory; /* position in meta_register_request.directories, if there are any */
+    size_t directory;      /* position in meta_register_request.directories, if there are any */
+    struct kb_uuid origin; /* the directory in which it was last in service; zero = unknown */
+    uint64_t origin_epoch; /* the broker epoch that closed it there; 0 = none, or it has changed */
 };
 /* One path of log.dirs. The last three fields are as in the request, unless it is offline. */
 struct meta_directory_report {

@@ -1,8 +1,9 @@
 /* Moves a replica to another directory of its broker (rule 9.14), and gives up an offline directory
- * (9.13). Either way the replica leaves the ISR and ELR, and fetches its log again (2.8). */
+ * (9.13). */
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/assert.h"
 #include "proto/base/quote.h"
@@ -29,6 +30,25 @@ static void start_over(struct meta_plan *plan, const struct meta_partition *p, i
 
 /* ---- moving ---- */
 
+/* The directory has the replica's whole log, so it keeps its place in the ISR or ELR. The epoch
+ * stops a late request from assigning a copy that has become stale. */
+static int16_t assign(struct meta_plan *plan, const struct meta_partition *p, int32_t broker_id,
+                      const struct meta_directory *d, int32_t partition_epoch)
+{
+    struct meta_change ch;
+    if (meta_plan_full(plan) ||
+        (partition_epoch != p->partition_epoch && !KB_MUTANT("late-directory-assignment")))
+        return KW_REPLICA_NOT_AVAILABLE;
+    plan->c->recheck_all |= meta_replica_disk(plan->c->image, p, broker_id).offline;
+    plan->c->recheck_stall |= d->stalled;
+    meta_change_begin(&ch, p);
+    ch.directories[meta_partition_replica(p, broker_id)] = d->id;
+    ch.touched = true;
+    ch.new_epoch = p->leader >= 0;
+    (void)meta_change_emit(&ch, plan);
+    return KW_NONE;
+}
+
 /* Kafka's tool repeats a request after REPLICA_NOT_AVAILABLE, so that is the error for whatever
  * passes by itself. */
 static int16_t check_copies(const struct meta_plan *plan, const struct meta_partition *p,
@@ -46,6 +66,29 @@ static int16_t check_copies(const struct meta_plan *plan, const struct meta_part
     return p->replicas_count <= minimum ? KW_NOT_ENOUGH_REPLICAS : KW_REPLICA_NOT_AVAILABLE;
 }
 
+/* Below kvorum.version 9, the replica drops its log and fetches it again (2.8). */
+static int16_t refetch(struct meta_plan *plan, const struct meta_partition *p, int32_t broker_id,
+                       const struct meta_directory *d)
+{
+    const struct meta_image *image = plan->c->image;
+    if (meta_replica_disk(image, p, broker_id).offline)
+        return KW_KAFKA_STORAGE_ERROR;
+    if (kb_uuid_equal(meta_replica_directory(p, broker_id), &d->id))
+        return KW_NONE;
+    if (meta_directory_cordoned(image, broker_id, d))
+        return KW_INVALID_REPLICA_ASSIGNMENT;
+    if (d->stalled)
+        return KW_KAFKA_STORAGE_ERROR;
+    int16_t error = meta_plan_full(plan) ? KW_REPLICA_NOT_AVAILABLE
+                                         : check_copies(plan, p, broker_id);
+    if (error != KW_NONE)
+        return error;
+    struct meta_partition next = *p;
+    next.last_removal_epoch = p->leader_epoch + 1; /* the old log may be deleted (8.5) */
+    start_over(plan, &next, broker_id, &d->id);
+    return KW_NONE;
+}
+
 static int16_t move(struct meta_plan *plan, const struct meta_broker *b,
                     const Kvorum__DirectoryMove *q, struct kb_map *seen)
 {
@@ -60,27 +103,18 @@ static int16_t move(struct meta_plan *plan, const struct meta_broker *b,
     const struct kb_uuid *now = meta_replica_directory(p, b->id);
     if (d == NULL)
         return KW_LOG_DIR_NOT_FOUND;
-    if (now == NULL)
+    if (now == NULL || (bool)q->has_partition_epoch != meta_kvorum_at_least(image, META_KVORUM_V9))
         return KW_REPLICA_NOT_AVAILABLE;
-    if (d->failed || meta_replica_disk(image, p, b->id).offline)
+    if (d->failed)
         return KW_KAFKA_STORAGE_ERROR;
     if (kb_map_put(seen, (uintptr_t)p, plan) != NULL)
         return KW_INVALID_REQUEST;
-    if (kb_uuid_equal(now, &id))
-        return KW_NONE;
-    if (meta_directory_cordoned(image, b->id, d))
-        return KW_INVALID_REPLICA_ASSIGNMENT;
-    if (d->stalled)
-        return KW_KAFKA_STORAGE_ERROR;
-    int16_t error = meta_plan_full(plan) ? KW_REPLICA_NOT_AVAILABLE : check_copies(plan, p, b->id);
-    if (error != KW_NONE)
-        return error;
-    struct meta_partition next = *p;
-    next.last_removal_epoch = p->leader_epoch + 1; /* the old log may be deleted (8.5) */
-    start_over(plan, &next, b->id, &id);
-    meta_note(plan->result, "event=replica_moved tp=" META_TP " broker=%d dir=%s", META_TP_ARGS(p),
-              b->id, KB_QUOTE(d->path));
-    return KW_NONE;
+    int16_t error = (int16_t)(q->has_partition_epoch ? assign(plan, p, b->id, d, q->partition_epoch)
+                                                     : refetch(plan, p, b->id, d));
+    if (error == KW_NONE && !kb_uuid_equal(now, &id))
+        meta_note(plan->result, "event=replica_moved tp=" META_TP " broker=%d dir=%s",
+                  META_TP_ARGS(p), b->id, KB_QUOTE(d->path));
+    return error;
 }
 
 /* ---- removing ---- */

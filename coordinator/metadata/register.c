@@ -60,8 +60,41 @@ static bool is_left_behind(const struct meta_partition *p, int32_t id,
            !meta_partition_in_isr(p, id) && !meta_partition_in_elr(p, id);
 }
 
-/* Rule 9.15: the operator has moved the log after a clean stop. A disk that was away may have an
- * old copy instead. */
+/* Rule 9.15: a clean stop closed the log in its assigned directory, which has not served since. */
+static bool is_proved_current(const struct registration *reg, const struct kb_uuid *assigned,
+                              const struct meta_log_report *log)
+{
+    const struct meta_directory *d = meta_broker_directory(reg->old, assigned);
+    return d != NULL && kb_uuid_equal(&log->origin, assigned) && log->origin_epoch > 0 &&
+           (log->origin_epoch >= d->last_unfenced_epoch || KB_MUTANT("origin-epoch-ignored"));
+}
+
+/* Of the replica's logs, the assigned one, else a current one, else the latest. NULL if it has
+ * none. */
+static const struct meta_log_report *find_log(const struct registration *reg,
+                                              const struct meta_log_report *key,
+                                              const struct kb_uuid *assigned)
+{
+    size_t count = reg->req->logs_count;
+    const struct meta_log_report *best = NULL;
+    const struct meta_log_report *log =
+        count > 0 ? bsearch(key, reg->given, count, sizeof(*log), meta_report_order) : NULL;
+    while (log != NULL && log > reg->given && meta_report_order(log - 1, key) == 0)
+        log--;
+    for (; log != NULL && log < reg->given + count && meta_report_order(log, key) == 0; log++) {
+        const struct meta_arrival *at = meta_arrival_of_log(&reg->directories, log);
+        if (at == NULL || log->state == META_LOG_MISSING)
+            continue;
+        if (at == meta_arrival_find(&reg->directories, assigned))
+            return log;
+        if (best == NULL || is_proved_current(reg, assigned, log) ||
+            (!is_proved_current(reg, assigned, best) && log->last_epoch > best->last_epoch))
+            best = log;
+    }
+    return best;
+}
+
+/* Rule 9.15 for a log without an origin. A disk that was away may have an old copy instead. */
 static bool is_moved_by_hand(const struct meta_arrival *from, const struct meta_arrival *to)
 {
     if (KB_MUTANT("old-copy-counts-as-moved"))
@@ -85,14 +118,13 @@ static struct verdict judge(const struct registration *reg, const struct meta_pa
                                    .last_epoch = -1,
                                    .state = META_LOG_MISSING},
                         .directory = own};
-    const struct meta_log_report *found = NULL;
-    const struct meta_arrival *at = NULL;
+    const struct meta_log_report *found = find_log(reg, &v.report, &p->directories[replica]);
+    const struct meta_arrival *at = found != NULL ? meta_arrival_of_log(&reg->directories, found)
+                                                  : NULL;
+    if (at != NULL && at != own && is_proved_current(reg, &p->directories[replica], found))
+        return (struct verdict){*found, at};
     if (is_offline(&v))
         return v;
-    if (req->logs_count > 0)
-        found = bsearch(&v.report, reg->given, req->logs_count, sizeof(*found), meta_report_order);
-    if (found != NULL && found->state != META_LOG_MISSING)
-        at = meta_arrival_of_log(&reg->directories, found);
     if (at == NULL) {
         if (own != NULL && !own->rolled_back && was_never_created(p, replica, own->report))
             v.report.state = META_LOG_WHOLE; /* nothing was lost */
@@ -101,7 +133,7 @@ static struct verdict judge(const struct registration *reg, const struct meta_pa
             v.report = *found;
     } else if (own == NULL || !is_left_behind(p, req->broker_id, found)) {
         v.directory = at;
-        if (is_moved_by_hand(own, at))
+        if (kb_uuid_is_zero(&found->origin) && is_moved_by_hand(own, at))
             v.report = *found;
     }
     return v;
@@ -179,6 +211,7 @@ static void visit_replica(struct meta_plan *plan, const struct meta_partition *p
         meta_ids_contain(ch.known, ch.known_count, id))
         ch.known_lost = true;
     ch.directories[replica] = directory_for(reg, p, replica, &v);
+    meta_arrivals_note_replica(&reg->directories, &ch.directories[replica]);
     ch.touched = !kb_uuid_equal(&ch.directories[replica], &p->directories[replica]);
     if (KB_MUTANT("offline-log-counts-as-new") && is_offline(&v))
         v.report.state = META_LOG_WHOLE;
@@ -325,6 +358,7 @@ static void register_new(struct registration *reg, struct meta_plan *plan, struc
         ret->message = "the registration is handled in several steps; register again";
         return;
     }
+    meta_arrivals_drop_emptied(&reg->directories);
     ret->broker_epoch = plan->c->image->last_index + 1 + result->records.count;
     struct meta_broker b = broker_of(reg);
     if (emit_broker(result, &b, arena, false) < 0) {

@@ -98,24 +98,9 @@ static void add_reported(struct meta_arrivals *a, const struct meta_image *image
                               .unclean = !r->clean && !cached};
 }
 
-static bool has_replicas(const struct meta_image *image, int32_t broker_id,
-                         const struct kb_uuid *directory)
-{
-    for (size_t i = 0; i < meta_image_topics_count(image); i++) {
-        const struct meta_topic *t = meta_image_topic_at(image, i);
-        for (size_t k = 0; k < t->partitions_count; k++) {
-            const struct kb_uuid *id = meta_replica_directory(t->partitions[k], broker_id);
-            if (id != NULL && kb_uuid_equal(id, directory))
-                return true;
-        }
-    }
-    return false;
-}
-
 /* A typing error in log.dirs must lose nothing, so a directory that is no longer listed stays on
  * record as offline. Only a node that has nothing of its former life starts over (rule 11.3). */
-static void add_absent(struct meta_arrivals *a, const struct meta_image *image,
-                       const struct meta_broker *old)
+static void add_absent(struct meta_arrivals *a, const struct meta_broker *old)
 {
     bool continues = !is_plain(a->req) && a->req->previous_broker_epoch > 0;
     for (size_t i = 0; i < a->count; i++)
@@ -124,9 +109,9 @@ static void add_absent(struct meta_arrivals *a, const struct meta_image *image,
         return;
     for (size_t i = 0; i < old->directories_count; i++) {
         const struct meta_directory *d = &old->directories[i];
-        if (meta_arrival_find(a, &d->id) != NULL || meta_arrival_replacing(a, d) != NULL ||
-            !has_replicas(image, old->id, &d->id))
+        if (meta_arrival_find(a, &d->id) != NULL || meta_arrival_replacing(a, d) != NULL)
             continue;
+        a->arrivals[a->count].emptied = true;
         a->directories[a->count++] =
             (struct meta_directory){.id = d->id,
                                     .path = d->path,
@@ -155,7 +140,26 @@ void meta_arrivals_init(struct meta_arrivals *a, const struct meta_image *image,
     }
     KB_ASSERT(a->count > 0);
     if (old != NULL && meta_kvorum_at_least(image, META_KVORUM_V8))
-        add_absent(a, image, old);
+        add_absent(a, old);
+}
+
+void meta_arrivals_note_replica(struct meta_arrivals *a, const struct kb_uuid *directory)
+{
+    size_t i = position_of(a, directory);
+    if (i < a->count)
+        a->arrivals[i].emptied = false;
+}
+
+void meta_arrivals_drop_emptied(struct meta_arrivals *a)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < a->count; i++) {
+        if (a->arrivals[i].emptied)
+            continue;
+        a->directories[kept] = a->directories[i];
+        a->arrivals[kept++] = a->arrivals[i];
+    }
+    a->count = kept;
 }
 
 void meta_arrivals_release(struct meta_arrivals *a)

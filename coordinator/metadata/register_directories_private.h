@@ -11,6 +11,7 @@ struct meta_arrival {
     bool is_new;                                /* not on record */
     bool rolled_back;                           /* rule 8.4 */
     bool unclean; /* weak logs may have lost what was acknowledged (4.4) */
+    bool emptied; /* it is no longer listed, and no replica is known to stay in it */
 };
 /* It borrows from the request and the image. */
 struct meta_arrivals {
@@ -28,6 +29,9 @@ const char *meta_arrivals_check(const struct meta_image *image,
 /* After that check. *a must not move. */
 void meta_arrivals_init(struct meta_arrivals *a, const struct meta_image *image,
                         const struct meta_register_request *req);
+/* Note the directory of each replica. Then drop the unlisted ones that have none. */
+void meta_arrivals_note_replica(struct meta_arrivals *a, const struct kb_uuid *directory);
+void meta_arrivals_drop_emptied(struct meta_arrivals *a);
 void meta_arrivals_release(struct meta_arrivals *a);
 /* NULL if the directory is gone: it was replaced, or the whole node is new. */
 const struct meta_arrival *meta_arrival_find(const struct meta_arrivals *a,

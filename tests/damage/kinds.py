@@ -99,6 +99,7 @@ KINDS = [
          mutant="metadata-snapshot-crc-ignored"),
     Kind("metadata-epochs", f"{METADATA}/leader-epoch-checkpoint", number(rb"\n\d+ ", 1)),
     Kind("metadata-id", rf"{METADATA}/partition\.metadata", character(b"topic_id: "), older=None),
+    Kind("metadata-origin", f"{METADATA}/origin", character(b"directory="), reported=(DIGIT, SHORT), mutant="origin-crc-ignored"),
     Kind("vote", f"{METADATA}/quorum-state", number(b"barred=", 1), mutant="vote-crc-ignored"),
 
     # ---- a partition
@@ -117,7 +118,7 @@ KINDS = [
     Kind("topic-id", rf"{ORDERS}/partition\.metadata", character(b"topic_id: "), older=None, mutant="partition-metadata-crc-ignored"),
     Kind("gaps", rf"{PRICES}/partition\.metadata", number(b"gaps_below: ", -10)),
     Kind("log-offsets", f"{ORDERS}/log-offsets", number(rb"start[\w.]*=", 7), mutant="log-offsets-crc-ignored"),
-    Kind("origin", f"{ORDERS}/origin", number(rb"end[\w.]*=", 1)),
+    Kind("origin", f"{ORDERS}/origin", number(rb"end[\w.]*=", 1), reported=(DIGIT, SHORT), mutant="origin-crc-ignored"),
     Kind("epochs", f"{ORDERS}/leader-epoch-checkpoint", number(rb"\n0 0\n\d+ ", 1), reported=(DIGIT,), mutant="epochs-crc-ignored"),
     Kind("epochs-copy", f"{PRICES}/leader-epoch-copy", number(rb"\n0 0\n\d+ ", 1)),
 

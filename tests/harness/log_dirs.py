@@ -15,7 +15,7 @@ def describe(broker):
 
 
 def replicas_of(result):
-    return {(topic["name"], p["partition_index"]) for topic in result["topics"] for p in topic["partitions"]}
+    return {(topic["name"], p["partition_index"]) for topic in result["topics"] for p in topic["partitions"] if not p["is_future_key"]}
 
 
 def replicas_in(broker, path, topics=None):

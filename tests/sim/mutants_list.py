@@ -50,6 +50,16 @@ mutant("overload-counts-as-slow", "", "a saturated disk is marked whatever it st
 mutant("second-copy-stays", "P39", "a copy that a start finds in the wrong directory keeps its name")
 mutant("old-copy-counts-as-moved", "P39", "any copy in another directory counts as moved there by the operator",
        "metadata_directories", "it takes an old copy in one directory and no log in the assigned one, which is rare")
+mutant("origin-epoch-ignored", "P39", "a copy from an earlier shutdown counts as moved by the operator",
+       "metadata_directories", "no seed keeps such a copy")
+mutant("stale-metadata-log-adopted", "R1", "a copy of the metadata log from an earlier shutdown counts as moved",
+       "node_roster", "no seed moves the metadata log")
+mutant("origin-crc-ignored", "P39", "the file origin is believed without its checksum", "node_roster", "no seed changes that file")
+mutant("late-directory-assignment", "P39", "a delayed request assigns a copy that has become stale",
+       "metadata_directories", "few seeds delay a request beyond a failed move")
+mutant("copy-not-synced", "P4", "a replica moves to a copy that is not durable")
+mutant("copy-ignores-truncation", "P2", "a copy keeps what its log has truncated", "node_move",
+       "few seeds truncate a log while it is copied")
 mutant("failed-directory-keeps-serving", "P40", "the replicas of a failed directory go on")
 mutant("failed-directory-keeps-leading", "P40", "the controller leaves the replicas of a failed directory in their roles")
 mutant("failed-directory-stops-broker", "P41", "a broker's last directory takes all its replicas offline when it fails")
@@ -57,7 +67,8 @@ mutant("stalled-directory-keeps-leading", "P41", "a replica leads although its d
 mutant("offline-log-counts-as-new", "P42", "the replicas of a missing directory start empty in another one")
 mutant("offline-log-counts-as-lost", "P42", "the replicas of a missing directory lose their eligibility")
 mutant("unlisted-directory-counts-as-lost", "P42", "a directory that is missing from log.dirs is given up")
-mutant("emptied-replica-stays-eligible", "P42", "a replica stays in the ISR when it starts over in another directory")
+mutant("emptied-replica-stays-eligible", "P42", "a replica stays in the ISR when it starts over in another directory",
+       "metadata_directories", "from kvorum.version 9 that takes the removal of a last eligible copy")
 mutant("directory-move-keeps-leader-epoch", "P13", "the leader keeps what it knew of a replica that moves",
        "metadata_directories", "the replica usually fetches before the leader proposes it again")
 mutant("directory-move-ignores-minimum", "P1", "a replica moves although too few others are in sync",

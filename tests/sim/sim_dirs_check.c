@@ -5,6 +5,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/map.h"
 #include "proto/base/mem.h"
+#include "replication/log/dir/dir_text.h"
 #include "replication/replica/internal.h"
 #include "tests/sim/sim_cluster_disks.h"
 #include "tests/sim/sim_dirs_probe.h"
@@ -28,6 +29,71 @@ struct sim_dirs_check {
     struct watched nodes[SIM_CLUSTER_NODES_MAX];
 };
 
+/* ---- P42 for a move ---- */
+
+/* NULL if it was wiped, or has corrupted something by itself. */
+static struct sim_disk *sound_disk(struct sim_host *host, const uint8_t *directory)
+{
+    uint8_t id[SIM_DIRECTORY_BYTES];
+    for (uint32_t d = 0; d < sim_host_disks(host); d++) {
+        struct sim_disk *disk = sim_host_disk_at(host, d);
+        if (sim_probe_directory(disk, id) == 1 && memcmp(id, directory, sizeof(id)) == 0)
+            return sim_disk_rotten(disk) == 0 ? disk : NULL;
+    }
+    return NULL;
+}
+
+static bool find_log(struct sim_disk *disk, const struct sim_directory_move *move, bool durable,
+                     struct sim_dir *ret)
+{
+    struct sim_dir root;
+    bool found = false;
+    bool exists = sim_disk_dir(disk, "/data", durable, &root);
+    for (size_t i = 0; exists && !found && i < sim_dir_count(&root); i++) {
+        const char *name = sim_dir_at(&root, i).name;
+        char *path = kb_asprintf("/data/%s", name);
+        struct kb_view text;
+        struct kb_uuid id;
+        size_t topic_size = 0;
+        int32_t partition = -1;
+        found = dir_log_name_parse(name, &topic_size, &partition) && partition == move->partition &&
+                sim_disk_dir(disk, path, durable, ret) &&
+                sim_dir_view(ret, "partition.metadata", &text);
+        char id_text[KB_UUID_TEXT_SIZE];
+        memcpy(id.bytes, move->topic_id, sizeof(id.bytes));
+        kb_uuid_format(&id, id_text);
+        found = found && text.size > 0 &&
+                memmem(text.data, text.size, id_text, strlen(id_text)) != NULL;
+        (void)kb_free(path);
+    }
+    return found;
+}
+
+/* Each segment that the old directory shows must survive a power loss in the new one. */
+static bool has_copy(void *arg, const struct sim_directory_move *move)
+{
+    const struct sim_dirs_check *c = arg;
+    struct sim_host *host = sim_cluster_host(c->cluster, (uint32_t)move->id - 1);
+    struct sim_disk *from = sound_disk(host, move->from);
+    struct sim_disk *to = sound_disk(host, move->to);
+    struct sim_dir log;
+    struct sim_dir copy;
+    if (to == NULL)
+        return true;
+    if (!find_log(to, move, true, &copy))
+        return false;
+    bool has_log = from != NULL && find_log(from, move, false, &log);
+    for (size_t i = 0; has_log && i < sim_dir_count(&log); i++) {
+        struct sim_dir_entry file = sim_dir_at(&log, i);
+        struct kb_view bytes;
+        const char *suffix = strchr(file.name, '.');
+        if (suffix != NULL && strcmp(suffix, ".log") == 0 &&
+            !(sim_dir_view(&copy, file.name, &bytes) && kb_view_equal(bytes, file.bytes)))
+            return false;
+    }
+    return true;
+}
+
 struct sim_dirs_check *sim_dirs_check_new(struct sim_world *w, struct sim_cluster *cluster,
                                           struct sim_checks *checks)
 {
@@ -37,6 +103,8 @@ struct sim_dirs_check *sim_dirs_check_new(struct sim_world *w, struct sim_cluste
     c->world = w;
     c->cluster = cluster;
     c->checks = checks;
+    sim_metadata_check_on_move(
+        (struct sim_metadata_check *)(uintptr_t)sim_cluster_metadata(cluster), has_copy, c);
     return c;
 }
 

@@ -46,6 +46,8 @@ struct topic {
 struct sim_metadata_check {
     struct sim_checks *checks;
     struct sim_return_check *returns;
+    sim_has_copy_fn *has_copy;
+    void *has_copy_arg;
     struct topic *topics;
     size_t topic_count, topic_capacity;
     struct partition *partitions;
@@ -214,17 +216,27 @@ static void take_directories(const struct partition *from, const Kc__PartitionRe
     }
 }
 
-/* No test moves a log by hand, so a replica whose directory changes starts a new log (4.4). */
+void sim_metadata_check_on_move(struct sim_metadata_check *c, sim_has_copy_fn *fn, void *arg)
+{
+    c->has_copy = fn;
+    c->has_copy_arg = arg;
+}
+
+/* A replica whose directory changes has a copy there (9.14), or starts a new log (4.4). */
 static void check_directories(struct sim_metadata_check *c, const struct partition *from,
                               const struct partition *to)
 {
     uint32_t kept = from->replicas & (to->isr | to->elr);
     for (int32_t id = 0; id < NODES_MAX && (from->isr | from->elr) != 0; id++) {
+        const struct sim_directory_move move = {id, to->index, to->topic_id, from->directories[id],
+                                                to->directories[id]};
         if ((kept & bit_of(id)) != 0 && !c->checks->unclean_asked)
-            sim_check(c->checks, SIM_CHECK_P42,
-                      memcmp(from->directories[id], to->directories[id], 16) == 0,
-                      "partition %d epoch %d: broker %d gets another directory and stays eligible",
-                      to->index, to->partition_epoch, id);
+            sim_check(
+                c->checks, SIM_CHECK_P42,
+                memcmp(move.from, move.to, 16) == 0 ||
+                    (c->has_copy != NULL && c->has_copy(c->has_copy_arg, &move)),
+                "partition %d epoch %d: broker %d stays eligible in a directory without its log",
+                to->index, to->partition_epoch, id);
     }
 }
 

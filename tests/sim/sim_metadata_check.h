@@ -26,6 +26,15 @@ bool sim_metadata_check_find(const struct sim_metadata_check *c, const uint8_t t
 const uint8_t *sim_metadata_check_directory(const struct sim_metadata_check *c,
                                             const uint8_t topic_id[16], int32_t partition,
                                             int32_t id);
+/* A committed record gives a replica another directory, and it stays eligible. */
+struct sim_directory_move {
+    int32_t id;
+    int32_t partition;
+    const uint8_t *topic_id, *from, *to; /* 16 bytes each */
+};
+/* Whether the new directory has the whole log. Without such a function, none has. */
+typedef bool sim_has_copy_fn(void *arg, const struct sim_directory_move *move);
+void sim_metadata_check_on_move(struct sim_metadata_check *c, sim_has_copy_fn *fn, void *arg);
 /* A partition whose topic goes to the trash and returns. */
 struct sim_metadata_deletions {
     uint32_t count;

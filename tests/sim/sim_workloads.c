@@ -272,7 +272,7 @@ static bool mover_step(struct sim_workloads *w, enum sim_phase phase)
     return true;
 }
 
-/* A move discards a copy, which the checkers of corruption and of unclean elections count on. The
+/* The checkers of corruption and of unclean elections expect a log to stay on its disk. The
  * mover would give the trial's single replicas two more. */
 static bool dirs_step(struct sim_workloads *w, enum sim_phase phase)
 {

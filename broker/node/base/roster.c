@@ -7,7 +7,9 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "replication/log/format/names.h"
 
+#define METADATA_LOG "__cluster_metadata-0"
 #define VERSION_LINE "version=1\n"
 enum { ID_BYTES = KB_UUID_TEXT_SIZE - 1, CRC_LINE_BYTES = sizeof("crc=01234567\n") - 1 };
 
@@ -38,13 +40,19 @@ static const struct node_roster_entry *find_path(const struct node_roster *r, co
     return NULL;
 }
 
-static bool has_id(const struct node_roster *r, const struct kb_uuid *id)
+static const struct node_roster_entry *find_id(const struct node_roster *r,
+                                               const struct kb_uuid *id)
 {
     for (size_t i = 0; i < r->count; i++) {
         if (kb_uuid_equal(&r->entries[i].id, id))
-            return true;
+            return &r->entries[i];
     }
-    return false;
+    return NULL;
+}
+
+static bool has_id(const struct node_roster *r, const struct kb_uuid *id)
+{
+    return find_id(r, id) != NULL;
 }
 
 void node_roster_merge(struct node_roster *r, const struct node_roster *old)
@@ -171,42 +179,120 @@ static char *identity_conflict(const struct node_dir_survey *surveys, size_t cou
     return NULL;
 }
 
-/* Where the metadata log was, if the first directory is another one. Else NULL. */
-static const char *former_metadata_path(const struct node_dir_survey *surveys, size_t count)
+static struct node_roster_entry entry_of(const struct node_dir_survey *s)
 {
+    return (struct node_roster_entry){s->meta.directory_id, (char *)(uintptr_t)s->path};
+}
+
+/* Where the metadata log was, if the first directory is another one. Else the path is NULL. */
+static struct node_roster_entry former_metadata_dir(const struct node_dir_survey *surveys,
+                                                    size_t count)
+{
+    static const struct node_roster_entry none;
     const struct node_roster *roster = node_roster_in_force(surveys, count);
-    if (roster->count > 0) {
-        const struct node_dir_survey *now = find_disk(surveys, count, &roster->entries[0].id);
-        return now == surveys ? NULL : now != NULL ? now->path : roster->entries[0].path;
+    /* The first may have been away while the log moved. */
+    for (size_t i = 1; i < count; i++) {
+        if (surveys[i].has_metadata_log && surveys[i].roster.count > 0 &&
+            surveys[0].broker_epoch > 0 && surveys[i].broker_epoch > surveys[0].broker_epoch)
+            roster = &surveys[i].roster;
     }
+    const struct node_dir_survey *now = find_disk(
+        surveys, count,
+        roster->count > 0 ? &roster->entries[0].id : &surveys[0].metadata_origin.directory_id);
+    if (now != NULL)
+        return now == surveys ? none : entry_of(now);
+    if (roster->count > 0)
+        return roster->entries[0];
     for (size_t i = 1; i < count && !surveys[0].has_metadata_log; i++) {
         if (surveys[i].has_metadata_log)
-            return surveys[i].path;
+            return entry_of(&surveys[i]);
         if (surveys[0].result != 0 && surveys[i].result == 0 &&
             surveys[i].meta.cluster_id[0] != '\0')
-            return surveys[0].path;
+            return entry_of(&surveys[0]);
     }
-    return NULL;
+    return none;
+}
+
+/* Rule 9.16. With a stale copy, the node would forget a vote or acknowledged entries. */
+static char *moved_log_conflict(const struct node_dir_survey *surveys, size_t count,
+                                int32_t node_id, const char *former)
+{
+    const struct log_origin *o = &surveys[0].metadata_origin;
+    bool current = log_origin_is_of(o, node_id);
+    for (size_t i = 0; i < count && !KB_MUTANT("stale-metadata-log-adopted"); i++)
+        current = current && o->broker_epoch >= surveys[i].broker_epoch;
+    if (current)
+        return NULL;
+    return kb_asprintf(
+        "%s/" METADATA_LOG " was not closed by this node's last shutdown, so it may "
+        "be a stale copy. Nothing was changed. If you have moved it, move it back to "
+        "%s, start the node as before, and stop it with SIGTERM. It can be moved "
+        "then, from kvorum.version 9",
+        surveys[0].path, former);
 }
 
 /* An empty node would join as a new one, or even bootstrap a cluster of its own. */
-static char *metadata_conflict(const struct node_dir_survey *surveys, size_t count)
+static char *metadata_conflict(const struct node_dir_survey *surveys, size_t count, int32_t node_id,
+                               struct node_dir_plan *plan)
 {
     const struct node_dir_survey *s = &surveys[0];
-    const char *former = former_metadata_path(surveys, count);
-    bool has_held_replicas = s->result == 0 &&
-                             has_id(node_roster_in_force(surveys, count), &s->meta.directory_id);
-    if (former == NULL || (s->replaced && !has_held_replicas))
+    const struct node_roster *roster = node_roster_in_force(surveys, count);
+    struct node_roster_entry former = former_metadata_dir(surveys, count);
+    const struct node_dir_survey *old = find_disk(surveys, count, &former.id);
+    const char *holder = NULL;
+    for (size_t i = 1; i < count; i++)
+        holder = surveys[i].has_metadata_log ? surveys[i].path : holder;
+    bool has_held_replicas = s->result == 0 && has_id(roster, &s->meta.directory_id);
+    bool was_brought = !kb_uuid_is_zero(&s->metadata_origin.directory_id);
+    bool unmounted = s->result != 0 && !s->replaced && find_path(roster, s->path) != NULL;
+    if (former.path == NULL && holder != NULL && !s->has_metadata_log && !s->replaced)
+        return kb_asprintf(
+            "%s has no metadata log, but %s has one. If you have moved it there, set "
+            "metadata.log.dir=%s. Otherwise move that folder out of log.dirs",
+            s->path, holder, holder);
+    if (former.path == NULL || (s->replaced && !has_held_replicas && !was_brought))
         return NULL;
-    if (strcmp(former, s->path) == 0)
+    if (unmounted || (strcmp(former.path, s->path) == 0 && !was_brought))
         return kb_asprintf("the metadata directory %s does not hold this node's metadata log. "
                            "Mount its disk. If you have replaced the disk, run: kvorum dir "
                            "replace %s",
                            s->path, s->path);
-    return kb_asprintf("this node's metadata log is in %s, not in %s. Set metadata.log.dir=%s. If "
-                       "that disk is lost, set metadata.log.dir to an empty directory, and run "
-                       "kvorum dir replace on it",
-                       former, s->path, former);
+    plan->former = former;
+    if (s->has_metadata_log && (old == NULL || !old->has_metadata_log))
+        return moved_log_conflict(surveys, count, node_id, former.path);
+    if (old != NULL && holder == NULL)
+        return s->has_peers ? NULL
+                            : kb_asprintf("neither %s nor %s has the folder " METADATA_LOG
+                                          ", and no other node has a copy. Put it back",
+                                          former.path, s->path);
+    const char *at = old != NULL && !old->has_metadata_log ? holder : former.path;
+    return kb_asprintf("this node's metadata log is in %s, not in %s. Set metadata.log.dir=%s, or "
+                       "move the folder " METADATA_LOG " and leave no copy behind. If that disk is "
+                       "lost and the other voters run, set metadata.log.dir to an empty directory, "
+                       "and run kvorum dir replace on it",
+                       at, s->path, at);
+}
+
+/* Rule 9.15. Opening the former directory would discard its journal's records for that log. */
+static char *open_log_conflict(const struct node_dir_survey *surveys, size_t count, int32_t node_id,
+                               const struct node_dir_survey *s)
+{
+    const struct node_roster *roster = node_roster_in_force(surveys, count);
+    for (size_t i = 0; s->result == 0 && i < s->origins.count; i++) {
+        const struct log_origin_entry *e = &s->origins.entries[i];
+        const struct node_dir_survey *home = find_disk(surveys, count, &e->origin.directory_id);
+        const struct node_roster_entry *was = find_id(roster, &e->origin.directory_id);
+        if (!log_origin_is_of(&e->origin, node_id) || e->origin.broker_epoch != 0 || was == NULL ||
+            (home != NULL && log_origins_find(&home->origins, e->name) != NULL))
+            continue;
+        return kb_asprintf("%s/%s was taken from %s without a clean shutdown, so it may lack "
+                           "acknowledged records. Nothing was changed. Move such logs back, start "
+                           "the node with both directories, stop it with SIGTERM, and move them "
+                           "then. If that disk is lost, delete the file " LOG_FILE_ORIGIN
+                           " in each; they then count as out of date",
+                           s->path, e->name, home != NULL ? home->path : was->path);
+    }
+    return NULL;
 }
 
 static struct node_dir_plan plan_log_dir(const struct node_dir_survey *surveys, size_t count,
@@ -226,8 +312,8 @@ static struct node_dir_plan plan_log_dir(const struct node_dir_survey *surveys, 
         plan.offline = kb_strdup(s->why);
     else if (s->result == -KB_ENOENT && plan.known && !s->replaced)
         plan.offline = kb_asprintf("%s is empty or missing. Mount its disk and restart the broker. "
-                                   "If you have replaced the disk, first run: kvorum dir replace "
-                                   "%s",
+                                   "If you have replaced the disk and give up its replicas, first "
+                                   "run: kvorum dir replace %s",
                                    s->path, s->path);
     else if (s->result == 0 && is_absent && !s->replaced)
         plan.offline = kb_asprintf("%s holds another directory than at the last start. Mount the "
@@ -246,7 +332,9 @@ int node_roster_plan(const struct node_dir_survey *surveys, size_t count, int32_
     }
     char *conflict = count > 1 ? identity_conflict(surveys, count, node_id, cluster_id) : NULL;
     if (conflict == NULL)
-        conflict = metadata_conflict(surveys, count);
+        conflict = metadata_conflict(surveys, count, node_id, &ret[0]);
+    for (size_t i = 0; i < count && conflict == NULL; i++)
+        conflict = open_log_conflict(surveys, count, node_id, &surveys[i]);
     if (conflict != NULL) {
         *ret_reason = conflict;
         return -KB_EINVAL;

@@ -12,6 +12,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/uuid.h"
 #include "replication/log/dir/dir_text.h"
+#include "replication/log/dir/origin.h"
 
 #define NODE_ROSTER_FILE "kvorum.directories"
 enum { NODE_ROSTER_ENTRIES_MAX = 128, NODE_ROSTER_BYTES_MAX = 1 << 20 };
@@ -42,8 +43,12 @@ struct node_dir_survey {
     int result;      /* 0: formatted; -KB_ENOENT: empty or missing; else it cannot be used */
     const char *why; /* it cannot be used */
     struct dir_meta meta;
+    int64_t broker_epoch; /* the last that it has stored */
     bool has_metadata_log;
-    bool replaced; /* the operator has marked it as a new disk */
+    struct log_origin metadata_origin;
+    struct log_origins origins; /* of its logs, if it has a roster */
+    bool has_peers;             /* the node could fetch the metadata log from others */
+    bool replaced;              /* the operator has marked it as a new disk */
     bool roster_damaged;
     struct node_roster roster; /* empty if it has none */
 };
@@ -54,6 +59,9 @@ struct node_dir_plan {
     bool known;        /* it is on the roster, so the node starts even if it cannot be opened */
     struct kb_uuid id; /* zero if there is none yet */
     char *offline;     /* why it must not be opened, or NULL; the caller frees it */
+    /* Of the first, if it takes over as the metadata directory: the former one, with a borrowed
+     * path. Else the path is NULL. */
+    struct node_roster_entry former;
 };
 /* Decides which directories are opened; an empty one is formatted then. The first survey is of the
  * metadata directory. cluster_id is the configured one, or NULL. ret has `count` zeroed plans.

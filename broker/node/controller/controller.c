@@ -448,6 +448,8 @@ static void take_register(struct node *n, const struct node_message *msg)
             continue;
         l->partition = q->logs[i]->partition;
         l->directory = q->logs[i]->directory;
+        (void)uuid_of(&q->logs[i]->origin, &l->origin);
+        l->origin_epoch = q->logs[i]->origin_epoch;
         l->last_epoch = q->logs[i]->last_epoch;
         l->end_offset = q->logs[i]->durable_end;
         l->state = q->logs[i]->state <= META_LOG_MISSING ? (enum meta_log_state)q->logs[i]->state

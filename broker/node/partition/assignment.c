@@ -1,9 +1,15 @@
 /* Makes the local replicas match the committed image. */
 #include "broker/node/base/image.h"
+#include "broker/node/base/notices.h"
+#include "broker/node/partition/move.h"
+#include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/partition/trash.h"
 #include "proto/base/mutant.h"
+#include "proto/base/quote.h"
+
+#define UNPROVED_NOTICE "unproved-logs"
 
 /* For a log found at the start: did a reassignment remove it while this broker was down, and do
  * the other replicas hold all its committed records? (rule 8.5) */
@@ -29,15 +35,46 @@ static bool must_leave(struct node_partition *p)
            is_misplaced(p);
 }
 
+/* A start has found this log, and the replica's own directory is offline. The operator may have
+ * moved the only copy here without the proof of rule 9.15, and must be able to move it back. */
+static bool must_keep_name(const struct node_partition *p)
+{
+    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    const struct node_dir *own = node_dir_assigned(p->node, m);
+    return !p->assigned && p->state == NODE_PARTITION_OPEN &&
+           node_image_assigns(p->node, &p->topic_id, p->index) &&
+           (own == NULL || own->state != NODE_DIR_ONLINE);
+}
+
+static void keep_unused(struct node_partition *p)
+{
+    const char *path = log_dir_log_path(p->dir_log);
+    (void)node_notice_set(
+        p->node, UNPROVED_NOTICE, NODE_NOTICE_PROBLEM,
+        "Logs such as %s belong to an offline directory, and may be stale or incomplete copies. If "
+        "you have moved them, stop the node, move them back and start it with that directory.",
+        path);
+    if (p->hidden)
+        return;
+    kb_log_warn("partition", "event=log_not_adopted dir=%s", KB_QUOTE(path));
+    p->leaving = true;
+    node_partition_retire(p, REP_FAIL_EPOCH_ENDED);
+}
+
 /* Its successor does not wait for it, since this disk may be the reason for the move. Nothing says
  * what became of the partition since a copy that the start has found, so that one is kept. */
 static void remove_misplaced(struct node_partition *p)
 {
     p->node->replicas->refresh_soon |= !p->hidden;
-    if (p->leaving) {
+    if (must_keep_name(p)) {
+        keep_unused(p);
+        return;
+    }
+    if (p->leaving && p->state != NODE_PARTITION_OPEN) {
         node_partition_hide(p);
         return;
     }
+    p->node->replicas->refresh_soon |= p->leaving; /* the notice may end */
     bool has_tail = p->state == NODE_PARTITION_OPEN && rep_may_hold_lost_records(p->rep);
     node_partition_retire(p, REP_FAIL_EPOCH_ENDED);
     if (KB_MUTANT("second-copy-stays") && !p->assigned)
@@ -80,6 +117,8 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
     struct node_dir *d = node_dir_assigned(n, m);
     if (d == NULL || d->state != NODE_DIR_ONLINE)
         return; /* the replica is offline, and its log may come back (9.13) */
+    if (p == NULL && node_move_switching(n, topic_id, index) != NULL)
+        return;
     if (p == NULL) {
         if (log_dir_log_find(d->store, topic, index) != NULL ||
             log_dir_is_leaving(d->store, topic, index) || node_trash_is_busy(d, topic_id, index)) {
@@ -118,6 +157,7 @@ void node_partitions_refresh_all(struct node *n)
         return;
     for (size_t i = 0; i < n->dirs_count; i++)
         n->dirs[i].replicas->path_taken = 0;
+    (void)node_notice_clear(n, UNPROVED_NOTICE);
     HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         if (must_leave(p))
@@ -177,6 +217,7 @@ void node_partition_refresh(struct node_partition *p)
     if (!node_image_partition(n, &p->topic_id, p->index, &image, replicas) || is_misplaced(p))
         return;
     struct log_config config;
+    node_origin_in_service(p);
     node_partition_log_config(p, &config);
     node_retention_configure(p, &config);
     log_set_config(p->log, &config);

@@ -2,6 +2,7 @@
 #include "proto/base/mutant.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/trash.h"
@@ -288,8 +289,10 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
         partition_tick(p, now_ms);
     }
     watch_unstable(n, now_ms);
-    for (size_t i = 0; i < n->dirs_count; i++)
+    for (size_t i = 0; i < n->dirs_count; i++) {
         node_trash_tick(&n->dirs[i], now_ms);
+        node_origins_write(&n->dirs[i]);
+    }
     node_retention_tick(n, now_ms);
     node_scrub_tick(n, now_ms);
     node_repair_tick(n, now_ms);
@@ -318,6 +321,7 @@ static void on_closed(struct log *log, void *user, int result)
     if (result == 0) {
         log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_DURABLE, log_end_offset(log));
         log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_HIGH_WATERMARK, rep_hw(p->rep));
+        node_origin_closed(p);
     } else {
         p->dir->replicas->close_failed = true;
     }

@@ -347,8 +347,8 @@ void node_partition_leave(struct node_partition *p, bool set_aside)
                              .deadline_ms = REP_NEVER};
     if (p->state == NODE_PARTITION_CLOSING || p->state == NODE_PARTITION_OPENING ||
         p->state == NODE_PARTITION_CREATING)
-        return; /* asked again when it is open */
-    bool wanted = node_trash_wants(p);
+        return;                                      /* asked again when it is open */
+    bool wanted = node_trash_wants(p) && !p->hidden; /* a second copy may be stale */
     p->to_trash = wanted && p->state != NODE_PARTITION_MISSING;
     p->set_aside = set_aside && !wanted;
     kb_log_info("partition", "event=leave tp=%s-%d set_aside=%d trash=%d", p->topic, p->index,

@@ -60,20 +60,17 @@ void node_partition_retire(struct node_partition *p, enum rep_fail_reason reason
     node_partition_run(p, &fx);
 }
 
-static void take_offline(struct node_partition *p)
+void node_partition_withdraw(struct node_partition *p, enum rep_fail_reason reason)
 {
-    const struct rep_effects fx = {.flags = REP_FX_FAIL_PARKED | REP_FX_ROLE,
-                                   .fail = REP_FAIL_LOG_FAILED,
-                                   .deadline_ms = REP_NEVER};
+    const struct rep_effects fx = {
+        .flags = REP_FX_FAIL_PARKED | REP_FX_ROLE, .fail = reason, .deadline_ms = REP_NEVER};
     node_partition_dequeue(p);
     p->leaving = true;
     p->assigned = p->no_space = false;
     p->retry_ms = 0;
-    node_partition_retire(p, REP_FAIL_LOG_FAILED);
+    node_partition_retire(p, reason);
     node_partition_run(p, &fx);
     node_partition_set_state(p, NODE_PARTITION_CLOSING);
-    if (p->log != NULL)
-        log_abandon(p->log);
 }
 
 void node_partitions_take_offline(struct node_dir *d)
@@ -81,8 +78,11 @@ void node_partitions_take_offline(struct node_dir *d)
     KB_ASSERT(d->state == NODE_DIR_FAILED);
     for (struct node_partition *p = node_partition_first(d->node); p != NULL;
          p = node_partition_next(p)) {
-        if (p->dir == d)
-            take_offline(p);
+        if (p->dir != d)
+            continue;
+        node_partition_withdraw(p, REP_FAIL_LOG_FAILED);
+        if (p->log != NULL)
+            log_abandon(p->log);
     }
     give_up_waits(d, 0);
     d->node->replicas->refresh_soon =

@@ -4,6 +4,8 @@
 #include "broker/node/base/hold.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/move.h"
+#include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/repair.h"
@@ -141,6 +143,8 @@ void node_partitions_free(struct node *n)
 {
     struct node_partition *p = NULL;
     struct node_partition *next = NULL;
+    node_moves_free(n);
+    node_directory_wishes_free(n);
     HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         node_partition_free(p);
@@ -149,8 +153,10 @@ void node_partitions_free(struct node *n)
     node_repair_free(n);
     (void)node_throttle_free(n->replicas->leader_throttle);
     (void)node_throttle_free(n->replicas->follower_throttle);
-    for (size_t i = 0; i < n->dirs_count; i++)
+    for (size_t i = 0; i < n->dirs_count; i++) {
+        log_origins_release(&n->dirs[i].replicas->origins.writing);
         n->dirs[i].replicas = kb_free(n->dirs[i].replicas);
+    }
     n->replicas = kb_free(n->replicas);
 }
 
@@ -318,17 +324,24 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
     recovery_done(d);
 }
 
-static void recover(struct node_partition *p, const struct log_config *config)
+static void recover(struct node_partition *p, const struct log_config *config, bool clean)
 {
     struct log_options options = node_partition_log_options(p, config);
+    options.clean = clean;
     node_partition_set_state(p, NODE_PARTITION_OPENING);
     p->dir->replicas->partitions_opening++;
     p->log = log_open(p->node->env, &options, on_recovered, p);
 }
 
-void node_partition_try_again(struct node_partition *p)
+void node_partition_reopen(struct node_partition *p, bool clean)
 {
     struct log_config config;
+    node_default_log_config(p->node, &config);
+    recover(p, &config, clean);
+}
+
+void node_partition_try_again(struct node_partition *p)
+{
     if (node_partitions_closing(p->node) || node_partition_is_offline(p))
         return;
     if (p->leaving) {
@@ -337,12 +350,12 @@ void node_partition_try_again(struct node_partition *p)
         node_partition_set_state(p, NODE_PARTITION_OPENING);
         node_partition_set_aside(p);
     } else {
-        node_default_log_config(p->node, &config);
-        recover(p, &config);
+        node_partition_reopen(p, p->dir->clean_start);
     }
 }
 
-void node_partitions_start(struct node_dir *d, const struct log_dir_found *found)
+void node_partitions_start(struct node_dir *d, const struct log_dir_found *found,
+                           const struct log_origins *origins)
 {
     struct node *n = d->node;
     struct log_config config;
@@ -356,7 +369,8 @@ void node_partitions_start(struct node_dir *d, const struct log_dir_found *found
         n->replicas->has_copies |= other != NULL && other->dir != d;
         struct node_partition *p = node_partition_new(d, f->topic, &f->topic_id, f->partition);
         p->dir_log = f->log;
-        recover(p, &config);
+        node_origin_found(p, origins);
+        recover(p, &config, d->clean_start);
     }
     recovery_done(d);
 }
@@ -380,17 +394,19 @@ static int report_order(const void *a, const void *b)
     return order != 0 ? order : (int)x->dir->disk - (int)y->dir->disk;
 }
 
-/* One copy of each replica, and none from a failed directory. Returns their number. */
+/* No log of a failed directory, and below kvorum.version 9 only one of each replica. Returns their
+ * number. */
 static size_t list_reported(struct node *n, struct node_partition **ret)
 {
     size_t count = 0;
     size_t kept = 0;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (!p->hidden)
+        const struct node_partition *switching = node_move_switching(n, &p->topic_id, p->index);
+        if (switching != NULL ? p == switching : !p->hidden)
             ret[count++] = p;
     }
-    if (!node_partitions_have_copies(n))
+    if (!node_partitions_have_copies(n) || meta_kvorum_at_least(n->image, META_KVORUM_V9))
         return count;
     qsort(ret, count, sizeof(void *), report_order);
     for (size_t i = 0; i < count; i++) {
@@ -400,39 +416,46 @@ static size_t list_reported(struct node *n, struct node_partition **ret)
     return kept;
 }
 
+static Kvorum__PeerLogReport *report_of(struct node_partition *p, const struct node_dir *d,
+                                        struct kb_arena *arena)
+{
+    Kvorum__PeerLogReport *r = kb_arena_new(arena, Kvorum__PeerLogReport);
+    KB_ASSERT(r != NULL);
+    kvorum__peer_log_report__init(r);
+    r->has_topic_id = r->has_partition = r->has_state = r->has_last_epoch = r->has_durable_end = 1;
+    r->topic_id = kc_uuid_field(&p->topic_id);
+    r->partition = p->index;
+    if (p->log != NULL && (p->state == NODE_PARTITION_OPEN || p->move != NULL)) {
+        r->state = (uint32_t)log_state_of(rep_log_state(p->rep));
+        r->last_epoch = log_last_epoch(p->log);
+        r->durable_end = log_durable_offset(p->log);
+    } else {
+        r->state = p->state == NODE_PARTITION_FAILED ? (uint32_t)LOG_DAMAGED
+                                                     : (uint32_t)LOG_MISSING;
+        r->last_epoch = -1;
+    }
+    r->directory = (uint32_t)node_dir_position(d);
+    r->has_directory = r->directory != 0;
+    node_origin_report(p, r);
+    return r;
+}
+
 void node_partitions_report(struct node *n, struct kb_arena *arena,
                             Kvorum__PeerLogReport ***ret_items, size_t *ret_count)
 {
     size_t total = node_partitions_count(n);
     struct node_partition **listed = kb_arena_new_array(arena, struct node_partition *, total);
-    Kvorum__PeerLogReport **items = kb_arena_new_array(arena, Kvorum__PeerLogReport *, total);
+    Kvorum__PeerLogReport **items = kb_arena_new_array(arena, Kvorum__PeerLogReport *, total + 1);
     KB_ASSERT(!arena->failed);
-    size_t count = list_reported(n, listed);
-    for (size_t i = 0; i < count; i++) {
+    size_t listed_count = list_reported(n, listed);
+    size_t count = 0;
+    for (size_t i = 0; i < listed_count; i++) {
         struct node_partition *p = listed[i];
-        Kvorum__PeerLogReport *r = kb_arena_new(arena, Kvorum__PeerLogReport);
-        KB_ASSERT(r != NULL);
-        kvorum__peer_log_report__init(r);
-        r->has_topic_id = 1;
-        r->topic_id.data = p->topic_id.bytes;
-        r->topic_id.len = 16;
-        r->has_partition = 1;
-        r->partition = p->index;
-        r->has_state = 1;
-        r->has_last_epoch = 1;
-        r->has_durable_end = 1;
-        if (p->log != NULL && p->state == NODE_PARTITION_OPEN) {
-            r->state = (uint32_t)log_state_of(rep_log_state(p->rep));
-            r->last_epoch = log_last_epoch(p->log);
-            r->durable_end = log_durable_offset(p->log);
-        } else {
-            r->state = p->state == NODE_PARTITION_FAILED ? (uint32_t)LOG_DAMAGED
-                                                         : (uint32_t)LOG_MISSING;
-            r->last_epoch = -1;
-        }
-        r->directory = (uint32_t)node_dir_position(p->dir);
-        r->has_directory = r->directory != 0;
-        items[i] = r;
+        struct node_move_progress move;
+        items[count++] = report_of(p, p->dir, arena);
+        /* In the one switch that is under way, the controller may have assigned either. */
+        if (p->hidden && node_move_progress(n, &p->topic_id, p->index, &move))
+            items[count++] = report_of(p, move.to, arena);
     }
     *ret_items = items;
     *ret_count = count;

@@ -16,6 +16,7 @@
 #include "proto/kafka/batch.h"
 #include "proto/kafka/error.h"
 #include "replication/log/dir/dir.h"
+#include "replication/log/dir/origin.h"
 #include "replication/log/format/epochs.h"
 #include "replication/log/log.h"
 #include "replication/replica/replica.h"
@@ -34,6 +35,7 @@ struct node_pending_fx;
 struct node_refused;
 struct node_log_start;
 struct node_mirror_writer;
+struct node_move;
 struct node_remote_reader;
 struct node_truncation;
 struct follow;
@@ -83,6 +85,11 @@ struct node_partition {
     struct node_log_start *log_start;  /* log_start.c; NULL until the start moves */
     uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
     struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */
+    struct node_move *move;            /* move.c; NULL unless it is moving to another directory */
+    struct {
+        struct log_origin file;
+        bool unwritten;
+    } origin; /* origin.c */
     int32_t last_leader;
     int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
     uint64_t led_since_ms;
@@ -160,7 +167,8 @@ bool node_partitions_closing(const struct node *n);
 /* A log did not close cleanly, so the next start must recover. */
 bool node_partitions_close_failed(const struct node_dir *d);
 /* Open the logs that the directory holds. */
-void node_partitions_start(struct node_dir *d, const struct log_dir_found *found);
+void node_partitions_start(struct node_dir *d, const struct log_dir_found *found,
+                           const struct log_origins *origins);
 void node_partitions_refresh_all(struct node *n); /* the committed image changed widely */
 void node_partitions_tick(struct node *n, uint64_t now_ms);
 void node_partitions_close(struct node *n,

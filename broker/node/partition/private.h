@@ -38,6 +38,10 @@ struct node_dir_replicas {
     struct log_epoch_saves epoch_saves;
     struct log_queue queue;
     struct node_trash trash;
+    struct {
+        bool due;
+        struct log_origins writing;
+    } origins;                               /* origin.c */
     struct cleaner *cleaner;                 /* retention.c */
     TAILQ_HEAD(, node_disk_wait) disk_waits; /* oldest first */
 };
@@ -63,6 +67,8 @@ struct node_replicas {
     struct node_retention *retention;
     struct node_scrub *scrub;
     struct node_repairs *repairs;
+    struct node_moves *moves;
+    struct node_directory_wishes *directory_wishes;
     struct node_throttle *leader_throttle, *follower_throttle;
 };
 
@@ -80,6 +86,14 @@ static inline bool node_partition_is_offline(const struct node_partition *p)
 void node_partition_hide(struct node_partition *p);
 /* offline.c: hides it and ends its role, without showing it the image. */
 void node_partition_retire(struct node_partition *p, enum rep_fail_reason reason);
+/* The same, and it becomes CLOSING. The caller closes or abandons the log. */
+void node_partition_withdraw(struct node_partition *p, enum rep_fail_reason reason);
+/* Recovers the log at p->dir_log, which this process has closed, cleanly or not. */
+void node_partition_reopen(struct node_partition *p, bool clean);
+/* Asks the controller to assign the replica to d, unless the partition changes first. Only the
+ * image tells the outcome, so repeat the call until it does. Needs kvorum.version 9. */
+void node_assign_directory(struct node_dir *d, const struct meta_partition *m);
+void node_directory_wishes_free(struct node *n);
 void node_disk_wait_begin(struct node_partition *p, struct node_disk_wait *w,
                           void (*give_up)(struct node_disk_wait *w));
 /* Accepts one that does not wait. */

@@ -1,4 +1,5 @@
 /* The states of a local replica's log. Every change of state passes through this file. */
+#include "broker/node/partition/move.h"
 #include "broker/node/partition/private.h"
 
 #define TO(state) (1U << NODE_PARTITION_##state)
@@ -27,4 +28,6 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
     if (next == NODE_PARTITION_MISSING || next == NODE_PARTITION_FAILED)
         KB_ASSERT(p->log == NULL);
     p->state = next;
+    if (p->move != NULL)
+        node_move_state_changed(p);
 }

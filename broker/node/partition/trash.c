@@ -1,9 +1,11 @@
 /* Makes the data directory's trash match the image's, and frees it when space is short. */
 #include "broker/node/partition/trash.h"
 
+#include "broker/node/partition/move.h"
 #include "broker/node/partition/private.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/recover.h"
+#include "coordinator/metadata/survey.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "replication/log/dir/trash.h"
@@ -36,11 +38,32 @@ bool node_trash_wants(const struct node_partition *p)
            strcmp(t->name, p->topic) != 0;
 }
 
+/* The directory to which an operator has moved the log of a restored replica, or NULL. */
+static struct node_dir *find_moved(struct node *n, const struct kb_uuid *topic_id, int32_t index)
+{
+    const struct meta_partition *m = meta_image_partition(n->image, topic_id, index);
+    struct node_dir *own = node_dir_assigned(n, m);
+    if (own == NULL || own->state != NODE_DIR_ONLINE || !meta_partition_awaits_request(m) ||
+        !meta_kvorum_at_least(n->image, META_KVORUM_V9) ||
+        log_trash_find(own->store, topic_id, index) != NULL ||
+        node_partition_find_any(n, topic_id, index) != NULL ||
+        node_move_switching(n, topic_id, index) != NULL)
+        return NULL;
+    for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        bool serves = d->holds_replicas && d->state == NODE_DIR_ONLINE;
+        const struct log_trash_entry *e = serves ? log_trash_find(d->store, topic_id, index) : NULL;
+        if (e != NULL && e->state == LOG_TRASH_KEPT)
+            return d;
+    }
+    return NULL;
+}
+
 bool node_trash_is_busy(struct node_dir *d, const struct kb_uuid *topic_id, int32_t index)
 {
     const struct log_trash_entry *e = log_trash_find(d->store, topic_id, index);
     return (e != NULL && e->state != LOG_TRASH_KEPT) ||
-           node_partition_find_any(d->node, topic_id, index) != NULL;
+           node_partition_find_any(d->node, topic_id, index) != NULL ||
+           find_moved(d->node, topic_id, index) != NULL;
 }
 
 /* A replica in the table may be about to adopt the entry. */
@@ -48,6 +71,12 @@ static bool is_idle(struct node_dir *d, const struct log_trash_entry *e)
 {
     const struct node_partition *p = node_partition_find_any(d->node, &e->topic_id, e->partition);
     return e->state == LOG_TRASH_KEPT && (p == NULL || p->dir != d);
+}
+
+static void claim_replica(struct node_dir *d, const struct log_trash_entry *e)
+{
+    node_assign_directory(d, meta_image_partition(d->node->image, &e->topic_id, e->partition));
+    d->replicas->trash.index_seen = 0; /* the request may be lost */
 }
 
 /* The entry of a restored topic waits for its replica. If a reassignment has removed that, the log
@@ -65,6 +94,8 @@ static void match_image(struct node_dir *d)
         else if (meta_image_topic_by_id(n->image, &e->topic_id) == NULL ||
                  KB_MUTANT("trash-erases-restored-log"))
             log_trash_erase(d->store, e);
+        else if (find_moved(n, &e->topic_id, e->partition) == d)
+            claim_replica(d, e);
         else if (node_dir_assigned(n, meta_image_partition(n->image, &e->topic_id, e->partition)) !=
                  d)
             log_trash_release(d->store, e);
@@ -131,10 +162,11 @@ void node_trash_tick(struct node_dir *d, uint64_t now_ms)
     if (totals.changes != t->changes_seen)
         node_partitions_path_freed(n); /* a replica may have waited for an entry to go */
     if (totals.changes != t->changes_seen || meta_image_last_index(n->image) != t->index_seen ||
-        t->partitions_seen != node_partitions_count(n))
+        t->partitions_seen != node_partitions_count(n)) {
+        t->index_seen = meta_image_last_index(n->image);
         match_image(d);
+    }
     t->changes_seen = totals.changes;
-    t->index_seen = meta_image_last_index(n->image);
     t->partitions_seen = node_partitions_count(n);
     if (totals.count == totals.leaving || KB_MUTANT("trash-never-gives-way"))
         return;

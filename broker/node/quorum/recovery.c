@@ -69,7 +69,8 @@ static void write_done(struct kb_job *job, int result)
 static struct meta_voter own_voter(const struct node_recovery *r)
 {
     const struct kb_uuid *directory = &r->disk.identity.directory_id;
-    const struct meta_voter *old = recovery_find_voter(r->disk.image, r->config.node_id, directory);
+    const struct meta_voter *old = recovery_find_voter(r->disk.image, r->config.node_id,
+                                                       &r->disk.voter_directory);
     const struct node_listener_config *l = r->config.listeners;
     while (!l->controller)
         l++;

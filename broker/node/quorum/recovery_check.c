@@ -37,7 +37,7 @@ static size_t voters_count(const struct recovery_case *c)
 static bool can_vote(const struct recovery_case *c)
 {
     const struct recovery_disk *d = c->disk;
-    return recovery_find_voter(d->image, c->config->node_id, &d->identity.directory_id) != NULL &&
+    return recovery_find_voter(d->image, c->config->node_id, &d->voter_directory) != NULL &&
            !d->hard.barred && d->plan.log_state != RAFT_LOG_DAMAGED &&
            (!d->plan.vote_lost || voters_count(c) == 1);
 }

@@ -15,6 +15,7 @@
 /* What a stopped node's directory holds. */
 struct recovery_disk {
     struct dir_meta identity;
+    struct kb_uuid voter_directory; /* another than in identity if the log was moved (9.16) */
     struct quorum_recovery_record record;
     bool has_old_log; /* the stray log that the record names exists */
     /* Of the metadata log. After an interrupted recovery or rejoin, that is the old one. */

@@ -1,6 +1,7 @@
 /* Reads the metadata of a stopped node. Unlike a start, it truncates and repairs nothing. */
 #include "broker/node/quorum/recovery_private.h"
 #include "replication/log/format/names.h"
+#include "replication/log/dir/origin.h"
 #include "replication/log/recover.h"
 
 struct reader {
@@ -185,6 +186,12 @@ int recovery_read(struct kb_fs *fs, const struct node_config *config, struct rec
         path = unfinished && disk->has_old_log ? old : current;
         r = read_log(fs, path, config->snapshot_bytes_max, disk);
     }
+    struct log_origin origin = {0};
+    if (r == 0)
+        r = log_origin_load(fs, path, &origin);
+    disk->voter_directory = log_origin_is_of(&origin, config->node_id)
+                                ? origin.directory_id
+                                : disk->identity.directory_id;
     if (r < 0)
         *ret_reason = describe_error(path, r);
     (void)kb_free(old);

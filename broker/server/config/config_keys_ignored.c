@@ -94,7 +94,7 @@ static const struct srv_ignored_key keys[] = {
     {"controller.quota.window.num", quotas},
     {"controller.quota.window.size.seconds", quotas},
     {"client.quota.callback.class", quotas},
-    {"replica.alter.log.dirs.io.max.bytes.per.second", quotas},
+    {"replica.alter.log.dirs.io.max.bytes.per.second", dynamic_only},
     {"leader.replication.throttled.rate", dynamic_only},
     {"follower.replication.throttled.rate", dynamic_only},
     {"socket.send.buffer.bytes", sockets},

@@ -19,6 +19,8 @@ static struct meta_directory_report disks[DISKS]; /* what each would report */
 static struct {
     const char *topic;
     char disk;
+    struct kb_uuid origin;
+    uint64_t origin_epoch;
 } found_elsewhere; /* partition 0 of this topic */
 
 static const struct meta_broker *broker(void)
@@ -56,6 +58,8 @@ static size_t report_logs(const struct meta_directory_report *list, size_t count
                 ret[n++] = (struct meta_log_report){.topic_id = topic->id,
                                                     .partition = p->index,
                                                     .end_offset = 100,
+                                                    .origin = found_elsewhere.origin,
+                                                    .origin_epoch = found_elsewhere.origin_epoch,
                                                     .directory = k % count};
         }
     }
@@ -133,7 +137,7 @@ static void begin_at(int16_t level)
 {
     t = toy_up(3);
     toy_finalize(t, level);
-    found_elsewhere.topic = NULL;
+    memset(&found_elsewhere, 0, sizeof(found_elsewhere));
     for (size_t i = 0; i < DISKS; i++) {
         disks[i] = (struct meta_directory_report){
             .id = t->brokers[BROKER].directory, .path = paths[i], .clean = true};
@@ -186,7 +190,8 @@ static const Kvorum__DirectoryResult *update(const Kvorum__DirectoryUpdate *q)
     return (const Kvorum__DirectoryResult *)result;
 }
 
-static int32_t move(const char *topic, int32_t index, char to)
+/* partition_epoch -1: as below kvorum.version 9. */
+static int32_t assign(const char *topic, int32_t index, char to, int32_t partition_epoch)
 {
     Kvorum__DirectoryUpdate q = KVORUM__DIRECTORY_UPDATE__INIT;
     Kvorum__DirectoryMove one = KVORUM__DIRECTORY_MOVE__INIT;
@@ -195,9 +200,16 @@ static int32_t move(const char *topic, int32_t index, char to)
     one.topic_id = kc_uuid_field(&meta_image_topic(t->committed, topic)->id);
     one.partition = index;
     one.directory_id = kc_uuid_field(&disks[to - 'a'].id);
+    one.has_partition_epoch = partition_epoch >= 0;
+    one.partition_epoch = partition_epoch;
     q.moves = &list;
     q.n_moves = 1;
     return update(&q)->move_errors[0];
+}
+
+static int32_t move(const char *topic, int32_t index, char to)
+{
+    return assign(topic, index, to, -1);
 }
 
 static int32_t give_up(const char *path, bool force)
@@ -449,6 +461,45 @@ START_TEST(log_elsewhere__is_trusted_only_after_a_clean_stop_of_both)
 }
 END_TEST
 
+START_TEST(assignment__keeps_the_isr_and_holds_in_one_partition_epoch)
+{
+    begin();
+    const struct meta_partition before = *toy_partition(t, "one", 0);
+    ck_assert_int_eq(assign("one", 0, 'b', before.partition_epoch), KW_REPLICA_NOT_AVAILABLE);
+    toy_finalize(t, META_KVORUM_V9);
+    ck_assert_int_eq(move("three", 0, 'b'), KW_REPLICA_NOT_AVAILABLE);
+    ck_assert_int_eq(assign("one", 0, 'a', before.partition_epoch), KW_NONE);
+    ck_assert_int_eq(assign("one", 0, 'b', before.partition_epoch), KW_REPLICA_NOT_AVAILABLE);
+    ck_assert_int_eq(assign("one", 0, 'b', before.partition_epoch + 1), KW_NONE);
+    ck_assert_int_eq(directory_of("one", 0), 'b');
+    ck_assert_int_eq(toy_partition(t, "one", 0)->leader_epoch, before.leader_epoch + 2);
+    toy_assert_state(t, "one", 0, ONLY_COPY);
+    toy_free(t);
+}
+END_TEST
+
+START_TEST(log_elsewhere__is_current_only_if_its_directory_closed_it_last)
+{
+    static const struct {
+        size_t origin;
+        uint64_t age;
+        const char *listed, *state;
+    } cases[] = {{0, 0, "b", ONLY_COPY}, {0, 0, "Ab", ONLY_COPY}, {0, 0, "a+b", ONLY_COPY},
+                 {0, 1, "b", AWAITED},   {1, 0, "b", AWAITED},    {0, 1, "ab", LOST}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        begin();
+        toy_finalize(t, META_KVORUM_V9);
+        found_elsewhere.topic = "one";
+        found_elsewhere.disk = 'b';
+        found_elsewhere.origin = disks[cases[i].origin].id;
+        found_elsewhere.origin_epoch = broker()->epoch - cases[i].age;
+        ck_assert_int_eq(restart(cases[i].listed), KW_NONE);
+        toy_assert_state(t, "one", 0, cases[i].state);
+        toy_free(t);
+    }
+}
+END_TEST
+
 START_TEST(snapshot__keeps_the_directories)
 {
     struct kb_buf bytes = {0};
@@ -479,4 +530,6 @@ UNIT_MAIN("directories", register__needs_level_8_for_several,
           removal__needs_an_offline_directory_and_force_for_a_last_copy,
           move__leaves_the_isr_only_above_the_minimum,
           log_elsewhere__is_trusted_only_after_a_clean_stop_of_both,
+          assignment__keeps_the_isr_and_holds_in_one_partition_epoch,
+          log_elsewhere__is_current_only_if_its_directory_closed_it_last,
           snapshot__keeps_the_directories)

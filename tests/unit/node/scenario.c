@@ -311,7 +311,7 @@ static void adjust(void *arg, uint32_t node, struct node_config *config)
         s->adjust(node, config);
 }
 
-void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
+static void begin(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks)
 {
     struct sim_cluster_options o = {.checks = &s->checks, .topics = &s->topics, .nodes = nodes};
     *s = (struct scenario){.bootstrap = {"node1", "node2", "node3"}, .nodes = nodes};
@@ -321,6 +321,7 @@ void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
         kb_log_set_sink(log_line, s, KB_LOG_INFO);
     else
         kb_log_set_sink(no_line, NULL, KB_LOG_ERROR);
+    o.disks.count = disks;
     o.adjust = adjust;
     o.adjust_arg = s;
     o.apis = api_table(&o.apis_count);
@@ -330,9 +331,19 @@ void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
     s->second = client_new(s);
 }
 
+void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
+{
+    begin(s, seed, nodes, 0);
+}
+
 void scenario_start_nodes(struct scenario *s, uint64_t seed, uint32_t nodes)
 {
-    scenario_begin(s, seed, nodes);
+    scenario_start_disks(s, seed, nodes, 0);
+}
+
+void scenario_start_disks(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks)
+{
+    begin(s, seed, nodes, disks);
     scenario_until(s, scenario_all_running, START_LIMIT_MS, "the brokers run");
     scenario_until(s, created, START_LIMIT_MS, "the topic is made");
     scenario_until(s, scenario_isr_full, START_LIMIT_MS, "its replicas are in sync");

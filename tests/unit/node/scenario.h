@@ -33,6 +33,8 @@ struct scenario {
 void scenario_start(struct scenario *s, uint64_t seed);
 /* The same of one node, or of three. */
 void scenario_start_nodes(struct scenario *s, uint64_t seed, uint32_t nodes);
+/* The same with several disks in each. */
+void scenario_start_disks(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks);
 /* Its nodes have just been started on empty disks; nothing is awaited. */
 void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes);
 /* Also requires that no checker complained. */

@@ -6,7 +6,7 @@
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 
-enum { FILE_CALLS = 60, START_FILE_CALLS = 270 };
+enum { FILE_CALLS = 60, START_FILE_CALLS = 400 };
 
 static const struct scenario_record plain = {
     .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = -1};
@@ -420,8 +420,9 @@ END_TEST
 START_TEST(kafka_10101__power_fails_before_each_file_call_of_a_start)
 {
     int died = 0;
+    int starts = 0;
     /* Each of those that a start takes now, and some more. */
-    for (uint64_t nth = 1; nth <= START_FILE_CALLS; nth += nth < 190 ? 1 : 10) {
+    for (uint64_t nth = 1; nth <= START_FILE_CALLS; nth += nth < 190 ? 1 : 10, starts++) {
         struct scenario s;
         scenario_start(&s, 307);
         ck_assert(produces(&s));
@@ -445,7 +446,7 @@ START_TEST(kafka_10101__power_fails_before_each_file_call_of_a_start)
         scenario_end(&s);
     }
     ck_assert_int_ge(died, START_FILE_CALLS / 4);
-    ck_assert_int_lt(died, 198); /* some starts got through, and lost power then */
+    ck_assert_int_lt(died, starts); /* some starts got through, and lost power then */
 }
 END_TEST
 

@@ -315,7 +315,7 @@ START_TEST(metadata__of_a_broker_that_returns_names_no_former_leader)
         stage_init(&s, seed, NODES);
         int partition = partition_led_by(&s, ASKED);
         isolate_asked(&s);
-        sim_world_run_for(s.world, 5000);
+        sim_world_run_for(s.world, 3500); /* later it names itself (10.7) */
         sim_net_heal_all(s.world);
         expect_only_successor(&s, ASKED, partition);
         stage_release(&s);

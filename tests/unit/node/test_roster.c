@@ -11,7 +11,8 @@ enum { NODE_ID = 7, DIRS_MAX = 4 };
 
 /* A directory is a path and a word: a digit for its id, '-' if it is empty or '!' if unreadable,
  * then letters for what it has: r the roster, d a damaged one, m the metadata log, x the mark of a
- * replacement, b no cluster id, o another cluster's, n another node id, s no replicas.
+ * replacement, b no cluster id, o another cluster's, n another node id, s no replicas, c a metadata
+ * log from the last shutdown, e one from an earlier one, p other voters.
  *
  * A result has a word for each directory but the first: "open", or "offline" and its id. */
 static const struct {
@@ -44,6 +45,15 @@ static const struct {
     {"log.dirs is reordered", {{"/b", "2r"}, {"/a", "1rm"}}, "!metadata.log.dir=/a"},
     {"the first one is dropped", {{"/b", "2r"}}, "!log is in /a, not in /b"},
     {"no mark makes up for that", {{"/b", "2rx"}}, "!log is in /a, not in /b"},
+    {"the metadata log is moved", {{"/b", "2rc"}, {"/a", "1r"}}, "open"},
+    {"and its disk is dropped", {{"/b", "2rc"}}, ""},
+    {"it is moved to a new disk", {{"/d", "-c"}, {"/a", "1"}}, "open"},
+    {"or to an empty mount point", {{"/b", "-c"}, {"/a", "1r"}}, "!Mount its disk"},
+    {"it is copied", {{"/b", "2rc"}, {"/a", "1rc"}}, "!leave no copy"},
+    {"it is stale", {{"/b", "2re"}, {"/a", "1r"}}, "!stale copy"},
+    {"it has no origin", {{"/b", "2rm"}, {"/a", "1r"}}, "!stale copy"},
+    {"it is deleted", {{"/b", "2rp"}, {"/a", "1r"}}, "open"},
+    {"on a single node", {{"/b", "2r"}, {"/a", "1r"}}, "!no other node"},
     {"the others are dropped", {{"/a", "1rm"}}, ""},
     {"the last log directory is gone", {{"/a", "1rms"}, {"/b", "-"}}, "!no log directory"},
     {"a copy of a directory", {{"/a", "1rm"}, {"/b", "2r"}, {"/d", "2r"}}, "!same directory id"},
@@ -76,12 +86,19 @@ static struct node_dir_survey survey_of(const char *path, const char *word)
                   : word[0] == '!' ? -KB_EIO
                                    : 0,
         .why = "it cannot be read",
-        .has_metadata_log = strchr(word, 'm') != NULL,
+        .has_metadata_log = strpbrk(word, "mce") != NULL,
+        .has_peers = strchr(word, 'p') != NULL,
         .replaced = strchr(word, 'x') != NULL,
         .roster_damaged = strchr(word, 'd') != NULL,
     };
+    if (strpbrk(word, "ce") != NULL)
+        s.metadata_origin = (struct log_origin){.node_id = NODE_ID,
+                                                .directory_id = id_of(1),
+                                                .broker_epoch = strchr(word, 'c') != NULL ? 20
+                                                                                          : 10};
     if (s.result != 0)
         return s;
+    s.broker_epoch = 20;
     s.meta.directory_id = id_of(word[0] - '0');
     s.meta.node_id = strchr(word, 'n') != NULL ? NODE_ID + 1 : NODE_ID;
     if (strchr(word, 'b') == NULL)
@@ -164,5 +181,23 @@ START_TEST(parse__reads_what_was_written_and_nothing_damaged)
 }
 END_TEST
 
-UNIT_MAIN("roster", plan__follows_the_table, merge__keeps_paths_that_are_no_longer_listed,
+START_TEST(origin__is_read_back_only_if_no_bit_has_changed)
+{
+    const struct log_origin written = {NODE_ID, id_of(1), 20, 100, 90, 5000};
+    struct log_origin read;
+    struct kb_buf text = {0};
+    log_origin_format(&written, &text);
+    ck_assert_int_eq(log_origin_parse(kb_view_of(text.data, text.size), &read), 0);
+    ck_assert(read.broker_epoch == 20 && read.end_offset == 100 && read.size_bytes == 5000);
+    for (size_t bit = 0; bit < text.size * 8; bit++) {
+        text.data[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        ck_assert_int_eq(log_origin_parse(kb_view_of(text.data, text.size), &read), -KB_ECORRUPT);
+        text.data[bit / 8] ^= (uint8_t)(1U << bit % 8);
+    }
+    kb_buf_release(&text);
+}
+END_TEST
+
+UNIT_MAIN("roster", origin__is_read_back_only_if_no_bit_has_changed, plan__follows_the_table,
+          merge__keeps_paths_that_are_no_longer_listed,
           parse__reads_what_was_written_and_nothing_damaged)
