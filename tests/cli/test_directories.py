@@ -89,8 +89,9 @@ def cordoning(sh, node):
 
 def only_copy(sh, node):
     (name,) = [f"single-{i}" for i in range(3) if node.holder(f"single-{i}")]
-    code, _, err = sh.run(f"kvorum dir move 2 {node.quoted} single --yes")
-    sh.check("an only replica does not move", code == 1 and "min.insync.replicas" in err, (code, err))
+    for path in node.second, node.first:
+        sh.out(f"kvorum dir move 2 '{path}' single --yes")
+        wait_until("an only replica moves", lambda path=path: node.holder(name) == [path])
     node.stop()
     os.rename(os.path.join(node.first, name), os.path.join(node.second, name))
     node.start(node.first, node.second)

@@ -1,9 +1,17 @@
 #include "broker/cli/plan/directories.h"
 
+#include <stdlib.h>
+
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 
+enum {
+    TOLERANCE_DIVISOR = 20, /* a directory may differ from its share by this part of it */
+    TOLERANCE_BYTES_MIN = 2 << 20,
+};
+
 struct load {
+    int64_t bytes, share_bytes;
     size_t all;
     size_t own, own_leaders; /* of the present topic */
 };
@@ -13,7 +21,52 @@ struct spread {
     struct load *loads;
     size_t count;
     struct plan_replica *first, *end; /* the present topic */
+    int64_t negligible_bytes;
 };
+
+/* Otherwise one large replica would drive all small topics off its disk. */
+static int64_t weight_of(const struct spread *s, const struct plan_replica *r)
+{
+    return r->size_bytes > s->negligible_bytes ? r->size_bytes : 0;
+}
+
+static int64_t excess(const struct load *l, int64_t added_bytes)
+{
+    int64_t tolerance = l->share_bytes / TOLERANCE_DIVISOR;
+    int64_t beyond = llabs(l->bytes + added_bytes - l->share_bytes) -
+                     (tolerance > TOLERANCE_BYTES_MIN ? tolerance : TOLERANCE_BYTES_MIN);
+    return beyond > 0 ? beyond : 0;
+}
+
+/* By how many bytes this move between open directories brings them closer to their shares. */
+static int64_t gain(const struct spread *s, const struct plan_replica *r, size_t to)
+{
+    const struct load *a = &s->loads[r->directory];
+    const struct load *b = &s->loads[to];
+    return excess(a, 0) + excess(b, 0) - excess(a, -weight_of(s, r)) - excess(b, weight_of(s, r));
+}
+
+static void set_shares(struct spread *s)
+{
+    double bytes = 0;
+    double capacity = 0;
+    double open = 0;
+    bool known = true;
+    for (size_t i = 0; i < s->count; i++) {
+        if (!s->directories[i].open)
+            continue;
+        open++;
+        bytes += (double)s->loads[i].bytes;
+        capacity += (double)s->directories[i].total_bytes;
+        known = known && s->directories[i].total_bytes > 0;
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->directories[i].open)
+            s->loads[i].share_bytes =
+                (int64_t)(known ? bytes * (double)s->directories[i].total_bytes / capacity
+                                : bytes / open);
+    }
+}
 
 static void begin_topic(struct spread *s, struct plan_replica *first, struct plan_replica *last)
 {
@@ -31,6 +84,8 @@ static void move(struct spread *s, struct plan_replica *r, size_t to)
     struct load *from = &s->loads[r->directory];
     KB_ASSERT(r->movable);
     KB_ASSERT(s->directories[to].open);
+    from->bytes -= weight_of(s, r);
+    s->loads[to].bytes += weight_of(s, r);
     from->all--;
     from->own--;
     from->own_leaders -= r->leader;
@@ -71,7 +126,8 @@ static struct plan_replica *choose(const struct spread *s, size_t from, size_t t
     bool leader = s->loads[from].own_leaders > s->loads[to].own_leaders + 1;
     struct plan_replica *best = NULL;
     for (struct plan_replica *r = s->first; r < s->end; r++) {
-        if (r->directory != from || !r->movable || r->size_bytes > s->directories[to].room_bytes)
+        if (r->directory != from || !r->movable || r->size_bytes > s->directories[to].room_bytes ||
+            gain(s, r, to) < 0)
             continue;
         if (best == NULL ||
             (r->leader != best->leader ? r->leader == leader : r->size_bytes < best->size_bytes))
@@ -80,8 +136,8 @@ static struct plan_replica *choose(const struct spread *s, size_t from, size_t t
     return best;
 }
 
-/* Makes one move. Each lowers the topic's imbalance, or keeps it and lowers that of the totals, so
- * the moves come to an end. */
+/* Makes one move. Each lowers the topic's imbalance, or keeps it and lowers that of the totals.
+ * None makes the bytes less even, so the moves come to an end. */
 static bool improve(struct spread *s, bool totals)
 {
     struct plan_replica *best = NULL;
@@ -105,6 +161,33 @@ static bool improve(struct spread *s, bool totals)
     return best != NULL;
 }
 
+/* Makes the one move that gains most. It must gain a quarter of what it copies. */
+static bool improve_bytes(struct spread *s, struct plan_replica *replicas,
+                          struct plan_replica *last)
+{
+    struct plan_replica *best = NULL;
+    size_t best_to = 0;
+    int64_t best_worth = 0;
+    for (struct plan_replica *r = replicas; r < last; r++) {
+        for (size_t to = 0; r->movable && s->directories[r->directory].open && to < s->count;
+             to++) {
+            const struct plan_directory *d = &s->directories[to];
+            int64_t worth = gain(s, r, to) - r->size_bytes / 4;
+            if (to == r->directory || !d->open || d->room_bytes < r->size_bytes ||
+                worth <= best_worth)
+                continue;
+            best = r;
+            best_to = to;
+            best_worth = worth;
+        }
+    }
+    if (best == NULL)
+        return false;
+    begin_topic(s, best, best + 1);
+    move(s, best, best_to);
+    return true;
+}
+
 void plan_directories(struct plan_directory *directories, size_t directories_count,
                       struct plan_replica *replicas, size_t replicas_count)
 {
@@ -113,18 +196,27 @@ void plan_directories(struct plan_directory *directories, size_t directories_cou
                        .count = directories_count};
     struct plan_replica *last = replicas + replicas_count;
     for (const struct plan_replica *r = replicas; r < last; r++)
+        s.negligible_bytes += r->size_bytes / TOLERANCE_DIVISOR / (int64_t)replicas_count;
+    for (const struct plan_replica *r = replicas; r < last; r++) {
         s.loads[r->directory].all++;
+        s.loads[r->directory].bytes += weight_of(&s, r);
+    }
+    for (struct plan_replica *r = replicas; r < last; r = s.end) {
+        begin_topic(&s, r, last);
+        evacuate(&s);
+    }
+    set_shares(&s);
     /* The totals come last, because spreading the topics does most of that work. */
     bool changed = true;
     for (int pass = 0; pass < 2 || changed; pass++) {
         changed = false;
         for (struct plan_replica *r = replicas; r < last; r = s.end) {
             begin_topic(&s, r, last);
-            if (pass == 0)
-                evacuate(&s);
             while (improve(&s, pass > 0))
                 changed = true;
         }
+        while (improve_bytes(&s, replicas, last))
+            changed = true;
     }
     (void)kb_free(s.loads);
 }

@@ -8,10 +8,11 @@
 #include <stdint.h>
 
 struct plan_directory {
-    bool open;          /* it may get replicas */
-    bool leaving;       /* cordoned: it gives up all that can move */
-    int64_t room_bytes; /* the plan uses it up */
-    int64_t volume_id;  /* directories with the same id share their room; 0 = its own */
+    bool open;           /* it may get replicas */
+    bool leaving;        /* cordoned: it gives up all that can move */
+    int64_t room_bytes;  /* the plan uses it up */
+    int64_t volume_id;   /* directories with the same id share their room; 0 = its own */
+    int64_t total_bytes; /* of its volume; 0 or less = unknown */
 };
 
 struct plan_replica {
@@ -22,7 +23,8 @@ struct plan_replica {
     size_t directory; /* a position; the plan changes it */
 };
 
-/* Empty the leaving directories. Then even out the open ones: each topic to a difference of one
+/* Empty the leaving directories. Then even out the bytes of the open ones, in proportion to the
+ * sizes of their volumes. As far as the bytes allow, even out each topic to a difference of one
  * replica, and the totals likewise. What lacks room or is not movable stays where it is. */
 void plan_directories(struct plan_directory *directories, size_t directories_count,
                       struct plan_replica *replicas, size_t replicas_count);

@@ -118,13 +118,15 @@ static void tell_offline(const struct cli_node *n, const struct cli_directory *d
     }
     kb_buf_printf(text, ", with %u replica%s. ", d->replicas, d->replicas == 1 ? "" : "s");
     if (unlisted)
-        kb_buf_append_str(text, "Add it to log.dirs again and restart the node. ");
+        kb_buf_append_str(text, "Add it to log.dirs again, with any logs that you have moved out "
+                                "of it, and restart the node. ");
     else
-        kb_buf_append_str(text, "Mount, repair or replace the disk (kvorum dir replace) and "
-                                "restart the node. ");
-    kb_buf_printf(text,
-                  "To copy its replicas to the other directories instead: kvorum dir remove %d %s",
-                  n->id, name);
+        kb_buf_append_str(text, "Mount or repair the disk and restart the node. ");
+    kb_buf_printf(
+        text,
+        "If the disk is lost, give up its logs and any records that have no other copy: mount "
+        "a new one (kvorum dir replace), or use the other directories: kvorum dir remove %d %s",
+        n->id, name);
 }
 
 static void tell_full(const struct cli_node *n, const char *name, struct kb_buf *text)

@@ -55,7 +55,8 @@ static void select_partitions(void *arg, struct kw_str topic, int32_t index)
             t->result = scale_fail(s, CLI_FAILED,
                                    "node %d has no open log of %.*s-%d. See: kvorum dir ls %d", id,
                                    CLI_STR(topic), p->index, id);
-        if (!p->selected && at >= 0 && (size_t)at != t->directory)
+        if (!p->selected && at >= 0 &&
+            ((size_t)at != t->directory || scale_directory_copied(p, id) >= 0))
             scale_directory_move_add(s, t->broker, p, t->directory);
         p->selected = true;
     }
@@ -69,11 +70,17 @@ static void select_partitions(void *arg, struct kw_str topic, int32_t index)
 static int check_room(struct scale *s, const struct scale_directory *to)
 {
     int64_t bytes = 0;
+    bool adds = false;
     char size[16];
-    for (size_t i = 0; i < s->directory_moves.count; i++)
-        bytes += s->directory_moves.items[i].size_bytes;
+    for (size_t i = 0; i < s->directory_moves.count; i++) {
+        const struct scale_directory_move *m = &s->directory_moves.items[i];
+        if (kw_str_equal(m->from, m->to))
+            continue;
+        adds = true;
+        bytes += m->size_bytes;
+    }
     cli_bytes_text((uint64_t)bytes, size);
-    if (s->directory_moves.count > 0 && (to->offline || to->cordoned))
+    if (adds && (to->offline || to->cordoned))
         return scale_fail(s, CLI_FAILED, "%.*s is %s. Choose another directory", CLI_STR(to->path),
                           to->offline ? "offline" : "cordoned");
     if (to->free_bytes >= 0 && bytes > to->free_bytes / 100 * SCALE_USABLE_PERCENT)
@@ -98,12 +105,6 @@ static int move(struct scale *s)
         r = scale_confirm(s);
     if (r == CLI_OK && s->started)
         r = scale_move_directories(s);
-    for (size_t i = 0; r == CLI_OK && i < s->directory_moves.count; i++) {
-        if (s->directory_moves.items[i].refused)
-            r = scale_fail(s, CLI_FAILED,
-                           "a replica can move only if its topic has more replicas than "
-                           "min.insync.replicas. Add one first: kvorum topic alter TOPIC -r N");
-    }
     return r;
 }
 

@@ -1,9 +1,10 @@
-/* Moves replicas between the log directories of their brokers. Such a replica leaves the ISR until
- * it is copied, so the command moves only a few at a time, and on one broker at a time. */
+/* Moves replicas between the log directories of their brokers: a few at a time, and on one broker
+ * at a time. Below kvorum.version 9, such a replica leaves the ISR until it is copied. */
 #include "broker/cli/plan/directories.h"
 #include "broker/cli/scale/private.h"
 
 enum {
+    COPYING_LEVEL = 9, /* of kvorum.version */
     WAVE_REPLICAS_MAX = 32,
     WAVE_THROTTLED_S = 10,
     POLL_MS_MIN = 50,
@@ -18,6 +19,15 @@ int32_t scale_directory_of(const struct scale_partition *p, int32_t node_id)
     for (int32_t i = 0; i < p->all.count; i++) {
         if (p->all.at[i] == node_id)
             return p->directories[i];
+    }
+    return -1;
+}
+
+int64_t scale_directory_copied(const struct scale_partition *p, int32_t node_id)
+{
+    for (int32_t i = 0; i < p->all.count; i++) {
+        if (p->all.at[i] == node_id)
+            return p->copied[i];
     }
     return -1;
 }
@@ -42,11 +52,12 @@ static struct plan_directory directory_of(const struct scale_directory *d)
         .open = !d->offline && !d->cordoned,
         .leaving = d->cordoned,
         .room_bytes = d->free_bytes >= 0 ? d->free_bytes / 100 * SCALE_USABLE_PERCENT : INT64_MAX,
-        .volume_id = d->volume_id};
+        .volume_id = d->volume_id,
+        .total_bytes = d->total_bytes};
 }
 
 /* Returns the number of selected replicas that must stay in a cordoned directory. */
-static size_t plan_broker(struct scale *s, const struct scale_broker *b)
+static size_t plan_broker(struct scale *s, const struct scale_broker *b, bool copies)
 {
     const struct scale_state *state = &s->state;
     struct plan_directory *directories = kb_new_array(struct plan_directory, b->directories_count);
@@ -67,14 +78,16 @@ static size_t plan_broker(struct scale *s, const struct scale_broker *b)
         replicas[count++] = (struct plan_replica){.topic = topic,
                                                   .size_bytes = p->size_bytes,
                                                   .leader = p->target.at[0] == b->id,
-                                                  .movable = p->selected && p->target.count > 1,
+                                                  .movable = p->selected && !s->args->cancel &&
+                                                             (p->target.count > 1 || copies),
                                                   .directory = (size_t)at};
     }
     plan_directories(directories, b->directories_count, replicas, count);
     for (size_t i = 0; i < count; i++) {
         const struct scale_partition *p = &state->partitions[positions[i]];
-        left += p->selected && directories[replicas[i].directory].leaving;
-        if (replicas[i].directory != (size_t)scale_directory_of(p, b->id))
+        left += p->selected && !s->args->cancel && directories[replicas[i].directory].leaving;
+        if (replicas[i].directory != (size_t)scale_directory_of(p, b->id) ||
+            (p->selected && scale_directory_copied(p, b->id) >= 0))
             scale_directory_move_add(s, b, p, replicas[i].directory);
     }
     (void)kb_free(positions);
@@ -85,16 +98,19 @@ static size_t plan_broker(struct scale *s, const struct scale_broker *b)
 
 void scale_plan_directories(struct scale *s)
 {
-    s->directory_moves.count = 0;
+    bool copies = !scale_is_below_level(s, COPYING_LEVEL);
+    s->directory_moves.count = s->directory_moves.stranded = 0;
     for (size_t i = 0; i < s->state.brokers_count; i++) {
         const struct scale_broker *b = &s->state.brokers[i];
-        size_t left = b->directories_count > 1 && !b->cordoned ? plan_broker(s, b) : 0;
+        size_t left = b->directories_count > 1 && !b->cordoned ? plan_broker(s, b, copies) : 0;
+        s->directory_moves.stranded += left;
         if (left > 0 && !s->started)
-            scale_note(s,
-                       "Replicas that stay in a cordoned directory of node %d: %zu. They are the "
-                       "only copy, or no other directory has room. For more copies: kvorum topic "
-                       "alter TOPIC -r 3",
-                       b->id, left);
+            scale_note(
+                s,
+                "Replicas that stay in a cordoned directory of node %d: %zu. No other directory "
+                "has room%s.",
+                b->id, left,
+                copies ? "" : ", or they are the only copy, which can move from kvorum.version 9");
     }
 }
 
@@ -136,7 +152,9 @@ static int take_error(struct scale *s, struct scale_directory_move *m, int16_t e
     scale_progress_end(s);
     if (error == KW_KAFKA_STORAGE_ERROR || error == KW_INVALID_REPLICA_ASSIGNMENT)
         return cli_kafka_fail(
-            what, error, KW_STR("a directory is offline, full or cordoned. See: kvorum dir ls"));
+            what, error,
+            KW_STR("a directory is offline, full or cordoned, or the copy failed. See kvorum dir "
+                   "ls, and move_failed in the broker's log"));
     return cli_kafka_fail(what, error, (struct kw_str){0});
 }
 
@@ -177,7 +195,8 @@ static bool has_arrived(const struct scale_state *now, const struct scale_partit
                         const struct scale_directory_move *m)
 {
     int32_t at = scale_directory_of(p, m->node_id);
-    return at >= 0 && kw_str_equal(scale_broker(now, m->node_id)->directories[at].path, m->to);
+    return at >= 0 && scale_directory_copied(p, m->node_id) < 0 &&
+           kw_str_equal(scale_broker(now, m->node_id)->directories[at].path, m->to);
 }
 
 static int32_t node_that_is_down(const struct scale_state *now, const struct scale_partition *p)
@@ -197,12 +216,20 @@ static int advance(struct scale *s, struct scale_state *now, struct wave w,
     int32_t count = 0;
     for (struct scale_directory_move *m = w.first; m < w.end; m++) {
         const struct scale_partition *p = scale_partition(now, m->topic, m->index);
+        const struct scale_broker *b = scale_broker(now, m->node_id);
+        if (p == NULL && (b == NULL || !b->up)) { /* a cluster that restarts lists no topics */
+            progress->waiting_for = m->node_id;
+            continue;
+        }
         if (m->refused || p == NULL || !plan_has(p->to, m->node_id) ||
-            (has_arrived(now, p, m) && plan_has(p->isr, m->node_id))) {
+            (has_arrived(now, p, m) && (plan_has(p->isr, m->node_id) || p->leader < 0))) {
             progress->done++;
             progress->bytes_done += m->size_bytes;
             continue;
         }
+        int64_t copied = scale_directory_copied(p, m->node_id);
+        if (copied > 0)
+            progress->bytes_done += copied < m->size_bytes ? copied : m->size_bytes;
         if (progress->waiting_for < 0)
             progress->waiting_for = node_that_is_down(now, p);
         if (!has_arrived(now, p, m) && scale_broker(now, m->node_id)->up)
@@ -211,7 +238,7 @@ static int advance(struct scale *s, struct scale_state *now, struct wave w,
     return count > 0 ? submit(s, now, wanted, count) : CLI_OK;
 }
 
-/* The brokers' throttle applies only to replicas that are being added, so the pace is kept here. */
+/* The pace is kept here, so that an interrupted command leaves no throttle behind. */
 static int move_wave(struct scale *s, struct scale_state *now, struct wave w,
                      struct scale_progress *progress)
 {
@@ -239,6 +266,25 @@ static int move_wave(struct scale *s, struct scale_state *now, struct wave w,
     }
 }
 
+static int check_all_moved(struct scale *s)
+{
+    const struct scale_directory_moves *m = &s->directory_moves;
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->items[i].refused)
+            return scale_fail(
+                s, CLI_FAILED,
+                "below kvorum.version 9, a replica can move only if its topic has more "
+                "replicas than min.insync.replicas. Upgrade all nodes, then run: kvorum feature "
+                "upgrade");
+    }
+    if (m->stranded > 0)
+        return scale_fail(s, CLI_FAILED,
+                          "cordoned directories still have %zu replica%s. Do not remove their "
+                          "disks. See: kvorum dir ls",
+                          m->stranded, m->stranded == 1 ? "" : "s");
+    return CLI_OK;
+}
+
 int scale_move_directories(struct scale *s)
 {
     const struct scale_directory_moves *m = &s->directory_moves;
@@ -246,7 +292,7 @@ int scale_move_directories(struct scale *s)
     struct scale_state now = {0};
     int r = CLI_OK;
     if (m->count == 0)
-        return CLI_OK;
+        return check_all_moved(s);
     for (size_t i = 0; i < m->count; i++)
         progress.bytes_total += m->items[i].size_bytes;
     for (struct wave w = {.end = m->items}; r == CLI_OK && w.end < m->items + m->count;) {
@@ -254,8 +300,8 @@ int scale_move_directories(struct scale *s)
         r = move_wave(s, &now, w, &progress);
     }
     scale_progress_end(s);
-    if (r == CLI_OK)
+    if (r == CLI_OK && !s->args->cancel)
         r = scale_elect_preferred(s, &now);
     scale_state_release(&now);
-    return r;
+    return r == CLI_OK ? check_all_moved(s) : r;
 }

@@ -17,8 +17,8 @@ struct scale_directory {
     struct kw_str path;
     bool offline;
     bool cordoned;
-    int64_t free_bytes; /* -1 if unknown */
-    int64_t volume_id;  /* directories with the same id share their free space; 0 if unknown */
+    int64_t total_bytes, free_bytes; /* -1 if unknown */
+    int64_t volume_id; /* directories with the same id share their free space; 0 if unknown */
 };
 
 struct scale_broker {
@@ -46,6 +46,7 @@ struct scale_partition {
     struct plan_list to;   /* after it */
     int64_t *sizes;        /* parallel to `all` */
     int32_t *directories;  /* likewise: a position in the broker's list; -1 without a log */
+    int64_t *copied; /* likewise: bytes in another directory of the broker; -1 unless it moves */
     /* Set by the command. */
     bool selected; /* its move in progress is awaited or cancelled */
     bool balance;
@@ -73,12 +74,13 @@ struct scale_directory_move {
     int32_t index;
     struct kw_str from, to;
     int64_t size_bytes;
-    bool refused; /* the partition has too few replicas */
+    bool refused; /* below kvorum.version 9: the partition has too few replicas */
 };
 struct scale_directory_moves {
     struct scale_directory_move *items; /* those of a broker are adjacent */
     size_t count;
     size_t capacity;
+    size_t stranded; /* selected replicas that the plan leaves in a cordoned directory */
 };
 
 /* One run of a command. */
@@ -106,6 +108,8 @@ int scale_fail(struct scale *s, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Set s->nodes from the operands, and s->cluster, which must know each of them. */
 int scale_load_nodes(struct scale *s);
+/* The finalized kvorum.version is known to be lower. */
+bool scale_is_below_level(struct scale *s, int32_t level);
 /* Show the plan and ask. Afterwards s->started says whether to carry it out. */
 int scale_confirm(struct scale *s);
 /* Sleep, or return CLI_INTERRUPTED. */
@@ -172,12 +176,14 @@ int scale_elect_preferred(struct scale *s, const struct scale_state *now);
 
 /* The position of the replica's directory in its broker's list; -1 if it has no log. */
 int32_t scale_directory_of(const struct scale_partition *p, int32_t node_id);
-/* Add to s->directory_moves. The replica must have a log. */
+/* How much of the replica its broker has copied to another directory; -1 unless it is moving. */
+int64_t scale_directory_copied(const struct scale_partition *p, int32_t node_id);
+/* Add to s->directory_moves. The replica must have a log. Its own directory cancels a move. */
 void scale_directory_move_add(struct scale *s, const struct scale_broker *b,
                               const struct scale_partition *p, size_t to);
 /* Set s->directory_moves for the selected replicas that stay on their brokers. */
 void scale_plan_directories(struct scale *s);
-/* Carry them out, and wait until the replicas are in sync again. */
+/* Carry them out, and wait until the replicas are in sync. Fails if any is refused or stranded. */
 int scale_move_directories(struct scale *s);
 
 /* ---- configs.c ---- */

@@ -99,7 +99,7 @@ static int rebalance(struct scale *s)
     if (r != CLI_OK)
         return r;
     note_single_replicas(s);
-    if (s->args->cancel || !has_several_directories(s))
+    if (!has_several_directories(s))
         return plan_and_move(s);
     r = scale_plan(s);
     if (r != CLI_OK)

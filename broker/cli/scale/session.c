@@ -73,8 +73,7 @@ int scale_load_nodes(struct scale *s)
     return r;
 }
 
-/* The controller would refuse too, but an older one cannot say why. */
-static bool needs_upgrade(struct scale *s)
+bool scale_is_below_level(struct scale *s, int32_t level)
 {
     struct cli_args quiet = *s->args;
     quiet.quiet = true;
@@ -85,14 +84,15 @@ static bool needs_upgrade(struct scale *s)
     for (size_t i = 0; s->cluster.best != NULL && i < s->cluster.best->n_features; i++) {
         const Kvorum__StatusFeature *f = s->cluster.best->features[i];
         if (strcmp(f->name, "kvorum.version") == 0)
-            return f->finalized < KVORUM_VERSION_MIN;
+            return f->finalized < level;
     }
     return false;
 }
 
 int scale_confirm(struct scale *s)
 {
-    if (needs_upgrade(s))
+    /* The controller would refuse too, but an older one cannot say why. */
+    if (scale_is_below_level(s, KVORUM_VERSION_MIN))
         return scale_fail(
             s, CLI_FAILED,
             "this needs kvorum.version %d. Upgrade all nodes, then run: kvorum feature upgrade",

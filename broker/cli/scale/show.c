@@ -199,9 +199,7 @@ static void print_directory_moves(const struct cli_args *args,
     if (rows < all->count)
         (void)fprintf(args->out, "and %zu more; --dry-run lists all\n", all->count - rows);
     cli_bytes_text(bytes, size);
-    (void)fprintf(args->out,
-                  "\nReplicas to move between log directories: %zu. To copy: %s. Each is out of "
-                  "sync while it is copied.\n",
+    (void)fprintf(args->out, "\nReplicas to move between log directories: %zu. To copy: %s.\n",
                   all->count, size);
 }
 

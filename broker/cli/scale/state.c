@@ -200,9 +200,12 @@ static int load_partitions(struct scale *s, struct scale_state *state)
         p->factor = p->to.count;
         p->sizes = kb_arena_new_array(&state->memory, int64_t, (size_t)p->all.count);
         p->directories = scale_list_new(&state->memory, p->all.count).at;
+        p->copied = kb_arena_new_array(&state->memory, int64_t, (size_t)p->all.count);
         KB_ASSERT(p->sizes != NULL);
+        KB_ASSERT(p->copied != NULL);
         for (int32_t k = 0; k < p->all.count; k++) {
             p->directories[k] = -1;
+            p->copied[k] = -1;
             (void)add_broker(state, p->all.at[k]);
         }
     }
@@ -218,7 +221,9 @@ static void take_sizes(struct scale_state *state, int32_t id, int32_t directory,
         struct scale_partition *p = scale_partition(state, t->name,
                                                     t->partitions[i].partition_index);
         for (int32_t k = 0; p != NULL && k < p->all.count; k++) {
-            if (p->all.at[k] == id) {
+            if (p->all.at[k] == id && t->partitions[i].is_future_key) {
+                p->copied[k] = t->partitions[i].partition_size;
+            } else if (p->all.at[k] == id) {
                 p->sizes[k] = t->partitions[i].partition_size;
                 p->directories[k] = directory;
             }
@@ -253,6 +258,7 @@ static void take_directories(struct scale_state *state, struct scale_broker *b,
         b->directories[i] = (struct scale_directory){.path = r->log_dir,
                                                      .offline = r->error_code != KW_NONE,
                                                      .cordoned = r->is_cordoned,
+                                                     .total_bytes = r->total_bytes,
                                                      .free_bytes = r->usable_bytes,
                                                      .volume_id = r->volume_id};
         for (int32_t k = 0; k < r->topics_count; k++)

@@ -22,8 +22,9 @@ static const struct cli_command commands[] = {
      .options = CLI_PLANNED | CLI_BIT(THROTTLE),
      .operands = {"NODE PATH TOPIC[:P]…", 3, CLI_OPERANDS_MAX},
      .summary = "move a broker's replicas to another of its log directories",
-     .description = "Each replica leaves the ISR and is fetched again, so the other replicas must "
-                    "meet min.insync.replicas. The command waits until all are back in sync.",
+     .description =
+         "The broker copies each replica while it stays in service, and deletes the old log once "
+         "the copy is verified. Naming a replica's own directory cancels its move.",
      .examples = {"kvorum dir move 2 /mnt/disk2/kvorum orders:0,3"},
      .option_docs = {{CLI_OPT_THROTTLE, "average bytes per second, such as 50M"}}},
     {.noun = "dir",

@@ -37,7 +37,7 @@ START_TEST(plan__evens_out_and_is_stable)
         size_t replicas = kb_prng_below(&prng, REPLICAS_MAX);
         for (size_t i = 0; i < count; i++) {
             bool leaving = i > 0 && kb_prng_below(&prng, 4) == 0;
-            d[i] = (struct plan_directory){!leaving, leaving, INT64_MAX, 0};
+            d[i] = (struct plan_directory){!leaving, leaving, INT64_MAX, 0, 0};
         }
         for (size_t k = 0; k < replicas; k++) {
             topic += kb_prng_below(&prng, 1 + seed % 9) == 0;
@@ -95,6 +95,36 @@ START_TEST(plan__spreads_the_leaders_of_a_topic)
 }
 END_TEST
 
-UNIT_MAIN("plan_directories", plan__evens_out_and_is_stable,
-          plan__leaves_what_cannot_move_or_does_not_fit,
+START_TEST(plan__shares_the_bytes_by_volume_size_and_is_stable)
+{
+    enum { COUNT = 60, LARGEST = 1 << 30 };
+    for (uint64_t seed = 0; seed < 100; seed++) {
+        int64_t ratio = 1 + (int64_t)(seed % 3);
+        struct plan_directory d[] = {
+            {.open = true, .room_bytes = INT64_MAX, .total_bytes = 1000},
+            {.open = true, .room_bytes = INT64_MAX, .total_bytes = 1000 * ratio}};
+        struct plan_replica r[COUNT];
+        struct plan_replica again[COUNT];
+        struct kb_prng prng;
+        double bytes[2] = {0};
+        kb_prng_init(&prng, seed);
+        for (size_t k = 0; k < COUNT; k++)
+            r[k] = (struct plan_replica){(int32_t)(k / 4),
+                                         (int64_t)kb_prng_below(&prng, k % 2 == 0 ? LARGEST : 1000),
+                                         false, true, k % 2};
+        plan_directories(d, 2, r, COUNT);
+        memcpy(again, r, sizeof(r));
+        plan_directories(d, 2, again, COUNT);
+        for (size_t k = 0; k < COUNT; k++) {
+            ck_assert_uint_eq(again[k].directory, r[k].directory);
+            bytes[r[k].directory] += (double)r[k].size_bytes;
+        }
+        double part = bytes[0] * (double)(1 + ratio) / (bytes[0] + bytes[1]);
+        ck_assert_msg(part > 0.9 && part < 1.1, "seed %d: %f of its share", (int)seed, part);
+    }
+}
+END_TEST
+
+UNIT_MAIN("plan_directories", plan__shares_the_bytes_by_volume_size_and_is_stable,
+          plan__evens_out_and_is_stable, plan__leaves_what_cannot_move_or_does_not_fit,
           plan__counts_the_room_of_a_shared_volume_once, plan__spreads_the_leaders_of_a_topic)
