@@ -1,4 +1,5 @@
 """Upgrades from release 0.5.0, which has tiered topics, several disks, the trash, mirrors and backups."""
+import shutil
 from pathlib import Path
 
 import contents
@@ -8,7 +9,7 @@ from admin_command import Admin
 from brokers import Cluster
 from layouts import DEFAULT, LAYOUTS
 from load import expect, wait_until
-from rolling import roll, wait_healthy
+from rolling import roll, start, stop, wait_healthy
 from runner import runs_on
 from second_release import CLIENT, finalize
 
@@ -20,6 +21,11 @@ PER_ROUND, TRIMMED_PER_ROUND = 50, 10
 
 def disks(broker):
     return [broker.dir, broker.dir + "-second"]
+
+
+def with_bucket(cluster):
+    Path(cluster.dir, "bucket").mkdir()
+    return SETTINGS | {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": Path(cluster.dir, "bucket")}
 
 
 def lines(rounds):
@@ -101,8 +107,7 @@ def storage(bench):
     old, new = bench.third_release, bench.binary
     cluster = bench.cluster(settings=SETTINGS)
     first, *others = cluster.brokers
-    Path(cluster.dir, "bucket").mkdir()
-    settings = SETTINGS | {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": Path(cluster.dir, "bucket")}
+    settings = with_bucket(cluster)
     for broker in cluster.brokers:
         log_dirs.configure(broker, disks(broker), settings)
     for node in cluster.nodes:
@@ -145,3 +150,39 @@ def storage(bench):
     for backup, rounds in state.backups.items():
         restore(bench, settings, backup, rounds)
     yield f"each of the {len(state.backups)} backups restores into a new cluster"
+
+
+def offline_copy(bench):
+    """The release's folder has no marker, so only its contents show that it is newer than the cluster."""
+    cluster = bench.cluster(1)
+    [broker], admin, settings = cluster.brokers, Admin(bench.binary, cluster.brokers), with_bucket(cluster)
+
+    def objects():
+        return {path: path.read_bytes() for path in settings["kvorum.bucket.dir"].rglob("[!.]*") if path.is_file()}
+
+    def back_up(rounds):
+        start(broker, bench.third_release)
+        wait_healthy(bench, cluster)
+        admin("topic", "create", "orders", "-p", "1", "--if-not-exists")
+        admin("produce", "orders", lines=lines(rounds)[-PER_ROUND:])
+        backup = admin.json("backup", "create")["backup"]["id"]
+        stop(broker)
+        return backup
+    broker.write_config(settings)
+    back_up(1)
+    copy = shutil.copytree(broker.dir, broker.dir + "-copy")
+    newer = back_up(2)
+    shutil.rmtree(broker.dir)
+    Path(copy).rename(broker.dir)
+    before = objects()
+    start(broker, bench.binary)
+    wait_until("status reports the folder", lambda: " ".join(admin.run("status", code=None).stdout.split()), pause=0.2,
+               accept=lambda text: "this cluster is older than its folder" in text)
+    admin("backup", "create", code=1)
+    finalize(admin)
+    expect(objects() == before, "the bucket has changed")
+    admin("backup", "new-folder", "--yes")
+    admin("backup", "create")
+    admin("backup", "restore", newer, "--topic", "orders", "--as", "newer", "--yes")
+    expect_records(admin, {"orders": lines(1), "newer": lines(2)})
+    return "an offline copy of the release leaves its newer backup alone, and restores it"

@@ -10,7 +10,7 @@ from runner import Scenario, Suite
 
 SCENARIOS = (first_release.rolling, first_release.mixed_bootstrap, first_release.bootstrap_servers, first_release.retention,
              access_control, second_release.combined, second_release.separate_tls, second_release.second_directory,
-             second_release.unreplicated, third_release.storage, lost_replicas)
+             second_release.unreplicated, third_release.storage, third_release.offline_copy, lost_replicas)
 
 
 class Upgrade(Suite):
