@@ -155,6 +155,7 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
     ret->end_offset = rep_usable_end(local->rep);
     ret->has_deleted_end = local->deleted_end > 0;
     ret->deleted_end = local->deleted_end;
+    ret->has_started_empty = ret->started_empty = local->deleted_end < 0;
     if (log_range_next(local->log, 0, &range))
         ret->corrupt = describe_range(rq, range.from, range.to);
 }

@@ -109,3 +109,19 @@ def test_a_log_is_lost_in_the_trash(new_cluster, damage):
     done = admin.run("topic", "restore", "orders", "--yes", code=FAILED)
     assert 'restored "' not in done.stdout
     assert any(text in done.stderr for text in ("no broker has a copy", "instead of 300", "0 to 299")), done.stderr
+
+
+def test_a_log_disappears_after_the_broker_has_listed_it(new_cluster):
+    cluster = new_cluster(1)
+    admin = Admin(cluster.binary, cluster.brokers)
+    admin("topic", "create", "orders", "unused", "-p", "1")
+    admin("produce", "orders", lines=["lost"])
+    wait_directories(cluster, "unused-0/*.log", 1)
+    admin("topic", "rm", "orders", "unused", "--yes")
+    wait_directories(cluster, "*-trash", 2)
+    assert cluster.stop()
+    cluster.start()
+    wait_healthy(admin)
+    shutil.rmtree(*directories(cluster, "orders-*-trash"))
+    assert "orders-0 is empty" in admin("topic", "restore", "orders", "--yes", code=FAILED)
+    assert admin.json("topic", "restore", "unused", "--yes")["status"] == "restored"

@@ -115,8 +115,9 @@ static int bring_online(struct cli_client *c, struct kb_arena *arena, const char
 
 /* ---- checking the restored logs ---- */
 
-/* The longest open log of the partition; of equal ones, one that is intact. NULL: none is open.
- * Raises *end to the highest offset that a replica knew to be committed at the deletion. */
+/* The longest open log of the partition; of equal ones, one that is intact and not new. NULL: none
+ * is open. Raises *end to the highest offset that a replica knew to be committed at the deletion.
+ */
 static const Kvorum__TrashPartition *best_log(const struct cli_trash *trash, const char *name,
                                               size_t index, int64_t *end)
 {
@@ -129,7 +130,8 @@ static const Kvorum__TrashPartition *best_log(const struct cli_trash *trash, con
         const Kvorum__TrashPartition *p = t->partitions[index];
         *end = p->deleted_end > *end ? p->deleted_end : *end;
         if (best == NULL || p->end_offset > best->end_offset ||
-            (p->end_offset == best->end_offset && p->corrupt == NULL))
+            (p->end_offset == best->end_offset && p->corrupt == NULL &&
+             (best->corrupt != NULL || best->started_empty)))
             best = p;
     }
     return best;
@@ -181,6 +183,11 @@ static const char *check_partition(const struct cli_trash *trash, const char *na
     }
     if (!is_intact(p, name, index, end))
         return "corrupt";
+    if (p->started_empty && p->end_offset == 0 && planned_number(plan, index, "size_bytes") > 0) {
+        cli_error("%s-%zu is empty, because no broker could take its copy. See: kvorum stray ls",
+                  name, index);
+        return "incomplete";
+    }
     if ((int64_t)p->n_replicas >= replicas)
         return NULL;
     cli_error("%s-%zu has %zu of its %" PRId64

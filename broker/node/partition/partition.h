@@ -81,7 +81,7 @@ struct node_partition {
     uint64_t rep_deadline_ms;
     struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
     struct node_truncation *truncation; /* truncation.c; NULL before the first one */
-    int64_t deleted_end; /* restore.c: the high watermark with which its log left the trash */
+    int64_t deleted_end; /* restore.c: the HW with which its log left the trash; -1: it is new */
     struct node_log_start *log_start;  /* log_start.c; NULL until the start moves */
     uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
     struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */

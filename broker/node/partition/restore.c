@@ -32,6 +32,7 @@ static void on_adopted(void *arg, int result)
                     p->index,
                     result == -KB_ENOENT ? "its directory or segments are gone"
                                          : "the stray log has a later leader epoch than the topic");
+        p->deleted_end = -1;
         result = -KB_ENOENT;
     }
     node_partition_restored(p, result);
@@ -43,8 +44,10 @@ static void on_marks(void *arg, int result)
     const char *source = source_of(p);
     if (p->state != NODE_PARTITION_CREATING)
         return; /* the broker stops */
-    if (result == 0 && log_trash_find(p->dir->store, &p->topic_id, p->index) != NULL)
-        p->deleted_end = log_dir_mark_get(p->dir_log, LOG_DIR_HIGH_WATERMARK);
+    if (result == 0 && log_trash_find(p->dir->store, &p->topic_id, p->index) != NULL) {
+        int64_t end = log_dir_mark_get(p->dir_log, LOG_DIR_HIGH_WATERMARK);
+        p->deleted_end = end > 0 ? end : 0;
+    }
     if (result < 0 || source == NULL)
         on_adopted(p, result < 0 ? result : -KB_ENOENT);
     else if (log_dir_marks_gone(p->dir->store, p->dir_log, on_marks, p))
@@ -57,6 +60,8 @@ bool node_restore_start(struct node_partition *p)
     const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
     KB_ASSERT(p->state == NODE_PARTITION_CREATING);
     KB_ASSERT(p->log == NULL);
+    if (source == NULL && !p->resetting && p->deleted_end == 0)
+        p->deleted_end = -1;
     if (source == NULL || KB_MUTANT("restore-ignores-trash"))
         return false;
     log_adopt_marks(p->dir->store, p->dir_log, source, t != NULL ? t->restored_epoch : 0, on_marks,
