@@ -168,6 +168,24 @@ def test_latest_is_the_newest_complete_backup(new_cluster, bucket):
     assert incomplete in admin_of(new)("backup", "restore", "--latest", "--skip-existing", "--yes", code=1)
 
 
+def test_latest_passes_over_a_damaged_backup(new_cluster, bucket):
+    old = new_cluster(bucket)
+    admin = admin_of(old)
+    admin("topic", "create", "orders", "-p", "1")
+    ids = []
+    for number in range(2):
+        fill(old, "orders", [number])
+        ids.append(admin.json("backup", "create")["backup"]["id"])
+    next(path for path in bucket.rglob("*.object") if b"value-1" in path.read_bytes()).unlink()
+    admin("backup", "verify", ids[1], code=1)
+    new = new_cluster(bucket)
+    wait_until("the bucket has the mark", lambda: "damaged" in admin_of(new)("backup", "ls"), pause=0.2)
+    assert admin.json("backup", "restore", "--latest", "--topic", "orders", "--as", "b", "--dry-run")["plan"]["backup"] == ids[0]
+    assert "damaged" in findings(admin_of(new).json("backup", "restore", ids[1], "--dry-run"), "bucket")
+    assert ids[1] in findings(admin_of(new).json("backup", "restore", "--latest", "--yes"), "latest")
+    assert values(new, "orders") == ["value-0"]
+
+
 def test_latest_does_not_guess_past_an_unreadable_summary(new_cluster, bucket):
     cluster = new_cluster(bucket)
     admin = admin_of(cluster)

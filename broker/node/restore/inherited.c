@@ -1,8 +1,7 @@
-/* Inherited history is not downloaded, so nothing else would notice that an object is gone. This
- * reads each object's footer. A loss is an omission: the rest of the topic is still worth having.
- */
+/* Inherited history is not downloaded, so nothing else would notice that an object is gone. A loss
+ * is an omission, because the rest of the topic is still worth having. */
 #include "broker/node/restore/private.h"
-#include "broker/node/tier/scan.h"
+#include "broker/node/tier/check.h"
 
 enum { CHECKS_MAX = 16 };
 
@@ -11,8 +10,7 @@ struct check {
     struct restore_inherited *all;
     const Kvorum__BackupTopic *topic; /* NULL: the slot is free */
     size_t partition;
-    struct node_tier_load *load;
-    struct node_tier_scan *scan;
+    struct node_check *check;
     bool busy;
 };
 
@@ -22,6 +20,7 @@ struct restore_inherited {
     struct check checks[CHECKS_MAX];
     char *losses[META_RESTORE_OMISSIONS_MAX];
     size_t losses_count;
+    bool inherits;
 };
 
 static void conclude(struct check *c, int result, const char *object)
@@ -40,30 +39,38 @@ static void conclude(struct check *c, int result, const char *object)
                         "such objects, see: kvorum backup verify",
                         c->topic->name, c->partition, object, node_tier_load_why(n, result));
     restore_trouble_clear(&all->driver->trouble);
-    c->scan = node_tier_scan_free(c->scan);
+    c->check = node_check_free(c->check);
     c->topic = NULL;
 }
 
-static void on_scanned(void *arg, int result, const struct node_tier_piece *piece)
+static void on_step(void *arg, const struct node_check_step *step)
 {
     struct check *c = arg;
-    KB_ASSERT(piece == NULL);
-    conclude(c, result, node_tier_scan_name(c->scan));
+    if (step->entry != NULL && step->result == 0)
+        node_check_next(c->check);
+    else
+        conclude(c, step->result, step->entry != NULL ? step->entry->name : "");
 }
 
-static void on_manifest(void *arg, int result, struct tier_manifest *m)
+static enum node_check_depth only_listed(void *arg, const struct tier_entry *object)
 {
-    struct check *c = arg;
+    return NODE_CHECK_LISTED;
+}
+
+static void start(struct check *c)
+{
     const Kvorum__BackupPartition *p = c->topic->partitions[c->partition];
-    c->load = NULL;
-    if (result < 0) {
-        conclude(c, result, p->tiered_manifest);
-        return;
-    }
-    c->scan = node_tier_scan_new(c->all->driver->task.node, m, p->start_offset, NULL);
-    tier_manifest_release(m);
-    node_tier_scan_skip_batches(c->scan);
-    node_tier_scan_next(c->scan, on_scanned, c);
+    const struct tier_entry manifest = node_finding_entry(p->tiered_manifest, p->start_offset,
+                                                          p->tiered_end);
+    const struct node_check_options options = {.by = {.kind = NODE_REFERRER_FOREIGN},
+                                               .manifest = &manifest,
+                                               .from = p->start_offset,
+                                               .to = p->tiered_end,
+                                               .depth = only_listed,
+                                               .fn = on_step,
+                                               .arg = c};
+    c->all->inherits = true;
+    c->check = node_check_start(c->all->driver->task.node, &options);
 }
 
 /* Gives c the next partition that downloads less than the backup has, if there is one. */
@@ -105,27 +112,31 @@ bool restore_check_inherited(struct restore_driver *d)
         if (c->topic == NULL || c->busy)
             continue;
         c->busy = true;
-        if (c->scan != NULL)
-            node_tier_scan_next(c->scan, on_scanned, c);
+        if (c->check != NULL)
+            node_check_next(c->check);
         else
-            c->load = node_tier_load_manifest(
-                d->task.node, c->topic->partitions[c->partition]->tiered_manifest, on_manifest, c);
+            start(c);
     }
     return ended;
 }
 
 void restore_omit_inherited(struct restore_driver *d)
 {
+    const Kvorum__BackupIndex *index = d->all->index->contents;
+    /* A listing does not show corruption. */
+    if (d->inherited->inherits && d->inherited->losses_count == 0 &&
+        (index->summary->damaged > 0 ||
+         restore_gaps_of(&restore_of(d->all)->options, index).records))
+        restore_omit(d, kc_str("The backup is damaged or incomplete, so a part of the inherited "
+                               "history may be corrupt. See: kvorum backup verify"));
     for (size_t i = 0; i < d->inherited->losses_count; i++)
         restore_omit(d, d->inherited->losses[i]);
 }
 
 struct restore_inherited *restore_inherited_free(struct restore_inherited *all)
 {
-    for (size_t i = 0; all != NULL && i < CHECKS_MAX; i++) {
-        (void)node_tier_load_cancel(all->checks[i].load);
-        (void)node_tier_scan_free(all->checks[i].scan);
-    }
+    for (size_t i = 0; all != NULL && i < CHECKS_MAX; i++)
+        (void)node_check_free(all->checks[i].check);
     for (size_t i = 0; all != NULL && i < all->losses_count; i++)
         (void)kb_free(all->losses[i]);
     return kb_free(all);

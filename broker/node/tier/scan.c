@@ -9,7 +9,6 @@ struct node_tier_scan {
     struct kb_budget *budget;
     struct tier_manifest manifest; /* what remains; a page is expanded when the scan reaches it */
     int64_t offset;
-    bool skips_batches;
     struct tier_footer footer; /* of the first entry, unless it ends at or below offset */
     struct tier_run run;       /* being loaded */
     struct node_tier_load *load;
@@ -53,8 +52,6 @@ static void on_footer(void *arg, int result, struct tier_footer *f)
         return;
     tier_footer_release(&s->footer);
     s->footer = *f;
-    if (s->skips_batches)
-        s->offset = s->manifest.entries[0].end_offset;
     step(s);
 }
 
@@ -109,11 +106,6 @@ struct node_tier_scan *node_tier_scan_new(struct node *n, const struct tier_mani
                                                                     : offset;
     s->timer = kb_timer_new(n->env, step, s);
     return s;
-}
-
-void node_tier_scan_skip_batches(struct node_tier_scan *s)
-{
-    s->skips_batches = true;
 }
 
 void node_tier_scan_next(struct node_tier_scan *s, node_tier_scan_fn *fn, void *arg)

@@ -27,8 +27,6 @@ typedef void node_tier_scan_fn(void *arg, int result, const struct node_tier_pie
  * also above its limit. */
 struct node_tier_scan *node_tier_scan_new(struct node *n, const struct tier_manifest *m,
                                           int64_t offset, struct kb_budget *budget);
-/* From now on it checks only pages and footers. It yields no piece, only the end or an error. */
-void node_tier_scan_skip_batches(struct node_tier_scan *s);
 /* One call at a time. fn runs in a later event. */
 void node_tier_scan_next(struct node_tier_scan *s, node_tier_scan_fn *fn, void *arg);
 /* The object or page that the scan has reached, for messages; "" at the end. Borrowed. */
