@@ -246,10 +246,10 @@ static char *metadata_conflict(const struct node_dir_survey *surveys, size_t cou
     bool was_brought = !kb_uuid_is_zero(&s->metadata_origin.directory_id);
     bool unmounted = s->result != 0 && !s->replaced && find_path(roster, s->path) != NULL;
     if (former.path == NULL && holder != NULL && !s->has_metadata_log && !s->replaced)
-        return kb_asprintf(
-            "%s has no metadata log, but %s has one. If you have moved it there, set "
-            "metadata.log.dir=%s. Otherwise move that folder out of log.dirs",
-            s->path, holder, holder);
+        return kb_asprintf("%s/" METADATA_LOG
+                           " is missing, but %s has such a folder. If you have moved it there, set "
+                           "metadata.log.dir=%s. Otherwise move that folder out of log.dirs",
+                           s->path, holder, holder);
     if (former.path == NULL || (s->replaced && !has_held_replicas && !was_brought))
         return NULL;
     if (unmounted || (strcmp(former.path, s->path) == 0 && !was_brought))
