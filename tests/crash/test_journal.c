@@ -119,6 +119,28 @@ START_TEST(truncate__voids_entries_also_across_a_roll)
 }
 END_TEST
 
+/* A truncation after a checkpoint writes no fence. */
+START_TEST(replay__does_not_follow_an_older_start_point)
+{
+    struct store s;
+    uint8_t older[LOG_JOURNAL_POINT_BYTES];
+    begin(&s, LARGE_FILE);
+    struct log_journal_point start = {0};
+    ck_assert(log_journal_point_parse(file(&s, START_POINT), &start));
+    log_journal_point_format(start, older);
+    append(&s, 1, 3, VALUE);
+    lw_run(&s.lw, INTERVAL_MS + 1000);
+    store_cut(&s, 2);
+    sim_env_kill(s.lw.env);
+    s.dir = log_dir_free(s.dir);
+    lw_restart(&s.lw);
+    sim_disk_put(disk(&s), START_POINT, older, sizeof(older));
+    recover(&s, 0);
+    ck_assert_int_eq(s.lw.found.end_offset, 2);
+    store_release(&s);
+}
+END_TEST
+
 static void on_other_created(struct log *log, void *user, int result, const struct log_found *found)
 {
     ck_assert_int_eq(result, 0);
@@ -392,9 +414,9 @@ START_TEST(replay__survives_a_power_loss_at_each_of_its_calls)
 END_TEST
 
 CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
-           truncate__voids_entries_also_across_a_roll, append__many_logs_share_one_sync,
-           checkpoint__pauses_unless_the_journal_fills_quickly, append__large_batch_is_written_once,
-           append__is_written_once_while_the_disk_is_saturated,
+           truncate__voids_entries_also_across_a_roll, replay__does_not_follow_an_older_start_point,
+           append__many_logs_share_one_sync, checkpoint__pauses_unless_the_journal_fills_quickly,
+           append__large_batch_is_written_once, append__is_written_once_while_the_disk_is_saturated,
            append__covers_earlier_unsynced_appends, append__small_volume_gets_no_journal,
            enable__raises_both_versions, replay__skips_entries_of_a_deleted_log_with_the_same_name,
            replay__skips_entries_from_before_a_reset,

@@ -83,6 +83,7 @@ KINDS = [
          mutant="clean-marker-epoch-ignored"),
     Kind("journal-start", r"[ab]/kvorum\.journal", first_point, "power loss", beside="orders", refusable=(DELETED, OLDER, MOVED),
          mutant="journal-point-crc-ignored"),
+    Kind("journal-start-copy", r"[ab]/kvorum\.journal-copy", first_point, "power loss", beside="orders", mutant="journal-point-crc-ignored"),
     Kind("journal", r"[ab]/kvorum\.journal\.\d+", character(b"orders value-"), "power loss", beside="orders", only_copy=True,
          refusable=(SHORT, DELETED, OLDER, MOVED), reported=(DIGIT,), mutant="journal-crc-ignored"),
     Kind("high-watermarks", "[ab]/replication-offset-checkpoint", number(b"orders 0 ", 80), "power loss", beside="orders", **CHECKPOINT),
@@ -124,6 +125,7 @@ KINDS = [
 
     # ---- operations in progress
     Kind("journal-fence", "[ab]/renewed-0/journal-fence", first_point, "power loss", older=None),
+    Kind("journal-fence-copy", "[ab]/renewed-0/journal-fence-copy", first_point, "power loss", older=None),
     Kind("cut-limit", "[ab]/lagging-0/cut-limit", number(b"reset ", 2), "resetting", LEFT_BEHIND, clusters=THREE, reported=(DIGIT,),
          mutant="cut-limit-crc-ignored"),
     Kind("reset-producers", "[ab]/lagging-0/reset-producers", byte(b"^.{23}"), "resetting", LEFT_BEHIND, clusters=THREE),

@@ -17,6 +17,7 @@
 struct adoption {
     struct dir_aside aside;
     struct kb_uuid topic_id;
+    bool copies_fence;
     struct log_journal_point fence;
     int32_t epoch_limit;
     bool from_trash;
@@ -145,7 +146,8 @@ static int set_topic_id(struct kb_fs *fs, const char *dir, const struct adoption
 static int move_run(struct dir_op *op, struct kb_fs *fs)
 {
     struct adoption *a = adoption_of(op);
-    const struct log_journal_debt debt = {.segment = op->to, .fence = a->fence};
+    const struct log_journal_debt debt = {
+        .segment = op->to, .fence = a->fence, .with_copy = a->copies_fence};
     int r = a->from_trash ? 0 : prepare_stray(fs, op->path);
     if (r == 0)
         r = set_topic_id(fs, op->path, a);
@@ -201,6 +203,7 @@ void log_adopt(struct log_dir *dir, struct log_dir_log *log, const char *name,
     a->topic_id = *topic_id;
     a->has_fence = debt.segment != NULL;
     a->fence = debt.fence;
+    a->copies_fence = debt.with_copy;
     (void)kb_free(debt.segment);
     op->to = kb_strdup(log->path);
     op->settle = move_settle;

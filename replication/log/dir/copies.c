@@ -267,6 +267,7 @@ void log_dir_copy_again(struct log_dir *dir, struct log_dir_log *log)
 
 void log_dir_enable_copies(struct log_dir *dir)
 {
+    log_journal_copy_fences(dir->journal);
     if (dir->opening != NULL || dir->closing)
         return;
     dir->copies.enabled = true;

@@ -436,6 +436,7 @@ struct log_dir *log_dir_open(struct kb_env *env, const struct log_dir_options *o
     o->start.path = kb_strdup(options->path);
     o->start.cluster_id = options->cluster_id != NULL ? kb_strdup(options->cluster_id) : NULL;
     o->start.node_id = options->node_id;
+    o->start.journal_file_bytes = options->journal_file_bytes;
     o->start.reserve_bytes = options->reserve_bytes;
     kb_env_random(env, random, sizeof(random));
     kb_uuid_from_random(&o->start.new_directory_id, random);

@@ -76,6 +76,7 @@ struct dir_start {
     char *cluster_id; /* configured; may be NULL */
     int32_t node_id;
     uint64_t reserve_bytes;
+    size_t journal_file_bytes;
     struct kb_uuid new_directory_id; /* used when there is none yet */
 
     struct dir_meta meta;

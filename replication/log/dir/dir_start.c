@@ -250,7 +250,7 @@ static int check_state(struct dir_start *s, const struct dir_state_found *f)
 
 static int check_journal(struct dir_start *s, struct kb_fs *fs)
 {
-    char *finding = log_journal_check(fs, s->path);
+    char *finding = log_journal_check(fs, s->path, s->journal_file_bytes);
     if (finding == NULL)
         return 0;
     s->reason = kb_asprintf("%s. Nothing was changed. Put the file back. If it is lost, move all "

@@ -12,6 +12,7 @@
 #define LOG_FILE_CUT_LIMIT "cut-limit"
 #define LOG_FILE_CUT_TAIL "cut-tail"
 #define LOG_FILE_JOURNAL_FENCE "journal-fence"
+#define LOG_FILE_JOURNAL_FENCE_COPY "journal-fence-copy"
 #define LOG_FILE_ABORTED "aborted-transactions"
 #define LOG_FILE_ORIGIN "origin"
 #define LOG_FILE_ORIGIN_COPY "origin-copy"

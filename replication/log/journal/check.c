@@ -23,7 +23,7 @@ static int read_id(struct kb_fs *fs, const char *path, uint64_t *ret_id)
     return 0;
 }
 
-char *log_journal_check(struct kb_fs *fs, const char *root)
+char *log_journal_check(struct kb_fs *fs, const char *root, size_t file_bytes)
 {
     struct log_journal_point start = {0};
     char *finding = NULL;
@@ -32,10 +32,14 @@ char *log_journal_check(struct kb_fs *fs, const char *root)
     size_t count = point == 0 ? LOG_JOURNAL_FILES_MAX : 1;
     for (size_t i = 0; i < count && finding == NULL; i++) {
         uint64_t id = 0;
+        struct kb_fs_stat st;
         char *path = log_journal_file_path(root, i);
         int r = read_id(fs, path, &id);
         if (point == 0 && r == -KB_ENOENT && i == 0)
             finding = kb_asprintf("%s is missing", path);
+        else if (point == 0 && (i == 0 || id != 0) && kb_fs_stat(fs, path, &st) == 0 &&
+                 st.size < file_bytes)
+            finding = kb_asprintf("%s is truncated", path);
         else if (point == 0 && id != 0 && id != start.id)
             finding = kb_asprintf("%s and %s/" LOG_JOURNAL_FILE " are of different journals", path,
                                   root);

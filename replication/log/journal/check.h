@@ -8,6 +8,6 @@
  *
  * Returns NULL, or a new string that names the file. Read errors are left to the replay. No crash
  * leaves a finding, except one of a release before 0.6.0 while it removes its journal. */
-char *log_journal_check(struct kb_fs *fs, const char *root);
+char *log_journal_check(struct kb_fs *fs, const char *root, size_t file_bytes);
 
 #endif

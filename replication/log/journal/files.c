@@ -63,8 +63,9 @@ int log_journal_remove(struct kb_fs *fs, const char *root)
     if (r == 0)
         r = kb_fs_sync_dir(fs, root);
     bool removed = false;
-    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && (r == 0 || r == -KB_ENOENT); i++) {
-        path = log_journal_file_path(root, i);
+    for (size_t i = 0; i <= LOG_JOURNAL_FILES_MAX && (r == 0 || r == -KB_ENOENT); i++) {
+        path = i < LOG_JOURNAL_FILES_MAX ? log_journal_file_path(root, i)
+                                         : kb_asprintf("%s/" LOG_JOURNAL_START_COPY, root);
         r = kb_fs_unlink(fs, path);
         removed = removed || r == 0;
         (void)kb_free(path);
@@ -97,6 +98,31 @@ int log_journal_point_load(struct kb_fs *fs, const char *dir, const char *name,
     kb_buf_release(&bytes);
     (void)kb_free(path);
     return r;
+}
+
+int log_journal_start_copy_save(struct kb_fs *fs, const char *root, struct log_journal_point point)
+{
+    uint8_t bytes[LOG_JOURNAL_POINT_BYTES];
+    struct kb_fd *fd = NULL;
+    char *path = kb_asprintf("%s/" LOG_JOURNAL_START_COPY, root);
+    log_journal_point_format(point, bytes);
+    int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE, &fd);
+    if (r == 0)
+        r = kb_fs_pwrite(fs, fd, bytes, sizeof(bytes), 0);
+    (void)kb_fs_close(fs, fd);
+    (void)kb_free(path);
+    return r == -KB_ENOSPC ? 0 : r;
+}
+
+bool log_journal_point_raise(struct kb_fs *fs, const char *dir, const char *name,
+                             struct log_journal_point *point)
+{
+    struct log_journal_point copy = {0};
+    if (log_journal_point_load(fs, dir, name, &copy) < 0 || copy.id != point->id)
+        return false;
+    if (copy.sequence > point->sequence)
+        point->sequence = copy.sequence;
+    return true;
 }
 
 int log_journal_sync_path(struct kb_fs *fs, const char *path)

@@ -23,4 +23,12 @@ int log_journal_point_load(struct kb_fs *fs, const char *dir, const char *name,
 /* Syncs a segment unless it is gone. Never -KB_ENOSPC: a failed sync is final (rule 9.3). */
 int log_journal_sync_path(struct kb_fs *fs, const char *path);
 
+/* A lost or older point would bring void entries back, so each has a copy.
+ * That of the start point is not synced, because any value that it has had is safe. */
+#define LOG_JOURNAL_START_COPY LOG_JOURNAL_FILE "-copy"
+int log_journal_start_copy_save(struct kb_fs *fs, const char *root, struct log_journal_point point);
+/* If the named copy is intact and of the same journal, raises *point to it and returns true. */
+bool log_journal_point_raise(struct kb_fs *fs, const char *dir, const char *name,
+                             struct log_journal_point *point);
+
 #endif

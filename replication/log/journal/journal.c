@@ -62,6 +62,7 @@ struct log_journal {
     uint64_t id;                     /* 0 until enabled */
     uint64_t start, committed, next; /* sequence numbers, in this order */
     bool frozen, closing;
+    bool copies_fences;
     struct member *members;
     struct file files[LOG_JOURNAL_FILES_MAX];
     size_t file_count;
@@ -133,13 +134,19 @@ static void checkpoint_step(struct log_journal *j, enum kb_lane_kind kind,
     kb_lane_job(j->env, kb_lane_of(j->options.disk, kind), job);
 }
 
+static int save_start(const struct log_journal *j, struct kb_fs *fs, uint64_t sequence)
+{
+    const struct log_journal_point point = {j->id, sequence};
+    int r = log_journal_point_save(fs, j->options.root, LOG_JOURNAL_FILE, point);
+    return r < 0 ? r : log_journal_start_copy_save(fs, j->options.root, point);
+}
+
 static int advance_run(struct kb_job *job, struct kb_fs *fs)
 {
     const struct log_journal *j = journal_of(job);
     if (j->checkpoint.last)
         return log_journal_remove(fs, j->options.root);
-    return log_journal_point_save(fs, j->options.root, LOG_JOURNAL_FILE,
-                                  (struct log_journal_point){j->id, j->checkpoint.sequence});
+    return save_start(j, fs, j->checkpoint.sequence);
 }
 
 static void advance_done(struct kb_job *job, int result)
@@ -265,8 +272,7 @@ static int grow_run(struct kb_job *job, struct kb_fs *fs)
     const struct log_journal *j = journal_of(job);
     int r = log_journal_file_create(fs, j->options.root, j->file_count, j->options.file_bytes);
     if (r == 0 && j->file_count == 0)
-        r = log_journal_point_save(fs, j->options.root, LOG_JOURNAL_FILE,
-                                   (struct log_journal_point){j->id, 0});
+        r = save_start(j, fs, 0);
     return r;
 }
 
@@ -425,6 +431,7 @@ struct log_journal_debt log_journal_debt(struct log_journal *j, const char *dir)
         return (struct log_journal_debt){0};
     return (struct log_journal_debt){.segment = log_segment_path(dir, m->base_offset, ".log"),
                                      .fence = {j->id, m->end},
+                                     .with_copy = j->copies_fences,
                                      .sync_error = &j->sync_error};
 }
 
@@ -437,7 +444,10 @@ int log_journal_debt_fence(struct kb_fs *fs, const struct log_journal_debt *debt
 {
     if (debt->segment == NULL)
         return 0;
-    return log_journal_point_save(fs, dir, LOG_FILE_JOURNAL_FENCE, debt->fence);
+    int r = log_journal_point_save(fs, dir, LOG_FILE_JOURNAL_FENCE, debt->fence);
+    if (r == 0 && debt->with_copy)
+        r = log_journal_point_save(fs, dir, LOG_FILE_JOURNAL_FENCE_COPY, debt->fence);
+    return r;
 }
 
 /* ---- start and stop ---- */
@@ -459,6 +469,12 @@ struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal
     j->no_growth = kb_timer_new(env, expire, NULL);
     j->paused = kb_timer_new(env, expire, NULL);
     return j;
+}
+
+void log_journal_copy_fences(struct log_journal *j)
+{
+    if (j != NULL)
+        j->copies_fences = true;
 }
 
 void log_journal_enable(struct log_journal *j)

@@ -26,6 +26,8 @@ struct log_journal_options {
 /* Touches no file and takes no entry until log_journal_enable. */
 struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal_options *options);
 void log_journal_enable(struct log_journal *j);
+/* From kvorum.version 9: earlier releases would not remove the copies. j may be NULL. */
+void log_journal_copy_fences(struct log_journal *j);
 /* Call when all logs are closed. Checkpoints and removes the journal, or leaves it for the next
  * start after a failure. True: done. False: on_closed follows. May be called again. */
 bool log_journal_close(struct log_journal *j);
@@ -69,6 +71,7 @@ void log_journal_pause(struct log_journal *j);
 struct log_journal_debt {
     char *segment; /* the path that the latest entry was for; the holder frees it */
     struct log_journal_point fence;
+    bool with_copy;
     int *sync_error;
 };
 /* The log must have no write in progress. j may be NULL. */

@@ -45,8 +45,11 @@ static int inspect(struct replay *p, struct target *t)
     int r = log_journal_point_load(p->fs, t->dir, LOG_FILE_JOURNAL_FENCE, &fence);
     if (r < 0 && r != -KB_ENOENT && r != -KB_ECORRUPT)
         return r;
-    t->incomplete = r == -KB_ECORRUPT;
-    t->fence = fence.id == p->start.id ? fence.sequence : 0;
+    if (fence.id != p->start.id)
+        fence = (struct log_journal_point){.id = p->start.id};
+    bool has_copy = log_journal_point_raise(p->fs, t->dir, LOG_FILE_JOURNAL_FENCE_COPY, &fence);
+    t->incomplete = r == -KB_ECORRUPT && !has_copy;
+    t->fence = fence.sequence;
     t->base_offset = -1;
     r = kb_fs_list(p->fs, t->dir, note_segment, t);
     if (t->incomplete || t->base_offset < 0) {
@@ -128,6 +131,7 @@ static int replay_all(struct replay *p, const char *root, struct target *targets
         return r == -KB_ENOENT ? 0 : r;
     bool gap = r < 0;
     r = 0;
+    (void)log_journal_point_raise(p->fs, root, LOG_JOURNAL_START_COPY, &p->start);
     p->end = p->start.sequence;
     for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && r == 0 && !gap; i++)
         r = replay_file(p, root, i);
