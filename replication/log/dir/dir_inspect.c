@@ -9,6 +9,7 @@
 #include "replication/log/dir/dir_internal.h"
 #include "replication/log/dir/dir_version.h"
 #include "replication/log/dir/origin.h"
+#include "replication/log/format/epochs.h"
 #include "replication/log/format/names.h"
 
 static bool starts_with(const char *name, const char *prefix)
@@ -258,6 +259,36 @@ static void add_leftover(struct dir_start *s, const char *name)
     s->leftovers[s->leftover_count++] = kb_strdup(name);
 }
 
+/* -1 if it is unknown. */
+static int32_t read_last_epoch(struct kb_fs *fs, const char *dir)
+{
+    struct kb_buf text = {0};
+    struct log_epochs epochs = {0};
+    char *path = dir_join(dir, LOG_FILE_EPOCHS);
+    bool intact = kb_fs_read_all(fs, path, DIR_TEXT_BYTES_MAX, &text) == 0 &&
+                  log_epochs_parse(text.data, text.size, &epochs) == 0;
+    int32_t last = intact ? log_epochs_last(&epochs) : -1;
+    log_epochs_release(&epochs);
+    kb_buf_release(&text);
+    (void)kb_free(path);
+    return last;
+}
+
+static int note_fragment(void *arg, const char *name, enum kb_fs_type type)
+{
+    bool *ret = arg;
+    *ret = (*ret || ends_with(name, ".log")) && strcmp(name, LOG_FILE_SET_ASIDE) != 0;
+    return 0;
+}
+
+/* Listings and erasures both come to set-aside after the segments. So segments without it are no
+ * remains of an erasure: someone has moved them here. */
+static bool is_fragment(struct kb_fs *fs, const char *path)
+{
+    bool found = false;
+    return kb_fs_list(fs, path, note_fragment, &found) == 0 && found;
+}
+
 /* Without partition.metadata and log-offsets it may be partly erased. */
 static int inspect_trash(struct dir_start *s, struct kb_fs *fs, const char *name)
 {
@@ -267,11 +298,14 @@ static int inspect_trash(struct dir_start *s, struct kb_fs *fs, const char *name
     int r = kb_fs_stat(fs, file, &st);
     struct log_offsets copy;
     if (r == 0 && st.type == KB_FS_NONE && log_offsets_load(fs, path, &copy) == -KB_ENOENT) {
-        add_leftover(s, name);
+        if (is_fragment(fs, path))
+            r = foreign_directory(s, name);
+        else
+            add_leftover(s, name);
     } else if (r == 0) {
         kb_array_reserve(s->trash, s->trash_count, s->trash_capacity);
-        s->trash[s->trash_count++] = (struct dir_start_trash){kb_strdup(name),
-                                                              dir_log_bytes(fs, path)};
+        s->trash[s->trash_count++] = (struct dir_start_trash){
+            kb_strdup(name), dir_log_bytes(fs, path), read_last_epoch(fs, path)};
     }
     (void)kb_free(file);
     (void)kb_free(path);

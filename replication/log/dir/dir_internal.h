@@ -70,6 +70,7 @@ struct dir_start_mark {
 struct dir_start_trash {
     char *name;
     uint64_t size_bytes;
+    int32_t last_epoch;
 };
 struct dir_start {
     char *path;

@@ -20,7 +20,8 @@ struct log_trash_entry {
     int32_t partition;
     enum log_trash_state state;
     uint64_t size_bytes;
-    char *name; /* of its directory */
+    int32_t found_epoch; /* its last leader epoch, if the start has found it; or -1 */
+    char *name;          /* of its directory */
 };
 
 /* NULL if there is none. */
