@@ -527,6 +527,9 @@ void rep_on_failed(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 
 void rep_become_damaged(struct rep *r, int64_t from, uint64_t now_ms, struct rep_effects *fx)
 {
+    /* The epochs by which it has refused a truncation may be part of the damage. The log is kept as
+     * stray, so it need not wait for another leader epoch. */
+    bool resumes = r->state == REP_HALTED && r->report == REP_REPORT_CUT_BELOW_HW;
     r->log_state = REP_LOG_DAMAGED;
     r->damaged_from = rep_max(from, r->log_start);
     r->damaged_at = r->image.partition_epoch;
@@ -535,7 +538,7 @@ void rep_become_damaged(struct rep *r, int64_t from, uint64_t now_ms, struct rep
         return;
     }
     rep_set_report(r, REP_REPORT_DAMAGED, fx);
-    rep_judge_role(r, false, now_ms, fx);
+    rep_judge_role(r, resumes, now_ms, fx);
 }
 
 void rep_on_damaged(struct rep *r, int64_t from, uint64_t now_ms, struct rep_effects *fx)
