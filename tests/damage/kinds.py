@@ -101,6 +101,8 @@ KINDS = [
     Kind("metadata-epochs", f"{METADATA}/leader-epoch-checkpoint", number(rb"\n\d+ ", 1)),
     Kind("metadata-id", rf"{METADATA}/partition\.metadata", character(b"topic_id: "), older=None),
     Kind("metadata-origin", f"{METADATA}/origin", character(b"directory="), reported=(DIGIT, SHORT), mutant="origin-crc-ignored"),
+    Kind("origin-copy", "b/__cluster_metadata-0/origin-copy", character(b"directory="), "metadata moved", older=None, clusters=SINGLE),
+    Kind("moved-origin", "b/__cluster_metadata-0/origin", character(b"directory="), "metadata moved", older=None, clusters=SINGLE),
     Kind("vote", f"{METADATA}/quorum-state", number(b"barred=", 1), mutant="vote-crc-ignored"),
 
     # ---- a partition
@@ -126,7 +128,7 @@ KINDS = [
     # ---- operations in progress
     Kind("journal-fence", "[ab]/renewed-0/journal-fence", first_point, "power loss", older=None),
     Kind("journal-fence-copy", "[ab]/renewed-0/journal-fence-copy", first_point, "power loss", older=None),
-    Kind("cut-limit", "[ab]/lagging-0/cut-limit", number(b"reset ", 2), "resetting", LEFT_BEHIND, clusters=THREE, reported=(DIGIT,),
+    Kind("cut-limit", "[ab]/lagging-0/cut-limit", number(rb"reset\s", 2), "resetting", LEFT_BEHIND, clusters=THREE, reported=(DIGIT,),
          mutant="cut-limit-crc-ignored"),
     Kind("reset-producers", "[ab]/lagging-0/reset-producers", byte(b"^.{23}"), "resetting", LEFT_BEHIND, clusters=THREE),
     Kind("swap-segment", rf"{PRICES}/{N}\.log\.swap", VALUE, "compacting", LEFT_BEHIND, loses_log=(DIGIT, SHORT), only_copy=True),

@@ -47,6 +47,7 @@ class Model:
 class Moment:
     tree: dict
     model: Model
+    settings: dict
 
 
 class Stage:
@@ -66,9 +67,10 @@ class Stage:
         self.configure()
 
     def configure(self, settings=None):
+        self.settings = settings or {}
         for node in self.cluster.nodes:
             disks = ["a", "b"] if node is self.node else [f"node{node.id}"]
-            node.write_config(SETTINGS | (settings or {}) | {
+            node.write_config(SETTINGS | self.settings | {
                 "kvorum.bucket.dir": self.root / "bucket", "log.dirs": ",".join(str(self.root / disk) for disk in disks)})
 
     def start(self, wrap=()):
@@ -88,13 +90,16 @@ class Stage:
 
     def save(self, name):
         assert not any(node.alive() for node in self.cluster.nodes)
-        self.moments[name] = Moment(trees.read(self.root), copy.deepcopy(self.model))
+        self.moments[name] = Moment(trees.read(self.root), copy.deepcopy(self.model), self.settings)
 
-    def load(self, tree, model):
-        trees.remove(self.root)
+    def load(self, moment, tree=None):
+        """With a tree, that takes the place of the moment's files."""
+        self.configure(moment.settings)
+        for path in self.root.iterdir():
+            trees.remove(path)
         (self.root / "bucket").mkdir(parents=True)
-        trees.write(self.root, tree)
-        self.model = copy.deepcopy(model)
+        trees.write(self.root, tree or moment.tree)
+        self.model = copy.deepcopy(moment.model)
         for node in self.cluster.nodes:
             Path(node.log).write_bytes(b"")
 

@@ -90,8 +90,10 @@ def compact(stage):
 
 
 def tier(stage, segments):
-    write_segments(stage, "events", segments, records=2)
-    wait_until("events is in the bucket", lambda: len(list(folder(stage, "events").glob("*.log"))) == 1)
+    for _ in range(segments):
+        stage.write("events", roll=True)
+        wait_until("events is in the bucket", lambda: [int(path.stem) for path in folder(stage, "events").glob("*.log")]
+                   == [stage.model.topics["events"].end])
 
 
 def delete_topic(stage):
@@ -114,7 +116,7 @@ def first_run(stage):
     start(stage)
     create(stage, "orders", {"index.interval.bytes": "1"})
     create(stage, "prices", {"cleanup.policy": "compact", "delete.retention.ms": "1", "min.cleanable.dirty.ratio": "0"})
-    create(stage, "events", {"remote.storage.enable": "true", "local.retention.bytes": "0"})
+    create(stage, "events", {"remote.storage.enable": "true", "local.retention.bytes": "0", "local.retention.ms": "1"})
     create(stage, "ledger")
     create(stage, "deleted")
     create(stage, "alone", replicas=[1])
@@ -150,7 +152,7 @@ def second_run(stage):
         trim(stage, name, 2)
     transact(stage, "ledger")
     commit_offset(stage, 5)
-    tier(stage, 8)
+    tier(stage, 6)
     delete_topic(stage)
     retry("a backup", lambda: checks.back_up(stage) or True)
     delete_key(stage, b"key-2")  # the backup has its value, and no backup gets its tombstone
@@ -213,7 +215,7 @@ def add_markers(stage):
 
 def recover_quorum(stage):
     """The only voter loses its last entry, and the operator follows its advice."""
-    stage.load(stage.moments["stopped"].tree, stage.model)
+    stage.load(stage.moments["stopped"])
     segment = max(folder(stage, "__cluster_metadata").glob("*.log"))
     os.truncate(segment, segment.stat().st_size - 1)
     stage.start()
@@ -225,6 +227,15 @@ def recover_quorum(stage):
     start(stage)
     stop(stage)
     stage.save("recovered")
+
+
+def move_metadata(stage):
+    stage.load(stage.moments["stopped"])
+    folder(stage, "__cluster_metadata").rename(stage.root / "b/__cluster_metadata-0")
+    stage.configure({"metadata.log.dir": stage.root / "b"})
+    start(stage)
+    stop(stage)
+    stage.save("metadata moved")
 
 
 def tell(stage):
@@ -247,3 +258,4 @@ def tell(stage):
     add_markers(stage)
     if len(stage.cluster.nodes) == 1:
         recover_quorum(stage)
+        move_metadata(stage)

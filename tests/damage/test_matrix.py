@@ -19,8 +19,8 @@ def check_known(stage, paths):
 
 
 @contextlib.contextmanager
-def watched(stage, tree, model):
-    stage.load(tree, model)
+def watched(stage, moment, tree):
+    stage.load(moment, tree)
     watcher = trees.Watcher(str(stage.root))
     try:
         yield
@@ -33,7 +33,7 @@ def watched(stage, tree, model):
 
 def run_cell(stage, kind, column):
     damage = inflict(stage.moments, kind, column)
-    with watched(stage, damage.tree, damage.moment.model):
+    with watched(stage, damage.moment, damage.tree):
         return judge(stage, kind, column, damage)
 
 
@@ -54,7 +54,7 @@ def test_every_kind_is_known(stages, cluster):
 def test_without_damage(stages, cluster):
     stage = stages(cluster)
     moment = stage.moments["power loss"]
-    with watched(stage, moment.tree, moment.model):
+    with watched(stage, moment, moment.tree):
         stage.start()
         Run(stage, ("orders", "prices", "events", "ledger")).finish()
 

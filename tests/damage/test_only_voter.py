@@ -13,7 +13,7 @@ def test_older_metadata_is_refused_at_every_start(stages, older):
     def put(moment):
         trees.remove(stage.root / older)
         trees.write(stage.root, trees.below(moment.tree, older))
-    stage.load(now.tree, now.model)
+    stage.load(now)
     put(stage.moments["second stop"])
     segments = trees.read(stage.root, "*.log")
     try:
