@@ -50,6 +50,7 @@ REMEDIES = {
     "quorum add": {
         "a controller without a vote": "recovery/test_remedies.py::test_a_controller_gets_its_vote"},
     "quorum recover": {
+        "the only voter has lost metadata": "damage/story.py::recover_quorum",
         "a lost majority": "recovery/test_quorum.py::test_two_of_three_disks_are_lost_under_load",
         "an interrupted recovery": "recovery/test_quorum.py::test_the_command_can_be_killed_at_each_step"},
     "quorum rejoin": {
@@ -77,6 +78,14 @@ REMEDIES = {
 
 # Likewise for remedies that are no command.
 BY_HAND = {
+    "move replicas": {
+        "a full disk": "recovery/test_remedies.py::test_an_only_replica_moves_off_a_full_disk"},
+    "move the logs back": {
+        "disks were merged after a crash": "recovery/test_disks.py::test_a_merge_after_a_crash_is_refused_and_its_advice_saves_the_journal"},
+    "give all brokers one bucket": {
+        "two copies of the bucket": "tiering/test_folder.py::test_brokers_with_two_copies_of_the_bucket_write_to_one"},
+    "wait for the rebuild": {
+        "a lost manifest": "tiering/test_healing.py::test_a_manifest_is_rebuilt"},
     "put the object back": {
         "lost tiered records": "tiering/test_healing.py::test_the_advice_for_a_lost_object_keeps_the_rest"},
     "repair the bucket": {

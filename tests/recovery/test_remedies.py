@@ -23,6 +23,14 @@ def wait_status(admin, part, present=True):
                       accept=lambda text: text and (part in text) == present)
 
 
+def fill_disk(admin, topic):
+    """Returns what status says then."""
+    def write():
+        admin.run("perf", topic, "-n", "1000", "--rate", "0", "--size", "10000", "-q", code=None, timeout="1s")
+        return admin("status", code=None)
+    return wait_until("the disk is full", write, accept=lambda text: "is full" in text)
+
+
 def follow(cluster, admin, command):
     """Types the command that status advises, which must end the advice."""
     type_line(cluster, advised(wait_status(admin, f"kvorum {command}"), command))
@@ -70,23 +78,31 @@ def test_a_full_disk_gets_space_or_loses_only_the_named_topic(bench):
     bench.start(cluster)
     admin = with_orders(cluster)
     admin("topic", "create", "large", "-p", "1")
-
-    def fill():
-        return wait_until("the disk is full", lambda: admin.run("perf", "large", "-n", "1000", "--rate", "0", "--size", "10000", "-q",
-                                                                code=None, timeout="1s") and admin("status", code=None),
-                          accept=lambda text: "is full" in text)
-
     Path(volumes[1].ballast).write_bytes(bytes(24 << 20))
-    text = fill()
+    text = fill_disk(admin, "large")
     assert text.index("enlarge the volume") < text.index("delete its older records for good")
     written = admin.read("large")
     volumes[1].relieve()
     admin("health", "--wait")
     assert written and admin.read("large")[:len(written)] == written
 
-    assert "large loses" in type_line(cluster, advised(fill(), "config set", NAME="large", MS=1)).err
+    assert "large loses" in type_line(cluster, advised(fill_disk(admin, "large"), "config set", NAME="large", MS=1)).err
     admin("health", "--wait")
     assert admin.read("orders") == VALUES
+
+
+def test_an_only_replica_moves_off_a_full_disk(bench):
+    cluster, small = bench.cluster(1), bench.volume("small", 24).path
+    [broker] = cluster.brokers
+    broker.write_config(bench.settings({"log.dirs": f"{broker.dir},{small}"}))
+    bench.start(cluster)
+    admin = with_orders(cluster)
+    admin("dir", "move", "1", small, "orders", "--yes")
+    assert "move replicas off it" in fill_disk(admin, "orders")
+    written = admin.read("orders")
+    type_line(cluster, f"kvorum dir move 1 {broker.dir} orders")
+    admin("health", "--wait")
+    assert written[:len(VALUES)] == VALUES and admin.read("orders")[:len(written)] == written
 
 
 def test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail(new_cluster):
