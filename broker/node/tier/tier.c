@@ -60,12 +60,15 @@ static void look_at_topic(struct node *n, const struct meta_topic *topic)
         look_at_partition(n, topic->partitions[i]);
 }
 
-/* No sweep may continue in the old folder, where no backup pins anything now. */
+/* No sweep may continue in the old folder, where no backup pins anything now. Nor may an upload,
+ * because the cluster that keeps that folder would delete its objects. */
 static void leave_folder(struct node *n)
 {
     tier_cleanups_free(n);
     for (struct tier_task *t = n->tier->tasks; t != NULL; t = t->hh.next) {
         t->sweep = tier_sweep_cancel(t->sweep);
+        if (t->upload != NULL)
+            tier_task_end_work(t, NULL);
         t->oldest = (struct tier_oldest){0}; /* so the manifest is loaded, and stored again */
         t->retry_ms = n->tier->retry_ms = 0;
     }

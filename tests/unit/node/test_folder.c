@@ -126,6 +126,24 @@ START_TEST(new_folder__leaves_a_newer_folder_as_it_is)
 }
 END_TEST
 
+START_TEST(new_folder__commits_no_upload_to_the_old_one)
+{
+    struct meta_result result = {0};
+    struct tier_name name;
+    begin(0);
+    sim_bucket_settings(tiered_bucket)->delay_us_min = 300000;
+    sim_bucket_settings(tiered_bucket)->delay_us_max = 300000;
+    int64_t end = tiered_fill(1, 2);
+    tiered_until(sim_bucket_in_flight(tiered_bucket) > 0);
+    meta_folder_leave(image(), 7, &result);
+    tiered_submit(&result);
+    tiered_until(tiered_record()->end_offset == end);
+    ck_assert_int_eq(tier_name_parse(tiered_record()->manifest, &name), 0);
+    ck_assert_uint_eq(name.bootstrap_id, 7);
+    fleet_end();
+}
+END_TEST
+
 START_TEST(unmarked_folder__shows_its_age_by_its_contents)
 {
     enum { CRASH, TWO_UPLOADS, ONE_UPLOAD, BACKUP, MARKER, CASES };
@@ -155,5 +173,5 @@ END_TEST
 
 UNIT_MAIN("node_folder", marker__changes_before_each_commit_and_at_a_start_but_not_while_idle,
           marker__that_is_missing_stops_commits_and_deletions_until_it_is_back,
-          new_folder__leaves_a_newer_folder_as_it_is,
+          new_folder__leaves_a_newer_folder_as_it_is, new_folder__commits_no_upload_to_the_old_one,
           unmarked_folder__shows_its_age_by_its_contents)
