@@ -203,26 +203,34 @@ static bool may_begin(struct node *n)
     return node_tier_bucket_check(n, &why) != -KB_EAGAIN && node_folder_mismatch(n) == NULL;
 }
 
-/* The oldest scheduled backup that is no longer kept. Incomplete and damaged ones displace no
- * complete one. */
+enum rank { RANK_INCOMPLETE, RANK_DAMAGED, RANK_COMPLETE, RANKS };
+
+/* A damaged backup may still be the last one of a partition that the incomplete ones lack. */
+static enum rank rank_of(const struct meta_image *image, const struct meta_backup *b)
+{
+    if (b->totals.missing > 0)
+        return RANK_INCOMPLETE;
+    return meta_backup_is_complete(image, b) ? RANK_COMPLETE : RANK_DAMAGED;
+}
+
+/* The oldest scheduled backup that is no longer kept. None displaces one of a higher rank. */
 static const struct meta_backup *surplus(const struct node *n)
 {
     const struct meta_backup *all = NULL;
     const struct meta_backup *oldest = NULL;
-    size_t newer = 0;
-    size_t newer_complete = 0;
+    size_t newer[RANKS] = {0}; /* of at least that rank */
     if (!meta_findings_are_compared(n->image))
         return NULL;
     for (size_t i = meta_image_backups(n->image, &all); n->config.backup.keep > 0 && i > 0; i--) {
         const struct meta_backup *b = &all[i - 1];
-        bool complete = meta_backup_is_complete(n->image, b);
+        enum rank rank = rank_of(n->image, b);
         if (b->state != META_BACKUP_DONE || b->token != 0)
             continue;
-        if ((complete ? newer_complete : newer) >= n->config.backup.keep &&
+        if (newer[rank] >= n->config.backup.keep &&
             !meta_restore_uses_backup(n->image, meta_bucket_folder(n->image), b->sequence))
             oldest = b;
-        newer++;
-        newer_complete += complete;
+        for (size_t k = 0; k <= rank; k++)
+            newer[k]++;
     }
     return oldest;
 }

@@ -306,6 +306,14 @@ START_TEST(schedule__lets_no_incomplete_backup_displace_a_complete_one)
     ck_assert_uint_eq(meta_image_backups(fleet_node(TARGET)->image, &all), 2);
     ck_assert_uint_eq(all[0].sequence, 1);
     ck_assert_uint_eq(all[1].sequence, 3);
+
+    /* Nor a damaged one. */
+    ck_assert_int_eq(sim_bucket_remove(kit_bucket, kit_first_key(".index")), 0);
+    char *id = kit_await(1)->id;
+    ck_assert_int_eq(KIT_ASK(TARGET, DESCRIBE, .id = id)->error, KW_CORRUPT_MESSAGE);
+    fleet_run_for(2000);
+    ck_assert_ptr_null(meta_backup_last_done(fleet_node(TARGET)->image, true));
+    ck_assert_ptr_nonnull(meta_backup_find(fleet_node(TARGET)->image, 1));
     kit_end();
 }
 END_TEST

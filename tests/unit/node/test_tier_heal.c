@@ -240,7 +240,8 @@ START_TEST(keep__spares_the_last_backup_without_the_lost_object)
     const struct tier_entry bad = entry_at(2);
     sim_bucket_damage(tiered_bucket, bad.name, SIM_OBJECT_CORRUPT);
     tiered_until(is_done(5));
-    ck_assert(!is_done(2));
+    tiered_until(!is_done(3));
+    ck_assert(is_done(2)); /* it is damaged, but the later ones are incomplete */
     ck_assert_uint_eq(meta_backup_last_done(tiered_controller()->image, true)->sequence, 1);
     sim_bucket_damage(tiered_bucket, bad.name, SIM_OBJECT_INTACT);
     tiered_until(!is_done(1));
