@@ -165,6 +165,23 @@ def test_an_older_bucket_is_not_written(shop, bucket, tmp_path):
     assert values(shop, "again") == numbered(range(20))
 
 
+def test_a_new_folder_finds_the_history_that_is_copied_later(shop, bucket, tmp_path):
+    admin = admin_of(shop)
+    admin("topic", "create", "events", "-p", "1", *TIERED)
+    tier(shop, range(10))
+    assert shop.stop(60)
+    [history] = bucket.glob("*/tier/*/0")
+    history.parents[2].rename(tmp_path / "away")
+    start(shop)
+    wait_status(shop, "node 1: this broker's bucket")
+    admin("backup", "new-folder", "--yes")
+    wait_status(shop, f"offsets 0 to 9: no intact object in {history.relative_to(bucket)}/ or ")
+    tier(shop, range(10, 20))
+    (tmp_path / "away").rename(history.parents[2])
+    admin.run("health", "--wait", timeout="60s")
+    assert values(shop, "events") == numbered(range(20))
+
+
 @pytest.fixture
 def three(new_cluster, bucket):
     cluster = new_cluster(bucket, 3, "separate-mtls")

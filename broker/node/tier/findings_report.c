@@ -32,20 +32,34 @@ struct node_finding_counts node_finding_counts(const struct node *n)
     return counts;
 }
 
-static void describe(const struct meta_image *image, const struct meta_scrub_entry *f,
-                     struct kb_buf *ret)
+static void name_inherited_folders(const struct node *n, const struct meta_scrub_entry *f,
+                                   struct kb_buf *ret)
 {
-    const struct meta_topic *topic = meta_scrub_topic(image, &f->topic_id);
+    const struct meta_scrub_entry *all = NULL;
+    size_t count = meta_scrub_of_partition(node_findings(n), META_SCRUB_FOLDERS, &f->topic_id,
+                                           f->partition, &all);
+    for (size_t i = 0; i < count; i++) {
+        if (all[i].end_offset > f->start_offset &&
+            strncmp(f->name, all[i].name, strlen(all[i].name)) != 0)
+            kb_buf_printf(ret, "%s or ", all[i].name);
+    }
+}
+
+static void describe(const struct node *n, const struct meta_scrub_entry *f, struct kb_buf *ret)
+{
+    const struct meta_topic *topic = meta_scrub_topic(n->image, &f->topic_id);
     const char *slash = strrchr(f->name, '/');
     if (topic != NULL)
         kb_buf_printf(ret, "%s-%d, offsets %" PRId64 " to %" PRId64 ": ", topic->name, f->partition,
                       f->start_offset, f->end_offset - 1);
     /* Such a page stands for objects whose names are not known. */
-    if (f->tier == META_FINDING_LOST && slash != NULL && strstr(slash, ".page") != NULL)
-        kb_buf_printf(ret, "no intact object in %.*s has them. ", (int)(slash + 1 - f->name),
-                      f->name);
-    else
+    if (f->tier == META_FINDING_LOST && slash != NULL && strstr(slash, ".page") != NULL) {
+        kb_buf_append_str(ret, "no intact object in ");
+        name_inherited_folders(n, f, ret);
+        kb_buf_printf(ret, "%.*s has them. ", (int)(slash + 1 - f->name), f->name);
+    } else {
         kb_buf_printf(ret, "%s is %s. ", f->name, f->corrupt ? "corrupt" : "missing");
+    }
 }
 
 static void show_group(struct node *n, enum group group, bool shown)
@@ -69,7 +83,7 @@ static void show_group(struct node *n, enum group group, bool shown)
     size_t count = 0;
     for (size_t i = 0; shown && i < all->count; i++) {
         if (group_of(n->image, &all->items[i]) == group && count++ < RANGES_SHOWN)
-            describe(n->image, &all->items[i], &list);
+            describe(n, &all->items[i], &list);
     }
     if (count > RANGES_SHOWN)
         kb_buf_printf(&list, "The same is known of %zu more. ", count - RANGES_SHOWN);
