@@ -33,6 +33,12 @@ def cut(path):
     path.write_bytes(path.read_bytes()[:-1])
 
 
+def make_unreadable(path):
+    """Permissions would not stop root."""
+    path.unlink()
+    path.symlink_to(path.name)
+
+
 def files(bucket, area, kind):
     return sorted(bucket.glob(f"*/{area}/*/0/*.{kind}"))
 
@@ -88,6 +94,28 @@ def test_a_backup_uploads_again_what_is_bad(new_cluster, bucket, damage, setting
     wait_until("the first one is marked", lambda: states(admin) == ["damaged", "done"])
     admin("backup", "rm", "1", "--yes")
     assert "damaged" not in status(admin).lower()
+
+
+def test_a_backup_uploads_again_what_it_cannot_read(new_cluster, bucket):
+    cluster = new_cluster(bucket)
+    admin = backed_up(cluster)
+    make_unreadable(files(bucket, "backup", "object")[0])
+    admin.run("backup", "create", timeout="40s")
+    assert restored(cluster, "orders") == numbered(50)
+
+
+def test_a_folder_that_is_away_damages_no_backup(new_cluster, bucket, tmp_path):
+    cluster = new_cluster(bucket)
+    admin = backed_up(cluster)
+    folder = next(bucket.glob("*/catalog")).parent
+    folder.rename(tmp_path / "away")
+    admin.run("backup", "verify", "1", code=1)
+    wait_until("the broker misses the marker", lambda: "is older than the cluster" in status(admin), timeout=20)
+    assert not folder.exists()
+    (tmp_path / "away").rename(folder)
+    admin.run("health", "--wait", timeout="60s")
+    assert states(admin) == ["done"]
+    assert restored(cluster, "orders") == numbered(50)
 
 
 def test_a_failed_verification_stays_until_it_is_resolved(new_cluster, bucket):

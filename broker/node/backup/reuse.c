@@ -5,7 +5,7 @@
 #include "broker/node/tier/check.h"
 #include "proto/base/mutant.h"
 
-enum { REPAIR_WAIT_MS = 120000 };
+enum { REPAIR_WAIT_MS = 120000, FAILURES_MAX = 5 };
 
 struct backup_reuse {
     struct backup_save *save;
@@ -14,6 +14,7 @@ struct backup_reuse {
     backup_reuse_fn *fn;
     struct node_check *check;
     struct backup_reuse_result result;
+    unsigned failures;    /* of the bucket, in a row */
     uint64_t wait_end_ms; /* for the tier's repairs; 0 before the check has ended */
 };
 
@@ -75,6 +76,13 @@ static void finish(struct backup_reuse *r)
 static void on_step(void *arg, const struct node_check_step *step)
 {
     struct backup_reuse *r = arg;
+    r->failures = step->result == -KB_EIO ? r->failures + 1 : 0;
+    /* One bad sector must not stop every later backup, since the log has these records. */
+    if (r->failures >= FAILURES_MAX && r->by.kind == NODE_REFERRER_BACKUP) {
+        take_damage(r, step);
+        finish(r);
+        return;
+    }
     if (step->result == -KB_EIO) {
         backup_upload_load_failed(r->save, step->entry->name, step->result);
         return;

@@ -5,7 +5,9 @@
 
 #include "broker/node/base/state.h"
 #include "broker/node/tier/scan.h"
+#include "broker/node/tier/task_private.h"
 #include "proto/base/bucket.h"
+#include "proto/base/quote.h"
 #include "replication/tier/pins.h"
 
 enum { LISTED_TEXT_BYTES = KB_BUCKET_KEY_BYTES_MAX + 32 };
@@ -46,6 +48,10 @@ static void end_step(struct node_check *c, struct node_check_step step)
         c->offset = entry.end_offset;
         c->scan = node_tier_scan_free(c->scan);
     }
+    if (step.result == -KB_EIO)
+        kb_log_rate_warn(&tier_of(c->node)->rate, node_now(c->node), "tier",
+                         "event=object_unreadable object=%s reason=%s", entry.name,
+                         KB_QUOTE(node_tier_load_why(c->node, step.result)));
     charge(c, step.result == -KB_ECORRUPT ? 2 : 0); /* the repeated downloads */
     step.entry = &entry;
     step.offset = c->offset;

@@ -16,7 +16,9 @@ struct tier_findings {
     struct meta_scrub local; /* below level 9 */
     struct meta_scrub_change *queue;
     size_t count, capacity;
-    size_t sent; /* the first ones, while the update is under way */
+    size_t sent;    /* the first ones, while the update is under way */
+    size_t due;     /* the first ones, which the next update takes; 0 until they are chosen */
+    uint64_t round; /* of the listing that they wait for */
     struct node_update *update;
     uint64_t retry_ms;
     uint64_t review_ms, reviewed_index;
@@ -101,7 +103,8 @@ static void send_update(struct node *n, struct tier_findings *s)
     struct kb_buf packed[UPDATE_CHANGES_MAX] = {0};
     ProtobufCBinaryData records[UPDATE_CHANGES_MAX];
     Kc__ScrubUpdate update = KC__SCRUB_UPDATE__INIT;
-    s->sent = update.n_records = s->count < UPDATE_CHANGES_MAX ? s->count : UPDATE_CHANGES_MAX;
+    s->sent = update.n_records = s->due;
+    s->due = 0;
     update.records = records;
     for (size_t i = 0; i < update.n_records; i++) {
         meta_scrub_change_pack(&s->queue[i], &packed[i]);
@@ -112,15 +115,34 @@ static void send_update(struct node *n, struct tier_findings *s)
         kb_buf_release(&packed[i]);
 }
 
+static bool is_absence(const struct meta_scrub_change *c)
+{
+    return c->operation == META_SCRUB_ADD && c->list == META_SCRUB_FINDINGS && !c->entry.corrupt;
+}
+
+/* An object is missing only if the folder's marker was still there afterwards (rule 15.14). */
+static bool confirm_absences(struct node *n, struct tier_findings *s)
+{
+    if (s->due == 0) {
+        s->due = s->count < UPDATE_CHANGES_MAX ? s->count : UPDATE_CHANGES_MAX;
+        s->round = 0;
+    }
+    for (size_t i = 0; i < s->due; i++) {
+        if (is_absence(&s->queue[i]))
+            return tier_folder_still_matches(n, &s->round);
+    }
+    return true;
+}
+
 /* What a broker with the wrong bucket misses there is no finding. */
 static void drop_absences(struct tier_findings *s)
 {
     size_t kept = 0;
     for (size_t i = 0; i < s->count; i++) {
-        const struct meta_scrub_change *c = &s->queue[i];
-        if (c->operation != META_SCRUB_ADD || c->list != META_SCRUB_FINDINGS || c->entry.corrupt)
-            s->queue[kept++] = *c;
+        if (!is_absence(&s->queue[i]))
+            s->queue[kept++] = s->queue[i];
     }
+    s->due = 0;
     s->count = kept;
 }
 
@@ -133,7 +155,8 @@ static void flush(struct node *n, struct tier_findings *s)
     if (checked < 0)
         return;
     if (is_replicated(n)) {
-        send_update(n, s);
+        if (confirm_absences(n, s))
+            send_update(n, s);
         return;
     }
     for (size_t i = 0; i < s->count; i++)

@@ -37,9 +37,8 @@ struct tier_folder {
     struct node *node;
     uint64_t id;
     struct round round;
-    /* Rounds are numbered: the last that began, that a claim waits for, that claimed, that failed.
-     */
-    uint64_t begun, wanted, claimed, failed;
+    /* Rounds are numbered. These are the last of each kind; a claim waits for the wanted one. */
+    uint64_t begun, wanted, matched, claimed, failed;
     uint64_t ended_ms;
     struct meta_folder_marker found; /* the last committed one that this bucket had */
     uint64_t found_ms, required_generation;
@@ -104,11 +103,9 @@ static void report_mismatch(struct tier_folder *f, bool is_newer, const char *ke
     else
         f->mismatch = kb_asprintf(
             "this broker's bucket %s is older than the cluster, or differs from the other "
-            "brokers', "
-            "because it lacks the object %s. This broker writes and deletes nothing there. Give "
-            "all "
-            "brokers the bucket that has it, or finish copying that bucket. If it is lost, run: "
-            "kvorum backup new-folder",
+            "brokers', because it lacks the object %s. This broker writes and deletes nothing "
+            "there. Give all brokers the bucket that has it, or finish copying that bucket. If it "
+            "is lost, run: kvorum backup new-folder",
             bucket, key);
     (void)node_notice_set(f->node, NOTICE, NODE_NOTICE_PROBLEM, "%s", f->mismatch);
     f->claimed = 0;
@@ -214,6 +211,7 @@ static bool continue_if_matching(struct tier_folder *f)
         return false;
     clear_mismatch(f);
     f->found = m;
+    f->matched = f->begun;
     r->goal = r->goal != 0 ? r->goal : m.generation + 1;
     if (!r->claims || !has_markers(f->node))
         finish(f, NULL);
@@ -361,6 +359,16 @@ int tier_folder_check(struct node *n, const char **ret_why)
     }
     begin_soon(f);
     return -KB_EAGAIN;
+}
+
+bool tier_folder_still_matches(struct node *n, uint64_t *round)
+{
+    struct tier_folder *f = folder_of(n);
+    if (*round == 0)
+        *round = f->begun + 1;
+    if (f->matched < *round)
+        begin_soon(f);
+    return f->matched >= *round;
 }
 
 int node_folder_claim(struct node *n, struct node_folder_claim *claim, const char **ret_why)

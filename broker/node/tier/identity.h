@@ -12,8 +12,8 @@ struct node;
 /* Call before writing to the bucket, or concluding anything from an object's absence. The broker
  * must have a bucket. The first such call in a cluster stores the marker.
  *   0           this broker's bucket is the cluster's, and matched it within the last minute
- * (folder.h) -KB_EAGAIN  the check runs; ask again within 200 ms -KB_EIO     *ret_why, borrowed for
- * this event, has the cause; a later call checks again */
+ *   -KB_EAGAIN  the check runs; ask again within 200 ms
+ *   -KB_EIO     *ret_why, borrowed for this event, has the cause; a later call checks again */
 int node_tier_bucket_check(struct node *n, const char **ret_why);
 
 #endif

@@ -149,10 +149,12 @@ int tier_identity_check(struct node *n, const char **ret_why);
 bool tier_bucket_may_be_wrong(struct node *n);
 void tier_identity_free(struct node *n);
 
-/* ---- folder.c; the first two only after tier_identity_check has succeeded ---- */
+/* ---- folder.c; the first three only after tier_identity_check has succeeded ---- */
 
 /* The second half of node_tier_bucket_check. */
 int tier_folder_check(struct node *n, const char **ret_why);
+/* Whether a listing has matched that began after the first call with *round, which starts as 0. */
+bool tier_folder_still_matches(struct node *n, uint64_t *round);
 /* Returns whether this broker has claimed the folder, and found no mismatch since. */
 bool tier_folder_tick(struct node *n);
 /* Call for each applied batch. Returns whether the cluster has got a new folder. */
