@@ -233,14 +233,15 @@ END_TEST
 START_TEST(transactions__whose_markers_stay_away_make_it_incomplete)
 {
     Kvorum__RestoreRequest request = KVORUM__RESTORE_REQUEST__INIT;
-    Kvorum__RestoreOptions latest = KVORUM__RESTORE_OPTIONS__INIT;
+    Kvorum__RestoreOptions options = KVORUM__RESTORE_OPTIONS__INIT;
     commit_without_marker(9);
     const Kvorum__BackupSummary *b = kit_await(1);
     ck_assert_uint_eq(b->missing, 1);
     ck_assert_str_eq(kit_index(b)->missing[0]->topic, "__transaction_state");
     ck_assert_ptr_nonnull(strstr(kit_index(b)->missing[0]->reason, "a restore would abort it"));
     request.action_case = KVORUM__RESTORE_REQUEST__ACTION_PLAN;
-    request.plan = &latest;
+    options.backup = b->id;
+    request.plan = &options;
     const Kvorum__RestoreResponse *r = two_call_private(
         SOURCE, KW_API_KVORUM_RESTORE, &request.base, &kvorum__restore_response__descriptor);
     ck_assert_uint_eq(r->plan->n_findings, 1);
