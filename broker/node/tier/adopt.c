@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "broker/node/tier/findings.h"
+#include "broker/node/tier/folder_listing.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/recover.h"
 #include "proto/base/bucket.h"
 
@@ -120,14 +122,36 @@ static bool has_inherited(const struct tier_adoption *a)
                                    t->index, &folders) > 0;
 }
 
+static void on_markers(void *arg, const struct kb_bucket_result *r)
+{
+    struct tier_adoption *a = arg;
+    a->call = NULL;
+    if (r->status != KB_BUCKET_OK) {
+        fail(a, r->why);
+        return;
+    }
+    a->keeps_record = r->entries_count == 0;
+    succeed(a);
+}
+
+/* Either the lost history has deleted everything, or this bucket lacks its folder. */
+static void look_for_folder(struct tier_adoption *a)
+{
+    char prefix[TIER_NAME_SIZE];
+    tier_marker_prefix(a->latest.bootstrap_id, prefix);
+    a->call = kb_bucket_list(a->task->node->env, prefix, false, NULL, on_markers, a);
+}
+
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct tier_adoption *a = arg;
     a->load = NULL;
     if (node_tier_is_damage(result) && !a->is_newer) {
-        /* Otherwise the lost history has deleted everything. */
         a->keeps_record = a->has_objects || has_inherited(a) || result == -KB_ECORRUPT;
-        succeed(a);
+        if (a->keeps_record || !meta_kvorum_at_least(a->task->node->image, META_KVORUM_V9))
+            succeed(a);
+        else
+            look_for_folder(a);
         return;
     }
     if (result < 0) {

@@ -10,6 +10,7 @@
 #include "coordinator/metadata/reassign.h"
 #include "coordinator/metadata/trash.h"
 #include "tests/sim/sim_client.h"
+#include "broker/node/tier/findings.h"
 #include "tests/unit/node/tiered_fleet.h"
 
 static int64_t remote_end(void)
@@ -702,6 +703,27 @@ START_TEST(recovery__rebuilds_a_lost_manifest)
 }
 END_TEST
 
+START_TEST(recovery__keeps_the_record_if_the_old_folder_is_absent)
+{
+    tiered_begin(33);
+    tiered_set("min.insync.replicas", "1");
+    tiered_set("local.retention.ms", "100");
+    fill_and_upload(2, 2);
+    fleet_run_for(5000);
+    for (size_t i = sim_bucket_count(tiered_bucket); i > 0; i--) {
+        const char *key = sim_bucket_at(tiered_bucket, i - 1)->key;
+        if (strchr(key, '/') != NULL)
+            ck_assert_int_eq(sim_bucket_remove(tiered_bucket, key), 0);
+    }
+    fleet_kill("1");
+    recover_and_elect_first();
+    fill_and_upload(1, 2);
+    ck_assert_int_eq(tiered_record()->start_offset, 0);
+    tiered_until(node_finding_counts(fleet_node(1)).lost == 1);
+    fleet_end();
+}
+END_TEST
+
 UNIT_MAIN("node_tier", upload__takes_closed_segments_and_pages_the_manifest,
           upload__waits_for_the_copy_lag, upload__waits_for_an_open_transaction_and_lists_its_abort,
           upload__keeps_to_the_copy_rate, upload__never_commits_a_bit_that_flips_after_the_check,
@@ -718,4 +740,6 @@ UNIT_MAIN("node_tier", upload__takes_closed_segments_and_pages_the_manifest,
           log_start__is_committed_beside_an_upload_that_hangs, disable__deletes_the_objects,
           trash__keeps_the_history_until_the_purge,
           recovery__adopts_the_last_manifest_and_deletes_nothing,
+          recovery__keeps_the_record_if_the_old_folder_is_absent,
+
           recovery__rebuilds_a_lost_manifest, recovery__forgets_what_the_lost_history_has_deleted)
