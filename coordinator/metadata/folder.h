@@ -1,8 +1,8 @@
 #ifndef META_FOLDER_H
 #define META_FOLDER_H
 
-/* The cluster's folder in the bucket, and the marker that shows how recent it is (rules 15.20 to
- * 15.23). The first part of a name in the bucket is a folder's id. It is the bootstrap id, unless
+/* The cluster's folder in the bucket, and the marker that shows how recent it is (rules 15.18 to
+ * 15.21). The first part of a name in the bucket is a folder's id. It is the bootstrap id, unless
  * the operator has given the cluster a new folder. */
 
 #include "coordinator/metadata/image.h"

@@ -143,7 +143,7 @@ static void on_markers(void *arg, const struct kb_bucket_result *r)
     delete_summaries(f);
 }
 
-/* The folder no longer matches the metadata that names its marker (rule 15.21). */
+/* The folder no longer matches the metadata that names its marker (rule 15.19). */
 static void list_markers(struct node_backup_former *f)
 {
     char prefix[TIER_NAME_SIZE];

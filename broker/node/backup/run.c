@@ -138,7 +138,7 @@ static void on_previous(void *arg, enum kw_error error, const char *why, struct 
 }
 
 /* Leaders must find the first claim's marker in their buckets. The second claim outdates each copy
- * of the bucket that lacks a part of this backup (rule 16.20). */
+ * of the bucket that lacks a part of this backup (rule 16.9). */
 static bool claim_folder(struct backup_run *r)
 {
     const char *why = NULL;

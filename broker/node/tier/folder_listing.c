@@ -128,7 +128,7 @@ static bool is_newer_manifest(const struct tier_folder_listing *l, const struct 
             lacks_manifest(l, name->bootstrap_id, record->manifest));
 }
 
-/* Rule 15.22. */
+/* Rule 15.20. */
 static bool has_newer_contents(const struct tier_folder_listing *l, const struct meta_image *image,
                                char ret[TIER_NAME_SIZE])
 {

@@ -160,7 +160,7 @@ void tier_task_propose(struct tier_task *t, const struct meta_tier *record,
     t->update = node_update_send(t->node, NODE_UPDATE_TIER, &body.base, on_response, t);
 }
 
-/* Like tier_upload_is_stored, but also waits for the claim that must follow (rule 15.20). */
+/* Like tier_upload_is_stored, but also waits for the claim that must follow (rule 15.18). */
 static bool is_upload_ready(struct tier_task *t, struct meta_tier *ret, int64_t *ret_appended_from)
 {
     const char *why = NULL;
