@@ -158,6 +158,8 @@ static void take_found(struct node_dir *d, const struct log_dir_found *found)
         const struct log_origin *origin = &slot_of(d)->survey.metadata_origin;
         n->directory_id = log_origin_is_of(origin, n->config.node_id) ? origin->directory_id
                                                                       : d->id;
+        if (n->directories->relocation.from.path != NULL)
+            quorum_origin_adopt(n, origin);
         n->blank = found->cluster_id == NULL;
         if (found->cluster_id != NULL)
             n->cluster_id = kb_strdup(found->cluster_id);

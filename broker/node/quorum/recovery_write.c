@@ -2,6 +2,8 @@
  * sees from the files whether it is due, and the last one lifts the bar. The old metadata log is
  * only renamed. */
 #include "broker/node/quorum/recovery_private.h"
+#include "replication/log/dir/origin.h"
+#include "replication/log/format/names.h"
 #include "replication/log/recover.h"
 
 struct writer {
@@ -50,6 +52,27 @@ static int set_log_aside(const struct writer *w)
     return r < 0 ? r : kb_fs_sync_dir(w->fs, w->root);
 }
 
+/* The old log may have been moved here since the node last ran. The start then asks the new one for
+ * the same proof (rule 9.16). */
+static int inherit_origin(const struct writer *w)
+{
+    struct log_origin origin;
+    struct dir_meta own;
+    struct kb_buf text = {0};
+    char *why = NULL;
+    int r = log_origin_load(w->fs, w->old_path, &origin);
+    if (r < 0 || origin.broker_epoch == 0)
+        return r;
+    r = log_dir_offline_identify(w->fs, w->root, &own, &why);
+    (void)kb_free(why);
+    if (r < 0 || kb_uuid_equal(&origin.directory_id, &own.directory_id))
+        return r;
+    origin.directory_id = own.directory_id;
+    origin.end_offset = 0;
+    log_origin_format(&origin, &text);
+    return replace(w, kb_asprintf("%s/" LOG_FILE_ORIGIN, w->log_path), &text);
+}
+
 /* The segment comes last, because a node without one does not vote (rule 5.5). */
 static int write_new_log(const struct writer *w)
 {
@@ -65,6 +88,8 @@ static int write_new_log(const struct writer *w)
     }
     if (r == 0)
         r = kb_fs_replace(w->fs, snapshot, c->snapshot.data, c->snapshot.size);
+    if (r == 0)
+        r = inherit_origin(w);
     if (r == 0)
         r = log_create_run(w->fs, w->log_path, (int64_t)c->position.index + 1, &QUORUM_TOPIC_ID, 0,
                            kb_view_of(NULL, 0));

@@ -8,6 +8,9 @@
 
 /* At a clean shutdown, after the metadata log is closed and before its directory is. */
 void quorum_origin_write(struct node *n);
+/* Before a log that was moved is opened. Its recovery point stayed in the former directory, and
+ * without one, missing or corrupt entries would pass for writes that never finished. */
+void quorum_origin_adopt(struct node *n, const struct log_origin *origin);
 
 /* In a job, before `root` is opened as the new metadata directory: locks it, gives it `identity`
  * unless it is formatted, and copies the node's own files from the former directory if that can be
