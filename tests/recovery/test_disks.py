@@ -226,6 +226,30 @@ def test_a_stale_or_missing_metadata_log_is_refused(bench):
     d.check()
 
 
+@pytest.mark.parametrize("remedy", ["put back", "recover"])
+def test_a_metadata_log_that_lost_its_tail_on_the_way_is_not_believed(bench, remedy):
+    d = Disks(bench)
+    [segment] = (d.a / METADATA).glob("*.log")
+    earlier = segment.read_bytes()
+    d.create("late")
+    d.stop()
+    whole = segment.read_bytes()
+    segment.write_bytes(earlier)
+    move(METADATA, d.a, d.b)
+    d.start(d.a, d.b, metadata=d.b)
+    wait_until("it notices the loss", lambda: "metadata_unusable" in Path(d.node.log).read_text())
+    d.stop()
+    if remedy == "put back":
+        (d.b / METADATA / segment.name).write_bytes(whole)
+        d.node.start()
+        d.check()
+        return
+    subprocess.run([d.cluster.binary, "quorum", "recover", "--config", d.node.config, "--yes"], check=True, timeout=60)
+    d.node.start()
+    wait_until("an election", lambda: not d.node.alive() or d.admin.run("leader", "elect", "--unclean", "t", "--yes", code=None).returncode == 0)
+    assert sorted(d.admin.read("t")) == sorted(d.values["t"])
+
+
 def test_a_metadata_log_that_was_deleted_is_fetched_into_the_new_directory(bench):
     d = Disks(bench, 3)
     d.stop()
@@ -266,6 +290,25 @@ def test_rebalance_fails_if_a_cordoned_disk_keeps_replicas(bench):
     text = d.admin("rebalance", "--yes", code=1)
     assert "still have 1 replica." in text and "Done" not in text
     d.check()
+
+
+@pytest.mark.parametrize("cordoned", ["a", "b"])
+def test_rebalance_fails_if_the_cordoned_disk_or_the_only_other_one_is_offline(bench, cordoned):
+    d = Disks(bench)
+    d.admin("dir", "cordon", "1", str(getattr(d, cordoned)))
+    d.stop()
+    d.b.rename(d.c)
+    d.node.start()
+    wait_until("it serves", lambda: d.admin.run("produce", "t", "-p", "0", lines=["x"], code=None).returncode == 0)
+    assert "still have 2 replicas." in d.admin("rebalance", "--yes", code=1)
+
+
+def test_rebalance_says_what_stays_on_cordoned_disks(bench):
+    d = Disks(bench)
+    d.admin("dir", "cordon", "1", str(d.a))
+    assert "The trash, stray logs and the metadata log stay" in d.admin.run("rebalance", "--yes").stderr
+    assert "kvorum node drain 1" in d.admin("dir", "cordon", "1", str(d.b))
+    assert "kvorum node drain 1" in d.admin.run("rebalance", "--yes").stderr
 
 
 def test_rebalance_weighs_bytes(bench):

@@ -119,6 +119,7 @@ static int set_cordon(struct scale *s, bool cordoned)
 {
     struct kb_buf list = {0};
     struct target t;
+    bool all = true;
     int r = find_target(s, &t);
     if (t.broker == NULL)
         return r;
@@ -127,12 +128,19 @@ static int set_cordon(struct scale *s, bool cordoned)
         const struct scale_directory *d = &t.broker->directories[i];
         if (i == t.directory ? cordoned : d->cordoned)
             kb_buf_printf(&list, "%s%.*s", list.size > 0 ? "," : "", CLI_STR(d->path));
+        else
+            all = false;
     }
     r = scale_cordon(s, t.broker->id, list.size > 0 ? (const char *)list.data : NULL);
     kb_buf_release(&list);
     if (r == CLI_OK && s->args->json)
         cli_json_print(s->args, json_pack("{s:i, s:o, s:b}", "node_id", t.broker->id, "path",
                                           cli_str_json(path), "cordoned", cordoned));
+    else if (r == CLI_OK && all)
+        cli_say(s->args,
+                "Node %d gets no new replicas, because all its directories are cordoned. To empty "
+                "them: kvorum node drain %d",
+                t.broker->id, t.broker->id);
     else if (r == CLI_OK)
         cli_say(s->args, "%.*s of node %d %s", CLI_STR(path), t.broker->id,
                 cordoned ? "gets no new replicas. To empty it: kvorum rebalance"

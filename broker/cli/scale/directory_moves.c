@@ -96,21 +96,62 @@ static size_t plan_broker(struct scale *s, const struct scale_broker *b, bool co
     return left;
 }
 
+/* A broker does not list the replicas of its offline directories. */
+static size_t count_unlisted(const struct scale *s, const struct scale_broker *b)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s->state.partitions_count; i++) {
+        const struct scale_partition *p = &s->state.partitions[i];
+        count += p->selected && plan_has(p->to, b->id) && plan_has(p->target, b->id) &&
+                 scale_directory_of(p, b->id) < 0;
+    }
+    return count;
+}
+
+static void plan_and_explain(struct scale *s, const struct scale_broker *b, bool copies)
+{
+    size_t cordoned = 0;
+    bool has_failed = false;
+    for (size_t i = 0; i < b->directories_count; i++) {
+        cordoned += b->directories[i].cordoned;
+        has_failed |= b->directories[i].cordoned && b->directories[i].offline;
+    }
+    bool all = cordoned == b->directories_count;
+    size_t left = all ? 0 : plan_broker(s, b, copies);
+    size_t offline = has_failed && !all && !s->args->cancel ? count_unlisted(s, b) : 0;
+    s->directory_moves.stranded += left + offline;
+    if (s->started || s->args->cancel || cordoned == 0)
+        return;
+    if (all)
+        scale_note(s,
+                   "All directories of node %d are cordoned. To empty them: kvorum node drain %d",
+                   b->id, b->id);
+    else if (offline > 0)
+        scale_note(s,
+                   "A cordoned directory of node %d is offline, so its replicas cannot move. See: "
+                   "kvorum health",
+                   b->id);
+    else if (left > 0)
+        scale_note(s,
+                   "Replicas that stay in a cordoned directory of node %d: %zu. No other directory "
+                   "has room%s.",
+                   b->id, left,
+                   copies ? ""
+                          : ", or they are the only copy, which can move from kvorum.version 9");
+    else
+        scale_note(s,
+                   "The trash, stray logs and the metadata log stay in a cordoned directory of "
+                   "node %d. Check it for folders before you remove its disk.",
+                   b->id);
+}
+
 void scale_plan_directories(struct scale *s)
 {
     bool copies = !scale_is_below_level(s, COPYING_LEVEL);
     s->directory_moves.count = s->directory_moves.stranded = 0;
     for (size_t i = 0; i < s->state.brokers_count; i++) {
-        const struct scale_broker *b = &s->state.brokers[i];
-        size_t left = b->directories_count > 1 && !b->cordoned ? plan_broker(s, b, copies) : 0;
-        s->directory_moves.stranded += left;
-        if (left > 0 && !s->started)
-            scale_note(
-                s,
-                "Replicas that stay in a cordoned directory of node %d: %zu. No other directory "
-                "has room%s.",
-                b->id, left,
-                copies ? "" : ", or they are the only copy, which can move from kvorum.version 9");
+        if (s->state.brokers[i].directories_count > 1)
+            plan_and_explain(s, &s->state.brokers[i], copies);
     }
 }
 

@@ -71,8 +71,8 @@ static char *remedy(const struct node_repair *r)
         break;
     case NODE_REPAIR_NO_COPY:
         return kb_asprintf("No other replica has these records, so consumers stop there. If a "
-                           "backup has them, restore the topic under another name first. To give "
-                           "them up, run: kvorum log repair %s:%d --accept-loss",
+                           "backup or a stray log has them, restore it under another name first. "
+                           "To give them up, run: kvorum log repair %s:%d --accept-loss",
                            topic, index);
     case NODE_REPAIR_UNREACHABLE:
         return kb_asprintf("A replica that may have these records does not respond. Start its "
