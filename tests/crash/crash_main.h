@@ -9,11 +9,12 @@
     {                                                                                              \
         const TTest *const tests[] = {__VA_ARGS__};                                                \
         Suite *suite = suite_create(suite_name);                                                   \
-        TCase *tcase = tcase_create(suite_name);                                                   \
-        tcase_set_timeout(tcase, 900);                                                             \
-        for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++)                              \
+        for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) {                            \
+            TCase *tcase = tcase_create(tests[i]->name);                                           \
+            tcase_set_timeout(tcase, 900);                                                         \
             tcase_add_test(tcase, tests[i]);                                                       \
-        suite_add_tcase(suite, tcase);                                                             \
+            suite_add_tcase(suite, tcase);                                                         \
+        }                                                                                          \
         SRunner *runner = srunner_create(suite);                                                   \
         srunner_run_all(runner, CK_ENV);                                                           \
         int failed = srunner_ntests_failed(runner);                                                \

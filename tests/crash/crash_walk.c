@@ -7,6 +7,8 @@
 #include "proto/base/err.h"
 #include "proto/base/prng.h"
 
+enum { TEMPORARY_IMAGES_MAX = 16 };
+
 /* Names of one directory. */
 struct names {
     struct {
@@ -19,6 +21,7 @@ struct names {
 struct node {
     uint64_t id;
     bool dir;
+    bool temporary; /* its newest name ends in .tmp */
     struct kb_buf durable;
     struct names names;                  /* durable ones */
     const struct crash_change **pending; /* since the last sync */
@@ -140,6 +143,11 @@ static void file_apply(struct kb_buf *b, const struct crash_change *c)
 static void take(struct walk *w, const struct crash_change *c)
 {
     struct node *n = NULL;
+    if (c->kind == SIM_CHANGE_LINK || c->kind == SIM_CHANGE_RENAME) {
+        const char *suffix = strrchr(c->name, '.');
+        KB_ASSERT(c->inode != 0);
+        node_of(w, c->inode)->temporary = suffix != NULL && strcmp(suffix, ".tmp") == 0;
+    }
     switch (c->kind) {
     case SIM_CHANGE_WRITE:
     case SIM_CHANGE_SIZE:
@@ -171,6 +179,13 @@ static void take(struct walk *w, const struct crash_change *c)
 
 /* ---- one composed disk ---- */
 
+/* Fewer choices than images are spread from the first to the last. */
+static const struct crash_image *chosen_image(const struct node *n)
+{
+    return &n->images
+                .images[n->choices < 2 ? 0 : n->choice * (n->images.count - 1) / (n->choices - 1)];
+}
+
 /* Names as chosen, in the order the changes were made. */
 static void choose_names(struct walk *w, bool all)
 {
@@ -197,7 +212,7 @@ struct tree {
 
 static const struct kb_buf *image_of(const struct node *n)
 {
-    return n->pending_count == 0 ? &n->durable : &n->images.images[n->choice].bytes;
+    return n->pending_count == 0 ? &n->durable : &chosen_image(n)->bytes;
 }
 
 static void tree_walk(struct tree *t, const struct node *dir, const char *path)
@@ -219,7 +234,7 @@ static void tree_walk(struct tree *t, const struct node *dir, const char *path)
         } else {
             uint64_t bytes = n->pending_count == 0 ? crash_hash(UINT64_C(0xcbf29ce484222325),
                                                                 n->durable.data, n->durable.size)
-                                                   : n->images.images[n->choice].hash;
+                                                   : chosen_image(n)->hash;
             hash = crash_hash(hash, &bytes, sizeof(bytes));
         }
         t->hash += hash;
@@ -411,6 +426,8 @@ static void choices_make(struct walk *w)
             n->fresh = true;
         }
         n->choices = n->pending_count == 0 ? 1 : n->images.count;
+        if (n->temporary && n->choices > TEMPORARY_IMAGES_MAX)
+            n->choices = TEMPORARY_IMAGES_MAX;
     }
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/base/err.h"
+#include "replication/log/dir/dir_private.h"
 #include "replication/log/recover.h"
 
 /* ---- the run ---- */
@@ -284,6 +285,7 @@ static void start_log(struct meeting *m, struct kb_fs *fs)
         .start_offset = v->marks[LOG_DIR_START] < 0 ? 0 : v->marks[LOG_DIR_START],
         .index_interval_bytes = 200,
         .remember_cut = true,
+        .keep_ranges = true,
         .producers = m->producers,
     };
     int r = log_recovery_run(fs, &m->rc);
@@ -293,6 +295,23 @@ static void start_log(struct meeting *m, struct kb_fs *fs)
     v->end = m->rc.found.end_offset;
     v->last_epoch = m->rc.found.last_epoch;
     v->first_base = m->rc.segment_count != 0 ? m->rc.segments[0].base_offset : -1;
+}
+
+/* Merges the checkpoints and log-offsets. No power loss may make them contradict each other. */
+static void take_marks(struct meeting *m, const struct dir_start *ds)
+{
+    struct log_dir dir = {.path = ds->path};
+    TAILQ_INIT(&dir.copies.queue);
+    struct log_dir_log *log = log_dir_log_add(&dir, "orders", 0);
+    bool rejected = ds->log_count > 0 && ds->logs[0].bad_metadata;
+    dir_take_marks(&dir, ds);
+    for (int k = 0; k < LOG_DIR_MARK_COUNT_; k++) {
+        m->v.marks[k] = log->marks[k];
+        rejected = rejected || ds->checkpoints[k].state == DIR_CHECKPOINT_LOST;
+    }
+    (void)log_dir_log_remove(&dir, log);
+    if (rejected)
+        ck_abort_msg("prefix %zu: a file is taken for corrupt or outdated", m->state->prefix);
 }
 
 /* The directory first, then the log, as a broker starts. */
@@ -313,11 +332,7 @@ static void start(struct meeting *m)
                           .fresh = ds.fresh,
                           .state = LOG_MISSING};
     (void)snprintf(v->cluster_id, sizeof(v->cluster_id), "%s", ds.meta.cluster_id);
-    for (int k = 0; k < LOG_DIR_MARK_COUNT_; k++)
-        v->marks[k] = -1;
-    for (size_t i = 0; i < ds.mark_count; i++)
-        if (strcmp(ds.marks[i].topic, "orders") == 0)
-            v->marks[ds.marks[i].mark] = ds.marks[i].offset;
+    take_marks(m, &ds);
     for (size_t i = 0; i < ds.log_count; i++)
         v->log_there = v->log_there || strcmp(ds.logs[i].topic, "orders") == 0;
     if (ds.fresh)
@@ -509,6 +524,7 @@ static void check_log(const struct meeting *m)
         return;
     /* A power cut damages nothing: whatever it leaves, recovery knows for a torn end. */
     REQUIRE(m, v->state == LOG_WHOLE || v->state == LOG_CUT, "a power cut is taken for damage");
+    REQUIRE(m, m->rc.ranges.count == 0, "a power cut leaves a corrupt range");
     REQUIRE(m, v->end >= p->end_min, "the end falls to %lld, %lld was durable", (long long)v->end,
             (long long)p->end_min);
     REQUIRE(m, v->start >= p->start_min || p->start_min == 0, "the start falls to %lld from %lld",

@@ -5,6 +5,7 @@
 
 #include "proto/kafka/batch.h"
 #include "replication/log/compact/compact.h"
+#include "replication/log/dir/copies.h"
 #include "replication/log/format/head.h"
 #include "tests/crash/store.h"
 #include "tests/crash/crash_main.h"
@@ -65,6 +66,7 @@ START_TEST(truncate__what_was_cut_never_comes_back)
     store_init(&s, 3);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     store_create_log(&s);
     for (int i = 0; i < 7; i++)
         store_append(&s, 1 + i / 4, 1, 300);
@@ -92,6 +94,7 @@ START_TEST(reset__begins_anew_or_is_as_it_was)
     store_init(&s, 4);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     store_create_log(&s);
     for (int i = 0; i < 6; i++)
         store_append(&s, 1, 1, 300);
@@ -124,6 +127,7 @@ START_TEST(delete__the_start_never_falls)
     store_init(&s, 5);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     store_create_log(&s);
     for (int i = 0; i < 9; i++)
         store_append(&s, 1 + i / 4, 1, 300);
@@ -135,6 +139,34 @@ START_TEST(delete__the_start_never_falls)
     store_settle(&s);
     store_delete(&s, 10);
     store_walk(&s, "delete records", &limits);
+    store_release(&s);
+}
+END_TEST
+
+/* So many logs change at once that log-offsets is overwritten in place. Then retention deletes
+ * segments, which it does before the checkpoint. */
+START_TEST(retention__is_no_loss_with_unsynced_log_offsets)
+{
+    struct store s;
+    struct log_offsets offsets = {0};
+    store_init(&s, 10);
+    s.lw.options.config.segment_bytes = 500;
+    store_open(&s);
+    log_dir_enable_copies(s.dir);
+    store_create_log(&s);
+    for (int i = 0; i < 3; i++)
+        store_append(&s, 1, 2, 150);
+    store_settle(&s);
+    store_checkpoint(&s);
+    for (int i = 0; i < 10; i++)
+        log_dir_mark_set(s.dir, log_dir_log_add(s.dir, "other", i), LOG_DIR_START, 1);
+    store_delete(&s, 1);
+    ck_assert(s.dir_log->copy.unsynced);
+    log_set_start_offset(s.lw.log, 4);
+    lw_run(&s.lw, 100);
+    store_walk(&s, "retention", &(struct crash_limits){.images = 20, .states = 40, .stride = 3});
+    ck_assert_int_eq(log_offsets_load(sim_env_fs(s.lw.env), LW_DIR, &offsets), 0);
+    ck_assert_int_eq(offsets.first_segment, 4);
     store_release(&s);
 }
 END_TEST
@@ -290,6 +322,7 @@ START_TEST(compact__old_or_new_and_never_both)
     s.lw.options.config.cleanup_compact = true;
     s.lw.options.producers = true;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     store_create_log(&s);
     for (int i = 0; i < 14; i++)
         append_keyed(&s, i % 3, -1);
@@ -328,6 +361,7 @@ START_TEST(aborted__follow_roll_truncation_and_deletion)
     s.dir_options.journal_file_bytes = 1024;
     s.dir_options.journal_interval_ms = 5000;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     store_create_log(&s);
     lw_run(&s.lw, 100);
     append_keyed(&s, 0, 1);
@@ -355,6 +389,7 @@ START_TEST(aborted__go_after_their_records_and_before_their_markers)
     store_init(&s, 9);
     s.compacts_producers = true;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     store_create_log(&s);
     append_keyed(&s, 0, 1);
     end_txn(&s, 1, KW_CONTROL_ABORT);
@@ -377,6 +412,7 @@ START_TEST(close__clean_is_said_last)
     store_init(&s, 7);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
+    log_dir_enable_copies(s.dir);
     log_dir_set_cluster_id(s.dir, "abcdefghijklmnopqrstuv", store_on_answer, &s);
     store_wait(&s);
     snprintf(s.now.cluster_id, sizeof(s.now.cluster_id), "abcdefghijklmnopqrstuv");
@@ -401,6 +437,6 @@ END_TEST
 
 CRASH_MAIN("crash_log", append__what_was_durable_stays, roll__segments_join_without_a_hole,
            truncate__what_was_cut_never_comes_back, reset__begins_anew_or_is_as_it_was,
-           delete__the_start_never_falls, compact__old_or_new_and_never_both,
-           aborted__follow_roll_truncation_and_deletion,
+           delete__the_start_never_falls, retention__is_no_loss_with_unsynced_log_offsets,
+           compact__old_or_new_and_never_both, aborted__follow_roll_truncation_and_deletion,
            aborted__go_after_their_records_and_before_their_markers, close__clean_is_said_last)
