@@ -253,6 +253,16 @@ static bool is_expired(const struct log_segment *s, struct log_retention limits,
     return limits.ms >= 0 && wall_ms > newest && wall_ms - newest > limits.ms;
 }
 
+/* Could the segment have records from this time on that its max_timestamp does not cover? The other
+ * replicas would delete them too. A corrupt range is as old as the file's last write. */
+static bool may_be_newer(const struct log *log, const struct log_segment *s, int64_t wall_ms)
+{
+    const struct log_range *range = log_ranges_above(&log->corrupt.ranges, s->base_offset);
+    bool corrupt = range != NULL && range->segment_base == s->base_offset;
+    return (s->age_check.needed || (corrupt && s->written_wall_ms >= wall_ms)) &&
+           !KB_MUTANT("unverified-age-expires");
+}
+
 /* What is written, or a little less: what waits for the disk may never come to be, and makes
  * nothing old superfluous. */
 uint64_t log_written_bytes(const struct log *log)
@@ -289,7 +299,8 @@ static size_t surplus_segments(const struct log *log, int64_t wall_ms, struct lo
         int64_t next = log->segments[count + 1]->base_offset;
         bool below_start = next <= log->start;
         bool too_many = limits.bytes >= 0 && size - s->size_bytes >= (uint64_t)limits.bytes;
-        bool too_old = is_expired(s, limits, wall_ms);
+        bool too_old = is_expired(s, limits, wall_ms) &&
+                       (limits.uploaded || !may_be_newer(log, s, wall_ms - limits.ms));
         if ((next > limits.bound && !KB_MUTANT("retention-past-hw")) ||
             !(below_start || too_many || too_old))
             break;
@@ -310,11 +321,15 @@ int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention l
     if (log->producers != NULL)
         (void)log_producers_expire(log->producers, kb_env_now_ms(log->env));
     size_t count = surplus_segments(log, wall_ms, limits);
+    const struct log_segment *kept = log->segments[count];
     const struct log_segment *last = log_active(log);
     if (count + 1 == log->segment_count && last->size_bytes != 0 && log->end <= limits.bound &&
         (is_expired(last, limits, wall_ms) || limits.bytes == 0) && !log->rolling)
         log_roll_start(log, NULL, NULL); /* its records go with a later pass */
     if (count != 0)
         clean_front(log, count);
+    if (kept != last && kept->age_check.needed && !limits.uploaded &&
+        is_expired(kept, limits, wall_ms))
+        log_check_age(log, kept);
     return (int)count;
 }

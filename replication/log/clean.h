@@ -26,5 +26,7 @@ static inline int64_t log_tiered_age_ms(int64_t by_timestamps_ms, int64_t by_clo
     return by_clock_ms >= TRUSTED_AFTER_MS && by_timestamps_ms > by_clock_ms ? by_timestamps_ms
                                                                              : by_clock_ms;
 }
+/* An expired segment is being read to verify its age. A later pass deletes it. */
+bool log_is_checking_age(const struct log *log);
 
 #endif

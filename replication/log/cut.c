@@ -177,6 +177,7 @@ static void adopt_cut(struct log *log, struct cut_job *c)
     KB_ASSERT(s->base_offset == b->scan.segment_base);
     log->end = b->scan.next_offset;
     s->size_bytes = b->scan.position;
+    s->age_check.needed = false;
     s->max_timestamp = b->index.max_timestamp;
     s->max_timestamp_offset = s->base_offset + b->index.max_timestamp_relative;
     s->first_timestamp = b->first_timestamp;

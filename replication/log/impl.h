@@ -26,6 +26,7 @@ struct log_segment {
     int64_t first_timestamp; /* of the first batch; -1: none */
     int64_t made_wall_ms;    /* when this life first saw it */
     int64_t written_wall_ms; /* the last append */
+    struct log_age_check age_check;
     /* Bytes below sound_to and from sound_from on were written or checked in this life. All others
      * are checked before they are given out, resident or not (rule 10.4): a read that found damage
      * further on, and readahead, make pages resident that nobody has looked at. A read that meets
@@ -118,6 +119,7 @@ struct log {
     bool replacing;   /* closed segments are being swapped */
     bool saving_tail; /* a job reads the segment files (tail.c) */
     bool index_valid; /* false while a cut rebuilds the index */
+    bool checking_age;
 
     int64_t start, end, written, durable;
     struct kb_uuid topic_id;
@@ -339,6 +341,11 @@ int log_proof_range(const struct log *log, const struct log_segment *segment, co
 /* An empty range: can the batch that reaches the bound be what was written there? */
 bool log_proof_blocked(const struct log *log, const struct log_segment *segment, int64_t offset,
                        const struct range *g);
+
+/* ---- age.c ---- */
+
+/* Starts the age check of a closed segment, unless one is under way in this log. */
+void log_check_age(struct log *log, const struct log_segment *s);
 
 /* ---- clean.c ---- */
 

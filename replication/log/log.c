@@ -44,6 +44,7 @@ struct log_segment *log_segment_new(struct log *log, const struct log_segment_fa
         .max_timestamp = facts->max_timestamp,
         .max_timestamp_offset = facts->max_timestamp_offset,
         .first_timestamp = facts->first_timestamp,
+        .age_check = facts->age_check,
         .made_wall_ms = kb_env_wall_ms(log->env),
     };
     s->written_wall_ms = facts->written_wall_ms != 0 ? facts->written_wall_ms : s->made_wall_ms;

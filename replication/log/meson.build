@@ -1,5 +1,6 @@
 log_lib = static_library('log', files(
-    'append.c',
+    'age.c',
+  'append.c',
     'cache.c',
     'clean.c',
     'compact/compact.c',

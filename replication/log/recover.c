@@ -20,6 +20,8 @@
 
 /* Reasons for another try; each occurs at most once. */
 enum { RECOVER_AGAIN = 1, RECOVER_NO_TABLE = 2, RECOVER_NEW_SEGMENT = 4 };
+/* More is read only when the segment expires (age.c). */
+enum { AGE_CHECK_BYTES_MAX = 64 << 10 };
 
 void log_recovery_release(struct log_recovery *rc)
 {
@@ -49,7 +51,15 @@ struct recover_try {
     int64_t damaged_from; /* -1 */
 };
 
-static void add_segment(struct log_recovery *rc, const struct log_rebuild *b)
+/* For a segment whose index comes from its files. */
+static struct log_age_check age_check_of(const struct log_index *ix)
+{
+    uint32_t newest = log_index_lookup(ix, ix->max_timestamp_relative);
+    uint32_t last = log_index_lookup(ix, UINT32_MAX);
+    return (struct log_age_check){last - newest > AGE_CHECK_BYTES_MAX, newest};
+}
+
+static void add_segment(struct log_recovery *rc, const struct log_rebuild *b, bool indexed)
 {
     kb_array_reserve(rc->segments, rc->segment_count, rc->segment_capacity);
     rc->segments[rc->segment_count++] = (struct log_segment_facts){
@@ -58,6 +68,7 @@ static void add_segment(struct log_recovery *rc, const struct log_rebuild *b)
         .max_timestamp = b->index.max_timestamp,
         .max_timestamp_offset = b->scan.segment_base + b->index.max_timestamp_relative,
         .first_timestamp = b->first_timestamp,
+        .age_check = indexed ? age_check_of(&b->index) : (struct log_age_check){0},
     };
 }
 
@@ -274,8 +285,13 @@ static int trust_indexed(struct recover_try *t, struct kb_fd *fd, struct log_reb
     }
     s->fn = stop_if_newer;
     s->arg = b;
-    r = log_scan_run(t->fs, fd, s);
-    if (r < 0)
+    struct log_age_check age = age_check_of(&b->index);
+    struct log_scan earlier = *s;
+    earlier.position = age.position;
+    r = age.needed || age.position == s->position ? 0 : log_scan_run(t->fs, fd, &earlier);
+    if (r == 0)
+        r = earlier.stopped != 0 ? RECOVER_AGAIN : log_scan_run(t->fs, fd, s);
+    if (r != 0)
         return r;
     /* An older epoch file lacks the last epochs. */
     bool epoch_known = s->epoch < 0 ||
@@ -299,13 +315,14 @@ static int recover_closed(struct recover_try *t, size_t i)
     r = suspect || replay || t->epochs_bad || t->closer ? RECOVER_AGAIN : trust_indexed(t, fd, &b);
     if (r == 0 && b.scan.next_offset != next_base)
         r = RECOVER_AGAIN;
+    bool indexed = r == 0;
     if (r == RECOVER_AGAIN) {
         log_rebuild_release(&b);
         log_rebuild_init(&b, base, t->rc->index_interval_bytes);
         r = scan_closed(t, fd, next_base, &b);
     }
     if (r == 0)
-        add_segment(t->rc, &b);
+        add_segment(t->rc, &b, indexed);
 out:
     (void)kb_fs_close(t->fs, fd);
     log_rebuild_release(&b);
@@ -419,7 +436,7 @@ static int recover_newest(struct recover_try *t)
         r = t->trust ? recover_newest_trusted(t, fd, &first, &b) : recover_newest_whole(t, fd, &b);
     if (r == 0) {
         b.first_timestamp = first.max_timestamp;
-        add_segment(t->rc, &b);
+        add_segment(t->rc, &b, t->trust);
         t->rc->found.end_offset = b.scan.next_offset;
         log_index_release(&t->rc->index);
         t->rc->index = b.index;

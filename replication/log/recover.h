@@ -27,6 +27,12 @@
  * suspect, ours: damage was met in service (log_suspect). A start reads all segments from the disk,
  * also those it would trust, and removes the file when all are sound. */
 
+/* From this position on, only the time index says that no batch is newer than max_timestamp. */
+struct log_age_check {
+    bool needed;
+    uint64_t position;
+};
+
 struct log_segment_facts {
     int64_t base_offset;
     uint64_t size_bytes;
@@ -34,6 +40,7 @@ struct log_segment_facts {
     int64_t max_timestamp_offset;
     int64_t first_timestamp; /* newest segment only; -1: none */
     int64_t written_wall_ms; /* see struct log_segment; 0: now */
+    struct log_age_check age_check;
 };
 
 struct log_recovery {

@@ -376,6 +376,8 @@ mutant("unknown-purge-is-zero", "P17", "a lost purge offset means that nothing w
 mutant("lost-segments-raise-start", "P16", "a log starts at the first segment that is left", "log_side_files", ONE_FILE)
 mutant("deletion-not-recorded", "P20", "retention deletes segments that log-offsets still expects", "log_side_files", ONE_FILE)
 mutant("time-index-end-unchecked", "P16", "a truncated time index gives the age of its segment", "log_side_files", ONE_FILE)
+mutant("unverified-age-expires", "P16", "a segment expires although some of its timestamps are unknown", "log_side_files", ONE_FILE)
+mutant("old-swap-installed", "P17", "a .swap file replaces segments that are complete", "log_side_files", ONE_FILE)
 mutant("outsider-accuses-leader", "P1", "a replica outside the ISR takes out each leader (rule 2.6)", "replica_leader", ONE_FILE)
 
 # ---- mirrors

@@ -2,6 +2,7 @@
 #include "coordinator/metadata/survey.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
+#include "replication/log/clean.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/index.h"
 #include "replication/log/ranges.h"
@@ -123,7 +124,7 @@ static void retain(struct node_partition *p, int64_t wall_ms)
         node_partition_is_copying(p) && !log_is_rolling(p->log))
         log_roll(p->log, NULL, NULL);
     int removed = log_clean_by_retention(p->log, wall_ms, node_partition_last_stable(p));
-    p->retention_goes_on = removed > 0 || log_is_rolling(p->log);
+    p->retention_goes_on = removed > 0 || log_is_rolling(p->log) || log_is_checking_age(p->log);
     if (p->retention_goes_on && p->node->replicas->retention->go_on_ms == 0)
         p->node->replicas->retention->go_on_ms = node_now(p->node) + RETENTION_PAUSE_MS;
     log_removal(p, removed);
@@ -182,7 +183,7 @@ static void retain_more(struct node *n, int64_t wall_ms)
             return;
         }
         retain(p, wall_ms);
-        busy += p->retention_goes_on;
+        busy += p->retention_goes_on && !log_is_checking_age(p->log);
     }
 }
 

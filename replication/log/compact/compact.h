@@ -117,7 +117,7 @@ void log_compact_result_release(struct log_compact_result *r);
 /* The swap of one group. Each step is for a job of the data lane, in this order; between them the
  * loop moves its handles (log_replace_segments does all of it):
  *   commit   NNN.log.cleaned (its indexes before it) -> .swap, directory synced: from here recovery
- *            finishes it. Then each old NNN.log gets a second name, log_compact_old_path.
+ *            can finish. Then each old NNN.log gets a second name, log_compact_old_path.
  *            -KB_ENOSPC: all of that was taken back; abandon follows.
  *   (loop)   kb_file_set_path of the old segments to that name: their readers go on undisturbed.
  *   finish   old indexes and the other old segments go, NNN.log.swap -> NNN.log, directory synced.
@@ -135,8 +135,8 @@ int log_compact_abandon(struct kb_fs *fs, const char *dir, int64_t base_offset);
 /* NNN.log.<token>.deleted; a new string. */
 char *log_compact_old_path(const char *dir, int64_t base_offset, uint32_t token);
 /* First thing in a log's recovery job: finishes a committed swap, removes *.cleaned and *.deleted.
- * A damaged .swap file is dropped if the old segments are still whole. 0, or a file error;
- * -KB_ECORRUPT: they are not, nothing was changed. */
+ * A .swap file is dropped if the old segments are still whole. 0, or a file error;
+ * -KB_ECORRUPT: neither is whole, and nothing was changed. */
 int log_compact_recover(struct kb_fs *fs, const char *dir);
 
 #endif

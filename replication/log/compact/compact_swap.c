@@ -3,15 +3,18 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "replication/log/compact/compact_internal.h"
 #include "replication/log/format/names.h"
+#include "replication/log/format/offsets.h"
 #include "replication/log/format/text.h"
 
 /* From cleaned files to the log's own, so that a crash at any point leaves the old segments or the
  * new one. The rename NNN.log.cleaned -> NNN.log.swap, made durable, is the moment of truth: before
- * it recovery throws the new file away, behind it recovery finishes the swap. A new segment ends at
- * the same offset as the old ones (its last batch stays, if need be empty), which is how recovery
- * knows which segments it replaces. Index files are never needed: the log makes them anew. */
+ * it recovery throws the new file away, after it recovery finishes the swap if an old segment is
+ * gone. A new segment ends at the same offset as the old ones (its last batch stays, if need be
+ * empty), which is how recovery knows which segments it replaces. Index files are never needed: the
+ * log makes them anew. */
 
 static const char *const index_suffixes[] = {".index", ".timeindex"};
 enum { INDEX_SUFFIX_COUNT = 2 };
@@ -260,23 +263,10 @@ static int segment_end(struct kb_fs *fs, const char *dir, int64_t base_offset, c
     return r;
 }
 
-/* A swap file went bad after it was synced. If nothing of the old segments is gone, it is not
- * needed: from its base on each must end where the next begins. */
-static int drop_damaged(struct kb_fs *fs, const char *dir, int64_t base, const struct listing *l)
+static int drop_swap(struct kb_fs *fs, const char *dir, int64_t base)
 {
-    int64_t next = base;
-    int r = 0;
-    for (size_t i = 0; i < l->segment_count && r == 0; i++) {
-        if (l->segments[i] < base)
-            continue;
-        if (l->segments[i] != next)
-            return -KB_ECORRUPT;
-        if (i + 1 < l->segment_count)
-            r = segment_end(fs, dir, next, "", &next);
-    }
-    if (r == 0 && next == base)
-        r = -KB_ECORRUPT;
-    return r < 0 ? r : compact_unlink(fs, dir, base, ".log", ".swap");
+    int r = compact_unlink(fs, dir, base, ".log", ".swap");
+    return r < 0 ? r : kb_fs_sync_dir(fs, dir);
 }
 
 /* A swap that ends inside a closed segment is truncated, or from an earlier compaction. It would
@@ -287,6 +277,26 @@ static bool ends_inside_segment(const struct listing *l, int64_t next)
         if (l->segments[i] >= next)
             return l->segments[i] > next;
     return false;
+}
+
+/* Do the segments lack any of these offsets that the log has not deleted? 1, 0 or an error. */
+static int lacks_offsets(struct kb_fs *fs, const char *dir, const struct listing *l, int64_t from,
+                         int64_t to)
+{
+    struct log_offsets offsets;
+    if (log_offsets_load(fs, dir, &offsets) == 0 && offsets.first_segment > from &&
+        l->segment_count > 0 && l->segments[0] == offsets.first_segment)
+        from = offsets.first_segment;
+    if (l->segment_count == 0 || l->segments[0] > from || KB_MUTANT("old-swap-installed"))
+        return 1;
+    /* The last segment is never compacted. */
+    for (size_t i = 0; i + 1 < l->segment_count && l->segments[i] < to; i++) {
+        int64_t end = l->segments[i + 1];
+        int r = end > from ? segment_end(fs, dir, l->segments[i], "", &end) : 0;
+        if (r < 0 || end != l->segments[i + 1])
+            return r == 0 || r == -KB_ECORRUPT || r == -KB_EIO ? 1 : r;
+    }
+    return 0;
 }
 
 static int finish_swap(struct kb_fs *fs, const char *dir, int64_t base, const struct listing *l)
@@ -306,10 +316,14 @@ static int finish_swap(struct kb_fs *fs, const char *dir, int64_t base, const st
     for (size_t i = 0; i < l->segment_count && r == 0; i++)
         if (l->segments[i] > base && l->segments[i] < next)
             old[count++] = l->segments[i];
-    if (r == 0)
-        r = log_compact_finish(fs, dir, old, count);
-    else if (r == -KB_ECORRUPT)
-        r = drop_damaged(fs, dir, base, l);
+    /* Nothing shows how old the file is. An earlier one would bring back deleted keys. */
+    bool usable = r == 0;
+    if (usable || r == -KB_ECORRUPT)
+        r = lacks_offsets(fs, dir, l, base, usable ? next : INT64_MAX);
+    if (r == 1)
+        r = usable ? log_compact_finish(fs, dir, old, count) : -KB_ECORRUPT;
+    else if (r == 0)
+        r = drop_swap(fs, dir, base);
     (void)kb_free(old);
     return r;
 }

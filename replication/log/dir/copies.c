@@ -38,12 +38,15 @@ static struct item *items_of(struct dir_op *op, size_t *ret_count)
 
 /* ---- in the job ---- */
 
-/* Names come in order. A trim in progress is about to remove the segments below its marker. */
+/* Names come in order. A trim in progress is about to remove the segments below its marker.
+ * Without hard links, a compaction leaves only the .swap file for a moment. */
 static int note_first(void *arg, const char *name, enum kb_fs_type type)
 {
     int64_t *first = arg;
     int64_t base = 0;
-    if (type == KB_FS_FILE && log_segment_name_parse(name, *first < 0 ? ".log" : ".trim", &base))
+    bool swapped = *first < 0 && log_segment_name_parse(name, ".log.swap", &base);
+    if (type == KB_FS_FILE &&
+        (swapped || log_segment_name_parse(name, *first < 0 ? ".log" : ".trim", &base)))
         *first = base;
     return 0;
 }

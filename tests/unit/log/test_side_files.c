@@ -1,6 +1,7 @@
 /* The small files beside a log's segments: no changed bit passes a checksum, and recovery deletes
  * nothing on the word of a file that the others contradict. */
 #include "proto/base/err.h"
+#include "replication/log/clean.h"
 #include "replication/log/dir/dir_text.h"
 #include "replication/log/ranges.h"
 #include "replication/log/recover.h"
@@ -200,6 +201,91 @@ START_TEST(truncated_time_index__does_not_age_its_segment)
 }
 END_TEST
 
+static int expire_before(int64_t wall_ms)
+{
+    const struct log_retention limits = {.ms = 0, .bytes = -1, .bound = INT64_MAX};
+    int removed = log_clean_by_limits(l.log, wall_ms, limits);
+    lw_run(&l, 1000);
+    return removed + log_clean_by_limits(l.log, wall_ms, limits);
+}
+
+static void check_newest_batch_in_the_middle(size_t value_size)
+{
+    static const char path[] = LW_DIR "/00000000000000000000.timeindex";
+    static const int64_t timestamps[] = {10, 20, 10, 10, 10, 10, 10, 10, 90, 10, 10};
+    struct kb_buf index = {0};
+    lw_init(&l, 1);
+    l.options.config.index_interval_bytes = 1;
+    l.options.config.segment_bytes = 16 << 20;
+    lw_create(&l, 0);
+    for (end = 0; end < 11; end++)
+        ck_assert_int_eq(lw_append(&l, 1, 1, value_size, timestamps[end]), LOG_APPEND_OK);
+    log_roll(l.log, lw_on_done, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+    lw_close(&l);
+    ck_assert_int_eq(sim_disk_read(sim_host_disk(l.host), path, &index), 0);
+    sim_disk_put(sim_host_disk(l.host), path, index.data, LOG_INDEX_TIME_SIZE);
+    lw_open(&l, true, end);
+    ck_assert_int_eq(expire_before(90), 0);
+    ck_assert_int_eq(expire_before(91), 1);
+    kb_buf_release(&index);
+    lw_release(&l);
+}
+
+START_TEST(truncated_time_index__deletes_nothing_when_timestamps_are_out_of_order)
+{
+    check_newest_batch_in_the_middle(100);
+    check_newest_batch_in_the_middle(800 << 10);
+}
+END_TEST
+
+START_TEST(truncated_segment__does_not_expire_by_its_remaining_batches)
+{
+    fill();
+    lw_close(&l);
+    sim_disk_put(sim_host_disk(l.host), LW_DIR "/00000000000000000000.log", l.bytes.data,
+                 l.batches[0].size);
+    lw_open(&l, true, end);
+    ck_assert_int_eq(expire_before(1005), 0);
+    ck_assert_int_gt(expire_before(kb_env_wall_ms(sim_env_kb(l.env)) + 1), 0);
+    lw_release(&l);
+}
+END_TEST
+
+/* The first segment returns as a .swap file after its records were replaced or deleted. */
+static void check_earlier_swap(bool deleted)
+{
+    struct kb_buf earlier = {0};
+    fill();
+    ck_assert_int_eq(
+        sim_disk_read(sim_host_disk(l.host), LW_DIR "/00000000000000000000.log", &earlier), 0);
+    if (deleted) {
+        log_set_start_offset(l.log, bases[2]);
+    } else {
+        log_truncate_to(l.log, 2, lw_on_done, &l);
+        ck_assert_int_eq(lw_wait_done(&l), 0);
+        lw_model_cut(&l, 2);
+        while (log_end_offset(l.log) < end)
+            ck_assert_int_eq(lw_append(&l, 2, 2, 100, 5000), LOG_APPEND_OK);
+        ck_assert_int_eq(log_segment_info(l.log, 1).base_offset, bases[1]);
+    }
+    lw_close(&l);
+    sim_disk_put(sim_host_disk(l.host), LW_DIR "/00000000000000000000.log.swap", earlier.data,
+                 earlier.size);
+    lw_open(&l, true, end);
+    ck_assert_int_eq(l.found.start_offset, deleted ? bases[2] : 0);
+    lw_check_all(&l);
+    kb_buf_release(&earlier);
+    lw_release(&l);
+}
+
+START_TEST(earlier_swap__brings_nothing_back)
+{
+    check_earlier_swap(false);
+    check_earlier_swap(true);
+}
+END_TEST
+
 START_TEST(older_epoch_file__is_rebuilt_after_a_clean_shutdown)
 {
     static const char path[] = LW_DIR "/leader-epoch-checkpoint";
@@ -223,5 +309,7 @@ UNIT_MAIN("log_side_files", parse__rejects_every_flipped_bit_and_every_prefix,
           deleted_first_segments__are_no_loss_without_a_checkpoint,
           stale_reset_or_trim_marker__deletes_nothing,
           truncated_time_index__does_not_age_its_segment, truncated_swap__replaces_no_segment,
-          recovery__leaves_a_write_of_log_offsets_alone,
+          truncated_time_index__deletes_nothing_when_timestamps_are_out_of_order,
+          truncated_segment__does_not_expire_by_its_remaining_batches,
+          earlier_swap__brings_nothing_back, recovery__leaves_a_write_of_log_offsets_alone,
           older_epoch_file__is_rebuilt_after_a_clean_shutdown)
