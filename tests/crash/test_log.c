@@ -60,14 +60,21 @@ START_TEST(roll__segments_join_without_a_hole)
 }
 END_TEST
 
+static void create_log_with_offsets(struct store *s)
+{
+    store_create_log(s);
+    log_dir_enable_copies(s->dir);
+    log_dir_copy_again(s->dir, s->dir_log);
+    ck_assert(sim_world_run_until_flag(s->lw.world, &s->dir_log->copy.exists, 1000));
+}
+
 START_TEST(truncate__what_was_cut_never_comes_back)
 {
     struct store s;
     store_init(&s, 3);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     for (int i = 0; i < 7; i++)
         store_append(&s, 1 + i / 4, 1, 300);
     store_settle(&s);
@@ -94,8 +101,7 @@ START_TEST(reset__begins_anew_or_is_as_it_was)
     store_init(&s, 4);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     for (int i = 0; i < 6; i++)
         store_append(&s, 1, 1, 300);
     store_settle(&s);
@@ -127,8 +133,7 @@ START_TEST(delete__the_start_never_falls)
     store_init(&s, 5);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     for (int i = 0; i < 9; i++)
         store_append(&s, 1 + i / 4, 1, 300);
     store_settle(&s);
@@ -152,8 +157,7 @@ START_TEST(retention__is_no_loss_with_unsynced_log_offsets)
     store_init(&s, 10);
     s.lw.options.config.segment_bytes = 500;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     for (int i = 0; i < 3; i++)
         store_append(&s, 1, 2, 150);
     store_settle(&s);
@@ -322,8 +326,7 @@ START_TEST(compact__old_or_new_and_never_both)
     s.lw.options.config.cleanup_compact = true;
     s.lw.options.producers = true;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     for (int i = 0; i < 14; i++)
         append_keyed(&s, i % 3, -1);
     store_settle(&s);
@@ -361,8 +364,7 @@ START_TEST(aborted__follow_roll_truncation_and_deletion)
     s.dir_options.journal_file_bytes = 1024;
     s.dir_options.journal_interval_ms = 5000;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     lw_run(&s.lw, 100);
     append_keyed(&s, 0, 1);
     store_settle(&s);
@@ -389,8 +391,7 @@ START_TEST(aborted__go_after_their_records_and_before_their_markers)
     store_init(&s, 9);
     s.compacts_producers = true;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     append_keyed(&s, 0, 1);
     end_txn(&s, 1, KW_CONTROL_ABORT);
     /* The runs remove the record, set the marker's delete horizon, and purge the marker. */
@@ -412,7 +413,6 @@ START_TEST(close__clean_is_said_last)
     store_init(&s, 7);
     s.lw.options.config.segment_bytes = 900;
     store_open(&s);
-    log_dir_enable_copies(s.dir);
     log_dir_set_cluster_id(s.dir, "abcdefghijklmnopqrstuv", store_on_answer, &s);
     store_wait(&s);
     snprintf(s.now.cluster_id, sizeof(s.now.cluster_id), "abcdefghijklmnopqrstuv");
@@ -421,7 +421,7 @@ START_TEST(close__clean_is_said_last)
     store_wait(&s);
     s.now.broker_epoch = 41;
     store_note(&s);
-    store_create_log(&s);
+    create_log_with_offsets(&s);
     log_dir_set_creations(s.dir, 7, store_on_answer, &s);
     store_wait(&s);
     s.now.creations = 7;
