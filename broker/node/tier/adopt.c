@@ -3,10 +3,8 @@
 #include <stdio.h>
 
 #include "broker/node/tier/findings.h"
-#include "broker/node/tier/folder_listing.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/recover.h"
 #include "proto/base/bucket.h"
 
@@ -15,12 +13,15 @@ struct tier_adoption {
     size_t history; /* being listed; an index into the previous bootstrap ids */
     /* The latest manifest so far. At first it is the record's, and "" without one. */
     char name[TIER_NAME_SIZE];
-    struct tier_name latest;
+    struct tier_name latest, recorded;
     uint64_t sequence_min;
     bool is_newer;
     bool has_objects;  /* that the record's manifest may have listed */
     bool keeps_record; /* its manifest is lost, and will be rebuilt (rule 15.17) */
     struct tier_manifest manifest;
+    struct tier_entry *uploads; /* the objects that were named after the record's manifest */
+    size_t uploads_count, uploads_capacity;
+    struct tier_entry total; /* of the record and the uploads whose footers were read */
     bool done;
     struct kb_bucket_call *call;
     struct node_tier_load *load;
@@ -33,6 +34,7 @@ struct tier_adoption *tier_adoption_free(struct tier_adoption *a)
     (void)kb_bucket_cancel(a->call);
     (void)node_tier_load_cancel(a->load);
     tier_manifest_release(&a->manifest);
+    (void)kb_free(a->uploads);
     return kb_free(a);
 }
 
@@ -117,41 +119,96 @@ static bool has_inherited(const struct tier_adoption *a)
 {
     const struct tier_task *t = a->task;
     const struct meta_scrub_entry *folders = NULL;
-    return a->latest.bootstrap_id == 0 ||
+    return a->recorded.bootstrap_id == 0 ||
            meta_scrub_of_partition(node_findings(t->node), META_SCRUB_FOLDERS, &t->topic_id,
                                    t->index, &folders) > 0;
 }
 
-static void on_markers(void *arg, const struct kb_bucket_result *r)
+static void on_folder_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_adoption *a = arg;
     a->call = NULL;
-    if (r->status != KB_BUCKET_OK) {
-        fail(a, r->why);
-        return;
-    }
     a->keeps_record = r->entries_count == 0;
-    succeed(a);
+    if (r->status == KB_BUCKET_OK)
+        succeed(a);
+    else
+        fail(a, r->why);
 }
 
-/* Either the lost history has deleted everything, or this bucket lacks its folder. */
-static void look_for_folder(struct tier_adoption *a)
+/* The lost history may have deleted everything. But only its own folder can show that, and only if
+ * this bucket has that folder. */
+static void explain_absence(struct tier_adoption *a)
 {
     char prefix[TIER_NAME_SIZE];
-    tier_marker_prefix(a->latest.bootstrap_id, prefix);
-    a->call = kb_bucket_list(a->task->node->env, prefix, false, NULL, on_markers, a);
+    a->keeps_record |= a->has_objects || has_inherited(a);
+    tier_name_prefix(&a->recorded, TIER_NAME_CLUSTER, prefix);
+    if (a->keeps_record)
+        succeed(a);
+    else
+        a->call = kb_bucket_list(a->task->node->env, prefix, false, NULL, on_folder_listed, a);
+}
+
+/* A rebuild ignores objects with later names than the manifest's, so that name moves up. */
+static void add_upload(struct tier_adoption *a, const struct tier_entry *e)
+{
+    struct tier_entry *total = &a->total;
+    struct tier_name name;
+    if (tier_name_parse(e->name, &name) == 0 && tier_name_order(&name, &a->latest) > 0) {
+        a->latest = name;
+        a->latest.kind = TIER_KIND_MANIFEST;
+        tier_name_format(&a->latest, a->name);
+    }
+    if (e->last_epoch > total->last_epoch ||
+        (e->last_epoch == total->last_epoch && e->end_offset > total->end_offset)) {
+        total->last_epoch = e->last_epoch;
+        total->end_offset = e->end_offset;
+    }
+    if (e->start_offset < total->start_offset)
+        total->start_offset = e->start_offset;
+    if (e->max_timestamp > total->max_timestamp)
+        total->max_timestamp = e->max_timestamp;
+    total->data_bytes += e->data_bytes;
+    total->object_count++;
+}
+
+static void read_uploads(struct tier_adoption *a);
+
+static void on_upload(void *arg, int result, const struct tier_entry *e)
+{
+    struct tier_adoption *a = arg;
+    a->load = NULL;
+    if (result == 0)
+        add_upload(a, e);
+    if (result == 0 || node_tier_is_damage(result))
+        read_uploads(a);
+    else
+        fail(a, node_tier_load_why(a->task->node, result));
+}
+
+/* Without an intact manifest, the footers show where the history ends. The record then names the
+ * lost manifest, and the leader rebuilds it (rule 15.17). */
+static void read_uploads(struct tier_adoption *a)
+{
+    if (a->uploads_count > 0) {
+        a->load = node_tier_load_entry(a->task->node, &a->uploads[--a->uploads_count], on_upload,
+                                       a);
+    } else if (a->total.object_count == 0) {
+        explain_absence(a);
+    } else {
+        a->keeps_record = false;
+        a->is_newer = true;
+        tier_manifest_append(&a->manifest, &a->total);
+        succeed(a);
+    }
 }
 
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct tier_adoption *a = arg;
     a->load = NULL;
-    if (node_tier_is_damage(result) && !a->is_newer) {
-        a->keeps_record = a->has_objects || has_inherited(a) || result == -KB_ECORRUPT;
-        if (a->keeps_record || !meta_kvorum_at_least(a->task->node->image, META_KVORUM_V9))
-            succeed(a);
-        else
-            look_for_folder(a);
+    if (node_tier_is_damage(result)) {
+        a->keeps_record = result == -KB_ECORRUPT;
+        read_uploads(a);
         return;
     }
     if (result < 0) {
@@ -176,6 +233,17 @@ static bool is_later(const struct tier_name *a, const struct tier_name *b)
     return tier_name_order(a, b) > 0;
 }
 
+static void note_object(struct tier_adoption *a, const struct tier_name *name, uint64_t size_bytes)
+{
+    if (!is_later(name, &a->recorded)) {
+        a->has_objects = true;
+    } else if (name->sequence >= a->sequence_min) {
+        kb_array_reserve(a->uploads, a->uploads_count, a->uploads_capacity);
+        a->uploads[a->uploads_count] = (struct tier_entry){.size_bytes = size_bytes};
+        tier_name_format(name, a->uploads[a->uploads_count++].name);
+    }
+}
+
 static void list(struct tier_adoption *a, const char *token);
 
 static void on_listed(void *arg, const struct kb_bucket_result *r)
@@ -192,7 +260,8 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
     for (size_t i = 0; i < r->entries_count; i++) {
         if (tier_name_parse(r->entries[i].key, &name) < 0)
             continue;
-        a->has_objects |= name.kind == TIER_KIND_OBJECT && !is_later(&name, &a->latest);
+        if (name.kind == TIER_KIND_OBJECT)
+            note_object(a, &name, r->entries[i].size);
         if (name.kind != TIER_KIND_MANIFEST || name.sequence < a->sequence_min ||
             !is_later(&name, &a->latest))
             continue;
@@ -205,7 +274,7 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
     else if (a->name[0] != '\0')
         a->load = node_tier_load_manifest(n, a->name, on_manifest, a);
     else
-        succeed(a);
+        read_uploads(a);
 }
 
 static void list(struct tier_adoption *a, const char *token)
@@ -235,8 +304,16 @@ struct tier_adoption *tier_adoption_start(struct tier_task *t, const struct meta
     /* A manifest that those histories have inherited precedes all of their own. */
     for (size_t i = a->history; i < count && tier_name_parse(a->name, &name) == 0; i++) {
         if (name.bootstrap_id == meta_history_folder(t->node->image, i))
-            a->latest = name;
+            a->latest = a->recorded = name;
     }
+    a->total =
+        (struct tier_entry){.start_offset = INT64_MAX, .max_timestamp = -1, .last_epoch = -1};
+    if (record->manifest != NULL)
+        a->total = (struct tier_entry){.start_offset = record->start_offset,
+                                       .end_offset = record->end_offset,
+                                       .data_bytes = record->size_bytes,
+                                       .max_timestamp = record->max_timestamp,
+                                       .last_epoch = record->last_epoch};
     list(a, NULL);
     return a;
 }
