@@ -5,6 +5,8 @@
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/repair_command.h"
 #include "broker/node/request/audit.h"
+#include "broker/node/tier/findings.h"
+#include "broker/node/tier/loss.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/log_repair.h"
 #include "replication/log/format/scan.h"
@@ -89,6 +91,41 @@ static void describe_ranges(struct call *c, const struct log *log)
     }
 }
 
+static Kvorum__CorruptRange *new_range(struct call *c, int64_t from, int64_t to)
+{
+    Kvorum__CorruptRange *item = api_new_array(c->rq, Kvorum__CorruptRange, 1);
+    if (item == NULL)
+        return NULL;
+    kvorum__corrupt_range__init(item);
+    item->has_from_offset = item->has_to_offset = true;
+    item->from_offset = from;
+    item->to_offset = to;
+    return item;
+}
+
+static void describe_tier(struct call *c, const struct node_partition *p)
+{
+    Kvorum__LogRepairResponse *out = &c->response;
+    const struct meta_scrub_entry *all = NULL;
+    const struct node_tier_span *spans = NULL;
+    size_t count = meta_scrub_of_partition(node_findings(p->node), META_SCRUB_FINDINGS,
+                                           &c->topic_id, c->index, &all);
+    out->tiered_lost = kb_arena_calloc(&c->rq->arena, count, sizeof(void *));
+    for (size_t i = 0; i < count && !c->rq->arena.failed; i++) {
+        if (!meta_finding_is_in_tier(p->node->image, &all[i]))
+            continue;
+        if (all[i].tier == META_FINDING_LOST)
+            out->tiered_lost[out->n_tiered_lost++] = new_range(c, all[i].start_offset,
+                                                               all[i].end_offset);
+        else
+            out->has_tiered_repairing = out->tiered_repairing = true;
+    }
+    count = node_tier_given_up(p, &spans);
+    out->tiered_given_up = kb_arena_calloc(&c->rq->arena, count, sizeof(void *));
+    for (size_t i = 0; i < count && !c->rq->arena.failed; i++)
+        out->tiered_given_up[out->n_tiered_given_up++] = new_range(c, spans[i].from, spans[i].to);
+}
+
 static void describe_loss(struct call *c, const struct log_loss *loss, int result)
 {
     Kvorum__LogRepairResponse *out = &c->response;
@@ -127,6 +164,7 @@ static void respond(struct call *c)
         out->obstacle = obstacle_of(p);
         out->producers_incomplete = log_producers_are_incomplete(p->log);
         describe_ranges(c, p->log);
+        describe_tier(c, p);
     }
     if (c->rq->arena.failed)
         node_request_reject_no_memory(c->rq);
@@ -211,6 +249,14 @@ static void accept_loss(struct call *c, struct node_partition *p,
     (void)kb_free(loss);
 }
 
+static void accept_tiered_loss(struct call *c, struct node_partition *p,
+                               const Kvorum__CorruptRange *in)
+{
+    if (node_tier_accept_loss(p, (struct node_tier_span){in->from_offset, in->to_offset}))
+        node_audit(c->rq, "accept_loss", "tp=%s-%d from=%lld to=%lld", p->topic, p->index,
+                   (long long)in->from_offset, (long long)in->to_offset);
+}
+
 static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepairRequest *in)
 {
     switch (in->action_case) {
@@ -224,6 +270,9 @@ static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepai
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_LOSS:
         accept_loss(c, p, in->loss);
         return;
+    case KVORUM__LOG_REPAIR_REQUEST__ACTION_TIERED_LOSS:
+        accept_tiered_loss(c, p, in->tiered_loss);
+        break;
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_SOURCE:
         node_audit(c->rq, "repair_log", "tp=%s-%d source=%d", p->topic, p->index, in->source);
         if (log_has_ranges(p->log))

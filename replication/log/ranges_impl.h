@@ -3,6 +3,7 @@
 
 /* Shared by the files that act on corrupt ranges. */
 
+#include "replication/log/empty_batch.h"
 #include "replication/log/dir/staging.h"
 #include "replication/log/format/crossing.h"
 #include "replication/log/impl.h"
@@ -125,8 +126,6 @@ void log_install_release(struct log_install *in);
 
 /* In a job: verify the batches, and write and sync NNN.log.tmp. It is removed on failure. */
 int log_rewrite_run(struct kb_fs *fs, struct log_install *in);
-/* Append a batch without records that takes the offsets [from, to), which are of one epoch. */
-void log_empty_batch(int64_t from, int64_t to, int32_t epoch, struct kb_buf *ret);
 /* Copy bytes between files; unreadable sectors become filler. */
 int log_copy_bytes(struct kb_fs *fs, struct kb_fd *from, uint64_t from_position, struct kb_fd *to,
                    uint64_t to_position, uint64_t size);

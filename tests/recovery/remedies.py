@@ -34,6 +34,7 @@ REMEDIES = {
         "the last in-sync replica is down": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail",
         "several replicas are behind": "recovery/test_unclean.py::test_the_longest_live_log_wins"},
     "log repair": {
+        "lost tiered records": "tiering/test_lost_records.py::test_only_the_lost_offsets_are_given_up",
         "no intact copy": "recovery/test_loss.py::test_one_flipped_bit_in_the_only_copy_costs_one_batch",
         "compacted differently": "recovery/test_loss.py::test_from_uses_a_copy_that_was_compacted_differently"},
     "mirror failover": {

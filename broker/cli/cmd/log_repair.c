@@ -83,13 +83,19 @@ static uint64_t timeout_ms(const struct command *c, uint64_t default_ms)
     return CLI_GIVEN(c->r.args, TIMEOUT) ? (uint64_t)c->r.args->timeout_ms : default_ms;
 }
 
-static bool is_well_formed(const Kvorum__LogRepairResponse *response)
+static bool are_ranges(Kvorum__CorruptRange *const *ranges, size_t count)
 {
-    for (size_t i = 0; i < response->n_ranges; i++)
-        if (response->ranges[i]->from_offset < 0 ||
-            response->ranges[i]->from_offset >= response->ranges[i]->to_offset)
+    for (size_t i = 0; i < count; i++)
+        if (ranges[i]->from_offset < 0 || ranges[i]->from_offset >= ranges[i]->to_offset)
             return false;
     return true;
+}
+
+static bool is_well_formed(const Kvorum__LogRepairResponse *response)
+{
+    return are_ranges(response->ranges, response->n_ranges) &&
+           are_ranges(response->tiered_lost, response->n_tiered_lost) &&
+           are_ranges(response->tiered_given_up, response->n_tiered_given_up);
 }
 
 /* NULL: call->result says why. */
@@ -379,6 +385,63 @@ static int confirm_and_accept(struct command *c)
     return r == CLI_OK ? accept_losses(c) : r;
 }
 
+/* ---- losses in the bucket ---- */
+
+static void add_span(struct cli_spans *spans, struct cli_span span)
+{
+    kb_array_reserve(spans->items, spans->count, spans->capacity);
+    spans->items[spans->count++] = span;
+}
+
+static void note_given_up(struct cli_repair *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        const Kvorum__LogRepairResponse *log = r->replicas[i].now;
+        for (size_t k = 0; log != NULL && k < log->n_tiered_given_up; k++)
+            add_span(&r->tiered_given_up, (struct cli_span){log->tiered_given_up[k]->from_offset,
+                                                            log->tiered_given_up[k]->to_offset});
+    }
+}
+
+/* The leader reads the range once more, and needs the object before it. False: the range remains.
+ */
+static bool accept_tiered_loss(struct command *c, struct cli_span span)
+{
+    uint64_t deadline_ms = cli_now_ms() + timeout_ms(c, PROGRESS_TIMEOUT_MS);
+    Kvorum__LogRepairRequest request = c->request;
+    Kvorum__CorruptRange range = KVORUM__CORRUPT_RANGE__INIT;
+    struct cli_span first = span;
+    range.has_from_offset = range.has_to_offset = true;
+    range.from_offset = span.from;
+    range.to_offset = span.to;
+    request.action_case = KVORUM__LOG_REPAIR_REQUEST__ACTION_TIERED_LOSS;
+    request.tiered_loss = &range;
+    do {
+        if (!cli_repair_all_responded(&c->r) || cli_repair_has_copy(&c->r, span.to - 1) ||
+            first.from < span.from || cli_now_ms() > deadline_ms)
+            return false;
+        (void)usleep(POLL_MIN_MS * 1000);
+        call_replicas(c, &request, timeout_ms(c, PROGRESS_TIMEOUT_MS));
+    } while ((cli_repair_next_tiered(&c->r, 0, &first) && first.from < span.to) ||
+             cli_repair_awaits_tier(&c->r));
+    note_given_up(&c->r);
+    return true;
+}
+
+static int confirm_and_accept_tiered(struct command *c)
+{
+    const struct cli_spans *plan = &c->r.tiered_lost;
+    char *question = kb_asprintf("This gives up at most %lld tiered offsets of %s-%d permanently.",
+                                 (long long)cli_spans_offsets(plan), c->r.topic, c->r.partition);
+    int r = cli_confirm(c->r.args, question);
+    (void)kb_free(question);
+    for (size_t i = 0; r == CLI_OK && i < plan->count; i++)
+        if (!accept_tiered_loss(c, plan->items[i]))
+            break;
+    cli_repair_print_given_up(&c->r);
+    return r;
+}
+
 /* ---- the command ---- */
 
 static int check_source(const struct command *c)
@@ -413,6 +476,8 @@ static int repair(struct command *c)
         c->r.replicas[i].found = c->r.replicas[i].now;
     bool settled = settle(c);
     int r = plan_losses(c) ? CLI_OK : CLI_FAILED;
+    for (struct cli_span span = {0}; cli_repair_next_tiered(&c->r, span.to, &span);)
+        add_span(&c->r.tiered_lost, span);
     cli_repair_print_plan(&c->r);
     bool may_change = r == CLI_OK && settled && !args->dry_run && cli_repair_has_ranges(&c->r);
     if (may_change && CLI_GIVEN(args, FROM))
@@ -420,11 +485,14 @@ static int repair(struct command *c)
     if (may_change && r == CLI_OK && args->accept_loss && c->r.lost.count != 0 &&
         cli_repair_all_responded(&c->r))
         r = confirm_and_accept(c);
+    if (r == CLI_OK && args->accept_loss && !args->dry_run && c->r.tiered_lost.count != 0 &&
+        cli_repair_all_responded(&c->r))
+        r = confirm_and_accept_tiered(c);
     if (args->json)
         cli_repair_print_json(&c->r);
     if (r != CLI_OK)
         return r;
-    if (cli_repair_all_responded(&c->r) && !cli_repair_has_ranges(&c->r)) {
+    if (cli_repair_is_intact(&c->r)) {
         if (!args->json)
             (void)fprintf(args->out, "%s-%d has no corrupt records now.\n", c->r.topic,
                           c->r.partition);
@@ -458,6 +526,8 @@ int cli_log_repair(const struct cli_args *args)
     (void)kb_free(c.r.topic);
     (void)kb_free(c.r.replicas);
     (void)kb_free(c.r.lost.items);
+    (void)kb_free(c.r.tiered_lost.items);
+    (void)kb_free(c.r.tiered_given_up.items);
     (void)kb_free(c.r.planned.items);
     (void)kb_free(c.r.accepted.items);
     kb_arena_release(&c.arena);

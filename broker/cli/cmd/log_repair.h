@@ -44,12 +44,19 @@ struct cli_repair {
     size_t count, capacity;
     struct cli_spans lost; /* the plan: no replica that responded has these offsets */
     struct cli_repair_losses planned, accepted;
+    struct cli_spans tiered_lost, tiered_given_up; /* the plan for the bucket, and its result */
 };
 
 /* ---- repair_plan.c; it reads only replicas[].now ---- */
 
 bool cli_repair_all_responded(const struct cli_repair *r);
 bool cli_repair_has_ranges(const struct cli_repair *r);
+/* The first range that is lost in the bucket and begins at or after `from`. False: there is none.
+ */
+bool cli_repair_next_tiered(const struct cli_repair *r, int64_t from, struct cli_span *ret);
+bool cli_repair_awaits_tier(const struct cli_repair *r);
+/* All replicas have responded, and none knows of damage in its log or in the bucket. */
+bool cli_repair_is_intact(const struct cli_repair *r);
 /* Is this offset intact on a replica? */
 bool cli_repair_has_copy(const struct cli_repair *r, int64_t offset);
 /* Each replica with ranges has asked the others, and has all that it can get from them. */
@@ -67,6 +74,7 @@ struct cli_repair_replica *cli_repair_next_loss(const struct cli_repair *r,
 /* These print nothing with -o json. */
 void cli_repair_print_plan(const struct cli_repair *r);
 void cli_repair_print_accepted(const struct cli_repair *r);
+void cli_repair_print_given_up(const struct cli_repair *r);
 void cli_repair_print_json(const struct cli_repair *r);
 /* Errors for the ranges that remain, each with its remedy. */
 void cli_repair_print_remedies(const struct cli_repair *r);

@@ -22,6 +22,37 @@ bool cli_repair_has_ranges(const struct cli_repair *r)
     return false;
 }
 
+bool cli_repair_next_tiered(const struct cli_repair *r, int64_t from, struct cli_span *ret)
+{
+    bool found = false;
+    for (size_t i = 0; i < r->count; i++) {
+        const Kvorum__LogRepairResponse *log = r->replicas[i].now;
+        for (size_t k = 0; log != NULL && k < log->n_tiered_lost; k++) {
+            const struct cli_span s = {log->tiered_lost[k]->from_offset,
+                                       log->tiered_lost[k]->to_offset};
+            if (s.from >= from && (!found || s.from < ret->from)) {
+                *ret = s;
+                found = true;
+            }
+        }
+    }
+    return found;
+}
+
+bool cli_repair_awaits_tier(const struct cli_repair *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (r->replicas[i].now != NULL && r->replicas[i].now->tiered_repairing)
+            return true;
+    return false;
+}
+
+bool cli_repair_is_intact(const struct cli_repair *r)
+{
+    return cli_repair_all_responded(r) && !cli_repair_has_ranges(r) && !cli_repair_awaits_tier(r) &&
+           !cli_repair_next_tiered(r, 0, &(struct cli_span){0});
+}
+
 static bool is_corrupt(const struct cli_repair_replica *replica, int64_t offset)
 {
     for (size_t k = 0; k < range_count(replica); k++)

@@ -67,12 +67,30 @@ static void print_transactions(FILE *out, const struct cli_repair_loss *loss)
     }
 }
 
+static void print_tiered_plan(const struct cli_repair *r)
+{
+    const struct cli_spans *lost = &r->tiered_lost;
+    for (size_t i = 0; i < lost->count; i++)
+        (void)fprintf(r->args->out,
+                      "\nThe bucket has no intact object for offsets %" PRId64 " to %" PRId64
+                      " of %s-%d.",
+                      lost->items[i].from, lost->items[i].to - 1, r->topic, r->partition);
+    if (lost->count > 0)
+        (void)fprintf(
+            r->args->out,
+            "\n--accept-loss gives up those that it cannot read, and consumers then skip them. "
+            "All other records keep their offsets.\n"
+            "Look for a copy first. Afterwards the object is deleted, also if you put it back.\n");
+    (void)fflush(r->args->out);
+}
+
 void cli_repair_print_plan(const struct cli_repair *r)
 {
     FILE *out = r->args->out;
     if (r->args->json)
         return;
     print_replicas(r);
+    print_tiered_plan(r);
     if (r->lost.count == 0 || !cli_repair_all_responded(r))
         return;
     (void)fprintf(out, "\n");
@@ -105,6 +123,28 @@ void cli_repair_print_accepted(const struct cli_repair *r)
     }
 }
 
+void cli_repair_print_given_up(const struct cli_repair *r)
+{
+    for (size_t i = 0; !r->args->json && i < r->tiered_given_up.count; i++)
+        (void)fprintf(r->args->out, "Gave up offsets %" PRId64 " to %" PRId64 ".\n",
+                      r->tiered_given_up.items[i].from, r->tiered_given_up.items[i].to - 1);
+}
+
+static void print_tiered_remedy(const struct cli_repair *r, struct cli_span lost)
+{
+    const char *remedy =
+        "The repair is not finished. See `kvorum status`, and run the command again.";
+    if (!cli_repair_all_responded(r))
+        remedy = "A replica that did not respond may have these records. Start its broker.";
+    else if (cli_repair_has_copy(r, lost.to - 1))
+        remedy = "A replica still has some of them, and uploads them if it leads.";
+    else if (!r->args->accept_loss)
+        remedy =
+            "Put back the object that `kvorum status` names. To give them up, add --accept-loss.";
+    cli_error("the bucket still lacks offsets %" PRId64 " to %" PRId64 ". %s", lost.from,
+              lost.to - 1, remedy);
+}
+
 static void print_remedy(const struct cli_repair *r, const struct cli_repair_replica *replica)
 {
     const Kvorum__CorruptRange *first = replica->now->ranges[0];
@@ -124,6 +164,11 @@ static void print_remedy(const struct cli_repair *r, const struct cli_repair_rep
 
 void cli_repair_print_remedies(const struct cli_repair *r)
 {
+    struct cli_span lost = {0};
+    if (cli_repair_next_tiered(r, 0, &lost))
+        print_tiered_remedy(r, lost);
+    else if (cli_repair_awaits_tier(r))
+        cli_error("the leader is still repairing damage in the bucket. See: kvorum status");
     for (size_t i = 0; i < r->count; i++) {
         const struct cli_repair_replica *replica = &r->replicas[i];
         if (replica->now == NULL)
@@ -139,6 +184,14 @@ static json_t *span_json(struct cli_span span)
 {
     return json_pack("{s:I, s:I}", "first_offset", (json_int_t)span.from, "last_offset",
                      (json_int_t)(span.to - 1));
+}
+
+static json_t *spans_json(const struct cli_spans *spans)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < spans->count; i++)
+        (void)json_array_append_new(list, span_json(spans->items[i]));
+    return list;
 }
 
 static json_t *ranges_json(const Kvorum__LogRepairResponse *log)
@@ -180,7 +233,6 @@ static json_t *losses_json(const struct cli_repair_losses *losses)
 void cli_repair_print_json(const struct cli_repair *r)
 {
     json_t *replicas = json_array();
-    json_t *lost = json_array();
     for (size_t i = 0; i < r->count; i++) {
         const struct cli_repair_replica *replica = &r->replicas[i];
         (void)json_array_append_new(
@@ -188,14 +240,13 @@ void cli_repair_print_json(const struct cli_repair *r)
                                 ranges_json(replica->found), "remaining", ranges_json(replica->now),
                                 "error", cli_str_json(kw_str_of(replica->problem))));
     }
-    for (size_t i = 0; i < r->lost.count; i++)
-        (void)json_array_append_new(lost, span_json(r->lost.items[i]));
     bool complete = cli_repair_all_responded(r);
     cli_json_print(r->args,
-                   json_pack("{s:o, s:i, s:b, s:o, s:b, s:o, s:o, s:o, s:b}", "topic",
+                   json_pack("{s:o, s:i, s:b, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:b}", "topic",
                              cli_str_json(kw_str_of(r->topic)), "partition", r->partition,
                              "dry_run", r->args->dry_run, "replicas", replicas, "complete",
-                             complete, "without_copy", lost, "planned", losses_json(&r->planned),
-                             "accepted", losses_json(&r->accepted), "intact",
-                             complete && !cli_repair_has_ranges(r)));
+                             complete, "without_copy", spans_json(&r->lost), "planned",
+                             losses_json(&r->planned), "accepted", losses_json(&r->accepted),
+                             "tiered_lost", spans_json(&r->tiered_lost), "tiered_given_up",
+                             spans_json(&r->tiered_given_up), "intact", cli_repair_is_intact(r)));
 }

@@ -5,7 +5,7 @@
 
 #include "broker/node/base/state.h"
 
-enum { TEXT_BYTES_MAX = 1024 };
+enum { TEXT_BYTES_MAX = 2048 };
 
 /* The pointer to the notice with this key, or the list's final pointer. */
 static struct node_notice **find(struct node *n, const char *key)

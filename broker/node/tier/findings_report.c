@@ -62,6 +62,22 @@ static void describe(const struct node *n, const struct meta_scrub_entry *f, str
     }
 }
 
+static void advise_giving_up(const struct node *n, struct kb_buf *ret)
+{
+    const struct meta_scrub_entries *all = &node_findings(n)->lists[META_SCRUB_FINDINGS];
+    for (size_t i = 0; i < all->count; i++) {
+        const struct meta_scrub_entry *f = &all->items[i];
+        const struct meta_topic *topic = meta_image_topic_by_id(n->image, &f->topic_id);
+        if (topic != NULL && group_of(n->image, f) == GROUP_LOST) {
+            kb_buf_printf(ret,
+                          " If there is no copy, `kvorum log repair %s:%d --accept-loss` gives up "
+                          "those offsets for good.",
+                          topic->name, f->partition);
+            return;
+        }
+    }
+}
+
 static void show_group(struct node *n, enum group group, bool shown)
 {
     static const struct {
@@ -69,7 +85,8 @@ static void show_group(struct node *n, enum group group, bool shown)
     } texts[] = {
         [GROUP_LOST] = {"tier:lost",
                         "tiered records cannot be read, and the leader's disk cannot replace them",
-                        "Put an intact copy of the object back into the bucket. Until then, "
+                        "Put an intact copy of the object back into the bucket, or restore a "
+                        "backup from before its upload under another name. Until then, "
                         "consumers wait there unless you move them past those offsets."},
         [GROUP_REPAIRING] = {"tier:repairing", "a tiered partition is damaged in the bucket",
                              "Its leader checks and repairs that, and the segments stay on the "
@@ -87,13 +104,15 @@ static void show_group(struct node *n, enum group group, bool shown)
     }
     if (count > RANGES_SHOWN)
         kb_buf_printf(&list, "The same is known of %zu more. ", count - RANGES_SHOWN);
+    kb_buf_append_str(&list, texts[group].remedy);
+    if (count > 0 && group == GROUP_LOST)
+        advise_giving_up(n, &list);
     if (count == 0)
         (void)node_notice_clear(n, texts[group].key);
     else
-        (void)node_notice_set(n, texts[group].key,
-                              group == GROUP_LOST ? NODE_NOTICE_PROBLEM : NODE_NOTICE_WARNING,
-                              "%s. %.*s%s", texts[group].condition, (int)list.size,
-                              (const char *)list.data, texts[group].remedy);
+        (void)node_notice_set(
+            n, texts[group].key, group == GROUP_LOST ? NODE_NOTICE_PROBLEM : NODE_NOTICE_WARNING,
+            "%s. %.*s", texts[group].condition, (int)list.size, (const char *)list.data);
     kb_buf_release(&list);
 }
 

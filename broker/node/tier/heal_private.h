@@ -4,6 +4,7 @@
 /* Between the files that find and repair damage in the bucket; see HEALING.md. Each _free accepts
  * NULL and returns NULL. */
 
+#include "broker/node/tier/copy.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/task_private.h"
 
@@ -35,13 +36,28 @@ struct tier_read_back *tier_read_back_free(struct tier_read_back *r);
 /* ---- rebuild.c: the objects of a lost manifest or page, from their footers ---- */
 
 /* Runs once, in a later event. The objects are borrowed. They are in offset order and do not
- * overlap, but may leave gaps. why is NULL unless it has failed. */
+ * overlap, but may leave gaps. If none lies within the lost entry, there may be one that covers it
+ * and ends above it. why is NULL unless it has failed. */
 typedef void tier_rebuild_fn(void *arg, const struct tier_entry *objects, size_t count,
                              const char *why);
 /* With is_first, an object may begin below the lost entry. The callback may free the rebuild. */
 struct tier_rebuild *tier_rebuild_start(struct tier_task *t, const struct tier_entry *lost,
                                         bool is_first, tier_rebuild_fn *fn, void *arg);
 struct tier_rebuild *tier_rebuild_free(struct tier_rebuild *r);
+
+/* ---- salvage.c: a new object from what can be read of another ---- */
+
+struct tier_salvage_options {
+    struct tier_entry range;    /* to replace */
+    struct tier_entry previous; /* in the manifest; its name is "" without one */
+    struct tier_entry source;   /* an object that covers the range; likewise */
+    bool accepts_loss;          /* otherwise damage in the range ends it with -KB_ENOENT */
+    node_tier_copy_fn *fn;      /* may free the salvage */
+    void *arg;
+};
+/* It holds the new object in memory, and adds what it leaves out to t->consent. */
+struct tier_salvage *tier_salvage_start(struct tier_task *t, const struct tier_salvage_options *o);
+struct tier_salvage *tier_salvage_free(struct tier_salvage *s);
 
 /* ---- repair.c: replacing one entry of a manifest ---- */
 

@@ -20,6 +20,7 @@ node_tier_sources = files(
   'read_back.c',
   'rebuild.c',
   'repair.c',
+  'salvage.c',
   'scan.c',
   'sweep.c',
   'task.c',

@@ -31,6 +31,7 @@ struct tier_rebuild {
     struct tier_entry *found; /* by falling offset */
     size_t found_count, found_capacity;
     int64_t found_offsets;
+    struct tier_entry covering; /* its end is 0 without one */
     struct kb_bucket_call *call;
     struct node_tier_load *load;
 };
@@ -54,7 +55,10 @@ static void succeed(struct tier_rebuild *r)
         r->found[i] = r->found[r->found_count - 1 - i];
         r->found[r->found_count - 1 - i] = e;
     }
-    r->fn(r->arg, r->found, r->found_count, NULL);
+    if (r->found_count == 0 && r->covering.end_offset > 0)
+        r->fn(r->arg, &r->covering, 1, NULL);
+    else
+        r->fn(r->arg, r->found, r->found_count, NULL);
 }
 
 /* ---- footers ---- */
@@ -76,6 +80,14 @@ static bool is_in_range(const struct tier_rebuild *r, const struct tier_entry *e
     return e->end_offset > r->lost.start_offset && e->end_offset <= r->lost.end_offset &&
            e->end_offset <= r->folders[r->folder].end_offset &&
            (r->is_first || e->start_offset >= r->lost.start_offset);
+}
+
+/* As a lost object does whose last records were uploaded again. */
+static bool covers(const struct tier_rebuild *r, const struct tier_entry *e)
+{
+    return e->start_offset <= r->lost.start_offset && e->end_offset > r->lost.end_offset &&
+           e->end_offset <= r->folders[r->folder].end_offset &&
+           e->end_offset <= meta_tier_state(tier_task_metadata(r->task))->end_offset;
 }
 
 static void claim(struct tier_rebuild *r, const struct tier_entry *e)
@@ -109,6 +121,8 @@ static void on_entry(void *arg, int result, const struct tier_entry *e)
     }
     if (result == 0 && is_in_range(r, e) && has_right_epoch(r, p, e))
         claim(r, e);
+    if (result == 0 && r->covering.end_offset == 0 && covers(r, e) && has_right_epoch(r, p, e))
+        r->covering = *e;
     read_next(r);
 }
 

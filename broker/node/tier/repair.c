@@ -10,6 +10,7 @@
 
 enum {
     PLACEHOLDER_BYTES = 1024,
+    CONSENT_MS = 5000,
     PAUSE_MS_MIN = 1000,
     PAUSE_FACTOR = 20, /* times the duration of an attempt that has achieved nothing */
     PAUSE_MS_MAX = 3600000,
@@ -24,14 +25,54 @@ struct tier_repair {
     uint64_t started_ms;
     /* At first the finding. Then its entry, without the offsets below the log start. */
     struct tier_entry bad;
-    bool corrupt, is_first;
+    struct tier_entry source; /* an object that may have intact chunks of it */
+    bool corrupt, is_first, was_lost;
     struct tier_manifest replacement;
     struct kb_timer *timer;
     struct node_tier_load *load;
     struct node_check *check;
     struct tier_rebuild *rebuild;
     struct node_tier_copy *copy;
+    struct tier_salvage *salvage;
 };
+
+/* ---- the operator's consent ---- */
+
+bool node_tier_accept_loss(struct node_partition *p, struct node_tier_span span)
+{
+    struct tier_task *t = tier_task_find(p->node, &p->key);
+    if (t == NULL)
+        return false;
+    bool is_other = span.from != t->consent.span.from || span.to != t->consent.span.to;
+    bool is_new = is_other || node_now(p->node) >= t->consent.until_ms;
+    if (is_other)
+        t->consent.count = 0;
+    t->consent.span = span;
+    t->consent.until_ms = node_now(p->node) + CONSENT_MS;
+    t->check_ms = 0;
+    return is_new;
+}
+
+size_t node_tier_given_up(const struct node_partition *p, const struct node_tier_span **ret)
+{
+    const struct tier_task *t = tier_task_find(p->node, &p->key);
+    *ret = t != NULL ? t->consent.given_up : NULL;
+    return t != NULL ? t->consent.count : 0;
+}
+
+static bool has_consent(const struct tier_task *t, int64_t from, int64_t to)
+{
+    const struct tier_consent *c = &t->consent;
+    return node_now(t->node) < c->until_ms && c->span.from <= from && to <= c->span.to;
+}
+
+/* An attempt that was not committed has given up nothing. */
+static void forget_attempt(struct tier_consent *c, const struct tier_entry *e)
+{
+    while (c->count > 0 && c->given_up[c->count - 1].to > e->start_offset &&
+           c->given_up[c->count - 1].from < e->end_offset)
+        c->count--;
+}
 
 /* ---- turns ---- */
 
@@ -48,7 +89,7 @@ const struct meta_scrub_entry *tier_repair_due(const struct tier_task *t)
         const struct meta_scrub_entry *f = &all[(t->repairs.turn + i) % count];
         if (!meta_finding_is_in_tier(t->node->image, f))
             continue;
-        if (f->tier == META_FINDING_SUSPECTED)
+        if (f->tier == META_FINDING_SUSPECTED || has_consent(t, f->start_offset, f->end_offset))
             return f;
         lost = lost != NULL ? lost : f;
     }
@@ -79,7 +120,9 @@ static void conclude(struct tier_repair *r, enum meta_finding_tier state)
     f.corrupt = r->corrupt;
     if (known == NULL || known->tier != state || known->corrupt != f.corrupt)
         node_findings_change(n, META_SCRUB_UPDATE, META_SCRUB_FINDINGS, &f);
-    if (state == META_FINDING_LOST)
+    if (state == META_FINDING_LOST && has_consent(r->task, f.start_offset, f.end_offset))
+        r->task->repairs.next_ms = after_pause(r, 1); /* it would be due at once */
+    else if (state == META_FINDING_LOST)
         r->task->repairs.lost_ms = after_pause(r, PAUSE_FACTOR);
     r->fn(r->arg, false, NULL);
 }
@@ -144,7 +187,7 @@ static void replace(struct tier_repair *r, const struct node_partition *p, const
     r->fn(r->arg, true, NULL);
 }
 
-/* ---- from the disk ---- */
+/* ---- from the disk, or from intact chunks ---- */
 
 static void copy_next(struct tier_repair *r);
 
@@ -162,7 +205,23 @@ static void on_copied(void *arg, int result, const struct tier_entry *entry, con
     }
 }
 
-/* An object of which the disk has only a part stays, because its other chunks may be intact. */
+static void salvage(struct tier_repair *r)
+{
+    struct tier_salvage_options o = {
+        .range = r->bad,
+        .source = r->source,
+        .accepts_loss = has_consent(r->task, r->bad.start_offset, r->bad.end_offset),
+        .fn = on_copied,
+        .arg = r};
+    if (!r->is_first)
+        o.previous = r->manifest->entries[tier_manifest_find(r->manifest, r->bad.start_offset - 1)];
+    if (o.accepts_loss || (r->bad.is_page && r->source.name[0] != '\0'))
+        r->salvage = tier_salvage_start(r->task, &o);
+    else
+        conclude(r, META_FINDING_LOST);
+}
+
+/* The disk's part is uploaded even if the rest is lost, so that local retention can continue. */
 static void copy_next(struct tier_repair *r)
 {
     struct node_partition *p = partition_of(r);
@@ -170,14 +229,14 @@ static void copy_next(struct tier_repair *r)
     if (p == NULL)
         return;
     int64_t local_start = node_partition_local_start(p);
-    if (r->bad.is_page && local_start < r->bad.end_offset)
+    if (local_start < r->bad.end_offset)
         leave_gap(r, local_start);
     if (next_offset(r) == r->bad.end_offset) {
-        replace(r, p, "disk");
-    } else if (next_offset(r) < local_start) {
-        conclude(r, META_FINDING_LOST);
-    } else if (node_partition_last_stable(p) < r->bad.end_offset) { /* it is a new leader */
-        fail(r, NULL);
+        replace(r, p, r->salvage != NULL ? "chunks" : "disk");
+    } else if (next_offset(r) < local_start && r->replacement.count == 0) {
+        salvage(r);
+    } else if (next_offset(r) < local_start || node_partition_last_stable(p) < r->bad.end_offset) {
+        fail(r, NULL); /* records were deleted meanwhile, or it is a new leader */
     } else {
         tier_upload_new_name(r->task->upload, TIER_KIND_OBJECT, name);
         r->copy = node_tier_copy(p, name, next_offset(r), r->bad.end_offset, on_copied, r);
@@ -195,6 +254,10 @@ static void on_rebuilt(void *arg, const struct tier_entry *objects, size_t count
     if (why != NULL) {
         fail(r, why);
         return;
+    }
+    if (count == 1 && objects[0].end_offset > r->bad.end_offset) {
+        r->source = objects[0];
+        count = 0;
     }
     if (count == 0 && r->manifest->count > 0) {
         copy_next(r);
@@ -224,6 +287,8 @@ static void repair_entry(struct tier_repair *r)
     } else if (r->bad.is_page) {
         t->sweep = tier_sweep_cancel(t->sweep); /* the rebuild may need what it takes for garbage */
         r->rebuild = tier_rebuild_start(t, &r->bad, r->is_first, on_rebuilt, r);
+    } else if (!r->was_lost && r->bad.start_offset < node_partition_local_start(p)) {
+        conclude(r, META_FINDING_LOST); /* it may return, so only the next attempt divides it */
     } else {
         copy_next(r);
     }
@@ -283,6 +348,9 @@ static void locate(void *arg)
         repair_entry(r);
     } else if (e != NULL && strcmp(e->name, r->bad.name) == 0) {
         r->bad = *e;
+        if (!e->is_page)
+            r->source = *e;
+        forget_attempt(&r->task->consent, e);
         r->check = node_check_start(
             r->task->node, &(struct node_check_options){
                                .by = r->by,
@@ -314,6 +382,7 @@ struct tier_repair *tier_repair_start(struct tier_task *t, const struct meta_scr
     if (finding != NULL) {
         r->bad = node_finding_entry(finding->name, finding->start_offset, finding->end_offset);
         r->corrupt = finding->corrupt;
+        r->was_lost = finding->tier == META_FINDING_LOST;
     } else {
         r->bad = node_finding_entry(record->manifest, record->start_offset, record->end_offset);
         r->bad.is_page = true;
@@ -335,6 +404,7 @@ struct tier_repair *tier_repair_free(struct tier_repair *r)
     (void)node_check_free(r->check);
     (void)tier_rebuild_free(r->rebuild);
     (void)node_tier_copy_cancel(r->copy);
+    (void)tier_salvage_free(r->salvage);
     tier_manifest_release(&r->replacement);
     return kb_free(r);
 }

@@ -107,6 +107,7 @@ void tier_task_free(struct tier_task *t)
     (void)node_update_cancel(t->update);
     (void)tier_sweep_cancel(t->sweep);
     (void)tier_read_back_free(t->read_back);
+    (void)kb_free(t->consent.given_up);
     HASH_DEL(t->node->tier->tasks, t);
     (void)kb_free(t);
 }

@@ -6,6 +6,7 @@
 
 #include "broker/node/controller/update.h"
 #include "broker/node/tier/folder.h"
+#include "broker/node/tier/loss.h"
 #include "broker/node/tier/sweep_private.h"
 #include "broker/node/tier/tier.h"
 #include "coordinator/metadata/tier.h"
@@ -16,6 +17,14 @@ struct tier_oldest {
     int64_t end_offset; /* 0: not known */
     int64_t newest_ms;
     uint64_t data_bytes;
+};
+
+/* See loss.h. */
+struct tier_consent {
+    struct node_tier_span span;
+    uint64_t until_ms;
+    struct node_tier_span *given_up;
+    size_t count, capacity;
 };
 
 struct tier_task {
@@ -47,6 +56,7 @@ struct tier_task {
         uint64_t next_ms, lost_ms; /* none begins before; none of what has been given up */
         size_t turn;
     } repairs;
+    struct tier_consent consent;
 
     struct node_update *update;
     uint64_t proposed_sequence; /* of the last record that was sent */
