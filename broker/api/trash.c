@@ -122,7 +122,7 @@ static void describe_deleted(struct node_request *rq, const struct meta_partitio
 }
 
 /* An only replica has led since the topic's last restore, so a log without such an epoch is a copy
- * from an earlier deletion. It does not count, but a restore that accepts a loss still takes it. */
+ * from an earlier deletion. Only a restore that accepts a loss takes it. */
 static bool is_outdated(const struct log_trash_entry *e, const struct meta_partition *p)
 {
     return p->replicas_count == 1 && p->last_unclean_epoch >= p->topic->restored_epoch &&
@@ -148,7 +148,9 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
     ret->has_restoring = ret->restoring = meta_partition_is_restoring(p);
     if ((size_t)p->index < p->topic->strays_count)
         ret->stray = p->topic->strays[p->index];
-    ret->has_size_bytes = e != NULL && e->state == LOG_TRASH_KEPT && !is_outdated(e, p);
+    ret->has_size_bytes = e != NULL && e->state == LOG_TRASH_KEPT;
+    if (ret->has_size_bytes && is_outdated(e, p)) /* it is unknown which offsets it lacks */
+        ret->corrupt = describe_range(rq, 0, 0);
     ret->size_bytes = e != NULL ? e->size_bytes : 0;
     /* The topic is not deleted, or its log is still on the way to the trash. */
     const struct node_partition *local = node_partition_find_any(rq->node, &p->topic->id, p->index);

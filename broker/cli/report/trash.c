@@ -198,7 +198,8 @@ void cli_trash_add_copy(const struct cli_trash *trash, const Kvorum__TrashTopic 
         return;
     sum->count++;
     sum->size_bytes += there->partitions[partition]->size_bytes;
-    sum->complete += eligible;
+    bool outdated = there->expires_ms != 0 && there->partitions[partition]->corrupt != NULL;
+    sum->complete += eligible && !outdated;
 }
 
 struct cli_copies cli_trash_copies(const struct cli_trash *trash, const Kvorum__TrashTopic *t,
