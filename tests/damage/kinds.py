@@ -20,6 +20,7 @@ class Kind:
     only_copy: bool = False  # a cluster of one node may refuse
     refusable: tuple = ()  # the damages that any cluster may refuse
     loses_log: tuple = ()  # the damages that leave no log. Once it is back, only the operator can tell that it is current
+    consumed: tuple = ()  # the damages after which a start still removes the file, so that it cannot be put back
     reported: tuple = ()  # the damages that must be logged even if they cost nothing
     restored: tuple = ()  # topics to restore from the last backup, and from a new one
     clusters: tuple = tuple(CLUSTERS)
@@ -68,7 +69,8 @@ KINDS = [
     Kind("lock", r"a/\.lock", older=None, empty=True),
     Kind("reserve", r"a/kvorum\.reserve", older=None, empty=True),
     Kind("settings", r"a/kvorum\.settings", older=None),
-    Kind("meta.properties", r"a/meta\.properties", character(b"directory.id="), older=None, mutant="meta-copy-ignored"),
+    Kind("meta.properties", r"a/meta\.properties", character(b"directory.id="), older=None, reported=(DIGIT, SHORT, DELETED),
+         mutant="meta-copy-ignored"),
     Kind("state", r"a/kvorum\.state", number(b"broker.epoch=", -10), refusable=(OLDER,), mutant="state-crc-ignored"),
     Kind("second-state", r"b/kvorum\.state", character(b"directory.id="), refusable=(OLDER,)),
     Kind("state-copy", r"b/kvorum\.state\.copy", number(b"broker.epoch=", 100), mutant="state-crc-ignored"),
@@ -85,7 +87,7 @@ KINDS = [
          mutant="journal-point-crc-ignored"),
     Kind("journal-start-copy", r"[ab]/kvorum\.journal-copy", first_point, "power loss", beside="orders", mutant="journal-point-crc-ignored"),
     Kind("journal", r"[ab]/kvorum\.journal\.\d+", character(b"orders value-"), "power loss", beside="orders", only_copy=True,
-         refusable=(SHORT, DELETED, OLDER, MOVED), reported=(DIGIT,), mutant="journal-crc-ignored"),
+         refusable=(SHORT, DELETED, OLDER, MOVED), consumed=(DIGIT,), reported=(DIGIT,), mutant="journal-crc-ignored"),
     Kind("high-watermarks", "[ab]/replication-offset-checkpoint", number(b"orders 0 ", 80), "power loss", beside="orders", **CHECKPOINT),
     Kind("recovery-points", "[ab]/recovery-point-offset-checkpoint", number(b"orders 0 ", 80), beside="orders", **CHECKPOINT),
     Kind("start-offsets", "[ab]/log-start-offset-checkpoint", number(b"orders 0 ", 7), beside="orders", **CHECKPOINT),
@@ -96,7 +98,7 @@ KINDS = [
     # ---- the metadata log
     Kind("metadata-folder", METADATA, empty=True, only_copy=True, refusable=(MOVED,)),
     Kind("metadata-segment", rf"{METADATA}/{N}\.log", character(b"renewe"), only_copy=True),
-    Kind("metadata-snapshot", rf"{METADATA}/{N}-\d+\.checkpoint", character(b"order"), older=rf"{METADATA}/.*\.checkpoint", only_copy=True,
+    Kind("metadata-snapshot", rf"{METADATA}/{N}-\d+\.checkpoint", character(b"ledge"), older=rf"{METADATA}/.*\.checkpoint", only_copy=True,
          mutant="metadata-snapshot-crc-ignored"),
     Kind("metadata-epochs", f"{METADATA}/leader-epoch-checkpoint", number(rb"\n\d+ ", 1)),
     Kind("metadata-id", rf"{METADATA}/partition\.metadata", character(b"topic_id: "), older=None),
@@ -120,7 +122,7 @@ KINDS = [
     Kind("aborted", "[ab]/ledger-0/aborted-transactions", byte(b"^.{29}"), mutant="aborted-crc-ignored"),
     Kind("topic-id", rf"{ORDERS}/partition\.metadata", character(b"topic_id: "), older=None, mutant="partition-metadata-crc-ignored"),
     Kind("gaps", rf"{PRICES}/partition\.metadata", number(b"gaps_below: ", -10)),
-    Kind("log-offsets", f"{ORDERS}/log-offsets", number(rb"start[\w.]*=", 7), mutant="log-offsets-crc-ignored"),
+    Kind("log-offsets", f"{ORDERS}/log-offsets", number(rb"start[\w.]*=", 7), reported=(DIGIT,), mutant="log-offsets-crc-ignored"),
     Kind("origin", f"{ORDERS}/origin", number(rb"end[\w.]*=", 1), reported=(DIGIT, SHORT), mutant="origin-crc-ignored"),
     Kind("epochs", f"{ORDERS}/leader-epoch-checkpoint", number(rb"\n0 0\n\d+ ", 1), reported=(DIGIT,), mutant="epochs-crc-ignored"),
     Kind("epochs-copy", f"{PRICES}/leader-epoch-copy", number(rb"\n0 0\n\d+ ", 1)),
@@ -152,8 +154,7 @@ KINDS = [
     Kind("tier-object", rf"{TIER}/0+2-.*\.object", VALUE, older=rf"{TIER}/0+1-.*\.object", mutant="tier-chunk-crc-ignored", **NEEDED),
     Kind("tier-page", rf"{TIER}/.*\.page", character(rb"/0+\d-\d+-"), older=None, restored=("events",), **NEEDED),
     Kind("tier-manifest", rf"{TIER}/.*\.manifest", character(rb"/0+\d+-\d+-"), older=rf"{TIER}/.*\.manifest", restored=("events",)),
-    Kind("backup-object", rf"{BACKUP}/0+2-.*\.object", VALUE, older=rf"{BACKUP}/.*\.object", restored=("orders",),
-         mutant="tier-chunk-crc-ignored", **NEEDED),
+    Kind("backup-object", rf"{BACKUP}/0+2-.*\.object", VALUE, older=rf"{BACKUP}/.*\.object", restored=("orders",), **NEEDED),
     Kind("backup-manifest", rf"{BACKUP}/.*\.manifest", character(rb"/0+\d-\d+-"), older=rf"{BACKUP}/.*\.manifest", restored=("orders",),
          mutant="tier-trailer-crc-ignored", **NEEDED),
     Kind("backup-index", rf"{CATALOG}/{N}-\w+\.index", substitute(b"^.*?order(s)", lambda _: b"5"), older=rf"{CATALOG}/.*\.index",

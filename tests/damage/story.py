@@ -195,12 +195,14 @@ def lose_power(stage):
         create(stage, "renewed")
         write_segments(stage, "renewed", 1, records)
         retry("the log exists", lambda: [checks.records_of(stage, "renewed")])
+    stage.write("orders", roll=True)
     segment = max(folder(stage, "orders").glob("*.log"))
     synced = segment.stat().st_size
     stage.write("orders", b"journaled")
     wait_checkpointed(stage)
     stage.kill()
     assert b"journaled" in (segment.parents[1] / "kvorum.journal.0").read_bytes()
+    assert b"journaled" in segment.read_bytes()[synced:]
     os.truncate(segment, synced)
     stage.save("power loss")
 

@@ -12,6 +12,7 @@ from kinds import DELETED, MOVED, OLDER
 from load import wait_until
 
 SERVED, REFUSED, ELECTED = "all records", "refused", "refused until an election"
+LOST = "reported as lost"
 DEADLINE_S = int(os.environ.get("DEADLINE_S", "60"))
 GRACE_S = 1.5  # a node that has named the file has this long to serve anyway, or to do harm
 REFUSAL_CODES = (1, 2)
@@ -86,6 +87,8 @@ def judge(stage, kind, column, damage):
         return SERVED
     stage.cluster.stop(60)
     check_records_stay(stage, damage)
+    if column in kind.consumed:
+        return LOST
     damage.undo(stage.root)
     print(f"refused, and started again with the intact file:\n{run.complaints()[-1500:]}")
     stage.start()
