@@ -250,16 +250,34 @@ static uint32_t disks_with(struct sim_host *host, const char *path, bool durable
     return mask;
 }
 
-static bool is_assigned(const struct sim_cluster *c, uint32_t i, uint32_t disk, const char *path)
+static bool read_topic_id(const struct member *m, uint32_t disk, const char *path,
+                          struct kb_uuid *ret)
 {
     struct sim_dir dir;
     struct kb_view text;
+    return sim_disk_dir(sim_host_disk_at(m->host, disk), path, false, &dir) &&
+           sim_dir_view(&dir, "partition.metadata", &text) &&
+           dir_partition_metadata_parse(text, ret) == 0;
+}
+
+static bool is_assigned(const struct sim_cluster *c, uint32_t i, uint32_t disk, const char *path)
+{
     struct kb_uuid id;
     int32_t index = (int32_t)strtol(strrchr(path, '-') + 1, NULL, 10);
-    return sim_disk_dir(sim_host_disk_at(c->members[i].host, disk), path, false, &dir) &&
-           sim_dir_view(&dir, "partition.metadata", &text) &&
-           dir_partition_metadata_parse(text, &id) == 0 &&
+    return read_topic_id(&c->members[i], disk, path, &id) &&
            sim_cluster_assigned_disk(c, i, id.bytes, index) == (int32_t)disk;
+}
+
+/* A disk that was offline may return with the log of a deleted topic of the same name. The broker
+ * has both logs open until it replays the deletion. */
+static uint32_t prefer_live_topic(const struct member *m, const char *path, uint32_t mask)
+{
+    struct kb_uuid id;
+    for (uint32_t d = 0; d < sim_host_disks(m->host) && __builtin_popcount(mask) > 1; d++) {
+        if (read_topic_id(m, d, path, &id) && sim_cluster_is_deleted(m->cluster, id.bytes))
+            mask &= ~(1U << d);
+    }
+    return mask;
 }
 
 struct sim_disk *sim_cluster_log_disk(const struct sim_cluster *c, uint32_t i, const char *path)
@@ -268,7 +286,7 @@ struct sim_disk *sim_cluster_log_disk(const struct sim_cluster *c, uint32_t i, c
     if (sim_host_disks(m->host) == 1)
         return sim_host_disk(m->host);
     uint32_t mask = disks_with(m->host, path, false);
-    mask = mask != 0 ? mask : disks_with(m->host, path, true);
+    mask = mask != 0 ? prefer_live_topic(m, path, mask) : disks_with(m->host, path, true);
     if (__builtin_popcount(mask) <= 1)
         return sim_host_disk_at(m->host, mask != 0 ? (uint32_t)__builtin_ctz(mask) : 0);
     int32_t used = m->node != NULL ? sim_dirs_open_disk(m->node, strrchr(path, '/') + 1) : -1;
