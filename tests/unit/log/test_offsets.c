@@ -298,6 +298,12 @@ START_TEST(trash_entry__without_its_topic_id_becomes_stray)
                  ROOT "/t-0.0123456789abcdef0123456789abcdef-trash/00000000000000000000.log",
                  "records", 7);
     start();
+    /* A lone segment was moved there by hand, and stays where it is. */
+    ck_assert_int_eq(log_strays_list(sim_env_fs(l.env), ROOT, &strays), 0);
+    ck_assert_uint_eq(strays.count, 0);
+    life_end(&l, true);
+    sim_disk_put(disk(), ROOT "/t-0.0123456789abcdef0123456789abcdef-trash/set-aside", "", 0);
+    start();
     ck_assert_int_eq(log_strays_list(sim_env_fs(l.env), ROOT, &strays), 0);
     ck_assert_uint_eq(strays.count, 1);
     ck_assert_uint_eq(strays.items[0].size_bytes, 7);
