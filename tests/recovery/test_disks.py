@@ -152,9 +152,8 @@ def test_a_bad_copy_is_neither_served_nor_renamed(bench, fault):
         min(d.c.glob("*.log")).unlink()
     d.c.rename(d.a / "t-1")
     d.start(d.a)
-    text = wait_until("health names the copy", lambda: " ".join(d.admin.json("status", code=None).get("problems", [])), 30, 0.2,
-                      accept=lambda text: str(d.a / "t-1") in text)
-    assert "move them back" in text
+    wait_until("health names the copy and the remedy", lambda: " ".join(d.admin.json("status", code=None).get("problems", [])), 30, 0.2,
+               accept=lambda text: str(d.a / "t-1") in text and "move them back" in text)
     assert d.admin.json("topic", "describe", "t", code=None)["topics"][0]["partitions"][1]["isr"] == []
     d.stop()
     shutil.rmtree(d.a / "t-1")
