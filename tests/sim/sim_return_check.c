@@ -14,8 +14,8 @@
 struct report {
     uint8_t topic_id[16];
     int32_t partition;
-    bool whole, damaged; /* each time it was reported */
-    uint32_t directory;  /* a position in its registration */
+    bool whole, damaged;  /* each time it was reported */
+    uint32_t directories; /* that have a copy, as a mask of positions in its registration */
 };
 struct directory {
     uint8_t id[16];
@@ -134,6 +134,7 @@ void sim_return_check_asked(struct sim_return_check *c, const Kvorum__RegisterRe
         if (r != NULL) {
             r->whole = r->whole && whole;
             r->damaged = r->damaged && damaged;
+            r->directories |= 1U << l->directory;
             continue;
         }
         kb_array_reserve(a->reports, a->count, a->capacity);
@@ -141,7 +142,7 @@ void sim_return_check_asked(struct sim_return_check *c, const Kvorum__RegisterRe
         *r = (struct report){.partition = l->partition,
                              .whole = whole,
                              .damaged = damaged,
-                             .directory = l->directory};
+                             .directories = 1U << l->directory};
         memcpy(r->topic_id, l->topic_id.data, 16);
     }
 }
@@ -229,7 +230,7 @@ void sim_return_check_failed(struct sim_return_check *c, int32_t id, const uint8
     if (d != NULL && b->unfenced)
         d->epoch = 0;
     for (struct report *r = a->reports; r < a->reports + a->count; r++) {
-        if (r->directory == now - a->directories.list)
+        if ((r->directories >> (now - a->directories.list) & 1) != 0)
             r->whole = r->damaged = false;
     }
 }
@@ -250,8 +251,9 @@ static void check_replica(struct sim_return_check *c, int32_t id,
     const struct report *r = report_of(kb_map_get(&c->asked, b->incarnation), p->topic_id,
                                        p->index);
     bool damaged = r != NULL && r->damaged;
+    /* An older directory may bring back a copy of a log that has moved to another since. */
     bool went_back = b->single ? b->went_back != 0
-                               : r != NULL && (b->went_back >> r->directory & 1) != 0;
+                               : r != NULL && (r->directories & ~b->went_back) == 0;
     bool eligible = ((p->isr | p->elr) >> id & 1) != 0;
     if (b->registered && (b->other_directory || went_back || damaged))
         sim_check(c->checks, SIM_CHECK_R16, !eligible,

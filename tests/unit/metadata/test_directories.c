@@ -21,7 +21,8 @@ static struct {
     char disk;
     struct kb_uuid origin;
     uint64_t origin_epoch;
-} found_elsewhere; /* partition 0 of this topic */
+} found_elsewhere;        /* partition 0 of this topic */
+static bool stale_copies; /* each log has one in every other directory */
 
 static const struct meta_broker *broker(void)
 {
@@ -54,7 +55,8 @@ static size_t report_logs(const struct meta_directory_report *list, size_t count
             const struct kb_uuid *id = moved && p->index == 0
                                            ? &disks[found_elsewhere.disk - 'a'].id
                                            : meta_replica_directory(p, BROKER);
-            if (id != NULL && !list[k % count].offline && kb_uuid_equal(id, &list[k % count].id))
+            if (id != NULL && !list[k % count].offline &&
+                (stale_copies || kb_uuid_equal(id, &list[k % count].id)))
                 ret[n++] = (struct meta_log_report){.topic_id = topic->id,
                                                     .partition = p->index,
                                                     .end_offset = 100,
@@ -390,6 +392,16 @@ START_TEST(rollback__loses_only_its_own_replicas)
 }
 END_TEST
 
+START_TEST(rollback__is_judged_by_the_assigned_copy)
+{
+    begin();
+    disks[1].previous_broker_epoch--;
+    stale_copies = true;
+    expect_loss_of_b("abc");
+    stale_copies = false;
+}
+END_TEST
+
 START_TEST(removal__needs_an_offline_directory_and_force_for_a_last_copy)
 {
     begin();
@@ -527,6 +539,7 @@ UNIT_MAIN("directories", register__needs_level_8_for_several,
           failure__may_lose_unsynced_records_without_a_reboot,
           stall__and_a_slow_disk_move_only_their_own_leaders,
           replacement__loses_only_its_own_replicas, rollback__loses_only_its_own_replicas,
+          rollback__is_judged_by_the_assigned_copy,
           removal__needs_an_offline_directory_and_force_for_a_last_copy,
           move__leaves_the_isr_only_above_the_minimum,
           log_elsewhere__is_trusted_only_after_a_clean_stop_of_both,
