@@ -184,8 +184,10 @@ void node_truncate(struct node_partition *p, const struct rep_effects *fx)
 void node_reset(struct node_partition *p, const struct rep_effects *fx)
 {
     struct rep_effects reset = *fx;
-    /* Rule 2.17: a log that is merely behind the leader's has nothing that an election has lost. */
-    if (fx->set_aside && rep_may_hold_lost_records(p->rep) && fx->to >= log_end_offset(p->log))
+    /* Rule 2.17: a log that is merely behind the leader's has nothing that an election has lost.
+     * The leader's own reset keeps its log (15.5). */
+    if (fx->set_aside && rep_leader(p->rep) != p->node->config.node_id &&
+        rep_may_hold_lost_records(p->rep) && fx->to >= log_end_offset(p->log))
         reset.set_aside = !node_partition_is_within_tier(p);
     kb_log_warn("partition", "event=reset tp=%s-%d to=%lld set_aside=%d", p->topic, p->index,
                 (long long)fx->to, (int)reset.set_aside);
