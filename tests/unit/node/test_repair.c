@@ -486,6 +486,13 @@ static bool has_leader(struct scenario *s)
     return !scenario_nobody_leads(s) && sim_client_partition(s->client, 0)->isr_count == 2;
 }
 
+static bool accepts_retry(struct scenario *s)
+{
+    int error = scenario_produce_sequence(s, "value", 7, 6);
+    ck_assert(error == KW_NONE || error == KW_KAFKA_STORAGE_ERROR);
+    return error == KW_NONE;
+}
+
 /* The leader has replayed its producers across the range, so it does not know sequence 6. */
 START_TEST(source__that_is_down_is_waited_for)
 {
@@ -507,9 +514,10 @@ START_TEST(source__that_is_down_is_waited_for)
     ck_assert_ptr_nonnull(strstr(notice_of(&s, 0), "does not respond"));
     ck_assert_int_eq(scenario_produce_sequence(&s, "value", 7, 6), KW_KAFKA_STORAGE_ERROR);
     start_all(&s);
-    scenario_until(&s, reads_all, LIMIT_MS, "the range is repaired");
-    ck_assert_int_eq(scenario_produce_sequence(&s, "value", 7, 6), KW_NONE);
+    scenario_until(&s, accepts_retry, LIMIT_MS, "the producer is known again");
     ck_assert_int_eq(s.base_offset, 6);
+    ck_assert_int_ne(scenario_leader(&s), 3); /* a repaired replica has responded */
+    scenario_until(&s, reads_all, LIMIT_MS, "the range is repaired");
     scenario_end(&s);
 }
 END_TEST
