@@ -190,7 +190,7 @@ static struct meta_verdict replace_removed(struct restore *r, struct meta_partit
                            "All brokers of partition %d have been removed. Start one of them "
                            "again, or add --accept-loss.",
                            p->index);
-    if (p->replicas_count > 0 && KB_MUTANT("restore-keeps-fewer-replicas"))
+    if (KB_MUTANT("restore-keeps-fewer-replicas") && p->replicas_count > 0)
         return meta_fine();
     p->replicas_count = meta_place_more(r->placer, p->replicas, p->replicas_count, rf);
     if (p->replicas_count < (r->accept_loss ? 1 : rf))

@@ -42,7 +42,9 @@ static bool holds_hw(const struct rep *r, const struct rep_peer *p, uint64_t now
 
 static bool is_below_minimum(const struct rep *r)
 {
-    return rep_isr_size(r) < (size_t)r->image.min_isr && !KB_MUTANT("hw-with-one-replica");
+    if (KB_MUTANT("hw-with-one-replica"))
+        return false;
+    return rep_isr_size(r) < (size_t)r->image.min_isr;
 }
 
 /* What a live replica is known to have; -1: nothing. */
