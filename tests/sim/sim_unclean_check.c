@@ -160,7 +160,7 @@ static bool is_offline(const struct sim_unclean_check *c, uint32_t node)
     const struct node *n = sim_cluster_node(c->cluster, node);
     for (uint32_t number = 0; n != NULL && number < sim_host_disks(host); number++) {
         if (sim_host_disk_at(host, number) == disk_of(c, node))
-            return sim_dirs_is_failed(n, number);
+            return sim_dirs_is_failed(n, number) || !sim_dirs_is_listed(n, number);
     }
     return false;
 }
