@@ -28,19 +28,38 @@ bool sim_mirror_replica_look(const struct sim_mirror_side *side, uint32_t node,
     return ret->view.open && !ret->view.removed && !ret->view.damaged && !ret->view.cutting;
 }
 
+static const struct sim_log_batch *next_committed(const struct sim_mirror_replica *r,
+                                                  struct sim_log *log, int64_t from)
+{
+    sim_log_refresh(log, r->disk, r->dir, false);
+    size_t i = log->count;
+    while (i > 0 && log->batches[i - 1].first >= from)
+        i--;
+    return i < log->count && log->batches[i].last < r->view.high_watermark ? &log->batches[i]
+                                                                           : NULL;
+}
+
+static bool read_batch(const struct sim_mirror_replica *r, const struct sim_log_batch *b,
+                       struct kw_batch *ret)
+{
+    struct kb_view bytes = sim_log_bytes(b, r->disk, r->dir, false);
+    return kw_batch_parse(bytes.data, bytes.size, ret) == KW_BATCH_WHOLE;
+}
+
 bool sim_mirror_replica_batch(const struct sim_mirror_replica *r, struct sim_log *log, int64_t from,
                               struct kw_batch *ret)
 {
     if (from >= r->view.high_watermark)
         return false;
-    sim_log_refresh(log, r->disk, r->dir, false);
-    size_t i = log->count;
-    while (i > 0 && log->batches[i - 1].first >= from)
-        i--;
-    if (i == log->count || log->batches[i].last >= r->view.high_watermark)
+    const struct sim_log_batch *b = next_committed(r, log, from);
+    if (b == NULL)
         return false;
-    struct kb_view bytes = sim_log_bytes(&log->batches[i], r->disk, r->dir, false);
-    return kw_batch_parse(bytes.data, bytes.size, ret) == KW_BATCH_WHOLE;
+    if (read_batch(r, b, ret))
+        return true;
+    /* A refresh compares only the ends. The log may have been fetched again into other segments. */
+    sim_log_release(log);
+    b = next_committed(r, log, from);
+    return b != NULL && read_batch(r, b, ret);
 }
 
 /* A follower may not have truncated yet, so its last committed batch tells which log it has. */
