@@ -571,8 +571,10 @@ bool sim_probe_events(struct node *n, char reason[160])
     if (!events_in_order(e, reason))
         return false;
     last = last_about(e, -1, NODE_EVENT_CONTROLLER, NODE_EVENT_CONTROLLER);
-    if (last == NULL || last->node_id != node_quorum_leader_id(n) ||
-        last->term != node_quorum_term(n)) {
+    /* In a long term, newer events may push the election out of the ring. */
+    if (last == NULL
+            ? e->last <= NODE_EVENTS_MAX
+            : last->node_id != node_quorum_leader_id(n) || last->term != node_quorum_term(n)) {
         (void)snprintf(reason, 160, "the controller was told as node %d in term %llu",
                        last != NULL ? last->node_id : -1,
                        (unsigned long long)(last != NULL ? last->term : 0));
