@@ -280,6 +280,19 @@ static void check_hidden_end(struct rep *r)
         r->log_state = REP_LOG_MISSING;
 }
 
+static bool leads_below_minimum(const struct rep *r)
+{
+    return r->state == REP_LEADER && rep_isr_size(r) < (size_t)r->image.min_isr;
+}
+
+/* 3.5: appends and deletions also wait for the minimum. The watermarks may have passed them before
+ * it was met (3.8), and need not move again. */
+static void repeat_watermarks(const struct rep *r, struct rep_effects *fx)
+{
+    fx->flags |= REP_FX_HW | REP_FX_LOW_WATERMARK;
+    fx->high_watermark = r->hw;
+}
+
 int rep_apply_image(struct rep *r, const struct rep_image *image, uint64_t now_ms,
                     struct rep_effects *fx)
 {
@@ -287,6 +300,7 @@ int rep_apply_image(struct rep *r, const struct rep_image *image, uint64_t now_m
     bool new_epoch = first || image->leader_epoch != r->image.leader_epoch;
     bool speak_up = !first && (image->strong != r->image.strong ||
                                image->partition_epoch != r->image.partition_epoch);
+    bool was_below_minimum = leads_below_minimum(r);
     int err = rep_image_check(image);
 
     rep_fx_begin(fx);
@@ -313,6 +327,8 @@ int rep_apply_image(struct rep *r, const struct rep_image *image, uint64_t now_m
     rep_judge_role(r, new_epoch, now_ms, fx);
     if (r->state == REP_LEADER)
         rep_leader_react(r, now_ms, fx);
+    if (r->state == REP_LEADER && !new_epoch && was_below_minimum && !leads_below_minimum(r))
+        repeat_watermarks(r, fx);
     if (r->state == REP_FOLLOWER && speak_up)
         fx->flags |= REP_FX_REPORT_DURABLE;
     rep_fx_end(r, now_ms, fx);

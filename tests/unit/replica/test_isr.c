@@ -382,9 +382,31 @@ START_TEST(stalled__does_not_hold_the_high_watermark)
 }
 END_TEST
 
-UNIT_MAIN("replica isr", turned_strong__is_synced_when_every_member_is,
-          stalled__does_not_hold_the_high_watermark, lag__is_measured_on_durable_ends,
-          lag__a_reached_mark_is_caught_up, lag__idle_partition_never_shrinks,
+START_TEST(minimum__wakes_appends_that_the_high_watermark_has_passed)
+{
+    lead(3);
+    at(2, 10, 10, 1001);
+    toy_node_append(&t, 2, false, 1002);
+    toy_image_isr(&m, 1, 2);
+    m.replicas[1].stalled = true;
+    toy_node_image(&t, &m.image, 1003);
+    at(2, 12, 12, 1004);
+    ck_assert_int_eq(rep_hw(t.rep), 12);
+    ck_assert_int_eq(rep_append_done(t.rep, m.image.leader_epoch, 11, -1), REP_APPEND_WAIT);
+    toy_node_forget(&t);
+    toy_image_isr(&m, 3, 0);
+    m.replicas[1].stalled = false;
+    toy_node_image(&t, &m.image, 1005);
+    ck_assert(t.seen & REP_FX_HW);
+    ck_assert(t.seen & REP_FX_LOW_WATERMARK);
+    ck_assert_int_eq(rep_append_done(t.rep, m.image.leader_epoch, 11, -1), REP_APPEND_DONE);
+}
+END_TEST
+
+UNIT_MAIN("replica isr", minimum__wakes_appends_that_the_high_watermark_has_passed,
+          turned_strong__is_synced_when_every_member_is, stalled__does_not_hold_the_high_watermark,
+          lag__is_measured_on_durable_ends, lag__a_reached_mark_is_caught_up,
+          lag__idle_partition_never_shrinks,
           lag__member_never_heard_gets_the_time_from_the_epochs_start,
           removal__counts_only_once_replayed, join__needs_hw_and_epoch_start,
           join__needs_the_epoch_start_while_the_hw_trails, join__only_eligible_ones,
