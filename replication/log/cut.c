@@ -355,12 +355,14 @@ void log_truncate_to(struct log *log, int64_t offset, log_done_fn *fn, void *use
 
 struct forget_job {
     struct log_job j;
+    char *dir;
     char *path;
 };
 
 static void forget_release(struct log_work *work)
 {
     struct forget_job *f = (struct forget_job *)work;
+    free(f->dir);
     free(f->path);
     free(f);
 }
@@ -369,6 +371,9 @@ static int forget_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct forget_job *f = (struct forget_job *)LOG_JOB_OF(job);
     int r = kb_fs_unlink(fs, f->path);
+    /* If a power loss brought cut-limit back, corruption above it would pass for a torn tail. */
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, f->dir);
     return r == -KB_ENOENT ? 0 : r;
 }
 
@@ -381,6 +386,7 @@ static void forget_finish(struct log *log, struct log_job *j, int result)
 static void forget_file(struct log *log, const char *name)
 {
     struct forget_job *f = kb_new(struct forget_job);
+    f->dir = kb_strdup(log->dir);
     f->path = kb_asprintf("%s/%s", log->dir, name);
     log_job_lane(log, &f->j, forget_run, forget_finish, forget_release);
 }
