@@ -1,6 +1,6 @@
 /* Admin commands that run at the active controller: let the controller decide, answer when
  * its records are committed. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/request/quota.h"
 #include "coordinator/metadata/repeat.h"

@@ -1,13 +1,13 @@
 /* DescribeConfigs. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/configs.h"
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/image.h"
-#include "coordinator/metadata/client_metrics.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/client_metrics.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/settings.h"
-#include "coordinator/metadata/store_configs.h"
+#include "coordinator/metadata/config/settings.h"
+#include "coordinator/metadata/config/store_configs.h"
 #include "proto/base/loggers.h"
 
 /* In one request. Each is compared with every config of its resource. */

@@ -1,7 +1,7 @@
 /* ListConfigResources (KIP-1142). */
 #include "broker/api/configs.h"
-#include "coordinator/metadata/client_metrics.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/client_metrics.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 
 /* Each type is a bit. */
 enum {

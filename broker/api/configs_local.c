@@ -2,12 +2,12 @@
  * are not stored and need no quorum, and recognize the paths of its log directories. */
 #include <stdio.h>
 
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/configs.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/stores.h"
-#include "coordinator/metadata/directory.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/loggers.h"
 
 enum { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2 };

@@ -1,5 +1,5 @@
 /* Read-only questions about the cluster, answered from the committed image by any broker. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/node/quorum/quorum.h"
 
 enum { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };

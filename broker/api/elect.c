@@ -2,7 +2,7 @@
  * and an unclean election first waits for a survey of the live replicas (rule 4.13). */
 #include "broker/api/elect.h"
 
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/controller/log_survey.h"
 #include "proto/cluster/unpack.h"

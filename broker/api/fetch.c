@@ -1,6 +1,6 @@
 /* Fetch: partitions are read one after the other against the limits; too little data parks the
  * request until a high watermark moves or its time is up. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"

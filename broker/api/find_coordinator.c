@@ -1,7 +1,7 @@
 /* FindCoordinator: the leader of the key's partition of an internal topic. The topic is made on
  * demand and waited for; a leader whose link closed is not named until the controller has decided
  * (rule 10.5). */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/node/coord/runtime.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/txn/txn.h"

@@ -1,6 +1,6 @@
 /* DescribeGroups, ListGroups, DeleteGroups: over all shards led here. */
-#include "broker/api/access.h"
-#include "broker/api/share_groups.h"
+#include "broker/api/access/access.h"
+#include "broker/api/share/share_groups.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"

@@ -1,5 +1,5 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"

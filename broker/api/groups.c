@@ -1,5 +1,5 @@
 /* The classic group APIs: find the shard, let it decide, answer what is committed. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "coordinator/groups/effects.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"

@@ -1,6 +1,6 @@
 /* ListOffsets: ends, starts and lookups by time, of partitions led here. With the debugging
  * replica id it describes the whole log of any replica, also beyond the high watermark. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/item_loop.h"
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"

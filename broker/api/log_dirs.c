@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/offsets.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 
 enum {
     VOLUME_WAIT_MS = 1000, /* the sizes of partitions are known without the disk */

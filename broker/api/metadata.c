@@ -1,6 +1,6 @@
 /* Metadata: from the committed image. Unknown topics may be created; a leader whose link closed is
  * not named until the controller has decided (rule 10.5). */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "proto/base/assert.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"

@@ -1,6 +1,6 @@
 /* Produce: one batch per partition, appended by the node; answered when every partition is. A
  * request with many batches is handled in slices (rule 7.7). */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/leader_wait.h"
 #include "proto/base/map.h"
 #include "broker/node/peer/liveness.h"

@@ -1,6 +1,6 @@
 /* InitProducerId: producer ids, handed out from blocks of the controller. */
-#include "broker/api/access.h"
-#include "broker/api/transactions.h"
+#include "broker/api/access/access.h"
+#include "broker/api/txn/transactions.h"
 #include "broker/node/lifecycle/lifecycle.h"
 
 /* A request that waits for a block. */

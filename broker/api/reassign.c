@@ -1,6 +1,6 @@
 #include "broker/api/reassign.h"
 
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/internal.h"
 #include "broker/node/controller/controller.h"
 #include "coordinator/metadata/reassign.h"

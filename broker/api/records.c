@@ -1,11 +1,11 @@
 /* DeleteRecords and OffsetForLeaderEpoch, of partitions led here. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/item_loop.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 
 /* ---- OffsetForLeaderEpoch
  * ------------------------------------------------------------------------------- */

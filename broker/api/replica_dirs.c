@@ -2,11 +2,11 @@
  * asks the controller. */
 #include "broker/api/replica_dirs.h"
 
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/partition/move.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/directory.pb-c.h"
 

@@ -1,11 +1,11 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
-#include "broker/api/status_bucket.h"
+#include "broker/api/bucket/status_bucket.h"
 #include "broker/api/status_corrupt.h"
 #include "broker/api/status_dirs.h"
 #include "broker/api/status_metrics.h"
-#include "broker/api/txn_status.h"
+#include "broker/api/txn/txn_status.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/node.h"
@@ -23,9 +23,9 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/producers.h"
-#include "coordinator/metadata/directory.h"
-#include "coordinator/metadata/dynamic_config.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "broker/node/partition/repair.h"
 
 enum {

@@ -3,7 +3,7 @@
 #include "broker/node/base/storage.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/partition/partition.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "replication/log/dir/trash.h"
 
 static char *id_text(struct kb_arena *arena, const struct kb_uuid *id)

@@ -2,7 +2,7 @@
  * formats them, off the state thread. */
 #include "broker/api/status_metrics.h"
 
-#include "broker/api/status_bucket.h"
+#include "broker/api/bucket/status_bucket.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/tiered.h"

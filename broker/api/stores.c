@@ -1,9 +1,9 @@
 #include "broker/api/stores.h"
 
-#include "broker/api/access.h"
+#include "broker/api/access/access.h"
 #include "broker/api/configs.h"
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 
 enum { OP_SET = 0, OP_DELETE = 1 };
 

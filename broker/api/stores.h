@@ -5,7 +5,7 @@
  * configs on to the controller. */
 
 #include "broker/node/request/client.h"
-#include "coordinator/metadata/store_configs.h"
+#include "coordinator/metadata/config/store_configs.h"
 
 /* why is NULL if the stores would be used, or else a sentence without secrets. Borrowed. */
 typedef void api_stores_checked_fn(void *arg, const char *why);

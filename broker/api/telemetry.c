@@ -3,7 +3,7 @@
 #include "broker/api/internal.h"
 #include "broker/api/otlp.h"
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/client_metrics.h"
+#include "coordinator/metadata/config/client_metrics.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/siphash.h"
 #include "proto/kafka/compress.h"

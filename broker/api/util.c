@@ -3,7 +3,7 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 
 enum {
     CREATIONS_MAX = 64,

@@ -4,7 +4,7 @@
 #include <locale.h>
 
 #include "broker/cli/cli.h"
-#include "broker/cli/cmd/credentials.h"
+#include "broker/cli/cmd/access/credentials.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/help.h"
 #include "broker/cli/util/units.h"

@@ -11,7 +11,7 @@
 #include "broker/node/quorum/files.h"
 #include "broker/node/quorum/relocation.h"
 #include "broker/node/quorum/staleness.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "proto/base/quote.h"
 #include "replication/log/dir/copies.h"
 #include "replication/log/dir/offline.h"

@@ -8,7 +8,7 @@
 #include "broker/server/net/tls.h"
 #include "broker/server/store_load.h"
 #include "broker/tls/certificate.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/assert.h"
 #include "proto/base/certificate.h"
 #include "proto/base/log.h"

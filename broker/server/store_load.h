@@ -4,7 +4,7 @@
 /* Loads a listener's stores in a job, and decides whether they may replace those in use. */
 
 #include "broker/server/config/config.h"
-#include "coordinator/metadata/store_configs.h"
+#include "coordinator/metadata/config/store_configs.h"
 
 /* Owned copies of a listener's dynamic configs, which take the place of its settings. */
 struct srv_store_values {

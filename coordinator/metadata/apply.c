@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/backup_private.h"
-#include "coordinator/metadata/directory.h"
-#include "coordinator/metadata/folder_private.h"
+#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/bucket/folder_private.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/restore_private.h"
-#include "coordinator/metadata/scrub_private.h"
-#include "coordinator/metadata/tier_private.h"
+#include "coordinator/metadata/bucket/restore_private.h"
+#include "coordinator/metadata/bucket/scrub_private.h"
+#include "coordinator/metadata/bucket/tier_private.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/arena.h"
 #include "proto/base/err.h"

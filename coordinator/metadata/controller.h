@@ -7,7 +7,7 @@
 
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/records.h"
-#include "coordinator/metadata/slow_disk.h"
+#include "coordinator/metadata/disks/slow_disk.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/arena.h"
 

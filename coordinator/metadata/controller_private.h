@@ -2,8 +2,8 @@
 #define META_CONTROLLER_PRIVATE_H
 
 #include "coordinator/metadata/controller.h"
-#include "coordinator/metadata/directory_private.h"
-#include "coordinator/metadata/slow_disk_private.h"
+#include "coordinator/metadata/disks/directory_private.h"
+#include "coordinator/metadata/disks/slow_disk_private.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/prng.h"

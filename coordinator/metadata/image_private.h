@@ -1,13 +1,13 @@
 #ifndef META_IMAGE_PRIVATE_H
 #define META_IMAGE_PRIVATE_H
 
-#include "coordinator/metadata/acl_private.h"
-#include "coordinator/metadata/folder.h"
+#include "coordinator/metadata/access/acl_private.h"
+#include "coordinator/metadata/bucket/folder.h"
 #include "coordinator/metadata/image.h"
-#include "coordinator/metadata/mirror_private.h"
-#include "coordinator/metadata/quota_private.h"
+#include "coordinator/metadata/mirror/mirror_private.h"
+#include "coordinator/metadata/access/quota_private.h"
 #include "coordinator/metadata/recover.h"
-#include "coordinator/metadata/scram_private.h"
+#include "coordinator/metadata/access/scram_private.h"
 #include "proto/base/arena.h"
 #include "proto/cluster/metadata.pb-c.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

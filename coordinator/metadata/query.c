@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "coordinator/metadata/config_keys.h"
-#include "coordinator/metadata/acl.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/config/config_keys.h"
+#include "coordinator/metadata/access/acl.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "proto/base/err.h"
 #include "proto/kafka/error.h"
 

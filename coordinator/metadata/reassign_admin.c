@@ -1,7 +1,7 @@
 /* Validates reassignment requests and builds their responses. */
 #include "coordinator/metadata/reassign.h"
 
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/reassign_private.h"
 #include "proto/base/err.h"

@@ -5,7 +5,7 @@
 
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/register_directories_private.h"
+#include "coordinator/metadata/disks/register_directories_private.h"
 #include "proto/base/quote.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"

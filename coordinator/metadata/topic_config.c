@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/config/config_keys.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/config/config_keys.h"
 #include "coordinator/metadata/topic_config.h"
 #include "coordinator/metadata/v1_ignored.h"
 #include "proto/base/assert.h"

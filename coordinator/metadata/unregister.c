@@ -1,7 +1,7 @@
 #include "coordinator/metadata/unregister.h"
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/mutant.h"
 
 struct holdings {

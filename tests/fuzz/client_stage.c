@@ -4,8 +4,8 @@
 
 #include "broker/api/api.h"
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/dynamic_config.h"
-#include "coordinator/metadata/quota.h"
+#include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/access/quota.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

@@ -1,7 +1,7 @@
 /* One text as an address, a list of limits by address, the name of a store's config, and the
  * selectors of a subscription. */
 #include "coordinator/metadata/address.h"
-#include "coordinator/metadata/store_configs.h"
+#include "coordinator/metadata/config/store_configs.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "tests/fuzz/input.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "broker/cli/client/client.h"
-#include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/group/group.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/command.h"
 #include "broker/cli/compat/acls_private.h"

@@ -43,7 +43,7 @@ TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limi
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
                "proto/base/regex.cc": {"re2/re2.h", "algorithm", "string"},
-               "coordinator/metadata/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
+               "coordinator/metadata/access/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
                "coordinator/metadata/address.c": {"arpa/inet.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, and tables filled once.

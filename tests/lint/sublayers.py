@@ -12,15 +12,21 @@ ORDER = {
     "broker/http": ["query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }
+# Their sub-folders sort features and are no layers. The features share the private headers.
+BY_FEATURE = ("coordinator/metadata/", "broker/api/", "broker/cli/cmd/")
 PRIVATE = re.compile(r"(^|[/_])(private|internal)\.h$")
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)
+
+
+def folder_of(path):
+    return os.path.dirname(next((folder for folder in BY_FEATURE if path.startswith(folder)), path))
 
 
 def layer_of(path):
     """(module, folder), or None outside the layered modules."""
     for module in ORDER:
         if path.startswith(module + "/"):
-            return module, os.path.relpath(os.path.dirname(path), module)
+            return module, os.path.relpath(folder_of(path), module)
     return None
 
 
@@ -46,7 +52,7 @@ def check_includes(paths):
                 yield f"{path} includes {header}, which is in a higher layer"
             if not PRIVATE.search(header):
                 continue
-            if os.path.dirname(header) != os.path.dirname(path):
+            if folder_of(header) != folder_of(path):
                 yield f"{path} includes {header}, which is private to its folder"
             elif layer is not None and path.endswith(".h") and not PRIVATE.search(path):
                 yield f"{path} is public and exposes {header}"

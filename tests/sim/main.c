@@ -21,11 +21,11 @@
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "tests/sim/sim_cluster_disks.h"
-#include "tests/sim/sim_mirror_run.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
+#include "tests/sim/mirror/sim_mirror_run.h"
 #include "tests/sim/sim_report.h"
 #include "tests/sim/sim_run.h"
-#include "tests/sim/sim_tier_run.h"
+#include "tests/sim/tier/sim_tier_run.h"
 
 #define JOBS_MAX 64
 #define RUN_CPU_S 60 /* a run that takes longer goes round in a circle */

@@ -1,6 +1,6 @@
 #include "replication/log/format/offsets.h"
 #include "tests/sim/sim_cluster_private.h"
-#include "tests/sim/sim_dirs_probe.h"
+#include "tests/sim/disks/sim_dirs_probe.h"
 
 #define FRAMES_A_SECOND_MAX 2000 /* some 450 is the most that work brings */
 

@@ -4,7 +4,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
-#include "tests/sim/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_faults_private.h"
 #include "tests/sim/sim_net.h"

@@ -5,7 +5,7 @@
 #include "proto/base/mem.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/dir/dir_version.h"
-#include "tests/sim/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_faults_private.h"
 #include "tests/sim/sim_probe.h"

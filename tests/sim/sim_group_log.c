@@ -4,7 +4,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/kafka/batch.h"
-#include "tests/sim/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/sim/sim_probe.h"
 

@@ -4,7 +4,7 @@
 #include "tests/sim/sim_cluster_private.h"
 #include "tests/sim/sim_features.h"
 #include "tests/sim/sim_net.h"
-#include "tests/sim/sim_streams_run.h"
+#include "tests/sim/groups/sim_streams_run.h"
 
 #define STEADY_US 2000000 /* longer than a session */
 #define ANSWER_MS 1000

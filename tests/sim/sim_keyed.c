@@ -5,7 +5,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
 #include "proto/kafka/messages.h"
-#include "tests/sim/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_consumer.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/sim/sim_probe.h"

@@ -1,11 +1,11 @@
 #include "tests/sim/sim_mover.h"
 
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/prng.h"
 #include "proto/kafka/messages.h"
-#include "tests/sim/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 
 enum {
     MOVES_EVERY = 5, /* seeds */

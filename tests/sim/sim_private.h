@@ -9,7 +9,7 @@
 #include "proto/base/mem.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_env.h"
-#include "tests/sim/sim_mounts.h"
+#include "tests/sim/disks/sim_mounts.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_world.h"
 

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/dynamic_config.h"
-#include "coordinator/metadata/quota.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/access/quota.h"
+#include "coordinator/metadata/access/scram.h"
 
 enum {
     ENTRIES_MAX = 512,

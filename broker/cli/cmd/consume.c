@@ -4,7 +4,7 @@
 
 #include "broker/cli/client/consume_group.h"
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/group/group.h"
 #include "broker/cli/cmd/records.h"
 #include "broker/cli/report/causes.h"
 #include "broker/cli/report/produce_words.h"

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group.h"
-#include "broker/cli/cmd/unclean.h"
+#include "broker/cli/cmd/group/group.h"
+#include "broker/cli/cmd/recovery/unclean.h"
 
 enum { PREFERRED = 0, UNCLEAN = 1 };
 

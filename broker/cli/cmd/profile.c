@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "broker/cli/cmd/credentials.h"
+#include "broker/cli/cmd/access/credentials.h"
 #include "broker/cli/util/files.h"
 
 /* ---- selection ---- */

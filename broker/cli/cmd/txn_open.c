@@ -1,7 +1,7 @@
 /* kvorum txn find-hanging, and describe and abort with --topic. A transaction hangs if it is open
  * in a partition although no coordinator has it (KIP-664). Only such a one is aborted by a marker:
  * any other may still commit in its other partitions. */
-#include "broker/cli/cmd/acl_requests.h"
+#include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/cmd/txn.h"
 #include "broker/cli/report/mirrors.h"

@@ -1,7 +1,7 @@
 /* The command line of kafka-acls, as a list of entries or filters. */
 #include <strings.h>
 
-#include "broker/cli/cmd/acl_words.h"
+#include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/compat/acls_private.h"
 
 #define BIT(operation) (1U << KW_ACL_##operation)

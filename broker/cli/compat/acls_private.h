@@ -3,7 +3,7 @@
 
 /* kafka-acls: acls_flags.c translates the command line, and acls.c runs it. */
 
-#include "broker/cli/cmd/acl_requests.h"
+#include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/compat/private.h"
 
 enum { COMPAT_ACLS_ADD = 1, COMPAT_ACLS_REMOVE = 2, COMPAT_ACLS_LIST = 4 };

@@ -1,5 +1,5 @@
 /* Chooses the front end by the program's name and runs it. */
-#include "broker/cli/cmd/credentials.h"
+#include "broker/cli/cmd/access/credentials.h"
 #include "broker/cli/compat/private.h"
 #include "proto/base/assert.h"
 

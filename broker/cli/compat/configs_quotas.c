@@ -2,8 +2,8 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "broker/cli/cmd/quota.h"
-#include "broker/cli/cmd/user.h"
+#include "broker/cli/cmd/access/quota.h"
+#include "broker/cli/cmd/access/user.h"
 #include "broker/cli/compat/configs_private.h"
 
 /* The name of the user whose credentials the command concerns, "" for all users, or NULL. */

@@ -1,5 +1,5 @@
-#include "broker/cli/cmd/backup.h"
-#include "broker/cli/cmd/mirror.h"
+#include "broker/cli/cmd/backup/backup.h"
+#include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/cli/table/table.h"
 
 static const struct cli_command commands[] = {

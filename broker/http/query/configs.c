@@ -3,7 +3,7 @@
 
 #include "broker/cli/cmd/topic.h"
 #include "broker/http/query/private.h"
-#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/config/config_keys.h"
 
 /* As in Kafka, the synonyms of some topic keys, such as retention.ms, lack the default. */
 static const char *topic_default(struct kw_str name)

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "broker/cli/cmd/group_types.h"
+#include "broker/cli/cmd/group/group_types.h"
 #include "proto/base/assert.h"
 
 enum { BATCH_GROUPS = 500, DESCRIBE_CAP = 6, OFFSETS_BY_NAME_CAP = 9 };

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "broker/cli/client/security.h"
-#include "broker/cli/cmd/backup.h"
+#include "broker/cli/cmd/backup/backup.h"
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/mirror.h"
+#include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/http/query/private.h"
 
 enum { TIMEOUT_MS = 8000, NICENESS = 5, ERROR_BYTES = 2048 };

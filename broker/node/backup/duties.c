@@ -7,9 +7,9 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/tier/identity.h"
-#include "coordinator/metadata/backup_admin.h"
-#include "coordinator/metadata/restore.h"
-#include "coordinator/metadata/scrub.h"
+#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/bucket/scrub.h"
 
 #define NOTICE "backup-summary"
 enum {

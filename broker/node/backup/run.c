@@ -6,8 +6,8 @@
 #include "broker/node/backup/run_private.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/backup_admin.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 

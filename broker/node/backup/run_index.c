@@ -3,7 +3,7 @@
 
 #include "broker/node/backup/run_private.h"
 #include "broker/node/base/image.h"
-#include "coordinator/metadata/backup_admin.h"
+#include "coordinator/metadata/bucket/backup_admin.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 

@@ -7,7 +7,7 @@
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/load.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
 

@@ -5,7 +5,7 @@
 #include "broker/node/base/sasl.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/settings.h"
+#include "coordinator/metadata/config/settings.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "replication/log/journal/entry.h"

@@ -3,10 +3,10 @@
 
 /* The settings of one node, and the states it goes through. */
 
-#include "coordinator/metadata/slow_disk.h"
+#include "coordinator/metadata/disks/slow_disk.h"
 #include "coordinator/groups/consumer/options.h"
 #include "coordinator/groups/streams/options.h"
-#include "coordinator/metadata/acl.h"
+#include "coordinator/metadata/access/acl.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/env.h"
 
@@ -260,8 +260,8 @@ struct node_config {
  * frees. */
 void node_config_init(struct node_config *c);
 void node_config_release(struct node_config *c);
-/* Records a valid value of a key in coordinator/metadata/settings.c, and sets the member that is
- * bound to the key, if there is one. value is copied. */
+/* Records a valid value of a key in coordinator/metadata/config/settings.c, and sets the member
+ * that is bound to the key, if there is one. value is copied. */
 void node_config_set(struct node_config *c, const char *name, const char *value);
 /* Bytes that a compaction may use: cleaner_dedupe_bytes, capped at its share of the memory limit.
  */

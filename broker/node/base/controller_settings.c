@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "broker/node/base/image.h"
-#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/config/config_keys.h"
 #include "proto/cluster/unpack.h"
 
 #define UNCLEAN "unclean.leader.election.enable"

@@ -1,7 +1,7 @@
 #include "broker/node/base/dirs.h"
 
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 
 /* The working directory has no symbolic links, so a leading ".." simply removes its last part. */
 static char *join(const char *base, const char *path)

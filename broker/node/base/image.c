@@ -1,8 +1,8 @@
 /* Queries of the committed metadata image. */
 #include "broker/node/base/image.h"
 
-#include "coordinator/metadata/dynamic_config.h"
-#include "coordinator/metadata/settings.h"
+#include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/config/settings.h"
 
 struct meta_static_configs node_static_configs(const struct node *n)
 {

@@ -4,7 +4,7 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/scram.h"
 
 bool node_listener_lacks_users(const struct node *n, const struct node_sasl_listener *l)
 {

@@ -9,7 +9,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/scram.h"
 #include "coordinator/metadata/trash.h"
 
 enum { COMMAND_ARENA_BYTES = 16 << 20 };

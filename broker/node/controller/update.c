@@ -3,7 +3,7 @@
 #include "broker/node/controller/private.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/mirror_admin.h"
+#include "coordinator/metadata/mirror/mirror_admin.h"
 #include "coordinator/metadata/update.h"
 
 enum { UPDATE_TIMEOUT_MS = 10000, ARENA_BYTES = 64 << 20 };

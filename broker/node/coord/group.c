@@ -3,9 +3,9 @@
 
 #include "broker/node/base/shares.h"
 #include "broker/node/coord/private.h"
-#include "coordinator/metadata/config_keys.h"
-#include "coordinator/metadata/dynamic_config.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/config/config_keys.h"
+#include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "coordinator/metadata/trash.h"
 
 enum {

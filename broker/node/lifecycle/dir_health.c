@@ -4,7 +4,7 @@
 #include "broker/node/lifecycle/disk_speed.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 

@@ -5,7 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "proto/base/quote.h"
 #include "replication/log/dir/dir.h"
 

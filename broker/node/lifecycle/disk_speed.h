@@ -3,7 +3,7 @@
 
 /* The broker's part in rule 9.10: it measures its appends, and acts on the controller's verdict. */
 
-#include "coordinator/metadata/slow_disk.h"
+#include "coordinator/metadata/disks/slow_disk.h"
 #include "replication/log/journal/journal.h"
 
 struct node;

@@ -12,7 +12,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/partition/partition.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/bucket.h"
 
 enum {

@@ -4,8 +4,8 @@
 #include "broker/node/mirror/check_private.h"
 #include "broker/node/mirror/sync_configs.h"
 #include "broker/node/mirror/sync_private.h"
-#include "coordinator/metadata/acl.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/acl.h"
+#include "coordinator/metadata/access/scram.h"
 
 enum {
     CHECKS_MAX = 4,

@@ -10,7 +10,7 @@
 #include "broker/node/mirror/mirror.h"
 #include "broker/node/mirror/source.h"
 #include "broker/node/partition/mirror_append.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 
 #define MIRROR_DISK_FULL "this broker's disk is full. Free space on it"
 #define MIRROR_TOO_FEW_REPLICAS "the copy has too few in-sync replicas. Check kvorum health"

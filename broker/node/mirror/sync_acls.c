@@ -3,7 +3,7 @@
 
 #include "broker/node/mirror/sync_private.h"
 #include "coordinator/groups/text.h"
-#include "coordinator/metadata/acl.h"
+#include "coordinator/metadata/access/acl.h"
 
 enum { UPDATE_BYTES = NODE_MIRROR_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
 

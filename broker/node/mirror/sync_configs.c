@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "coordinator/metadata/config_keys.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/config/config_keys.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/quote.h"
 #include "proto/kafka/error.h"
 

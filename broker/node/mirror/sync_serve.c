@@ -7,7 +7,7 @@
 #include "broker/node/mirror/sync_task.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/groups/mirrored.h"
-#include "coordinator/metadata/restore.h"
+#include "coordinator/metadata/bucket/restore.h"
 #include "proto/base/mutant.h"
 
 enum { VOLUME_AGE_MS = 1000 };

@@ -5,7 +5,7 @@
  * results are there in the task's next step. They live in the task's arena. */
 
 #include "broker/node/mirror/sync_task.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/regex.h"
 
 struct sync_partition {

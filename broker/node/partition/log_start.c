@@ -4,7 +4,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/partition/truncation.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "replication/log/dir/copies.h"
 
 struct node_log_start {

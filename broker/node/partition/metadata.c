@@ -1,6 +1,6 @@
 /* Translates the committed image into what a partition's log and replica need. */
-#include "coordinator/metadata/mirror.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
@@ -8,7 +8,7 @@
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/image.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 
 enum { TIERED_DELETE_DELAY_MS = 1000 };
 

@@ -5,7 +5,7 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "replication/log/mirror.h"
 

@@ -7,7 +7,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/quorum/staleness.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"

@@ -8,8 +8,8 @@
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/trash.h"
-#include "coordinator/metadata/directory.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/mirror/mirror.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
 {

@@ -3,7 +3,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 
 enum {
     ANSWER_TIMEOUT_MS = 1500, /* an answer this late is not waited for */

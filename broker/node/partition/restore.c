@@ -2,7 +2,7 @@
  */
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/trash.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "replication/log/dir/trash.h"

@@ -1,7 +1,7 @@
 /* The table of local partitions. */
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 
 /* A smaller part of the memory would slow down the one busy disk of many. */
 enum { QUEUE_DIVISOR_MAX = 4 };

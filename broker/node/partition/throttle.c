@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 
 enum {
     GRANT_MS = 100, /* one reservation is this much of the rate; also the longest sleep */

@@ -2,7 +2,7 @@
 
 #include "broker/node/base/sasl.h"
 #include "broker/node/peer/private.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/scram.h"
 #include "proto/base/quote.h"
 
 enum { FAILURE_LOG_MS = 5000 };

@@ -2,7 +2,7 @@
 
 #include "broker/node/base/image.h"
 #include "coordinator/metadata/address.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 
 enum { LOOKUP_INTERVAL_MS = 30000, LOOKUP_RETRY_MS = 2000, NAME_ADDRESSES_MAX = 16 };
 

@@ -11,7 +11,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/kerberos.h"
 #include "broker/node/request/session_private.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/scram.h"
 
 enum { KEYS_WAIT_MS = 5000 };
 

@@ -6,7 +6,7 @@
  * cluster has no quotas, each function returns after one check and nothing is allocated. */
 
 #include "broker/node/request/client.h"
-#include "coordinator/metadata/quota.h"
+#include "coordinator/metadata/access/quota.h"
 #include "proto/base/histogram.h"
 
 /* ---- for handlers ---- */

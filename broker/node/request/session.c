@@ -2,7 +2,7 @@
 #include <uthash.h>
 
 #include "broker/node/request/session_private.h"
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/scram.h"
 #include "proto/base/quote.h"
 
 enum {

@@ -4,7 +4,7 @@
 
 #include "broker/node/restore/private.h"
 #include "broker/node/share/share.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/bucket/tier.h"
 
 enum { TOPICS_LISTED = 10000, CHANGES_LISTED = 20 };
 

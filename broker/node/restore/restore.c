@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/node/restore/private.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/bucket.h"
 
 enum { TICK_MS = 50, RETRY_MS_MIN = 100, RETRY_DOUBLINGS_MAX = 5 };

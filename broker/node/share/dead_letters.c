@@ -7,7 +7,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/share/private.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "coordinator/share/dead_letter.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"

@@ -2,7 +2,7 @@
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/share/private.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/quote.h"
 
 struct node_share_time_query {

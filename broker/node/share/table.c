@@ -1,7 +1,7 @@
 /* The groups and share partitions that this broker serves: their settings, memory and lifetime. */
 #include "broker/node/base/shares.h"
 #include "broker/node/share/private.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 
 enum {
     GROUP_TABLES_BYTES = 1280, /* two hash tables and a timer */

@@ -4,7 +4,7 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/tier/copy.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "replication/log/clean.h"
 

@@ -5,7 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/tier/folder_listing.h"
 #include "broker/node/tier/task_private.h"
-#include "coordinator/metadata/backup.h"
+#include "coordinator/metadata/bucket/backup.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/bucket.h"
 #include "proto/base/mutant.h"

@@ -3,7 +3,7 @@
 
 /* What the names in the cluster's folder say about its age. No I/O. */
 
-#include "coordinator/metadata/folder.h"
+#include "coordinator/metadata/bucket/folder.h"
 #include "replication/tier/name.h"
 
 /* FOLDER/GENERATION-TOKEN.marker. It sorts first in its folder, so a tool that copies in order

@@ -6,7 +6,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
-#include "coordinator/metadata/backup.h"
+#include "coordinator/metadata/bucket/backup.h"
 #include "proto/base/bucket.h"
 #include "proto/base/mutant.h"
 

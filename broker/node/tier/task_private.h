@@ -9,7 +9,7 @@
 #include "broker/node/tier/loss.h"
 #include "broker/node/tier/sweep_private.h"
 #include "broker/node/tier/tier.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "replication/tier/manifest.h"
 
 /* What retention needs to know of an object or a page. */

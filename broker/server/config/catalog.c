@@ -1,7 +1,7 @@
 #include "broker/server/config/catalog.h"
 
 #include "broker/server/config/config_keys.h"
-#include "coordinator/metadata/config_keys.h"
+#include "coordinator/metadata/config/config_keys.h"
 
 static json_t *valid_values(const struct meta_key *key)
 {

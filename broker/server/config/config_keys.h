@@ -4,10 +4,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordinator/metadata/settings.h"
+#include "coordinator/metadata/config/settings.h"
 
 /* The keys that are accepted without effect or refused. The keys that have an effect are in
- * coordinator/metadata/settings.c. Static storage; any thread. */
+ * coordinator/metadata/config/settings.c. Static storage; any thread. */
 
 /* A Kafka key without effect. */
 struct srv_ignored_key {

@@ -6,7 +6,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/controller/mirror.h"
 #include "broker/node/request/authorize.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "proto/cluster/unpack.h"

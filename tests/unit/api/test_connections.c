@@ -1,6 +1,6 @@
 /* Who may connect: the limits by address, and admin clients on the controller listener. */
 #include "coordinator/metadata/address.h"
-#include "coordinator/metadata/quota.h"
+#include "coordinator/metadata/access/quota.h"
 #include "tests/unit/api/direct.h"
 
 enum { BROKER = META_RESOURCE_BROKER };

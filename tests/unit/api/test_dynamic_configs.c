@@ -1,5 +1,5 @@
 /* Configs of brokers, loggers and groups are changed on a running cluster. */
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "tests/unit/api/calls.h"
 
 enum { BROKER = META_RESOURCE_BROKER, LOGGER = META_RESOURCE_LOGGER, GROUP = META_RESOURCE_GROUP };

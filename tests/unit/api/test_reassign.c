@@ -1,6 +1,6 @@
 /* Replicas move between whole brokers, with and without throttles, and consumers read from
  * followers. All times are simulated. Replica lists are strings of digits. */
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "tests/unit/api/calls.h"
 #include "tests/unit/unit.h"
 

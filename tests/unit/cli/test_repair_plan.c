@@ -1,6 +1,6 @@
 /* `kvorum log repair` gives up only offsets that no replica has, on the replica that lacks no more.
  */
-#include "broker/cli/cmd/log_repair.h"
+#include "broker/cli/cmd/recovery/log_repair.h"
 #include "tests/unit/unit.h"
 
 enum { REPLICAS = 3 };

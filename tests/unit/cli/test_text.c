@@ -1,6 +1,6 @@
 /* What people type and read: numbers, times, lists of partitions, similar words, tables, JSON; and
  * where a reset would set offsets. */
-#include "broker/cli/cmd/group.h"
+#include "broker/cli/cmd/group/group.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/util/units.h"
 #include "tests/unit/unit.h"

@@ -1,8 +1,8 @@
 /* ACL entries: decisions, filters, limits and snapshots. */
 #include <stdio.h>
 
-#include "coordinator/metadata/acl_admin.h"
-#include "coordinator/metadata/acl_private.h"
+#include "coordinator/metadata/access/acl_admin.h"
+#include "coordinator/metadata/access/acl_private.h"
 #include "tests/unit/metadata/toy.h"
 #include "tests/unit/unit.h"
 

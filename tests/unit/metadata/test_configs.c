@@ -1,7 +1,7 @@
 /* Scenario: topic configs are set on topics, as defaults of all brokers, in a node's file and at
  * founding; the highest that is set counts, and everybody is told where it comes from. */
-#include "coordinator/metadata/directory.h"
-#include "coordinator/metadata/dynamic_config.h"
+#include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/unregister.h"
 #include "tests/unit/metadata/toy.h"
 #include "tests/unit/unit.h"

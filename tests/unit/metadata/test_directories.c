@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "coordinator/metadata/directory.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/directory.pb-c.h"

@@ -1,7 +1,7 @@
 /* Mirrors in the image, and the controller's decisions about them (rules 14.x). */
-#include "coordinator/metadata/acl.h"
-#include "coordinator/metadata/acl_admin.h"
-#include "coordinator/metadata/mirror_admin.h"
+#include "coordinator/metadata/access/acl.h"
+#include "coordinator/metadata/access/acl_admin.h"
+#include "coordinator/metadata/mirror/mirror_admin.h"
 #include "coordinator/metadata/recover.h"
 #include "coordinator/metadata/repeat.h"
 #include "proto/cluster/unpack.h"

@@ -1,5 +1,5 @@
 /* SCRAM credentials: changing, describing, the first users, and snapshots. */
-#include "coordinator/metadata/scram.h"
+#include "coordinator/metadata/access/scram.h"
 #include "tests/unit/metadata/toy.h"
 #include "tests/unit/unit.h"
 

@@ -3,7 +3,7 @@
 #include "broker/api/api.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/controller/mirror.h"
-#include "coordinator/metadata/mirror_admin.h"
+#include "coordinator/metadata/mirror/mirror_admin.h"
 #include "proto/kafka/messages_table.h"
 
 enum { PORT = 9092, BROKER_ID = 7, ARENA_BYTES = 1 << 20, POLL_MS = 100, WAIT_MS = 20000 };

@@ -6,7 +6,7 @@
  * Kafka it sends no offsets with an error. */
 
 #include "broker/node/mirror/mirror.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/sasl/server.h"
 #include "tests/sim/sim_solo.h"
 

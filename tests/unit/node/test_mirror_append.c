@@ -4,7 +4,7 @@
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/private.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/cluster/unpack.h"
 #include "replication/log/ranges.h"
 #include "tests/unit/log/mirror_kit.h"

@@ -4,7 +4,7 @@
 #include "broker/node/coord/group.h"
 #include "broker/node/mirror/sync_serve.h"
 #include "broker/node/partition/offsets.h"
-#include "coordinator/metadata/acl.h"
+#include "coordinator/metadata/access/acl.h"
 #include "tests/unit/node/two_clusters.h"
 
 static void begin_with_orders(uint64_t seed)

@@ -5,7 +5,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/partition/move.h"
 #include "replication/log/ranges.h"
-#include "tests/sim/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_env.h"
 #include "tests/unit/node/scenario.h"
 

@@ -3,10 +3,10 @@
 
 #include "broker/node/coord/group.h"
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/dynamic_config.h"
-#include "coordinator/metadata/quota.h"
-#include "coordinator/metadata/scram.h"
-#include "coordinator/metadata/tier.h"
+#include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/access/quota.h"
+#include "coordinator/metadata/access/scram.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/node/restore_kit.h"
 

@@ -6,7 +6,7 @@
  * succeed unless their result is returned. Results live until two_end. */
 
 #include "broker/node/mirror/sync.h"
-#include "coordinator/metadata/mirror.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "tests/unit/node/fleet.h"
 

@@ -1,7 +1,7 @@
 /* The bucket's settings. Nothing is contacted. */
 #include "broker/server/config/bucket_setting.h"
 #include "broker/server/server.h"
-#include "coordinator/metadata/settings.h"
+#include "coordinator/metadata/config/settings.h"
 #include "tests/unit/server/setup.h"
 
 #define S3 "rsm.config.storage.s3.bucket.name=b\n"

@@ -4,7 +4,7 @@
 
 #include "proto/base/err.h"
 #include "tests/sim/sim_env.h"
-#include "tests/sim/sim_mounts.h"
+#include "tests/sim/disks/sim_mounts.h"
 #include "tests/unit/unit.h"
 
 struct fixture {

@@ -1,5 +1,5 @@
 /* Each short history of a source and its copy breaks one of the mirror's invariants, or none. */
-#include "tests/sim/sim_mirror_check.h"
+#include "tests/sim/mirror/sim_mirror_check.h"
 #include "tests/unit/unit.h"
 
 enum { NONE = SIM_CHECK_MAX_, PRODUCER = 7, SEAL_EPOCH = 5 };

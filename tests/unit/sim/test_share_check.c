@@ -1,5 +1,5 @@
 /* Each history of one record breaks one invariant of share groups, or only appears to. */
-#include "tests/sim/sim_share_check.h"
+#include "tests/sim/groups/sim_share_check.h"
 #include "tests/unit/unit.h"
 
 static struct sim_checks checks;

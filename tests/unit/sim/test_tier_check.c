@@ -1,6 +1,6 @@
 /* Each response to a consumer breaks one invariant of tiering and backups, or none. */
 #include "proto/kafka/error.h"
-#include "tests/sim/sim_tier_check.h"
+#include "tests/sim/tier/sim_tier_check.h"
 #include "tests/unit/unit.h"
 
 enum { NONE = SIM_CHECK_MAX_, RECORDS = 4, STEP_MS = 1000 };

@@ -1,6 +1,6 @@
 /* Histories that break one rule of transactions each, which the checker must name alone. */
-#include "tests/sim/sim_txn_check_private.h"
-#include "tests/sim/sim_txn_wire.h"
+#include "tests/sim/txn/sim_txn_check_private.h"
+#include "tests/sim/txn/sim_txn_wire.h"
 #include "tests/unit/sim/expect.h"
 
 enum { PRODUCER = 7 };

@@ -1,6 +1,6 @@
 /* Transactions on whole brokers. The coordinator and the partition's leader are not voters, so only
  * data links connect them. */
-#include "broker/api/txn_status.h"
+#include "broker/api/txn/txn_status.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/partition/producers.h"

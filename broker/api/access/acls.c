@@ -1,0 +1,162 @@
+/* DescribeAcls, CreateAcls, DeleteAcls, and Kvorum's own request that explains a decision. */
+#include "broker/api/access/access.h"
+#include "broker/node/controller/controller.h"
+#include "coordinator/metadata/access/acl_admin.h"
+#include "proto/cluster/status.pb-c.h"
+
+static const char NO_AUTHORIZER[] =
+    "No authorizer is configured. On every node, set "
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+static bool has_authorizer(const struct node_request *rq)
+{
+    return rq->node->config.acl_mode != NODE_ACL_UNRESTRICTED;
+}
+
+void api_describe_acls_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_describe_acls_response resp = {.error_code = (int16_t)error,
+                                                   .error_message = kw_str_of(text)};
+    node_request_respond(rq, &resp);
+}
+
+void api_describe_acls(struct node_request *rq)
+{
+    const struct kw_describe_acls_request *req = rq->message;
+    struct kw_describe_acls_response resp;
+    if (!has_authorizer(rq))
+        api_describe_acls_fail(rq, KW_SECURITY_DISABLED, NO_AUTHORIZER);
+    else if (!node_acls_are_current(rq->node))
+        node_request_wait_for_acls(rq);
+    else if (meta_describe_acls(rq->node->image, req, &rq->arena, &resp) < 0)
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, &resp);
+}
+
+void api_create_acls_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_create_acls_request *req = rq->message;
+    struct kw_create_acls_response resp = {0};
+    resp.results = api_new_array(rq, struct kw_create_acls_response_result, req->creations_count);
+    if (resp.results == NULL) {
+        node_request_reject_no_memory(rq);
+        return;
+    }
+    while (resp.results_count < req->creations_count)
+        resp.results[resp.results_count++] = (struct kw_create_acls_response_result){
+            .error_code = (int16_t)error, .error_message = kw_str_of(text)};
+    node_request_respond(rq, &resp);
+}
+
+void api_create_acls(struct node_request *rq)
+{
+    const struct kw_create_acls_request *req = rq->message;
+    struct kw_create_acls_response *resp = kb_arena_new(&rq->arena, struct kw_create_acls_response);
+    struct meta_controller *c = node_controller_get(rq->node);
+    struct meta_result result = {0};
+    if (resp == NULL)
+        node_request_reject_no_memory(rq);
+    else if (!has_authorizer(rq))
+        api_create_acls_fail(rq, KW_SECURITY_DISABLED, NO_AUTHORIZER);
+    else if (c == NULL)
+        node_request_retry_later(rq);
+    else
+        api_admin_submit(rq, meta_controller_create_acls(c, req, &rq->arena, &result, resp),
+                         &result, resp);
+}
+
+void api_delete_acls_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_delete_acls_request *req = rq->message;
+    struct kw_delete_acls_response resp = {0};
+    resp.filter_results = api_new_array(rq, struct kw_delete_acls_response_filter_result,
+                                        req->filters_count);
+    if (resp.filter_results == NULL) {
+        node_request_reject_no_memory(rq);
+        return;
+    }
+    while (resp.filter_results_count < req->filters_count)
+        resp.filter_results[resp.filter_results_count++] =
+            (struct kw_delete_acls_response_filter_result){.error_code = (int16_t)error,
+                                                           .error_message = kw_str_of(text)};
+    node_request_respond(rq, &resp);
+}
+
+void api_delete_acls(struct node_request *rq)
+{
+    const struct kw_delete_acls_request *req = rq->message;
+    struct kw_delete_acls_response *resp = kb_arena_new(&rq->arena, struct kw_delete_acls_response);
+    struct meta_controller *c = node_controller_get(rq->node);
+    struct meta_result result = {0};
+    if (resp == NULL)
+        node_request_reject_no_memory(rq);
+    else if (!has_authorizer(rq))
+        api_delete_acls_fail(rq, KW_SECURITY_DISABLED, NO_AUTHORIZER);
+    else if (c == NULL)
+        node_request_retry_later(rq);
+    else
+        api_admin_submit(rq, meta_controller_delete_acls(c, req, &rq->arena, &result, resp),
+                         &result, resp);
+}
+
+/* ---- kvorum acl check ---- */
+
+static void set_rule(Kvorum__AclCheckResponse *resp, const struct kw_acl *rule)
+{
+    resp->rule_principal = kc_str(rule->principal.data);
+    resp->rule_host = kc_str(rule->host.data);
+    resp->rule_name = kc_str(rule->name.data);
+    resp->has_rule_pattern = resp->has_rule_operation = true;
+    resp->rule_pattern = (uint8_t)rule->pattern;
+    resp->rule_operation = (uint8_t)rule->operation;
+}
+
+static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest *req,
+                    Kvorum__AclCheckResponse *resp)
+{
+    const char *principal = req->principal != NULL ? req->principal : rq->principal;
+    enum kw_acl_operation operation = (enum kw_acl_operation)req->operation;
+    enum kw_acl_resource resource = (enum kw_acl_resource)req->resource_type;
+    enum node_acl_mode mode = node_acl_mode_of(rq->node, principal);
+    const struct meta_acl_client client = {.principal = principal,
+                                           .host = req->host != NULL ? req->host : rq->client_host,
+                                           .allow_if_no_acl = mode == NODE_ACL_ALLOW_BY_DEFAULT};
+    resp->host = kc_str(client.host);
+    resp->has_allowed = resp->allowed = true;
+    if (mode == NODE_ACL_UNRESTRICTED) {
+        resp->reason = kc_str(has_authorizer(rq) ? "super_user" : "no_authorizer");
+        return;
+    }
+    struct meta_acl_decision d = req->resource_name != NULL
+                                     ? meta_acl_decide(rq->node->image, &client, operation,
+                                                       resource, kw_str_of(req->resource_name))
+                                     : meta_acl_decide_all(rq->node->image, &client, operation,
+                                                           resource);
+    resp->allowed = d.allowed;
+    resp->reason = kc_str(d.rule != NULL ? "acl" : d.has_acls ? "no_matching_acl" : "no_acls");
+    if (d.rule != NULL)
+        set_rule(resp, d.rule);
+}
+
+void api_acl_check(struct node_request *rq)
+{
+    Kvorum__AclCheckResponse resp = KVORUM__ACL_CHECK_RESPONSE__INIT;
+    ProtobufCMessage *message = NULL;
+    int r = kc_unpack(&kvorum__acl_check_request__descriptor, &rq->arena, rq->body,
+                      KC_FRAME_BYTES_MAX, &message);
+    const Kvorum__AclCheckRequest *req = (const Kvorum__AclCheckRequest *)message;
+    if (r < 0 || req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
+        node_request_reject(rq, "malformed body");
+        return;
+    }
+    if (has_authorizer(rq) && !node_acls_are_current(rq->node)) {
+        node_request_wait_for_acls(rq);
+        return;
+    }
+    bool about_itself = req->host == NULL &&
+                        (req->principal == NULL || strcmp(req->principal, rq->principal) == 0);
+    if (about_itself || node_authorize_cluster(rq, KW_ACL_DESCRIBE))
+        explain(rq, req, &resp);
+    node_request_respond(rq, &resp);
+}

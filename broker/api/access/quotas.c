@@ -1,0 +1,47 @@
+#include "broker/api/access/quotas.h"
+
+#include "broker/api/internal.h"
+#include "broker/node/controller/controller.h"
+#include "coordinator/metadata/access/quota.h"
+
+void api_describe_quotas(struct node_request *rq)
+{
+    const struct kw_describe_client_quotas_request *req = rq->message;
+    struct kw_describe_client_quotas_response resp;
+    if (meta_describe_quotas(rq->node->image, req, &rq->arena, &resp) < 0)
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, &resp);
+}
+
+void api_describe_quotas_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_describe_client_quotas_response resp = {
+        .error_code = (int16_t)error, .error_message = kw_str_of(text), .entries_count = -1};
+    node_request_respond(rq, &resp);
+}
+
+void api_alter_quotas(struct node_request *rq)
+{
+    const struct kw_alter_client_quotas_request *req = rq->message;
+    struct kw_alter_client_quotas_response *resp = kb_arena_alloc(&rq->arena, sizeof(*resp));
+    struct meta_controller *c = node_controller_get(rq->node);
+    struct meta_result result = {0};
+    if (resp == NULL)
+        node_request_reject_no_memory(rq);
+    else if (c == NULL)
+        node_request_retry_later(rq);
+    else
+        api_admin_submit(rq, meta_controller_alter_quotas(c, req, &rq->arena, &result, resp),
+                         &result, resp);
+}
+
+void api_alter_quotas_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_alter_client_quotas_request *req = rq->message;
+    struct kw_alter_client_quotas_response resp;
+    if (meta_refuse_quotas(req, &rq->arena, (int16_t)error, text, &resp) < 0)
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, &resp);
+}

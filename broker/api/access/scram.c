@@ -1,0 +1,51 @@
+#include "broker/api/access/scram.h"
+
+#include "broker/api/internal.h"
+#include "broker/node/controller/controller.h"
+#include "broker/node/request/authorize.h"
+#include "coordinator/metadata/access/scram.h"
+
+void api_describe_scram_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_describe_user_scram_credentials_response resp = {
+        .error_code = (int16_t)error, .error_message = kw_str_of(text)};
+    node_request_respond(rq, &resp);
+}
+
+void api_describe_scram(struct node_request *rq)
+{
+    const struct kw_describe_user_scram_credentials_request *req = rq->message;
+    struct kw_describe_user_scram_credentials_response resp;
+    if (!node_acls_are_current(rq->node)) /* users are in the same image */
+        node_request_wait_for_acls(rq);
+    else if (meta_describe_scram(rq->node->image, req, &rq->arena, &resp) < 0)
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, &resp);
+}
+
+void api_alter_scram_fail(struct node_request *rq, int error, const char *text)
+{
+    const struct kw_alter_user_scram_credentials_request *req = rq->message;
+    struct kw_alter_user_scram_credentials_response resp;
+    if (meta_refuse_scram(req, &rq->arena, (int16_t)error, text, &resp) < 0)
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, &resp);
+}
+
+void api_alter_scram(struct node_request *rq)
+{
+    const struct kw_alter_user_scram_credentials_request *req = rq->message;
+    struct kw_alter_user_scram_credentials_response *resp = kb_arena_alloc(&rq->arena,
+                                                                           sizeof(*resp));
+    struct meta_controller *c = node_controller_get(rq->node);
+    struct meta_result result = {0};
+    if (resp == NULL)
+        node_request_reject_no_memory(rq);
+    else if (c == NULL)
+        node_request_retry_later(rq);
+    else
+        api_admin_submit(rq, meta_controller_alter_scram(c, req, &rq->arena, &result, resp),
+                         &result, resp);
+}

@@ -1,0 +1,170 @@
+/* Kvorum's own request that asks a mirror's source: the check before `kvorum mirror create`, and
+ * the steps of `kvorum mirror verify`. Also the polling broker's part of a mirror's status. */
+#include "broker/api/mirror/mirror_source.h"
+
+#include "broker/api/access/access.h"
+#include "broker/node/mirror/check.h"
+#include "broker/node/mirror/sync.h"
+#include "broker/node/mirror/verify.h"
+#include "coordinator/metadata/features.h"
+#include "proto/base/quote.h"
+
+void api_mirror_source_fail(struct node_request *rq, int error, const char *text)
+{
+    Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
+    response.has_error = true;
+    response.error = error;
+    response.message = kc_str(text);
+    node_request_respond(rq, &response);
+}
+
+static void on_done(void *arg, const Kvorum__MirrorSourceResponse *response)
+{
+    struct node_request *rq = arg;
+    rq->op = NULL;
+    rq->cancel = NULL;
+    node_request_respond(rq, response);
+}
+
+static void await(struct node_request *rq, void *op, void (*cancel)(struct node_request *rq))
+{
+    if (op == NULL) {
+        api_mirror_source_fail(rq, KW_THROTTLING_QUOTA_EXCEEDED,
+                               "This broker runs too many such requests. Try again.");
+        return;
+    }
+    rq->op = op;
+    rq->cancel = cancel;
+}
+
+static bool may_describe(void *arg, const char *topic)
+{
+    return node_allows(arg, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(topic));
+}
+
+static void cancel_check(struct node_request *rq)
+{
+    node_mirror_check_cancel(rq->op);
+    node_request_free(rq);
+}
+
+/* It makes the broker connect to an address of the client's choice, with a mirror's secrets. */
+static void check(struct node_request *rq, const Kvorum__MirrorCheckRequest *q)
+{
+    if (!node_authorize_cluster(rq, KW_ACL_ALTER)) {
+        api_mirror_source_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
+                               "The request needs the Alter permission on the cluster.");
+        return;
+    }
+    node_audit(rq, "check_mirror", "name=%s source=%s", KB_QUOTE(q->name != NULL ? q->name : ""),
+               KB_QUOTE(q->source != NULL ? q->source : ""));
+    await(rq,
+          node_mirror_check(rq->node, q, (struct mirror_check_caller){may_describe, on_done, rq}),
+          cancel_check);
+}
+
+static void cancel_verify(struct node_request *rq)
+{
+    node_mirror_verify_cancel(rq->op);
+    node_request_free(rq);
+}
+
+/* The checksum of a short stretch can reveal its records, so Describe is not enough. */
+static void verify(struct node_request *rq, const Kvorum__MirrorVerifyRequest *q)
+{
+    if (q->name == NULL || q->topic == NULL)
+        api_mirror_source_fail(rq, KW_INVALID_REQUEST, "The request needs a mirror and a topic.");
+    else if (!node_authorize(rq, KW_ACL_READ, KW_ACL_TOPIC, kw_str_of(q->topic)))
+        api_mirror_source_fail(rq, KW_TOPIC_AUTHORIZATION_FAILED,
+                               "The request needs the Read permission on the topic.");
+    else
+        await(rq, node_mirror_verify(rq->node, q, on_done, rq), cancel_verify);
+}
+
+void api_mirror_source(struct node_request *rq)
+{
+    ProtobufCMessage *message = NULL;
+    if (kc_unpack(&kvorum__mirror_source_request__descriptor, &rq->arena, rq->body,
+                  KC_FRAME_BYTES_MAX, &message) < 0) {
+        node_request_reject(rq, "malformed body");
+        return;
+    }
+    const Kvorum__MirrorSourceRequest *in = (const Kvorum__MirrorSourceRequest *)message;
+    if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V7))
+        api_mirror_source_fail(rq, KW_UNSUPPORTED_VERSION,
+                               "This command needs kvorum.version 7. Upgrade all nodes, then run: "
+                               "kvorum feature upgrade");
+    else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK)
+        check(rq, in->check);
+    else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY)
+        verify(rq, in->verify);
+    else
+        api_mirror_source_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
+}
+
+/* ---- status ---- */
+
+static Kvorum__MirrorSyncStatus__Topic **
+describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_t *ret_count)
+{
+    Kvorum__MirrorSyncStatus__Topic *items = api_new_array(rq, Kvorum__MirrorSyncStatus__Topic,
+                                                           notes->count);
+    Kvorum__MirrorSyncStatus__Topic **list = kb_arena_calloc(&rq->arena, notes->count,
+                                                             sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < notes->count; i++) {
+        const struct mirror_note *note = &notes->items[i];
+        if (note->name.data != NULL && !may_describe(rq, note->name.data))
+            continue;
+        kvorum__mirror_sync_status__topic__init(&items[i]);
+        items[i].name = kc_str(note->name.data);
+        items[i].reason = note->reason;
+        list[(*ret_count)++] = &items[i];
+    }
+    return list;
+}
+
+static void describe_groups(struct node_request *rq, const struct mirror_notes *notes,
+                            Kvorum__MirrorSyncStatus *ret)
+{
+    Kvorum__MirrorSyncStatus__Group *items = api_new_array(rq, Kvorum__MirrorSyncStatus__Group,
+                                                           notes->count);
+    ret->skipped_groups = kb_arena_calloc(&rq->arena, notes->count, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < notes->count; i++) {
+        const struct mirror_note *note = &notes->items[i];
+        if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, note->name))
+            continue;
+        kvorum__mirror_sync_status__group__init(&items[i]);
+        items[i].has_name = true;
+        items[i].name = (ProtobufCBinaryData){(size_t)note->name.size,
+                                              (uint8_t *)kc_str(note->name.data)};
+        items[i].reason = note->reason;
+        items[i].has_used_here = items[i].used_here = note->used_here;
+        ret->skipped_groups[ret->n_skipped_groups++] = &items[i];
+    }
+}
+
+Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
+                                                 const struct meta_mirror *m)
+{
+    const struct mirror_sync_report *r = node_mirror_sync_report(rq->node, m->id);
+    Kvorum__MirrorSyncStatus *ret = r != NULL ? kb_arena_new(&rq->arena, Kvorum__MirrorSyncStatus)
+                                              : NULL;
+    if (ret == NULL)
+        return NULL;
+    kvorum__mirror_sync_status__init(ret);
+    ret->has_age_ms = r->reached_ms != 0;
+    ret->age_ms = node_now(rq->node) - r->reached_ms;
+    ret->error = r->error;
+    ret->has_skipped_topics_count = ret->has_skipped_groups_count = ret->has_waiting_count = true;
+    ret->has_copied_groups = ret->has_active_groups = ret->has_acls = true;
+    ret->skipped_topics_count = r->skipped_topics.total;
+    ret->skipped_groups_count = r->skipped_groups.total;
+    ret->waiting_count = r->waiting.total;
+    ret->copied_groups = r->copied_groups;
+    ret->active_groups = r->active_groups;
+    ret->acls = (uint32_t)meta_mirror_acls_count(m);
+    ret->skipped_topics = describe_topics(rq, &r->skipped_topics, &ret->n_skipped_topics);
+    ret->waiting = describe_topics(rq, &r->waiting, &ret->n_waiting);
+    describe_groups(rq, &r->skipped_groups, ret);
+    return rq->arena.failed ? NULL : ret;
+}

@@ -1,0 +1,16 @@
+#ifndef API_MIRROR_SOURCE_H
+#define API_MIRROR_SOURCE_H
+
+#include "broker/api/internal.h"
+#include "coordinator/metadata/mirror/mirror.h"
+#include "proto/cluster/mirror_sync.pb-c.h"
+
+void api_mirror_source(struct node_request *rq);
+void api_mirror_source_fail(struct node_request *rq, int error, const char *text);
+
+/* What this broker has learnt by polling, with the topics and groups that the client may describe.
+ * NULL unless it polls, or if the request's arena refuses. Valid until the event ends. */
+Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
+                                                 const struct meta_mirror *m);
+
+#endif

@@ -1,0 +1,93 @@
+/* kvorum acl check. A broker makes the decision, because its settings count as well as the ACLs. */
+#include "broker/cli/client/calls.h"
+#include "broker/cli/cmd/access/acl_requests.h"
+#include "broker/cli/cmd/access/acl_words.h"
+#include "broker/cli/cmd/cmd.h"
+
+static const char FAILURE[] = "cannot check the operation";
+
+static const char *explanation(const Kvorum__AclCheckResponse *resp)
+{
+    if (strcmp(resp->reason, "super_user") == 0)
+        return "the principal is in super.users";
+    if (strcmp(resp->reason, "no_authorizer") == 0)
+        return "authorizer.class.name is not set, so every client may do everything";
+    if (strcmp(resp->reason, "no_acls") != 0)
+        return "the resource has ACLs, but none matches this principal, host and operation";
+    return resp->allowed ? "the resource has no ACLs, and allow.everyone.if.no.acl.found is true"
+                         : "the resource has no ACLs, and allow.everyone.if.no.acl.found is false";
+}
+
+static void print_decision(const struct cli_args *args, struct kb_arena *arena, int8_t resource,
+                           const Kvorum__AclCheckResponse *resp)
+{
+    const struct kw_acl rule = {.resource = resource,
+                                .pattern = (int8_t)resp->rule_pattern,
+                                .operation = (int8_t)resp->rule_operation,
+                                .permission = resp->allowed ? KW_ACL_ALLOW : KW_ACL_DENY,
+                                .name = kw_str_of(resp->rule_name),
+                                .principal = kw_str_of(resp->rule_principal),
+                                .host = kw_str_of(resp->rule_host)};
+    if (args->json) {
+        cli_json_print(args, json_pack("{s:b, s:o, s:o, s:o}", "allowed", resp->allowed, "reason",
+                                       cli_str_json(kw_str_of(resp->reason)), "host",
+                                       cli_str_json(kw_str_of(resp->host)), "acl",
+                                       rule.name.data != NULL ? cli_acl_json(&rule) : json_null()));
+        return;
+    }
+    cli_print_colored(args, resp->allowed ? CLI_GREEN : CLI_RED,
+                      resp->allowed ? "allowed" : "denied");
+    (void)fprintf(args->out, " from %s", cli_acl_escape(arena, kw_str_of(resp->host)));
+    if (rule.name.data == NULL)
+        (void)fprintf(args->out, ": %s\n", explanation(resp));
+    else
+        (void)fprintf(args->out, " by the ACL: %s %s %s %s from %s\n",
+                      kw_acl_permission_name(rule.permission),
+                      cli_acl_escape(arena, rule.principal), kw_acl_operation_name(rule.operation),
+                      cli_acl_resource_text(arena, &rule), cli_acl_escape(arena, rule.host));
+}
+
+static int run(struct cli_client *c, struct kb_arena *arena)
+{
+    Kvorum__AclCheckRequest req = KVORUM__ACL_CHECK_REQUEST__INIT;
+    struct cli_acl_words w;
+    if (cli_acl_words_parse(c->args, true, &w) != CLI_OK)
+        return CLI_USAGE;
+    if (__builtin_popcount(w.operations) != 1 || w.operations == 1U << KW_ACL_ALL ||
+        w.resources[0].pattern != KW_ACL_LITERAL ||
+        (w.host.data != NULL && strpbrk(w.host.data, "*/") != NULL)) {
+        cli_error("acl check takes one operation, one resource and one address, without patterns");
+        return CLI_USAGE;
+    }
+    req.principal = kc_str(w.principal.data);
+    req.host = kc_str(w.host.data);
+    req.has_operation = req.has_resource_type = true;
+    req.operation = (uint32_t)__builtin_ctz(w.operations);
+    req.resource_type = (uint8_t)w.resources[0].resource;
+    req.resource_name = kc_str(w.resources[0].name.data);
+    int r = cli_refresh_for(c, FAILURE, NULL, 0);
+    if (r != CLI_OK)
+        return r;
+    const Kvorum__AclCheckResponse *resp = NULL;
+    for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++)
+        resp = cli_acl_check_at(c, arena, &c->metadata->brokers[i], &req);
+    if (resp == NULL) {
+        cli_error(
+            "%s: no broker responded. Apache Kafka and Kvorum's first release do not support it",
+            FAILURE);
+        return CLI_NO_NODE;
+    }
+    if (resp->reason == NULL) {
+        cli_error("%s: asking about another principal or host needs the Describe permission on the "
+                  "cluster",
+                  FAILURE);
+        return CLI_UNAUTHORIZED;
+    }
+    print_decision(c->args, arena, w.resources[0].resource, resp);
+    return resp->allowed ? CLI_OK : CLI_FAILED;
+}
+
+int cli_acl_check(const struct cli_args *args)
+{
+    return cli_with_client(args, run);
+}

@@ -1,0 +1,162 @@
+#include "broker/cli/cmd/access/acl_requests.h"
+
+#include "broker/cli/client/calls.h"
+
+enum { REMOVALS_MAX = 1000 }; /* per request */
+
+void cli_acl_list_add(struct cli_acl_list *list, struct kw_acl acl)
+{
+    kb_array_reserve(list->items, list->count, list->capacity);
+    list->items[list->count++] = acl;
+}
+
+/* The response, or NULL with the reason in *ret_call. */
+static const struct kw_describe_acls_response *describe(struct cli_client *c,
+                                                        struct kb_arena *arena,
+                                                        const struct kw_acl *filter,
+                                                        struct cli_request *ret_call)
+{
+    struct kw_describe_acls_request req = {.resource_type_filter = filter->resource,
+                                           .resource_name_filter = filter->name,
+                                           .pattern_type_filter = filter->pattern,
+                                           .principal_filter = filter->principal,
+                                           .host_filter = filter->host,
+                                           .operation = filter->operation,
+                                           .permission_type = filter->permission};
+    *ret_call = (struct cli_request){.api_key = KW_API_DESCRIBE_ACLS, .request = &req};
+    int r = cli_client_ask(c, arena, ret_call);
+    ret_call->request = NULL;
+    return r < 0 ? NULL : ret_call->response;
+}
+
+int cli_acls_describe(struct cli_client *c, struct kb_arena *arena, const struct kw_acl *filter,
+                      struct cli_acl_list *list)
+{
+    static const char failure[] = "cannot list ACLs";
+    struct cli_request call;
+    const struct kw_describe_acls_response *resp = describe(c, arena, filter, &call);
+    if (resp == NULL)
+        return cli_client_fail(c, failure, &call);
+    if (resp->error_code != KW_NONE)
+        return cli_kafka_fail(failure, resp->error_code, resp->error_message);
+    for (int32_t i = 0; i < resp->resources_count; i++) {
+        const struct kw_describe_acls_response_resource *r = &resp->resources[i];
+        for (int32_t k = 0; k < r->acls_count; k++)
+            cli_acl_list_add(list, (struct kw_acl){.resource = r->resource_type,
+                                                   .pattern = r->pattern_type,
+                                                   .operation = r->acls[k].operation,
+                                                   .permission = r->acls[k].permission_type,
+                                                   .name = r->resource_name,
+                                                   .principal = r->acls[k].principal,
+                                                   .host = r->acls[k].host});
+    }
+    return CLI_OK;
+}
+
+int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct cli_acl_list *list)
+{
+    static const char failure[] = "cannot add ACLs";
+    struct kw_create_acls_request req = {
+        .creations = kb_new_array(struct kw_create_acls_request_creation, list->count)};
+    struct cli_request call = {.api_key = KW_API_CREATE_ACLS, .request = &req};
+    for (size_t i = 0; i < list->count; i++) {
+        const struct kw_acl *a = &list->items[i];
+        req.creations[req.creations_count++] =
+            (struct kw_create_acls_request_creation){.resource_type = a->resource,
+                                                     .resource_name = a->name,
+                                                     .resource_pattern_type = a->pattern,
+                                                     .principal = a->principal,
+                                                     .host = a->host,
+                                                     .operation = a->operation,
+                                                     .permission_type = a->permission};
+    }
+    int r = cli_admin(c, arena, failure, &call);
+    const struct kw_create_acls_response *resp = call.response;
+    for (int32_t i = 0; r == CLI_OK && i < resp->results_count; i++) {
+        if (resp->results[i].error_code != KW_NONE)
+            r = cli_kafka_fail(failure, resp->results[i].error_code,
+                               resp->results[i].error_message);
+    }
+    (void)kb_free(req.creations);
+    return r;
+}
+
+static int delete_some(struct cli_client *c, struct kb_arena *arena,
+                       const struct cli_acl_list *list, size_t first)
+{
+    static const char failure[] = "cannot remove ACLs";
+    struct kw_delete_acls_request req = {
+        .filters = kb_new_array(struct kw_delete_acls_request_filter, REMOVALS_MAX)};
+    struct cli_request call = {.api_key = KW_API_DELETE_ACLS, .request = &req};
+    for (size_t i = first; i < list->count && i < first + REMOVALS_MAX; i++) {
+        const struct kw_acl *a = &list->items[i];
+        req.filters[req.filters_count++] =
+            (struct kw_delete_acls_request_filter){.resource_type_filter = a->resource,
+                                                   .resource_name_filter = a->name,
+                                                   .pattern_type_filter = a->pattern,
+                                                   .principal_filter = a->principal,
+                                                   .host_filter = a->host,
+                                                   .operation = a->operation,
+                                                   .permission_type = a->permission};
+    }
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    int r = cli_admin(c, arena, failure, &call);
+    const struct kw_delete_acls_response *resp = call.response;
+    for (int32_t i = 0; r == CLI_OK && i < resp->filter_results_count; i++) {
+        const struct kw_delete_acls_response_filter_result *f = &resp->filter_results[i];
+        if (f->error_code != KW_NONE)
+            r = cli_kafka_fail(failure, f->error_code, f->error_message);
+    }
+    (void)kb_free(req.filters);
+    return r;
+}
+
+int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,
+                    const struct cli_acl_list *filters)
+{
+    int r = CLI_OK;
+    for (size_t i = 0; r == CLI_OK && i < filters->count; i += REMOVALS_MAX)
+        r = delete_some(c, arena, filters, i);
+    return r;
+}
+
+const Kvorum__AclCheckResponse *cli_acl_check_at(struct cli_client *c, struct kb_arena *arena,
+                                                 const struct kw_metadata_response_broker *broker,
+                                                 const Kvorum__AclCheckRequest *request)
+{
+    struct cli_calls calls = {.security = c->args->security};
+    char *host = kb_strndup(broker->host.data, (size_t)broker->host.size);
+    struct cli_call *call = cli_calls_add(&calls, host, (uint16_t)broker->port,
+                                          KW_API_KVORUM_ACL_CHECK, &request->base);
+    cli_calls_run(&calls, c->deadline_ms, NULL, NULL);
+    const Kvorum__AclCheckResponse *resp =
+        cli_call_response(call, &kvorum__acl_check_response__descriptor, arena);
+    cli_calls_release(&calls);
+    (void)kb_free(host);
+    return resp;
+}
+
+bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
+                           enum kw_acl_resource resource)
+{
+    const struct kw_acl filter = {.resource = KW_ACL_CLUSTER,
+                                  .pattern = KW_ACL_ANY,
+                                  .operation = KW_ACL_ANY,
+                                  .permission = KW_ACL_ANY};
+    Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
+    request.has_operation = request.has_resource_type = true;
+    request.operation = KW_ACL_DESCRIBE;
+    request.resource_type = resource;
+    for (int32_t i = 0; i < c->metadata->brokers_count; i++) {
+        const Kvorum__AclCheckResponse *resp = cli_acl_check_at(c, arena, &c->metadata->brokers[i],
+                                                                &request);
+        if (resp == NULL) { /* Kafka and older releases can only say that they have no ACLs */
+            struct cli_request call;
+            const struct kw_describe_acls_response *acls = describe(c, arena, &filter, &call);
+            return acls != NULL && acls->error_code == KW_SECURITY_DISABLED;
+        }
+        if (!resp->allowed)
+            return false;
+    }
+    return true;
+}

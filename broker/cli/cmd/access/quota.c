@@ -1,0 +1,333 @@
+/* kvorum quota ls, set and rm. */
+#include "broker/cli/cmd/access/quota.h"
+
+#include <float.h>
+#include <stdlib.h>
+
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/util/units.h"
+
+enum { USER, CLIENT, IP, PARTS };
+enum { KEYS = 5, BYTE_KEYS = 2, CLIENT_KEYS = 4 }; /* the last is that of an address */
+
+static const struct {
+    const char *prefix; /* on the command line */
+    const char *type;   /* in requests */
+    const char *member; /* in JSON */
+} parts[PARTS] = {
+    {"user:", "user", "user"}, {"client:", "client-id", "client_id"}, {"ip:", "ip", "ip"}};
+
+static const struct {
+    const char *alias;
+    const char *name;
+} keys[KEYS] = {{"produce", "producer_byte_rate"},
+                {"fetch", "consumer_byte_rate"},
+                {"request", "request_percentage"},
+                {"mutations", "controller_mutation_rate"},
+                {"connections", "connection_creation_rate"}};
+
+/* ---- requests ---- */
+
+int cli_quotas_describe(struct cli_client *c, struct kb_arena *arena,
+                        const struct kw_describe_client_quotas_request *request,
+                        const struct kw_describe_client_quotas_response **ret)
+{
+    static const char failure[] = "cannot list quotas";
+    struct cli_request call = {.api_key = KW_API_DESCRIBE_CLIENT_QUOTAS, .request = request};
+    int r = cli_admin(c, arena, failure, &call);
+    *ret = call.response;
+    if (r == CLI_OK && (*ret)->error_code != KW_NONE)
+        return cli_kafka_fail(failure, (*ret)->error_code, (*ret)->error_message);
+    return r;
+}
+
+int cli_quotas_alter(struct cli_client *c, struct kb_arena *arena,
+                     struct kw_alter_client_quotas_request_entry *entry)
+{
+    static const char failure[] = "cannot change the quota";
+    const struct kw_alter_client_quotas_request rq = {.entries = entry, .entries_count = 1};
+    struct cli_request call = {.api_key = KW_API_ALTER_CLIENT_QUOTAS, .request = &rq};
+    int r = cli_admin(c, arena, failure, &call);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_alter_client_quotas_response *got = call.response;
+    if (got->entries_count != 1)
+        return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
+    if (got->entries[0].error_code != KW_NONE)
+        return cli_kafka_fail(failure, got->entries[0].error_code, got->entries[0].error_message);
+    return CLI_OK;
+}
+
+/* ---- operands ---- */
+
+struct operands {
+    const char *names[PARTS]; /* NULL: not given */
+    struct kw_alter_client_quotas_request_op ops[CLI_OPERANDS_MAX];
+    int32_t ops_count;
+};
+
+static struct kw_str entity_name(const char *name)
+{
+    return kw_str_of(strcmp(name, "*") != 0 ? name : NULL);
+}
+
+static bool parse_limit(const char *text, bool bytes, double *ret)
+{
+    char *end = NULL;
+    *ret = strtod(text, &end);
+    double unit = bytes ? (double)cli_size_unit(end) : 0;
+    if (unit > 0 && *ret > 0 && *ret * unit < (double)INT64_MAX) {
+        *ret = (double)(uint64_t)(*ret * unit);
+        end += strlen(end);
+    }
+    return *end == '\0' && *ret > 0 && *ret <= DBL_MAX;
+}
+
+static bool read_op(const char *word, bool set, struct kw_alter_client_quotas_request_op *op)
+{
+    struct kw_str name = {word, (int32_t)strcspn(word, set ? "=" : "")};
+    size_t k = 0;
+    while (k < KEYS && !kw_str_is(name, keys[k].alias) && !kw_str_is(name, keys[k].name))
+        k++;
+    if (k == KEYS) {
+        cli_error("\"%.*s\" is not user:NAME, client:ID, ip:ADDRESS or one of the quotas produce, "
+                  "fetch, request, mutations and connections",
+                  CLI_STR(name));
+        return false;
+    }
+    *op = (struct kw_alter_client_quotas_request_op){.key = kw_str_of(keys[k].name),
+                                                     .remove = !set};
+    if (!set ||
+        (word[name.size] == '=' && parse_limit(word + name.size + 1, k < BYTE_KEYS, &op->value)))
+        return true;
+    cli_error("\"%s\" needs a number above 0, as in %s=%s", word, keys[k].alias,
+              k < BYTE_KEYS ? "10M (bytes per second, with K, M or G)" : "10");
+    return false;
+}
+
+static bool read_operands(const struct cli_args *args, bool set, struct operands *o)
+{
+    *o = (struct operands){0};
+    for (size_t i = 0; i < args->operands_count; i++) {
+        const char *word = args->operands[i];
+        size_t p = 0;
+        while (p < PARTS && strncmp(word, parts[p].prefix, strlen(parts[p].prefix)) != 0)
+            p++;
+        if (p == PARTS) {
+            if (!read_op(word, set, &o->ops[o->ops_count++]))
+                return false;
+        } else if (o->names[p] != NULL || word[strlen(parts[p].prefix)] == '\0') {
+            cli_error("give %s once, followed by a name or by * for the default", parts[p].prefix);
+            return false;
+        } else {
+            o->names[p] = word + strlen(parts[p].prefix);
+        }
+    }
+    return true;
+}
+
+/* ---- ls ---- */
+
+static int describe(struct cli_client *c, struct kb_arena *arena, const struct operands *o,
+                    bool strict, const struct kw_describe_client_quotas_response **ret)
+{
+    struct kw_describe_client_quotas_request_component components[PARTS];
+    struct kw_describe_client_quotas_request rq = {.components = components, .strict = strict};
+    for (size_t p = 0; p < PARTS; p++) {
+        if (o->names[p] == NULL)
+            continue;
+        struct kw_str name = entity_name(o->names[p]);
+        components[rq.components_count++] = (struct kw_describe_client_quotas_request_component){
+            kw_str_of(parts[p].type),
+            name.data != NULL ? CLI_QUOTA_MATCH_EXACT : CLI_QUOTA_MATCH_DEFAULT, name};
+    }
+    return cli_quotas_describe(c, arena, &rq, ret);
+}
+
+/* Null if the entity has no such part. */
+static struct kw_str part_of(const struct kw_describe_client_quotas_response_entry *e, size_t p)
+{
+    for (int32_t i = 0; i < e->entity_count; i++) {
+        if (kw_str_is(e->entity[i].entity_type, parts[p].type))
+            return e->entity[i].entity_name.data != NULL ? e->entity[i].entity_name : KW_STR("*");
+    }
+    return kw_str_null();
+}
+
+static double limit_of(const struct kw_describe_client_quotas_response_entry *e, size_t k)
+{
+    for (int32_t i = 0; i < e->values_count; i++) {
+        if (kw_str_is(e->values[i].key, keys[k].name))
+            return e->values[i].value;
+    }
+    return 0;
+}
+
+/* The table has the columns of addresses only if some entry needs them, and JSON only in those
+ * entries. */
+static void add_entry(const struct kw_describe_client_quotas_response_entry *e, bool addresses,
+                      struct libscols_table *table, json_t *list)
+{
+    json_t *o = json_object();
+    struct kb_buf row = {0};
+    bool is_address = part_of(e, IP).data != NULL;
+    for (size_t p = 0; p < (addresses ? PARTS : IP); p++) {
+        struct kw_str name = part_of(e, p);
+        if (p != IP || is_address)
+            (void)json_object_set_new(o, parts[p].member, cli_str_json(name));
+        cli_escape_controls(name.data != NULL ? name : KW_STR("-"), &row);
+        kb_buf_append_str(&row, "\t");
+    }
+    for (size_t k = 0; k < (addresses ? KEYS : CLIENT_KEYS); k++) {
+        double limit = limit_of(e, k);
+        char text[16] = "-";
+        if (limit > 0 && k < BYTE_KEYS && limit <= (double)INT64_MAX)
+            cli_bytes_text((uint64_t)limit, text);
+        else if (limit > 0)
+            (void)snprintf(text, sizeof(text), "%g", limit);
+        if (k < CLIENT_KEYS || is_address)
+            (void)json_object_set_new(o, keys[k].name, limit > 0 ? json_real(limit) : json_null());
+        kb_buf_printf(&row, "%s\t", text);
+    }
+    cli_table_row(table, "%.*s", (int)row.size - 1, (const char *)row.data);
+    (void)json_array_append_new(list, o);
+    kb_buf_release(&row);
+}
+
+static int list_quotas(struct cli_client *c, struct kb_arena *arena)
+{
+    static const char *const columns[] = {"USER",      "CLIENT",       ">PRODUCE/S", ">FETCH/S",
+                                          ">REQUEST%", ">MUTATIONS/S", NULL};
+    static const char *const all_columns[] = {"USER",         "CLIENT",         "IP",
+                                              ">PRODUCE/S",   ">FETCH/S",       ">REQUEST%",
+                                              ">MUTATIONS/S", ">CONNECTIONS/S", NULL};
+    const struct kw_describe_client_quotas_response *got = NULL;
+    struct operands o;
+    if (!read_operands(c->args, false, &o))
+        return CLI_USAGE;
+    if (o.ops_count > 0) {
+        cli_error("quota ls takes only user:NAME, client:ID and ip:ADDRESS");
+        return CLI_USAGE;
+    }
+    int r = describe(c, arena, &o, false, &got);
+    if (r != CLI_OK)
+        return r;
+    bool addresses = false;
+    for (int32_t i = 0; i < got->entries_count; i++)
+        addresses |= part_of(&got->entries[i], IP).data != NULL;
+    struct libscols_table *table = cli_table_new(c->args, addresses ? all_columns : columns);
+    json_t *list = json_array();
+    for (int32_t i = 0; i < got->entries_count; i++)
+        add_entry(&got->entries[i], addresses, table, list);
+    if (c->args->json) {
+        cli_json_print(c->args, json_pack("{s:O}", "quotas", list));
+        cli_table_free(table);
+    } else {
+        cli_table_print(table);
+    }
+    json_decref(list);
+    return CLI_OK;
+}
+
+/* ---- set and rm ---- */
+
+static void print_change(const struct cli_args *args, const struct operands *o, const char *status)
+{
+    json_t *names = json_array();
+    json_t *report = json_pack("{s:s, s:o}", "status", status, "keys", names);
+    struct kb_buf entity = {0};
+    for (size_t p = 0; p < PARTS; p++) {
+        if (p != IP || o->names[p] != NULL)
+            (void)json_object_set_new(report, parts[p].member,
+                                      cli_str_json(kw_str_of(o->names[p])));
+        if (o->names[p] != NULL) {
+            kb_buf_printf(&entity, " %s", parts[p].prefix);
+            cli_escape_controls(kw_str_of(o->names[p]), &entity);
+        }
+    }
+    for (int32_t i = 0; i < o->ops_count; i++) {
+        (void)json_array_append_new(names, cli_str_json(o->ops[i].key));
+        if (args->json)
+            continue;
+        (void)fprintf(args->out, "%s %.*s", status, CLI_STR(o->ops[i].key));
+        if (!o->ops[i].remove)
+            (void)fprintf(args->out, "=%.15g", o->ops[i].value);
+        (void)fprintf(args->out, " for%.*s\n", (int)entity.size, (const char *)entity.data);
+    }
+    if (args->json)
+        cli_json_print(args, json_incref(report));
+    json_decref(report);
+    kb_buf_release(&entity);
+}
+
+static int alter(struct cli_client *c, struct kb_arena *arena, struct operands *o,
+                 const char *status)
+{
+    struct kw_alter_client_quotas_request_entity entity[PARTS];
+    struct kw_alter_client_quotas_request_entry entry = {
+        .entity = entity, .ops = o->ops, .ops_count = o->ops_count};
+    for (size_t p = 0; p < PARTS; p++) {
+        if (o->names[p] != NULL)
+            entity[entry.entity_count++] = (struct kw_alter_client_quotas_request_entity){
+                kw_str_of(parts[p].type), entity_name(o->names[p])};
+    }
+    int r = cli_quotas_alter(c, arena, &entry);
+    if (r == CLI_OK)
+        print_change(c->args, o, status);
+    return r;
+}
+
+static bool read_change(const struct cli_args *args, bool set, struct operands *o)
+{
+    if (!read_operands(args, set, o))
+        return false;
+    if (o->names[USER] == NULL && o->names[CLIENT] == NULL && o->names[IP] == NULL)
+        cli_error(
+            "give user:NAME, client:ID or both, or ip:ADDRESS. The name * stands for the default");
+    else if (set && o->ops_count == 0)
+        cli_error("give a quota, as in produce=10M");
+    else
+        return true;
+    return false;
+}
+
+static int set_quota(struct cli_client *c, struct kb_arena *arena)
+{
+    struct operands o;
+    return read_change(c->args, true, &o) ? alter(c, arena, &o, "set") : CLI_USAGE;
+}
+
+static int remove_quota(struct cli_client *c, struct kb_arena *arena)
+{
+    const struct kw_describe_client_quotas_response *got = NULL;
+    struct operands o;
+    int r = read_change(c->args, false, &o) ? describe(c, arena, &o, true, &got) : CLI_USAGE;
+    if (r != CLI_OK)
+        return r;
+    if (got->entries_count <= 0) {
+        cli_error("no quota is set for exactly this %s. List: kvorum quota ls",
+                  o.names[IP] != NULL ? "address" : "user and client id");
+        return CLI_NOT_FOUND;
+    }
+    bool all = o.ops_count == 0;
+    for (size_t k = 0; all && k < KEYS; k++) {
+        if (limit_of(&got->entries[0], k) > 0)
+            (void)read_op(keys[k].name, false, &o.ops[o.ops_count++]);
+    }
+    return alter(c, arena, &o, "removed");
+}
+
+int cli_quota_ls(const struct cli_args *args)
+{
+    return cli_with_client(args, list_quotas);
+}
+
+int cli_quota_set(const struct cli_args *args)
+{
+    return cli_with_client(args, set_quota);
+}
+
+int cli_quota_rm(const struct cli_args *args)
+{
+    return cli_with_client(args, remove_quota);
+}

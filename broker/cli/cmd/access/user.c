@@ -1,0 +1,236 @@
+/* kvorum user ls, set and rm: SCRAM credentials. */
+#include "broker/cli/cmd/access/user.h"
+
+#include <openssl/rand.h>
+#include <unistd.h>
+
+#include "broker/cli/cmd/cmd.h"
+#include "broker/cli/util/files.h"
+#include "proto/base/assert.h"
+
+int cli_users_describe(struct cli_client *c, struct kb_arena *arena, const char *const *names,
+                       size_t count, const struct kw_describe_user_scram_credentials_response **ret)
+{
+    static const char failure[] = "cannot list users";
+    struct kw_describe_user_scram_credentials_request_user users[CLI_OPERANDS_MAX];
+    struct kw_describe_user_scram_credentials_request rq = {.users = users};
+    struct cli_request call = {.api_key = KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, .request = &rq};
+    KB_ASSERT(count <= CLI_OPERANDS_MAX);
+    for (size_t i = 0; i < count; i++)
+        users[rq.users_count++].name = kw_str_of(names[i]);
+    int r = cli_admin(c, arena, failure, &call);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_describe_user_scram_credentials_response *got = *ret = call.response;
+    if (got->error_code != KW_NONE)
+        return cli_kafka_fail(failure, got->error_code, got->error_message);
+    return CLI_OK;
+}
+
+/* The users that the operands name, or all. */
+static int describe(struct cli_client *c, struct kb_arena *arena,
+                    const struct kw_describe_user_scram_credentials_response **ret)
+{
+    int r = cli_users_describe(c, arena, c->args->operands, c->args->operands_count, ret);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_describe_user_scram_credentials_response *got = *ret;
+    for (int32_t i = 0; i < got->results_count; i++) {
+        if (got->results[i].error_code != KW_NONE)
+            r = cli_kafka_fail(
+                kb_arena_printf(arena, "user \"%.*s\"", CLI_STR(got->results[i].user)),
+                got->results[i].error_code, got->results[i].error_message);
+    }
+    return r;
+}
+
+static int list_users(struct cli_client *c, struct kb_arena *arena)
+{
+    static const char *const columns[] = {"USER", "MECHANISM", ">ITERATIONS", NULL};
+    const struct kw_describe_user_scram_credentials_response *got = NULL;
+    int r = describe(c, arena, &got);
+    if (r != CLI_OK)
+        return r;
+    struct libscols_table *table = cli_table_new(c->args, columns);
+    json_t *users = json_array();
+    for (int32_t i = 0; i < got->results_count; i++) {
+        const struct kw_describe_user_scram_credentials_response_result *u = &got->results[i];
+        json_t *credentials = json_array();
+        struct kb_buf name = {0};
+        cli_escape_controls(u->user, &name);
+        kb_buf_append(&name, "", 1);
+        for (int32_t k = 0; k < u->credential_infos_count; k++) {
+            int8_t id = u->credential_infos[k].mechanism;
+            int32_t iterations = u->credential_infos[k].iterations;
+            const char *mechanism = ks_mechanism_name(ks_is_scram(id) ? (enum ks_mechanism)id
+                                                                      : KS_MECHANISMS);
+            cli_table_row(table, "%s\t%s\t%d", (const char *)name.data, mechanism, iterations);
+            (void)json_array_append_new(credentials, json_pack("{s:s, s:i}", "mechanism", mechanism,
+                                                               "iterations", iterations));
+        }
+        (void)json_array_append_new(users, json_pack("{s:o, s:o}", "name", cli_str_json(u->user),
+                                                     "credentials", credentials));
+        kb_buf_release(&name);
+    }
+    if (c->args->json) {
+        cli_json_print(c->args, json_pack("{s:O}", "users", users));
+        cli_table_free(table);
+    } else {
+        cli_table_print(table);
+    }
+    json_decref(users);
+    return CLI_OK;
+}
+
+/* *ret_duplicate, unless NULL, is set instead of failing with DUPLICATE_RESOURCE. */
+static int send_changes(struct cli_client *c, struct kb_arena *arena,
+                        const struct kw_alter_user_scram_credentials_request *rq,
+                        bool *ret_duplicate)
+{
+    static const char failure[] = "cannot change the user";
+    struct cli_request call = {.api_key = KW_API_ALTER_USER_SCRAM_CREDENTIALS, .request = rq};
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* a prompt took time */
+    int r = cli_admin(c, arena, failure, &call);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_alter_user_scram_credentials_response *got = call.response;
+    if (got->results_count < 1)
+        return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
+    int16_t error = got->results[0].error_code;
+    if (error == KW_DUPLICATE_RESOURCE && ret_duplicate != NULL)
+        *ret_duplicate = true;
+    else if (error != KW_NONE && (error != KW_RESOURCE_NOT_FOUND || call.tries == 1))
+        return cli_kafka_fail(failure, error, got->results[0].error_message);
+    return CLI_OK;
+}
+
+int cli_user_alter(struct cli_client *c, struct kb_arena *arena,
+                   const struct kw_alter_user_scram_credentials_request *rq)
+{
+    bool singly = false; /* Apache Kafka takes only one change of a user per request */
+    int r = send_changes(c, arena, rq, &singly);
+    for (int32_t i = 0; singly && r == CLI_OK && i < rq->upsertions_count; i++) {
+        const struct kw_alter_user_scram_credentials_request one = {
+            .upsertions = &rq->upsertions[i], .upsertions_count = 1};
+        r = send_changes(c, arena, &one, NULL);
+    }
+    for (int32_t i = 0; singly && r == CLI_OK && i < rq->deletions_count; i++) {
+        const struct kw_alter_user_scram_credentials_request one = {.deletions = &rq->deletions[i],
+                                                                    .deletions_count = 1};
+        r = send_changes(c, arena, &one, NULL);
+    }
+    return r;
+}
+
+static int alter(struct cli_client *c, struct kb_arena *arena,
+                 const struct kw_alter_user_scram_credentials_request *rq, const char *outcome)
+{
+    const char *user = c->args->operands[0];
+    int r = cli_user_alter(c, arena, rq);
+    if (r != CLI_OK)
+        return r;
+    if (c->args->json)
+        cli_json_print(c->args,
+                       json_pack("{s:o, s:b}", "name", cli_str_json(kw_str_of(user)), outcome, 1));
+    else
+        (void)fprintf(c->args->out, "%s user %s\n", outcome, user);
+    return CLI_OK;
+}
+
+static char *new_password(void)
+{
+    if (!isatty(STDIN_FILENO))
+        return cli_read_password("-");
+    char *password = cli_ask_password("New password: ");
+    char *again = password != NULL ? cli_ask_password("Repeat it: ") : NULL;
+    if (again != NULL && strcmp(password, again) != 0) {
+        cli_error("the passwords differ; nothing was changed");
+        again = kb_free(again);
+    }
+    (void)kb_free(password);
+    return again;
+}
+
+struct kw_alter_user_scram_credentials_request_upsertion
+cli_user_credential(struct kb_arena *arena, const char *user, enum ks_mechanism mechanism,
+                    int32_t iterations, const char *password)
+{
+    struct ks_credential *k = kb_arena_new(arena, struct ks_credential);
+    uint8_t *salted = kb_arena_alloc(arena, KS_KEY_BYTES_MAX);
+    uint8_t random[KS_RANDOM_BYTES];
+    int done = RAND_bytes(random, sizeof(random));
+    KB_ASSERT(done == 1 && k != NULL && salted != NULL);
+    *k = (struct ks_credential){.mechanism = mechanism, .iterations = iterations};
+    ks_scram_set_salt(k, random);
+    ks_scram_salt_password(k, password, salted);
+    return (struct kw_alter_user_scram_credentials_request_upsertion){
+        .name = kw_str_of(user),
+        .mechanism = (int8_t)mechanism,
+        .iterations = iterations,
+        .salt = kw_bytes_of(k->salt, k->salt_size),
+        .salted_password = kw_bytes_of(salted, ks_scram_size(mechanism))};
+}
+
+/* Both mechanisms change in one request, so that no old password stays valid. */
+static int set_user(struct cli_client *c, struct kb_arena *arena)
+{
+    const char *user = c->args->operands[0];
+    int32_t iterations = CLI_GIVEN(c->args, ITERATIONS) ? (int32_t)c->args->iterations
+                                                        : KS_ITERATIONS_MIN;
+    char *password = new_password();
+    if (password == NULL)
+        return CLI_USAGE;
+    struct kw_alter_user_scram_credentials_request_upsertion upsertions[CLI_SCRAM_MECHANISMS] = {
+        cli_user_credential(arena, user, KS_SCRAM_SHA_256, iterations, password),
+        cli_user_credential(arena, user, KS_SCRAM_SHA_512, iterations, password)};
+    const struct kw_alter_user_scram_credentials_request rq = {
+        .upsertions = upsertions, .upsertions_count = CLI_SCRAM_MECHANISMS};
+    (void)kb_free(password);
+    return alter(c, arena, &rq, "saved");
+}
+
+static int remove_user(struct cli_client *c, struct kb_arena *arena)
+{
+    struct kw_alter_user_scram_credentials_request_deletion deletions[CLI_SCRAM_MECHANISMS];
+    struct kw_alter_user_scram_credentials_request rq = {.deletions = deletions};
+    const struct kw_describe_user_scram_credentials_response *got = NULL;
+    const char *user = c->args->operands[0];
+    int r = describe(c, arena, &got);
+    if (r == CLI_OK)
+        r = cli_confirm(c->args,
+                        kb_arena_printf(arena, "User %s will no longer be able to log in.", user));
+    if (r != CLI_OK)
+        return r;
+    int32_t count = got->results_count > 0 ? got->results[0].credential_infos_count : 0;
+    for (int32_t i = 0; i < count && i < CLI_SCRAM_MECHANISMS; i++)
+        deletions[rq.deletions_count++] = (struct kw_alter_user_scram_credentials_request_deletion){
+            .name = kw_str_of(user), .mechanism = got->results[0].credential_infos[i].mechanism};
+    return alter(c, arena, &rq, "deleted");
+}
+
+static int with_valid_names(const struct cli_args *args, cli_client_fn *run)
+{
+    char name[KS_NAME_BYTES_MAX + 1];
+    for (size_t i = 0; i < args->operands_count; i++) {
+        if (!ks_name_copy(kb_view_str(args->operands[i]), name)) {
+            cli_error(KS_NAME_RULE);
+            return CLI_USAGE;
+        }
+    }
+    return cli_with_client(args, run);
+}
+
+int cli_user_ls(const struct cli_args *args)
+{
+    return with_valid_names(args, list_users);
+}
+
+int cli_user_set(const struct cli_args *args)
+{
+    return with_valid_names(args, set_user);
+}
+
+int cli_user_rm(const struct cli_args *args)
+{
+    return with_valid_names(args, remove_user);
+}

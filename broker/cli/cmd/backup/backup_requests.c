@@ -1,0 +1,249 @@
+/* Asking a cluster about backups and restores, and waiting for them. */
+#include <errno.h>
+#include <openssl/rand.h>
+
+#include "broker/cli/client/private_response.h"
+#include "broker/cli/cmd/backup/backup.h"
+#include "broker/cli/report/bucket.h"
+#include "broker/cli/report/levels.h"
+#include "proto/base/assert.h"
+
+enum {
+    LEVEL_WITH_BACKUPS = 8, /* of kvorum.version */
+    REQUEST_MS = 120000,    /* a broker may wait for the bucket's timeouts */
+    POLL_REQUEST_MS = 5000,
+    POLL_MS = 200,
+};
+
+/* Nodes get only a short time to respond, so slow ones are asked again until --timeout. */
+int cli_backup_gather(const struct cli_backup_run *run, struct cli_cluster *ret)
+{
+    const uint64_t round_ms = cli_security_node_timeout_ms(run->args->security);
+    struct cli_args args = *run->args;
+    args.quiet = true;
+    for (;;) {
+        const uint64_t began_ms = cli_now_ms();
+        *ret = (struct cli_cluster){.nodes_only = true};
+        int r = cli_cluster_gather(&args, false, ret);
+        if (r == CLI_OK || !args.quiet)
+            return r;
+        cli_cluster_release(ret);
+        args.quiet = cli_now_ms() - began_ms >= round_ms &&
+                     cli_now_ms() + 2 * round_ms < run->client.deadline_ms;
+    }
+}
+
+static int check_cluster(const struct cli_backup_run *run)
+{
+    struct cli_cluster c;
+    bool has_broker = false;
+    int r = cli_backup_gather(run, &c);
+    if (r == CLI_FAILED)
+        cli_error("%s: only Kvorum has backups. To copy a Kafka cluster, see: kvorum mirror create "
+                  "--help",
+                  run->what);
+    if (r == CLI_OK)
+        r = cli_need_level(&c, run->what, LEVEL_WITH_BACKUPS);
+    for (size_t i = 0; i < c.nodes_count; i++)
+        has_broker |= cli_node_serves(&c.nodes[i]) && !c.nodes[i].controller_only;
+    if (r == CLI_OK && has_broker && !cli_has_bucket(&c)) {
+        cli_error("%s: the brokers have no bucket. Set kvorum.bucket.dir or "
+                  "rsm.config.storage.s3.bucket.name on every broker",
+                  run->what);
+        r = CLI_FAILED;
+    }
+    cli_cluster_release(&c);
+    return r;
+}
+
+int cli_backup_with(const struct cli_args *args, const char *what, cli_backup_fn *fn, void *arg)
+{
+    struct cli_backup_run run = {.args = args, .what = what, .arg = arg};
+    kb_arena_init(&run.arena, CLI_ARENA_BYTES);
+    int r = cli_client_init(&run.client, args);
+    run.deadline_ms = CLI_GIVEN(args, TIMEOUT) ? run.client.deadline_ms : UINT64_MAX;
+    if (r == CLI_OK)
+        r = check_cluster(&run);
+    if (r == CLI_OK)
+        r = fn(&run);
+    cli_progress_end(&run.line);
+    kb_arena_release(&run.arena);
+    cli_client_release(&run.client);
+    return r;
+}
+
+/* ---- requests ---- */
+
+/* The response, or NULL with r->result set. */
+static const void *exchange(struct cli_backup_run *run, const ProtobufCMessage *request,
+                            struct cli_request *r)
+{
+    const bool is_backup = request->descriptor == &kvorum__backup_request__descriptor;
+    struct kb_buf bytes = {0};
+    (void)kc_pack(&bytes, request);
+    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
+    r->api_key = is_backup ? KW_API_KVORUM_BACKUP : KW_API_KVORUM_RESTORE;
+    r->request = &body;
+    if (r->node_id == CLI_ANY_NODE)
+        (void)cli_client_ask(&run->client, &run->arena, r);
+    else
+        (void)cli_client_call(&run->client, &run->arena, r, 1);
+    r->request = NULL;
+    kb_buf_release(&bytes);
+    return cli_private_response(
+        r, is_backup ? &kvorum__backup_response__descriptor : &kvorum__restore_response__descriptor,
+        &run->arena);
+}
+
+/* Every request gets all of --timeout, because the question before it may have taken any time. */
+static void begin_request(struct cli_backup_run *run)
+{
+    const int64_t given_ms = run->args->timeout_ms;
+    const bool is_shorter = CLI_GIVEN(run->args, TIMEOUT) && given_ms < REQUEST_MS;
+    run->client.deadline_ms = cli_now_ms() + (uint64_t)(is_shorter ? given_ms : REQUEST_MS);
+}
+
+static bool passes(int32_t error)
+{
+    return error == KW_NOT_CONTROLLER || error == KW_THROTTLING_QUOTA_EXCEEDED ||
+           error == KW_BROKER_NOT_AVAILABLE;
+}
+
+static int fail(struct cli_backup_run *run, const struct cli_request *r)
+{
+    cli_progress_end(&run->line);
+    if (r->result != -ETIMEDOUT)
+        return cli_client_fail(&run->client, run->what, r);
+    (void)cli_tell_no_quorum(run->args);
+    cli_error("%s: the broker has not responded in time. See: kvorum status", run->what);
+    return CLI_TIMEOUT;
+}
+
+int cli_backup_ask(struct cli_backup_run *run, Kvorum__BackupRequest *request,
+                   const Kvorum__BackupResponse **ret)
+{
+    struct cli_request r = {.node_id = CLI_ANY_NODE};
+    begin_request(run);
+    do {
+        request->has_timeout_ms = true;
+        request->timeout_ms = cli_server_timeout_ms(&run->client);
+        *ret = exchange(run, &request->base, &r);
+    } while (*ret != NULL && passes((*ret)->error) && cli_client_pause(&run->client));
+    return *ret != NULL ? CLI_OK : fail(run, &r);
+}
+
+int cli_restore_ask(struct cli_backup_run *run, const Kvorum__RestoreRequest *request,
+                    const Kvorum__RestoreResponse **ret)
+{
+    struct cli_request r = {.node_id = CLI_ANY_NODE};
+    begin_request(run);
+    do {
+        *ret = exchange(run, &request->base, &r);
+    } while (*ret != NULL && passes((*ret)->error) && cli_client_pause(&run->client));
+    return *ret != NULL ? CLI_OK : fail(run, &r);
+}
+
+int cli_backup_check(struct cli_backup_run *run, int32_t error, const char *message)
+{
+    if (error == KW_NONE)
+        return CLI_OK;
+    cli_progress_end(&run->line);
+    if (error == KW_NOT_CONTROLLER || error == KW_REQUEST_TIMED_OUT)
+        (void)cli_tell_no_quorum(run->args);
+    int r = cli_kafka_fail(run->what, (int16_t)error, kw_str_of(message));
+    return r != CLI_OK ? r : CLI_FAILED;
+}
+
+/* These four actions are flags that share their place in the request. */
+static Kvorum__BackupRequest simple_request(Kvorum__BackupRequest__ActionCase action)
+{
+    Kvorum__BackupRequest request = KVORUM__BACKUP_REQUEST__INIT;
+    request.action_case = action;
+    request.status = true;
+    return request;
+}
+
+int cli_backup_call(struct cli_backup_run *run, Kvorum__BackupRequest__ActionCase action,
+                    const char *id, const Kvorum__BackupResponse **ret)
+{
+    Kvorum__BackupRequest request = simple_request(action);
+    request.id = kc_str(id);
+    int r = cli_backup_ask(run, &request, ret);
+    if (r != CLI_OK)
+        return r;
+    KB_ASSERT(*ret != NULL);
+    return cli_backup_check(run, (*ret)->error, (*ret)->message);
+}
+
+const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, int32_t node_id)
+{
+    const Kvorum__BackupRequest request = simple_request(KVORUM__BACKUP_REQUEST__ACTION_STATUS);
+    struct cli_request r = {.node_id = node_id};
+    run->client.deadline_ms = cli_now_ms() + POLL_REQUEST_MS;
+    /* This also teaches the client the other brokers, in case its first one fails. */
+    if (!cli_client_knows(&run->client, node_id) && node_id != CLI_ANY_NODE)
+        (void)cli_client_refresh(&run->client, NULL, 0);
+    const Kvorum__BackupResponse *got = exchange(run, &request.base, &r);
+    return got != NULL && got->error == KW_NONE ? got : NULL;
+}
+
+const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *ret_coordinates)
+{
+    const Kvorum__BackupResponse *any = cli_backup_poll_node(run, CLI_ANY_NODE);
+    const Kvorum__BackupResponse *own = any != NULL && any->coordinator >= 0
+                                            ? cli_backup_poll_node(run, any->coordinator)
+                                            : NULL;
+    *ret_coordinates = own != NULL && own->coordinator == any->coordinator &&
+                       own->applied_index >= any->applied_index;
+    return *ret_coordinates ? own : any;
+}
+
+const Kvorum__RestoreResponse *cli_restore_poll(struct cli_backup_run *run)
+{
+    Kvorum__RestoreRequest request = KVORUM__RESTORE_REQUEST__INIT;
+    struct cli_request r = {.node_id = CLI_ANY_NODE};
+    request.action_case = KVORUM__RESTORE_REQUEST__ACTION_STATUS;
+    request.status = true;
+    run->client.deadline_ms = cli_now_ms() + POLL_REQUEST_MS;
+    if (run->client.metadata == NULL)
+        (void)cli_client_refresh(&run->client, NULL, 0);
+    const Kvorum__RestoreResponse *got = exchange(run, &request.base, &r);
+    return got != NULL && got->error == KW_NONE ? got : NULL;
+}
+
+/* ---- waiting ---- */
+
+int cli_backup_await(struct cli_backup_run *run, cli_backup_look_fn *look, const char *farewell)
+{
+    int r = CLI_BACKUP_WAITING;
+    if (run->line.drawn_ms == 0) /* a short wait leaves no line in a script's log */
+        run->line.drawn_ms = cli_now_ms();
+    while (r == CLI_BACKUP_WAITING) {
+        struct kb_buf line = {0};
+        kb_arena_reset(&run->arena);
+        r = look(run, &line);
+        const bool waits = r == CLI_BACKUP_WAITING;
+        if (waits && !run->args->quiet)
+            cli_progress_draw(&run->line, &line);
+        if (waits && cli_now_ms() >= run->deadline_ms)
+            r = CLI_TIMEOUT;
+        else if (waits && !cli_pause(POLL_MS))
+            r = CLI_INTERRUPTED;
+        if (r != CLI_BACKUP_WAITING)
+            cli_progress_end(&run->line);
+        if (waits && r != CLI_BACKUP_WAITING) {
+            cli_error("%.*s", (int)line.size, (const char *)line.data);
+            cli_error("%s", farewell);
+        }
+        kb_buf_release(&line);
+    }
+    return r;
+}
+
+uint64_t cli_backup_token(void)
+{
+    uint64_t token = 0;
+    int done = RAND_bytes((unsigned char *)&token, sizeof(token));
+    KB_ASSERT(done == 1);
+    return token | 1;
+}

@@ -1,0 +1,174 @@
+/* kvorum mirror alter, pause, resume, recopy and rm: one request each. */
+#include "broker/cli/cmd/mirror/mirror.h"
+
+static int report(const struct cli_mirror_run *run, const char *status, const char *sentence)
+{
+    if (run->args->json)
+        cli_json_print(run->args, json_pack("{s:o, s:s}", "mirror",
+                                            cli_str_json(kw_str_of(run->name)), "status", status));
+    else
+        cli_say(run->args, "mirror %s %s", run->name, sentence);
+    return CLI_OK;
+}
+
+static int alter(struct cli_mirror_run *run)
+{
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    Kvorum__MirrorRequest__Alter change = KVORUM__MIRROR_REQUEST__ALTER__INIT;
+    char rate[16];
+    change.has_throttle_bytes = true;
+    change.throttle_bytes = (uint64_t)run->args->throttle;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_ALTER;
+    request.alter = &change;
+    int r = cli_mirror_change(run, &request);
+    if (r != CLI_OK)
+        return r;
+    cli_bytes_text(change.throttle_bytes, rate);
+    return report(run, "altered",
+                  change.throttle_bytes == 0
+                      ? "has no throttle"
+                      : kb_arena_printf(&run->arena, "copies at most %s/s", rate));
+}
+
+int cli_mirror_alter(const struct cli_args *args)
+{
+    if (CLI_GIVEN(args, THROTTLE))
+        return cli_mirror_with(args, "cannot alter the mirror", true, alter, NULL);
+    cli_error("give --throttle, such as 50M, or 0 for no limit");
+    return CLI_USAGE;
+}
+
+static int pause_mirror(struct cli_mirror_run *run)
+{
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_PAUSE;
+    request.pause = true;
+    int r = cli_mirror_change(run, &request);
+    if (r != CLI_OK)
+        return r;
+    return report(run, "paused",
+                  "is paused. Resume it before the source deletes records that are not copied.");
+}
+
+int cli_mirror_pause(const struct cli_args *args)
+{
+    return cli_mirror_with(args, "cannot pause", true, pause_mirror, NULL);
+}
+
+static int resume(struct cli_mirror_run *run)
+{
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
+    request.resume = true;
+    int r = cli_mirror_change(run, &request);
+    if (r != CLI_OK)
+        return r;
+    return report(
+        run, "resumed",
+        kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
+}
+
+int cli_mirror_resume(const struct cli_args *args)
+{
+    return cli_mirror_with(args, "cannot resume", true, resume, NULL);
+}
+
+static int remove_mirror(struct cli_mirror_run *run)
+{
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_REMOVE;
+    request.remove = true;
+    int r = cli_mirror_change(run, &request);
+    return r == CLI_OK ? report(run, "removed", "is removed. Its topics, groups and ACLs stay.")
+                       : r;
+}
+
+int cli_mirror_rm(const struct cli_args *args)
+{
+    return cli_mirror_with(args, "cannot remove the mirror", true, remove_mirror, NULL);
+}
+
+static bool is_listed(char *const *names, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(names[i], name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* t is NULL if the copy has been deleted. */
+static const char *recopy_plan(struct cli_mirror_run *run, const Kvorum__MirrorTopicStatus *t)
+{
+    const char *topic = run->args->operands[1];
+    char size[16];
+    if (t == NULL)
+        return kb_arena_printf(&run->arena, "Topic %s is created again and copied from the source.",
+                               topic);
+    const struct cli_copy_progress p = cli_topic_progress(t);
+    cli_bytes_text(p.size_bytes, size);
+    return kb_arena_printf(
+        &run->arena,
+        "The copy of %s (%zu partition%s, %s) moves to the trash, and the topic is copied again. "
+        "Records that the source no longer has are then only in the trash.",
+        topic, p.partitions, p.partitions == 1 ? "" : "s", size);
+}
+
+static void warn_of_source(const struct cli_mirror_run *run, const Kvorum__MirrorTopicStatus *t)
+{
+    bool is_doubtful = cli_mirror_error(run->mirror) != NULL;
+    for (size_t i = 0; i < t->n_partitions; i++) {
+        struct kw_str reason = kw_str_of(t->partitions[i]->halt_reason);
+        is_doubtful |= kw_str_is(reason, "deleted") || kw_str_is(reason, "cluster_changed");
+    }
+    if (is_doubtful)
+        cli_error("warning: the source does not serve this topic now, so this may be its only "
+                  "copy. See: kvorum mirror status %s",
+                  run->name);
+}
+
+static int recopy(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorStatus *m = run->mirror;
+    const char *topic = run->args->operands[1];
+    const Kvorum__MirrorTopicStatus *t = cli_mirror_topic(m, topic);
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    Kvorum__MirrorRequest__Recopy change = KVORUM__MIRROR_REQUEST__RECOPY__INIT;
+    if (t == NULL && !is_listed(m->deleted_topics, m->n_deleted_topics, topic) &&
+        !is_listed(m->recopied_topics, m->n_recopied_topics, topic)) {
+        cli_error("%s: mirror %s has no topic \"%s\". See: kvorum mirror status %s", run->what,
+                  m->name, topic, m->name);
+        return CLI_NOT_FOUND;
+    }
+    if (t != NULL && t->state >= CLI_COPY_SEALING) {
+        cli_error("%s: topic %s is no longer mirrored, and may have records of its own", run->what,
+                  topic);
+        return CLI_FAILED;
+    }
+    if (!run->args->json)
+        cli_say(run->args, "%s", recopy_plan(run, t));
+    (void)fflush(run->args->out);
+    if (t != NULL)
+        warn_of_source(run, t);
+    if (run->args->dry_run)
+        return report(run, "planned", "is not changed.");
+    change.topic = kc_str(topic);
+    change.has_topic_id = t != NULL;
+    if (t != NULL)
+        change.topic_id = t->topic_id;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_RECOPY;
+    request.recopy = &change;
+    int r = cli_confirm(run->args, "This replaces the topic's records.");
+    if (r == CLI_OK)
+        r = cli_mirror_change(run, &request);
+    if (r != CLI_OK)
+        return r;
+    return report(run, "recopying",
+                  kb_arena_printf(&run->arena, "copies %s again. See: kvorum mirror status %s",
+                                  topic, m->name));
+}
+
+int cli_mirror_recopy(const struct cli_args *args)
+{
+    return cli_mirror_with(args, "cannot copy the topic again", true, recopy, NULL);
+}

@@ -1,0 +1,236 @@
+/* kvorum mirror create: a broker checks the source, and the operator confirms what it found. */
+#include <errno.h>
+
+#include "broker/cli/cmd/mirror/mirror.h"
+
+enum { CHECK_MS = 70000, USERS_NAMED_MAX = 20 }; /* a broker gives up after a minute */
+
+static int check(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse **ret)
+{
+    const struct cli_args *args = run->args;
+    Kvorum__MirrorSourceRequest request = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
+    Kvorum__MirrorCheckRequest asked = KVORUM__MIRROR_CHECK_REQUEST__INIT;
+    struct kb_buf bytes = {0};
+    asked.name = kc_str(run->name);
+    asked.source = kc_str(args->source);
+    asked.topics = kc_str(args->topic_pattern);
+    asked.groups = kc_str(args->group_pattern);
+    asked.has_acls = asked.acls = args->acls;
+    request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK;
+    request.check = &asked;
+    (void)kc_pack(&bytes, &request.base);
+    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
+    struct cli_request r = {.api_key = KW_API_KVORUM_MIRROR_SOURCE, .request = &body};
+    run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, CHECK_MS);
+    (void)cli_client_ask(&run->client, &run->arena, &r);
+    kb_buf_release(&bytes);
+    const Kvorum__MirrorSourceResponse *got =
+        cli_private_response(&r, &kvorum__mirror_source_response__descriptor, &run->arena);
+    if (got != NULL && got->error != KW_NONE)
+        return cli_kafka_fail("cannot check the source", (int16_t)got->error,
+                              kw_str_of(got->message));
+    if (got == NULL || got->check == NULL) {
+        r.result = r.result < 0 ? r.result : -EPROTO;
+        return cli_client_fail(&run->client, "cannot check the source", &r);
+    }
+    *ret = got->check;
+    return CLI_OK;
+}
+
+static json_t *number_or_null(bool known, int64_t value)
+{
+    return known ? json_integer(value) : json_null();
+}
+
+static json_t *topic_json(const Kvorum__MirrorCheckResponse__Topic *t)
+{
+    return json_pack("{s:o, s:i, s:i, s:i, s:o, s:o, s:b, s:o}", "name",
+                     cli_str_json(kw_str_of(t->name)), "partitions", t->partitions,
+                     "source_replication_factor", t->source_replication_factor,
+                     "replication_factor", t->replication_factor, "size_bytes",
+                     number_or_null(t->has_size_bytes, t->size_bytes), "records",
+                     number_or_null(t->has_records, t->records), "compacted", t->compacted,
+                     "skipped", cli_str_json(kw_str_of(t->skipped)));
+}
+
+static void print_json(const struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found,
+                       const char *status)
+{
+    json_t *topics = json_array();
+    json_t *users = json_array();
+    json_t *findings = json_array();
+    for (size_t i = 0; i < found->n_topics; i++)
+        (void)json_array_append_new(topics, topic_json(found->topics[i]));
+    for (size_t i = 0; i < found->n_missing_users; i++)
+        (void)json_array_append_new(users, cli_str_json(cli_bytes_str(found->missing_users[i])));
+    for (size_t i = 0; i < found->n_findings; i++) {
+        const Kvorum__MirrorCheckResponse__Finding *f = found->findings[i];
+        (void)json_array_append_new(findings, json_pack("{s:s, s:o, s:o}", "severity",
+                                                        f->error ? "error" : "warning", "kind",
+                                                        cli_str_json(kw_str_of(f->kind)), "text",
+                                                        cli_str_json(kw_str_of(f->text))));
+    }
+    cli_json_print(run->args,
+                   json_pack("{s:o, s:s, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o}",
+                             "mirror", cli_str_json(kw_str_of(run->name)), "status", status,
+                             "source_cluster_id", cli_str_json(kw_str_of(found->cluster_id)),
+                             "source_version", cli_str_json(kw_str_of(found->version)),
+                             "source_brokers", (json_int_t)found->brokers, "topics", topics,
+                             "hidden_topics", (json_int_t)found->hidden_topics, "groups",
+                             (json_int_t)found->groups, "acls", (json_int_t)found->acls,
+                             "needed_bytes",
+                             number_or_null(found->has_needed_bytes, found->needed_bytes),
+                             "free_bytes", number_or_null(found->has_free_bytes, found->free_bytes),
+                             "missing_users", users, "findings", findings));
+}
+
+static void size_text(bool known, int64_t bytes, char text[16])
+{
+    if (known)
+        cli_bytes_text((uint64_t)bytes, text);
+    else
+        (void)snprintf(text, 16, "?");
+}
+
+/* Returns how many would be copied. */
+static size_t print_topics(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
+{
+    static const char *const columns[] = {"TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS",
+                                          ">SIZE", "NOTE",        NULL};
+    struct libscols_table *table = cli_table_new(run->args, columns);
+    size_t copied = 0;
+    for (size_t i = 0; i < found->n_topics; i++) {
+        const Kvorum__MirrorCheckResponse__Topic *t = found->topics[i];
+        char size[16];
+        size_text(t->has_size_bytes, t->size_bytes, size);
+        copied += t->skipped == NULL;
+        cli_table_row(table, "%s\t%d\t%d\t%s\t%s\t%s%s", cli_mirror_text(run, kw_str_of(t->name)),
+                      t->partitions, t->replication_factor,
+                      t->has_records ? kb_arena_printf(&run->arena, "%" PRId64, t->records) : "?",
+                      size,
+                      t->skipped != NULL ? "skipped: "
+                      : t->compacted     ? "compacted"
+                                         : "",
+                      cli_mirror_text(run, kw_str_of(t->skipped)));
+        cli_table_color(run->args, table, t->skipped != NULL ? CLI_YELLOW : CLI_PLAIN);
+    }
+    cli_table_print(table);
+    return copied;
+}
+
+static void print_users(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
+{
+    struct kb_buf names = {0};
+    for (size_t i = 0; i < found->n_missing_users && i < USERS_NAMED_MAX; i++)
+        kb_buf_printf(&names, "%s%s", i > 0 ? ", " : "",
+                      cli_mirror_text(run, cli_bytes_str(found->missing_users[i])));
+    if (found->n_missing_users > USERS_NAMED_MAX)
+        kb_buf_printf(&names, " and %zu more; see -o json",
+                      found->n_missing_users - USERS_NAMED_MAX);
+    if (names.size > 0)
+        cli_say(run->args, "users that do not exist here: %.*s", (int)names.size,
+                (const char *)names.data);
+    kb_buf_release(&names);
+}
+
+static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
+{
+    const struct cli_args *args = run->args;
+    char needed[16];
+    char free_space[16];
+    cli_say(args, "source: %.*s, cluster %.*s, %u broker%s", CLI_STR(kw_str_of(found->version)),
+            CLI_STR(kw_str_of(found->cluster_id)), found->brokers, found->brokers == 1 ? "" : "s");
+    size_t topics = print_topics(run, found);
+    if (found->hidden_topics > 0)
+        cli_say(args, "not shown: %u topic%s that you may not describe here", found->hidden_topics,
+                found->hidden_topics == 1 ? "" : "s");
+    size_text(found->has_needed_bytes, found->needed_bytes, needed);
+    size_text(found->has_free_bytes, found->free_bytes, free_space);
+    cli_say(args, "to copy: %zu topic%s, %u group%s, %s", topics, topics == 1 ? "" : "s",
+            found->groups, found->groups == 1 ? "" : "s",
+            args->acls
+                ? kb_arena_printf(&run->arena, "%u ACL%s", found->acls, found->acls == 1 ? "" : "s")
+                : "no ACLs");
+    cli_say(args, "disk space: %s needed with all replicas, %s free", needed, free_space);
+    print_users(run, found);
+    for (size_t i = 0; i < found->n_findings; i++) {
+        const Kvorum__MirrorCheckResponse__Finding *f = found->findings[i];
+        cli_print_colored(args, f->error ? CLI_RED : CLI_YELLOW, f->error ? "error" : "warning");
+        cli_say(args, ": %.*s", CLI_STR(kw_str_of(f->text)));
+    }
+    (void)fflush(args->out);
+}
+
+static int request_creation(struct cli_mirror_run *run, const char *source_cluster_id)
+{
+    const struct cli_args *args = run->args;
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    Kvorum__MirrorSettings settings = KVORUM__MIRROR_SETTINGS__INIT;
+    settings.source = kc_str(args->source);
+    settings.source_cluster_id = kc_str(source_cluster_id);
+    settings.topics = kc_str(args->topic_pattern);
+    settings.groups = kc_str(args->group_pattern);
+    settings.has_acls = settings.acls = args->acls;
+    settings.has_throttle_bytes = true;
+    settings.throttle_bytes = (uint64_t)args->throttle;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_CREATE;
+    request.create = &settings;
+    return cli_mirror_change(run, &request);
+}
+
+static int judge(const struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
+{
+    size_t errors = 0;
+    for (size_t i = 0; i < found->n_findings; i++)
+        errors += found->findings[i]->error != 0;
+    if (errors == 0 || run->args->force)
+        return CLI_OK;
+    cli_error("%s: the check found %zu error%s. Correct that, or add --force to copy what can be "
+              "copied",
+              run->what, errors, errors == 1 ? "" : "s");
+    return CLI_FAILED;
+}
+
+/* The controller accepts the same settings again, and refuses others. */
+static int create_again(struct cli_mirror_run *run)
+{
+    int r = request_creation(run, run->mirror->settings->source_cluster_id);
+    if (r == CLI_OK && run->args->json)
+        cli_json_print(run->args, json_pack("{s:s, s:s}", "mirror", run->name, "status", "exists"));
+    else if (r == CLI_OK)
+        cli_say(run->args, "mirror %s already exists. See: kvorum mirror status %s", run->name,
+                run->name);
+    return r;
+}
+
+static int create(struct cli_mirror_run *run)
+{
+    const struct cli_args *args = run->args;
+    const Kvorum__MirrorCheckResponse *found = NULL;
+    if (run->mirror != NULL && !args->dry_run)
+        return create_again(run);
+    int r = check(run, &found);
+    if (r != CLI_OK || found == NULL)
+        return r;
+    if (!args->json)
+        print_plan(run, found);
+    r = judge(run, found);
+    if (r == CLI_OK && !args->dry_run)
+        r = cli_confirm(args, "This starts the copy. The source is only read.");
+    if (r == CLI_OK && !args->dry_run)
+        r = request_creation(run, found->cluster_id);
+    if (args->json)
+        print_json(run, found, r != CLI_OK ? "refused" : args->dry_run ? "planned" : "created");
+    else if (r == CLI_OK && !args->dry_run)
+        cli_say(args, "mirror %s is created. See: kvorum mirror status %s --watch", run->name,
+                run->name);
+    return r;
+}
+
+int cli_mirror_create(const struct cli_args *args)
+{
+    if (args->source != NULL)
+        return cli_mirror_with(args, "cannot create the mirror", false, create, NULL);
+    cli_error("give the brokers to copy from, as in: --source kafka-1:9092,kafka-2:9092");
+    return CLI_USAGE;
+}

@@ -1,0 +1,148 @@
+/* Asking a cluster about its mirrors, and changing them. */
+#include <errno.h>
+
+#include "broker/cli/cmd/mirror/mirror.h"
+#include "broker/cli/report/levels.h"
+
+enum { LEVEL_WITH_MIRRORS = 7 }; /* of kvorum.version */
+
+static int compile(const char *option, const char *pattern, struct kb_regex **ret)
+{
+    struct kb_regex_error error = {0};
+    if (pattern == NULL || kb_regex_compile(pattern, strlen(pattern), ret, &error) == 0)
+        return CLI_OK;
+    cli_error("--%s is not a regular expression: %s. An example: 'orders|payments.*'", option,
+              error.text);
+    return CLI_USAGE;
+}
+
+static int gather(struct cli_mirror_run *run, bool quiet)
+{
+    struct cli_args args = *run->args;
+    args.quiet = quiet;
+    cli_cluster_release(&run->cluster);
+    run->cluster = (struct cli_cluster){.nodes_only = true, .with_mirrors = true};
+    int r = cli_cluster_gather(&args, false, &run->cluster);
+    run->mirror = run->name != NULL ? cli_mirror_find(&run->cluster, run->name) : NULL;
+    return r;
+}
+
+bool cli_mirror_reload(struct cli_mirror_run *run)
+{
+    return gather(run, true) == CLI_OK && !run->cluster.mirrors_missing;
+}
+
+/* Nodes get only a short time to respond, so slow ones are asked again until --timeout. */
+static int load(struct cli_mirror_run *run)
+{
+    const uint64_t round_ms = cli_security_node_timeout_ms(run->args->security);
+    uint64_t began_ms = 0;
+    do {
+        began_ms = cli_now_ms();
+        if (cli_mirror_reload(run))
+            return CLI_OK;
+    } while (cli_now_ms() - began_ms >= round_ms &&
+             cli_now_ms() + 2 * round_ms < run->client.deadline_ms);
+    int r = gather(run, false);
+    if (r == CLI_FAILED)
+        cli_error("%s: send this command to the Kvorum cluster that holds the copy, not to the "
+                  "source",
+                  run->what);
+    if (r != CLI_OK || !run->cluster.mirrors_missing)
+        return r;
+    cli_error("%s: no broker has reported the state of the mirrors. See: kvorum status", run->what);
+    return CLI_FAILED;
+}
+
+static int refuse_name(const struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorResponse *all = run->cluster.mirrors;
+    struct cli_nearest near = {.word = run->name};
+    for (size_t i = 0; all != NULL && i < all->n_mirrors; i++)
+        cli_nearest_offer(&near, all->mirrors[i]->name);
+    cli_error("mirror \"%s\" does not exist.%s List: kvorum mirror ls", run->name,
+              cli_nearest_text(&near));
+    return CLI_NOT_FOUND;
+}
+
+int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exist,
+                    cli_mirror_fn *fn, void *arg)
+{
+    struct cli_mirror_run run = {.args = args, .what = what, .arg = arg};
+    struct kb_regex *groups = NULL;
+    run.name = args->operands_count > 0 ? args->operands[0] : NULL;
+    kb_arena_init(&run.arena, CLI_ARENA_BYTES);
+    int r = cli_client_init(&run.client, args);
+    if (r == CLI_OK)
+        r = compile("topics", args->topic_pattern, &run.topics);
+    if (r == CLI_OK)
+        r = compile("groups", args->group_pattern, &groups);
+    if (r == CLI_OK)
+        r = load(&run);
+    if (r == CLI_OK)
+        r = cli_need_level(&run.cluster, what, LEVEL_WITH_MIRRORS);
+    if (r == CLI_OK && must_exist && run.mirror == NULL)
+        r = refuse_name(&run);
+    if (r == CLI_OK)
+        r = fn(&run);
+    (void)kb_regex_free(groups);
+    (void)kb_regex_free(run.topics);
+    cli_cluster_release(&run.cluster);
+    kb_arena_release(&run.arena);
+    cli_client_release(&run.client);
+    return r;
+}
+
+bool cli_mirror_selects(const struct cli_mirror_run *run, const char *topic)
+{
+    return run->topics == NULL || kb_regex_match(run->topics, topic, strlen(topic), NULL) == 1;
+}
+
+int64_t cli_mirror_timeout_ms(const struct cli_mirror_run *run, int64_t default_ms)
+{
+    return CLI_GIVEN(run->args, TIMEOUT) ? run->args->timeout_ms : default_ms;
+}
+
+static int send_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request,
+                       const Kvorum__MirrorResponse **ret)
+{
+    struct kb_buf bytes = {0};
+    request->has_timeout_ms = true;
+    request->timeout_ms = cli_server_timeout_ms(&run->client);
+    (void)kc_pack(&bytes, &request->base);
+    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
+    struct cli_request r = {.api_key = KW_API_KVORUM_MIRROR, .request = &body};
+    int code = cli_admin(&run->client, &run->arena, run->what, &r);
+    kb_buf_release(&bytes);
+    if (code != CLI_OK)
+        return code;
+    *ret = cli_private_response(&r, &kvorum__mirror_response__descriptor, &run->arena);
+    return *ret != NULL ? CLI_OK : cli_client_fail(&run->client, run->what, &r);
+}
+
+int cli_mirror_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request)
+{
+    enum { REQUEST_MS_MAX = 60000 }; /* --timeout may be meant for a long promotion */
+    const int64_t timeout_ms = run->args->timeout_ms;
+    const Kvorum__MirrorResponse *got = NULL;
+    run->client.deadline_ms = cli_now_ms() +
+                              (uint64_t)(timeout_ms < REQUEST_MS_MAX ? timeout_ms : REQUEST_MS_MAX);
+    request->name = kc_str(run->name);
+    do {
+        int r = send_change(run, request, &got);
+        if (r != CLI_OK || got == NULL || got->error == KW_NONE)
+            return r;
+    } while (got->error == KW_NOT_CONTROLLER && cli_client_pause(&run->client));
+    return cli_kafka_fail(run->what, (int16_t)got->error, kw_str_of(got->message));
+}
+
+const char *cli_mirror_text(struct cli_mirror_run *run, struct kw_str text)
+{
+    struct kb_buf safe = {0};
+    cli_escape_controls(text, &safe);
+    const char *copy = safe.size > 0
+                           ? kb_arena_strndup(&run->arena, (const char *)safe.data, safe.size)
+                           : NULL;
+    kb_buf_release(&safe);
+    return copy != NULL ? copy : "";
+}

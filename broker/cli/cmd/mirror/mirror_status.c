@@ -1,0 +1,424 @@
+/* kvorum mirror ls and status. */
+#include "broker/cli/cmd/mirror/mirror.h"
+#include "broker/cli/util/progress.h"
+
+enum { PAUSE_MS = 1000, NAMED_MAX = 20 }; /* lines of one kind; JSON has all */
+
+static const Kvorum__MirrorSyncStatus no_sync = KVORUM__MIRROR_SYNC_STATUS__INIT;
+
+static const Kvorum__MirrorSyncStatus *sync_of(const Kvorum__MirrorStatus *m)
+{
+    return m->sync != NULL ? m->sync : &no_sync;
+}
+
+/* ---- JSON ---- */
+
+static json_t *number_or_null(bool known, int64_t value)
+{
+    return known ? json_integer(value) : json_null();
+}
+
+static json_t *halt_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t,
+                         const Kvorum__MirrorPartitionStatus *p)
+{
+    struct kb_buf remedy = {0};
+    if (p->halt_reason == NULL)
+        return json_null();
+    cli_words_remedy(m->name, t->name, p->halt_reason, &remedy);
+    json_t *o =
+        json_pack("{s:o, s:o, s:o}", "reason", cli_str_json(kw_str_of(p->halt_reason)), "message",
+                  cli_str_json(kw_str_of(p->halt_message)), "remedy",
+                  cli_str_json((struct kw_str){(const char *)remedy.data, (int32_t)remedy.size}));
+    kb_buf_release(&remedy);
+    return o;
+}
+
+static json_t *partition_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t,
+                              const Kvorum__MirrorPartitionStatus *p)
+{
+    struct cli_copy_progress progress = {0};
+    cli_copy_add(&progress, p);
+    json_t *o = json_pack("{s:i, s:i, s:s, s:o, s:o, s:o, s:o, s:o}", "partition", p->index,
+                          "leader", p->leader, "state", cli_copy_state(m, t, &progress),
+                          "log_start", number_or_null(p->has_log_start, p->log_start),
+                          "high_watermark",
+                          number_or_null(p->has_high_watermark, p->high_watermark), "source_end",
+                          number_or_null(p->has_source_end, p->source_end), "halt",
+                          halt_json(m, t, p), "error", cli_str_json(kw_str_of(progress.error)));
+    return cli_copy_lag_json(o, &progress);
+}
+
+json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t)
+{
+    const struct cli_copy_progress p = cli_topic_progress(t);
+    json_t *partitions = json_array();
+    for (size_t i = 0; i < t->n_partitions; i++)
+        (void)json_array_append_new(partitions, partition_json(m, t, t->partitions[i]));
+    json_t *o = json_pack("{s:o, s:s, s:I, s:I, s:I}", "name", cli_str_json(kw_str_of(t->name)),
+                          "state", cli_copy_state(m, t, &p), "progress_percent",
+                          (json_int_t)cli_copy_percent(&p), "size_bytes", (json_int_t)p.size_bytes,
+                          "halted_partitions", (json_int_t)p.halted);
+    (void)json_object_set_new(cli_copy_lag_json(o, &p), "partitions", partitions);
+    return o;
+}
+
+json_t *cli_mirror_reason_json(struct kw_str name, const char *reason)
+{
+    return json_pack("{s:o, s:o}", "name", cli_str_json(name), "reason",
+                     cli_str_json(kw_str_of(reason)));
+}
+
+static json_t *reasons_json(Kvorum__MirrorSyncStatus__Topic *const *topics, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(
+            list, cli_mirror_reason_json(kw_str_of(topics[i]->name), topics[i]->reason));
+    return list;
+}
+
+static json_t *names_json(char *const *names, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, cli_str_json(kw_str_of(names[i])));
+    return list;
+}
+
+json_t *cli_mirror_skipped_json(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorStatus *m = run->mirror;
+    const Kvorum__MirrorSyncStatus *s = sync_of(m);
+    json_t *list = json_array();
+    for (size_t i = 0; i < s->n_skipped_topics; i++) {
+        const Kvorum__MirrorSyncStatus__Topic *t = s->skipped_topics[i];
+        if (t->name != NULL && cli_mirror_selects(run, t->name) &&
+            cli_mirror_topic(m, t->name) == NULL)
+            (void)json_array_append_new(list,
+                                        cli_mirror_reason_json(kw_str_of(t->name), t->reason));
+    }
+    for (size_t i = 0; i < m->n_recopied_topics; i++) {
+        if (cli_mirror_selects(run, m->recopied_topics[i]))
+            (void)json_array_append_new(list,
+                                        cli_mirror_reason_json(kw_str_of(m->recopied_topics[i]),
+                                                               "it waits to be copied again"));
+    }
+    if (run->topics == NULL && s->skipped_topics_count > s->n_skipped_topics) {
+        const char *rest = kb_arena_printf(
+            &run->arena, "%zu that you may not describe, or that do not fit into the list",
+            s->skipped_topics_count - s->n_skipped_topics);
+        (void)json_array_append_new(list, cli_mirror_reason_json(kw_str_null(), rest));
+    }
+    return list;
+}
+
+json_t *cli_mirror_deleted_json(const struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorStatus *m = run->mirror;
+    json_t *list = json_array();
+    for (size_t i = 0; i < m->n_deleted_topics; i++) {
+        if (cli_mirror_selects(run, m->deleted_topics[i]))
+            (void)json_array_append_new(list,
+                                        cli_mirror_reason_json(kw_str_of(m->deleted_topics[i]),
+                                                               "its copy was deleted here"));
+    }
+    return list;
+}
+
+static json_t *mirror_json(const Kvorum__MirrorStatus *m)
+{
+    const Kvorum__MirrorSyncStatus *s = sync_of(m);
+    json_t *o = cli_mirror_summary_json(m);
+    json_t *topics = json_array();
+    json_t *groups = json_array();
+    for (size_t i = 0; i < m->n_topics; i++)
+        (void)json_array_append_new(topics, cli_mirror_topic_json(m, m->topics[i]));
+    for (size_t i = 0; i < s->n_skipped_groups; i++)
+        (void)json_array_append_new(
+            groups, cli_mirror_reason_json(cli_bytes_str(s->skipped_groups[i]->name),
+                                           s->skipped_groups[i]->reason));
+    (void)json_object_update_new(
+        o, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:I, s:o}", "poll_age_ms",
+                     number_or_null(s->has_age_ms, (int64_t)s->age_ms), "copied_groups",
+                     number_or_null(s->has_age_ms, s->copied_groups), "active_groups",
+                     number_or_null(s->has_age_ms, s->active_groups), "skipped_groups", groups,
+                     "skipped_topics", reasons_json(s->skipped_topics, s->n_skipped_topics),
+                     "deleted_topics", names_json(m->deleted_topics, m->n_deleted_topics),
+                     "hidden_topics", (json_int_t)m->hidden_topics, "recopied_topics",
+                     names_json(m->recopied_topics, m->n_recopied_topics), "waiting_for",
+                     reasons_json(s->waiting, s->n_waiting), "acls", (json_int_t)m->acls, "topics",
+                     topics));
+    return o;
+}
+
+/* ---- text ---- */
+
+static enum cli_color color_of(const char *state)
+{
+    if (strcmp(state, "halted") == 0)
+        return CLI_RED;
+    return strcmp(state, "retrying") == 0 || strcmp(state, "paused") == 0 ? CLI_YELLOW : CLI_PLAIN;
+}
+
+/* The cells PROGRESS, LAG, BEHIND and SIZE. */
+static void append_cells(const struct cli_copy_progress *p, bool is_copying, struct kb_buf *row)
+{
+    char time[32];
+    char size[16];
+    cli_duration_text(p->lag_ms, time);
+    cli_bytes_text(p->size_bytes, size);
+    if (is_copying)
+        cli_progress_bar(cli_copy_percent(p), row);
+    else
+        kb_buf_append_str(row, "-");
+    if (p->unknown > 0)
+        kb_buf_append_str(row, "\t?\t?");
+    else
+        kb_buf_printf(row, "\t%" PRId64 "\t%s", p->lag_records, is_copying ? time : "-");
+    kb_buf_printf(row, "\t%s", size);
+}
+
+void cli_mirror_print_topics(struct cli_mirror_run *run, bool only_read_only)
+{
+    static const char *const columns[] = {"TOPIC", "STATE",   ">PARTITIONS", "PROGRESS",
+                                          ">LAG",  ">BEHIND", ">SIZE",       NULL};
+    const Kvorum__MirrorStatus *m = run->mirror;
+    struct libscols_table *table = cli_table_new(run->args, columns);
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const Kvorum__MirrorTopicStatus *t = m->topics[i];
+        if (!cli_mirror_selects(run, t->name) || (only_read_only && t->state == CLI_COPY_WRITABLE))
+            continue;
+        const struct cli_copy_progress p = cli_topic_progress(t);
+        const char *state = cli_copy_state(m, t, &p);
+        struct kb_buf cells = {0};
+        append_cells(&p, t->state < CLI_COPY_SEALING, &cells);
+        cli_table_row(table, "%s\t%s\t%zu\t%.*s", t->name, state, p.partitions, (int)cells.size,
+                      (const char *)cells.data);
+        cli_table_color(run->args, table, color_of(state));
+        kb_buf_release(&cells);
+    }
+    cli_table_print(table);
+}
+
+/* Partitions of a topic mostly halt for the same reason, so each reason is told once. */
+static void print_topic_halts(struct cli_mirror_run *run, const Kvorum__MirrorTopicStatus *t)
+{
+    json_t *told = json_object();
+    for (size_t i = 0; i < t->n_partitions; i++) {
+        const Kvorum__MirrorPartitionStatus *p = t->partitions[i];
+        struct kb_buf remedy = {0};
+        size_t others = 0;
+        if (p->halt_reason == NULL || json_object_get(told, p->halt_reason) != NULL)
+            continue;
+        (void)json_object_set_new(told, p->halt_reason, json_true());
+        for (size_t k = i + 1; k < t->n_partitions; k++)
+            others += kw_str_is(kw_str_of(t->partitions[k]->halt_reason), p->halt_reason);
+        cli_words_remedy(run->mirror->name, t->name, p->halt_reason, &remedy);
+        cli_say(run->args, "halted: %s-%d%s (%s): %s", t->name, p->index,
+                others > 0 ? kb_arena_printf(&run->arena, " and %zu more", others) : "",
+                p->halt_reason, p->halt_message != NULL ? p->halt_message : "");
+        kb_buf_append(&remedy, "", 1);
+        for (char *rest = (char *)remedy.data; rest != NULL;)
+            cli_say(run->args, "  %s", strsep(&rest, "\n"));
+        kb_buf_release(&remedy);
+    }
+    json_decref(told);
+}
+
+void cli_mirror_print_halts(struct cli_mirror_run *run)
+{
+    for (size_t i = 0; i < run->mirror->n_topics; i++) {
+        if (cli_mirror_selects(run, run->mirror->topics[i]->name))
+            print_topic_halts(run, run->mirror->topics[i]);
+    }
+}
+
+static void print_rest(const struct cli_args *args, const char *label, size_t listed, size_t count)
+{
+    size_t named = listed < NAMED_MAX ? listed : NAMED_MAX;
+    if (count > named)
+        cli_say(args, "%s: %zu more%s", label, count - named,
+                listed > named ? "; see -o json" : "");
+}
+
+void cli_mirror_print_reasons(const struct cli_args *args, const char *label, const json_t *list)
+{
+    size_t count = json_array_size(list);
+    for (size_t i = 0; i < count && i < NAMED_MAX; i++) {
+        const char *name = json_string_value(json_object_get(json_array_get(list, i), "name"));
+        const char *reason = json_string_value(json_object_get(json_array_get(list, i), "reason"));
+        cli_say(args, "%s: %s%s%s", label, name != NULL ? name : "", name != NULL ? ": " : "",
+                reason != NULL ? reason : "");
+    }
+    print_rest(args, label, count, count);
+}
+
+static void print_reasons(const struct cli_args *args, const char *label,
+                          Kvorum__MirrorSyncStatus__Topic *const *topics, size_t listed,
+                          size_t count)
+{
+    for (size_t i = 0; i < listed && i < NAMED_MAX; i++)
+        cli_say(args, "%s: %.*s%s%.*s", label, CLI_STR(kw_str_of(topics[i]->name)),
+                topics[i]->name != NULL ? ": " : "", CLI_STR(kw_str_of(topics[i]->reason)));
+    print_rest(args, label, listed, count);
+}
+
+static void print_left_out(struct cli_mirror_run *run)
+{
+    const struct cli_args *args = run->args;
+    const Kvorum__MirrorStatus *m = run->mirror;
+    const Kvorum__MirrorSyncStatus *s = sync_of(m);
+    print_reasons(args, "skipped topic", s->skipped_topics, s->n_skipped_topics,
+                  s->skipped_topics_count);
+    for (size_t i = 0; i < s->n_skipped_groups && i < NAMED_MAX; i++)
+        cli_say(args, "skipped group: %s: %.*s",
+                cli_mirror_text(run, cli_bytes_str(s->skipped_groups[i]->name)),
+                CLI_STR(kw_str_of(s->skipped_groups[i]->reason)));
+    print_rest(args, "skipped group", s->n_skipped_groups, s->skipped_groups_count);
+    if (m->phase == CLI_MIRROR_ENDED)
+        return;
+    for (size_t i = 0; i < m->n_deleted_topics && i < NAMED_MAX; i++)
+        cli_say(args, "deleted here: %s. To copy it again: kvorum mirror recopy %s %s",
+                m->deleted_topics[i], m->name, m->deleted_topics[i]);
+    print_rest(args, "deleted here", m->n_deleted_topics, m->n_deleted_topics);
+    for (size_t i = 0; i < m->n_recopied_topics; i++)
+        cli_say(args, "to be copied again: %s", m->recopied_topics[i]);
+}
+
+static void print_settings(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorSettings *s = run->mirror->settings;
+    char rate[16];
+    cli_bytes_text(s->throttle_bytes, rate);
+    cli_say(run->args, "source: %s (cluster %.*s) · topics: %s · groups: %s · throttle: %s%s",
+            s->source, CLI_STR(kw_str_of(s->source_cluster_id)),
+            s->topics != NULL && *s->topics != '\0' ? s->topics : "all",
+            s->groups != NULL && *s->groups != '\0' ? s->groups : "all",
+            s->throttle_bytes > 0 ? rate : "none", s->throttle_bytes > 0 ? "/s" : "");
+}
+
+static void print_poll(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorStatus *m = run->mirror;
+    const Kvorum__MirrorSyncStatus *s = sync_of(m);
+    char age[32];
+    if (!s->has_age_ms)
+        return;
+    cli_age_text((int64_t)s->age_ms, age);
+    cli_say(run->args, "groups: %u copied, %u with members on the source%s · polled %s",
+            s->copied_groups, s->active_groups,
+            m->settings->acls ? kb_arena_printf(&run->arena, " · ACLs: %u", m->acls) : "", age);
+}
+
+static void print_mirror(struct cli_mirror_run *run)
+{
+    const struct cli_args *args = run->args;
+    const Kvorum__MirrorStatus *m = run->mirror;
+    const Kvorum__MirrorSyncStatus *s = sync_of(m);
+    const char *error = cli_mirror_error(m);
+    struct kb_buf text = {0};
+    cli_words_mirror(m, &text);
+    cli_say(args, "%.*s", (int)text.size, (const char *)text.data);
+    kb_buf_release(&text);
+    print_settings(run);
+    cli_mirror_print_topics(run, false);
+    if (m->hidden_topics > 0)
+        cli_say(args, "not shown: %u topic%s that you may not describe", m->hidden_topics,
+                m->hidden_topics == 1 ? "" : "s");
+    print_poll(run);
+    if (error != NULL)
+        cli_say(args, "retrying: %s", error);
+    cli_mirror_print_halts(run);
+    print_left_out(run);
+    print_reasons(args, "promotion waits", s->waiting, s->n_waiting, s->waiting_count);
+    if (m->paused && m->phase != CLI_MIRROR_ENDED)
+        cli_say(args, "To continue: kvorum mirror resume %s", m->name);
+    if (m->phase == CLI_MIRROR_ENDED && cli_mirror_read_only_topics(m) == 0)
+        cli_say(args, "Nothing is copied any more. To remove it: kvorum mirror rm %s", m->name);
+}
+
+static void print_list(const struct cli_mirror_run *run)
+{
+    static const char *const columns[] = {"MIRROR",  "STATE", ">TOPICS", "PROGRESS", ">LAG",
+                                          ">BEHIND", ">SIZE", ">HALTED", "SOURCE",   NULL};
+    const Kvorum__MirrorResponse *all = run->cluster.mirrors;
+    struct libscols_table *table = cli_table_new(run->args, columns);
+    for (size_t i = 0; all != NULL && i < all->n_mirrors; i++) {
+        const Kvorum__MirrorStatus *m = all->mirrors[i];
+        const struct cli_copy_progress p = cli_mirror_progress(m);
+        struct kb_buf cells = {0};
+        append_cells(&p, m->phase != CLI_MIRROR_ENDED, &cells);
+        cli_table_row(table, "%s\t%s\t%zu\t%.*s\t%zu\t%s", m->name, cli_mirror_state(m),
+                      cli_mirror_read_only_topics(m), (int)cells.size, (const char *)cells.data,
+                      p.halted, m->settings->source);
+        cli_table_color(run->args, table, color_of(cli_mirror_state(m)));
+        kb_buf_release(&cells);
+    }
+    cli_table_print(table);
+}
+
+/* ---- the commands ---- */
+
+struct picture {
+    bool is_list;
+    FILE *key; /* NULL unless it is watched */
+};
+
+static int show(struct cli_mirror_run *run)
+{
+    const struct picture *picture = run->arg;
+    const struct cli_args *args = run->args;
+    const Kvorum__MirrorResponse *all = run->cluster.mirrors;
+    size_t count = all != NULL ? all->n_mirrors : 0;
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        const Kvorum__MirrorStatus *m = run->mirror = all->mirrors[i];
+        const struct cli_copy_progress p = cli_mirror_progress(m);
+        if (run->name != NULL && strcmp(run->name, m->name) != 0)
+            continue;
+        if (picture->key != NULL)
+            (void)fprintf(picture->key, "%s %s %zu %zu %" PRId64 " %u\n", m->name,
+                          cli_mirror_state(m), p.partitions, p.halted, p.lag_records,
+                          sync_of(m)->skipped_topics_count);
+        if (args->json)
+            (void)json_array_append_new(list, picture->is_list ? cli_mirror_summary_json(m)
+                                                               : mirror_json(m));
+        if (!args->json && !picture->is_list && i > 0 && run->name == NULL)
+            (void)fputc('\n', args->out);
+        if (!args->json && !picture->is_list)
+            print_mirror(run);
+    }
+    if (args->json)
+        cli_json_print(args, json_pack("{s:O}", "mirrors", list));
+    else if (count == 0 && !args->no_headers)
+        cli_say(args, "there are no mirrors");
+    else if (picture->is_list)
+        print_list(run);
+    json_decref(list);
+    return CLI_OK;
+}
+
+static int render(void *arg, const struct cli_args *args, FILE *key)
+{
+    struct picture *picture = arg;
+    picture->key = key;
+    return cli_mirror_with(args, "cannot describe mirrors", args->operands_count > 0, show,
+                           picture);
+}
+
+static int show_or_watch(const struct cli_args *args, bool is_list)
+{
+    struct picture picture = {.is_list = is_list};
+    const struct cli_view view = {render, &picture, PAUSE_MS, -1};
+    return args->watch ? cli_watch_view(args, &view) : render(&picture, args, NULL);
+}
+
+int cli_mirror_ls(const struct cli_args *args)
+{
+    return show_or_watch(args, true);
+}
+
+int cli_mirror_status(const struct cli_args *args)
+{
+    return show_or_watch(args, false);
+}

@@ -1,0 +1,355 @@
+/* kvorum mirror promote and failover. The cluster does the work, so the command may end at any time
+ * and be repeated. */
+#include "broker/cli/cmd/mirror/mirror.h"
+#include "broker/cli/util/progress.h"
+
+enum {
+    POLL_MS = 200,
+    STRAGGLER_MS = 15000, /* for a broker that is in service, but that this command cannot ask */
+};
+
+struct change {
+    bool is_failover;
+    bool has_offered_failover;
+    uint64_t begun_index;    /* of metadata in which it had begun; 0 = not seen yet */
+    uint64_t writable_index; /* likewise, in which it was finished */
+    uint64_t writable_ms;
+    struct cli_progress line;
+};
+
+/* Of the selected topics. */
+struct tally {
+    size_t in_state[CLI_COPY_WRITABLE + 1];
+    size_t unsealed;                /* partitions of the topics that are not writable */
+    struct cli_copy_progress open;  /* of the topics that are not writable */
+    struct cli_copy_progress total; /* of all */
+};
+
+static struct tally tally_of(const struct cli_mirror_run *run)
+{
+    struct tally n = {0};
+    for (size_t i = 0; i < run->mirror->n_topics; i++) {
+        const Kvorum__MirrorTopicStatus *t = run->mirror->topics[i];
+        if (!cli_mirror_selects(run, t->name) || t->state > CLI_COPY_WRITABLE)
+            continue;
+        n.in_state[t->state]++;
+        for (size_t k = 0; k < t->n_partitions; k++) {
+            cli_copy_add(&n.total, t->partitions[k]);
+            if (t->state != CLI_COPY_WRITABLE)
+                cli_copy_add(&n.open, t->partitions[k]);
+            n.unsealed += t->state != CLI_COPY_WRITABLE && !t->partitions[k]->sealed;
+        }
+    }
+    return n;
+}
+
+static size_t read_only(const struct tally *n)
+{
+    return n->in_state[CLI_COPY_COPYING] + n->in_state[CLI_COPY_PROMOTING] +
+           n->in_state[CLI_COPY_SEALING];
+}
+
+static void print_json(struct cli_mirror_run *run, const char *status)
+{
+    const Kvorum__MirrorStatus *m = run->mirror;
+    const struct tally n = tally_of(run);
+    json_t *topics = json_array();
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (cli_mirror_selects(run, m->topics[i]->name))
+            (void)json_array_append_new(topics, cli_mirror_topic_json(m, m->topics[i]));
+    }
+    json_t *o = json_pack("{s:s, s:s, s:o}", "mirror", run->name, "status", status,
+                          "skipped_topics", cli_mirror_skipped_json(run));
+    (void)json_object_set_new(cli_copy_lag_json(o, &n.total), "topics", topics);
+    cli_json_print(run->args, o);
+}
+
+/* ---- the plan ---- */
+
+static void offer_failover(struct cli_mirror_run *run)
+{
+    struct change *change = run->arg;
+    if (change->is_failover || change->has_offered_failover ||
+        cli_mirror_error(run->mirror) == NULL)
+        return;
+    change->has_offered_failover = true;
+    cli_progress_end(&change->line);
+    cli_error("a promotion needs the source. If that is lost, use `kvorum mirror failover` "
+              "instead, which gives up the records that are not copied yet");
+}
+
+static void print_skipped(struct cli_mirror_run *run)
+{
+    json_t *skipped = cli_mirror_skipped_json(run);
+    json_t *deleted = cli_mirror_deleted_json(run);
+    cli_mirror_print_reasons(run->args, "skipped topic", skipped);
+    cli_mirror_print_reasons(run->args, "left out", deleted);
+    json_decref(skipped);
+    json_decref(deleted);
+}
+
+static void print_plan(struct cli_mirror_run *run, const struct tally *n)
+{
+    const struct change *change = run->arg;
+    const struct cli_args *args = run->args;
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    struct kb_buf lag = {0};
+    char age[32];
+    cli_mirror_print_topics(run, true);
+    print_skipped(run);
+    cli_words_lag(&n->open, &lag);
+    cli_age_text(s != NULL && s->has_age_ms ? (int64_t)s->age_ms : -1, age);
+    if (change->is_failover) {
+        cli_say(args, "last known: %.*s. Group offsets were last copied: %s.", (int)lag.size,
+                (const char *)lag.data, s != NULL && s->has_age_ms ? age : "unknown");
+        cli_say(args, "Records that are not copied yet stay only on the source, and open "
+                      "transactions are aborted.");
+    } else {
+        cli_mirror_print_halts(run);
+        cli_say(args, "The topics become writable when all records and group offsets are "
+                      "copied, and the source gets no new records. Stop its producers and "
+                      "consumers first: later writes there are not copied.");
+    }
+    if (s != NULL && s->skipped_topics_count + s->skipped_groups_count > 0)
+        cli_say(args,
+                "warning: the mirror skips topics (%u) and groups (%u). See: kvorum mirror "
+                "status %s",
+                s->skipped_topics_count, s->skipped_groups_count, run->name);
+    kb_buf_release(&lag);
+    (void)fflush(args->out);
+    offer_failover(run);
+}
+
+static int refuse_halted(const struct cli_mirror_run *run, size_t halted)
+{
+    cli_error("%s: %zu partition%s halted. For the remedy, see: kvorum mirror status %s", run->what,
+              halted, halted == 1 ? " has" : "s have", run->name);
+    return CLI_FAILED;
+}
+
+static int send_request(struct cli_mirror_run *run)
+{
+    const struct change *change = run->arg;
+    const Kvorum__MirrorStatus *m = run->mirror;
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    Kvorum__MirrorRequest__Selection selection = KVORUM__MIRROR_REQUEST__SELECTION__INIT;
+    selection.has_all = selection.all = run->topics == NULL;
+    selection.topics = kb_calloc(m->n_topics + 1, sizeof(char *));
+    for (size_t i = 0; !selection.all && i < m->n_topics; i++) {
+        if (cli_mirror_selects(run, m->topics[i]->name))
+            selection.topics[selection.n_topics++] = m->topics[i]->name;
+    }
+    if (change->is_failover) {
+        request.action_case = KVORUM__MIRROR_REQUEST__ACTION_FAILOVER;
+        request.failover = &selection;
+    } else {
+        request.action_case = KVORUM__MIRROR_REQUEST__ACTION_PROMOTE;
+        request.promote = &selection;
+    }
+    int r = cli_mirror_change(run, &request);
+    (void)kb_free(selection.topics);
+    return r;
+}
+
+/* ---- waiting ---- */
+
+/* A broker in service that may still refuse writes, or -1. */
+static int32_t straggler(const struct cli_cluster *c, uint64_t index)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        if (n->registered && !n->fenced && !n->controller_only &&
+            (n->status == NULL || n->status->applied_index < index))
+            return n->id;
+    }
+    return -1;
+}
+
+static void describe_wait(const struct cli_mirror_run *run, const struct tally *n,
+                          struct kb_buf *ret)
+{
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    const char *error = cli_mirror_error(run->mirror);
+    if (!run->cluster.changes) {
+        kb_buf_append_str(ret, "this cluster has no active controller");
+    } else if (n->in_state[CLI_COPY_SEALING] > 0) {
+        kb_buf_printf(
+            ret, "%zu partition%s being sealed, which needs a leader and enough in-sync replicas",
+            n->unsealed, n->unsealed == 1 ? " is" : "s are");
+    } else if (error != NULL) {
+        cli_escape_controls(kw_str_of(error), ret);
+    } else if (s != NULL && s->n_waiting > 0) {
+        cli_escape_controls(kw_str_of(s->waiting[0]->name), ret);
+        kb_buf_append_str(ret, s->waiting[0]->name != NULL ? ": " : "");
+        cli_escape_controls(kw_str_of(s->waiting[0]->reason), ret);
+        if (s->waiting_count > 1)
+            kb_buf_printf(ret, " (and %u more)", s->waiting_count - 1);
+    } else {
+        kb_buf_append_str(ret, run->mirror->paused ? "the mirror is paused"
+                                                   : "the source is being checked");
+    }
+}
+
+enum { WAITING = -1 };
+
+static int look_at_brokers(struct cli_mirror_run *run, struct kb_buf *ret_why)
+{
+    struct change *change = run->arg;
+    if (change->writable_index == 0) {
+        change->writable_index = run->cluster.mirrors->applied_index;
+        change->writable_ms = cli_now_ms();
+    }
+    int32_t id = straggler(&run->cluster, change->writable_index);
+    if (id < 0)
+        return CLI_OK;
+    kb_buf_printf(ret_why, "node %d has not confirmed that the topics are writable", id);
+    if (cli_now_ms() - change->writable_ms < STRAGGLER_MS)
+        return WAITING;
+    cli_progress_end(&change->line);
+    cli_error("warning: %.*s. See: kvorum status", (int)ret_why->size, (const char *)ret_why->data);
+    return CLI_OK;
+}
+
+/* An exit code, or WAITING with the reason in ret_why. */
+static int look(struct cli_mirror_run *run, struct kb_buf *ret_why)
+{
+    struct change *change = run->arg;
+    bool is_known = cli_mirror_reload(run);
+    if (is_known && run->mirror == NULL && run->cluster.changes) {
+        cli_progress_end(&change->line);
+        cli_error("%s: the mirror was removed while this command waited", run->what);
+        return CLI_NOT_FOUND;
+    }
+    if (!is_known || run->mirror == NULL ||
+        run->cluster.mirrors->applied_index < change->begun_index) {
+        kb_buf_append_str(ret_why, "no broker reports the state of the mirror");
+        return WAITING;
+    }
+    const struct tally n = tally_of(run);
+    bool is_whole = run->topics == NULL;
+    if (is_whole ? run->mirror->phase == CLI_MIRROR_ENDED && read_only(&n) == 0
+                 : read_only(&n) == 0)
+        return look_at_brokers(run, ret_why);
+    bool has_begun = is_whole ? run->mirror->phase != CLI_MIRROR_OPEN
+                              : n.in_state[CLI_COPY_COPYING] < read_only(&n);
+    if (!has_begun && change->begun_index != 0) {
+        cli_progress_end(&change->line);
+        cli_error("%s: the promotion has been cancelled", run->what);
+        return CLI_FAILED;
+    }
+    if (has_begun && change->begun_index == 0)
+        change->begun_index = run->cluster.mirrors->applied_index;
+    if (has_begun && !change->is_failover && n.open.halted > 0) {
+        cli_progress_end(&change->line);
+        return refuse_halted(run, n.open.halted);
+    }
+    if (n.in_state[CLI_COPY_PROMOTING] > 0 || run->mirror->phase == CLI_MIRROR_PROMOTING)
+        offer_failover(run);
+    describe_wait(run, &n, ret_why);
+    return WAITING;
+}
+
+static int give_up(struct cli_mirror_run *run, int code, const struct kb_buf *why)
+{
+    struct change *change = run->arg;
+    cli_progress_end(&change->line);
+    cli_error("still %.*s", (int)why->size, (const char *)why->data);
+    if (change->is_failover)
+        cli_error("the failover continues. To wait for it, repeat this command");
+    else
+        cli_error("the promotion continues. To wait for it, repeat this command. To cancel it: "
+                  "kvorum mirror resume %s",
+                  run->name);
+    return code;
+}
+
+static int await_writable(struct cli_mirror_run *run)
+{
+    struct change *change = run->arg;
+    const uint64_t deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, INT64_MAX);
+    int r = WAITING;
+    while (r == WAITING) {
+        struct kb_buf why = {0};
+        kb_buf_append_str(&why, "waiting: ");
+        r = look(run, &why);
+        if (r == WAITING && !run->args->quiet)
+            cli_progress_draw(&change->line, &why);
+        if (r == WAITING && cli_now_ms() >= deadline_ms)
+            r = give_up(run, CLI_TIMEOUT, &why);
+        if (r == WAITING && !cli_pause(POLL_MS))
+            r = give_up(run, CLI_INTERRUPTED, &why);
+        kb_buf_release(&why);
+    }
+    cli_progress_end(&change->line);
+    return r;
+}
+
+/* ---- the commands ---- */
+
+static void print_result(struct cli_mirror_run *run)
+{
+    const struct change *change = run->arg;
+    const struct cli_args *args = run->args;
+    const struct tally n = tally_of(run);
+    size_t topics = n.in_state[CLI_COPY_WRITABLE];
+    if (args->json) {
+        print_json(run, change->is_failover ? "failed_over" : "promoted");
+        return;
+    }
+    if (change->is_failover || n.total.lag_records > 0)
+        cli_say(args, "not copied: %" PRId64 " record%s by the last known lag%s",
+                n.total.lag_records, n.total.lag_records == 1 ? "" : "s",
+                n.total.unknown > 0 ? ", which is unknown for some partitions" : "");
+    cli_say(args, "%zu topic%s writable. Restart the applications with this cluster's address.",
+            topics, topics == 1 ? " is" : "s are");
+}
+
+static int switch_over(struct cli_mirror_run *run)
+{
+    const struct change *change = run->arg;
+    const struct cli_args *args = run->args;
+    const struct tally n = tally_of(run);
+    if (run->topics == NULL && run->mirror->hidden_topics > 0) {
+        cli_error("%s: the mirror has topics that you may not describe. Select yours with --topics",
+                  run->what);
+        return CLI_UNAUTHORIZED;
+    }
+    if (run->topics != NULL && n.total.partitions == 0) {
+        cli_error("%s: no topic of the mirror matches --topics. See: kvorum mirror status %s",
+                  run->what, run->name);
+        return CLI_NOT_FOUND;
+    }
+    /* A repeated command only waits, so it asks nothing. */
+    bool is_new = n.in_state[CLI_COPY_COPYING] > 0 ||
+                  (change->is_failover && n.in_state[CLI_COPY_PROMOTING] > 0) ||
+                  (run->topics == NULL && run->mirror->phase == CLI_MIRROR_OPEN);
+    if (!args->json && (is_new || args->dry_run))
+        print_plan(run, &n);
+    if (!change->is_failover && n.open.halted > 0)
+        return refuse_halted(run, n.open.halted);
+    if (args->dry_run && args->json)
+        print_json(run, "planned");
+    if (args->dry_run)
+        return CLI_OK;
+    int r = is_new ? cli_confirm(args, "Once writable, these topics are never copied again.")
+                   : CLI_OK;
+    if (r == CLI_OK)
+        r = send_request(run);
+    if (r == CLI_OK)
+        r = await_writable(run);
+    if (r == CLI_OK)
+        print_result(run);
+    return r;
+}
+
+int cli_mirror_promote(const struct cli_args *args)
+{
+    struct change change = {0};
+    return cli_mirror_with(args, "cannot promote", true, switch_over, &change);
+}
+
+int cli_mirror_failover(const struct cli_args *args)
+{
+    struct change change = {.is_failover = true};
+    return cli_mirror_with(args, "cannot fail over", true, switch_over, &change);
+}

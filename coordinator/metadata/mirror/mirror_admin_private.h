@@ -1,0 +1,56 @@
+#ifndef META_MIRROR_ADMIN_PRIVATE_H
+#define META_MIRROR_ADMIN_PRIVATE_H
+
+#include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/mirror/mirror_admin.h"
+
+/* One command at work. */
+struct meta_mirror_command {
+    struct meta_controller *c;
+    struct kb_arena *arena;
+    struct meta_result *result;
+    int64_t wall_ms;
+    const struct meta_mirror *mirror; /* NULL if the command concerns none, or creates it */
+};
+
+/* t may be NULL. */
+static inline bool meta_mirror_owns(const struct meta_mirror *m, const struct meta_topic *t)
+{
+    return t != NULL && t->mirrored != NULL && t->mirrored->mirror_id == m->id;
+}
+
+/* ---- mirror_admin.c ---- */
+
+/* A meta_mirror_emit_fn whose arg is a struct meta_result. */
+void meta_mirror_add_record(void *result, const Kc__Record *record);
+/* Replaces the mirror's state, which also raises its changed_index. */
+void meta_mirror_write(struct meta_mirror_command *k, const struct meta_mirror *next);
+void meta_mirror_set_state(struct meta_mirror_command *k, const struct meta_topic *t,
+                           enum meta_mirrored_state state);
+/* The first halted partition, or NULL. */
+const struct meta_partition *meta_mirror_halted_partition(const struct meta_topic *t);
+/* Stop copying these topics under new leader epochs (rule 14.6). With `end`, the mirror ends. */
+struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
+                                     const struct meta_topic *const *topics, size_t count,
+                                     bool failover, bool end);
+
+/* ---- mirror_update.c ---- */
+
+/* A halt whose texts are fit for the image and for logs. The message lives in the arena. */
+struct meta_verdict meta_mirror_make_halt(struct kb_arena *arena, char *reason, const char *message,
+                                          struct meta_mirror_halt *ret);
+static inline struct meta_verdict meta_mirror_later(void)
+{
+    return (struct meta_verdict){
+        .error = KW_REQUEST_TIMED_OUT,
+        .message = KW_STR("The change is postponed until the mirror's next update.")};
+}
+
+/* ---- mirror_topics.c ---- */
+
+/* Sets one verdict per item. They are void if the arena fails. */
+void meta_mirror_update_topics(struct meta_mirror_command *k,
+                               Kvorum__MirrorTopicUpdate *const *items, size_t count,
+                               struct meta_verdict *verdicts);
+
+#endif

@@ -1,0 +1,277 @@
+/* Both groups commit at the source. On the target, "moved" commits only after the switch, and
+ * "early" begins at some time while its offsets are still being copied. */
+#include <stdlib.h>
+
+#include "tests/sim/mirror/sim_mirror_private.h"
+
+#define LOCAL "local" /* the metadata of the target's commits */
+
+enum { MOVED, EARLY, GROUPS };
+enum { BEHIND_MAX = 20, EARLY_MS_MAX = 14000 };
+
+static const char *const names[GROUPS] = {"moved", "early"};
+
+/* Its index is its metadata. */
+struct commit {
+    uint32_t group, partition;
+    struct kb_uuid topic_id;
+    int64_t offset;
+    bool outdated; /* it was acknowledged, and so was a later one before `promote` */
+    bool acked;
+};
+
+struct member {
+    struct sim_mirror_actor actor; /* first */
+    struct sim_mirror_groups *all;
+    /* Of the request. */
+    uint32_t group, partition;
+    const struct sim_copy *copy;
+    bool was_writable;
+};
+
+struct sim_mirror_groups {
+    struct member source, target;
+    struct commit *commits; /* at the source */
+    size_t count, capacity;
+    const struct sim_copy *local[GROUPS][SIM_MIRROR_PARTITIONS]; /* has an acknowledged commit */
+    bool is_used[GROUPS]; /* a commit was sent to the target */
+    uint32_t fetched;     /* partitions that "moved" has fetched since they are writable */
+    uint64_t early_ms;
+    /* The source had acknowledged a commit there before `promote`. */
+    const struct sim_origin *owed[SIM_MIRROR_PARTITIONS];
+};
+
+static void commit(struct member *b, int32_t coordinator, const struct kb_uuid *topic_id,
+                   int64_t offset, const char *metadata, sim_answer_fn *fn)
+{
+    struct kw_offset_commit_request rq;
+    struct kw_offset_commit_request_partition partition = {
+        .partition_index = b->partition == SIM_MIRROR_ADDED,
+        .committed_offset = offset,
+        .committed_leader_epoch = 0,
+        .committed_metadata = kw_str_of(metadata)};
+    struct kw_offset_commit_request_topic topic = {
+        .topic_id = *topic_id, .partitions = &partition, .partitions_count = 1};
+    kw_offset_commit_request_init(&rq);
+    rq.group_id = kw_str_of(names[b->group]);
+    rq.topics = &topic;
+    rq.topics_count = 1;
+    sim_mirror_actor_call(&b->actor, coordinator, KW_API_OFFSET_COMMIT, &rq, fn);
+}
+
+static bool is_acked(struct member *b, const struct kw_offset_commit_response *rs)
+{
+    bool acked = rs != NULL && rs->topics[0].partitions[0].error_code == KW_NONE;
+    sim_mirror_actor_rest(&b->actor, acked, 150);
+    return acked;
+}
+
+static void choose(struct member *b)
+{
+    b->group = (uint32_t)sim_mirror_draw(b->actor.mirror, 0, GROUPS - 1);
+    b->partition = (uint32_t)sim_mirror_draw(b->actor.mirror, 0, SIM_MIRROR_PARTITIONS - 1);
+}
+
+/* ---- the source ---- */
+
+static void on_source_commit(void *arg, const void *response)
+{
+    struct member *b = arg;
+    struct sim_mirror_groups *gs = b->all;
+    struct commit *last = &gs->commits[gs->count - 1];
+    const struct sim_origin *o = sim_mirror_current(b->actor.mirror->check, b->partition);
+    last->acked = is_acked(b, response);
+    if (!last->acked || o == NULL || o->promised >= 0 ||
+        !kb_uuid_equal(&o->topic_id, &last->topic_id))
+        return;
+    for (struct commit *c = gs->commits; c < last; c++)
+        c->outdated |= c->acked && c->group == b->group && c->partition == b->partition;
+    if (b->group == MOVED)
+        gs->owed[b->partition] = o;
+}
+
+/* The offset falls at times, as after a reset. */
+static void tick_source(struct member *b)
+{
+    struct sim_mirror *m = b->actor.mirror;
+    struct sim_mirror_groups *gs = b->all;
+    char metadata[24];
+    choose(b);
+    const struct sim_origin *o = sim_mirror_current(m->check, b->partition);
+    int32_t coordinator = sim_mirror_actor_coordinator(&b->actor, false);
+    if (o == NULL || coordinator < 0)
+        return;
+    int64_t offset = o->ledger.end - (int64_t)sim_mirror_draw(m, 0, BEHIND_MAX);
+    kb_array_reserve(gs->commits, gs->count, gs->capacity);
+    gs->commits[gs->count] = (struct commit){.group = b->group,
+                                             .partition = b->partition,
+                                             .topic_id = o->topic_id,
+                                             .offset = offset > 0 ? offset : 0};
+    (void)snprintf(metadata, sizeof(metadata), "%zu", gs->count);
+    commit(b, coordinator, &o->topic_id, gs->commits[gs->count++].offset, metadata,
+           on_source_commit);
+}
+
+/* ---- the target ---- */
+
+static void on_local_commit(void *arg, const void *response)
+{
+    struct member *b = arg;
+    if (is_acked(b, response))
+        b->all->local[b->group][b->partition] = b->copy;
+}
+
+/* NULL if the source's group made no such commit for the copy's topic. */
+static const struct commit *commit_of(const struct member *b, struct kw_str metadata)
+{
+    char text[24];
+    char *end = NULL;
+    (void)snprintf(text, sizeof(text), "%.*s", (int)metadata.size,
+                   metadata.data != NULL ? metadata.data : "");
+    size_t index = strtoul(text, &end, 10);
+    const struct commit *c = end != text && index < b->all->count ? &b->all->commits[index] : NULL;
+    return c != NULL && c->group == b->group && c->partition == b->partition &&
+                   kb_uuid_equal(&c->topic_id, &b->copy->origin->topic_id)
+               ? c
+               : NULL;
+}
+
+static void check_copied(struct member *b,
+                         const struct kw_offset_fetch_response_group_topic_partition *p)
+{
+    struct sim_checks *checks = &b->actor.side->checks;
+    const struct commit *c = commit_of(b, p->metadata);
+    const struct sim_origin *owed = b->all->owed[b->partition];
+    int64_t offset = p->committed_offset, end = b->copy->copied_end;
+    if (offset >= 0)
+        sim_check(checks, SIM_CHECK_P37,
+                  c != NULL && offset <= c->offset && offset <= end &&
+                      p->committed_leader_epoch == -1,
+                  "partition %u: %s has offset %" PRId64 " in epoch %d; it committed %" PRId64
+                  " at the source, and the copy ends at %" PRId64,
+                  b->partition, names[b->group], offset, p->committed_leader_epoch,
+                  c != NULL ? c->offset : -1, end);
+    if (b->group == MOVED && b->was_writable && !b->copy->failed_over && !b->all->is_used[MOVED] &&
+        owed != NULL && owed->promised >= 0)
+        sim_check(checks, SIM_CHECK_P37,
+                  c != NULL && !c->outdated &&
+                      (offset == c->offset || (c->offset > offset && offset >= owed->promised)),
+                  "partition %u: after promote, moved has offset %" PRId64
+                  ", which is not its last at the source",
+                  b->partition, offset);
+}
+
+static void on_fetched(void *arg, const void *response)
+{
+    struct member *b = arg;
+    const struct kw_offset_fetch_response *rs = response;
+    const struct kw_offset_fetch_response_group_topic_partition *p = NULL;
+    if (rs != NULL && rs->groups[0].error_code == KW_NONE)
+        p = &rs->groups[0].topics[0].partitions[0];
+    sim_mirror_actor_rest(&b->actor, p != NULL, 100);
+    /* The offsets of a copy that is in the trash by now are not shown. */
+    if (p == NULL || p->error_code != KW_NONE ||
+        !sim_metadata_check_has_topic(sim_cluster_metadata(b->actor.side->cluster),
+                                      b->copy->topic_id.bytes, UINT64_MAX))
+        return;
+    bool is_local = kw_str_is(p->metadata, LOCAL);
+    if (b->all->local[b->group][b->partition] == b->copy)
+        sim_check(&b->actor.side->checks, SIM_CHECK_P37, is_local,
+                  "partition %u: %s has committed here, and now has the source's offset %" PRId64,
+                  b->partition, names[b->group], p->committed_offset);
+    else if (!is_local)
+        check_copied(b, p);
+    if (b->group == MOVED && b->was_writable)
+        b->all->fetched |= 1U << b->partition;
+}
+
+static void fetch(struct member *b, int32_t coordinator)
+{
+    int32_t index = b->partition == SIM_MIRROR_ADDED;
+    struct kw_offset_fetch_request rq;
+    struct kw_offset_fetch_request_group group;
+    struct kw_offset_fetch_request_group_topic topic = {
+        .topic_id = b->copy->topic_id, .partition_indexes = &index, .partition_indexes_count = 1};
+    kw_offset_fetch_request_group_init(&group);
+    group.group_id = kw_str_of(names[b->group]);
+    group.topics = &topic;
+    group.topics_count = 1;
+    kw_offset_fetch_request_init(&rq);
+    rq.groups = &group;
+    rq.groups_count = 1;
+    b->was_writable = b->copy->writable;
+    sim_mirror_actor_call(&b->actor, coordinator, KW_API_OFFSET_FETCH, &rq, on_fetched);
+}
+
+/* "moved" begins to commit once it has fetched all its offsets. */
+static bool commits_locally(const struct member *b)
+{
+    const struct sim_mirror *m = b->actor.mirror;
+    if (b->group == EARLY)
+        return sim_mirror_now_ms(m) >= b->all->early_ms;
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
+        if ((b->all->fetched >> p & 1) == 0 && sim_mirror_copy_now(m, p) != NULL)
+            return false;
+    }
+    const struct meta_image *image = sim_mirror_image(&m->target);
+    return image != NULL && meta_mirror_find(image, SIM_MIRROR_NAME) == NULL;
+}
+
+/* Until "early" commits, only the mirror has a reason to create the offsets topic. */
+static void tick_target(struct member *b)
+{
+    struct sim_mirror *m = b->actor.mirror;
+    const struct meta_image *image = sim_mirror_image(&m->target);
+    choose(b);
+    b->copy = sim_mirror_copy_now(m, b->partition);
+    if (b->copy == NULL || (meta_image_topic(image, META_OFFSETS_TOPIC) == NULL &&
+                            sim_mirror_now_ms(m) < b->all->early_ms && !b->copy->writable))
+        return;
+    int32_t coordinator = sim_mirror_actor_coordinator(&b->actor, false);
+    if (coordinator < 0)
+        return;
+    if (!commits_locally(b) || !sim_mirror_one_in(m, b->group == EARLY ? 6 : 2)) {
+        fetch(b, coordinator);
+        return;
+    }
+    b->all->is_used[b->group] = true;
+    commit(b, coordinator, &b->copy->topic_id, b->copy->ledger.end, LOCAL, on_local_commit);
+}
+
+/* ---- both ---- */
+
+void sim_mirror_groups_tick(struct sim_mirror_groups *gs)
+{
+    if (sim_mirror_actor_is_due(&gs->source.actor) && !gs->source.actor.mirror->source_stopped)
+        tick_source(&gs->source);
+    if (sim_mirror_actor_is_due(&gs->target.actor))
+        tick_target(&gs->target);
+}
+
+bool sim_mirror_groups_have_moved(const struct sim_mirror_groups *gs, uint32_t partitions)
+{
+    bool committed = partitions == 0;
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++)
+        committed |= gs->local[MOVED][p] != NULL;
+    return committed && (partitions & ~gs->fetched) == 0;
+}
+
+struct sim_mirror_groups *sim_mirror_groups_new(struct sim_mirror *m)
+{
+    struct sim_mirror_groups *gs = kb_new(struct sim_mirror_groups);
+    sim_mirror_actor_init(&gs->source.actor, m, &m->source);
+    sim_mirror_actor_init(&gs->target.actor, m, &m->target);
+    gs->source.all = gs->target.all = gs;
+    gs->early_ms = sim_mirror_now_ms(m) + sim_mirror_draw(m, 0, EARLY_MS_MAX);
+    return gs;
+}
+
+void sim_mirror_groups_free(struct sim_mirror_groups *gs)
+{
+    if (gs == NULL)
+        return;
+    (void)sim_client_free(gs->source.actor.client);
+    (void)sim_client_free(gs->target.actor.client);
+    (void)kb_free(gs->commits);
+    (void)kb_free(gs);
+}

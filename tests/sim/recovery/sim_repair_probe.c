@@ -1,0 +1,80 @@
+#include "tests/sim/recovery/sim_repair_probe.h"
+
+#include "broker/node/partition/repair.h"
+#include "broker/node/partition/repair_command.h"
+#include "proto/base/assert.h"
+#include "proto/base/mem.h"
+#include "replication/log/ranges.h"
+
+struct sim_repair_accept {
+    struct sim_cluster *cluster; /* NULL: none is running */
+    uint32_t node;
+    uint64_t life;
+    struct log_loss loss;
+    uint64_t count;
+};
+
+bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_view *ret)
+{
+    const struct node_partition *p = n != NULL ? node_partition_find_named(n, kw_str_of(topic), 0)
+                                               : NULL;
+    struct log_range range;
+    if (p == NULL || p->state != NODE_PARTITION_OPEN || !log_range_next(p->log, 0, &range))
+        return false;
+    *ret = (struct sim_range_view){range.from, range.to,
+                                   node_repair_obstacle(p) == NODE_REPAIR_NO_COPY};
+    return true;
+}
+
+bool sim_repair_probe_has(struct node *n, const char *topic, int64_t offset)
+{
+    const struct node_partition *p = n != NULL ? node_partition_find_named(n, kw_str_of(topic), 0)
+                                               : NULL;
+    return p != NULL && p->state == NODE_PARTITION_OPEN && log_start_offset(p->log) <= offset &&
+           offset < log_end_offset(p->log) && !log_range_at(p->log, offset, NULL);
+}
+
+struct sim_repair_accept *sim_repair_accept_new(void)
+{
+    return kb_new(struct sim_repair_accept);
+}
+
+struct sim_repair_accept *sim_repair_accept_free(struct sim_repair_accept *a)
+{
+    return kb_free(a);
+}
+
+static void on_accepted(void *arg, int result, const struct log_loss *loss)
+{
+    struct sim_repair_accept *a = arg;
+    (void)loss;
+    a->cluster = NULL;
+    a->count += result == 0;
+}
+
+void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
+                             uint32_t node, const char *topic)
+{
+    struct log_range range;
+    struct node_partition *p = node_partition_find_named(sim_cluster_node(cluster, node),
+                                                         kw_str_of(topic), 0);
+    bool found = log_range_next(p->log, 0, &range);
+    KB_ASSERT(found);
+    a->node = node;
+    a->life = sim_env_life(sim_cluster_env(cluster, node));
+    a->loss = (struct log_loss){.from = range.from, .to = range.to};
+    if (node_repair_command_can_run(p) &&
+        node_repair_accept_loss(p, &a->loss, false, on_accepted, a) != NULL)
+        a->cluster = cluster;
+}
+
+bool sim_repair_accept_is_running(const struct sim_repair_accept *a)
+{
+    const struct sim_env *env = a->cluster != NULL ? sim_cluster_env(a->cluster, a->node) : NULL;
+    return env != NULL && sim_env_life(env) == a->life;
+}
+
+uint64_t sim_repair_accept_count(const struct sim_repair_accept *a)
+{
+    return a->count;
+}
