@@ -11,19 +11,28 @@ import_from() {
     for folder in "$@"; do PYTHONPATH+=:$root/tests/$folder; done
 }
 
+# locked PATH COMMAND…: run the command while no other suite has the lock on that file or directory, which must exist.
+locked() {
+    local path=$1
+    shift
+    # The command does not inherit the lock, because it may leave a daemon behind.
+    { flock 9 && "$@" 9<&-; } 9<"$path"
+}
+
 # Install what is missing of these Debian packages.
 need_packages() {
-    local missing=() p
+    local missing=() installed p
+    installed=$(dpkg-query -W -f='<${Package}: ${Status}><${Package}:${Architecture}: ${Status}>' "$@" 2>/dev/null) || true
     for p in "$@"; do
-        dpkg-query -W -f='${Status}' "$p" 2>/dev/null | grep -q '^install ok installed$' || missing+=("$p")
+        [[ $installed == *"<$p: install ok installed>"* ]] || missing+=("$p")
     done
     [ ${#missing[@]} -eq 0 ] && return 0
     local sudo=""
     [ "$(id -u)" -eq 0 ] || sudo=sudo
     echo "installing: ${missing[*]}" >&2
-    [ -n "${APT_UPDATED:-}" ] || $sudo apt-get update -qq >&2
+    [ -n "${APT_UPDATED:-}" ] || locked /var/lib/apt $sudo apt-get update -qq >&2
     export APT_UPDATED=1
-    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2
+    locked /var/lib/apt $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2
 }
 
 # The same for packages with a service of their own name, which tests do not use. A service that was there before is left alone.
@@ -54,6 +63,49 @@ commit_number() {
 
 # Scenarios take their layouts in turn by this number, unless LAYOUT names one (tests/harness/README.md).
 export LAYOUT_TURN=${LAYOUT_TURN:-$(commit_number)}
+
+# in_part SMOKE: of the lines on standard input, print those that PART selects. SMOKE is a pattern for those of the smoke part.
+in_part() {
+    awk -v part="${PART:-0/1}" -v smoke="^($1)\$" '$0 ~ smoke || (split(part, p, "/") == 2 && rest++ % p[2] == p[1])'
+}
+
+# The suites share three builds. Each function takes ninja's targets, and builds only those. NO_BUILD=1 uses what is there.
+
+# $BUILD: optimised, as users run it.
+need_build() {
+    build_in "$BUILD" -Ddebug=false "$@"
+}
+
+# $BUILD-asan: clang with ASan and UBSan.
+need_asan_build() {
+    need_packages clang libclang-rt-dev llvm
+    CC=clang CXX=clang++ build_in "$BUILD-asan" \
+        "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Doptimization=1 -Ddebug=false -Dc_args=-g1" "$@"
+}
+
+# $BUILD-tsan: ThreadSanitizer.
+need_tsan_build() {
+    build_in "$BUILD-tsan" "-Db_sanitize=thread -Db_lundef=false -Doptimization=0 -Ddebug=false -Dc_args=-g1" "$@"
+}
+
+# build_in DIRECTORY OPTIONS TARGET…: OPTIONS are for meson, separated by spaces.
+build_in() {
+    [ -z "${NO_BUILD:-}" ] || return 0
+    need_build_packages
+    need_packages mold # links some 300 test programs in a fraction of the time
+    mkdir -p "$1"
+    locked "$1" configure_and_build "$@"
+}
+
+configure_and_build() {
+    local dir=$1 options
+    read -r -a options <<<"$2"
+    shift 2
+    {
+        { [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" "${options[@]}"; } &&
+            ninja -C "$dir" -j "$(nproc)" "$@"
+    } >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
+}
 
 # For builds that only tests use: quick to compile, with line numbers for sanitizer reports.
 QUICK_BUILD=(-Doptimization=1 -Ddebug=false -Dc_args=-g1)
