@@ -127,21 +127,33 @@ build_with_clang() {
     ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
 }
 
-# pytest_suite FOLDER [pytest's arguments]: run tests/FOLDER in its own virtual environment (tests/clients/lib/venv.sh), and print
-# "N passed, N failed, N skipped".
+# need_venv DIRECTORY REQUIREMENTS: a virtual environment with these packages. It is made again when they change.
+need_venv() {
+    local dir=$1 requirements=$2
+    cmp -s "$requirements" "$dir/requirements.txt" && return 0
+    need_packages python3 python3-venv ca-certificates
+    mkdir -p "$dir"
+    (
+        flock 9
+        cmp -s "$requirements" "$dir/requirements.txt" && exit
+        python3 -m venv --clear "$dir" &&
+            "$dir/bin/python" -m pip install --quiet --no-compile --disable-pip-version-check -r "$requirements" &&
+            cp "$requirements" "$dir/requirements.txt"
+    ) 9<"$dir" >&2
+}
+
+# The virtual environment that all suites share.
+VENV=${KVORUM_VENV:-$root/build-python}
+need_python() {
+    need_venv "$VENV" "$root/tests/requirements.txt"
+}
+
+# pytest_suite FOLDER [ARGUMENT…]: replace this shell with pytest on tests/FOLDER (tests/harness/README.md). JOBS tests run at once.
 pytest_suite() {
-    local suite=$1 out status pattern counts=()
-    shift
-    need_venv "$BUILD/$suite/python" "tests/$suite/requirements.txt"
-    out=$BUILD/$suite/output
+    need_python
+    BUILD=$(realpath -m "$BUILD")
     export BUILD
-    "$BUILD/$suite/python/bin/pytest" -q -rfEs --tb=short -p no:cacheprovider "tests/$suite" "$@" | sed '$s/^/pytest: /' | tee "$out"
-    status=${PIPESTATUS[0]}
-    for pattern in passed 'failed|error' skipped; do
-        counts+=("$(tail -1 "$out" | grep -oE "[0-9]+ ($pattern)" | awk '{n += $1} END {print n + 0}')")
-    done
-    echo "${counts[0]} passed, ${counts[1]} failed, ${counts[2]} skipped"
-    return "$status"
+    exec "$VENV/bin/pytest" -c "$root/tests/pytest.ini" --numprocesses "${JOBS:-4}" "$root/tests/$1" "${@:2}"
 }
 
 # meson_suite DIRECTORY SUITE: run it and print "N passed, N failed, N skipped" from meson's own summary.

@@ -3,10 +3,10 @@
 The bridge has a namespace too, where no rules of this machine's own apply. The client stays outside and has a cable to the bridge. Rules stand in the namespaces, so a direction can be cut alone; a connection from one
 broker to another can be led through a proxy on the bridge, and neither of them notices."""
 import atexit
-import random
 import re
 import subprocess
 
+from claims import claim
 from load import expect
 
 DROPPED = re.compile(r"^\[(\d+):\d+\] -A .*-j DROP", re.M)
@@ -23,9 +23,10 @@ def run(command, text=None, must=True):
 class Network:
     def __init__(self, nodes):
         self.nodes = range(1, nodes + 1)
-        self.tag = "kv%05x" % random.SystemRandom().randrange(1 << 20)
+        number = claim("subnets", range(100 << 8, 250 << 8))
+        self.tag = "kv%04x" % number
         self.hub = self.tag + "h"
-        self.subnet = "10.%d.%d" % (random.SystemRandom().randrange(100, 250), random.SystemRandom().randrange(1, 250))
+        self.subnet = "10.%d.%d" % divmod(number, 256)
         self.gateway = self.subnet + ".254"
         self.hurt = set()  # nodes with rules that drop packets
         self.cuts = 0      # times such rules were taken away again …

@@ -11,7 +11,6 @@ from growth import (
     is_healthy,
     new_node,
     partitions,
-    reserve_ports,
     throttles,
 )
 from load import expect, wait_until
@@ -25,7 +24,6 @@ class Story:
     def __init__(self, bench):
         self.cluster = bench.cluster(1, SETTINGS)
         self.kills = 0
-        reserve_ports(self.cluster.broker(1))
         bench.start(self.cluster)
         for _ in range(4):  # now, so that the clients have them in their bootstrap list
             new_node(self.cluster, SETTINGS)

@@ -6,7 +6,6 @@ from pathlib import Path
 import s3
 from admin_command import Admin
 from brokers import CONTROLLER_IDS, Broker, Cluster, free_ports
-from growth import reserve_ports
 from load import expect
 from mirrors import Mirror, secrets_dir
 
@@ -49,8 +48,6 @@ class Deployment:
         self.bucket.start()
         self.with_bucket = QUICK | {"remote.log.storage.system.enable": "true"} | self.bucket.settings()
         self.standby = self.single_node(QUICK)
-        for node in self.cluster.nodes + self.standby.nodes:
-            reserve_ports(node)
         self.configure()
         bench.start(self.cluster)
         self.mirror = Mirror(self.standby, self.cluster.bootstrap())
@@ -77,7 +74,6 @@ class Deployment:
     def add_broker(self):
         place = (self.cluster.layout.host(NEW_BROKER), [])
         node = Broker(self.cluster, NEW_BROKER, place, *free_ports(2), self.cluster.brokers[0].roles)
-        reserve_ports(node)
         self.configure(node)
         self.cluster.brokers.append(node)
         node.start()

@@ -2,7 +2,6 @@
 # Sourced from the repository's root: builds the broker, and installs Chromium and a Python environment in $python.
 . tests/lib.sh
 import_from security
-. tests/clients/lib/venv.sh
 need_build_packages
 need_packages chromium fonts-inter
 { { [ -f "$BUILD/build.ninja" ] || meson setup "$BUILD"; } && ninja -C "$BUILD" broker/kvorum; } >"$BUILD.log" 2>&1 || {

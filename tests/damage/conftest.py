@@ -2,8 +2,6 @@
 import collections
 import os
 import random
-import signal
-import sys
 from pathlib import Path
 
 import pytest
@@ -19,13 +17,8 @@ SHARES = 12
 
 
 def pytest_addoption(parser):
-    parser.addoption("--long", action="store_true", help="run all cells; -k also chooses from all")
     parser.addoption("--turn", type=int, default=0, help=f"which of the {SHARES} samples to run")
     parser.addoption("--mutants", action="store_true", help="remove each checksum, and expect its cell to fail")
-
-
-def pytest_configure():
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the nodes are removed
 
 
 def pytest_generate_tests(metafunc):

@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 import volumes
@@ -11,6 +12,7 @@ from layouts import DEFAULT
 from load import PARTITIONS, Load, wait_until
 
 ANY = 1  # in a filter of ACLs
+CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
 IDLE_ROLE = re.compile(r"tp=__consumer_offsets-\d+ .*(end=0|state=follower)")  # fifty at each change
 
 
@@ -22,6 +24,8 @@ class Bench:
         self.binary = binary
         self.judge = judge
         self.keep = keep
+        self.defaults = {}  # settings of every node
+        self.nodes_may_fail = True  # whether a node may exit with an error; it may never crash
         self.figures = {}  # for the JSON report
         self.logs_kept = None  # a directory
         self.groups = None  # (groups, members of each) that every load has
@@ -35,9 +39,8 @@ class Bench:
         self.clusters.append(cluster)
         return cluster
 
-    @staticmethod
-    def settings(more):
-        return {"num.partitions": PARTITIONS, **(more or {})}
+    def settings(self, more):
+        return {"num.partitions": PARTITIONS, **self.defaults, **(more or {})}
 
     def healthy(self, cluster):
         done = subprocess.run([self.binary, "health", "--quiet", *cluster.admin_flags()], timeout=30,
@@ -87,6 +90,12 @@ class Bench:
             for number, load in enumerate(self.loads):
                 with open(os.path.join(place, "client%d.log" % number), "w") as f:
                     f.write("\n".join(load.errors) + "\n")
+
+    def crashed(self):
+        """The nodes that have ended in a way that no test asks for."""
+        ends = [(node.id, node.process.poll()) for cluster in self.clusters for node in cluster.nodes if node.process]
+        return ["node %d ended with %d" % (node, status) for node, status in ends
+                if status and (-status in CRASHES if self.nodes_may_fail else status != -signal.SIGKILL)]
 
     def retire(self):
         """Put away what was used so far, to go on with a new cluster."""

@@ -1,34 +1,15 @@
 """Brokers as local processes for scripts: start, kill, restart, stop; everything on loopback and free ports."""
-import collections
 import os
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 
+from claims import free_ports
 from layouts import DEFAULT, Credentials
 
 CONTROLLER_IDS = (101, 102, 103)  # of separate controllers
-recent_ports = collections.deque(maxlen=2000)  # their nodes may be down, or not started yet
-
-
-def free_ports(count):
-    """Ports nobody listens on, outside the range the kernel gives to outgoing connections."""
-    ports = []
-    while len(ports) < count:
-        port = random.randint(15000, 31999)
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if port not in recent_ports:
-            recent_ports.append(port)
-            ports.append(port)
-    return ports
 
 
 class Broker:
@@ -99,10 +80,9 @@ class Cluster:
         self.wrap = wrap or (lambda broker: [])
         self.layout = layout
         self.credentials = Credentials(layout, self.dir)
-        ports = free_ports(2 * (nodes + len(CONTROLLER_IDS)))
 
         def node(node_id, roles, place=None):
-            return Broker(self, node_id, place or (layout.host(node_id), []), ports.pop(), ports.pop(), roles)
+            return Broker(self, node_id, place or (layout.host(node_id), []), *free_ports(2), roles)
         self.brokers = [node(i + 1, "broker" if layout.separate else "broker,controller", places and places[i])
                         for i in range(nodes)]
         self.separate_controllers = [node(i, "controller") for i in CONTROLLER_IDS if layout.separate]

@@ -1,7 +1,6 @@
 """Adding nodes to a running cluster, and following the admin commands that move partitions."""
 import json
 import queue
-import socket
 import subprocess
 import threading
 
@@ -12,18 +11,9 @@ from load import Failure, expect
 PATIENCE = 120
 
 
-def reserve_ports(node):
-    """Keeps free_ports from giving them to another test while the node is down. The node itself can still listen."""
-    node.reservations = [socket.socket(), socket.socket()]
-    for reservation, port in zip(node.reservations, (node.port, node.controller_port), strict=True):
-        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reservation.bind((node.host, port))
-
-
 def new_node(cluster, settings):
     """A node with the next id that is configured to join through the earlier ones. The caller starts it."""
     node = Broker(cluster, len(cluster.brokers) + 1, ("127.0.0.1", []), *free_ports(2))
-    reserve_ports(node)
     settings = {"controller.quorum.voters": cluster.voters()} | settings
     if settings.get("process.roles") == "controller":
         settings["listeners"] = f"CONTROLLER://{node.host}:{node.controller_port}"

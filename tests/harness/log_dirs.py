@@ -1,11 +1,11 @@
 """The log directories of a broker, as Kafka's clients see them."""
-from bench import Bench
+from load import PARTITIONS
 
 
 def configure(broker, paths, settings=None):
     """For its next start. The first path also has the metadata."""
     broker.dir = paths[0]
-    broker.write_config(Bench.settings(settings) | {"log.dirs": ",".join(paths)})
+    broker.write_config({"num.partitions": PARTITIONS, **(settings or {}), "log.dirs": ",".join(paths)})
 
 
 def describe(broker):

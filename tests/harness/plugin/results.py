@@ -1,0 +1,73 @@
+"""Prints the tests' notes and the last line, "N passed, N failed, N skipped", and writes the report of --json."""
+import collections
+import json
+from pathlib import Path
+
+import pytest
+
+SUMMARY = pytest.StashKey[dict]()  # in config.stash: a suite's own keys for --json
+
+
+def pytest_addoption(parser):
+    parser.getgroup("kvorum").addoption("--json", metavar="FILE", help="write the results and figures")
+
+
+def pytest_configure(config):
+    if not hasattr(config, "workerinput") and not config.option.collectonly and not config.option.help:
+        config.pluginmanager.register(Results(config))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_makereport(item):
+    """Only plain values can be sent from a worker to the main process."""
+    item.user_properties[:] = map(tuple, json.loads(json.dumps(item.user_properties, default=str)))
+
+
+class Results:
+    def __init__(self, config):
+        self.config = config
+        self.reports = collections.defaultdict(list)  # by test: of its set-up, call and teardown
+        self.status = pytest.ExitCode.INTERNAL_ERROR
+
+    def pytest_collectreport(self, report):
+        if not report.passed:
+            self.reports[report.nodeid].append(report)
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_logreport(self, report):
+        self.reports[report.nodeid].append(report)
+        if report.when == "teardown" and (notes := notes_of(report)):
+            result = row(self.reports[report.nodeid])
+            heading = f" {report.head_line}: {result['outcome']} in {result['seconds']} s"
+            self.config.get_terminal_writer().write("\n    ".join([heading, *notes]) + "\n", flush=True)
+
+    def pytest_sessionfinish(self, exitstatus):
+        self.status = exitstatus
+
+    def pytest_unconfigure(self):
+        option, rows = self.config.option, [row(reports) for reports in self.reports.values()]
+        counts = collections.Counter(result["outcome"] for result in rows)
+        # A run that was interrupted, or that found no test, has failed too.
+        passed, failed = counts["passed"], counts["failed"] or int(self.status != pytest.ExitCode.OK)
+        if option.json:
+            report = {"seed": option.seed, **self.config.stash.get(SUMMARY, {}), "passed": passed, "failed": failed, "rows": rows}
+            Path(option.json).write_text(json.dumps(report, indent=1) + "\n")
+        if counts["failed"]:
+            print(f"--seed {option.seed} repeats the random choices.")
+        print(f"{passed} passed, {failed} failed, {counts['skipped']} skipped")
+
+
+def notes_of(report):
+    return [value for key, value in getattr(report, "user_properties", []) if key == "note" and value]
+
+
+def row(reports):
+    """One test's result. It has passed only if its body ran to the end."""
+    last = reports[-1]
+    failures = [report.longreprtext for report in reports if report.failed]
+    outcome = ("failed" if failures else "skipped" if any(report.skipped for report in reports) else
+               "passed" if any(report.when == "call" for report in reports) else "failed")
+    properties = {key: value for key, value in getattr(last, "user_properties", []) if key != "note"}
+    return {"row": last.head_line, "title": "", "outcome": outcome, "passed": outcome == "passed",
+            "seconds": round(sum(getattr(report, "duration", 0) for report in reports), 1),
+            "detail": "; ".join(notes_of(last) + failures), **properties}
