@@ -150,6 +150,8 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'share/state_topic.c',
     'share/sync.c',
     'share/table.c',
+    'task/retry.c',
+    'task/task.c',
     'txn/driver.c',
     'txn/markers.c',
     'txn/serve.c',

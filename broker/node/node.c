@@ -10,6 +10,7 @@
 #include "broker/node/private.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/backup/backup.h"
+#include "broker/node/task/task.h"
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/pins.h"
 #include "broker/node/tier/tier.h"
@@ -153,6 +154,7 @@ struct node *node_free(struct node *n)
     node_dirs_free(n);
     (void)log_cache_free(n->cache);
     node_tier_cache_free(n);
+    node_tasks_free(n);
     (void)kb_pool_free(n->read_pool);
     node_notices_free(n);
     node_controller_settings_free(n);
@@ -255,6 +257,7 @@ static void on_tick(void *arg)
     node_partitions_tick(n, now_ms);
     node_tier_tick(n, now_ms);
     node_backups_tick(n, now_ms);
+    node_tasks_tick(n);
     (void)node_wall_ms(n); /* it drifts by what was said all the while, not at the end only */
     node_holds_tick(n, now_ms);
     node_clients_tick(n, now_ms);
