@@ -24,8 +24,7 @@ class Sources:
         self.faults = set(re.findall(r'\[SIM_FAULT_\w+\] = \{"(\w+)"', self.read("sim/sim_faults.c")))
         self.checks = set(re.findall(r'\[SIM_CHECK_\w+\] = "(\w+)"', self.read("sim/sim_checks.c")))
         self.chaos = {int(n) for p in self.tests.glob("chaos/rows_*.py") for n in re.findall(r"^@row\((\d+),", p.read_text(), re.M)}
-        self.cluster = {n for p in self.tests.glob("cluster/faults_*.py") for n in re.findall(r'[(\[]\("([a-z-]+)", \w+\)', p.read_text())}
-        self.cluster |= {n for p in self.tests.glob("cluster/faults_*.py") for n in re.findall(r'^    \("([a-z-]+)", \w+\),', p.read_text(), re.M)}
+        self.cluster = {n.replace("_", "-") for p in self.tests.glob("cluster/test_*.py") for n in re.findall(r"^def test_(\w+)", p.read_text(), re.M)}
 
     def read(self, path):
         return (self.tests / path).read_text(encoding="utf-8")

@@ -8,8 +8,6 @@ import time
 import faults_disk
 import logs
 from rows_process import power_rounds
-from layouts import DEFAULT, LAYOUTS
-from runner import runs_on
 from stage import RETURNING_CLIENT, Rows, disk, expect, wait_until, wire
 
 SCRUB_MS = 20000  # row 41: closed segments are read so often
@@ -400,8 +398,8 @@ def flipped(bench, stage, victim, partition, closed=False):
         stage.load.wait_full(90)
 
 
-@row(39, "a flipped bit below the high watermark of a follower", times=4, long=20)
-@runs_on([DEFAULT, LAYOUTS["separate-plaintext"], LAYOUTS["separate-sasl"]])
+@row(39, "a flipped bit below the high watermark of a follower", times=4, long=20,
+     layouts=("combined-plaintext", "separate-plaintext", "separate-sasl"))
 def flip_follower(bench, times):
     stage = bench.stage(nodes=5, assignments=[[1, 2, 3], [2, 1, 3]] * 3)
     for number in range(times):

@@ -4,6 +4,7 @@ import os
 import random
 import signal
 import subprocess
+import sysconfig
 import time
 
 import disk
@@ -31,6 +32,7 @@ ATTACHED_CLIENT = {"topic.metadata.refresh.interval.ms": 200, "topic.metadata.re
 # Where all brokers go at once, or the same ones, again and again: librdkafka would come back only after ten seconds.
 # And its question for a coordinator may lie unsent until it times out (README.md).
 RETURNING_CLIENT = {"reconnect.backoff.max.ms": 500, "socket.timeout.ms": 10000}
+SOAK_HOURS = 1 / 3  # with --all
 DISK_MB = 512  # enough free space for a journal of three files
 
 
@@ -40,11 +42,11 @@ class Rows:
     def __init__(self):
         self.all = {}
 
-    def row(self, number, title, times=1, long=None, exempt=None):
+    def row(self, number, title, times=1, long=None, exempt=None, layouts=("combined-plaintext",)):
         """exempt says why this row may end with the topic offline: then nothing is demanded of the logs."""
         def register(function):
             self.all[number] = {"number": number, "title": title, "times": times, "long": long or times, "exempt": exempt,
-                                "play": function}
+                                "layouts": layouts, "play": function}
             return function
         return register
 
@@ -52,14 +54,13 @@ class Rows:
 class ChaosBench(Bench):
     """The bench of one row: figures for the report, and a last look at the disks."""
 
-    def __init__(self, args, layout):
-        super().__init__(args.binary, args.judge, args.keep, layout)
+    def __init__(self, option, *arguments):
+        super().__init__(*arguments)
         self.groups = GROUPS
-        self.shim_library = os.path.join(os.path.dirname(args.judge), "..", "chaos", "libshim.so")
-        self.long = args.long
-        self.old_commit = args.old
-        self.build_dir = args.build
-        self.hours = args.soak
+        self.shim_library = self.tool("../chaos/libshim.so")
+        self.long = option.long
+        self.old_commit = option.old
+        self.hours = option.soak or (SOAK_HOURS if option.all else None)
         self.settings_used = []  # of each load
         self.library = None  # a librdkafka instead of Debian's
 
@@ -73,12 +74,8 @@ class ChaosBench(Bench):
         return load
 
     def use_newest_librdkafka(self):
-        """Loads get the one that comes with its makers' Python package, in the version that tests/clients has."""
-        build = os.path.abspath(self.build_dir)
-        setup = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients", "confluent-kafka", "setup")
-        # Rows that run side by side would otherwise install into the same directory at once.
-        subprocess.run(["flock", build, setup], env={**os.environ, "BUILD": build}, stdout=subprocess.DEVNULL, check=True)
-        found = glob.glob(os.path.join(glob.escape(build), "clients/confluent-kafka/lib/*/site-packages/*.libs/librdkafka*"))
+        """Loads get the one that comes with its makers' Python package, in the version of tests/requirements.txt."""
+        found = glob.glob(os.path.join(glob.escape(sysconfig.get_path("platlib")), "*.libs/librdkafka*"))
         expect(found, "the package confluent-kafka has brought no librdkafka")
         self.library = found[0]
 

@@ -1,23 +1,24 @@
 """Chooses the cells of a run, builds the clusters once per process, and prints the size of the matrix."""
 import collections
-import os
 import random
-from pathlib import Path
 
 import pytest
 import story
 import trees
 from kinds import CLUSTERS, DAMAGES, KINDS
+from plugin.selection import PART, TURN
+from programs import KVORUM
 from stage import Stage
 
-BINARY = os.environ.get("KVORUM_BINARY") or str(Path(os.environ.get("BUILD", "build"), "broker/kvorum").resolve())
 CELLS = [(cluster, kind, damage) for cluster in CLUSTERS for kind in KINDS for damage in DAMAGES
          if cluster in kind.clusters and kind.applies(damage)]
 SHARES = 12
+SMOKE = {"single:vote:digit", "single:journal:short", "single:closed-segment:digit", "single:tier-object:deleted",
+         "three:metadata-segment:digit", "three:active-segment:short", "three:partition-folder:older"}
 
 
 def pytest_addoption(parser):
-    parser.addoption("--turn", type=int, default=0, help=f"which of the {SHARES} samples to run")
+    parser.addoption("--turn", type=int, default=TURN, help=f"which of the {SHARES} samples to run")
     parser.addoption("--mutants", action="store_true", help="remove each checksum, and expect its cell to fail")
 
 
@@ -25,8 +26,11 @@ def pytest_generate_tests(metafunc):
     if "column" in metafunc.fixturenames:
         option = metafunc.config.option
         sample = random.Random(0).sample(CELLS, len(CELLS))[option.turn % SHARES::SHARES]
-        metafunc.parametrize("cluster, kind, column", [pytest.param(*cell, id=f"{cell[0]}:{cell[1].name}:{cell[2]}")
-                                                       for cell in CELLS if option.long or option.keyword or cell in sample])
+        whole = option.long or option.all or option.keyword or option.names or PART  # each of these makes its own choice
+        cells = {f"{cell[0]}:{cell[1].name}:{cell[2]}": cell for cell in CELLS if whole or cell in sample}
+        assert not whole or SMOKE <= cells.keys()
+        metafunc.parametrize("cluster, kind, column", [pytest.param(*cell, id=name, marks=[pytest.mark.smoke] * (name in SMOKE))
+                                                       for name, cell in cells.items()])
 
 
 def pytest_collection_modifyitems(config, items):
@@ -47,7 +51,7 @@ def stages():
 
     def get(cluster):
         if cluster not in made:
-            stage = made[cluster] = Stage(BINARY, CLUSTERS[cluster])
+            stage = made[cluster] = Stage(KVORUM, CLUSTERS[cluster])
             watcher = trees.Watcher(str(stage.root))
             story.tell(stage)
             stage.written = watcher.finish()

@@ -54,9 +54,7 @@ class Stage:
     """Node 1 has the disks a and b, is the preferred leader of all topics, and gets the damage."""
 
     def __init__(self, binary, nodes):
-        # The ports are free between two cases, so each process of the suite has a loopback address of its own.
-        host = "127.{}.{}.{}".format(*(os.getpid() + (1 << 22)).to_bytes(3, "big"))
-        self.cluster = Cluster(binary, nodes, keep=bool(os.environ.get("KEEP")), places=[(host, [])] * nodes)
+        self.cluster = Cluster(binary, nodes, keep=bool(os.environ.get("KEEP")))
         self.node = self.cluster.broker(1)
         self.admin = Admin(binary, [self.node])
         self.root = Path(self.cluster.dir, "stored")

@@ -38,10 +38,11 @@ def run_cell(stage, kind, column):
 
 
 def test_cell(stages, record_property, cluster, kind, column):
-    record_property("outcome", run_cell(stages(cluster), kind, column))
+    record_property("verdict", run_cell(stages(cluster), kind, column))
 
 
 @pytest.mark.parametrize("cluster", CLUSTERS)
+@pytest.mark.smoke
 def test_every_kind_is_known(stages, cluster):
     stage = stages(cluster)
     assert any(path.endswith(".log.cleaned") and "prices" in path for path in stage.written), "short-lived files are missed"
@@ -68,4 +69,4 @@ def test_mutant(stages, record_property, monkeypatch, tmp_path, kind):
     with pytest.raises((AssertionError, Failure)) as caught:
         run_cell(stage, kind, DIGIT)
     assert (tmp_path / "reached").exists(), f"the cell has failed without reaching {kind.mutant}: {caught.value}"
-    record_property("outcome", "mutants caught")
+    record_property("verdict", "mutants caught")

@@ -122,6 +122,17 @@ class Volume:
             volumes.remove(self)
 
 
+def cut_power(cluster, disks):
+    """Nothing that is not on a disk yet will ever be there."""
+    for volume in disks.values():
+        volume.cut_power()
+    for b in cluster.brokers:
+        b.kill()
+    for volume in disks.values():
+        volume.unmount()
+        volume.mount()
+
+
 def remove_all():
     for v in list(volumes):
         v.remove()

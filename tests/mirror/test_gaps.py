@@ -2,6 +2,7 @@
 import subprocess
 from pathlib import Path
 
+import pytest
 from data import fill, records
 from load import wait_until
 from mirrors import Mirror, admin_of
@@ -11,6 +12,7 @@ def lacks_gaps(data_dir: str) -> bool:
     return "gaps_below: 0\n" in Path(data_dir, "prices-0", "partition.metadata").read_text()
 
 
+@pytest.mark.smoke
 def test_gaps_reach_every_replica_and_are_no_corruption(source, new_cluster, bench):
     target = new_cluster(3)
     mirror = Mirror(target, source.bootstrap())

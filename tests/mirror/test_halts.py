@@ -46,6 +46,7 @@ def expect_copy(mirror, source):
     assert mirror.status()["halted_partitions"] == 0
 
 
+@pytest.mark.smoke
 def test_records_that_the_source_deleted_too_early(mirror, source, target, page):
     begin(mirror, source)
     mirror("pause")

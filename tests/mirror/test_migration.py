@@ -1,6 +1,7 @@
 """The page from its first command to the switch, in the shape that users run."""
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 import wire
 from applications import Transactions
 from data import commit, committed, compact, describe, ends, fill, records, values
@@ -47,6 +48,7 @@ def kill_leader(cluster, topic):
     return leader
 
 
+@pytest.mark.smoke
 def test_a_secured_migration_with_a_broker_killed_on_each_side(new_cluster, bench):
     source, target = new_cluster(3, add_scram_listener, "separate-mtls"), new_cluster(3, None, "separate-mtls")
     address = ",".join(f"{b.host}:{b.controller_port}" for b in source.brokers)
@@ -115,6 +117,7 @@ def test_a_secured_migration_with_a_broker_killed_on_each_side(new_cluster, benc
     assert mirror.admin.json("mirror", "ls")["mirrors"] == []
 
 
+@pytest.mark.smoke
 def test_a_standby_takes_over_and_hands_back(source, target, bench):
     primary, standby = admin_of(source), Mirror(target, source.bootstrap(), "standby")
     primary("topic", "create", "orders", "-p", "1")

@@ -1,6 +1,7 @@
 """Every command that a node, status, health, an alert or a page for emergencies advises is in the inventory of remedies.py."""
 import re
 
+import pytest
 from page import PAGE, RECOVERY_PAGES
 from remedies import BY_HAND, READ_ONLY, REMEDIES
 
@@ -18,6 +19,7 @@ def without_comments(source):
     return re.sub(r'"[\s\\]*"', "", re.sub(r"(?<!\S)/\*.*?\*/", "", source, flags=re.DOTALL))
 
 
+@pytest.mark.smoke
 def test_the_inventory_has_exactly_the_advised_commands():
     texts = {path: without_comments(path.read_text()) for pattern in SOURCES for path in ROOT.glob(pattern)}
     texts |= {path: " ".join(path.read_text().split()) for path in PAGES}
@@ -30,6 +32,7 @@ def test_a_command_is_found_across_lines():
     assert ADVICE.findall(without_comments('/* kvorum status */ f("Run: kvorum topic "\n  "trim %s");')) == ["topic trim"]
 
 
+@pytest.mark.smoke
 def test_the_tests_of_the_inventory_exist():
     for command, situations in (REMEDIES | BY_HAND).items():
         assert situations, command

@@ -54,6 +54,7 @@ def records_at(offsets):
 
 
 @pytest.mark.parametrize("offset", [490, 5500], ids=["closed-segment", "active-segment"])
+@pytest.mark.smoke
 def test_one_flipped_bit_in_the_only_copy_costs_one_batch(bench, offset):
     cluster = with_metrics(bench, bench.cluster(1), {"offsets.topic.replication.factor": 1})
     node = cluster.broker(1)

@@ -109,6 +109,7 @@ def finish(steps: Procedure, admin: Admin, new_voters) -> None:
     assert sum(n["voter"] for n in admin.json("status")["node_list"]) == len(new_voters) + 1
 
 
+@pytest.mark.smoke
 def test_two_of_three_disks_are_lost_under_load(bench, new_cluster) -> None:
     cluster = new_cluster(3, ON_ALL_DISKS)
     one, two, three = cluster.brokers

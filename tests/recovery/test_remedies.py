@@ -73,6 +73,7 @@ def test_a_record_that_is_too_large_gets_room(new_cluster):
     assert admin.read("orders") == [*VALUES, "x" * 5000]
 
 
+@pytest.mark.smoke
 def test_a_full_disk_gets_space_or_loses_only_the_named_topic(bench):
     cluster, volumes = bench.cluster_on_volumes([1], 48, nodes=1)
     bench.start(cluster)

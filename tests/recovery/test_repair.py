@@ -42,6 +42,7 @@ def leader(admin):
 
 
 @pytest.mark.parametrize("layout", ["separate-mtls"])
+@pytest.mark.smoke
 def test_a_flipped_bit_in_each_replica_needs_no_operator(bench, new_cluster):
     cluster = new_cluster(3, {"kvorum.scrub.interval.ms": 2000})
     admin = fill(cluster, 3)

@@ -49,6 +49,7 @@ def wait_down(admin, broker):
 
 
 @pytest.mark.parametrize("layout", ["separate-mtls"])
+@pytest.mark.smoke
 def test_a_deleted_topic_returns_after_a_restart_of_all_nodes(new_cluster):
     cluster = new_cluster()
     admin = Admin(cluster.binary, cluster.brokers)

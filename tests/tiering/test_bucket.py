@@ -10,9 +10,8 @@ import s3
 from admin_command import Admin
 from brokers import Cluster
 from load import wait_until
+from programs import BUILD, KVORUM
 
-BUILD = Path(os.environ["BUILD"])
-BINARY = str(BUILD / "broker/kvorum")
 NAME, SECRET = "rsm.config.storage.s3.bucket.name", "rsm.config.storage.aws.secret.access.key"
 
 
@@ -24,7 +23,7 @@ def s3_server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
 
 @contextlib.contextmanager
 def one_broker(settings: dict[str, str]) -> Iterator[Cluster]:
-    cluster = Cluster(BINARY, 1, settings)
+    cluster = Cluster(KVORUM, 1, settings)
     try:
         yield cluster
     finally:
@@ -33,13 +32,13 @@ def one_broker(settings: dict[str, str]) -> Iterator[Cluster]:
 
 def check_config(settings: dict[str, str]) -> tuple[int, str]:
     with one_broker(settings) as cluster:
-        done = subprocess.run([BINARY, "server", "--config", cluster.brokers[0].config, "--check-config"], env={},
+        done = subprocess.run([KVORUM, "server", "--config", cluster.brokers[0].config, "--check-config"], env={},
                               capture_output=True, text=True, timeout=120, check=False)
     return done.returncode, done.stdout + done.stderr
 
 
 def wait_for_status(cluster: Cluster, text: str, shown: bool = True) -> str:
-    admin = Admin(BINARY, cluster.brokers)
+    admin = Admin(KVORUM, cluster.brokers)
     return wait_until(f"status {'shows' if shown else 'drops'} {text}", lambda: admin.run("status", code=None).stdout,
                       pause=0.2, accept=lambda out: "HEALTHY" in out and (text in " ".join(out.split())) == shown)
 
@@ -68,7 +67,7 @@ def test_status_names_wrong_credentials(s3_server: s3.Server) -> None:
     with one_broker(s3_server.settings() | {SECRET: "a-wrong-secret"}) as cluster:
         cluster.start()
         shown = wait_for_status(cluster, "rejects the credentials")
-        shown += Admin(BINARY, cluster.brokers)("config", "get", "broker", "1")
+        shown += Admin(KVORUM, cluster.brokers)("config", "get", "broker", "1")
         assert cluster.stop()
         shown += Path(cluster.brokers[0].log).read_text()
     assert NAME in shown and "event=bucket_failing" in shown

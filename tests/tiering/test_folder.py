@@ -148,6 +148,7 @@ def test_a_clone_deletes_nothing_of_the_running_original(shop, new_cluster, buck
     assert values(shop, "events") == numbered(range(20))
 
 
+@pytest.mark.smoke
 def test_an_older_bucket_is_not_written(shop, bucket, tmp_path):
     admin = admin_of(shop)
     first = back_up(shop, range(10))

@@ -149,6 +149,7 @@ def test_a_backup_has_a_corrupt_tiered_object_replaced(new_cluster, bucket):
     assert restored(cluster, "events") == numbered(30)
 
 
+@pytest.mark.smoke
 def test_no_segment_is_deleted_before_its_object_is_intact(new_cluster, bucket):
     cluster = new_cluster(bucket, 3, "separate-mtls")
     admin = tiered(cluster, KEPT)

@@ -57,6 +57,7 @@ def security_of(admin):
     return [admin.json(noun, "ls") for noun in ("user", "acl", "quota")]
 
 
+@pytest.mark.smoke
 def test_a_secured_cluster_comes_back_after_all_disks_are_wiped(new_cluster, server):
     cluster = new_cluster(server, 3, "separate-mtls")
     admin = admin_of(cluster)
@@ -202,6 +203,7 @@ def test_a_rehearsal_leaves_the_original_alone(shop, new_cluster, bucket):
     admin_of(shop)("backup", "verify", backup)
 
 
+@pytest.mark.smoke
 def test_a_corrupt_object_is_named_and_never_restored(shop, bucket):
     admin = admin_of(shop)
     admin("backup", "create")

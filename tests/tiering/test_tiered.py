@@ -152,6 +152,7 @@ def test_a_topic_ten_times_a_disk_while_leaders_and_the_server_are_killed(new_cl
     assert [p["log_start"] for p in partitions(cluster, "events")] == [0, 0]
 
 
+@pytest.mark.smoke
 def test_turning_tiering_on_and_off(new_cluster, bucket):
     cluster = new_cluster(bucket)
     admin = admin_of(cluster)

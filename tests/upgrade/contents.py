@@ -6,6 +6,7 @@ from schema_client import errors
 YEAR_MS = str(365 * 24 * 3600 * 1000)
 SETTINGS = {"log.retention.hours": 365 * 24, "log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 200,
             "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3}
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 RECORDS = [f"record {i}" for i in range(2000)]
 COMMITTED = 700
 KEYS, VERSIONS = 20, 5

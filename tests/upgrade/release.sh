@@ -14,9 +14,23 @@ build_targets() {
     read -r -a options <<<"$3"
     shift 3
     { [ -f "$dir/build.ninja" ] || meson setup "$dir" "$source" "${options[@]}"; } >"$dir.log" 2>&1 &&
-        ninja -C "$dir" "$@" >"$dir.log" 2>&1 && return
+        ninja -C "$dir" -j "$(nproc)" "$@" >"$dir.log" 2>&1 && return
     tail -40 "$dir.log" >&2
     return 1
+}
+
+build_release() {
+    local release=$1 type=$2 cache=$3
+    [ ! -x "$cache/$type/broker/kvorum" ] || return 0
+    need_build_packages
+    need_packages git
+    if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
+        echo "commit $release is not in this clone: run git fetch --unshallow, or name a binary (tests/upgrade/README.md)" >&2
+        return 1
+    fi
+    git -C "$root" archive "$release" | tar -x -C "$cache" --exclude=tests
+    echo "building the release in $cache" >&2
+    build_targets "$cache" "$cache/$type" "-Dtests=false -Dwerror=false -Dbuildtype=$type" broker/kvorum
 }
 
 # release_binary COMMIT BUILDTYPE [READY]: print the path of that commit's broker. It is READY, or is built in $BUILD-release.
@@ -25,17 +39,9 @@ release_binary() {
     local release=$1 type=$2 ready=${3:-}
     local cache=$BUILD-release/$release
     local binary=${ready:-$cache/$type/broker/kvorum}
-    if [ -z "$ready" ] && [ ! -x "$binary" ]; then
-        need_build_packages
-        need_packages git
-        if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
-            echo "commit $release is not in this clone: run git fetch --unshallow, or name a binary (tests/upgrade/README.md)" >&2
-            return 1
-        fi
+    if [ -z "$ready" ]; then
         mkdir -p "$cache"
-        git -C "$root" archive "$release" | tar -x -C "$cache" --exclude=tests
-        echo "building the release in $cache" >&2
-        build_targets "$cache" "$cache/$type" "-Dtests=false -Dwerror=false -Dbuildtype=$type" broker/kvorum || return
+        locked "$cache" build_release "$release" "$type" "$cache" || return
     fi
     [ -x "$binary" ] || { echo "$binary is not a program" >&2; return 1; }
     echo "$binary"

@@ -3,6 +3,8 @@ from pathlib import Path
 
 from load import expect, wait_until
 
+CLIENT = {"reconnect.backoff.max.ms": 300, "topic.metadata.refresh.interval.ms": 500}
+
 
 def stop(broker):
     broker.process.terminate()
@@ -39,3 +41,9 @@ def roll(bench, load, brokers, binary, crash=None):
 
 def feature(admin):
     return next(f for f in admin.json("feature", "ls")["features"] if f["name"] == "kvorum.version")
+
+
+def finalize(admin):
+    wait_until("every node is known to be upgraded", lambda: feature(admin)["waiting_for_node"] is None)
+    admin("feature", "upgrade", "--yes")
+    wait_until("the newest level is finalized", lambda: (found := feature(admin))["finalized"] == found["supported_max"])

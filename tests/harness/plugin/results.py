@@ -68,6 +68,6 @@ def row(reports):
     outcome = ("failed" if failures else "skipped" if any(report.skipped for report in reports) else
                "passed" if any(report.when == "call" for report in reports) else "failed")
     properties = {key: value for key, value in getattr(last, "user_properties", []) if key != "note"}
-    return {"row": last.head_line, "title": "", "outcome": outcome, "passed": outcome == "passed",
+    return {"row": last.head_line, "title": "", **properties, "outcome": outcome, "passed": outcome == "passed",
             "seconds": round(sum(getattr(report, "duration", 0) for report in reports), 1),
-            "detail": "; ".join(notes_of(last) + failures), **properties}
+            "detail": "; ".join(notes_of(last) + failures)}

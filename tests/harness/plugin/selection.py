@@ -8,6 +8,7 @@ import pytest
 from layouts import DEFAULT, LAYOUTS
 
 LAYOUT = os.environ.get("LAYOUT", "")
+TURN = int(os.environ.get("LAYOUT_TURN", "0"))
 PART = os.environ.get("PART", "")
 
 
@@ -33,15 +34,17 @@ def pytest_configure(config):
     config.args = paths if any(Path(suite).resolve() in Path(path).resolve().parents for path in paths) else [suite, *paths]
 
 
+def layouts_for(config, name, declared):
+    """Of the layouts that a test declares, the one whose turn it is, unless LAYOUT says otherwise."""
+    declared = [str(layout) for layout in declared]
+    if not LAYOUT:
+        return [declared[(TURN + zlib.crc32(name.encode())) % len(declared)]]
+    return [LAYOUT] if LAYOUT != "all" and config.option.names else declared
+
+
 def pytest_generate_tests(metafunc):
     if marker := metafunc.definition.get_closest_marker("layouts"):
-        declared = [str(layout) for layout in marker.args[0]]
-        if not LAYOUT:
-            turn = int(os.environ.get("LAYOUT_TURN", "0")) + zlib.crc32(metafunc.definition.name.encode())
-            declared = [declared[turn % len(declared)]]
-        elif LAYOUT != "all" and metafunc.config.option.names:
-            declared = [LAYOUT]
-        metafunc.parametrize("layout", declared)
+        metafunc.parametrize("layout", layouts_for(metafunc.config, metafunc.definition.name, marker.args[0]))
 
 
 def has_name(item, name):
@@ -60,15 +63,17 @@ def fits_layout(item):
 
 
 def share_of(items):
-    """PART's share. The tests of an xdist_group have a common set-up, so they stay together."""
-    if PART == "smoke":
+    """PART's share. Tests with a common set-up stay together."""
+    if PART == "smoke" or not items:
         return []
     index, count = map(int, PART.split("/"))
     units = {}
     for item in items:
-        group = item.get_closest_marker("xdist_group")
+        group = item.get_closest_marker("same_share") or item.get_closest_marker("xdist_group")
         units.setdefault(group.args[0] if group else item.nodeid, []).append(item)
-    return [item for unit in list(units.values())[index::count] for item in unit]
+    # Each suite starts elsewhere, or share 0 would be the largest in all of them.
+    first = (index + zlib.crc32(items[0].path.parent.name.encode())) % count
+    return [item for unit in list(units.values())[first::count] for item in unit]
 
 
 def is_whole_suite(config):

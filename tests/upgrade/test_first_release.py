@@ -11,6 +11,8 @@ from admin_command import Admin
 from load import expect, wait_until
 from rolling import feature, roll, start, stop, wait_healthy
 
+RELEASE = "FIRST"
+
 
 def wait_logged(broker, text):
     wait_until(f"node {broker.id} logs '{text}'", lambda: text in Path(broker.log).read_text())
@@ -41,8 +43,7 @@ def refuse_old_build(bench, load, admin, broker, old):
     contents.verify(admin)
 
 
-def rolling(bench):
-    old = bench.first_release
+def test_rolling(bench, old, note):
     new = bench.binary
     cluster = bench.cluster(settings=contents.SETTINGS)
     brokers = cluster.brokers
@@ -55,7 +56,7 @@ def rolling(bench):
     contents.verify(old_admin)
     load = bench.load(cluster, groups=(1, 2))
     load.start()
-    yield "the release stores records, a compacted topic, offsets and configs"
+    note("the release stores records, a compacted topic, offsets and configs")
 
     # The controller goes last: it drops the ranges that the other two register.
     controller = cluster.broker(next(n["node_id"] for n in admin.json("status")["node_list"]
@@ -69,9 +70,9 @@ def rolling(bench):
     refusal = Admin(new, others)("feature", "upgrade", f"kvorum.version={newest}", "--yes", code=1)
     expect("INVALID_UPDATE_VERSION" in refusal, "the refusal is: %s", refusal)
     contents.verify(admin)
-    yield "a mixed cluster serves and cannot be finalized"
+    note("a mixed cluster serves and cannot be finalized")
     transactions.expect_refused(others[0])
-    yield "transactions are refused, with the remedy"
+    note("transactions are refused, with the remedy")
 
     roll(bench, load, [controller], new)
     wait_status(admin, "can be finalized")
@@ -81,18 +82,18 @@ def rolling(bench):
     admin("topic", "create", "interim", "deleted")
     admin("produce", "interim", lines=["written by the new build"])
     admin("topic", "rm", "deleted", "--yes")
-    yield "upgraded"
+    note("upgraded")
     source = mirror.start_source(bench, new)
     mirror.expect_refused(admin, source)
-    yield "a mirror is refused until finalizing, with the remedy"
+    note("a mirror is refused until finalizing, with the remedy")
     refusal = admin("backup", "create", code=1)
     expect("kvorum.version 8" in refusal and "kvorum feature upgrade" in refusal, "the refusal is: %s", refusal)
-    yield "so is a backup"
+    note("so is a backup")
 
     roll(bench, load, brokers, old, crash=brokers[1])
     contents.verify(old_admin)
     expect(old_admin.read("interim") == ["written by the new build"], "the new build's record is missing")
-    yield "rolled back"
+    note("rolled back")
 
     roll(bench, load, brokers, new, crash=brokers[2])
     wait_until("the cluster can be finalized", lambda: feature(admin)["can_finalize"])
@@ -102,31 +103,30 @@ def rolling(bench):
     admin("feature", "upgrade")  # nothing is left to confirm
     admin("feature", "upgrade", "kvorum.version=1", "--yes", code=1)
     contents.verify(admin)
-    yield "upgraded again and finalized"
+    note("upgraded again and finalized")
     producer = transactions.start(admin)
-    yield "transactions commit and abort"
+    note("transactions commit and abort")
     mirror.copy(admin, source)
-    yield "a mirror copies"
+    note("a mirror copies")
 
     refuse_old_build(bench, load, admin, brokers[0], old)
-    yield "the release is refused and its logs are unchanged"
-    yield load.verdict()
+    note("the release is refused and its logs are unchanged")
+    note(load.verdict())
 
     expect(cluster.stop(60), "a node did not stop cleanly")
     bench.start(cluster)
     contents.verify(admin)
     transactions.finish(admin, producer)
-    yield "everything is there after a restart of all nodes"
+    note("everything is there after a restart of all nodes")
 
 
-def mixed_bootstrap(bench):
-    old = bench.first_release
+def test_mixed_bootstrap(bench, old, note):
     cluster = bench.cluster()
     cluster.broker(3).binary = old
     bench.start(cluster)
     found = feature(Admin(bench.binary, cluster.brokers))
     expect((found["finalized"], found["waiting_for_node"]) == (1, 3), "the feature is %s", found)
-    yield "a cluster with an old founder starts at the old level"
+    note("a cluster with an old founder starts at the old level")
 
 
 def list_servers(broker, servers):
@@ -139,8 +139,7 @@ def list_servers(broker, servers):
     config.write_text("\n".join(lines) + "\n")
 
 
-def bootstrap_servers(bench):
-    old = bench.first_release
+def test_bootstrap_servers(bench, old, note):
     cluster = bench.cluster()
     first, *others = cluster.brokers
     admin = Admin(bench.binary, [first])
@@ -157,7 +156,7 @@ def bootstrap_servers(bench):
     first.start()
     wait_status(admin, "HEALTHY")
     expect(admin.read("records") == contents.RECORDS, "the records differ")
-    yield "the one-node cluster that the release formed with this key keeps its records"
+    note("the one-node cluster that the release formed with this key keeps its records")
 
     stop(first)
     shutil.rmtree(first.dir)
@@ -169,7 +168,7 @@ def bootstrap_servers(bench):
     wait_healthy(bench, cluster)
     wait_status(admin, "quorum 3/3")
     expect(feature(admin)["finalized"] == feature(admin)["supported_max"], "a new cluster has %s", feature(admin))
-    yield "empty nodes form one cluster, at the newest level"
+    note("empty nodes form one cluster, at the newest level")
 
     stranger = bench.cluster(nodes=1)
     bench.start(stranger)
@@ -179,11 +178,10 @@ def bootstrap_servers(bench):
     wait_status(admin, f"node 2 refuses localhost:{stranger.broker(1).controller_port}")
     wait_until("all nodes run", lambda: all(n["state"] == "running" for n in admin.json("status")["node_list"]))
     expect(not bench.healthy(cluster), "the cluster is healthy")
-    yield "a listed node of another cluster is reported"
+    note("a listed node of another cluster is reported")
 
 
-def retention(bench):
-    old = bench.first_release
+def test_retention(bench, old, note):
     broker = bench.cluster(nodes=1).broker(1)
     admin = Admin(bench.binary, [broker])
     config = Path(broker.config)
@@ -201,13 +199,13 @@ def retention(bench):
     expect_days(30, old, "log.retention.hours=720")
     for binary in (old, bench.binary):
         expect_days(14, binary, "log.retention.hours=336")
-    yield "a line in the file overrides the bootstrap value in both builds"
+    note("a line in the file overrides the bootstrap value in both builds")
 
     with patch.dict(os.environ, KAFKA_CFG_LOG_RETENTION_HOURS="336"):
         for binary in (old, bench.binary):
             expect_days(30, binary)
         wait_logged(broker, "key=retention.ms here=1209600000 cluster=2592000000")
-        yield "a variable that the release ignored does not shorten the bootstrap value"
+        note("a variable that the release ignored does not shorten the bootstrap value")
         Path(broker.dir, "kvorum.settings").touch()
         expect_days(14, bench.binary)
-        yield "the marker file applies it"
+        note("the marker file applies it")

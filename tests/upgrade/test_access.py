@@ -1,8 +1,9 @@
 """ACLs, SCRAM users, quotas and dynamic configs during an upgrade."""
 from admin_command import Admin
+from contents import AUTHORIZER
 from load import expect, wait_until
 
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+RELEASE = "FIRST"
 AS_SUPER_USER = AUTHORIZER | {"super.users": "User:ANONYMOUS"}
 CHANGES = [("acl", "allow", "User:app", "read", "topic:app-*"), ("user", "set", "app"), ("quota", "set", "user:app", "fetch=1M")]
 CONFIGS = [("group", "jobs", "share.delivery.count.limit", "3"), ("broker", "all", "max.connections", "4321")]
@@ -26,8 +27,7 @@ def expect_refused(admin):
         expect("UNSUPPORTED_VERSION" in refusal, "the refusal is: %s", refusal)
 
 
-def access_control(bench):
-    old = bench.first_release
+def test_access_control(bench, old, note):
     new = bench.binary
     cluster = bench.cluster(nodes=2)
     controller, broker = cluster.brokers
@@ -37,7 +37,7 @@ def access_control(bench):
     old_admin = restart(controller, old, voter)
     restart(broker, new, observer | AUTHORIZER)("topic", "create", "denied", code=5)
     expect("denied" not in old_admin("topic", "ls"), "the release's controller created the topic")
-    yield "a broker with an authorizer does not forward denied requests to the release"
+    note("a broker with an authorizer does not forward denied requests to the release")
 
     expect_refused(restart(broker, new, observer | AS_SUPER_USER))
     admin = restart(controller, new, voter | AS_SUPER_USER)
@@ -45,7 +45,7 @@ def access_control(bench):
     for kind, name, key, value in CONFIGS:
         expect("feature upgrade" in admin("config", "set", kind, name, f"{key}={value}", code=1), "no remedy for %s", key)
     restart(controller, old, voter)
-    yield "ACLs and users are refused before finalizing, so the release still starts"
+    note("ACLs and users are refused before finalizing, so the release still starts")
 
     admin = restart(controller, new, voter | AS_SUPER_USER)
     wait_until("the upgrade is finalized", lambda: admin("feature", "upgrade", "--yes", code=None), pause=0.1)
@@ -60,4 +60,4 @@ def access_control(bench):
         expect("app" in admin("quota", "ls"), "node %d lacks the quota", node.id)
         for kind, name, key, value in CONFIGS:
             expect(value in admin("config", "get", kind, name, key), "node %d lacks %s", node.id, key)
-    yield "after finalizing they survive a crash and reach a broker that was down"
+    note("after finalizing they survive a crash and reach a broker that was down")

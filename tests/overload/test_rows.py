@@ -1,31 +1,22 @@
 """The rows: what the cluster is loaded with. Each is played while the judged load writes, and judged by watch.py."""
 import os
-import random
 import subprocess
 import sys
 import time
 
 import crowd
+import disk
+import pytest
 import wire
 from crowd import Crowd
 from layouts import PLAINTEXT
 from load import expect, wait_until
-import disk
 from members import Members, coordinators
-from runner import Scenario, runs_on
 from watch import MB, Watch
 from wire import Connection
 
 LARGE = 4 * MB  # a batch of the topic "large"
-ROWS = []
-
-
-def row(name, share, title):
-    """share: continuous integration plays it."""
-    def add(play):
-        ROWS.append(Scenario(name, play, title, share))
-        return play
-    return add
+pytestmark = pytest.mark.alone  # each row takes all CPUs, and fails if a state loop is a second late
 
 
 class Stage:
@@ -41,16 +32,15 @@ class Stage:
         self.load = bench.load(self.cluster)
         self.load.start()
         with Connection(self.cluster.brokers[0].port) as c:  # the offsets topic is there before anything is measured
-            c.find_coordinator("first")
-        time.sleep(0.5)
+            wait_until("a coordinator", lambda: c.find_coordinator("first")[0] == wire.NONE)
         wait_until("healthy", lambda: bench.healthy(self.cluster))
         self.watch = Watch(bench, self.cluster, self.limit)
         self.load.gap_ms()
         self.gap = 0
-        self.figures = {}
+        self.figures = bench.figures
 
     def crowd(self, node, count, frames, **options):
-        c = Crowd(self.bench.tool("crowd", "overload"), self.cluster.broker(node), count, frames, **options)
+        c = Crowd(self.bench.tool("../overload/crowd"), self.cluster.broker(node), count, frames, **options)
         self.crowds.append(c)
         self.bench.others.append(c)
         return c
@@ -114,9 +104,9 @@ def large_batch():
     return _large[0]
 
 
-@row("idle", True, "thousands of connections that say nothing")
-@runs_on(PLAINTEXT)
-def idle(bench, long):
+@pytest.mark.layouts(PLAINTEXT)
+def test_idle(bench, long, note):
+    """Thousands of connections that say nothing."""
     count = 5200 if long else 2000
     stage = Stage(bench)
     for node in (1, 2, 3):
@@ -130,11 +120,11 @@ def idle(bench, long):
     seen = [c.figures() for c in stage.crowds]
     expect(all(f["open"] == count and f["closed"] == 0 for f in seen), "connections were closed: %s", seen)
     stage.figures.update(connections=3 * count, bytes_each=max(used) // count)
-    return stage, stage.end("3 x %d connections, %d bytes of a broker each" % (count, max(used) // count))
+    note(stage.end("3 x %d connections, %d bytes of a broker each" % (count, max(used) // count)))
 
 
-@row("busy", True, "thousands of connections, each at work with many APIs")
-def busy(bench, long):
+def test_busy(bench, long, note):
+    """Thousands of connections, each at work with many APIs."""
     count = 1500 if long else 700
     stage = Stage(bench)
     stage.topic("busy", 12, {"retention.bytes": str(16 * MB), "segment.bytes": str(4 * MB)})
@@ -152,11 +142,12 @@ def busy(bench, long):
     expect(answers >= 3 * count * (6 if long else 2), "only %d answers", answers)
     expect(slowest < 10000, "an answer took %.0f ms", slowest)
     stage.figures.update(connections=3 * count, answers=answers, p99_ms=p99, max_ms=slowest)
-    return stage, stage.end("3 x %d connections, %d answers, 99 %% within %.0f ms, the slowest after %.0f ms" % (count, answers, p99, slowest))
+    note(stage.end("3 x %d connections, %d answers, 99 %% within %.0f ms, the slowest after %.0f ms" % (count, answers, p99, slowest)))
 
 
-@row("slow", True, "readers that read slowly or never, and never stop asking")
-def slow(bench, long):
+@pytest.mark.smoke
+def test_slow(bench, long, note):
+    """Readers that read slowly or never, and never stop asking."""
     limit = 128
     stage = Stage(bench, limit)
     stage.large_topic()
@@ -175,16 +166,16 @@ def slow(bench, long):
     expect(written["answers"] >= 10, "writers beside them got only %d answers", written["answers"])
     expect(taken > 0, "slow readers got nothing")
     stage.figures.update(readers=len(never) * readers + readers // 2, written=written["answers"])
-    return stage, stage.end("%d readers that never read, %d that do slowly; beside them %d batches of 4 MB were written" % (
-        len(never) * readers, readers // 2, written["answers"]))
+    note(stage.end("%d readers that never read, %d that do slowly; beside them %d batches of 4 MB were written" % (
+        len(never) * readers, readers // 2, written["answers"])))
 
 
-@row("disk", True, "producers at ten times what the disk takes")
-def slow_disk(bench, long):
+def test_disk(bench, long, note):
+    """Producers at ten times what the disk takes."""
     shims = {}
 
     def wrap(broker):
-        shims[broker.id] = disk.Shim(bench.shim, os.path.join(broker.cluster.dir, "rules-%d" % broker.id))
+        shims[broker.id] = disk.Shim(bench.tool("../chaos/libshim.so"), os.path.join(broker.cluster.dir, "rules-%d" % broker.id))
         return shims[broker.id].wrap()
     stage = Stage(bench, 128, wrap=wrap)
     stage.topic("flood", 12)
@@ -203,11 +194,11 @@ def slow_disk(bench, long):
     for shim in shims.values():
         shim.disarm()
     stage.figures.update(producers=3 * producers, answers=answers)
-    return stage, stage.end("%d producers with 50 batches of 100 KB under way each, %d acknowledged" % (3 * producers, answers))
+    note(stage.end("%d producers with 50 batches of 100 KB under way each, %d acknowledged" % (3 * producers, answers)))
 
 
-@row("large", True, "requests of 64 MB, whole, trickling, and announced only")
-def large(bench, long):
+def test_large(bench, long, note):
+    """Requests of 64 MB, whole, trickling, and announced only."""
     stage = Stage(bench, 256)
     stage.large_topic()
     whole = crowd.produce("large", [(0, large_batch())] * 15)  # refused by its content, and read all the same
@@ -231,12 +222,12 @@ def large(bench, long):
     done = whole_answers["answers"] + whole_answers["closed"]
     expect(done > 0, "no large request came to an end")
     stage.figures.update(large_done=done, small_max_ms=said["max_ms"], small_p99_ms=said["p99_ms"])
-    return stage, stage.end("%d of 64 MB came to an end; small ones beside them within %.0f ms (99 %%) and %.0f ms" % (
-        done, said["p99_ms"], said["max_ms"]))
+    note(stage.end("%d of 64 MB came to an end; small ones beside them within %.0f ms (99 %%) and %.0f ms" % (
+        done, said["p99_ms"], said["max_ms"])))
 
 
-@row("groups", True, "thousands of members join at once")
-def groups(bench, long):
+def test_groups(bench, long, note):
+    """Thousands of members join at once."""
     stage = Stage(bench)
     names = ["g-%d" % k for k in range(1000 if long else 300)]
     ports = coordinators(stage.cluster, names + ["crowded"])
@@ -256,12 +247,13 @@ def groups(bench, long):
         members.ending = True
         members.join(30)
     stage.figures.update(members=len(members.members), joined_s=round(took, 1), heartbeat_max_ms=round(members.slowest * 1000))
-    return stage, stage.end("%d members of %d groups in after %.1f s; %d heartbeats, the slowest %.0f ms; none expelled" % (
-        len(members.members), len(wanted), took, members.heartbeats, members.slowest * 1000))
+    note(stage.end("%d members of %d groups in after %.1f s; %d heartbeats, the slowest %.0f ms; none expelled" % (
+        len(members.members), len(wanted), took, members.heartbeats, members.slowest * 1000)))
 
 
-@row("topics", False, "thousands of partitions are made at once, and removed")
-def topics(bench, long):
+@pytest.mark.long
+def test_topics(bench, long, note):
+    """Thousands of partitions are made at once, and removed."""
     count, each = (10, 300) if long else (4, 100)
     stage = Stage(bench)
     with Connection(stage.cluster.brokers[0].port, 60) as c:
@@ -275,12 +267,12 @@ def topics(bench, long):
         for k in range(count):
             expect(c.delete_topic("t%d" % k) == wire.NONE, "DeleteTopics")
     stage.go(10, 5000)
-    return stage, stage.end("%d partitions made, removed" % (count * each))
+    note(stage.end("%d partitions made, removed" % (count * each)))
 
 
-@row("descriptors", True, "more clients than descriptors")
-@runs_on(PLAINTEXT)
-def few_descriptors(bench, long):
+@pytest.mark.layouts(PLAINTEXT)
+def test_descriptors(bench, long, note):
+    """More clients than descriptors."""
     stage = Stage(bench, wrap=lambda broker: ["prlimit", "--nofile=512:512"])
     for node in (1, 2, 3):
         stage.crowd(node, 3000 if long else 1000, [crowd.api_versions()], interval_ms=500, reopen=True, per_second=2000)
@@ -288,12 +280,13 @@ def few_descriptors(bench, long):
     seen = [c.figures() for c in stage.crowds]
     expect(all(f["closed"] + f["refused"] > 0 for f in seen), "nobody was turned away: %s", seen)
     expect(all(f["answers"] > 100 for f in seen), "those who were let in got too few answers: %s", seen)
-    return stage, stage.end("%d answers to those who were let in, %d turned away" % (
-        sum(f["answers"] for f in seen), sum(f["closed"] + f["refused"] for f in seen)))
+    note(stage.end("%d answers to those who were let in, %d turned away" % (
+        sum(f["answers"] for f in seen), sum(f["closed"] + f["refused"] for f in seen))))
 
 
-@row("processor", False, "one processor for all brokers, shared with four that spin")
-def processor(bench, long):
+@pytest.mark.long
+def test_processor(bench, long, note):
+    """One processor for all brokers, shared with four that spin."""
     stage = Stage(bench, wrap=lambda broker: ["taskset", "-c", "0"])
     spinners = [subprocess.Popen(["taskset", "-c", "0", sys.executable, "-c", "while True: pass"]) for _ in range(4)]
     try:
@@ -304,11 +297,11 @@ def processor(bench, long):
         for s in spinners:
             s.kill()
             s.wait()
-    return stage, stage.end("brokers beside 4 processes that spin on their only processor")
+    note(stage.end("brokers beside 4 processes that spin on their only processor"))
 
 
-@row("all", True, "all of it at once in little memory")
-def everything(bench, long):
+def test_all(bench, long, note):
+    """All of it at once in little memory."""
     stage = Stage(bench, 96, settings={"socket.request.max.bytes": 32 * MB})
     stage.large_topic()
     stage.topic("busy", 12, {"retention.bytes": str(16 * MB), "segment.bytes": str(4 * MB)})
@@ -340,5 +333,5 @@ def everything(bench, long):
         members.ending = True
         members.join(30)
     stage.figures.update(connections=sum(c.count for c in stage.crowds), heartbeat_max_ms=round(members.slowest * 1000))
-    return stage, stage.end("%d connections and %d members; the slowest heartbeat %.0f ms; none expelled" % (
-        sum(c.count for c in stage.crowds), len(members.members), members.slowest * 1000))
+    note(stage.end("%d connections and %d members; the slowest heartbeat %.0f ms; none expelled" % (
+        sum(c.count for c in stage.crowds), len(members.members), members.slowest * 1000)))

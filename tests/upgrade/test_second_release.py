@@ -6,17 +6,16 @@ import applications
 import contents
 import log_dirs
 import mirror
-from access import AUTHORIZER
+import pytest
 from admin_command import Admin
 from applications import Consumer, ShareConsumer, Transactions
 from brokers import free_ports
-from layouts import DEFAULT, LAYOUTS, Layout
+from layouts import LAYOUTS, Layout
 from load import expect, wait_until
-from rolling import feature, roll, start, stop, wait_healthy
-from runner import runs_on
+from rolling import CLIENT, finalize, roll, start, stop, wait_healthy
 from segments import corrupt
 
-CLIENT = {"reconnect.backoff.max.ms": 300, "topic.metadata.refresh.interval.ms": 500}
+RELEASE = "SECOND"
 PASSWORD = "only-for-tests"
 
 
@@ -34,7 +33,7 @@ def configure(bench, cluster):
     """Adds an authorizer to the layout, and a listener on which SCRAM users log in."""
     common = bench.settings(contents.SETTINGS | applications.SETTINGS)
     if not cluster.layout.has_acls:
-        common |= AUTHORIZER | {"super.users": "User:ANONYMOUS"}
+        common |= contents.AUTHORIZER | {"super.users": "User:ANONYMOUS"}
     for node in cluster.separate_controllers:
         node.write_config(common)
     for node in cluster.brokers:
@@ -109,12 +108,6 @@ def upgrade_after_kill(bench, load, broker):
     expect(b"event=journal_replayed" in Path(broker.log).read_bytes()[before:], "node %d did not replay its journal", broker.id)
 
 
-def finalize(admin):
-    wait_until("every node is known to be upgraded", lambda: feature(admin)["waiting_for_node"] is None)
-    admin("feature", "upgrade", "--yes")
-    wait_until("the newest level is finalized", lambda: (found := feature(admin))["finalized"] == found["supported_max"])
-
-
 def repair_and_restore(bench, cluster, admin):
     """Both work on segments that the release wrote. The next check of the state shows that the restore is complete."""
     broker = cluster.brokers[0]
@@ -130,8 +123,8 @@ def repair_and_restore(bench, cluster, admin):
     wait_healthy(bench, cluster)
 
 
-def story(bench):
-    old, new = bench.second_release, bench.binary
+def story(bench, old, note):
+    new = bench.binary
     cluster = bench.cluster()
     first, *others = cluster.brokers
     for broker, port in zip(cluster.brokers, free_ports(3), strict=True):
@@ -147,64 +140,64 @@ def story(bench):
     # librdkafka 2.0.2 gives up a partition if a kill breaks TLS during its first offset lookup.
     wait_until("the group has committed in every partition", lambda: admin.json("group", "describe", "load-group-0")["groups"][0]["partitions"],
                accept=lambda found: sum((p["committed"] or 0) > 0 for p in found) == load.partitions)
-    yield "the release stores transactions, a user, ACLs, a quota and three kinds of group"
+    note("the release stores transactions, a user, ACLs, a quota and three kinds of group")
 
     upgrade_after_kill(bench, load, first)
     state.advance(admin)
-    yield "a killed broker replays the release's journal, and the mixed cluster serves"
+    note("a killed broker replays the release's journal, and the mixed cluster serves")
     source = mirror.start_source(bench, old)
     for broker in first, others[0]:
         mirror.expect_refused(Admin(new, [broker]), source)
 
     roll(bench, load, others + cluster.separate_controllers, new)
     state.advance(admin)
-    yield "upgraded"
+    note("upgraded")
     mirror.expect_refused(admin, source)
-    yield "a mirror is refused until finalizing, with the remedy"
+    note("a mirror is refused until finalizing, with the remedy")
 
     # The controllers change first here, so that they are also seen with brokers of the other build.
     roll(bench, load, cluster.separate_controllers + cluster.brokers, old, crash=others[0])
     state.advance(old_admin)
-    yield "rolled back"
+    note("rolled back")
 
     roll(bench, load, cluster.separate_controllers + cluster.brokers, new, crash=others[1])
     finalize(admin)
     state.advance(admin)
-    yield "upgraded again and finalized"
+    note("upgraded again and finalized")
     mirror.copy(admin, source)
-    yield "a mirror copies from a cluster of the release"
+    note("a mirror copies from a cluster of the release")
 
     repair_and_restore(bench, cluster, admin)
     state.advance(admin)
-    yield "the release's logs are repaired, deleted and restored"
+    note("the release's logs are repaired, deleted and restored")
 
     if cluster.layout.separate:
         cluster.layout = cluster.credentials.layout = LAYOUTS[str(cluster.layout)]
         configure(bench, cluster)
         roll(bench, load, cluster.brokers, new)
         state.advance(admin)
-        yield "the brokers give up their controller listeners, one at a time"
-    yield load.verdict()
+        note("the brokers give up their controller listeners, one at a time")
+    note(load.verdict())
 
 
-@runs_on([DEFAULT])
-def combined(bench):
-    yield from story(bench)
+def test_combined(bench, old, note):
+    story(bench, old, note)
 
 
-@runs_on([SecondReleaseLayout(separate=True, security="mtls")])
-def separate_tls(bench):
-    yield from story(bench)
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+def test_separate_tls(bench, old, note):
+    bench.layout = SecondReleaseLayout(separate=True, security="mtls")
+    story(bench, old, note)
 
 
-def second_directory(bench):
+def test_second_directory(bench, old, note):
     """A broker with the release's data gains a directory, but only once no node can be rolled back."""
     cluster = bench.cluster(settings=contents.SETTINGS)
     for node in cluster.nodes:
-        node.binary = bench.second_release
+        node.binary = old
     bench.start(cluster)
     admin = Admin(bench.binary, cluster.brokers)
-    contents.fill(Admin(bench.second_release, cluster.brokers))
+    contents.fill(Admin(old, cluster.brokers))
     load = bench.load(cluster, settings=CLIENT)
     load.start()
     roll(bench, load, cluster.brokers, bench.binary)
@@ -223,11 +216,11 @@ def second_directory(bench):
     said = Path(broker.log).read_text()[log_size:]
     expect(status != 0 and "need kvorum.version 8" in said and "kvorum feature upgrade" in said,
            "with two directories node %d exits with %d and says: %s", broker.id, status, said[-500:])
-    broker.binary = bench.second_release
+    broker.binary = old
     restart_with(first)
     wait_healthy(bench, cluster)
     contents.verify(admin)
-    yield "a second directory is refused until finalizing, with the remedy, and the release still starts on the first"
+    note("a second directory is refused until finalizing, with the remedy, and the release still starts on the first")
 
     roll(bench, load, [broker], bench.binary)
     finalize(admin)
@@ -240,15 +233,15 @@ def second_directory(bench):
     wait_until("the release's log has moved", lambda: log_dirs.directory_of(broker, "records", 0) == second)
     wait_healthy(bench, cluster)
     contents.verify(admin)
-    yield "after finalizing it gains the directory, and a replica moves there; " + load.verdict()
+    note("after finalizing it gains the directory, and a replica moves there; " + load.verdict())
 
 
-@runs_on([LAYOUTS["separate-plaintext"]])
-def unreplicated(bench):
+@pytest.mark.layouts(["separate-plaintext"])
+def test_unreplicated(bench, old, note):
     """Without controller listeners the release's brokers served, but could not replicate."""
     cluster = bench.cluster()
     for node in cluster.nodes:
-        node.binary = bench.second_release
+        node.binary = old
     bench.start(cluster)
     admin = Admin(bench.binary, cluster.brokers)
     admin("topic", "create", "records", "-p", "1", "-r", "1")
@@ -260,4 +253,4 @@ def unreplicated(bench):
     admin("topic", "alter", "records", "-r", "3", "--yes")
     stop(applications.Application(cluster, "records").leader())
     expect(admin.read("records") == contents.RECORDS, "the records differ")
-    yield "brokers without a controller listener keep their records, and replicate after the upgrade"
+    note("brokers without a controller listener keep their records, and replicate after the upgrade")

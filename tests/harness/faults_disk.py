@@ -93,7 +93,8 @@ def disk_full_one(bench):
         # A full disk at the start is no reason to die either.
         cluster.broker(full).kill()
         cluster.broker(full).start()
-        time.sleep(4)
+        wait_until("node %d starts on a full disk" % full, lambda: count_starts(cluster.broker(full)) >= 2)
+        time.sleep(4)  # it must stay up
         expect(cluster.broker(full).alive(), "node %d cannot start on a full disk: exit status %s", full,
                cluster.broker(full).process.poll())
         disks[full].relieve()
@@ -170,7 +171,7 @@ def disk_dies(bench):
     for cut in range(60):
         directory = os.path.join(volume.path, "cut-%d" % cut)
         os.mkdir(directory)
-        os.sync()
+        subprocess.run(["sync", "--file-system", directory], check=True)  # not the volumes of other tests
         syncer = subprocess.Popen([bench.tool("syncer"), directory, str(random.randrange(1 << 31))],
                                   stdout=subprocess.PIPE, text=True)
         time.sleep(random.uniform(0.03, 0.13))
@@ -188,10 +189,3 @@ def disk_dies(bench):
             checked += count
     expect(checked > 300, "only %d records were reported durable: the test was idle", checked)
     return "60 disks died under syncs; all %d records reported durable are there" % checked
-
-
-TESTS = [
-    ("disk-dies", disk_dies),
-    ("disk-full-one", disk_full_one),
-    ("disk-full-all", disk_full_all),
-]

@@ -11,12 +11,11 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 
+import pytest
 import wire
 from bench import Bench
 from brokers import Broker
-from layouts import LAYOUTS
 from load import expect, wait_until
-from runner import Scenario, runs_on
 from watch import BASE, MB, proc_kb
 
 OTHER_ADDRESS = "127.0.0.9"
@@ -37,17 +36,17 @@ class OtherClient(wire.Connection):
 
 
 class Flood:
-    """A cluster with a memory limit. `figures` is what the runner reports."""
+    """A cluster with a memory limit."""
 
     def __init__(self, bench: Bench, limit_mb: int, nodes: int = 3, settings: dict | None = None, wrap: Callable | None = None) -> None:
         self.bench, self.limit = bench, limit_mb * MB
         self.cluster = bench.cluster(nodes, {"kvorum.memory.max.bytes": self.limit, **(settings or {})}, wrap)
         bench.start(self.cluster)
-        self.figures: dict = {"limit_mb": limit_mb}
+        bench.figures["limit_mb"] = limit_mb
 
     def check_peak(self, name: str, extra: int = 0) -> str:
         peaks = [proc_kb(b.process.pid, "VmHWM:") >> 10 for b in self.cluster.brokers if b.alive()]
-        self.figures[name] = peaks
+        self.bench.figures[name] = peaks
         expect(max(peaks) * MB <= self.limit + BASE + extra, "%s is %s with a limit of %d MB", name, peaks, self.limit // MB)
         return f"peak {'/'.join(map(str, peaks))} of {self.limit // MB} MB"
 
@@ -78,7 +77,8 @@ def write_everywhere(c: wire.Connection, work: list[tuple[int, list[int]]]) -> l
     return refused
 
 
-def producers(bench: Bench, long: bool) -> tuple[Flood, str]:
+@pytest.mark.smoke
+def test_producer_ids(bench: Bench, long: bool, note: Callable) -> None:
     count, nodes, limit_mb, idle_ms = (100000, 1, 256, 20000) if long else (2000, 3, 16, 2000)
     flood = Flood(bench, limit_mb, nodes, {"kvorum.producer.id.min.idle.ms": idle_ms})
     leader = flood.cluster.broker(1)
@@ -117,7 +117,7 @@ def producers(bench: Bench, long: bool) -> tuple[Flood, str]:
     flood.cluster.brokers[-1].kill()
     flood.cluster.brokers[-1].start()
     wait_until("the restarted broker has evicted what it replayed", within_share, 120, 0.3)
-    return flood, f"{count} ids in {PARTITIONS} partitions, {waits} waits; {during}; with a restart {flood.check_peak('restart_mb')}"
+    note(f"{count} ids in {PARTITIONS} partitions, {waits} waits; {during}; with a restart {flood.check_peak('restart_mb')}")
 
 
 # ---- transactional ids ----
@@ -180,7 +180,7 @@ class Coordinators:
         return result[1]
 
 
-def transactional_ids(bench: Bench, long: bool) -> tuple[Flood, str]:
+def test_transactional_ids(bench: Bench, long: bool, note: Callable) -> None:
     limit_mb, shards, fitting, excess, idle_ms = (256, 50, 100000, 50000, 10000) if long else (16, 6, 6000, 4000, 500)
     flood = Flood(bench, limit_mb, settings={"kvorum.transactional.id.min.idle.ms": idle_ms, "transaction.state.log.num.partitions": shards})
     with ExitStack() as stack:
@@ -195,7 +195,7 @@ def transactional_ids(bench: Bench, long: bool) -> tuple[Flood, str]:
         expect("transactional_ids" in flood.limits_hit(), "no id was evicted")
         coordinators.init_as_other("shipping")
         expect(coordinators.init_as_other("billing") == billing, "the idle id of another client was evicted")
-    return flood, f"{fitting} ids on three brokers and {excess} more on two; {flood.check_peak('peak_mb')}"
+    note(f"{fitting} ids on three brokers and {excess} more on two; {flood.check_peak('peak_mb')}")
 
 
 # ---- connections ----
@@ -221,22 +221,18 @@ def lock_out(flood: Flood, count: int) -> int:
     return accepted
 
 
-@runs_on([LAYOUTS["combined-mtls"]])
-def connections(bench: Bench, long: bool) -> tuple[Flood, str]:
+@pytest.mark.layouts(["combined-mtls"])
+@pytest.mark.smoke
+def test_tls_connections(bench: Bench, long: bool, note: Callable) -> None:
     count, limit_mb = (5000, 64) if long else (90, 2)
     flood = Flood(bench, 64, nodes=1, settings=None if long else {"kvorum.connections.memory.max.bytes": limit_mb * MB})
     accepted = lock_out(flood, count)
     expect(accepted >= limit_mb * MB // (30 << 10), "only %d connections were accepted", accepted)
     expect("connection_memory" in flood.limits_hit(), "status does not name the limit")
-    return flood, f"{accepted} of {count} accepted; {flood.check_peak('peak_mb')}"
+    note(f"{accepted} of {count} accepted; {flood.check_peak('peak_mb')}")
 
 
-def hoarded_descriptors(bench: Bench, long: bool) -> tuple[Flood, str]:
+@pytest.mark.smoke
+def test_hoarded_descriptors(bench: Bench, note: Callable) -> None:
     flood = Flood(bench, 16, nodes=1, wrap=lambda _: ["prlimit", "--nofile=512"])
-    return flood, f"{lock_out(flood, 300)} of 300 accepted"
-
-
-ROWS = [Scenario("producer-ids", producers, "short-lived idempotent producers"),
-        Scenario("transactional-ids", transactional_ids, "a new transactional id for each transaction"),
-        Scenario("tls-connections", connections, "idle TLS connections from one address"),
-        Scenario("hoarded-descriptors", hoarded_descriptors, "one address takes all descriptors")]
+    note(f"{lock_out(flood, 300)} of 300 accepted")

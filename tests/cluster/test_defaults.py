@@ -3,10 +3,10 @@ import collections
 import json
 import subprocess
 
+import pytest
 import wire
 from layouts import ALL
 from load import Failure, wait_until
-from runner import runs_on
 
 
 def expect(what, got, wanted):
@@ -31,7 +31,7 @@ def restart(bench, cluster, settings):
     bench.start(cluster)
 
 
-def default_removed(bench):
+def test_default_removed(bench):
     def retention():
         command = [bench.binary, "config", "explain", "retention.ms", "topic", "t", "-o", "json"]
         return json.loads(subprocess.check_output([*command, *cluster.admin_flags()], timeout=30))["value"]
@@ -44,7 +44,7 @@ def default_removed(bench):
     expect("retention.ms without the setting", retention(), "604800000")
 
 
-def default_unclean(bench):
+def test_default_unclean(bench):
     cluster = bench.cluster(3)
     first, stale, leader = cluster.brokers
     bench.start(cluster)
@@ -59,8 +59,8 @@ def default_unclean(bench):
         expect("a warning at the start", "event=unclean_election_enabled" in log.read(), True)
 
 
-@runs_on(ALL)
-def failover_spread(bench):
+@pytest.mark.layouts(ALL)
+def test_failover_spread(bench):
     def leaders():
         return collections.Counter(p["leader"] for p in describe(cluster.broker(1))["partitions"].values())
 
@@ -72,7 +72,7 @@ def failover_spread(bench):
     expect("leaders", dict(leaders()), {1: 6, 2: 6})
 
 
-def recreated_epochs(bench):
+def test_recreated_epochs(bench):
     cluster = bench.cluster(1)
     broker = cluster.broker(1)
     bench.start(cluster)
@@ -84,7 +84,3 @@ def recreated_epochs(bench):
         create(broker, partitions=1)
         expect("leader epoch", describe(broker)["epochs"][0], epoch + 1)
         expect("Produce", connection.produce("t", 0, wire.batch([b"first"])), (wire.NONE, 0))
-
-
-TESTS = [("default-removed", default_removed), ("default-unclean", default_unclean),
-         ("failover-spread", failover_spread), ("recreated-epochs", recreated_epochs)]

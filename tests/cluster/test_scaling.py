@@ -121,12 +121,9 @@ class Story:
         return f"{self.kills} kills during moves; {self.load.verdict()}"
 
 
-def grow_and_shrink(bench):
+def test_grow_and_shrink(bench, note):
     story = Story(bench)
     story.to_three()
     story.to_five()
     story.retire()
-    return story.check()
-
-
-TESTS = [("grow-and-shrink", grow_and_shrink)]
+    note(story.check())

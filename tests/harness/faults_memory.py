@@ -94,6 +94,3 @@ def memory_limit(bench):
     expect(gap < 30000, "other clients were held up for %.0f ms", gap)
     return "limit %d MB; at most %s MB under %d requests of 4 MB and %d readers that do not read; others waited %.0f ms; %s" % (
         LIMIT >> 20, "/".join(str(m >> 20) for m in most.values()), len(sent), READERS, gap, load.verdict())
-
-
-TESTS = [("memory-limit", memory_limit)]

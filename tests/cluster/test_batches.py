@@ -21,7 +21,7 @@ def opens_session(connection):
     return response.take(">i") != 0
 
 
-def broker_defaults(bench):
+def test_broker_defaults(bench):
     cluster = bench.cluster(1, {"compression.type": "gzip", "compression.gzip.level": 9,
                                 "max.decompressed.message.bytes": 1000, "max.incremental.fetch.session.cache.slots": 2})
     bench.start(cluster)
@@ -34,6 +34,3 @@ def broker_defaults(bench):
         expect(stored[GZIP_FLAGS_AT] == GZIP_SLOWEST, "compression.gzip.level had no effect")
         expect(c.produce("t", 0, gzipped(batch))[0] == wire.INVALID_RECORD, "max.decompressed.message.bytes had no effect")
         expect([opens_session(c) for _ in range(3)] == [True, True, False], "the cache does not have two slots")
-
-
-TESTS = [("broker-defaults", broker_defaults)]

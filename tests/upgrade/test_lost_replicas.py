@@ -1,11 +1,11 @@
 """Release 0.5.0 restores deleted topics without the replicas of a retired broker."""
 import signal
 
+import pytest
 from admin_command import Admin
-from layouts import LAYOUTS
 from load import expect, wait_until
-from runner import runs_on
 
+RELEASE = "THIRD"
 RECORDS = [f"line {i}" for i in range(10, 50)]
 
 
@@ -13,14 +13,14 @@ def warnings(admin):
     return [text for text in admin.json("status", code=None)["warnings"] if "lost replicas" in text]
 
 
-@runs_on([LAYOUTS["separate-mtls"]])
-def lost_replicas(bench):
+@pytest.mark.layouts(["separate-mtls"])
+def test_lost_replicas(bench, old, note):
     cluster = bench.cluster(4)
     *staying, retired = cluster.brokers
     for node in cluster.nodes:
-        node.binary = bench.third_release
+        node.binary = old
     bench.start(cluster)
-    admin = Admin(bench.third_release, staying)
+    admin = Admin(old, staying)
     shapes = {"even": ("1", "2"), "intended": ("1", "2"), "uneven": ("4", "3")}
     for topic, (partitions, replicas) in shapes.items():
         admin("topic", "create", topic, "-p", partitions, "-r", replicas)
@@ -31,7 +31,7 @@ def lost_replicas(bench):
     for topic in shapes:
         admin("topic", "restore", topic, "--yes")
     admin("health", "--wait")
-    yield "the release has restored topics with too few replicas"
+    note("the release has restored topics with too few replicas")
 
     cluster.brokers.remove(retired)
     expect(cluster.stop(60), "the release did not stop cleanly")
@@ -47,4 +47,4 @@ def lost_replicas(bench):
         admin(*remedy.split(), "--yes")
         expect(sorted(admin.read(topic)) == RECORDS, "%s has lost records", topic)
     wait_until("the warning is gone", lambda: not warnings(admin), pause=0.2)
-    yield "status names them, and its remedy adds the replicas"
+    note("status names them, and its remedy adds the replicas")

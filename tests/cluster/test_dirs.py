@@ -2,14 +2,13 @@
 import os
 from pathlib import Path
 
+import pytest
 import wire
 from admin_command import Admin
 from faults_disk import count_starts
-from layouts import LAYOUTS
 from load import expect, wait_until
 from log_dirs import configure, describe, directory_of, replicas_in
 from page import PAGE, Procedure
-from runner import runs_on
 
 PARTITIONS = 12  # each broker leads two on each disk
 VOLUME_MB = 128
@@ -118,8 +117,9 @@ class Isolation:
         return f"{len(self.bad)} replicas were affected, and {len(self.good)} on the other disk kept their leaders"
 
 
-@runs_on([LAYOUTS["separate-mtls"]])
-def dir_fails(bench):
+@pytest.mark.layouts(["separate-mtls"])
+@pytest.mark.smoke
+def test_dir_fails(bench, note):
     stage = Stage(bench)
     isolation, victim = Isolation(stage), stage.victim
     stage.disk.cut_power()
@@ -132,13 +132,13 @@ def dir_fails(bench):
         expect(p["offline_replicas"] == [victim.id] * (name in isolation.bad), "Metadata lists for %s-%d: %s", *name, p)
     report = stage.admin.run("status", code=None)
     expect(stage.bad in report.stdout and not bench.healthy(stage.cluster), "status does not name the disk: %s", report.stdout)
-    yield "a disk fails: " + isolation.summary()
+    note("a disk fails: " + isolation.summary())
 
     replace_disk(stage)
     stage.wait_healthy()
     found = replicas_in(victim, stage.bad, ("load", "probe"))
     expect(found == isolation.bad, "the new disk has %s instead of %s", found, isolation.bad)
-    yield "it is replaced as the manual says; " + stage.load.verdict()
+    note("it is replaced as the manual says; " + stage.load.verdict())
 
 
 def replace_disk(stage):
@@ -149,7 +149,7 @@ def replace_disk(stage):
         "/mnt/disk2/kvorum": stage.bad, "server.properties": Path(victim.config).name, "1h": "90s"}).run_rest()
 
 
-def dir_freezes(bench):
+def test_dir_freezes(bench, note):
     stage = Stage(bench)
     isolation, victim = Isolation(stage), stage.victim
     with stage.disk.frozen():
@@ -157,7 +157,7 @@ def dir_freezes(bench):
         expect(stage.good in describe(victim), "DescribeLogDirs leaves out the healthy disk")
     stage.load.wait_full()
     isolation.expect_unchanged()
-    yield "a disk freezes and thaws: " + isolation.summary()
+    note("a disk freezes and thaws: " + isolation.summary())
 
     # The kernel keeps the process until its calls on the frozen disk return.
     with stage.disk.frozen():
@@ -170,10 +170,10 @@ def dir_freezes(bench):
     victim.process.wait(60)
     victim.start()
     stage.wait_healthy()
-    yield "the broker is stopped while the disk hangs; " + stage.load.verdict()
+    note("the broker is stopped while the disk hangs; " + stage.load.verdict())
 
 
-def dir_fills(bench):
+def test_dir_fills(bench, note):
     stage = Stage(bench)
     isolation = Isolation(stage)
     stage.disk.fill()
@@ -183,7 +183,7 @@ def dir_fills(bench):
     stage.disk.relieve()
     stage.wait_healthy()
     isolation.expect_unchanged()
-    return isolation.summary() + "; " + stage.load.verdict()
+    note(isolation.summary() + "; " + stage.load.verdict())
 
 
 def alter(broker, path, topic, index):
@@ -200,7 +200,7 @@ def expect_one_copy(stage):
     wait_until("each replica has one directory", doubles, 20)
 
 
-def dir_added(bench):
+def test_dir_added(bench, note):
     stage = Stage(bench, listed=1)
     victim, admin, node = stage.victim, stage.admin, str(stage.victim.id)
     stage.stop_victim()
@@ -210,7 +210,7 @@ def dir_added(bench):
     expect(len(replicas_in(victim, stage.good, ["load"])) == PARTITIONS, "the first directory has lost replicas")
     stage.create("later", [[b.id for b in stage.cluster.brokers]])
     expect(directory_of(victim, "later", 0) == stage.bad, "a new replica does not go to the empty directory")
-    yield "a broker with one directory gains a second"
+    note("a broker with one directory gains a second")
 
     error = alter(victim, stage.bad + "-unknown", "load", 0)
     expect(error == LOG_DIR_NOT_FOUND, "a move to an unknown directory gets error %d", error)
@@ -219,7 +219,7 @@ def dir_added(bench):
     wait_until("load-0 has moved", lambda: directory_of(victim, "load", 0) == stage.bad, 30)
     stage.wait_healthy()
     expect_one_copy(stage)
-    yield "AlterReplicaLogDirs moves a replica"
+    note("AlterReplicaLogDirs moves a replica")
 
     admin("dir", "cordon", node, stage.good)
     expect(alter(victim, stage.good, "load", 0) != wire.NONE, "a replica moves to a cordoned directory")
@@ -231,10 +231,10 @@ def dir_added(bench):
     counts = [len(replicas_in(victim, path)) for path in (stage.good, stage.bad)]
     expect(abs(counts[0] - counts[1]) <= 1, "after a rebalance the directories have %s replicas", counts)
     expect_one_copy(stage)
-    yield "rebalance empties a cordoned directory, and evens them out afterwards; " + stage.load.verdict()
+    note("rebalance empties a cordoned directory, and evens them out afterwards; " + stage.load.verdict())
 
 
-def dir_unmounted(bench):
+def test_dir_unmounted(bench, note):
     stage = Stage(bench)
     victim, first = stage.victim, stage.disks[stage.victim.id][0]
     stage.create("single", [[victim.id]] * 2)
@@ -254,7 +254,7 @@ def dir_unmounted(bench):
     expect(describe(victim)[stage.bad]["error_code"] == wire.KAFKA_STORAGE_ERROR, "the missing disk is not reported as offline")
     expect(replicas_in(victim, stage.good) == held, "replicas of the missing disk were created on the other one")
     expect(not os.listdir(stage.bad), "the mount point has %s", os.listdir(stage.bad))
-    yield "an unmounted disk stays offline, and its mount point empty"
+    note("an unmounted disk stays offline, and its mount point empty")
 
     stage.stop_victim()
     stage.disk.mount()
@@ -267,13 +267,4 @@ def dir_unmounted(bench):
     victim.start()
     stage.wait_healthy()
     expect(stage.admin.read("single") == ["only copy"] * 2, "the only copies have %s", stage.admin.read("single"))
-    yield "without its metadata disk the node does not start; both disks return with all records; " + stage.load.verdict()
-
-
-TESTS = [
-    ("dir-fails", dir_fails),
-    ("dir-freezes", dir_freezes),
-    ("dir-fills", dir_fills),
-    ("dir-added", dir_added),
-    ("dir-unmounted", dir_unmounted),
-]
+    note("without its metadata disk the node does not start; both disks return with all records; " + stage.load.verdict())

@@ -1,6 +1,8 @@
 """A topic is used the moment Metadata names its leader. The first request must succeed, without a retry."""
+from functools import partial
+
 import wire
-from load import Failure
+from load import Failure, wait_until
 
 ROUNDS = 30
 
@@ -17,6 +19,10 @@ def fetch(connection, topic, partition):
     return connection.fetch(topic, partition, 0)[:2]
 
 
+def leader_of(connection, topic, partition):
+    return connection.metadata(topic)["partitions"].get(partition, {"leader": -1})["leader"]
+
+
 def refusals(cluster, name, request, partitions, factor):
     """The results other than (no error, offset 0). With partitions=None, Metadata creates the topic."""
     connections = {b.id: b.connect() for b in cluster.brokers}
@@ -29,12 +35,7 @@ def refusals(cluster, name, request, partitions, factor):
             if error != wire.NONE:
                 raise Failure(f"cannot create {topic}: {error} {message}")
         last = (partitions or 1) - 1
-        for _ in range(100):
-            leader = asked.metadata(topic)["partitions"].get(last, {"leader": -1})["leader"]
-            if leader >= 0:
-                break
-        else:
-            raise Failure(f"{topic} has no leader")
+        leader = wait_until(f"{topic} has a leader", partial(leader_of, asked, topic, last), pause=0, accept=lambda node: node >= 0)
         results.append(request(connections[leader], topic, last))
     for connection in connections.values():
         connection.close()
@@ -51,13 +52,10 @@ def run_cases(bench, nodes, cases):
     return summary
 
 
-def one_broker(bench):
-    return run_cases(bench, 1, [("produce", produce, 1), ("list-offsets", list_offsets, 1), ("fetch", fetch, 1),
-                                ("auto-created", produce, None), ("32-partitions", produce, 32)])
+def test_new_topic(bench, note):
+    note(run_cases(bench, 1, [("produce", produce, 1), ("list-offsets", list_offsets, 1), ("fetch", fetch, 1),
+                              ("auto-created", produce, None), ("32-partitions", produce, 32)]))
 
 
-def five_brokers(bench):
-    return run_cases(bench, 5, [("produce", produce, 1), ("auto-created", produce, None)])
-
-
-TESTS = [("new-topic", one_broker), ("new-topic-five", five_brokers)]
+def test_new_topic_five(bench, note):
+    note(run_cases(bench, 5, [("produce", produce, 1), ("auto-created", produce, None)]))

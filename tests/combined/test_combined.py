@@ -1,9 +1,6 @@
 """All features at once, under a seeded mixture of operations and faults. README.md describes a seed."""
-import argparse
 import contextlib
-import os
 import random
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,9 +9,7 @@ from admin_command import Admin
 from compare import records
 from data import committed, describe, ends
 from deployment import Deployment, disks
-from layouts import LAYOUTS
 from load import expect, wait_until
-from runner import Scenario, Suite, runs_on
 from workload import (
     GROUP,
     MIRRORED,
@@ -186,25 +181,5 @@ class Story:
                 f"on 3 replicas, the standby and {len(self.backups)} restores")
 
 
-def scenario(seed):
-    layout = LAYOUTS["separate-mtls" if seed % 2 else "combined-plaintext"]
-    return Scenario(f"seed-{seed}", runs_on([layout])(lambda bench: Story(bench, seed).play()))
-
-
-def seed_range(text):
-    first, _, last = text.partition("..")
-    return range(int(first), int(last or first) + 1)
-
-
-def main():
-    option = {"type": seed_range, "default": str(int(os.environ.get("LAYOUT_TURN", "0")) % 20 + 1), "metavar": "A..B",
-              "help": "by default one of 1..20, by the commit"}
-    early = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
-    early.add_argument("--seeds", **option)
-    suite = Suite(__doc__, [scenario(seed) for seed in early.parse_known_args()[0].seeds])
-    suite.parser.add_argument("--seeds", **option)
-    return suite.main()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_story(bench, seed, note):
+    note(Story(bench, seed).play())

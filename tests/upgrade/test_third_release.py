@@ -5,14 +5,13 @@ from pathlib import Path
 import contents
 import log_dirs
 import mirror
+import pytest
 from admin_command import Admin
 from brokers import Cluster
-from layouts import DEFAULT, LAYOUTS
 from load import expect, wait_until
-from rolling import roll, start, stop, wait_healthy
-from runner import runs_on
-from second_release import CLIENT, finalize
+from rolling import CLIENT, finalize, roll, start, stop, wait_healthy
 
+RELEASE = "THIRD"
 SETTINGS = contents.SETTINGS | {"remote.log.manager.task.interval.ms": 200, "kvorum.mirror.sync.interval.ms": 500,
                                 "log.segment.delete.delay.ms": 0, "kvorum.reserve.bytes": 1 << 20}
 TIERED = ("-c", "remote.storage.enable=true", "-c", "retention.ms=-1", "-c", "local.retention.ms=1", "-c", "segment.ms=100")
@@ -102,9 +101,9 @@ def restore(bench, settings, backup, rounds):
     expect(cluster.stop(60), "the restored cluster did not stop cleanly")
 
 
-@runs_on([LAYOUTS["separate-mtls"], DEFAULT])
-def storage(bench):
-    old, new = bench.third_release, bench.binary
+@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+def test_storage(bench, old, note):
+    new = bench.binary
     cluster = bench.cluster(settings=SETTINGS)
     first, *others = cluster.brokers
     settings = with_bucket(cluster)
@@ -119,21 +118,21 @@ def storage(bench):
     load = bench.load(cluster, settings=CLIENT)
     load.start()
     expect(all(log_dirs.replicas_in(broker, disk) for broker in cluster.brokers for disk in disks(broker)), "a disk is empty")
-    yield "the release stores a tiered topic, logs on two disks, the trash, a mirror and two backups"
+    note("the release stores a tiered topic, logs on two disks, the trash, a mirror and two backups")
 
     roll(bench, load, [first], new, crash=first)
     state.advance(admin)
-    yield "the mixed cluster uploads, copies, restores from the trash and backs up"
+    note("the mixed cluster uploads, copies, restores from the trash and backs up")
     roll(bench, load, others + cluster.separate_controllers, new)
     state.advance(admin)
-    yield "upgraded"
+    note("upgraded")
     roll(bench, load, cluster.separate_controllers + cluster.brokers, old, crash=others[0])
     state.advance(old_admin)
-    yield "rolled back"
+    note("rolled back")
     roll(bench, load, cluster.separate_controllers + cluster.brokers, new, crash=others[1])
     finalize(admin)
     state.advance(admin)
-    yield "upgraded again and finalized"
+    note("upgraded again and finalized")
 
     state.bring_back(admin, "forgotten")
     target = next(disk for disk in disks(first) if disk != log_dirs.directory_of(first, "trimmed", 0))
@@ -143,16 +142,16 @@ def storage(bench):
     state.advance(old_admin)
     wait_healthy(bench, cluster)
     expect(not admin.json("stray", "ls")["stray_logs"], "there are stray logs: %s", admin("stray", "ls"))
-    yield "the release's trash is restored, its log moves to the other disk, and its admin command works; " + load.verdict()
+    note("the release's trash is restored, its log moves to the other disk, and its admin command works; " + load.verdict())
 
     load.end()
     cluster.stop(60)
     for backup, rounds in state.backups.items():
         restore(bench, settings, backup, rounds)
-    yield f"each of the {len(state.backups)} backups restores into a new cluster"
+    note(f"each of the {len(state.backups)} backups restores into a new cluster")
 
 
-def offline_copy(bench):
+def test_offline_copy(bench, old, note):
     """The release's folder has no marker, so only its contents show that it is newer than the cluster."""
     cluster = bench.cluster(1)
     [broker], admin, settings = cluster.brokers, Admin(bench.binary, cluster.brokers), with_bucket(cluster)
@@ -161,7 +160,7 @@ def offline_copy(bench):
         return {path: path.read_bytes() for path in settings["kvorum.bucket.dir"].rglob("[!.]*") if path.is_file()}
 
     def back_up(rounds):
-        start(broker, bench.third_release)
+        start(broker, old)
         wait_healthy(bench, cluster)
         admin("topic", "create", "orders", "-p", "1", "--if-not-exists")
         admin("produce", "orders", lines=lines(rounds)[-PER_ROUND:])
@@ -185,4 +184,4 @@ def offline_copy(bench):
     admin("backup", "create")
     admin("backup", "restore", newer, "--topic", "orders", "--as", "newer", "--yes")
     expect_records(admin, {"orders": lines(1), "newer": lines(2)})
-    return "an offline copy of the release leaves its newer backup alone, and restores it"
+    note("an offline copy of the release leaves its newer backup alone, and restores it")

@@ -1,18 +1,17 @@
 """A short tour of the product on each layout: write, kill, a transaction, each kind of group, and a move."""
 import os
-import sys
-from functools import partial
 
 import applications
+import pytest
 import wire
 from admin_command import Admin
 from applications import Consumer, ShareConsumer, Transactions, retry
 from layouts import LAYOUTS
 from load import expect, wait_until
-from runner import Scenario, Suite, runs_on
 from schema_client import Client, errors
 
 CLIENT = {"reconnect.backoff.max.ms": 300, "topic.metadata.refresh.interval.ms": 500}
+SMOKE = ("combined-plaintext", "separate-mtls")
 JOBS = [f"job {number}" for number in range(5)]
 
 
@@ -75,13 +74,14 @@ def refuse_outsiders(cluster):
     return "clients without credentials or ACLs are refused"
 
 
-def tour(bench):
+@pytest.mark.parametrize("layout", [pytest.param(name, marks=[pytest.mark.smoke] * (name in SMOKE)) for name in LAYOUTS])
+def test_tour(bench, note):
     cluster = bench.cluster(settings=applications.SETTINGS)
     bench.start(cluster)
     admin = Admin(bench.binary, cluster.brokers)
     load = bench.load(cluster, groups=(1, 2), settings=CLIENT)
     load.start()
-    yield "librdkafka writes with acks=all, and reads in a classic group"
+    note("librdkafka writes with acks=all, and reads in a classic group")
 
     admin("topic", "create", "ledger", "jobs", "-p", "1", "-r", "3")
     producer = Transactions(cluster, "ledger", "tour")
@@ -92,27 +92,23 @@ def tour(bench):
     admin("produce", "jobs", lines=JOBS)
     consumer.commit(5)
     worker.expect_next(range(5))
-    yield kill_controller_and_leader(bench, cluster, admin, load)
+    note(kill_controller_and_leader(bench, cluster, admin, load))
 
     admin.wait_committed("ledger", [])
     producer.end(commit=True)
     admin.wait_committed("ledger", ["open during the kills"])
-    yield "a transaction that was open during the kills commits, and an aborted one stays hidden"
+    note("a transaction that was open during the kills commits, and an aborted one stays hidden")
 
     admin("produce", "jobs", lines=JOBS)
     expect(consumer.committed() == 5, "the consumer group has lost its offset")
     consumer.commit(10)
     expect(consumer.committed() == 10, "the consumer group's offset did not advance")
     worker.expect_next(range(5, 10))
-    yield "the members of a consumer group and of a share group continue where they were"
+    note("the members of a consumer group and of a share group continue where they were")
 
-    yield move(cluster, admin)
+    note(move(cluster, admin))
     if cluster.layout.security != "plaintext":
-        yield refuse_outsiders(cluster)
+        note(refuse_outsiders(cluster))
     verdict = load.verdict(at_least=30)
     expect(cluster.stop(60), "a node did not stop cleanly")
-    yield verdict
-
-
-if __name__ == "__main__":
-    sys.exit(Suite(__doc__, [Scenario(name, runs_on([layout])(partial(tour))) for name, layout in LAYOUTS.items()]).main())
+    note(verdict)

@@ -4,6 +4,7 @@ import socket
 import subprocess
 from pathlib import Path
 
+import pytest
 from brokers import free_ports
 from load import expect, wait_until
 
@@ -43,7 +44,7 @@ def refuse_ports(bench, directory):
         s.bind(("127.0.0.1", 0))
         s.listen()
         port = s.getsockname()[1]
-        expect_refusal(bench, "a client port that is taken", [str(port), "pid %d" % os.getpid(), "python"],
+        expect_refusal(bench, "a client port that is taken", [str(port), "pid %d" % os.getpid(), Path("/proc/self/comm").read_text().strip()],
                        *settings(listeners="PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (port, free_ports(1)[0]),
                                  log__dirs=os.path.join(directory, "port")))
         expect_refusal(bench, "a controller port that is taken", [str(port), "pid %d" % os.getpid()],
@@ -124,7 +125,8 @@ def check_config(bench, directory):
         expect(word in text, "--check-config does not say %s: %s", word, text)
 
 
-def refusals(bench):
+@pytest.mark.smoke
+def test_refusals(bench, note):
     cluster = bench.cluster(nodes=1)
     cluster.start()
     wait_until("the single node is healthy", lambda: bench.healthy(cluster))
@@ -136,10 +138,10 @@ def refusals(bench):
     cluster.start()
     wait_until("the node starts again from its directory", lambda: bench.healthy(cluster))
     expect(cluster.stop(), "the single node did not stop cleanly")
-    return "%d refused with status 2 and a sentence, with and without --check-config" % (count + 9)
+    note("%d refused with status 2 and a sentence, with and without --check-config" % (count + 9))
 
 
-def start_on_a_full_disk(bench):
+def test_full_disk_status(bench):
     def says(code, text, *arguments):
         done = subprocess.run([bench.binary, *arguments, "-b", cluster.bootstrap()], stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=90, check=False)
@@ -161,6 +163,3 @@ def start_on_a_full_disk(bench):
     expect(says(10, full, "health", "--local"), "health --local does not name the full disk")
     expect(says(0, "", "stray", "rm", "--yes"), "stray rm failed")
     wait_until("the cluster is healthy", lambda: bench.healthy(cluster))
-
-
-TESTS = [("refusals", refusals), ("full-disk-status", start_on_a_full_disk)]

@@ -3,10 +3,10 @@ import contextlib
 import struct
 import time
 
+import pytest
 import wire
 from layouts import ALL, WITHOUT_TLS
 from load import expect, wait_until
-from runner import runs_on
 from wire import array, string
 
 GROUP = TOPIC = "left"
@@ -76,8 +76,8 @@ def expect_overtaken(old, new, who):
     expect(commit(new, *who, 2) and committed(new)[0] == 2, "who means to go back cannot")
 
 
-@runs_on(WITHOUT_TLS)
-def commit_delivered_late(bench):
+@pytest.mark.layouts(WITHOUT_TLS)
+def test_commit_delivered_late(bench, note):
     """As TCP does after a cut that was too short to move the group (row 54 of tests/chaos)."""
     coordinator = start_with_coordinator(bench)[1]
     with coordinator.connect() as old, coordinator.connect() as new:
@@ -85,11 +85,12 @@ def commit_delivered_late(bench):
         expect(commit(old, *who, 3) and commit(old, *who, 1), "a member cannot go back on its only connection")
         expect(commit(new, *who, 7), "the commit on a new connection is refused")
         expect_overtaken(old, new, who)
-    return "the newer offset stays"
+    note("the newer offset stays")
 
 
-@runs_on(ALL)
-def commit_late_at_successor(bench):
+@pytest.mark.layouts(ALL)
+@pytest.mark.smoke
+def test_commit_late_at_successor(bench, note):
     """The member has not spoken to the coordinator that the late commit reaches."""
     cluster, first = start_with_coordinator(bench)
     others = [b for b in cluster.brokers if b is not first]
@@ -101,11 +102,11 @@ def commit_late_at_successor(bench):
             (pair for pair in zip((a, b), others) if committed(pair[0])[1] == wire.NONE), None))
         with successor.connect() as new:
             expect_overtaken(old, new, who)
-    return "the newer offset stays"
+    note("the newer offset stays")
 
 
-@runs_on(WITHOUT_TLS)
-def commit_behind_join(bench):
+@pytest.mark.layouts(WITHOUT_TLS)
+def test_commit_behind_join(bench, note):
     coordinator = start_with_coordinator(bench)[1]
     with coordinator.connect() as old, coordinator.connect() as new, coordinator.connect() as silent, coordinator.connect() as third:
         wait_until("the coordinator serves", lambda: committed(new)[1] == wire.NONE)
@@ -123,11 +124,4 @@ def commit_behind_join(bench):
         time.sleep(1)
         expect(committed(silent) == (7, wire.NONE), "7 was confirmed, the group is at %d", committed(silent)[0])
         expect(commit(silent, generation, member, 2) and committed(silent)[0] == 2, "who means to go back cannot")
-    return "the newer offset stays"
-
-
-TESTS = [
-    ("commit-behind-join", commit_behind_join),
-    ("commit-delivered-late", commit_delivered_late),
-    ("commit-late-at-successor", commit_late_at_successor),
-]
+    note("the newer offset stays")

@@ -9,9 +9,8 @@ import subprocess
 import time
 
 import wire
-from layouts import ALL, WITHOUT_TLS
 from load import PARTITIONS, expect, wait_until
-from runner import runs_on
+from volumes import cut_power
 
 
 def busiest(leaders):
@@ -43,7 +42,6 @@ def wait_served(cluster, topic, partition, timeout=30):
 
 # ---- all three at once
 
-@runs_on(ALL)
 def kill_all(bench):
     cluster = bench.cluster()
     bench.start(cluster)
@@ -118,7 +116,6 @@ def freeze(cluster, load, seconds):
     return moved, fate
 
 
-@runs_on(ALL)
 def freeze_leader(bench):
     cluster = bench.cluster()
     bench.start(cluster)
@@ -134,7 +131,6 @@ def freeze_leader(bench):
     return "; ".join(story) + "; " + load.verdict()
 
 
-@runs_on(WITHOUT_TLS)
 def read_back_moved(bench):
     """The judge itself: a leadership moves for good between its Metadata and its ListOffsets, as when it goes back to
     the preferred replica after a restart."""
@@ -175,7 +171,6 @@ def leaders_by_log(broker):
     return led, stopped, deadline
 
 
-@runs_on(ALL)
 def rolling_restart(bench):
     cluster = bench.cluster()
     bench.start(cluster)
@@ -208,17 +203,6 @@ def rolling_restart(bench):
 
 
 # ---- power
-
-def cut_power(cluster, disks):
-    """Nothing that is not on a disk yet will ever be there."""
-    for volume in disks.values():
-        volume.cut_power()
-    for b in cluster.brokers:
-        b.kill()
-    for volume in disks.values():
-        volume.unmount()
-        volume.mount()
-
 
 def power_cut(bench):
     cluster, disks = bench.cluster_on_volumes((1, 2, 3), 512, {"kvorum.reserve.bytes": 8 << 20})
@@ -271,7 +255,7 @@ def wiped_directory(bench):
     before = next(n for n in status(bench, cluster)["node_list"] if n["node_id"] == victim.id)
     victim.kill()
     shutil.rmtree(victim.dir)
-    time.sleep(1)
+    wait_until("other nodes lead", load.cluster, accept=lambda state: state["leaders"] and victim.id not in state["leaders"])
     victim.start()
     began = time.monotonic()
     load.wait_full()
@@ -322,8 +306,9 @@ def no_quorum(bench):
         first, _ = c.produce("left", 0, wire.batch([b"during"]), timeout_ms=2000)
         expect(first in (wire.NOT_ENOUGH_REPLICAS, wire.NOT_LEADER_OR_FOLLOWER, wire.REQUEST_TIMED_OUT,
                          wire.NOT_ENOUGH_REPLICAS_AFTER_APPEND), "a write without a majority: error %d", first)
-        time.sleep(2.5)  # longer than a session: it knows by now
-        later, _ = c.produce("left", 0, wire.batch([b"during"]), timeout_ms=2000)
+        time.sleep(2.5)  # reads must outlast a session
+        later = wait_until("the node knows that it is alone", lambda: c.produce("left", 0, wire.batch([b"during"]), timeout_ms=2000)[0],
+                           20, accept=lambda code: code not in (wire.REQUEST_TIMED_OUT, wire.NOT_ENOUGH_REPLICAS_AFTER_APPEND))
         expect(later in (wire.NOT_ENOUGH_REPLICAS, wire.NOT_LEADER_OR_FOLLOWER), "a write without a majority: error %d", later)
         error, _, records = c.fetch("left", 0, offset)
         expect(error == wire.NONE and b"before" in records, "after a session without a controller reads end (error %d)", error)
@@ -341,15 +326,3 @@ def no_quorum(bench):
     load.wait_full()
     return "reads went on, writes refused (%d, later %d), CreateTopics %d (%s); %s" % (
         first, later, refused, message, load.verdict())
-
-
-TESTS = [
-    ("kill-all", kill_all),
-    ("freeze-leader", freeze_leader),
-    ("read-back-moved", read_back_moved),
-    ("rolling-restart", rolling_restart),
-    ("power-cut", power_cut),
-    ("power-cut-control", power_cut_control),
-    ("wiped-directory", wiped_directory),
-    ("no-quorum", no_quorum),
-]

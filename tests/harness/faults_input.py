@@ -174,7 +174,8 @@ def malformed(bench):
     seconds = time.monotonic() - began
     idle = half_requests(target.port, IDLE_CONNECTIONS)
     try:
-        time.sleep(1)
+        wait_until("the broker has accepted them", lambda: len(os.listdir("/proc/%d/fd" % target.process.pid)) > len(idle))
+        time.sleep(1)  # nothing shows that it has also read them
         grown = target.rss_bytes() - before
         with Connection(target.port) as c:
             expect(c.api_versions()[0] == wire.NONE, "a good request among %d idle connections fails", len(idle))
@@ -242,9 +243,3 @@ def few_descriptors(bench):
     used = len(os.listdir("/proc/%d/fd" % target.process.pid))
     load.wait_full()
     return "256 descriptors, %d of 400 idle clients turned away, 306 partitions, %d open; %s" % (refused, used, load.verdict())
-
-
-TESTS = [
-    ("malformed", malformed),
-    ("few-descriptors", few_descriptors),
-]
