@@ -148,6 +148,8 @@ class ShareConsumer(Member):
 
     def poll(self):
         """Acquires and accepts records in a new session, and returns their offsets."""
+        acquired = []  # by any attempt: an acknowledgement that timed out may still take effect
+
         def request(client, api, epoch, batches, **fields):
             topics = [{"topic_id": self.topic_id, "partitions": [{"partition_index": 0, "acknowledgement_batches": batches}]}]
             return checked(api, client.request(api, group_id=self.name, member_id=self.id, share_session_epoch=epoch,
@@ -158,9 +160,10 @@ class ShareConsumer(Member):
                 response = request(client, "ShareFetch", 0, [], max_wait_ms=50, min_bytes=1, max_records=500, batch_size=500)
                 ranges = [(r["first_offset"], r["last_offset"]) for t in response["responses"] for p in t["partitions"]
                           for r in p["acquired_records"]]
+                acquired.extend([offset for first, last in ranges for offset in range(first, last + 1) if offset not in acquired])
                 request(client, "ShareAcknowledge", -1,
                         [{"first_offset": first, "last_offset": last, "acknowledge_types": [ACCEPT]} for first, last in ranges])
-            return {"offsets": [offset for first, last in ranges for offset in range(first, last + 1)]}
+            return {"offsets": acquired}
         self.heartbeat()
         return retry(f"ShareFetch for {self.name}", attempt)["offsets"]
 
