@@ -1,34 +1,32 @@
-"""Runs the admin command and the Kafka front ends against a cluster, and reports checks."""
+"""Runs the admin command and the Kafka front ends against a cluster."""
 import json
 import os
 import shlex
 import subprocess
 
-from brokers import Cluster
-from layouts import DEFAULT
-
 WAIT_S = 60
+
+
+def check(name, condition, detail=""):
+    __tracebackhide__ = True
+    assert condition, f"{name}: {detail!s:.3000}"
 
 
 class Shell:
     """In a command line, @ stands for the bootstrap list. Programs are symlinks to the binary."""
 
-    def __init__(self, build, nodes, settings=None, layout=DEFAULT):
-        self.binary = os.path.join(os.path.abspath(build), "broker", "kvorum")
-        self.cluster = Cluster(self.binary, nodes, {"group.initial.rebalance.delay.ms": 0, **(settings or {})}, layout=layout)
+    check = staticmethod(check)
+
+    def __init__(self, cluster):
+        self.binary, self.cluster = cluster.binary, cluster
         self.env = dict(os.environ, XDG_CONFIG_HOME=os.path.join(self.cluster.dir, "config"))
         self.sets_bootstrap = True
         self.processes = []
-        self.failed = 0
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
+    def remove(self):
         for process in self.processes:
             process.kill()
             process.wait()
-        self.cluster.remove()
 
     def write(self, name, data):
         with open(os.path.join(self.cluster.dir, name), "wb") as f:
@@ -61,12 +59,8 @@ class Shell:
     def records(self, topic):
         return [json.loads(line) for line in self.out(f"kvorum consume {topic} -e -o jsonl").splitlines()]
 
-    def check(self, name, condition, detail):
-        self.failed += not condition
-        print(f"ok {name}" if condition else f"FAIL {name}\n  {detail!r:.1500}", flush=True)
-
     def equal(self, name, got, expected):
-        self.check(name, got == expected, got)
+        self.check(name, got == expected, f"{got!r:.1500}, expected {expected!r}")
 
     def expect(self, line, out="", code=0, err="", stdin=b""):
         """The exit code and stdout must be exact; stderr must contain err."""

@@ -1,4 +1,5 @@
 """A program on a terminal of its own: what it draws is collected, keys are typed."""
+import fcntl
 import os
 import pty
 import re
@@ -6,7 +7,6 @@ import select
 import signal
 import struct
 import termios
-import fcntl
 import time
 
 

@@ -1,5 +1,5 @@
 """The admin command against three real brokers: what it prints, its exit codes and words; with a node dead, frozen, and
-without a quorum. Usage: test_admin.py BUILD_DIRECTORY. Prints a line per check."""
+without a quorum."""
 import glob
 import json
 import os
@@ -8,12 +8,13 @@ import re
 import select
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 
-from brokers import Cluster
-from load import poll
+import pytest
+from load import wait_until
+from programs import KVORUM
+from shell import check
 
 WAIT_S = 40
 STATUS_S_MAX = 2.5  # 1.2 s is the promise; machines are busy
@@ -47,19 +48,17 @@ class Admin:
                            env=self.environment(), timeout=60)
         return Result(args, p.returncode, p.stdout.decode(), p.stderr.decode(), time.monotonic() - begin)
 
-    def watched(self, *args, seconds=2.5):
-        """A watch on a terminal, ended by SIGINT. (exit code, all that was printed)"""
+    def watched(self, *args):
+        """A watch on a terminal, ended by SIGINT after two pictures. (exit code, all that was printed)"""
         master, slave = pty.openpty()
         p = subprocess.Popen([self.binary, *args], stdin=slave, stdout=slave, stderr=slave, env=self.environment(),
                              start_new_session=True)
         os.close(slave)
-        end = time.monotonic() + seconds
+        end = time.monotonic() + WAIT_S
         out = b""
-        while time.monotonic() < end or out.count(b"\033[H") < 2:
+        while time.monotonic() < end and out.count(b"\033[J") < 2:
             if select.select([master], [], [], 0.2)[0]:
                 out += os.read(master, 65536)
-            if time.monotonic() > end + WAIT_S:
-                break
         p.send_signal(signal.SIGINT)
         code = p.wait(timeout=20)
         os.close(master)
@@ -87,20 +86,6 @@ class Admin:
         return p.wait(timeout=20), out.decode()
 
 
-passed = failed = 0
-
-
-def check(name, condition, detail=""):
-    global passed, failed
-    if condition:
-        passed += 1
-        print("ok %s" % name)
-    else:
-        failed += 1
-        print("FAIL %s\n  %s" % (name, detail))
-    sys.stdout.flush()
-
-
 def expect(name, result, code, *words):
     """Exit code, and words (regular expressions) on either stream."""
     text = result.out + result.err
@@ -110,10 +95,7 @@ def expect(name, result, code, *words):
 
 
 def until(what, condition):
-    met = poll(condition, WAIT_S, 0.2)
-    if not met:
-        print("  waited %d s in vain: %s" % (WAIT_S, what))
-    return bool(met)
+    return wait_until(what, condition, WAIT_S, 0.1)
 
 
 def status(k):
@@ -130,8 +112,21 @@ def settled(k, nodes):
     return until("%d nodes" % nodes, done)
 
 
-def words_without_cluster(k):
-    none = Admin(k.binary, "127.0.0.1:1")
+@pytest.fixture
+def cluster(new_cluster):
+    return new_cluster()
+
+
+@pytest.fixture
+def k(cluster):
+    yield Admin(cluster.binary, cluster.bootstrap())
+    for watch in Watch.running:
+        watch.kill()
+        watch.wait()
+
+
+def test_words_without_cluster():
+    none = Admin(KVORUM, "127.0.0.1:1")
     expect("no node: exit 4", none("status"), 4, r"cannot reach any node: 127\.0\.0\.1:1 refused")
     expect("no node: topic ls", none("topic", "ls"), 4, "cannot reach any node", "Is the cluster up")
     expect("help", none("help"), 0, "topic describe", "group reset", "log dump")
@@ -144,19 +139,20 @@ def words_without_cluster(k):
     expect("word too many", none("status", "now"), 2, 'unexpected argument "now"')
     expect("bad value", none("topic", "create", "x", "-p", "0"), 2, '"0" is not an integer from 1 to')
     expect("bad output", none("status", "-o", "xml"), 2, "table|json|jsonl")
-    expect("bad address", Admin(k.binary, "::::")("topic", "ls"), 2, "is not HOST:PORT")
+    expect("bad address", Admin(KVORUM, "::::")("topic", "ls"), 2, "is not HOST:PORT")
     expect("help of one command", none("topic", "rm", "--help"), 0, "usage: kvorum topic rm", "--yes")
 
 
-def before_the_founding(k, cluster):
+def test_before_the_founding(bench):
+    cluster = bench.cluster()
+    k = Admin(cluster.binary, cluster.bootstrap())
     cluster.brokers[0].start()
     check("one alone answers", until("its status", lambda: k("status").code == 0))
     expect("no broker in service is not an empty list of topics", k("topic", "ls", "--timeout", "20s"), 1,
            "lists no running broker", "kvorum status")
-    cluster.brokers[0].kill()
 
 
-def views(k):
+def test_views(k):
     r = k("status", "-o", "json")
     s = r.json()
     check("status json", r.code == 0 and s["schema_version"] == 1 and s["verdict"] == "healthy" and s["nodes_up"] == 3
@@ -277,7 +273,7 @@ def groups(k):
         check("group describe json", g["state"] == "Stable" and len(g["members"]) == 1 and g["total_lag"] == 0 and
               g["protocol_type"] == "consumer" and g["coordinator_id"] in (1, 2, 3) and
               all(p["member_id"] == g["members"][0]["member_id"] for p in g["partitions"]), g)
-        code, text = k.watched("group", "describe", "readers", "-w", seconds=1)
+        code, text = k.watched("group", "describe", "readers", "-w")
         check("group describe -w", code == 130 and text.count("state Stable") >= 2, (code, text))
         r = k("group", "describe", "readers")
         expect("group describe table", r, 0, "state Stable", "members 1", "total lag 0", r"orders +0 +- ")
@@ -465,37 +461,8 @@ def offline(k, cluster):
     expect("log dump of something else", k("log", "dump", cluster.brokers[0].config), 2, "is not a .log")
 
 
-def main():
-    binary = os.path.join(os.path.abspath(sys.argv[1]), "broker", "kvorum")
-    cluster = Cluster(binary)
-    k = Admin(binary, cluster.bootstrap())
-    begin = time.monotonic()
-    try:
-        before_the_founding(k, cluster)
-        cluster.start()
-        words_without_cluster(k)
-        expect("start", k("health", "--wait", "--timeout", "60s"), 0, "healthy")
-        views(k)
-        topics(k)
-        configs(k)
-        groups(k)
-        one_dead(k, cluster)
-        frozen(k, cluster)
-        without_quorum(k, cluster)
-        offline(k, cluster)
-    except (OSError, KeyError, IndexError, ValueError, TypeError, subprocess.SubprocessError) as e:
-        import traceback
-        traceback.print_exc(file=sys.stdout)
-        check("runs to its end", False, repr(e))
-        for b in cluster.brokers:
-            print("-- node %d\n%s" % (b.id, "".join(open(b.log, errors="replace").readlines()[-15:])))
-    finally:
-        for watch in Watch.running:
-            watch.kill()
-        cluster.remove()
-    print("admin: %d ok, %d failed in %.0f s" % (passed, failed, time.monotonic() - begin))
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_a_topic_and_a_group_through_failures(k, cluster):
+    for step in topics, configs, groups:
+        step(k)
+    for step in one_dead, frozen, without_quorum, offline:
+        step(k, cluster)

@@ -1,13 +1,12 @@
-"""The Kafka front ends against three brokers. Expected layouts are those of Apache Kafka 4.4's tools.
-Usage: test_compat.py BUILD_DIRECTORY."""
+"""The Kafka front ends against three brokers. Expected layouts are those of Apache Kafka 4.4's tools."""
 import json
 import re
 import select
 import signal
-import sys
 
+import pytest
 from load import poll
-from shell import WAIT_S, Shell
+from shell import WAIT_S
 
 TOPICS = "kafka-topics.sh --bootstrap-server @"
 PRODUCER = "kafka-console-producer --broker-list @"
@@ -29,7 +28,12 @@ def eventually(sh, line, pattern):
     sh.check(line, re.fullmatch(pattern, out), out)
 
 
-def bad_command_lines(sh):
+@pytest.fixture
+def sh(new_shell):
+    return new_shell(3, start=False)
+
+
+def test_bad_command_lines(sh):
     """No broker runs yet, so these errors come before any request."""
     for line, message in [
         ("kafka-topics --list", "--bootstrap-server is required"),
@@ -57,7 +61,7 @@ def bad_command_lines(sh):
         sh.expect(line, code=1, err=message)
 
 
-def security_settings(sh):
+def test_security_settings(sh):
     for setting in ("security.protocol = SASL_SSL", "ssl.key.password=secret", "sasl.jaas.config=a \\\n secret"):
         sh.write("secure", f"# client\n{setting}\n".encode())
         got = [sh.run(f"{line} secure") for line in (
@@ -173,21 +177,14 @@ def broker_down(sh):
     eventually(sh, f"{TOPICS} --list --exclude-internal", "\n")
 
 
-def tuning(sh):
+def test_from_the_start_to_a_dead_broker(sh):
+    for step in cluster_start, topics, records, groups, broker_down:
+        step(sh)
+
+
+def test_tuning(new_shell):
+    sh = new_shell(1, start=False)
     sh.cluster.start()
     sh.write("tuned", b"buffer.memory=4294967296\nsend.buffer.bytes=-1\nretries=3\nmax.poll.records=10\n")
     sh.expect(f"{PRODUCER} --topic t --batch-size 1 --producer.config tuned", stdin=b"v\n")
     sh.expect(f"{CONSUMER} --topic t --from-beginning --max-messages 1 --consumer.config tuned", "v\n")
-
-
-def main(build):
-    with Shell(build, nodes=3) as sh:
-        for part in (bad_command_lines, security_settings, cluster_start, topics, records, groups, broker_down):
-            part(sh)
-    with Shell(build, nodes=1) as single:
-        tuning(single)
-    return 1 if sh.failed or single.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))

@@ -1,23 +1,29 @@
-"""kafka-configs, kafka-acls and client files against one broker. Usage: test_compat_admin.py BUILD_DIRECTORY.
+"""kafka-configs, kafka-acls and client files against one broker.
 
 The recordings hold what Apache Kafka 4.4's tools print. Lines are sorted, because those tools iterate over hash maps."""
 import json
 import re
 import shlex
 import signal
-import sys
 from collections import Counter
-from pathlib import Path
 
+import pytest
 from load import wait_until
-from shell import WAIT_S, Shell
+from programs import ROOT
+from shell import WAIT_S
 
-ROOT = Path(__file__).resolve().parents[2]
 CONFIGS = "kafka-configs.sh --bootstrap-server @"
 ACLS = "kafka-acls --bootstrap-server @"
 CONSUMER = "kafka-console-consumer --bootstrap-server @"
 SETTINGS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
             "offsets.topic.num.partitions": 1}
+
+
+@pytest.fixture
+def sh(new_shell):
+    sh = new_shell(1, SETTINGS)
+    sh.out("kvorum topic create orders -p 1")
+    return sh
 
 
 def comparable(lines):
@@ -40,13 +46,19 @@ def replay(sh, tool, recording):
             sh.check(command, (code, got) == (0, comparable(expected)), (code, err, set(got) ^ set(comparable(expected))))
 
 
-def secrets_stay_out_of_messages(sh):
+def test_recordings(sh):
+    replay(sh, CONFIGS, "tests/ecosystem/configs/kafka.txt")
+    sh.out(f"{CONFIGS} --alter --client-defaults --delete-config consumer_byte_rate")
+    replay(sh, "", "tests/cli/kafka_tools.txt")
+
+
+def test_secrets_stay_out_of_messages(sh):
     for value in "SCRAM-SHA-256=[pasword=s3cret]", "SCRAM-SHA-256=password=a,s3cret", "scram-sha-256=[password=s3cret]":
         code, out, err = sh.run(f"{CONFIGS} --alter --user u --add-config {value}")
         sh.check(f"--add-config {value} is refused", code == 1 and err and "s3cret" not in out + err, (code, out, err))
 
 
-def files_and_prompts(sh):
+def test_files_and_prompts(sh):
     sh.write("changes", b"\xef\xbb\xbfretention.ms=5\r\ncleanup.policy=compact,delete\r\n")
     sh.expect(f"{CONFIGS} --alter --topic orders --add-config-file changes", "Completed updating config for topic orders.\n")
     sh.check("the file's configs are set", "  retention.ms=5 " in (out := sh.out(f"{CONFIGS} --describe --topic orders")), out)
@@ -63,7 +75,7 @@ def group(sh, name):
     return json.loads(out)["groups"][0] if code == 0 else {}
 
 
-def client_files(sh):
+def test_client_files(sh):
     sh.write("app", b"key.serializer=org.apache.kafka.common.serialization.StringSerializer\nenable.auto.commit=false \n"
                     b"group.protocol=consumer\nschema.registry.url=http://localhost:8081\nacks=1\n")
     sh.write("strict", b"auto.offset.reset=none\ntransactional.id=t\n")
@@ -77,7 +89,7 @@ def client_files(sh):
         sh.expect(f"{CONSUMER} --topic events --group peek --from-beginning --max-messages 1 --command-config app", "one\n")
 
 
-def consumer_protocol(sh):
+def test_consumer_protocol(sh):
     def shares():
         return sorted(Counter(p["member_id"] for p in group(sh, "g").get("partitions", []) if p["member_id"]).values())
 
@@ -97,27 +109,10 @@ def consumer_protocol(sh):
     sh.equal("both members have left", shares(), [])
 
 
-def manual(sh):
+def test_manual(sh):
     """Every example that uses a front end."""
     pages = "".join(page.read_text() for page in sorted((ROOT / "deploy/docs").glob("*.md"))).replace("\\\n", "")
     for line in re.findall(r"^ *(?:\./)?(kafka-(?:configs|acls|topics|console-consumer)\.sh .*localhost:9092.*)", pages, re.MULTILINE):
         words = shlex.join(shlex.split(line.replace("localhost:9092", "@"), comments=True))
         got = sh.run(words + " --timeout-ms 100" * ("consumer.sh" in line))
         sh.check(line, got[0] == 0, got)
-
-
-def main(build):
-    with Shell(build, nodes=1, settings=SETTINGS) as sh:
-        sh.cluster.start()
-        sh.out("kvorum health --wait --timeout 50s")
-        sh.out("kvorum topic create orders -p 1")
-        replay(sh, CONFIGS, "tests/ecosystem/configs/kafka.txt")
-        sh.out(f"{CONFIGS} --alter --client-defaults --delete-config consumer_byte_rate")
-        replay(sh, "", "tests/cli/kafka_tools.txt")
-        for part in secrets_stay_out_of_messages, files_and_prompts, client_files, consumer_protocol, manual:
-            part(sh)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))

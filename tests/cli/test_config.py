@@ -1,26 +1,26 @@
 """Configuration through real processes: refusals, Bitnami-style variables, topics created at start, the local health check
-and `config explain` without a cluster. Usage: test_config.py BUILD_DIRECTORY. Prints a line per check."""
+and `config explain` without a cluster."""
 import json
 import os
-import socket
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
+import pytest
 from brokers import free_ports
 from load import poll
+from programs import KVORUM
+from shell import check
 
-BINARY = str(Path(sys.argv[1], "broker", "kvorum").resolve())
 WAIT_S = 40
 
 
-def check(name, passed, detail=""):
-    print(f"ok {name}" if passed else f"FAIL {name}: {detail}", flush=True)
+@pytest.fixture(autouse=True)
+def in_an_empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
 
 
 def kvorum(*args, **env):
-    return subprocess.run([BINARY, *args], env=os.environ | env, capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run([KVORUM, *args], env=os.environ | env, capture_output=True, text=True, timeout=60, check=False)
 
 
 def until(condition):
@@ -38,7 +38,7 @@ class Broker:
 
     def __enter__(self):
         with self.log.open("w") as log:
-            self.process = subprocess.Popen([BINARY, "server"], env=os.environ | self.env, stderr=log)
+            self.process = subprocess.Popen([KVORUM, "server"], env=os.environ | self.env, stderr=log)
         return self
 
     def __exit__(self, *_):
@@ -60,7 +60,7 @@ class Broker:
         return len(partitions), len(partitions[0]["replicas"]), policy
 
 
-def check_refusals():
+def test_refusals():
     for variable, value, words in [("KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP", "OUT : SSL", "ssl.keystore.location"),
                                    ("KAFKA_LOG_RETENTION_HOURS", "0", "Use -1"),
                                    ("KAFKA_CREATE_TOPICS", "jobs:x:1", "name:partitions:replicas")]:
@@ -69,7 +69,7 @@ def check_refusals():
               r.returncode == 2 and words in r.stderr and not os.listdir(), r)
 
 
-def check_explain(nobody):
+def test_explain(nobody):
     for key, code, words in [("num.partitions", 0, "default  1"), ("retention.ms", 0, "log.retention.ms"),
                              ("num.io.threads", 0, "ignored key"), ("listener.name.x.ssl.protocol", 0, "ignored key"),
                              ("zookeeper.connect", 0, "controller.quorum.voters"),
@@ -83,7 +83,7 @@ def check_explain(nobody):
     check("config explain fails if the broker it was told to ask is down", r.returncode == 4, r)
 
 
-def check_cluster(nobody):
+def test_cluster(nobody):
     ports = free_ports(8)
     a, b, c, late = (Broker(f"node{i}", ports[i], ports[4 + i], KAFKA_CFG_NODE_ID=str(i), KAFKA_KRAFT_CLUSTER_ID="shop",
                             KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=",".join(f"127.0.0.1:{p}" for p in ports[4:7]),
@@ -102,7 +102,7 @@ def check_cluster(nobody):
             check("an existing topic is not changed", late.topic("jobs") == (5, 3, "delete"))
 
 
-def check_directory_marker():
+def test_directory_marker():
     broker = Broker("single", *free_ports(2), KAFKA_CFG_LOG_RETENTION_HOURS="1", KAFKA_CREATE_TOPICS="t",
                     KAFKA_CFG_UNCLEAN_LEADER_ELECTION_ENABLE="true")
 
@@ -117,13 +117,13 @@ def check_directory_marker():
     check("it is held back on a directory of version 1", [after_start("retention.ms") for _ in range(2)] == ["604800000"] * 2)
 
 
-def check_default_read_memory():
+def test_default_read_memory():
     for partitions, value_bytes in ((40, 100), (12, 15000)):
         broker = Broker(f"cold{partitions}", *free_ports(2), KAFKA_CREATE_TOPICS=f"t:{partitions}")
         lines = [f"{i}:{'x' * value_bytes}" for i in range(1200)]
         with broker:
             broker.topic("t")
-            subprocess.run([BINARY, "produce", "t", "-K", ":", "-b", broker.address], input="\n".join(lines), text=True,
+            subprocess.run([KVORUM, "produce", "t", "-K", ":", "-b", broker.address], input="\n".join(lines), text=True,
                            capture_output=True, timeout=60, check=True)
         with broker:
             kvorum("health", "--wait", "-b", broker.address)
@@ -133,7 +133,7 @@ def check_default_read_memory():
                   (len(read), hit))
 
 
-def check_quotas():
+def test_quotas():
     with Broker("quotas", *free_ports(2), KAFKA_CREATE_TOPICS="t:1:1") as broker:
         broker.topic("t")
         broker.ask("quota", "set", "user:*", "produce=100K", "request_percentage=90.5")
@@ -143,7 +143,7 @@ def check_quotas():
                                               "request_percentage": 90.5, "controller_mutation_rate": None}], listed)
         table = kvorum("quota", "ls", "-b", broker.address).stdout
         check("quota ls escapes names", "1.5 M" in table and "\x1b" not in table, table)
-        r = subprocess.run([BINARY, "produce", "t", "-b", broker.address], input="x" * 120000, text=True, capture_output=True,
+        r = subprocess.run([KVORUM, "produce", "t", "-b", broker.address], input="x" * 120000, text=True, capture_output=True,
                            timeout=60, check=False)
         check("a producer is served and throttled", r.returncode == 0 and broker.logs("event=throttled"), r)
         dump = kvorum("log", "dump", "--deep", *Path("quotas/__cluster_metadata-0").glob("*.log")).stdout
@@ -153,20 +153,3 @@ def check_quotas():
                             ("rm user:a", 3), ("rm user:* request", 0), ("rm user:*", 0), ("rm user:*", 3)):
             r = kvorum("quota", *words.split(), "-b", broker.address)
             check(f"quota {words} exits with {code}", r.returncode == code, r)
-
-
-def main():
-    with tempfile.TemporaryDirectory(prefix="kvorum-") as directory, socket.socket() as closed:
-        os.chdir(directory)
-        closed.bind(("127.0.0.1", 0))
-        nobody = f"127.0.0.1:{closed.getsockname()[1]}"
-        check_refusals()
-        check_explain(nobody)
-        check_cluster(nobody)
-        check_directory_marker()
-        check_default_read_memory()
-        check_quotas()
-
-
-if __name__ == "__main__":
-    main()

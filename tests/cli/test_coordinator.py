@@ -1,15 +1,20 @@
-"""Group members whose coordinator fails, and lag that cannot be known. Usage: test_coordinator.py BUILD_DIRECTORY."""
+"""Group members whose coordinator fails, and lag that cannot be known."""
 import json
 import signal
-import sys
 
+import pytest
 from load import poll, wait_until
-from shell import WAIT_S, Shell
+from shell import WAIT_S
 
 MEMBERS = {
     "classic": "kvorum consume {0} -G {0}",
     "consumer": "kafka-console-consumer -b @ --topic {0} --group {0} --from-beginning --command-property group.protocol=consumer",
 }
+
+
+@pytest.fixture
+def sh(new_shell):
+    return new_shell(3, {"offsets.topic.num.partitions": 3})
 
 
 def describe(sh, group):
@@ -23,7 +28,6 @@ def has_committed(sh, group, offset):
 
 def prepare(sh, name):
     """A topic with one record, and a group of the same name that has not read it. Returns the coordinator."""
-    sh.out("kvorum health --wait --timeout 60s")
     sh.out(f"kvorum topic create {name} -p 1 -r 3")
     sh.out(f"kvorum produce {name}", b"first\n")
     sh.out(f"kvorum group reset {name} --topic {name} --to-earliest --yes --timeout 30s")
@@ -37,18 +41,18 @@ def finish(sh, name, member, group, records):
     sh.check(name, committed and out.split() == records, (committed, out, err))
 
 
-def lost_while_joining(sh, protocol):
+@pytest.mark.parametrize("protocol", MEMBERS)
+def test_lost_while_joining(sh, protocol):
     """The other brokers name a frozen coordinator until its session ends."""
     group = f"joining-{protocol}"
     coordinator = prepare(sh, group)
     coordinator.process.send_signal(signal.SIGSTOP)
     member = sh.start(MEMBERS[protocol].format(group))
     finish(sh, f"{protocol}: a member joins at the next coordinator", member, group, ["first"])
-    coordinator.kill()
-    coordinator.start()
 
 
-def lost_between_requests(sh, protocol):
+@pytest.mark.parametrize("protocol", MEMBERS)
+def test_lost_between_requests(sh, protocol):
     group = f"stable-{protocol}"
     prepare(sh, group)
     member = sh.start(MEMBERS[protocol].format(group))
@@ -57,15 +61,13 @@ def lost_between_requests(sh, protocol):
     coordinator.kill()
     sh.out(f"kvorum produce {group}", b"second\n")
     finish(sh, f"{protocol}: a member commits at the next coordinator", member, group, ["first", "second"])
-    coordinator.start()
 
 
-def total_lag(sh):
+def test_total_lag(sh):
     def expect(name, text, total, known):
         table, group = sh.out("kvorum group describe reader"), describe(sh, "reader")
         sh.check(name, f"total lag {text}\n" in table and (group["total_lag"], group["total_lag_known"]) == (total, known), (table, group))
 
-    sh.out("kvorum health --wait --timeout 60s")
     sh.out("kvorum topic create lonely -p 3 -r 1")
     member = sh.start("kafka-console-consumer -b @ --topic lonely --group reader --command-property enable.auto.commit=false")
     wait_until("the assignment", lambda: describe(sh, "reader").get("partitions"), WAIT_S)
@@ -78,17 +80,3 @@ def total_lag(sh):
     expect("the total lag", "6", 6, True)
     sh.cluster.broker(describe(sh, "reader")["coordinator_id"] % 3 + 1).kill()
     expect("no total lag while a partition has no leader", "-", 4, False)
-
-
-def main(build):
-    with Shell(build, 3, {"offsets.topic.num.partitions": 3}) as sh:
-        sh.cluster.start()
-        for protocol in MEMBERS:
-            lost_while_joining(sh, protocol)
-            lost_between_requests(sh, protocol)
-        total_lag(sh)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))

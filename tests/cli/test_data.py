@@ -1,6 +1,5 @@
 """produce, consume and demo against real brokers, crossed with kcat in both directions: codecs, keys, offsets, groups that
-rebalance, leaders killed and frozen in mid-stream, the demo by script and at a terminal.
-Usage: test_data.py BUILD_DIRECTORY. Prints a line per check."""
+rebalance, leaders killed and frozen in mid-stream, the demo by script and at a terminal."""
 import collections
 import glob
 import json
@@ -10,25 +9,17 @@ import select
 import signal
 import struct
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-from brokers import Cluster
+import pytest
+from load import wait_until
+from programs import KVORUM
+from shell import check
 from terminal import Terminal
 from wire import Connection, array, string
-from load import Failure, wait_until
 
 WAIT_S = 60
-failed = 0
-
-
-def check(name, condition, detail=""):
-    global failed
-    failed += not condition
-    print("ok %s" % name if condition else "FAIL %s\n  %s" % (name, str(detail)[:1500]))
-    sys.stdout.flush()
 
 
 class Kvorum:
@@ -37,6 +28,7 @@ class Kvorum:
     def __init__(self, binary, bootstrap):
         self.binary, self.bootstrap = binary, bootstrap
         self.env = dict(os.environ, KVORUM_BOOTSTRAP=bootstrap)
+        self.processes = []
 
     def __call__(self, *args, stdin="", code=0, timeout=90):
         p = subprocess.run([self.binary, *args], input=stdin.encode(), capture_output=True, env=self.env, timeout=timeout)
@@ -47,7 +39,9 @@ class Kvorum:
         return p.stdout.decode(errors="replace")
 
     def start(self, *args, **more):
-        return subprocess.Popen([self.binary, *args], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **more)
+        process = subprocess.Popen([self.binary, *args], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **more)
+        self.processes.append(process)
+        return process
 
     def kcat(self, *args, stdin=None):
         p = subprocess.run(["kcat", "-b", self.bootstrap, *args], input=stdin.encode() if stdin is not None else None,
@@ -60,8 +54,25 @@ class Kvorum:
         t = json.loads(self("topic", "describe", topic, "-o", "json"))["topics"][0]
         return t["partitions"][partition]["leader"]
 
+    def wait_written(self, topic, count):
+        self("consume", topic, "-P", "0", "-n", str(count))
+
     def whole(self):
         return self("health", code=None) == "healthy\n"
+
+
+@pytest.fixture
+def cluster(new_cluster):
+    return new_cluster()
+
+
+@pytest.fixture
+def k(cluster):
+    command = Kvorum(cluster.binary, cluster.bootstrap())
+    yield command
+    for process in command.processes:
+        process.kill()
+        process.wait()
 
 
 def feed(process, lines, seconds):
@@ -85,7 +96,7 @@ def restart(cluster, k, node):
 
 # ---- without faults ----
 
-def codecs(cluster, k):
+def test_codecs(cluster, k):
     for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
         topic = "codec-" + codec
         k("topic", "create", topic, "-p", "3", "-r", "3")
@@ -105,7 +116,7 @@ def codecs(cluster, k):
         check("codec %s: consume reads what kcat and produce wrote" % codec, sorted(got) == sorted(wanted), len(got))
 
 
-def acks(k):
+def test_acks(k):
     k("topic", "create", "acks", "-p", "12", "-r", "3")
     out = [json.loads(line) for line in k("produce", "acks", "-p", "4", "-o", "json", stdin="a\nb\nc").splitlines()]
     check("produce -o json: a line per record", [(o["line"], o["partition"], o["offset"]) for o in out] ==
@@ -130,11 +141,11 @@ def acks(k):
     check("produce: nobody is there", "cannot reach any node: 127.0.0.1:1 refused" in k.err, k.err)
 
 
-def offsets(k):
+def test_offsets(k):
     k("topic", "create", "offsets", "-p", "2", "-r", "3")
     k("produce", "offsets", "-p", "0", stdin="".join("%d\n" % i for i in range(100)))
-    time.sleep(0.05)
-    middle = int(time.time() * 1000)
+    middle = int(time.time() * 1000) + 1
+    wait_until("the next millisecond", lambda: time.time() * 1000 >= middle)
     k("produce", "offsets", "-p", "0", stdin="".join("%d\n" % i for i in range(100, 110)))
 
     def read(*args):
@@ -160,8 +171,12 @@ def offsets(k):
     p.send_signal(signal.SIGINT)
     check("consume ends with 130 on Ctrl-C", p.wait(20) == 130 and first != b"", p.returncode)
     p = k.start("consume", "offsets", "-O", "end", "-n", "1")
-    time.sleep(1)
-    k("produce", "offsets", stdin="news\n")
+
+    def has_read():
+        """It misses what is written before it has found the end."""
+        k("produce", "offsets", stdin="news\n")
+        return p.poll() is not None
+    wait_until("the consumer to read a new record", has_read)
     check("consume -O end waits for what comes", p.communicate(timeout=30)[0] == b"news\n")
 
 
@@ -195,7 +210,7 @@ class Member:
         return code
 
 
-def groups(k):
+def test_groups(k):
     k("topic", "create", "shared", "-p", "4", "-r", "3")
 
     def write(first, count):
@@ -227,7 +242,7 @@ def groups(k):
     check("group: goes on where kcat's member left off", sorted(map(int, got)) == list(range(end, end + 10)), got)
 
 
-def late_group(cluster, k):
+def test_late_group(cluster, k):
     """Records are removed that a group has not read yet."""
     k("topic", "create", "late", "-p", "1", "-r", "3")
     k("produce", "late", stdin="".join("%d\n" % i for i in range(10)))
@@ -239,7 +254,7 @@ def late_group(cluster, k):
           "records 3 to 6 were removed before they were read" in k.err, (got, k.err))
 
 
-def busy_groups(k):
+def test_busy_groups(k):
     """A member with much to read gives partitions away, and leaves, without losing count."""
     count = 300000
     k("topic", "create", "busy", "-p", "4", "-r", "3")
@@ -259,13 +274,13 @@ def busy_groups(k):
 
 # ---- with faults ----
 
-def killed_leader(cluster, k):
+def test_killed_leader(cluster, k):
     k("topic", "create", "killed", "-p", "3", "-r", "3")
     lines = ["%d\n" % i for i in range(4000)]
     reader = k.start("consume", "killed", "-P", "0", "-n", str(len(lines)))
     p = k.start("produce", "killed", "-p", "0", "-o", "json", stdin=subprocess.PIPE)
     thread = feed(p, lines, 5)
-    time.sleep(2)
+    k.wait_written("killed", 300)
     victim = k.leader("killed")
     cluster.broker(victim).kill()
     out, err = p.communicate() if not thread.is_alive() else (p.stdout.read(), p.stderr.read())
@@ -288,11 +303,11 @@ def killed_leader(cluster, k):
     restart(cluster, k, victim)
 
 
-def frozen_leader(cluster, k):
+def test_frozen_leader(cluster, k):
     k("topic", "create", "frozen", "-p", "1", "-r", "3")
     p = k.start("produce", "frozen", stdin=subprocess.PIPE)
     thread = feed(p, ["%d\n" % i for i in range(1000)], 4)
-    time.sleep(1)
+    k.wait_written("frozen", 200)
     victim = k.leader("frozen")
     cluster.broker(victim).process.send_signal(signal.SIGSTOP)
     thread.join()
@@ -304,13 +319,16 @@ def frozen_leader(cluster, k):
     check("frozen leader: nothing lost, nothing twice", got == [str(i) for i in range(1000)], len(got))
 
 
-def too_few_replicas(cluster, k):
+def test_too_few_replicas(cluster, k):
     k("topic", "create", "strict", "-p", "1", "-r", "3", "-c", "min.insync.replicas=3")
     k("produce", "strict", stdin="x\n")
     victim = next(n for n in (1, 2, 3) if n != k.leader("strict"))
     cluster.broker(victim).kill()
     wait_until("the ISR to shrink", lambda: len(json.loads(
         k("topic", "describe", "strict", "-o", "json"))["topics"][0]["partitions"][0]["isr"]) == 2)
+    p = k.start("produce", "strict", stdin=subprocess.PIPE)
+    p.stdin.write(b"z\n")
+    p.stdin.close()
     for _ in range(3):  # when time is up while a try is under way, it rightly says that it cannot know
         k("produce", "strict", "--timeout", "2s", stdin="y\n", code=1)
         if "It may have been written" not in k.err:
@@ -318,16 +336,12 @@ def too_few_replicas(cluster, k):
     wanted = (r"write to strict-0 not acknowledged: 2 in-sync replicas, 3 required \(NOT_ENOUGH_REPLICAS\)\. "
               r"Node %d left the ISR \d+\.\d s ago \(\w+\)\. The record is not committed; it is safe to retry\." % victim)
     check("too few replicas: the sentence", re.search(wanted, k.err) is not None, k.err)
-    p = k.start("produce", "strict", stdin=subprocess.PIPE)
-    p.stdin.write(b"z\n")
-    p.stdin.close()
-    time.sleep(1)
     restart(cluster, k, victim)
     check("too few replicas: written when they are back", p.wait(60) == 0, p.stderr.read())
     check("too few replicas: what was refused is not there", k("consume", "strict", "-e").split() == ["x", "z"])
 
 
-def no_leader(cluster, k):
+def test_no_leader(cluster, k):
     k("topic", "create", "alone", "-p", "1", "-r", "3")
     k("produce", "alone", stdin="x\n")
     reader = k.start("consume", "alone", "-n", "2", "--timeout", "2s")
@@ -346,6 +360,11 @@ def no_leader(cluster, k):
 
 # ---- demo ----
 
+@pytest.fixture
+def tmp(tmp_path):
+    return str(tmp_path)
+
+
 def children(pid):
     with open("/proc/%d/task/%d/children" % (pid, pid)) as f:
         return [int(c) for c in f.read().split()]
@@ -359,9 +378,9 @@ def alive(pid):
         return False
 
 
-def demo_script(binary, tmp):
+def test_demo_script(tmp):
     env = dict(os.environ, TMPDIR=tmp, KAFKA_LOG_DIRS=tmp + "/of-the-broker-here", KAFKA_NODE_ID="7")  # as in a container
-    p = subprocess.run([binary, "demo", "--script", "kill-leader", "--rounds", "2", "-o", "json", "--max-failover-ms", "5000"],
+    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--rounds", "2", "-o", "json", "--max-failover-ms", "5000"],
                        env=env, capture_output=True, timeout=240)
     check("demo --script: exit 0", p.returncode == 0, p.stderr.decode())
     out = json.loads(p.stdout or b"{}")
@@ -374,13 +393,13 @@ def demo_script(binary, tmp):
     check("demo --script: the figures", 0 < f.get("p50", 0) <= f.get("p99", 0) <= f.get("max", 0) < 5000 and
           f.get("samples") == sum(r["partitions"] for r in out["rounds"]), f)
     check("demo --script: no files are left", os.listdir(tmp) == [], os.listdir(tmp))
-    p = subprocess.run([binary, "demo", "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "1"],
+    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "1"],
                        env=env, capture_output=True, timeout=240)
     check("demo --script: too slow a recovery is exit 1", p.returncode == 1 and b"the limit is 1 ms" in p.stderr, p.stderr)
 
 
-def demo_killed(binary, tmp):
-    p = subprocess.Popen([binary, "demo", "--script", "kill-leader", "--rounds", "1000"], env=dict(os.environ, TMPDIR=tmp),
+def test_demo_killed(tmp):
+    p = subprocess.Popen([KVORUM, "demo", "--script", "kill-leader", "--rounds", "1000"], env=dict(os.environ, TMPDIR=tmp),
                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
     first = ""
     while "round 1" not in first:
@@ -391,76 +410,42 @@ def demo_killed(binary, tmp):
     p.kill()
     p.wait()
     check("demo killed: it had nodes, a load and a janitor", len(family) >= 4, family)
-    try:
-        wait_until("its processes and files to go", lambda: not any(map(alive, family)) and os.listdir(tmp) == [], 20)
-        gone = True
-    except Failure:
-        gone = False
-    check("demo killed: nothing is left of it", gone, (list(filter(alive, family)), os.listdir(tmp)))
+    wait_until("its processes and files to go", lambda: not any(map(alive, family)) and os.listdir(tmp) == [], 20)
 
 
-def demo_kept(binary, tmp):
+def test_demo_kept(tmp):
     keep = os.path.join(tmp, "kept")
-    p = subprocess.run([binary, "demo", "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "5000", "--keep", keep],
+    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "5000", "--keep", keep],
                        capture_output=True, timeout=240)
     logs = glob.glob(keep + "/node?.log")
     ends = [open(f).read().strip().splitlines()[-1] for f in logs]
     check("demo --keep: data stays, nodes stopped in order", p.returncode == 0 and len(logs) == 3 and
           all("event=stopped" in e for e in ends), (p.returncode, ends))
-    p = subprocess.run([binary, "demo", "--script", "kill-leader", "--keep", keep], capture_output=True, timeout=60)
+    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--keep", keep], capture_output=True, timeout=60)
     check("demo --keep: not into a directory that is in use", p.returncode == 2, p.stderr)
-    subprocess.run(["rm", "-rf", keep], check=True)
 
 
-def demo_terminal(binary, tmp):
-    t = Terminal([binary, "demo"], dict(os.environ, TMPDIR=tmp, TERM="xterm"))
+def test_demo_terminal(tmp):
+    t = Terminal([KVORUM, "demo"], dict(os.environ, TMPDIR=tmp, TERM="xterm"))
     try:
         t.wait(r"HEALTHY.*3 of 3 nodes.*acknowledged.*KVORUM_BOOTSTRAP=127", WAIT_S)
         family = children(t.pid)
         t.type("1")
         t.wait(r"node 1: killed.*node 1 killed: (\d+) of \1 partitions", WAIT_S)
         t.wait(r"DEGRADED.*last failover: node 1 lost", WAIT_S)
-        check("demo: key 1 kills node 1, and the screen tells", True)
         t.type("1")
         t.wait(r"HEALTHY.*node 1: running", WAIT_S)
-        check("demo: key 1 again restarts it", True)
         t.type("p")
         t.wait(r"pause or resume which node", WAIT_S)
         t.type("p")
         t.wait(r"node (\d): paused.*node \1 paused: (\d+) of \2 partitions", WAIT_S)
-        check("demo: p p pauses the leader of most, its partitions move", True)
         t.type("pp")
         t.wait(r"HEALTHY.*node \d revived", WAIT_S)
-        check("demo: p p again revives it", True)
         t.type("q")
         code = t.end(30)
         check("demo: q quits", code == 0 and re.search(r"\b0 lost, 0 duplicated", t.text), t.text[-500:])
-    except (Failure, TimeoutError) as e:
-        check("demo at a terminal", False, "%s; the screen: %s" % (e, t.screen()))
+    except TimeoutError:
+        print(t.screen())
         t.kill()
-        return
+        raise
     check("demo: nothing is left of it", not any(map(alive, family)) and os.listdir(tmp) == [], os.listdir(tmp))
-
-
-def main(build):
-    binary = os.path.join(os.path.abspath(build), "broker", "kvorum")
-    cluster = Cluster(binary)
-    k = Kvorum(binary, cluster.bootstrap())
-    try:
-        cluster.start()
-        wait_until("the cluster to be up", k.whole)
-        codecs(cluster, k)
-        for part in (acks, offsets, groups, busy_groups):
-            part(k)
-        for part in (late_group, killed_leader, frozen_leader, too_few_replicas, no_leader):
-            part(cluster, k)
-    finally:
-        cluster.remove()
-    for part in (demo_script, demo_killed, demo_kept, demo_terminal):
-        with tempfile.TemporaryDirectory(prefix="kvorum-test-") as tmp:
-            part(binary, tmp)
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))

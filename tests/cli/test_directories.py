@@ -1,14 +1,11 @@
 """kvorum dir, and what status and rebalance do with several log directories. Node 2 has two; a rename stands for a lost disk."""
 import json
 import os
-import sys
 import urllib.request
 
-from shell import WAIT_S, Shell
-
-# isort: split
 from brokers import free_ports
 from load import wait_until
+from shell import WAIT_S
 
 SMALL = {"kvorum.reserve.bytes": 0, "offsets.topic.num.partitions": 3}
 RECORDS = b"".join(b"%d:%d\n" % (i, i) for i in range(200))
@@ -175,19 +172,12 @@ def losing_metadata(sh, node):
     sh.equal("a quorum recovery keeps both directories", values(sh, "wide"), list(range(200)))
 
 
-def main():
-    with Shell(sys.argv[1], 3, SMALL) as sh:
-        sh.cluster.start()
-        settle(sh)
-        sh.out("kvorum topic create wide -p 6 -r 3")
-        sh.out("kvorum topic create single -p 3 -r 1")
-        for topic in "wide", "single":
-            sh.out(f"kvorum produce {topic} -K :", RECORDS)
-        node = Node(sh)
-        for scenario in adding_and_moving, cordoning, only_copy, losing, returning_too_late, losing_metadata:
-            scenario(sh, node)
-        return sh.failed
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_the_life_of_a_second_directory(new_shell):
+    sh = new_shell(3, SMALL)
+    sh.out("kvorum topic create wide -p 6 -r 3")
+    sh.out("kvorum topic create single -p 3 -r 1")
+    for topic in "wide", "single":
+        sh.out(f"kvorum produce {topic} -K :", RECORDS)
+    node = Node(sh)
+    for step in adding_and_moving, cordoning, only_copy, losing, returning_too_late, losing_metadata:
+        step(sh, node)

@@ -1,9 +1,7 @@
-"""Input as people write it: line ends, byte order marks, key separators and bootstrap lists.
-Usage: test_input.py BUILD_DIRECTORY."""
+"""Input as people write it: line ends, byte order marks, key separators and bootstrap lists."""
 import re
-import sys
 
-from shell import Shell
+import pytest
 
 BOM = b"\xef\xbb\xbf"
 PAIRS = [("a", "1"), ("b", "2")]
@@ -33,7 +31,14 @@ CASES = [
 ]
 
 
-def lines(sh):
+@pytest.fixture
+def sh(new_shell):
+    sh = new_shell(1)
+    sh.out("kvorum topic create t -p 1")
+    return sh
+
+
+def test_lines(sh):
     for number, (name, flags, data, records, code, err) in enumerate(CASES):
         sh.out(f"kvorum topic create t{number} -p 1")
         got = sh.run(f"kvorum produce t{number} {flags}", data)
@@ -41,8 +46,8 @@ def lines(sh):
         sh.check(f"produce: {name}", got[0] == code and re.fullmatch(err, got[2]) and stored == records, (got, stored))
 
 
-def bootstrap(sh):
-    for command in ("health", "topic ls", "produce t0", "consume t0 -e"):
+def test_bootstrap(sh):
+    for command in ("health", "topic ls", "produce t", "consume t -e"):
         for brokers in ("PLAINTEXT://@", "' INTERNAL://@ , @ '"):
             got = sh.run(f"kvorum {command} -b {brokers}")
             sh.check(f"{command} -b {brokers}", got[0] == 0, got)
@@ -50,20 +55,6 @@ def bootstrap(sh):
             sh.expect(f"kvorum {command} -b {scheme}://@", code=2, err="TLS or SASL")
 
 
-def long_names(sh):
-    for line, code in (("kvorum produce", 2), ("kvorum consume t0 -G", 2), ("kafka-console-producer -b @ --topic", 1)):
+def test_long_names(sh):
+    for line, code in (("kvorum produce", 2), ("kvorum consume t -G", 2), ("kafka-console-producer -b @ --topic", 1)):
         sh.equal(f"{line}: a name too long for a request", sh.run(f"{line} {'x' * 32768}")[0], code)
-
-
-def main(build):
-    with Shell(build, nodes=1) as sh:
-        sh.cluster.start()
-        sh.out("kvorum health --wait --timeout 60s")
-        lines(sh)
-        bootstrap(sh)
-        long_names(sh)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))

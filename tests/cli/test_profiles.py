@@ -1,13 +1,11 @@
-"""Connection profiles against a broker with SASL and ACLs. Usage: test_profiles.py BUILD_DIRECTORY."""
+"""Connection profiles against a broker with SASL and ACLs."""
 import json
 import os
-import socket
 import stat
-import sys
 from pathlib import Path
 
-from layouts import LAYOUTS, password
-from shell import Shell
+import pytest
+from layouts import password
 
 ACLS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin;User:node"}
 LOGIN = "--user admin --mechanism PLAIN"
@@ -99,17 +97,10 @@ def plans(sh):
     sh.check("none is current", not any(p["current"] for p in json.loads(sh.out("kvorum profile ls -o json"))["profiles"]), "")
 
 
-def main(build):
-    settings = ACLS | {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512"}
-    with Shell(build, 1, settings, LAYOUTS["combined-sasl"]) as sh, socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        sh.sets_bootstrap = False
-        sh.cluster.start()
-        files(sh, Path(sh.env["XDG_CONFIG_HOME"]) / "kvorum")
-        precedence(sh, f"127.0.0.1:{closed.getsockname()[1]}")
-        plans(sh)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+@pytest.mark.layouts(["combined-sasl"])
+def test_profiles(new_shell, nobody):
+    sh = new_shell(1, ACLS | {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512"})
+    sh.sets_bootstrap = False
+    files(sh, Path(sh.env["XDG_CONFIG_HOME"]) / "kvorum")
+    precedence(sh, nobody)
+    plans(sh)

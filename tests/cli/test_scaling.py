@@ -1,15 +1,11 @@
 """rebalance, node, topic alter -r and quorum add|remove: plans, refusals, cancellation and what status shows."""
 import os
 import signal
-import sys
 
-from shell import WAIT_S, Shell
-from terminal import Terminal
-
-# isort: split
 from growth import Command, admin, is_healthy, new_node, partitions, throttles
 from load import wait_until
-from volumes import Volume
+from shell import WAIT_S
+from terminal import Terminal
 
 
 def settle(sh, nodes):
@@ -130,23 +126,13 @@ def dedicated_controller(sh):
     settle(sh, 4)
 
 
-def main():
-    volume = Volume("small", 20)
-    try:
-        with Shell(sys.argv[1], 3) as sh:
-            sh.cluster.start()
-            settle(sh, 3)
-            sh.out("kvorum topic create wide -p 6 -r 3 -c min.insync.replicas=2")
-            settle(sh, 3)
-            refusals(sh)
-            cancellation(sh)
-            node_down(sh)
-            small_node_in_another_rack(sh, volume)
-            dedicated_controller(sh)
-            return sh.failed
-    finally:
-        volume.remove()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_scaling(new_shell, bench):
+    sh = new_shell(3)
+    settle(sh, 3)
+    sh.out("kvorum topic create wide -p 6 -r 3 -c min.insync.replicas=2")
+    settle(sh, 3)
+    refusals(sh)
+    cancellation(sh)
+    node_down(sh)
+    small_node_in_another_rack(sh, bench.volume("small", 20))
+    dedicated_controller(sh)

@@ -1,20 +1,18 @@
-"""What status, health and the log say about wrong setups, limits and stray logs.
-Usage: test_status.py BUILD_DIRECTORY [SCENARIO...]. Prints a line per scenario."""
+"""What status, health and the log say about wrong setups, limits and stray logs."""
 import contextlib
 import json
 import os
 import ssl
 import struct
 import subprocess
-import sys
-import traceback
 from pathlib import Path
 
 import wire
+from bench import show_logs
 from brokers import Cluster
 from load import wait_until
+from programs import KVORUM
 
-BINARY = os.path.join(os.path.abspath(sys.argv[1]), "broker", "kvorum")
 WAIT_S = 40
 SMALL = {"kvorum.reserve.bytes": 0, "offsets.topic.num.partitions": 3}
 OFFSET_COMMIT, JOIN_GROUP, DESCRIBE_LOG_DIRS, STRAY_LOGS = 8, 11, 35, 32001
@@ -27,7 +25,7 @@ def address(broker):
 
 def admin(brokers, *args, code=0):
     """code None: any exit code will do."""
-    done = subprocess.run([BINARY, *args, "-b", ",".join(map(address, brokers))], stdin=subprocess.DEVNULL,
+    done = subprocess.run([KVORUM, *args, "-b", ",".join(map(address, brokers))], stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, timeout=90, check=False)
     assert code in (None, done.returncode), f"{args}: exit {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout + done.stderr
@@ -60,7 +58,7 @@ def wait_healthy(brokers):
 
 @contextlib.contextmanager
 def running(nodes, settings=lambda broker: {}, healthy=True, wrap=None):
-    cluster = Cluster(BINARY, nodes, wrap=wrap)
+    cluster = Cluster(KVORUM, nodes, wrap=wrap)
     try:
         for broker in cluster.brokers:
             broker.write_config(SMALL | settings(broker))
@@ -68,6 +66,9 @@ def running(nodes, settings=lambda broker: {}, healthy=True, wrap=None):
         if healthy:
             wait_healthy(cluster.brokers)
         yield cluster.brokers
+    except Exception:
+        show_logs(cluster)
+        raise
     finally:
         cluster.remove()
 
@@ -104,7 +105,7 @@ def expect_limit(broker, name, key):
     assert (name, key) in [(x["name"], x["key"]) for x in status([broker])["node_list"][0]["limits"]]
 
 
-def separate_clusters():
+def test_separate_clusters():
     for shared in ({}, {"cluster.id": "shop"}, {"cluster.id": "shop", "node.id": 1}):
         def alone(b, shared=shared):
             return shared | {"controller.quorum.voters": f"{shared.get('node.id', b.id)}@{b.host}:{b.controller_port}"}
@@ -118,12 +119,12 @@ def separate_clusters():
             admin(brokers, "stray", "rm", "--yes", code=1)
 
 
-def one_broker_at_two_addresses():
+def test_one_broker_at_two_addresses():
     with running(1) as (b,):
-        subprocess.run([BINARY, "health", "-q", "-b", f"{address(b)},localhost:{b.port}"], check=True)
+        subprocess.run([KVORUM, "health", "-q", "-b", f"{address(b)},localhost:{b.port}"], check=True)
 
 
-def different_configured_ids():
+def test_different_configured_ids():
     ids = ["red", "green", "blue"]
     with running(3, lambda b: {"cluster.id": ids[b.id - 1]}, healthy=False) as brokers:
         text = wait_status(brokers, *(f'"{ids[b.id - 1]}" (node {b.id} at {address(b)})' for b in brokers))
@@ -132,14 +133,14 @@ def different_configured_ids():
         assert "CLUSTER_ID" in admin(brokers, "health", code=10)
 
 
-def duplicate_node_id():
+def test_duplicate_node_id():
     with running(3, lambda b: {"node.id": min(b.id, 2)}, healthy=False) as brokers:
         text = wait_status(brokers, f"node id 2 is used by several brokers: {address(brokers[1])} and {address(brokers[2])}")
         assert "Start node" not in text, text
         admin(brokers, "health", code=10)
 
 
-def offsets_with_one_replica():
+def test_offsets_with_one_replica():
     with running(3, lambda _: {"offsets.topic.replication.factor": 1}) as brokers:
         wait_log(brokers[0], "event=offsets_not_replicated")
         wait_status(brokers, "warning: offsets.topic.replication.factor=1")
@@ -150,14 +151,14 @@ def offsets_with_one_replica():
         assert "--unclean" not in wait_status(brokers, "in-sync replicas were on node 3")
 
 
-def default_factor_above_the_brokers():
+def test_default_factor_above_the_brokers():
     with running(1, lambda _: {"default.replication.factor": 3}) as (b,), wire.Connection(b.port) as c:
         assert c.metadata("fresh")["error"] != wire.NONE
         wait_log(b, "event=auto_create_refused topic=fresh error=INVALID_REPLICATION_FACTOR key=default.replication.factor")
         wait_status([b], "warning: default.replication.factor=3")
 
 
-def foreign_protocols():
+def test_foreign_protocols():
     hello = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
         ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="localhost").do_handshake()
@@ -173,7 +174,7 @@ def foreign_protocols():
             assert status([b])["warnings"] == []
 
 
-def many_offsets():
+def test_many_offsets():
     with running(1, lambda _: {"kvorum.memory.max.bytes": 100 << 20}) as (b,), wire.Connection(b.port) as c:
         start_groups(c, 200)
         groups = 0
@@ -187,7 +188,7 @@ def many_offsets():
         assert commit(c, "group-0", 200) == {wire.NONE}
 
 
-def small_groups():
+def test_small_groups():
     """As many fit as in the first release, which undercharged groups of one member the most."""
     settings = {"kvorum.memory.max.bytes": 16 << 20, "socket.request.max.bytes": 4 << 20,
                 "group.initial.rebalance.delay.ms": 0}
@@ -197,7 +198,7 @@ def small_groups():
             assert join(c, 600000, str(i)) == wire.NONE, f"only {i} groups fit"
 
 
-def different_retention():
+def test_different_retention():
     settings = {1: {"log.retention.ms": -1, "log.cleanup.policy": "compact"}, 2: {"log.retention.hours": -1}, 3: {}}
     with running(3, lambda b: settings[b.id]) as brokers:
         wait_status(brokers[:1], "log.retention.ms differs between brokers (node 1: -1, node 2: -1, node 3: 604800000)",
@@ -205,7 +206,7 @@ def different_retention():
         assert len(status(brokers)["warnings"]) == 2
 
 
-def request_limits():
+def test_request_limits():
     settings = {"socket.request.max.bytes": 3000000, "group.max.size": 1, "message.max.bytes": 1000}
     with running(1, lambda _: settings) as (b,), wire.Connection(b.port) as c:
         start_groups(c, 1)
@@ -227,7 +228,7 @@ def request_limits():
         admin([b], "health")  # one client's mistakes do not make a cluster unhealthy
 
 
-def memory_limits():
+def test_memory_limits():
     settings = {"kvorum.memory.max.bytes": 16 << 20, "socket.request.max.bytes": 4 << 20}
     with running(1, lambda _: settings) as (b,), contextlib.ExitStack() as stack:
         with wire.Connection(b.port) as c:
@@ -239,7 +240,7 @@ def memory_limits():
         expect_limit(b, "request_memory", "kvorum.memory.max.bytes")
 
 
-def connection_limits():
+def test_connection_limits():
     for name, key, options in (("connections", "max.connections", {"settings": lambda _: {"max.connections": 20}}),
                                ("descriptors", "RLIMIT_NOFILE", {"wrap": lambda _: ["prlimit", "--nofile=256"]})):
         with running(1, **options) as (b,):
@@ -257,7 +258,7 @@ def make_stray(broker, name, size):
     return path
 
 
-def stray_logs():
+def test_stray_logs():
     with running(3) as brokers:
         b = brokers[2]
         for topic in ("gone", "kept"):
@@ -295,7 +296,7 @@ def stray_logs():
         assert all(any(path.glob("*.log")) for path in (*foreign, Path(b.dir, "kept-0")))
 
 
-def describe_log_dirs():
+def test_describe_log_dirs():
     def describe(c, topics):
         items = [wire.string(name) + wire.array([struct.pack(">i", i) for i in indexes]) for name, indexes in topics or []]
         r = c.call(DESCRIBE_LOG_DIRS, 1, struct.pack(">i", -1) if topics is None else wire.array(items))
@@ -311,27 +312,3 @@ def describe_log_dirs():
         wait_for(lambda: describe(c, None) == [(0, path, [("t", [first, (1, 0, 0, 0)])])])
         assert describe(c, [("t", [0, 0, -1, 2]), ("t", [0]), ("none", [0])]) == [(0, path, [("t", [first])])]
         assert describe(c, []) == describe(c, [("t", [])]) == [(0, path, [])]
-
-
-SCENARIOS = [separate_clusters, one_broker_at_two_addresses, different_configured_ids, duplicate_node_id,
-             offsets_with_one_replica, default_factor_above_the_brokers, foreign_protocols, many_offsets,
-             request_limits, memory_limits, connection_limits, stray_logs, describe_log_dirs, small_groups,
-             different_retention]
-
-
-def main():
-    failed = 0
-    by_name = {scenario.__name__: scenario for scenario in SCENARIOS}
-    for scenario in [by_name[name] for name in sys.argv[2:]] or SCENARIOS:
-        try:
-            scenario()
-            print("ok", scenario.__name__, flush=True)
-        except (AssertionError, LookupError, OSError, RuntimeError, ValueError, subprocess.SubprocessError, wire.Closed):
-            traceback.print_exc(file=sys.stdout)
-            print("FAIL", scenario.__name__, flush=True)
-            failed += 1
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,10 +1,9 @@
-"""kvorum perf, top and events against three brokers. Usage: test_traffic.py BUILD_DIRECTORY."""
+"""kvorum perf, top and events against three brokers."""
 import json
 import signal
-import sys
 import threading
 
-from shell import WAIT_S, Shell
+from shell import WAIT_S
 
 PERF = "kvorum perf -q -o json --timeout 50s"
 
@@ -34,7 +33,8 @@ def answered(sh, line):
     return out
 
 
-def bad_arguments(sh):
+def test_bad_arguments(new_shell):
+    sh = new_shell(1, start=False)
     for line, err in [("perf", "TOPIC"), ("perf t --rate -1", "--rate"), ("perf t --size 16777217", "from 0 to 16777216"),
                       ("perf t --duration soon", "--duration"), ("perf t -n 0", "--count"), ("perf t --codec zip", "gzip"),
                       ("perf t -b :x", ":x"), ("top --interval 0", "--interval"), ("top t", "unexpected argument"),
@@ -87,16 +87,7 @@ def unacknowledged(sh):
     sh.equal("acks=0 sends a backlog of batches", got["produced"]["records"], 60)
 
 
-def main(build):
-    with Shell(build, nodes=3) as sh:
-        sh.cluster.start()
-        bad_arguments(sh)
-        sh.out("kvorum health --wait --timeout 50s")
-        steady(sh)
-        failover(sh)
-        unacknowledged(sh)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+def test_traffic(new_shell):
+    sh = new_shell(3)
+    for step in steady, failover, unacknowledged:
+        step(sh)

@@ -1,11 +1,10 @@
-"""kvorum txn and read_committed consumers against one broker. Usage: test_txn.py BUILD_DIRECTORY."""
+"""kvorum txn and read_committed consumers against one broker."""
 import json
 import struct
-import sys
 from pathlib import Path
 
 from load import wait_until
-from shell import WAIT_S, Shell
+from shell import WAIT_S
 from wire import FIND_COORDINATOR, Connection, array, batch, crc32c, string
 
 ADD_PARTITIONS_TO_TXN, END_TXN = 24, 26
@@ -118,16 +117,10 @@ def hanging_transaction(sh):
     sh.expect(f"{COMMITTED} h", "later\n")
 
 
-def main(build):
-    with Shell(build, nodes=1) as sh:
-        start(sh)
-        sh.out("kvorum topic create t h -p 1")
-        bad_input(sh)
-        with Connection(sh.cluster.broker(1).port, WAIT_S) as connection:
-            open_transaction(sh, connection)
-        hanging_transaction(sh)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+def test_transactions(new_shell):
+    sh = new_shell(1)
+    sh.out("kvorum topic create t h -p 1")
+    bad_input(sh)
+    with Connection(sh.cluster.broker(1).port, WAIT_S) as connection:
+        open_transaction(sh, connection)
+    hanging_transaction(sh)

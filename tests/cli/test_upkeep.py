@@ -1,13 +1,10 @@
-"""Trimming, sizes, a group's offsets, one leader and altering several topics, with separate controllers, TLS and ACLs.
-Usage: test_upkeep.py BUILD_DIRECTORY."""
+"""Trimming, sizes, a group's offsets, one leader and altering several topics, with separate controllers, TLS and ACLs."""
 import json
 import shlex
-import sys
 
-from layouts import LAYOUTS
+import pytest
 from load import wait_until
 from schema_client import errors
-from shell import Shell
 
 
 def result(sh, line):
@@ -124,7 +121,6 @@ def alter(sh, app):
 
     def becomes(name, expected):
         wait_until(name, lambda: shapes() == expected)
-        sh.check(name, True, "")
     sh.out("kvorum topic create a b -p 1 -r 1")
     fails(sh, "topic alter -p 2", 2, "either topics or --all")
     fails(sh, "topic alter a missing -p 5", 3, '"missing" does not exist')
@@ -139,20 +135,16 @@ def alter(sh, app):
     becomes("--all never lowers an internal topic", {"__consumer_offsets": (1, 3), "a": (2, 2), "b": (2, 2), "orders": (3, 2), "prices": (2, 2)})
 
 
-def main(build):
-    with Shell(build, 3, {"offsets.topic.num.partitions": 1}, LAYOUTS["separate-mtls"]) as sh:
-        sh.env["KVORUM_COMMAND_CONFIG"] = sh.cluster.credentials.command_flags()[1]
-        app = shlex.join(sh.cluster.admin_flags(user="app"))
-        sh.cluster.start()
-        sh.out("kvorum health --wait --timeout 30s")
-        wait_until("three brokers", lambda: sh.run("kvorum topic create orders -p 3 -r 3")[0] == 0)
-        sh.out("kvorum topic create prices -p 1 -r 1 -c cleanup.policy=compact")
-        sh.out("kvorum acl allow User:app describe 'topic:*' group:billing")
-        sh.out("kvorum acl allow User:app alter-configs topic:prices")
-        for step in trim, sizes, offsets, leader, alter, share_offsets:
-            step(sh, app)
-    return 1 if sh.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+@pytest.mark.layouts(["separate-mtls"])
+def test_upkeep(new_shell):
+    sh = new_shell(3, {"offsets.topic.num.partitions": 1}, start=False)  # the bench would give `app` all rights
+    sh.env["KVORUM_COMMAND_CONFIG"] = sh.cluster.credentials.command_flags()[1]
+    app = shlex.join(sh.cluster.admin_flags(user="app"))
+    sh.cluster.start()
+    sh.out("kvorum health --wait --timeout 30s")
+    wait_until("three brokers", lambda: sh.run("kvorum topic create orders -p 3 -r 3")[0] == 0)
+    sh.out("kvorum topic create prices -p 1 -r 1 -c cleanup.policy=compact")
+    sh.out("kvorum acl allow User:app describe 'topic:*' group:billing")
+    sh.out("kvorum acl allow User:app alter-configs topic:prices")
+    for step in trim, sizes, offsets, leader, alter, share_offsets:
+        step(sh, app)

@@ -1,0 +1,38 @@
+"""Each test has a cluster of its own."""
+import socket
+
+import pytest
+from bench import Bench
+from shell import Shell
+
+
+class DefaultsBench(Bench):
+    """The tests compare output with the broker's defaults."""
+
+    def settings(self, more):
+        return dict(more or {})
+
+
+@pytest.fixture
+def bench_class():
+    return DefaultsBench
+
+
+@pytest.fixture
+def new_shell(bench):
+    """new_shell(nodes, settings=None, start=True) returns a Shell on a new cluster."""
+    def create(nodes, settings=None, start=True):
+        shell = Shell(bench.cluster(nodes, {"group.initial.rebalance.delay.ms": 0, **(settings or {})}))
+        bench.others.append(shell)
+        if start:
+            bench.start(shell.cluster)
+        return shell
+    return create
+
+
+@pytest.fixture
+def nobody():
+    """An address that refuses connections."""
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{closed.getsockname()[1]}"
