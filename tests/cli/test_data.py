@@ -20,6 +20,8 @@ from terminal import Terminal
 from wire import Connection, array, string
 
 WAIT_S = 60
+# The demo takes any port on which nothing listens, also that of another test's stopped node. So it gets a network of its own.
+DEMO = ["/usr/bin/unshare", "--net", *["--map-root-user"] * (os.geteuid() != 0), "sh", "-ec", 'ip link set lo up; exec "$0" demo "$@"', KVORUM]
 
 
 class Kvorum:
@@ -380,7 +382,7 @@ def alive(pid):
 
 def test_demo_script(tmp):
     env = dict(os.environ, TMPDIR=tmp, KAFKA_LOG_DIRS=tmp + "/of-the-broker-here", KAFKA_NODE_ID="7")  # as in a container
-    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--rounds", "2", "-o", "json", "--max-failover-ms", "5000"],
+    p = subprocess.run([*DEMO, "--script", "kill-leader", "--rounds", "2", "-o", "json", "--max-failover-ms", "5000"],
                        env=env, capture_output=True, timeout=240)
     check("demo --script: exit 0", p.returncode == 0, p.stderr.decode())
     out = json.loads(p.stdout or b"{}")
@@ -393,13 +395,13 @@ def test_demo_script(tmp):
     check("demo --script: the figures", 0 < f.get("p50", 0) <= f.get("p99", 0) <= f.get("max", 0) < 5000 and
           f.get("samples") == sum(r["partitions"] for r in out["rounds"]), f)
     check("demo --script: no files are left", os.listdir(tmp) == [], os.listdir(tmp))
-    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "1"],
+    p = subprocess.run([*DEMO, "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "1"],
                        env=env, capture_output=True, timeout=240)
     check("demo --script: too slow a recovery is exit 1", p.returncode == 1 and b"the limit is 1 ms" in p.stderr, p.stderr)
 
 
 def test_demo_killed(tmp):
-    p = subprocess.Popen([KVORUM, "demo", "--script", "kill-leader", "--rounds", "1000"], env=dict(os.environ, TMPDIR=tmp),
+    p = subprocess.Popen([*DEMO, "--script", "kill-leader", "--rounds", "1000"], env=dict(os.environ, TMPDIR=tmp),
                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
     first = ""
     while "round 1" not in first:
@@ -415,18 +417,18 @@ def test_demo_killed(tmp):
 
 def test_demo_kept(tmp):
     keep = os.path.join(tmp, "kept")
-    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "5000", "--keep", keep],
+    p = subprocess.run([*DEMO, "--script", "kill-leader", "--rounds", "1", "--max-failover-ms", "5000", "--keep", keep],
                        capture_output=True, timeout=240)
     logs = glob.glob(keep + "/node?.log")
     ends = [open(f).read().strip().splitlines()[-1] for f in logs]
     check("demo --keep: data stays, nodes stopped in order", p.returncode == 0 and len(logs) == 3 and
           all("event=stopped" in e for e in ends), (p.returncode, ends))
-    p = subprocess.run([KVORUM, "demo", "--script", "kill-leader", "--keep", keep], capture_output=True, timeout=60)
+    p = subprocess.run([*DEMO, "--script", "kill-leader", "--keep", keep], capture_output=True, timeout=60)
     check("demo --keep: not into a directory that is in use", p.returncode == 2, p.stderr)
 
 
 def test_demo_terminal(tmp):
-    t = Terminal([KVORUM, "demo"], dict(os.environ, TMPDIR=tmp, TERM="xterm"))
+    t = Terminal(DEMO, dict(os.environ, TMPDIR=tmp, TERM="xterm"))
     try:
         t.wait(r"HEALTHY.*3 of 3 nodes.*acknowledged.*KVORUM_BOOTSTRAP=127", WAIT_S)
         family = children(t.pid)

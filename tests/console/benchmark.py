@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from secured import KVORUM
+from programs import KVORUM
 from served import ServedCluster
 
 RECORD_BYTES = 1000

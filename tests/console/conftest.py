@@ -6,7 +6,7 @@ def pytest_addoption(parser):
     parser.addoption("--deadline", type=float, metavar="SECONDS", help="fail if the page shows a failover later than this")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def source():
     with ServedCluster(1).running() as c:
         c.admin("topic", "create", "legacy", "expired", "markup", "-p", 2)
@@ -15,7 +15,7 @@ def source():
         yield c
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def cluster(source, tmp_path_factory):
     """Three nodes that no test stops. Long timeouts keep a busy machine from causing failovers."""
     settings = {"broker.session.timeout.ms": 30000, "auto.leader.rebalance.enable": "false",

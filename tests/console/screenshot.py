@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from playwright.sync_api import expect
-from secured import ROOT
+from programs import ROOT
 from served import ServedCluster, chromium, dialog_for
 
 DESKTOP, PHONE = {"width": 1360, "height": 850}, {"width": 390, "height": 844}

@@ -10,13 +10,19 @@ from urllib.parse import urlencode
 from brokers import Cluster, free_ports
 from confluent_kafka import Consumer, Producer
 from layouts import DEFAULT
+from load import wait_until
+from needs import need
 from playwright.sync_api import expect, sync_playwright
-from secured import KVORUM, kvorum, wait_for
+from programs import KVORUM, kvorum
 
 PATIENCE = 90  # seconds
 MARKUP = '<img src=x onerror="window.injected=1"><script>window.injected=1</script>'
 GROUP = MARKUP + '\\"} 1\nforged 1 ?&#/'
 CHANGE_HEADERS = {"Content-Type": "application/json", "Kvorum-Change": "1"}
+
+
+def wait_for(condition, what, seconds=PATIENCE):
+    return wait_until(what, condition, seconds)
 
 
 @dataclass
@@ -128,6 +134,7 @@ def submit(dialog, verb):
 
 @contextlib.contextmanager
 def chromium():
+    need("need_packages chromium fonts-inter")
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=shutil.which("chromium"), args=[

@@ -6,9 +6,11 @@ import socket
 import pytest
 from brokers import Cluster, free_ports
 from layouts import LAYOUTS
+from programs import KVORUM, kvorum
 from schema_client import Client
-from secured import KVORUM, kvorum, wait_for
-from served import PATIENCE
+from served import PATIENCE, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 STATUS = 32000
 INSIDE, OUTSIDE = "127.0.0.6", "127.0.0.5"

@@ -10,8 +10,18 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from playwright.sync_api import expect
-from secured import KVORUM, wait_for
-from served import CHANGE_HEADERS, GROUP, MARKUP, ServedCluster, dialog_for, submit
+from programs import KVORUM
+from served import (
+    CHANGE_HEADERS,
+    GROUP,
+    MARKUP,
+    ServedCluster,
+    dialog_for,
+    submit,
+    wait_for,
+)
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 HOSTILE = "--yes 'a' \\' \"$(echo b)\" `echo c` !! \x1b\u202e€"
 

@@ -1,8 +1,11 @@
 """The pages for brokers, users and quotas, and the units of configs. test_login.py has the ACLs."""
 import re
 
+import pytest
 from playwright.sync_api import expect
 from served import MARKUP, ServedCluster
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 
 def test_a_broker(page, cluster):

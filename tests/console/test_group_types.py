@@ -5,8 +5,9 @@ import json
 import pytest
 from confluent_kafka import AcknowledgeType, Consumer, ShareConsumer
 from playwright.sync_api import expect
-from secured import wait_for
-from served import MARKUP, PATIENCE, ServedCluster
+from served import MARKUP, PATIENCE, ServedCluster, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 
 @pytest.fixture(scope="module")

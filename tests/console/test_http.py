@@ -6,8 +6,10 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from secured import check_config, wait_for
-from served import GROUP, PATIENCE, ServedCluster
+from programs import check_config
+from served import GROUP, PATIENCE, ServedCluster, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 
 def connect(cluster):
@@ -18,6 +20,7 @@ def offsets(page, edge):
     return ",".join(f"{p['partition']}:{p[edge]}" for p in page["partitions"])
 
 
+@pytest.mark.smoke
 def test_probes(cluster):
     assert cluster.get("/livez").json()["ok"]
     assert cluster.get("/readyz", headers={"Host": "balancer.invalid"}).json()["state"] == "running"
@@ -70,6 +73,7 @@ def test_bad_configuration(key, value, message):
     ("users", {}, ["user", "ls"]),
     ("quotas", {}, ["quota", "ls"]),
 ])
+@pytest.mark.smoke
 def test_json_equals_the_admin_command(cluster, query, params, command):
     wait_for(lambda: cluster.api(query, **params) == json.loads(cluster.admin(*command, "-o", "json")), "equal output")
 
@@ -91,6 +95,7 @@ def test_queries_take_only_get(cluster):
 
 @pytest.mark.parametrize("headers", [{"Host": "other.invalid"}, {"Origin": "http://other.invalid"}, {"Origin": "null"},
                                      {"Origin": "http://127.0.0.1:1"}])
+@pytest.mark.smoke
 def test_other_sites_are_refused(cluster, headers):
     for path in "/", "/metrics", "/health", "/api/v1/node", "/api/v1/topics":
         response = cluster.get(path, headers=headers)

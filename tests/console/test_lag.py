@@ -6,8 +6,9 @@ import struct
 import pytest
 import wire
 from playwright.sync_api import expect
-from secured import wait_for
-from served import MARKUP, ServedCluster
+from served import MARKUP, ServedCluster, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 GROUPS = 10_000
 CONNECTIONS = 200  # concurrent commits share a sync

@@ -7,8 +7,9 @@ import time
 import pytest
 from pki import Authority
 from playwright.sync_api import expect
-from secured import wait_for
-from served import MARKUP, ServedCluster, dialog_for, submit
+from served import MARKUP, ServedCluster, dialog_for, submit, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 PASSWORD = "pass:wörd-for-tests"
 PATHS = ["/metrics", "/health", *(f"/api/v1/{query}" for query in (
@@ -59,6 +60,7 @@ def secured(tmp_path_factory):
         yield cluster
 
 
+@pytest.mark.smoke
 def test_data_needs_a_login(secured):
     assert {secured.get(path).status for path in PATHS} == {401}
     assert {secured.get(path).status for path in ("/", "/livez", "/readyz")} == {200}
@@ -85,6 +87,7 @@ def test_a_user_without_rights_sees_nothing(secured, path):
         assert set(response.json()) == {"error", "schema_version"}
 
 
+@pytest.mark.smoke
 def test_records_need_the_read_permission(secured):
     assert secured.api("topic", name="payroll", headers=basic("reader"))["topics"]
     for query in "records?", "search?text=conf&", "payload?partition=0&offset=0&", "outcomes?records=0:0&":

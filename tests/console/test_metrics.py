@@ -9,13 +9,21 @@ from urllib.parse import urlencode
 
 import pytest
 from brokers import free_ports
-from secured import ROOT, wait_for
-from served import GROUP, PATIENCE
+from needs import need
+from programs import ROOT
+from served import GROUP, PATIENCE, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 MONITORING = ROOT / "deploy/monitoring"
 NAME = re.compile(r"\b(?:kafka|kvorum|process)_\w+")
 # Names that Kafka's dashboards use, although they break Prometheus's conventions.
 STYLE_NOTE = re.compile(r'kafka_\w+persec counter metrics should have "_total" suffix|kafka_consumergroup_lag_sum .* "_sum" suffix')
+
+
+@pytest.fixture(scope="module", autouse=True)
+def prometheus():
+    need("need_packages_without_service prometheus")
 
 
 def promtool(*words, text=None):

@@ -5,8 +5,9 @@ import time
 
 import pytest
 from playwright.sync_api import expect
-from secured import wait_for
-from served import GROUP, MARKUP, PATIENCE, ServedCluster
+from served import GROUP, MARKUP, PATIENCE, ServedCluster, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 
 def values(page):
@@ -26,6 +27,7 @@ def mortal():
         yield cluster
 
 
+@pytest.mark.smoke
 def test_the_page_outlives_its_node(page, mortal, request, capsys):
     idle_mb = sum(b.rss_bytes() for b in mortal.brokers) / 1e6
     mortal.admin("topic", "create", "orders", "-p", 48)
@@ -67,6 +69,7 @@ def test_the_page_outlives_its_node(page, mortal, request, capsys):
     assert page.evaluate("window.notReloaded")
 
 
+@pytest.mark.smoke
 def test_markup_in_a_record_stays_text(page, cluster):
     page.goto(f"{cluster.url()}/#/topics?name=markup")
     expect(values(page)).to_have_text([MARKUP, '{"id":12345678901234567890}', "ff 00 01"])

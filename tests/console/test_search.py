@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
-from secured import wait_for
-from served import MARKUP, PATIENCE, ServedCluster
+from served import MARKUP, PATIENCE, ServedCluster, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 BINARY = bytes(range(256))
 LARGE = random.Random(1).randbytes(3 << 20)

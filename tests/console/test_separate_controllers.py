@@ -6,8 +6,9 @@ import re
 import pytest
 from layouts import LAYOUTS, password
 from playwright.sync_api import expect
-from secured import wait_for
-from served import CHANGE_HEADERS, ServedCluster, dialog_for, submit
+from served import CHANGE_HEADERS, ServedCluster, dialog_for, submit, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 
 @pytest.fixture(scope="module")

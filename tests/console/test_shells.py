@@ -4,6 +4,9 @@ import os
 import subprocess
 
 import pytest
+from needs import need
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 PIECES = ["a", "'", "\\", "!", '"', "$", "`", "#", "^", "%", "-", "*", " ", "=", "==ls", "=b:=ls", "~", "=~", "{a,b}",
           "\n", "\t", "\r", "\x1b", "\x83", "\u202e", "\u00a0", "\u0143", "€", "😀"]
@@ -22,6 +25,7 @@ COMMANDS = """async (texts) => {
 
 @pytest.mark.parametrize("shell", SHELLS)
 def test_words_arrive_unchanged(page, source, tmp_path, shell):
+    need("need_packages zsh")
     page.goto(source.url())
     script = "\n".join([RECORDER, *page.evaluate(COMMANDS, TEXTS), ""])
     # Only an interactive shell expands history. In a session of its own, it leaves the terminal alone.

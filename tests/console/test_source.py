@@ -2,10 +2,20 @@
 import shutil
 import subprocess
 
-from secured import BUILD, ROOT
+import pytest
+from needs import need, need_node
+from programs import BUILD, ROOT
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 TOOLS = BUILD / "console/node"
 SOURCE = ROOT / "broker/http/console"
+
+
+@pytest.fixture(autouse=True)
+def packages():
+    need_node()
+    need('use_node; npm_packages tests/console "$BUILD/console/node"')
 
 
 def check(tool, *words):

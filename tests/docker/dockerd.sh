@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# A Docker daemon for the suites that run containers. Source it after tests/lib.sh, and call stop_dockerd on exit.
-dockerd='' without_filter=''
+# A Docker daemon and the images for the suites that run containers. Source it after tests/lib.sh.
+dockerd=''
 
 # Why containers cannot be run here; nothing if they can.
 obstacle() {
@@ -35,7 +35,7 @@ stop_dockerd() {
     dockerd=
 }
 
-# need_dockerd LOG: use the daemon that answers, or else start one. Sets without_filter if its containers reach only each
+# need_dockerd LOG: use the daemon that answers, or else start one. Sets WITHOUT_FILTER if its containers reach only each
 # other and this machine, and so not Debian's packages.
 need_dockerd() {
     { command -v docker && command -v dockerd; } >/dev/null || need_packages docker.io
@@ -43,8 +43,30 @@ need_dockerd() {
     echo "starting dockerd"
     # Where the usual way fails: a kernel without overlay mounts, or without packet filter.
     start_dockerd "$1" || start_dockerd "$1" --storage-driver=vfs && return 0
-    # shellcheck disable=SC2034 # for the caller
-    start_dockerd "$1" --storage-driver=vfs --iptables=false && without_filter=1 && return 0
+    start_dockerd "$1" --storage-driver=vfs --iptables=false && export WITHOUT_FILTER=1 && return 0
     tail -20 "$1"
     return 1
+}
+
+# need_containers OBSTACLE [--can]: answer --can and exit, or have a daemon and the folder $scratch until this script ends.
+need_containers() {
+    [ -z "$1" ] || { echo "$1"; exit 1; }
+    [ "${2:-}" != --can ] || exit 0
+    scratch=$(mktemp -d)
+    trap 'stop_dockerd; rm -rf "$scratch"' EXIT
+    trap 'exit 1' INT TERM
+    need_dockerd "$scratch/dockerd.log"
+}
+
+# kvorum:test and kvorum:test-compat, from the Dockerfile's last stages and the binary in $BUILD. Nothing is compiled.
+assemble_images() {
+    local context=$scratch/context
+    need_packages busybox netcat-openbsd
+    mkdir -p "$context/image/"{small,compat}/{etc,usr}
+    deploy/image/assemble "$BUILD/broker/kvorum" "$context/image"
+    { printf 'FROM scratch AS build\nCOPY image /image\n' && sed -n '/^FROM scratch/,$p' deploy/Dockerfile; } >"$context/Dockerfile"
+    {
+        DOCKER_BUILDKIT=0 docker build --force-rm --target compat -t kvorum:test-compat "$context" &&
+            DOCKER_BUILDKIT=0 docker build --force-rm -t kvorum:test "$context"
+    } >"$scratch/build.log" 2>&1 || { cat "$scratch/build.log"; return 1; }
 }

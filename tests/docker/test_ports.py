@@ -10,6 +10,7 @@ from setup_tools import inspect, output, project, up
 SECOND = "::1" if HAS_IPV6 else "127.0.0.2"
 
 
+@pytest.mark.smoke
 def test_every_default_is_a_loopback_address():
     ports = [port for file in Path(ROOT, "deploy").rglob("docker-compose*.yml") if "node_modules" not in file.parts
              for service in yaml.safe_load(file.read_text())["services"].values() for port in service.get("ports", [])]

@@ -148,6 +148,7 @@ def shell(mounted, script):
     return output("docker", "run", "--rm", "-u", "0", "-w", "/volume", *mounts, COMPAT_IMAGE, "sh", "-ec", script)
 
 
+@pytest.mark.smoke
 def test_volume_of_the_first_release_wins_over_a_volume_that_it_ignored():
     with volume() as old, volume() as ignored:
         shell(old, "tar xzf /setups/volume-0.1.0.tar.gz")
@@ -228,6 +229,7 @@ def test_refused_before_anything_is_written(case):
         assert shell(data, "ls -A") == ""
 
 
+@pytest.mark.smoke
 def test_tools_answer_at_every_usual_path():
     script = """
         for tool in topics broker-api-versions cluster console-producer console-consumer consumer-groups configs acls; do

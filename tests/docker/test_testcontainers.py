@@ -1,18 +1,15 @@
 """The released Kafka modules of Testcontainers start the compat image, and a record makes a round trip."""
 
-import os
-from pathlib import Path
 
 import pytest
 from containers import COMPAT_IMAGE
+from needs import need
 from setup_tools import output
-from testcontainers.community.kafka import KafkaContainer
 
 
 def test_java():
-    source = Path(__file__).parent / "java/RoundTrip.java"
-    jars = os.environ["BUILD"] + "/docker/java/*"
-    assert output("java", "-XX:TieredStopAtLevel=1", "-cp", jars, source, COMPAT_IMAGE).splitlines() == [
+    classes = need("tests/ecosystem/setup tests/docker/java")
+    assert output("java", "-XX:TieredStopAtLevel=1", "-cp", classes, "RoundTrip", COMPAT_IMAGE).splitlines() == [
         "org.testcontainers.kafka.KafkaContainer",
         "org.testcontainers.kafka.ConfluentKafkaContainer",
         "org.testcontainers.containers.KafkaContainer",
@@ -21,6 +18,7 @@ def test_java():
 
 @pytest.mark.parametrize("mode", ["zookeeper", "kraft"])
 def test_python(mode):
+    from testcontainers.community.kafka import KafkaContainer  # slow to import
     image = "kvorum-test:8.0.0"  # with_kraft() reads the tag as a Confluent version
     output("docker", "tag", COMPAT_IMAGE, image)
     kafka = KafkaContainer(image)

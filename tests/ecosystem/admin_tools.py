@@ -12,7 +12,8 @@ import jvm
 import wire
 from brokers import Cluster
 from contract import require
-from testbed import HERE, ROOT, ask, in_sync, output
+from needs import need
+from testbed import HERE, ask, in_sync, output
 
 CLUSTER_ID = "a3ZvcnVtLWVjb3N5c3RlbQ"
 TOOLS = {"kafka-reassign-partitions": "reassign.ReassignPartitionsCommand", "kafka-log-dirs": "LogDirsCommand",
@@ -29,7 +30,7 @@ class Session:
 
     def __init__(self, bed):
         self.bed, self.steps = bed, {}
-        os.environ["APACHE_JARS"] = jars = output(ROOT / "tests/bench/setup", "kafka")
+        os.environ["APACHE_JARS"] = jars = need("tests/bench/setup kafka")
         java = ["java", *jvm.OPTIONS, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", f"{jars}/*"]
         self.cluster = Cluster(bed.binary or HERE / "apache-kafka", 2)
         bed.callback(self.cluster.remove)

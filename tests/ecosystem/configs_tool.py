@@ -8,7 +8,8 @@ import subprocess
 
 import jvm
 from contract import require
-from testbed import HERE, PATIENCE, ROOT, output
+from needs import need
+from testbed import HERE, PATIENCE
 
 RECORDED = HERE / "configs/kafka.txt"
 
@@ -34,7 +35,7 @@ def run(bed):
     cluster = bed.cluster(nodes=1)
     bed.create(cluster, "orders", partitions=1)
     # Kafka responds to a change before its brokers have applied it.
-    lines = transcript(output(ROOT / "tests/bench/setup", "kafka"), cluster.bootstrap(), 0 if bed.binary else 1000)
+    lines = transcript(need("tests/bench/setup kafka"), cluster.bootstrap(), 0 if bed.binary else 1000)
     if not bed.binary:
         RECORDED.write_text("\n".join(lines) + "\n")
         return f"recorded {RECORDED.name}"

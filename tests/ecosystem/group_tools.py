@@ -4,8 +4,8 @@ from functools import partial
 
 from confluent_kafka import Consumer, Producer, ShareConsumer, TopicPartition
 from contract import Client, require
+from jvm import TOOLS, Tools, has
 from testbed import PATIENCE, client_settings
-from tools import TOOLS, Tools, has
 
 COORDINATOR = r"127\.0\.0\.1:\d+\s+\(\d\)"
 HOST = r"/?127\.0\.0\.1"  # Kafka adds the slash

@@ -2,11 +2,10 @@
 import os
 import signal
 
-from contract import GROUP_PROTOCOL, Client
-from faults_crash import cut_power
+from contract import GROUP_PROTOCOL, Client, wait_type
 from pipeline import Pipeline, Reader, feed_topic
-from protocols import wait_type
 from testbed import GROUP, TRANSACTION
+from volumes import cut_power
 
 CLIENTS = ("confluent-kafka", "java", "franzgo", "sarama", "kafkajs")
 # Exit statuses after which a loop is started again. README.md has the reasons.

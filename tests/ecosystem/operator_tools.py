@@ -12,8 +12,9 @@ import jvm
 from brokers import Cluster
 from contract import require
 from layouts import LAYOUTS
+from needs import need
 from schema_client import Client
-from testbed import HERE, ROOT, Testbed, output
+from testbed import HERE, Testbed, output
 
 TOOLS = {name: f"org.apache.kafka.tools.{main}" for name, main in {
     "acls": "AclCommand", "client-metrics": "ClientMetricsCommand", "cluster": "ClusterTool", "configs": "ConfigCommand",
@@ -56,7 +57,7 @@ class Session:
             node.log = bed.logs / f"node-{node.id}.log"
         self.cluster.start()
         self.runner = bed.enter_context(subprocess.Popen(
-            ["java", *jvm.OPTIONS, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", output(ROOT / "tests/bench/setup", "kafka") + "/*",
+            ["java", *jvm.OPTIONS, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", need("tests/bench/setup kafka") + "/*",
              HERE / "admin/ToolRunner.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         bed.callback(self.runner.kill)
         output(bed.binary, "health", "--wait", *self.cluster.admin_flags())

@@ -6,9 +6,9 @@ from functools import partial
 
 import jvm
 from contract import Client, require
+from jvm import TOOLS, Tools
 from loops import ROUNDS
 from pipeline import Pipeline, Reader, feed_topic
-from tools import TOOLS, Tools
 
 PROCESSES = ("0123", "456", "789")  # the consumers of each JVM
 Event = namedtuple("Event", "consumer value count ns")

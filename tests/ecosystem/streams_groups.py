@@ -8,10 +8,10 @@ from brokers import Cluster
 from contract import Client, require
 from engines import EXAMPLES, running_counts, sentence, start_streams
 from group_tools import row
+from jvm import TOOLS, Tools, has
 from pipeline import Pipeline, Reader, feed_topic
 from schema_client import Client as Connection
 from testbed import GROUP, PARTITIONS, Application, Testbed, output
-from tools import TOOLS, Tools, has
 
 NAME = "word-count"
 SETTINGS = {"group.streams.session.timeout.ms": 10000, "group.streams.min.session.timeout.ms": 10000,

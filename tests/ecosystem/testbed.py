@@ -2,6 +2,7 @@
 import contextlib
 import logging
 import os
+import shlex
 import signal
 import subprocess
 import tempfile
@@ -12,6 +13,7 @@ import jvm
 import wire
 from brokers import Cluster
 from contract import Failed, require, tail, wait_for
+from needs import need
 from volumes import Volume
 
 HERE = Path(__file__).resolve().parent
@@ -101,7 +103,7 @@ class Testbed(contextlib.ExitStack):
     def cluster(self, nodes=3, apache=False, volumes=False, settings=None):
         binary, settings = self.binary, dict(settings or {})
         if apache or not binary:
-            os.environ["APACHE_JARS"] = output(ROOT / "tests/bench/setup", "kafka")
+            os.environ["APACHE_JARS"] = need("tests/bench/setup kafka")
             binary = HERE / "apache-kafka"
             settings |= {"controller.listener.names": "CONTROLLER", "group.initial.rebalance.delay.ms": 100,
                          "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
@@ -176,7 +178,7 @@ class Testbed(contextlib.ExitStack):
     def java(self, folder):
         """The start of a command that runs a class from the folder's sources or jars."""
         return ["java", *jvm.OPTIONS, "-Xmx1g", "-Xss2m", f"-Djava.io.tmpdir={self.dir}",
-                "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", output(HERE / "setup", folder)]
+                "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", need(shlex.join(["tests/ecosystem/setup", str(folder)]))]
 
     def properties(self, settings, base=""):
         path = self.dir / "application.properties"

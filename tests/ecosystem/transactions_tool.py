@@ -3,9 +3,9 @@ import time
 
 from confluent_kafka import Producer
 from contract import Client, require
+from jvm import TOOLS, Tools, has
 from pipeline import Reader, require_same
 from testbed import PATIENCE, TRANSACTION, client_settings
-from tools import TOOLS, Tools, has
 
 
 def run(bed):

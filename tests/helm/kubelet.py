@@ -1,6 +1,7 @@
 """Stands in for the scheduler, the kubelet, DNS and node ports: runs the pods of one namespace as Docker containers."""
 
 import contextlib
+import fcntl
 import http.client
 import http.server
 import ipaddress
@@ -241,10 +242,12 @@ class Kubelet:
 
     def create_network(self):
         """Returns addresses for pods. Docker lets us choose them only in a subnet that we name, so it finds a free one first."""
-        output("docker", "network", "create", self.network)
-        subnet = output("docker", "network", "inspect", "-f", "{{(index .IPAM.Config 0).Subnet}}", self.network).strip()
-        output("docker", "network", "rm", self.network)
-        output("docker", "network", "create", f"--subnet={subnet}", self.network)
+        with open(__file__) as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # another worker would find the same subnet
+            output("docker", "network", "create", self.network)
+            subnet = output("docker", "network", "inspect", "-f", "{{(index .IPAM.Config 0).Subnet}}", self.network).strip()
+            output("docker", "network", "rm", self.network)
+            output("docker", "network", "create", f"--subnet={subnet}", self.network)
         return (ipaddress.ip_network(subnet)[i] for i in range(32, 250))
 
     def serve_logs(self):

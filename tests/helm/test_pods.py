@@ -5,7 +5,6 @@ import json
 import os
 import re
 import shlex
-import socket
 import ssl
 import urllib.request
 from base64 import b64encode
@@ -13,16 +12,16 @@ from base64 import b64encode
 import pytest
 import s3
 import yaml
-from brokers import free_ports
 from chart import AUTH, ODD, ROOT, TLS, Release
-from containers import Portable, run
+from claims import free_port_range
+from containers import COMPAT_IMAGE, Portable, run
 from control_plane import ApiError
 from kubelet import NODE_ADDRESS, Kubelet
 from load import FILE, Load, wait_until
 from pki import Authority
 from setup_tools import container, create_topic_in_console, output
 
-IMAGE = os.environ["KVORUM_IMAGE"]
+IMAGE = os.environ.get("KVORUM_IMAGE") or COMPAT_IMAGE
 BROKERS = ["kvorum-2", "kvorum-1", "kvorum-0"]  # in the order of an update
 QUICK = {"startDelaySeconds": 2}  # Docker's DNS has no cache
 PASSWORD = "pa$$, \"w'ord\" $(x)"
@@ -122,15 +121,6 @@ def cluster(namespace, tmp_path):
         assert not made.kubelet.faults, "\n".join(made.kubelet.faults)
 
 
-def free_port_range(count):
-    while True:
-        [first] = free_ports(1)
-        with contextlib.ExitStack() as sockets, contextlib.suppress(OSError):
-            for port in range(first, first + count):
-                sockets.enter_context(socket.socket()).bind((NODE_ADDRESS, port))
-            return first
-
-
 def values_of_the_manual(heading):
     manual = (ROOT / "deploy/docs/kubernetes.md").read_text()
     return yaml.safe_load(re.search(f"## {heading}\n.*?```yaml\n(.*?)```", manual, re.DOTALL)[1])
@@ -212,6 +202,7 @@ def test_a_separate_controller_can_be_secured(cluster, security):
     assert cluster.status()["warnings"] == []
 
 
+@pytest.mark.smoke
 def test_the_console_makes_changes_only_if_the_values_allow_it(cluster):
     def create_topic():
         """As from a page that was opened through "kubectl port-forward"."""

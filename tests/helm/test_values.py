@@ -55,6 +55,7 @@ REFUSALS = [
 
 
 @pytest.mark.parametrize("values", [{}, EVERYTHING], ids=["default", "everything"])
+@pytest.mark.smoke
 def test_lint(values):
     status, text = helm("lint", "--strict", CHART, values=values)
     assert status == 0, text
@@ -83,6 +84,7 @@ def environment(objects, name):
     return variables
 
 
+@pytest.mark.smoke
 def test_values_become_settings():
     objects = render(EVERYTHING)
     broker, controller = environment(objects, "kvorum"), environment(objects, "kvorum-controller")

@@ -15,8 +15,9 @@ import acl_cases as cases
 import wire
 from acl_cases import CASES
 from brokers import Cluster
+from programs import ROOT
 from schema_client import Client, errors, leaves, versions
-from secured import ROOT, wait_for
+from secured import wait_for
 
 RECORDED = Path(__file__).with_suffix(".txt")
 ERRORS = {int(code): name for name, code in re.findall(r"KW_(\w+) = (-?\d+)", (ROOT / "proto/kafka/error.h").read_text())}

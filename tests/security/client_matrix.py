@@ -21,7 +21,8 @@ from login import (
     SCRAM_MODULE,
     outcome,
 )
-from secured import BUILD, ROOT, kvorum, wait_for
+from programs import BUILD, ROOT, kvorum
+from secured import wait_for
 
 SESSION_SECONDS = 12
 LAUNCHER = ROOT / "tests/security/clients/launch"

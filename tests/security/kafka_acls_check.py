@@ -1,6 +1,6 @@
 """Apache Kafka's kafka-acls against Kvorum. Each call starts a JVM, so this runs on demand:
 
-    KAFKA_LIBS=DIRECTORY pytest tests/security/kafka_acls_check.py
+    KAFKA_LIBS=DIRECTORY tests/security/run tests/security/kafka_acls_check.py
 """
 import os
 import subprocess

@@ -7,6 +7,7 @@ import subprocess
 
 from brokers import free_ports
 from login import AUTHENTICATE, Login, Refused
+from needs import need
 from secured import wait_for
 
 MODULE = "com.sun.security.auth.module.Krb5LoginModule"
@@ -19,6 +20,7 @@ class Kdc:
     """Serves REALM, and PARTNER, whose users can get tickets for the services of REALM. Nothing is looked up in DNS."""
 
     def __init__(self, directory):
+        need("need_packages krb5-user libsasl2-modules-gssapi-mit; need_packages_without_service krb5-kdc krb5-admin-server")
         self.dir, self.config, [port] = directory, directory / "krb5.conf", free_ports(1)
         realms = "".join(f"""
             {realm} = {{

@@ -1,29 +1,16 @@
 """Secured clusters on loopback."""
 import json
-import os
-import subprocess
 from pathlib import Path
 
 import wire
 from brokers import Cluster, free_ports
 from load import wait_until
-
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("BUILD", ROOT / "build")).resolve()
-KVORUM = str(BUILD / "broker/kvorum")
+from programs import KVORUM, kvorum
 
 
 def wait_for(condition, what, seconds=90):
     """Returns the first true result."""
     return wait_until(what, condition, seconds, 0.03)
-
-
-def kvorum(*words, **options):
-    return subprocess.run([KVORUM, *map(str, words)], capture_output=True, text=True, timeout=120, check=False, **options)
-
-
-def check_config(settings):
-    return kvorum("server", "--check-config", *(f"--set={key}={value}" for key, value in settings.items() if value is not None))
 
 
 class SecuredCluster(Cluster):

@@ -4,8 +4,10 @@ import re
 import pytest
 from acl_cases import CASES
 from acl_table import RECORDED, USERS, Table, settings
+from programs import ROOT
 from schema_client import APIS
-from secured import ROOT
+
+pytestmark = [pytest.mark.smoke, pytest.mark.xdist_group(__name__)]
 
 # API: (where it runs, permission). The page is generated from the API table.
 DECLARED = {api: (place, permission) for api, place, permission in re.findall(

@@ -9,8 +9,11 @@ import re
 import acl_cases as cases
 import pytest
 from acl_table import ERRORS, PASSWORD, create_topic, settings, succeed
+from programs import kvorum
 from schema_client import Client, errors
-from secured import kvorum, wait_for
+from secured import wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 UNAUTHORIZED = 5
 
@@ -54,6 +57,7 @@ def wait_audit(cluster, line):
     wait_for(lambda: any(line in cluster.log(b.id) for b in cluster.brokers), line)
 
 
+@pytest.mark.smoke
 def test_an_application_works_with_the_documented_rights(cluster):
     run(cluster, "admin", "topic", "create", "orders")
     assert "AUTHORIZATION" in run(cluster, "app", "produce", "orders", input="denied\n", code=UNAUTHORIZED)

@@ -16,7 +16,10 @@ from login import (
 from oauth import Provider
 from pki import PASSWORD as STORE_PASSWORD
 from pki import Authority
-from secured import KVORUM, kvorum, wait_for
+from programs import KVORUM, kvorum
+from secured import wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 USAGE, NOT_FOUND, NO_NODE, UNAUTHORIZED, UNHEALTHY = 2, 3, 4, 5, 10
 
@@ -60,6 +63,7 @@ def write_properties(directory, pki, *lines):
 
 
 @pytest.mark.parametrize("mechanism", MECHANISMS)
+@pytest.mark.smoke
 def test_flags(cluster, alice, files, mechanism):
     login = [*alice[:2], "--token-file", files / "token"] if mechanism == "OAUTHBEARER" else [*alice, "--mechanism", mechanism]
     records = "small\n" + "x" * 500000 + "\n"
@@ -84,6 +88,7 @@ def test_environment_yields_to_a_named_file(cluster, pki, tmp_path):
     run(cluster, "user ls --command-config", config, env=env, code=UNAUTHORIZED)
 
 
+@pytest.mark.smoke
 def test_command_config_and_kafka_tools(cluster, pki, tmp_path):
     def tool(name, *words, **options):
         return subprocess.run([name, "--bootstrap-server", f"SASL_SSL://{cluster.bootstrap()}", *words], executable=KVORUM,
@@ -145,6 +150,7 @@ def test_bad_command_config(cluster, pki, tmp_path, line, message):
     assert message in run(cluster, "topic ls --command-config", write_properties(tmp_path, pki, line), code=USAGE)
 
 
+@pytest.mark.smoke
 def test_mutual_tls_and_host_names(new_cluster, pki, tmp_path):
     elsewhere = pki.issue("CN=elsewhere", ["elsewhere.test"])
     cluster = new_cluster(settings={"ssl.client.auth": "required", "listener.name.client.ssl.keystore.location": elsewhere.pem})

@@ -4,6 +4,8 @@ import pytest
 from acl_table import ERRORS, PASSWORD, create_topic, settings, succeed
 from schema_client import Client
 
+pytestmark = pytest.mark.xdist_group(__name__)
+
 
 @pytest.fixture(scope="module")
 def port(new_module_cluster):

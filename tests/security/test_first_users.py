@@ -11,7 +11,8 @@ import wire
 from brokers import Broker, Cluster, free_ports
 from layouts import LAYOUTS
 from login import Login, Refused, outcome
-from secured import KVORUM, kvorum, wait_for
+from programs import KVORUM, kvorum
+from secured import wait_for
 
 KAFKA_STORAGE = pathlib.Path(__file__).parents[2] / "deploy/image/kafka-storage"
 SHA_256, SHA_512 = "SCRAM-SHA-256", "SCRAM-SHA-512"

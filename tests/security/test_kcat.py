@@ -4,6 +4,8 @@ import subprocess
 import pytest
 from client_setups import SETUPS, librdkafka_settings, start_cluster
 
+pytestmark = pytest.mark.xdist_group(__name__)
+
 
 @pytest.fixture(scope="module")
 def files(tmp_path_factory):
@@ -18,6 +20,7 @@ def cluster(new_module_cluster, files):
 
 
 @pytest.mark.parametrize("setup", SETUPS)
+@pytest.mark.smoke
 def test_round_trip(cluster, files, setup):
     settings = librdkafka_settings(cluster, setup)
     if setup == "OAUTHBEARER":

@@ -17,7 +17,10 @@ from brokers import Cluster, free_ports
 from kdc import MODULE, MUTUAL, PARTNER, REALM, SERVICE, Initiator, Kdc, KerberosLogin
 from layouts import LAYOUTS
 from login import AUTHENTICATE, PLAIN_MODULE, Refused, is_served
-from secured import BUILD, KVORUM, ROOT, check_config, kvorum, wait_for
+from programs import BUILD, KVORUM, ROOT, check_config, kvorum
+from secured import wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 USAGE, UNAUTHORIZED = 2, 5
 ADMIN, ALICE, BOB = (f"{name}@{REALM}" for name in ("admin/ops", "alice", "bob"))

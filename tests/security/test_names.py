@@ -6,6 +6,8 @@ import pytest
 from acl_table import ERRORS, PASSWORD, create_topic, settings, succeed
 from schema_client import Client, errors, leaves
 
+pytestmark = pytest.mark.xdist_group(__name__)
+
 SECRET = {"name": "secret", "topic_id": bytes(16)}
 DISGUISED = {"name": "secret\0", "topic_id": bytes(16)}
 UNKNOWN = {"UNKNOWN_TOPIC_OR_PARTITION"}

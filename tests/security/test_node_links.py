@@ -10,7 +10,8 @@ import pytest
 from brokers import Broker, Cluster, free_ports
 from layouts import LAYOUTS
 from pki import Authority, Identity
-from secured import KVORUM, check_config, kvorum, wait_for
+from programs import KVORUM, check_config, kvorum
+from secured import wait_for
 
 Settings = dict[str, object]
 MAP = "listener.security.protocol.map"
@@ -104,6 +105,7 @@ def stores(pki: Authority, identity: Identity) -> Settings:
 
 # ---- SASL
 
+@pytest.mark.smoke
 def test_only_a_node_user_with_the_right_password_joins(nodes: type[Nodes]) -> None:
     users = {"n1": "one", "n2": "two", "n3": "three", "n101": "ctl", "alice": "s3cret"}
     common = {**AUTHORIZER, "super.users": "User:ANONYMOUS;User:n1;User:n2;User:n3;User:n101"}

@@ -1,7 +1,7 @@
 """Config providers in the form that Strimzi generates."""
 from pki import PASSWORD
+from programs import kvorum
 from schema_client import Client
-from secured import kvorum
 
 PACKAGE = "org.apache.kafka.common.config.provider."
 BROKER_RESOURCE = 4

@@ -7,8 +7,11 @@ import acl_cases as cases
 import pytest
 import wire
 from acl_table import ERRORS, PASSWORD, create_topic, settings, succeed
+from programs import kvorum
 from schema_client import APIS, Client, errors, leaves
-from secured import SecuredCluster, kvorum, wait_for
+from secured import SecuredCluster, wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 DEBUGGING_REPLICA = -2
 THROTTLES = {"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"}

@@ -8,8 +8,9 @@ import wire
 from cryptography.x509.oid import ExtendedKeyUsageOID
 from layouts import jaas, password
 from pki import LOOPBACK, PASSWORD, Authority, Identity
+from programs import kvorum
 from schema_client import Client, errors
-from secured import SecuredCluster, kvorum, wait_for
+from secured import SecuredCluster, wait_for
 
 CLUSTER_AUTHORIZATION_FAILED, UNSUPPORTED_SASL_MECHANISM = 31, 33
 KEYSTORE = "listener.name.client.ssl.keystore."

@@ -22,7 +22,10 @@ from login import (
     sasl_settings,
 )
 from oauth import Provider, Signer
-from secured import kvorum, wait_for
+from programs import kvorum
+from secured import wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 INVALID = "Authentication failed: Invalid username or password"
 JWKS_URL = "sasl.oauthbearer.jwks.endpoint.url"
@@ -69,6 +72,7 @@ def test_login_lifts_the_size_limit(cluster, signer, mechanism, version):
 
 
 @pytest.mark.parametrize("mechanism", MECHANISMS[:3])
+@pytest.mark.smoke
 def test_unknown_user_looks_like_a_wrong_password(cluster, mechanism):
     assert outcome(cluster, mechanism, "alice", "wrong") == outcome(cluster, mechanism, "nobody") == INVALID
     cluster.wait_log(f'event=login_failed user="nobody" host="127.0.0.1" listener=CLIENT mechanism={mechanism}')
@@ -82,6 +86,7 @@ def test_unknown_user_has_a_stable_salt(cluster):
     assert [len(field) for field in challenge("nobody")] == [len(field) for field in challenge("alice")]
 
 
+@pytest.mark.smoke
 def test_only_the_next_step_is_served(cluster):
     with cluster.connect() as c:
         assert not is_served(c)

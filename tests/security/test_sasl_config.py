@@ -1,7 +1,8 @@
 """SASL settings that stop the start, and the sources of users."""
 import pytest
 from login import PLAIN_MODULE, outcome
-from secured import check_config, wait_for
+from programs import check_config
+from secured import wait_for
 
 MECHANISMS = "sasl.enabled.mechanisms"
 JAAS = "listener.name.sasl_plaintext.plain.sasl.jaas.config"

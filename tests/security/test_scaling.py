@@ -4,7 +4,8 @@ import signal
 
 import pytest
 from acl_table import PASSWORD, settings
-from secured import kvorum, wait_for
+from programs import kvorum
+from secured import wait_for
 
 UNAUTHORIZED = 5
 RECORDS = [f"record-{i}" for i in range(100)]

@@ -3,7 +3,7 @@ import os
 import subprocess
 
 from cryptography import x509
-from secured import ROOT
+from programs import ROOT
 
 
 def script(directory, word, **variables):

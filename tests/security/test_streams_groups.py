@@ -7,6 +7,8 @@ from acl_table import ERRORS, PASSWORD, create_topic, settings, succeed
 from schema_client import Client
 from secured import wait_for
 
+pytestmark = pytest.mark.xdist_group(__name__)
+
 MISSING_INTERNAL_TOPICS = 3
 
 

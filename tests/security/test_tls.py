@@ -8,7 +8,10 @@ from pathlib import Path
 import pytest
 import wire
 from pki import PASSWORD, Authority
-from secured import kvorum, wait_for
+from programs import kvorum
+from secured import wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 DESCRIBE_CONFIGS, BROKER_RESOURCE = 32, b"\4"
 
@@ -123,6 +126,7 @@ def test_a_requested_certificate_is_optional_but_verified(cluster, pki):
     assert not is_served(cluster, identity=Authority(pki.dir).issue("CN=alice"))
 
 
+@pytest.mark.smoke
 def test_a_required_certificate_names_the_principal(new_cluster, pki):
     cluster = new_cluster(settings={
         "listener.name.client.ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:^CN=(.*?),OU=Apps.*$/$1/L",

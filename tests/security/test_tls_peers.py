@@ -38,6 +38,7 @@ def lone_voter(new_cluster, settings):
     return cluster
 
 
+@pytest.mark.smoke
 def test_a_certificate_is_bound_to_its_node_id(new_cluster, pki):
     cluster = lone_voter(new_cluster, {})
     assert greet(cluster, 2, "plaintext") == "closed"
@@ -146,6 +147,7 @@ def stall(stack, pki, port, sources):
         yield connection
 
 
+@pytest.mark.alone
 def test_2000_stalled_handshakes_cause_no_election_and_fit_the_memory_limit(new_cluster, pki):
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(65536, (hard := resource.getrlimit(resource.RLIMIT_NOFILE)[1])), hard))
     limit = 64 << 20

@@ -3,7 +3,9 @@ import subprocess
 
 import pytest
 from pki import PASSWORD, Authority
-from secured import check_config
+from programs import check_config
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 MAP = "listener.security.protocol.map"
 KEYSTORE, TRUSTSTORE = "ssl.keystore.location", "ssl.truststore.location"

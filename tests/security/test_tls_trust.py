@@ -10,8 +10,12 @@ import wire
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding
+from needs import need
 from pki import CLIENT_ONLY, LOOPBACK, PASSWORD, Authority
-from secured import check_config, wait_for
+from programs import check_config
+from secured import wait_for
+
+pytestmark = pytest.mark.xdist_group(__name__)
 
 KEYSTORE, TRUSTSTORE = "ssl.keystore.location", "ssl.truststore.location"
 PASSWORDS = {"ssl.keystore.password": PASSWORD, "ssl.truststore.password": PASSWORD}
@@ -53,6 +57,7 @@ def w(pki):
         stores |= {f"expired.{kind}": key + f" {w.expired.cert}" * 7, f"crossed.{kind}": crossed + f" {pki.cert}" * 7,
                    f"two.{kind}": f"{key} RSA,{PASSWORD},{w.rsa.pem}"}
     lines = "\n".join(f"{name} {'JKS' if name.endswith('jks') else 'PKCS12'} {PASSWORD} {entries}" for name, entries in stores.items())
+    need("need_packages default-jdk-headless")
     subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", Path(__file__).with_name("Stores.java")],
                    input=lines, text=True, cwd=w.dir, check=True)
     export = f"pkcs12 -export -passout pass:{PASSWORD}"

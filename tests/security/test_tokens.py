@@ -17,7 +17,8 @@ from login import (
 )
 from oauth import Provider, Signer, encode
 from pki import PASSWORD, Authority
-from secured import check_config, kvorum, wait_for
+from programs import check_config, kvorum
+from secured import wait_for
 
 OAUTH = "sasl.oauthbearer."
 URL, ISSUER, AUDIENCE = OAUTH + "jwks.endpoint.url", OAUTH + "expected.issuer", OAUTH + "expected.audience"

@@ -1,9 +1,7 @@
-#!/usr/bin/env python3
 """Three brokers built with a sanitizer, 200 connections, a kill -9, a controlled stop, a consumer group and admin calls.
 
-Exit status 0 only if no sanitizer said anything in any broker, every broker ended as it should, every acknowledged record was
+It passes only if no sanitizer said anything in any broker, every broker ended as it should, every acknowledged record was
 read back where it was said to be, those of idempotent producers once, and no connection was treated wrongly."""
-import argparse
 import asyncio
 import collections
 import contextlib
@@ -13,7 +11,6 @@ import random
 import re
 import signal
 import subprocess
-import sys
 import time
 import traceback
 
@@ -21,15 +18,17 @@ import s3
 import storage
 import wire
 from admin import Admin
-from brokers import Cluster, free_ports
+from brokers import free_ports
 from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost, produce_request
+from load import Failure
 
 REPORT_STATUS = 66  # of a process about which the sanitizer has said something
 CONNECTIONS_MIN = 200
 START_S, FULL_S, STOP_S, GROUP_S = 90, 120, 60, 90
 TOPICS = {TOPIC: PARTITIONS, BULK: BULK_PARTITIONS, storage.TIERED: storage.TIERED_PARTITIONS}
 STEADY_RECORDS = 300  # acknowledged while a broker is away, before it comes back
-PHASE_S = 8           # each at least: all brokers up, one dead, all up, one stopped, all up
+WORK = ("records acknowledged", "records read", "bytes read slowly", "half frames", "requests byte by byte", "nonsense hung up on",
+        "strangers hung up on", "resets", "records read from the bucket", "replicas moved")
 SETTINGS = {
     # A sanitizer makes everything some ten times slower; what is looked for here are races, not times.
     "broker.session.timeout.ms": "6000",
@@ -40,10 +39,6 @@ SETTINGS = {
     "kvorum.http.changes.enable": "true",
     **storage.SETTINGS,
 }
-
-
-class Failure(Exception):
-    pass
 
 
 def sanitizer_wrap(directory, name):
@@ -77,10 +72,11 @@ def check_canary(canary, directory):
 
 
 class Exercise:
-    def __init__(self, args):
-        self.args = args
-        self.cluster = Cluster(args.binary, keep=args.keep, wrap=lambda b: sanitizer_wrap(self.cluster.dir, "node%d" % b.id))
-        self.s3 = s3.Server(args.bucket, self.cluster.dir) if args.bucket in s3.KINDS else None
+    def __init__(self, bench, command, bucket, phase_s):
+        """Each phase lasts at least phase_s: all brokers up, one dead, all up, one stopped, all up."""
+        self.command, self.phase_s = command, phase_s
+        self.cluster = bench.cluster(wrap=lambda b: sanitizer_wrap(self.cluster.dir, "node%d" % b.id))
+        self.s3 = s3.Server(bucket, self.cluster.dir) if bucket in s3.KINDS else None
         for b in self.cluster.brokers:
             b.up, b.starts = False, 0
             (b.http_port,) = free_ports(1)
@@ -153,7 +149,7 @@ class Exercise:
         begin = time.monotonic()
         await self.until(enough, START_S, "%d records more acknowledged while %s" % (STEADY_RECORDS, what))
         self.say("%d records more in %.1f s while %s" % (STEADY_RECORDS, time.monotonic() - begin, what))
-        await asyncio.sleep(max(0, PHASE_S - (time.monotonic() - begin)))
+        await asyncio.sleep(max(0, self.phase_s - (time.monotonic() - begin)))
 
     async def stop_politely(self, broker):
         broker.up = False
@@ -231,6 +227,10 @@ class Exercise:
         await self.goes_on("broker %d is back" % other.id)
         await self.until(self.admin.all_done, START_S, "each admin call succeeds once")
         self.say("admin calls: %s" % self.admin.summary())
+
+        async def all_kinds_worked():
+            return all(map(self.crowd.counts.get, WORK))
+        await self.until(all_kinds_worked, FULL_S, "each kind of connection makes progress")
 
     async def finish(self):
         self.crowd.stopping = True
@@ -324,57 +324,32 @@ class Exercise:
         await self.prepare()
         self.tasks = [asyncio.create_task(m) for m in self.crowd.members()]
         self.tasks += [asyncio.create_task(m) for m in self.storage.members()]
-        self.tasks += [asyncio.create_task(m) for m in self.admin.members(self.args.command, self.cluster, sanitizer_wrap)]
+        self.tasks += [asyncio.create_task(m) for m in self.admin.members(self.command, self.cluster, sanitizer_wrap)]
         await self.trouble()
         await self.finish()
+
+    def play(self):
+        problems = []
+        loop = asyncio.new_event_loop()  # asyncio.run would wait for every connection to end after a failure
+        try:
+            loop.run_until_complete(self.run())
+        except Exception:  # a sanitizer's report may explain it
+            problems += [traceback.format_exc(), "admin calls that never succeeded: %s" % self.admin.missing()]
+        finally:
+            for process in self.members:
+                process.kill()
+                process.wait()
+            self.cluster.stop(STOP_S)
+            if self.s3:
+                self.s3.kill()
+            loop.close()
+        problems += [*check_done(self.crowd.counts), *self.crowd.violations, *self.findings()]
+        if problems:
+            raise Failure("\n".join(problems))
 
 
 def check_done(counts):
     """Each kind of connection has done at least something."""
-    for what in ("records acknowledged", "records read", "bytes read slowly", "half frames", "requests byte by byte",
-                 "nonsense hung up on", "strangers hung up on", "resets", "idle answered at the end",
-                 "records read from the bucket", "replicas moved"):
+    for what in (*WORK, "idle answered at the end"):
         if not counts.get(what):
             yield "no connection has: %s" % what
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", required=True)
-    parser.add_argument("--canary", required=True, help="a program with a fault this sanitizer reports")
-    parser.add_argument("--command", required=True, help="the admin command: this binary or that of another build")
-    parser.add_argument("--bucket", choices=("directory", *s3.KINDS), default="directory")
-    parser.add_argument("--keep", action="store_true")
-    args = parser.parse_args()
-    exercise = Exercise(args)
-    problems = []
-    try:
-        check_canary(args.canary, exercise.cluster.dir)
-        # Not asyncio.run: after a failure it would wait for every connection to end.
-        asyncio.new_event_loop().run_until_complete(exercise.run())
-        problems += check_done(exercise.crowd.counts)
-    except Failure as failure:
-        problems.append(str(failure))
-        if exercise.admin.missing():
-            problems.append("admin calls that never succeeded: %s" % exercise.admin.missing())
-    except Exception:
-        problems.append(traceback.format_exc())
-    for process in exercise.members:
-        if process.poll() is None:
-            process.kill()
-        process.wait()
-    exercise.cluster.stop(STOP_S)
-    if exercise.s3:
-        exercise.s3.kill()
-    problems += exercise.crowd.violations
-    problems += exercise.findings()
-    print("        ", ", ".join("%s %d" % c for c in sorted(exercise.crowd.counts.items())))
-    for p in problems:
-        print("FAILED  ", p)
-    exercise.cluster.remove()
-    sys.stdout.flush()
-    os._exit(1 if problems else 0)  # connections of a failed exercise are left as they are
-
-
-if __name__ == "__main__":
-    main()

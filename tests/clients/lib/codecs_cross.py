@@ -1,7 +1,7 @@
 """Codecs: what one client has compressed, another reads: Java what librdkafka wrote, librdkafka what all others did."""
 import collections
 
-import view
+from lib import view
 from contract import END_S, Failed, require, wait_for
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
@@ -55,11 +55,3 @@ def read(cluster, reader, writer, acks):
         consumer.kill()
         raise
     return len(expected)
-
-
-def cross(cluster, writer, clients):
-    """The test of one writer."""
-    acks = write(cluster, writer)
-    reader = next(c for c in clients if c.name == ("java" if writer.name == "librdkafka" else "librdkafka"))
-    count = read(cluster, reader, writer, acks)
-    return "%s; %d records read by %s" % (" ".join(acks), count, reader.name)

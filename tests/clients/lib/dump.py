@@ -8,7 +8,7 @@ import jvm
 from contract import require
 
 MAIN = "org.apache.kafka.tools.DumpLogSegments"
-FILES_MAX = 400  # on one command line
+FILES_MAX = 1000  # on one command line
 BATCH = re.compile(r"^baseOffset: (\d+) lastOffset: (\d+) count: (\d+) .* magic: (\d) compresscodec: (\S+) crc: \d+ "
                    r"isvalid: (\w+)", re.M)
 # What the tool prints about files that are not as they should be.
@@ -77,11 +77,11 @@ def closed_segment(cluster, topic="tools-segments"):
     return "%d records, %d index entries" % (records, len(entries))
 
 
-def all_files(cluster, broker):
-    """After a clean stop: .log, .index, .timeindex and .snapshot of every partition. Returns a summary, and codecs by topic."""
-    files = [f for ending in ("log", "index", "timeindex", "snapshot")
+def all_files(cluster):
+    """After a clean stop: .log, .index, .timeindex and .snapshot of every partition. Returns the codecs by topic."""
+    files = [f for broker in cluster.brokers for ending in ("log", "index", "timeindex", "snapshot")
              for f in sorted(glob.glob(os.path.join(broker.dir, "*-*", "*." + ending)))]
-    require(files, "no files in %s", broker.dir)
+    require(files, "no files in %s", cluster.dir)
     found = {}
     for at in range(0, len(files), FILES_MAX):
         out = dump(files[at:at + FILES_MAX])
@@ -90,15 +90,13 @@ def all_files(cluster, broker):
     missing = [f for f in files if f not in found]
     require(not missing, "%d files were not dumped, first %s", len(missing), missing[:1])
     codecs = collections.defaultdict(collections.Counter)
-    batches = 0
     ends = {}
     for path in (f for f in files if f.endswith(".log")):
         directory = os.path.dirname(path)
         base, end, seen = judge_segment(path, found[path], ends.get(directory))
         ends[directory] = end
         codecs[os.path.basename(directory).rsplit("-", 1)[0]] += seen
-        batches += sum(seen.values())
-    return "%d files, %d batches, all valid" % (len(files), batches), codecs
+    return codecs
 
 
 def offsets_topic(cluster, groups):

@@ -1,11 +1,11 @@
-"""The kill phase: all clients at once write and read steadily while broker after broker is killed with -9 and started again.
+"""The kill phase: clients write and read steadily while broker after broker is killed with -9 and started again.
 
 Each round's victim is a broker not killed before; each leads a third of every client's partitions, and in the course of
 the rounds each group's coordinator and the controller are among them. The phase is judged per client, afterwards, from
 what its processes said and from the logs read back."""
 import time
 
-import view
+from lib import view
 from contract import Failed, RESUME_S, require, wait_for
 
 PARTITIONS = 6
@@ -22,6 +22,10 @@ COUNT = 1000000
 
 def now_ms():
     return int(time.time() * 1000)
+
+
+def wait_in_sync(cluster):
+    wait_for(STEADY_S, lambda: (m := view.metadata(cluster)) and m.full(), "the in-sync replicas are full again")
 
 
 class Load:

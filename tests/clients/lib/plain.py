@@ -1,7 +1,7 @@
 """The plain phase: topics made by asking for them and by asking first, and a group whose members come and go."""
 import subprocess
 
-import view
+from lib import view
 from contract import require, tail, wait_for
 
 PARTITIONS = 6

@@ -1,37 +1,8 @@
 """The consumer group protocol (KIP-848), and live migration of a group to it and back."""
-import struct
-
-import plain
-import view
-import wire
-from contract import require, wait_for
+from contract import require, wait_for, wait_type
+from lib import plain, view
 
 CLIENTS = ("confluent-kafka", "franzgo", "java")  # those that read GROUP_PROTOCOL
-LIST_GROUPS = 16
-
-
-def groups_of_type(cluster, kind):
-    def compact_string(r):
-        return r.bytes(r.take(">B") - 1).decode()
-
-    def row(r):
-        name, *_ = [compact_string(r) for _ in range(4)]
-        r.take(">B")
-        return name
-    # The header's tags, no states, one type, and the body's tags. All lengths and counts here fit into one byte.
-    request = struct.pack(">4B", 0, 1, 2, len(kind) + 1) + kind.encode() + b"\0"
-    names = []
-    for broker in cluster.brokers:
-        with wire.Connection(broker.port, plain.JOIN_S) as connection:
-            response = connection.call(LIST_GROUPS, 5, request)
-        names += [row(response) for _ in range(response.take(">7xB") - 1)]
-    return names
-
-
-def wait_type(cluster, group, kind):
-    """A client may fall back to the classic protocol without saying so."""
-    wait_for(plain.JOIN_S, lambda: group in groups_of_type(cluster, kind), f"{group} is not listed as a {kind} group")
-    return kind
 
 
 def migrate(cluster, client):

@@ -6,49 +6,13 @@ import re
 import tempfile
 
 import jvm
-import view
 from contract import require, wait_for
+from jvm import TOOLS, has
+from lib import view
 
-TOOLS = "org.apache.kafka.tools."
 TOPIC = "tools-a"
 GROUP = "tools-group"
 RECORDS = 500
-
-
-class Tools:
-    def __init__(self, cluster, logs):
-        self.cluster, self.logs = cluster, logs
-        self.bootstrap = ["--bootstrap-server", cluster.bootstrap()]
-        self.number = 0
-
-    def run(self, main, *arguments, stdin=None, fails=False):
-        """What a tool printed. Its exit status must be 0, or not 0 if it should fail."""
-        self.number += 1
-        status, out = jvm.run(main, *self.bootstrap, *arguments, stdin=stdin)
-        with open(os.path.join(self.logs, "tool-%03d-%s.log" % (self.number, main.rsplit(".", 1)[1])), "w",
-                  encoding="utf-8") as f:
-            f.write("%s %s\nstatus %s\n%s" % (main, " ".join(arguments), status, out))
-        require((status != 0) == fails, "%s %s ended with status %s: %s", main, " ".join(arguments), status, out[-500:])
-        return out
-
-    def topics(self, *arguments, **keys):
-        return self.run(TOOLS + "TopicCommand", *arguments, **keys)
-
-    def groups(self, *arguments):
-        return self.run(TOOLS + "consumer.group.ConsumerGroupCommand", *arguments)
-
-    def offsets(self, topic, *arguments):
-        """kafka-get-offsets: partition -> offset"""
-        out = self.run(TOOLS + "GetOffsetShell", "--topic", topic, *arguments)
-        found = re.findall(r"^%s:(\d+):(\d+)$" % re.escape(topic), out, re.M)
-        require(found, "no offsets: %s", out)
-        return {int(p): int(o) for p, o in found}
-
-
-def has(out, pattern, what=None):
-    found = re.search(pattern, out, re.M)
-    require(found, "%s is missing in: %s", what or pattern, out[-800:])
-    return found
 
 
 def described(out, topic):

@@ -10,8 +10,8 @@ import threading
 import time
 
 from brokers import free_ports
+from programs import ROOT
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 IMAGE = "kvorum:test"
 COMPAT_IMAGE = "kvorum:test-compat"
 # Compose v2 first, if tests/docker/run found it.

@@ -1,28 +1,27 @@
 """Counts what three brokers do for a fixed series of Produce requests, and compares it with ceilings.json.
 
-Requests go one at a time, so the counts do not depend on how many happen to share a sync. Timers add work
-on a slow machine, so the lowest count of several passes is taken.
+Requests go one at a time, so the counts do not depend on how many happen to share a sync. Heartbeats are rare here.
+The other timers only add work, so the lowest count of several passes is taken.
 """
-import argparse
 import contextlib
 import json
+import os
 import re
 import struct
 import subprocess
-import sys
-import tempfile
 import time
 from collections import Counter
 from pathlib import Path
 
 import disk
+import pytest
 import wire
-from brokers import Cluster
 from load import Failure, poll, wait_until
+from programs import BUILD
 
 CEILINGS = Path(__file__).with_name("ceilings.json")
 MARGIN = 1.5
-PASSES, REQUESTS, PARTITIONS = 3, 20, 12
+PASSES, REQUESTS, PARTITIONS = 7, 20, 12
 # name: (partitions per request, records per batch, bytes per record)
 INPUTS = {"one record": (1, 1, 200), "16 KB batch": (1, 16, 1000), "12 partitions": (PARTITIONS, 1, 1000)}
 NEW_PARTITIONS = 2048
@@ -30,6 +29,9 @@ NEW_PARTITIONS = 2048
 BYTES_PER_BYTE_MAX = 1.1  # the journal makes it 2
 CREATION_SYNCS_MAX = 0.1  # per replica; syncing each file makes it 2 or more
 SYNCS = ("fsync", "fdatasync", "syncfs", "sync")
+# Heartbeats would add work for each second that a busy machine needs.
+SETTINGS = {"broker.session.timeout.ms": 60000, "broker.heartbeat.interval.ms": 10000, "controller.quorum.fetch.timeout.ms": 10000,
+            "offsets.topic.num.partitions": 1, "kvorum.slow.disk.wait.ms": 0}
 
 
 class Producer:
@@ -72,28 +74,36 @@ class Producer:
                 raise Failure(f"Produce returned {found}, expected {expected}")
 
 
-@contextlib.contextmanager
-def running(binary, wrap):
-    settings = {"broker.session.timeout.ms": 60000, "offsets.topic.num.partitions": 1, "kvorum.slow.disk.wait.ms": 0}
-    cluster = Cluster(binary, settings=settings, wrap=wrap)
-    try:
-        cluster.start()
-        yield cluster, Producer(cluster)
-    finally:
-        cluster.remove()
+def start(bench, wrap):
+    cluster = bench.cluster(3, SETTINGS, wrap)
+    cluster.start()
+    return cluster, Producer(cluster)
 
 
-def count(binary, wrap, take):
+def count(bench, wrap, take):
     """For each input, what take(cluster) returned after each pass: the counts since its previous call."""
     counts = {name: [] for name in INPUTS}
-    with running(binary, wrap) as (cluster, producer):
-        passes = [(name, [producer.request(*shape) for _ in range(REQUESTS)])
-                  for _ in range(PASSES) for name, shape in INPUTS.items()]
-        take(cluster)
-        for name, requests in passes:
-            producer.send(requests)
-            counts[name].append(take(cluster))
+    cluster, producer = start(bench, wrap)
+    passes = [(name, [producer.request(*shape) for _ in range(REQUESTS)]) for _ in range(PASSES) for name, shape in INPUTS.items()]
+    take(cluster)
+    for name, requests in passes:
+        producer.send(requests)
+        counts[name].append(take(cluster))
     return counts
+
+
+@pytest.fixture
+def compare(pytestconfig, note):
+    def with_ceilings(figures):
+        ceilings = json.loads(CEILINGS.read_text())
+        if pytestconfig.option.reset:
+            ceilings |= {name: round(value * MARGIN, 1) for name, value in figures.items()}
+            CEILINGS.write_text(json.dumps(ceilings, indent=2) + "\n")
+        for name, value in figures.items():
+            note(f"{name}: {value:.1f}, ceiling {ceilings[name]}")
+        outside = {name: value for name, value in figures.items() if not 0 < value <= ceilings[name]}
+        assert not outside, "If the new cost is intended, run tests/cost/run --reset and commit ceilings.json."
+    return with_ceilings
 
 
 def traced(broker):
@@ -116,27 +126,33 @@ def trace_reader():
     return take
 
 
-def creation_syncs(binary):
-    """Per replica of a large new topic on an idle cluster."""
+def test_syncs_per_new_replica(bench, tmp_path, note):
+    """A broker avoids syncfs while the machine has much to write, so these brokers see an idle machine's meminfo."""
+    meminfo = tmp_path / "meminfo"
+    meminfo.write_text(re.sub(r"(Dirty|Writeback): +\d+", r"\1: 0", Path("/proc/meminfo").read_text()))
+    idle = ["unshare", "--mount", *["--map-root-user"] * (os.geteuid() != 0),
+            "sh", "-ec", 'mount --bind "$0" /proc/meminfo; exec "$@"', meminfo]
+
     def wrap(broker):
-        return [*traced(broker), "--seccomp-bpf", "-e", "trace=" + ",".join(SYNCS)]
+        return [*idle, *traced(broker), "--seccomp-bpf", "-e", "trace=" + ",".join(SYNCS)]
 
     def segments():
         return sum(len(list(Path(broker.dir).glob("wide-*/*.log"))) for broker in cluster.brokers)
     take = trace_reader()
-    with running(binary, wrap) as (cluster, producer):
-        subprocess.run(["sync"], check=True)  # a broker avoids syncfs while the machine has much to write
-        time.sleep(1.5)  # and creates fewer logs at once for a second after an append
-        take(cluster)
-        error, message = producer.connection.create_topic("wide", NEW_PARTITIONS, 3, timeout_ms=60000)
-        if error:
-            raise Failure(f"CreateTopics: error {error}: {message}")
-        wait_until("all new logs", lambda: segments() == 3 * NEW_PARTITIONS, 180, 0.5)
-        wait_until("an open log", lambda: any(not producer.connection.end_offset("wide", p)[0] for p in range(3)), 180)
-        return take(cluster).total() / (3 * NEW_PARTITIONS)
+    cluster, producer = start(bench, wrap)
+    time.sleep(1.5)  # a broker creates fewer logs at once for a second after an append
+    take(cluster)
+    error, message = producer.connection.create_topic("wide", NEW_PARTITIONS, 3, timeout_ms=60000)
+    if error:
+        raise Failure(f"CreateTopics: error {error}: {message}")
+    wait_until("all new logs", lambda: segments() == 3 * NEW_PARTITIONS, 180, 0.5)
+    wait_until("an open log", lambda: any(not producer.connection.end_offset("wide", p)[0] for p in range(3)), 180)
+    syncs = take(cluster).total() / (3 * NEW_PARTITIONS)
+    note(f"{syncs:.3f}, ceiling {CREATION_SYNCS_MAX}")
+    assert 0 < syncs <= CREATION_SYNCS_MAX
 
 
-def bytes_per_byte(binary, shim_library):
+def test_bytes_written_per_byte(bench, tmp_path, note):
     """What the brokers' write threads write per byte that they store, once the journal limits the rate."""
     def written():
         threads = [t for b in cluster.brokers for t in Path(f"/proc/{b.process.pid}/task").iterdir()
@@ -153,15 +169,17 @@ def bytes_per_byte(binary, shim_library):
     batch = wire.batch([b"x" * 1000] * 48)
     entries = [struct.pack(">ii", p, len(batch)) + batch for p in range(PARTITIONS)]
     body = struct.pack(">hhii", -1, -1, 60000, 1) + wire.string("cost") + wire.array(entries)
-    with tempfile.NamedTemporaryFile() as rules:
-        shim = disk.Shim(shim_library, rules.name)
-        with running(binary, lambda _: shim.wrap()) as (cluster, producer):
-            producer.send([producer.request(1, 1, 1) for _ in range(REQUESTS)])
-            shim.arm(disk.SYNC, disk.STALL, "kvorum.journal.", times=disk.ALWAYS, stall_ms=100)
-            return poll(measure, 60, 0, lambda ratio: ratio <= BYTES_PER_BYTE_MAX)
+    shim = disk.Shim(str(BUILD / "tests/chaos/libshim.so"), str(tmp_path / "rules"))
+    cluster, producer = start(bench, lambda _: shim.wrap())
+    producer.send([producer.request(1, 1, 1) for _ in range(REQUESTS)])
+    shim.arm(disk.SYNC, disk.STALL, "kvorum.journal.", times=disk.ALWAYS, stall_ms=100)
+    ratio = poll(measure, 60, 0, lambda ratio: ratio <= BYTES_PER_BYTE_MAX)
+    note(f"{ratio:.2f}, ceiling {BYTES_PER_BYTE_MAX}")
+    assert 1 <= ratio <= BYTES_PER_BYTE_MAX
 
 
-def instructions(binary):
+@pytest.mark.smoke
+def test_instructions(bench, compare):
     def wrap(broker):
         return ["valgrind", "-q", "--tool=callgrind", f"--callgrind-out-file={broker.dir}.out",
                 f"--vgdb-prefix={broker.dir}.vgdb"] if broker.id == 1 else []
@@ -171,41 +189,20 @@ def instructions(binary):
                        capture_output=True, timeout=60)
         dump = max(Path(cluster.dir).glob("*.out.*"), key=lambda path: int(path.suffix[1:]))
         return int(re.search(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)[1])
-    return count(binary, wrap, take)
+    executed = count(bench, wrap, take)
+    print(executed)
+    compare({f"{name}: leader's instructions per record": min(executed[name]) / (REQUESTS * partitions * records)
+             for name, (partitions, records, _) in INPUTS.items()})
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", required=True)
-    parser.add_argument("--shim", required=True)
-    parser.add_argument("--reset", action="store_true", help=f"set each ceiling to {MARGIN} times the count")
-    args = parser.parse_args()
-    calls, executed, figures = count(args.binary, traced, trace_reader()), instructions(args.binary), {}
-    for name, (partitions, records, _) in INPUTS.items():
-        fewest = min(calls[name], key=Counter.total)
-        print(f"{name}:", ", ".join(f"{n / REQUESTS:g} {call}" for call, n in fewest.most_common(10)))
-        figures[f"{name}: leader's instructions per record"] = min(executed[name]) / (REQUESTS * partitions * records)
+@pytest.mark.smoke
+def test_system_calls(bench, compare):
+    calls, figures = count(bench, traced, trace_reader()), {}
+    for name, passes in calls.items():
+        fewest = min(passes, key=Counter.total)
+        print(f"{name}:", [c.total() / REQUESTS for c in passes], ", ".join(f"{n / REQUESTS:g} {call}" for call, n in fewest.most_common(10)))
         figures[f"{name}: system calls per request"] = fewest.total() / REQUESTS
-        figures[f"{name}: syncs per request"] = min(sum(c[s] for s in SYNCS) for c in calls[name]) / REQUESTS
+        figures[f"{name}: syncs per request"] = min(sum(c[s] for s in SYNCS) for c in passes) / REQUESTS
     figures["one record: wake-ups by the disk per request"] = min(c["write"] for c in calls["one record"]) / REQUESTS
-    if args.reset:
-        CEILINGS.write_text(json.dumps({k: round(v * MARGIN, 1) for k, v in figures.items()}, indent=2) + "\n")
-    ceilings = json.loads(CEILINGS.read_text())
-    checks = [(0 < value <= ceilings[name], f"{name}: {value:.1f}, ceiling {ceilings[name]}")
-              for name, value in figures.items()]
-    whole = sum(c["syncfs"] + c["sync"] for passes in calls.values() for c in passes)
-    checks.append((whole == 0, f"syncs of a whole file system while producing: {whole}, ceiling 0"))
-    ratio, syncs = bytes_per_byte(args.binary, args.shim), creation_syncs(args.binary)
-    checks.append((1 <= ratio <= BYTES_PER_BYTE_MAX, f"saturated disk: bytes written per byte: {ratio:.2f}, ceiling {BYTES_PER_BYTE_MAX}"))
-    checks.append((0 < syncs <= CREATION_SYNCS_MAX, f"large topic: syncs per new replica: {syncs:.3f}, ceiling {CREATION_SYNCS_MAX}"))
-    for passed, text in checks:
-        print("ok  " if passed else "FAIL", text)
-    if not all(passed for passed, _ in checks[:len(figures)]):
-        print("If the new cost is intended, run tests/cost/run --reset and commit ceilings.json.")
-    failed = sum(not passed for passed, _ in checks)
-    print(f"{len(checks) - failed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    compare(figures)
+    assert not any(c["syncfs"] + c["sync"] for passes in calls.values() for c in passes), "a whole file system was synced"

@@ -1,9 +1,9 @@
-"""The driver's own judgements on made-up logs, rounds and tool outputs: each wrong one must be noticed."""
-import dump
-import kill
-import tools
-import view
+"""The suite's own judgements on made-up logs, rounds and tool outputs: each wrong one must be noticed."""
+import pytest
 from contract import Ack, Failed, Record, require
+from lib import dump, kill, tools, view
+
+pytestmark = pytest.mark.smoke
 
 
 class FakeClient:
@@ -27,7 +27,7 @@ def judge(numbers, acks):
     view.judge_log(FakeClient, "t", log_of(*numbers), [Ack(i, 0, offset, 0) for i, offset in acks])
 
 
-def logs():
+def test_logs():
     judge((0, 1, 2), ((0, 0), (1, 1), (2, 2)))
     noticed("a lost record at the end", judge, (0, 1), ((0, 0), (1, 1), (2, 2)))
     noticed("another record in its place", judge, (0, 2), ((0, 0), (1, 1)))
@@ -35,13 +35,13 @@ def logs():
     noticed("a swap", judge, (1, 0), ((1, 0), (0, 1)))
 
 
-def gaps():
+def test_gaps():
     load = kill.Load.__new__(kill.Load)
     load.heard = lambda kind: [(0, 90), (0, 105), (0, 800), (0, 820), (1, 90), (0, 5000)]
     require(load.longest_gaps("produce", [0, 1], 100, 1000) == {0: 695, 1: None}, "gaps between events")
 
 
-def speeds():
+def test_speeds():
     load = kill.Load.__new__(kill.Load)
     load.samples = [("consume", 0, 2000, False), ("consume", 1, 30000, True)]
     load.judge_speed("consume", False, 10)
@@ -57,7 +57,7 @@ BATCH = ("baseOffset: %d lastOffset: %d count: %d baseSequence: 0 lastSequence: 
          "CreateTime: 1 size: 1 magic: 2 compresscodec: %s crc: 1 isvalid: %s\n")
 
 
-def dumps():
+def test_dumps():
     path = "t-0/00000000000000000010.log"
     good = BATCH % (10, 19, 10, "zstd", "true") + BATCH % (20, 20, 1, "none", "true")
     require(dump.judge_segment(path, good)[:2] == (10, 21), "a good segment")
@@ -71,17 +71,9 @@ def dumps():
             "Non-consecutive offsets in /a/b.log\n  -1 is followed by 10\n  11 is followed by 13\n")
 
 
-def groups():
+def test_groups():
     """Partitions of groups, as Java's String.hashCode has them; rows of kafka-consumer-groups."""
     known = {"polygenelubricants": 0, "abc": 96354 % 50, "kill-java": 1609696463 % 50}
     require({g: view.group_partition(g) for g in known} == known, "hash of a group")
     rows = tools.group_rows("h t 3 1 2 1 - - -\ng t 3 41 50 9 - - -\ng t 4 - 7 - m /127.0.0.1 c\n", "g", "t")
     require(rows == {3: ("41", 50, "9"), 4: ("-", 7, "-")}, "rows: %s", rows)
-
-
-def run():
-    logs()
-    gaps()
-    speeds()
-    dumps()
-    groups()

@@ -1,4 +1,4 @@
-"""Containers, volumes and compose projects that remove themselves, for test_setups.py."""
+"""Containers, volumes and compose projects that remove themselves."""
 
 import base64
 import contextlib

@@ -1,11 +1,14 @@
 """NestJS services against the cluster: a gateway that sends requests and emits events, workers that answer and take them, each
-a process of its own, on topics that nobody made before. run() plays all stories on a running cluster."""
+a process of its own, on topics that nobody made before."""
 import os
-import sys
 import time
 
-import view
-from contract import Client, Failed, Program, RESUME_S, kill_programs, require, wait_for
+import pytest
+from contract import RESUME_S, Failed, Program, require, wait_for
+from lib import view
+from lib.kill import wait_in_sync
+
+pytestmark = pytest.mark.parametrize("name", ["nestjs"])
 
 INTERVAL_MS = 25
 START_S = 60          # for the services to find each other while the machine is busy
@@ -83,23 +86,23 @@ class Pair(Program):
             self.count, self.again, slowest / 1000, self.count, self.event_copies)
 
 
-def any_order(client, cluster, tag):
+def test_any_order(client, cluster, note):
     """services start in any order without topics"""
     texts = []
     for first in ("gateway", "worker"):
-        with Pair(client, cluster, "nestjs-%s-%s-first" % (tag, first), 60, first=first) as pair:
+        with Pair(client, cluster, "nestjs-%s-first" % first, 60, first=first) as pair:
             texts.append("%s first: %s" % (first, pair.verdict()))
-    return "; ".join(texts)
+    note("; ".join(texts))
 
 
-def worker_dies(client, cluster, tag):
+def test_worker_dies(client, cluster, note):
     """two workers, one killed with -9"""
-    with Pair(client, cluster, "nestjs-%s-worker-dies" % tag, 600, workers=2, tuned=True) as pair:
+    with Pair(client, cluster, "nestjs-worker-dies", 600, workers=2, tuned=True) as pair:
         pair.wait_under_way()
         wait_for(START_S, lambda: {"worker-1", "worker-2"} <= set(pair.ready), "both workers have joined")
         os.kill(pair.pids["worker-1"], 9)
         # Its share is taken over when its session is over: 6 s, 30 s by default.
-        return pair.verdict(ended=["worker-1"])
+        note(pair.verdict(ended=["worker-1"]))
 
 
 def leaders(cluster, prefix):
@@ -129,7 +132,7 @@ def kill(pair, cluster, victim, allowed_s):
     broker.start()
     require(resumed is not None, "node %d killed: no reply or no event within %d s", victim, allowed_s)
     require(resumed <= allowed_s * 1000, "node %d killed: resumed only after %.1f s", victim, resumed / 1000)
-    wait_for(START_S, lambda: (m := view.metadata(cluster)) and m.full(), "the in-sync replicas are full again")
+    wait_in_sync(cluster)
     return resumed
 
 
@@ -153,53 +156,11 @@ def kill_text(pair, cluster, victim, what, resume_s):
     return "leader of %s%s: resumed in %.1f s" % (what, ", a coordinator" if coordinates else "", ms / 1000)
 
 
-def leaders_die_at_defaults(client, cluster, tag):
+def test_leaders_die_at_defaults(client, cluster, note):
     """leaders of requests and replies killed with -9, kafkajs's defaults"""
-    return leaders_die(client, cluster, "nestjs-%s-leaders-die" % tag, False)
+    note(leaders_die(client, cluster, "nestjs-leaders-die", False))
 
 
-def leaders_die_tuned(client, cluster, tag):
+def test_leaders_die_tuned(client, cluster, note):
     """leaders of requests and replies killed with -9, settings of kafkajs-tuned"""
-    return leaders_die(client, cluster, "nestjs-%s-tuned" % tag, True)
-
-
-ALL = (any_order, worker_dies, leaders_die_tuned, leaders_die_at_defaults)
-
-
-def run(cluster, client, test, tag="services"):
-    """test(subject, name, function, *arguments) runs and notes one test; the driver's Report.test is one."""
-    for story in ALL:
-        test(client.name, story.__doc__, story, client, cluster, tag)
-
-
-def main():
-    """By itself: NESTJS_TEST=story[,story] tests/python tests/clients/lib/nestjs_test.py BINARY, on three brokers of its own."""
-    from brokers import Cluster
-    logs = os.path.join(os.environ["BUILD"], "clients", "logs")
-    os.makedirs(logs, exist_ok=True)
-    client, failed = Client("nestjs", logs), []
-    client.setup()
-    cluster = Cluster(sys.argv[1], settings={"num.partitions": 6})
-    wanted = [s for s in os.environ.get("NESTJS_TEST", "").split(",") if s]
-
-    def test(subject, name, function, *arguments):
-        if wanted and function.__name__ not in wanted:
-            return
-        try:
-            print("ok   %s %s: %s" % (subject, name, function(*arguments)), flush=True)
-        except Failed as e:
-            failed.append(name)
-            print("FAIL %s %s: %s" % (subject, name, e), flush=True)
-    try:
-        cluster.start()
-        wait_for(START_S, lambda: (m := view.metadata(cluster)) and m.controller > 0, "no controller")
-        run(cluster, client, test)
-    finally:
-        kill_programs()
-        cluster.stop()
-        cluster.remove()
-    sys.exit(1 if failed else 0)
-
-
-if __name__ == "__main__":
-    main()
+    note(leaders_die(client, cluster, "nestjs-tuned", True))

@@ -1,23 +1,25 @@
-#!/usr/bin/env python3
 """deploy/docker-compose.yml as its users meet it: built, started, a container killed under load, brought back, stopped,
 restarted on the data that was kept. Judged by librdkafka through the published ports and inside the network."""
-import argparse
 import datetime
 import http.client
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
-from containers import IMAGE, Compose, Death, Portable, run
+import pytest
+from containers import IMAGE, Death, Portable, run
+from load import wait_until
+from needs import need
+from programs import JUDGE
 from quickstart import INTERVAL_MS, PARTITIONS, Judge, percentile, wait_full, wait_ready
+from setup_tools import container, inspect, kvorum, logs, output, project
 
 WORDS = "/usr/share/common-licenses/GPL-3"
 IMAGE_BYTES_MAX = 60 << 20
-BUILD_S = 1200     # with Debian's packages to fetch
+BUILD_S = 2400     # with Debian's packages to fetch
 HEALTHY_S = 60
 GRACE_S = 30       # stop_grace_period of the compose file
 STOP_S = 15        # of a broker, also when all stop at once; it would give up waiting after 25 s
@@ -48,28 +50,26 @@ class Load(Judge):
             patience.cancel()
 
 
-class Checks:
-    def __init__(self):
-        self.passed = 0
-        self.failed = 0
-
-    def __call__(self, what, ok, detail=""):
-        self.passed += bool(ok)
-        self.failed += not ok
-        print("%s  %s%s" % ("ok  " if ok else "FAIL", what, " (%s)" % detail if detail != "" else ""), flush=True)
-        return ok
+def check(what, ok, detail=""):
+    __tracebackhide__ = True
+    assert ok, f"{what}: {detail}"
 
 
 # ---- the image ----
 
-def check_image(check):
-    image = json.loads(run(["docker", "image", "inspect", IMAGE])[1])[0]
+def check_image(tag):
+    image = json.loads(run(["docker", "image", "inspect", tag])[1])[0]
     check("the image is small", image["Size"] < IMAGE_BYTES_MAX, "%.1f MB" % (image["Size"] / 1e6))
     check("its user is not root", image["Config"]["User"] == "10001:10001", image["Config"]["User"])
-    status, out, _ = run(["docker", "run", "--rm", "--entrypoint", "/bin/sh", IMAGE, "-c", "true"])
+    status, out, _ = run(["docker", "run", "--rm", "--entrypoint", "/bin/sh", tag, "-c", "true"])
     check("there is no shell in it", status == 127, "status %d" % status)
-    status, out, err = run(["docker", "run", "--rm", IMAGE, "version"])
+    status, out, err = run(["docker", "run", "--rm", tag, "version"])
     check("it runs the admin command", status == 0 and out.startswith("kvorum "), out.strip() or err.strip())
+
+
+@pytest.mark.smoke
+def test_the_image():
+    check_image(IMAGE)
 
 
 # What Apache Kafka's compose example for one node sets.
@@ -91,42 +91,30 @@ KAFKAS_EXAMPLE = {
 }
 
 
-def alone(check, project, what, env, texts, flags=(), cluster=None):
+def alone(what, env, texts, flags=(), cluster=None):
     """One broker alone: its health check must find whatever listener it has, its log must have the texts."""
-    name = "%s_alone" % project
-    words = ["docker", "run", "-d", "--name", name] + list(flags)
-    for key, value in env.items():
-        words += ["-e", "%s=%s" % (key, value)]
-    run(words + [IMAGE])
-    until = time.monotonic() + HEALTHY_S
-    health, logs = "", ""
-    while time.monotonic() < until and (health != "healthy" or not all(t in logs for t in texts)):
-        health = run(["docker", "inspect", "-f", "{{.State.Health.Status}}", name])[1].strip()
-        logs = "".join(run(["docker", "logs", name])[1:])
-        time.sleep(0.2)
-    missing = [t for t in texts if t not in logs]
-    check("healthy: " + what, health == "healthy" and not missing, "; ".join(missing) if missing else health)
-    if cluster is not None:
-        status, out, err = run(["docker", "exec", name, "kvorum", "status", "-o", "json"])
-        check("… with the CLUSTER_ID it was given", status == 0 and json.loads(out)["cluster_id"] == cluster, err.strip())
-    run(["docker", "rm", "-f", "-v", name])
+    with container(*flags, *(f"-e{key}={value}" for key, value in env.items()), IMAGE) as name:
+        wait_until(lambda: f"{what}: {logs(name)}", lambda: inspect(name)["State"]["Health"]["Status"] == "healthy"
+                   and all(text in logs(name) for text in texts), HEALTHY_S, 0.3)
+        if cluster is not None:
+            assert json.loads(kvorum(name, "status", "-o", "json"))["cluster_id"] == cluster
 
 
-def check_environment(check, project):
-    alone(check, project, "listeners of any name and port", {"KAFKA_LISTENERS": "CONTROLLER://:7001,CLIENTS://:7002"},
+def test_environment():
+    alone("listeners of any name and port", {"KAFKA_LISTENERS": "CONTROLLER://:7001,CLIENTS://:7002"},
           ["CLIENTS://"], ["--read-only"])
-    alone(check, project, "listeners that follow from the advertised ones; wrong settings are told",
+    alone("listeners that follow from the advertised ones; wrong settings are told",
           {"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://no-such-host.invalid:7003", "KAFKA_NUM_PARTITION": "3",
            "KAFKA_LOG_RETENTION___X": "1"},
           ["KAFKA_NUM_PARTITION: unknown key num.partition is ignored. Did you mean num.partitions?",
            "KAFKA_LOG_RETENTION___X: unknown key log.retention-x is ignored",
            "listener PLAINTEXT advertises no-such-host.invalid:7003, which this host cannot resolve",
            "set KAFKA_ADVERTISED_LISTENERS=…,PLAINTEXT://HOST:7003"])
-    alone(check, project, "the environment of Kafka's own example", KAFKAS_EXAMPLE, [], ["--hostname", "broker"],
+    alone("the environment of Kafka's own example", KAFKAS_EXAMPLE, [], ["--hostname", "broker"],
           KAFKAS_EXAMPLE["CLUSTER_ID"])
 
 
-def refusal(check, what, words, flags, text):
+def refusal(what, words, flags, text):
     status, out, err = run(["docker", "run", "--rm"] + flags + [IMAGE, "server"] + words)
     lines = [line for line in err.split("\n") if line != ""]
     plain = [line for line in lines if line.startswith("kvorum server: ")]
@@ -135,21 +123,21 @@ def refusal(check, what, words, flags, text):
           plain[0] if plain else "status %d: %s" % (status, err.strip()[-200:]))
 
 
-def check_refusals(check, compose):
+def check_refusals(compose):
     volume = "%s_kvorum-1" % compose.project
-    refusal(check, "an even number of voters", ["--node-id", "1", "--voters", "1@a:1,2@b:2"], [], "an even number")
-    refusal(check, "a directory of another cluster", ["--node-id", "1", "--cluster-id", "4L6g3nShT-eMCtK--X86sw"],
+    refusal("an even number of voters", ["--node-id", "1", "--voters", "1@a:1,2@b:2"], [], "an even number")
+    refusal("a directory of another cluster", ["--node-id", "1", "--cluster-id", "4L6g3nShT-eMCtK--X86sw"],
             ["-v", volume + ":/var/lib/kvorum"], "belongs to cluster MkU3OEVBNTcwNTJENDM2Qk, but cluster.id (CLUSTER_ID) is")
-    refusal(check, "a directory of another node", ["--node-id", "5"], ["-v", volume + ":/var/lib/kvorum"],
+    refusal("a directory of another node", ["--node-id", "5"], ["-v", volume + ":/var/lib/kvorum"],
             "belongs to node 1, but node.id is 5")
-    refusal(check, "a directory it may not write", ["--data", "/locked"], ["--tmpfs", "/locked:uid=0,mode=755"],
+    refusal("a directory it may not write", ["--data", "/locked"], ["--tmpfs", "/locked:uid=0,mode=755"],
             "This process is user 10001")
-    refusal(check, "a directory on a read-only file system", ["--data", "/absent"], ["--read-only"],
+    refusal("a directory on a read-only file system", ["--data", "/absent"], ["--read-only"],
             "/absent: the data directory cannot be created")
 
 
-def check_port_taken(check, compose):
-    refusal(check, "a port that is taken", ["--listeners", "PLAINTEXT://:9092"],
+def check_port_taken(compose):
+    refusal("a port that is taken", ["--listeners", "PLAINTEXT://:9092"],
             ["--network", "container:" + compose.name(1)], "cannot listen on :9092 for PLAINTEXT: address in use. Stop what uses")
 
 
@@ -160,7 +148,8 @@ def status_json(compose):
     return json.loads(out) if status == 0 else {"node_list": [], "error": err}
 
 
-def check_defaults(check):
+@pytest.mark.smoke
+def test_defaults():
     """Without a word of the user: the documented ports and image, each port told to clients as it is published."""
     env = {k: v for k, v in os.environ.items() if not k.startswith("KVORUM_")}
     status, out, err = run(["docker-compose", "-f", "deploy/docker-compose.yml", "config"], env=env)
@@ -170,33 +159,25 @@ def check_defaults(check):
           missing or err.strip())
 
 
-def check_up(check, compose):
-    compose.must("up", "-d", "--build", timeout=BUILD_S)
-    took = compose.wait_healthy(NODES, HEALTHY_S)
-    check("three containers are up and healthy", took is not None,
-          "after %.1f s" % took if took is not None else [compose.health(n) for n in NODES])
-    if took is None:
-        for n in NODES:
-            print(compose.logs(n))
-        raise SystemExit(1)
+def check_up(compose, *flags):
+    compose.must("up", "-d", *flags, timeout=BUILD_S)
+    assert compose.wait_healthy(NODES, HEALTHY_S) is not None, [compose.logs(n) for n in NODES]
     for n in NODES:
         i = compose.inspect(n)
         if n == 1:
-            status, out, _ = run(["docker", "top", compose.name(n), "-eo", "uid,pid,args"])
-            lines = [line.split() for line in out.strip().split("\n")[1:]]
-            check("one process, not root, is the container", len(lines) == 1 and lines[0][0] == "10001",
-                  "user %s" % lines[0][0] if lines else "")
+            wait_until("one process, not root, between two health checks",
+                       lambda: output("docker", "top", compose.name(1), "-eo", "uid,pid").split()[2::2], accept=lambda users: users == ["10001"])
         check("node %d: file system read-only but for its volume, never restarted by itself" % n,
               i["HostConfig"]["ReadonlyRootfs"] and i["HostConfig"]["RestartPolicy"]["Name"] in ("no", ""))
-    logs = "".join(compose.logs(n) for n in NODES)
-    check("no warning about the configuration", "config_warning" not in logs and "advertised_unresolvable" not in logs)
+    text = "".join(compose.logs(n) for n in NODES)
+    check("no warning about the configuration", "config_warning" not in text and "advertised_unresolvable" not in text)
 
 
 def leaders_of(state, node):
     return [i for i, leader in enumerate(state["leaders"]) if leader == node]
 
 
-def check_kill(check, compose, judge):
+def check_kill(compose, judge):
     """The container that leads most partitions dies; returns it."""
     state = wait_ready(judge, time.monotonic() + 1)
     victim = max(NODES, key=lambda n: (state["leaders"].count(n), n == state["controller"]))
@@ -212,7 +193,7 @@ def check_kill(check, compose, judge):
     return victim, partitions
 
 
-def check_status(check, compose, victim, partitions):
+def check_status(compose, victim, partitions):
     status, out, err = compose.cli("status")
     print(out, flush=True)
     line = [text for text in out.split("\n") if text.split()[:1] == [str(victim)]]
@@ -238,7 +219,7 @@ def check_status(check, compose, victim, partitions):
     check("the dead container stays dead", compose.state(victim)["Status"] == "exited")
 
 
-def check_console(check, compose, victim):
+def check_console(compose, victim):
     """The requests of a page that the dead node served, through a survivor's published port."""
     origin = "http://localhost:%d" % compose.http_ports[victim - 1]
 
@@ -259,26 +240,24 @@ def check_console(check, compose, victim):
           b"kvorum_node_info" in get("/metrics", Host="kvorum-%d:8080" % (victim % 3 + 1)).read())
 
 
-def check_return(check, compose, judge, victim):
-    begin = time.monotonic()
+def check_return(compose, judge, victim):
     compose.must("start", "kvorum-%d" % victim)
     check("the node comes back healthy", compose.wait_healthy([victim], HEALTHY_S) is not None)
     wait_full(judge)
-    check("… and catches up: every ISR is full", True, "%.1f s after its start" % (time.monotonic() - begin))
-    status, out, _ = compose.cli("health")
+    status, out, _ = compose.cli("health", "--wait", "--timeout", f"{HEALTHY_S}s")
     check("kvorum health is healthy again", status == 0, out.strip())
 
 
-def check_inside(check, compose, judge_binary):
+def check_inside(compose):
     """A client in a container of the network, through INTERNAL: it writes and reads a topic of its own."""
-    inner = Portable(judge_binary, WORDS)
+    inner = Portable(JUDGE, WORDS)
     try:
         judge = Load(inner.command(compose.network()) + ["-b", "kvorum-1:9092,kvorum-2:9092,kvorum-3:9092", "-c", "3"],
                      "inside")
         made = judge.hear("created")
         judge.say("start")
         judge.hear("first_ack")
-        time.sleep(2)
+        wait_ready(judge, 0)
         stopped = judge.ask("stop", "stopped")
         verified = judge.ask("verify", "verified")
         judge.end()
@@ -289,34 +268,26 @@ def check_inside(check, compose, judge_binary):
         inner.remove()
 
 
-def check_foreign(check, compose):
+def check_foreign(compose):
     """A blank broker that was told another cluster id does not join."""
-    name = "%s_foreign" % compose.project
-    run(["docker", "run", "-d", "--name", name, "--network", compose.network(), "-e", "CLUSTER_ID=another", "-e",
-         "KAFKA_NODE_ID=4", "-e", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@kvorum-1:9093,2@kvorum-2:9093,3@kvorum-3:9093",
-         IMAGE])
-    until = time.monotonic() + HEALTHY_S
-    text = ""
-    while time.monotonic() < until and "another cluster id" not in text:
-        time.sleep(0.2)
-        text = "".join(run(["docker", "logs", name])[1:])
-    nodes = [n["node_id"] for n in status_json(compose)["node_list"]]
-    check("a blank broker with another CLUSTER_ID does not join", "another cluster id" in text and nodes == NODES, nodes)
-    run(["docker", "rm", "-f", "-v", name])
+    with container("--network", compose.network(), "-eCLUSTER_ID=another", "-eKAFKA_NODE_ID=4",
+                   "-eKAFKA_CONTROLLER_QUORUM_VOTERS=1@kvorum-1:9093,2@kvorum-2:9093,3@kvorum-3:9093", IMAGE) as name:
+        wait_until("the refusal", lambda: "another cluster id" in logs(name), HEALTHY_S, 0.2)
+        assert [n["node_id"] for n in status_json(compose)["node_list"]] == NODES
 
 
-def seconds_to_stop(logs):
+def seconds_to_stop(log):
     """From the signal to the end, by the broker's own log; None when the stop was not to its end."""
     times = []
     for event in ("event=stopping why=SIGTERM", "event=stopped"):
-        line = [text for text in logs.split("\n") if event in text][-1:]
+        line = [text for text in log.split("\n") if event in text][-1:]
         if not line:
             return None
         times.append(datetime.datetime.strptime(line[0].split()[0], "%Y-%m-%dT%H:%M:%S.%fZ"))
     return (times[1] - times[0]).total_seconds() if times[1] >= times[0] else None
 
 
-def stop(check, compose, nodes):
+def stop(compose, nodes):
     """docker-compose stop: SIGTERM, and SIGKILL after the grace."""
     compose.must("stop", *["kvorum-%d" % n for n in nodes], timeout=COMMAND_GRACE_S)
     for n in nodes:
@@ -326,13 +297,13 @@ def stop(check, compose, nodes):
               status == 0 and took is not None and took < STOP_S, "status %d, %s s" % (status, took))
 
 
-def check_stop_one(check, compose, judge):
+def check_stop_one(compose, judge):
     """Under load: the leaders move first, so that writers hardly notice."""
     state = wait_ready(judge, time.monotonic() + 1)
     victim = max(NODES, key=lambda n: state["leaders"].count(n))
     partitions = leaders_of(state, victim)
     judge.ask("watch %d %s" % (victim, ",".join(map(str, partitions))), "watching")
-    stop(check, compose, [victim])
+    stop(compose, [victim])
     judge.hear("recovered")
     state = judge.ask("cluster", "cluster")
     check("its %d partitions are led by others, without a failed record" % len(partitions),
@@ -347,67 +318,72 @@ def all_read(stopped, verified):
             verified["lost"] == verified["duplicated"] == verified["reordered"] == 0)
 
 
-def check_records(check, what, stopped, verified):
+def check_records(what, stopped, verified):
     check(what, stopped["acked"] > 0 and all_read(stopped, verified),
           "acknowledged %d, read %d, lost %d, duplicated %d, reordered %d" %
           (stopped["acked"], verified["read"], verified["lost"], verified["duplicated"], verified["reordered"]))
 
 
-def check_restart(check, compose, judge, stopped):
+def check_restart(compose, judge, stopped):
     """All containers go, the volumes stay."""
-    stop(check, compose, NODES)
+    stop(compose, NODES)
     compose.must("down")
-    check_refusals(check, compose)
+    check_refusals(compose)
     compose.must("up", "-d")
     check("after down and up all are healthy again", compose.wait_healthy(NODES, HEALTHY_S) is not None)
     wait_full(judge)
-    check_records(check, "… with everything that was acknowledged", stopped, judge.ask("verify", "verified"))
+    check_records("… with everything that was acknowledged", stopped, judge.ask("verify", "verified"))
 
 
-def play(check, compose, judge_binary):
-    check_defaults(check)
-    check_up(check, compose)
-    check_image(check)
-    status, out, err = compose.cli("topic", "create", "orders", "-p", str(PARTITIONS), "-r", "3")
-    check("a topic of %d partitions and 3 replicas is made" % PARTITIONS, status == 0, "" if status == 0 else err)
-    judge = Load([judge_binary, "-f", WORDS, "-b", compose.bootstrap()], "orders")
-    judge.hear("ready")
-    judge.say("start")
-    judge.hear("first_ack")
-    victim, partitions = check_kill(check, compose, judge)
-    check_status(check, compose, victim, partitions)
-    check_console(check, compose, victim)
-    check_return(check, compose, judge, victim)
-    check_stop_one(check, compose, judge)
-    stopped = judge.ask("stop", "stopped")
-    check_records(check, "every acknowledged record is read once and in order", stopped,
-                  judge.ask("verify", "verified"))
-    check_inside(check, compose, judge_binary)
-    check_foreign(check, compose)
-    check_port_taken(check, compose)
-    check_restart(check, compose, judge, stopped)
-    judge.end()
-    check_environment(check, compose.project)
+@pytest.fixture
+def compose():
+    with project("deploy/docker-compose.yml") as made:
+        yield made
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--project", required=True)
-    parser.add_argument("--judge", required=True)
-    args = parser.parse_args()
-    check = Checks()
-    compose = Compose(args.project)
+@pytest.fixture
+def judge(compose):
+    """The cluster is up, and librdkafka writes to it."""
+    check_up(compose)
+    compose.must("run", "--rm", "-T", "cli", "topic", "create", "orders", "-p", str(PARTITIONS), "-r", "3")
+    load = Load([JUDGE, "-f", WORDS, "-b", compose.bootstrap()], "orders")
     try:
-        play(check, compose, args.judge)
-    except Exception as e:  # whatever breaks is a failure, and the containers still have to go
-        check("the story to its end", False, "%s: %s" % (type(e).__name__, e))
-    except SystemExit as e:
-        check("the story to its end", False, e)
+        load.hear("ready")
+        load.ask("start", "first_ack")
+        yield load
     finally:
-        compose("down", "-v", "-t", "1")
-    print("%d passed, %d failed" % (check.passed, check.failed))
-    sys.exit(0 if check.failed == 0 and check.passed > 0 else 1)
+        load.process.kill()
+        load.process.wait()
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.smoke
+def test_a_killed_container(compose, judge):
+    victim, partitions = check_kill(compose, judge)
+    check_status(compose, victim, partitions)
+    check_console(compose, victim)
+    check_return(compose, judge, victim)
+    check_records("every acknowledged record is read once and in order", judge.ask("stop", "stopped"), judge.ask("verify", "verified"))
+
+
+def test_controlled_stops(compose, judge):
+    check_stop_one(compose, judge)
+    stopped = judge.ask("stop", "stopped")
+    check_records("every acknowledged record is read once and in order", stopped, judge.ask("verify", "verified"))
+    check_inside(compose)
+    check_foreign(compose)
+    check_port_taken(compose)
+    check_restart(compose, judge, stopped)
+
+
+@pytest.mark.alone
+@pytest.mark.timeout(2 * BUILD_S)
+def test_the_dockerfile_compiles_the_source(compose):
+    """The other tests' images have the binary of the build directory."""
+    need("tests/docker/base-image")
+    small = compose.env["KVORUM_IMAGE"] = "kvorum:test-source"
+    network = ["--network", "host"] if os.environ.get("WITHOUT_FILTER") else []
+    status, out, err = run(["docker", "build", *network, "-f", "deploy/Dockerfile", "--target", "compat", "-t", f"{small}-compat", "."], BUILD_S)
+    assert status == 0, (out + err)[-4000:]
+    assert output("docker", "run", "--rm", f"{small}-compat", "sh", "-c", "kvorum version").startswith("kvorum ")
+    check_up(compose, "--build")
+    check_image(small)

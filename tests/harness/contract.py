@@ -1,4 +1,4 @@
-"""Clients under test: how they are found, set up and run, and what their programs say (the contract is in README.md)."""
+"""Clients under test: how they are found, set up and run, and what their programs say (the contract is in tests/clients/README.md)."""
 import collections
 import os
 import signal
@@ -7,9 +7,11 @@ import threading
 
 from load import Failure as Failed
 from load import wait_until
+from needs import need
+from programs import ROOT
 
-HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-SETUP_S = 900
+HERE = ROOT / "tests/clients"
+NAMES = sorted(path.parent.name for path in HERE.glob("*/client"))
 END_S = 30
 RESUME_S = 10
 GROUP_PROTOCOL = os.environ.get("GROUP_PROTOCOL", "classic")
@@ -47,18 +49,8 @@ class Client:
         return seconds["coordinator" if coordinated else "leader"]
 
     def setup(self):
-        log = os.path.join(self.logs, self.name + "-setup.log")
-        with open(log, "wb") as out:
-            try:
-                p = subprocess.run([os.path.join(self.dir, "setup")], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                   stderr=out, timeout=SETUP_S, check=False)
-            except (subprocess.TimeoutExpired, OSError) as e:
-                raise Failed("setup: %s" % e) from e
-        lines = p.stdout.decode(errors="replace").split("\n")
-        words = [line.strip() for line in lines if line.strip()]
-        require(p.returncode == 0, "setup ended with status %s: %s", p.returncode, tail(log))
-        require(words, "setup printed no version")
-        self.version = words[-1]
+        self.version = need(f"tests/clients/{self.name}/setup").rpartition("\n")[2]
+        require(self.version, "setup printed no version")
 
     def produce(self, cluster, topic, count, interval_ms, codec="none", pad=0):
         return Producer(self, "produce-" + topic + "-" + codec,
@@ -73,11 +65,12 @@ class Client:
         return path if os.access(path, os.X_OK) else None
 
 
-def discover(logs, wanted):
-    names = sorted(n for n in os.listdir(HERE) if os.access(os.path.join(HERE, n, "client"), os.X_OK))
-    for name in wanted:
-        require(name in names, "no such client: %s (there are: %s)", name, ", ".join(names))
-    return [Client(n, logs) for n in names if not wanted or n in wanted]
+def wait_type(cluster, group, kind):
+    """A client may fall back to the classic protocol without saying so."""
+    def lists_it(broker):
+        with broker.connect(60) as connection:
+            return group in [row["group_id"] for row in connection.request("ListGroups", 5, types_filter=[kind])["groups"]]
+    wait_for(90, lambda: any(map(lists_it, cluster.brokers)), f"{group} is not listed as a {kind} group")
 
 
 def tail(path, size=600):
@@ -200,5 +193,5 @@ programs = []
 
 
 def kill_programs():
-    for p in programs:
-        p.kill()
+    while programs:
+        programs.pop().kill()

@@ -4,28 +4,41 @@ import contextlib
 import http.client
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
 import threading
 from pathlib import Path
 
-from brokers import Cluster, free_ports
-from load import poll
+import pytest
+from claims import free_ports
+from needs import need, need_node
+from programs import BUILD, KVORUM, ROOT
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(sys.argv[1]).resolve()
-KVORUM = BUILD / "broker/kvorum"
 NESTJS = BUILD / "examples/nestjs"
-PYTHON = BUILD / "examples/python/bin/python"
+PYTHON = sys.executable
 QUEUE = ROOT / "deploy/examples/queue"
 TIMEOUT_S = 180
-results = []
+
+
+@pytest.fixture
+def cluster(new_cluster, monkeypatch):
+    monkeypatch.setenv("KVORUM_BOOTSTRAP", new_cluster(3, {"num.partitions": 1}).bootstrap())
+
+
+@pytest.fixture
+def nestjs():
+    """Packages and compiled files stay out of the source tree."""
+    need_node()
+    need('use_node; npm_packages deploy/examples/nestjs "$BUILD/examples/nestjs"')
+    for folder in "src", "dist":
+        shutil.rmtree(NESTJS / folder, ignore_errors=True)
+    shutil.copytree(ROOT / "deploy/examples/nestjs", NESTJS, ignore=shutil.ignore_patterns("node_modules", "dist"), dirs_exist_ok=True)
 
 
 def expect(what, actual, expected):
-    results.append(actual == expected)
-    print(f"ok    {what}" if results[-1] else f"FAIL  {what}: {actual!r}, expected {expected!r}", flush=True)
+    assert actual == expected, what
 
 
 def run(*command, cwd=ROOT / "deploy/examples/python"):
@@ -46,8 +59,9 @@ def service(name, **env):
             yield process.stdout
         finally:
             process.terminate()
-            expect(f"the {name} prints nothing else", process.stdout.read(), "")
+            rest = process.stdout.read()
             watchdog.cancel()
+        expect(f"the {name} prints nothing else", rest, "")
 
 
 def post(port, order):
@@ -57,22 +71,27 @@ def post(port, order):
         return response.status, response.read().decode()
 
 
-def check_sources():
-    expect("tsc", run("npm", "run", "--silent", "build", cwd=NESTJS), "")
-    expect("eslint", run("npm", "run", "--silent", "lint", cwd=NESTJS), "")
-    expect("the lock file names no registry", '"resolved"' in (NESTJS / "package-lock.json").read_text(), False)
+@pytest.mark.smoke
+def test_the_examples_run_with_the_versions_that_they_name():
+    named, installed = (set((ROOT / folder / "requirements.txt").read_text().splitlines()) for folder in ("deploy/examples/python", "tests"))
+    assert named <= installed
+
+
+def test_python_types():
     cache = f"--cache-dir={BUILD}/examples/mypy"
     expect("mypy", run(PYTHON, "-m", "mypy", "--strict", "--no-error-summary", cache, ".", QUEUE), "")
 
 
-def check_python():
+@pytest.mark.smoke
+def test_python(cluster):
     expect("producer", run(PYTHON, "producer.py", "hello", "world"), "stored at offset 0\nstored at offset 1\n")
     expect("consumer", run(PYTHON, "consumer.py", "--count", "2"), "offset 0: 'hello'\noffset 1: 'world'\n")
     expect("a second producer appends", run(PYTHON, "producer.py", "grüß dich"), "stored at offset 2\n")
     expect("a second consumer resumes", run(PYTHON, "consumer.py", "--count", "1"), "offset 2: 'grüß dich'\n")
 
 
-def check_queue():
+@pytest.mark.smoke
+def test_queue(cluster):
     for what in ("prepare", "prepare again"):
         expect(what, run(PYTHON, QUEUE / "prepare.py"), "")
     subprocess.run([KVORUM, "produce", "jobs"], input=b"hello.txt\n../secret\nmissing.txt\n", timeout=TIMEOUT_S, check=True)
@@ -83,7 +102,10 @@ def check_queue():
     expect("dead letters", sorted(run(KVORUM, "consume", "dlq.jobs", "--count", "2").split()), ["../secret", "missing.txt"])
 
 
-def check_nestjs():
+def test_nestjs(nestjs, cluster):
+    expect("tsc", run("npm", "run", "--silent", "build", cwd=NESTJS), "")
+    expect("eslint", run("npm", "run", "--silent", "lint", cwd=NESTJS), "")
+    expect("the lock file names no registry", '"resolved"' in (NESTJS / "package-lock.json").read_text(), False)
     topics = ["orders.price", "orders.price.reply", "orders.placed"]
     subprocess.run([KVORUM, "topic", "create", *topics, "-p", "3"], stdout=subprocess.DEVNULL, check=True)
     [port] = free_ports(1)
@@ -101,30 +123,3 @@ def check_nestjs():
             reply = f'{{"item":"{item}","quantity":{quantity},"totalCents":{cents}}}'
             expect(f"request and reply: {item}", post(port, {"item": item, "quantity": quantity}), (201, reply))
             expect(f"event: {item}", worker.readline(), f"shipping {quantity} x {item} for {cents} cents\n")
-
-
-def wait_healthy():
-    if problem := poll(lambda: run(KVORUM, "health", "--quiet"), TIMEOUT_S, 0.1, accept=lambda found: not found):
-        raise TimeoutError(problem)
-
-
-def main():
-    cluster = Cluster(KVORUM)
-    os.environ["KVORUM_BOOTSTRAP"] = cluster.bootstrap()
-    try:
-        cluster.start()
-        check_sources()
-        wait_healthy()
-        check_python()
-        check_queue()
-        check_nestjs()
-    except (OSError, ValueError, subprocess.SubprocessError) as error:
-        expect("the examples run to the end", error, None)
-    finally:
-        cluster.remove()
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    return 0 if all(results) else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
