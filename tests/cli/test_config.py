@@ -117,7 +117,7 @@ def test_directory_marker():
     check("it is held back on a directory of version 1", [after_start("retention.ms") for _ in range(2)] == ["604800000"] * 2)
 
 
-def test_default_read_memory():
+def test_cold_reads_fit_the_default_limit():
     for partitions, value_bytes in ((40, 100), (12, 15000)):
         broker = Broker(f"cold{partitions}", *free_ports(2), KAFKA_CREATE_TOPICS=f"t:{partitions}")
         lines = [f"{i}:{'x' * value_bytes}" for i in range(1200)]
