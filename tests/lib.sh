@@ -5,12 +5,6 @@ BUILD=${BUILD:-$root/build}
 # The harness, and the parser of the protocol's schemas that its codec uses.
 export PYTHONPATH=$root/tests/harness:$root/proto/kafka
 
-# import_from FOLDER…: let Python also import from these folders of tests/.
-import_from() {
-    local folder
-    for folder in "$@"; do PYTHONPATH+=:$root/tests/$folder; done
-}
-
 # locked PATH COMMAND…: run the command while no other suite has the lock on that file or directory, which must exist.
 locked() {
     local path=$1

@@ -190,7 +190,6 @@ def test_instructions(bench, compare):
         dump = max(Path(cluster.dir).glob("*.out.*"), key=lambda path: int(path.suffix[1:]))
         return int(re.search(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)[1])
     executed = count(bench, wrap, take)
-    print(executed)
     compare({f"{name}: leader's instructions per record": min(executed[name]) / (REQUESTS * partitions * records)
              for name, (partitions, records, _) in INPUTS.items()})
 
