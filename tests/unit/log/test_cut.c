@@ -156,11 +156,12 @@ static int64_t cut_below_mark(struct lw *l, size_t keep, int count, int records)
     return mark;
 }
 
+/* On the durable image: a power loss must not bring a removed file back. */
 static bool cut_limit_is_there(struct lw *l)
 {
     struct sim_dir dir;
     struct kb_view bytes;
-    ck_assert(sim_disk_dir(sim_host_disk(l->host), LW_DIR, false, &dir));
+    ck_assert(sim_disk_dir(sim_host_disk(l->host), LW_DIR, true, &dir));
     return sim_dir_view(&dir, "cut-limit", &bytes);
 }
 
