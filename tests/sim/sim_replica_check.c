@@ -304,14 +304,21 @@ static void compare_committed(struct sim_replica_check *c, uint32_t partition, u
     }
 }
 
+/* Batches below it are deleted. A segment may still hold them, or lose them in a repair. */
+static int64_t log_start(const struct sim_replica_check *c, uint32_t partition)
+{
+    return c->options.starts != NULL ? sim_start_check_floor(c->options.starts, partition) : 0;
+}
+
 static void compare_pair(struct sim_replica_check *c, uint32_t partition, uint32_t a, uint32_t b,
                          int64_t bound)
 {
     const struct sim_log *la = &c->visible[(size_t)a * c->options.partitions + partition];
     const struct sim_log *lb = &c->visible[(size_t)b * c->options.partitions + partition];
+    int64_t start = log_start(c, partition);
     for (size_t i = 0; i < la->count && la->batches[i].last < bound; i++) {
         const struct sim_log_batch *x = &la->batches[i];
-        if (lb->count == 0 || x->first < lb->batches[0].first)
+        if (lb->count == 0 || x->first < lb->batches[0].first || x->last < start)
             continue; /* before the other's start */
         const struct sim_log_batch *y = i < lb->count && lb->batches[i].first == x->first
                                             ? &lb->batches[i]
@@ -362,9 +369,12 @@ static void compare_durable(struct sim_replica_check *c, uint32_t partition, uin
     const struct sim_log *first = first_log(c, partition);
     const struct sim_log *l = &c->durable[(size_t)node * c->options.partitions + partition];
     size_t skip = 0, more = 0, same = 0; /* one of them may begin later */
-    while (skip < first->count && first->batches[skip].first < log_begin(l))
+    int64_t start = log_start(c, partition);
+    while (skip < first->count &&
+           (first->batches[skip].first < log_begin(l) || first->batches[skip].last < start))
         skip++;
-    while (more < l->count && l->batches[more].first < log_begin(first))
+    while (more < l->count &&
+           (l->batches[more].first < log_begin(first) || l->batches[more].last < start))
         more++;
     while (skip + same < first->count && more + same < l->count &&
            first->batches[skip + same].crc == l->batches[more + same].crc)
@@ -384,8 +394,7 @@ static void check_sequences(struct sim_replica_check *c, uint32_t partition)
 {
     const struct sim_log *l = first_log(c, partition);
     struct kb_map next = {0}; /* (producer id, epoch) -> next sequence + 1 */
-    int64_t floor = c->options.starts != NULL ? sim_start_check_floor(c->options.starts, partition)
-                                              : 0;
+    int64_t floor = log_start(c, partition);
     /* A copy may begin with a batch without records. */
     bool has_lost_front = l->first_base > 0 || floor > 0 ||
                           (l->count > 0 && l->batches[0].record_count == 0);

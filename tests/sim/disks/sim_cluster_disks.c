@@ -289,7 +289,10 @@ struct sim_disk *sim_cluster_log_disk(const struct sim_cluster *c, uint32_t i, c
     mask = mask != 0 ? prefer_live_topic(m, path, mask) : disks_with(m->host, path, true);
     if (__builtin_popcount(mask) <= 1)
         return sim_host_disk_at(m->host, mask != 0 ? (uint32_t)__builtin_ctz(mask) : 0);
-    int32_t used = m->node != NULL ? sim_dirs_open_disk(m->node, strrchr(path, '/') + 1) : -1;
+    /* After a move, a broker may start with the old copy. It changes to the assigned one when it
+     * replays the move, and only then can it be unfenced. */
+    bool serves = m->node != NULL && node_state(m->node) >= NODE_RUNNING;
+    int32_t used = serves ? sim_dirs_open_disk(m->node, strrchr(path, '/') + 1) : -1;
     for (uint32_t d = 0; used < 0 && d < sim_host_disks(m->host); d++)
         used = is_assigned(c, i, d, path) ? (int32_t)d : -1;
     return sim_host_disk_at(m->host, (uint32_t)(used >= 0 ? used : __builtin_ctz(mask)));
