@@ -58,7 +58,8 @@ static void serve(struct node *n)
         ask(n);
 }
 
-static void on_block(void *arg, int64_t first, int32_t count)
+static void on_block(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
+                     struct kb_view payload)
 {
     struct node *n = arg;
     struct api_producer_ids *t = api_state(n)->producer_ids;
@@ -66,9 +67,10 @@ static void on_block(void *arg, int64_t first, int32_t count)
     t->asking = false;
     if (n->freeing)
         return;
-    if (count > 0) {
-        t->next = first;
-        t->left = count;
+    const Kvorum__ProducerIdsResponse *r = m != NULL ? m->producer_ids_response : NULL;
+    if (r != NULL && r->error == KW_NONE && r->count > 0) {
+        t->next = r->first;
+        t->left = r->count;
         serve(n);
         return;
     }

@@ -20,6 +20,7 @@
 #include "broker/node/partition/log_info.h"
 #include "broker/node/partition/repair.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/peer/rpc.h"
 
 /* ---- the peer layer ---- */
 
@@ -28,7 +29,7 @@ static void on_opened(struct node *n, struct node_peer *p, struct node_link *l)
     if (l->purpose == NODE_DATA) {
         if (l->dialled) {
             node_peer_clear_suspicion(p);
-            if (!n->config.controller_only) /* on_its_link would refuse its reports */
+            if (!n->config.controller_only) /* the leader would refuse its reports */
                 node_fetcher_link_open(n, p);
         }
         return;
@@ -43,7 +44,6 @@ static void on_closed(struct node *n, struct node_peer *p, struct node_link *l)
 {
     if (l->purpose == NODE_DATA) {
         if (l->dialled) {
-            node_fetcher_link_closed(n, p);
             node_peer_suspect(n, p->id);
         } else {
             node_replicate_link_closed(n, l);
@@ -64,128 +64,57 @@ static void on_dead(struct node *n, struct node_peer *p, const char *why)
     node_peer_suspect(n, p->id);
 }
 
-/* Replication, transactions and share groups use the data link that the sender dialled; all else
- * goes over control links, but a ping between brokers that have none (peer/liveness.c). */
-static bool on_its_link(const struct node_message *msg)
+static void on_forward(struct node *n, const struct node_message *msg)
 {
-    const struct node_link *l = msg->link;
-    switch (msg->m->body_case) {
-    case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
-    case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_BACKUP_CALL:
-    case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_MIRROR_CALL:
-    case KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST:
-        return l->purpose == NODE_DATA && !l->dialled && !l->from_controller;
-    case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE: /* streamed, on the link of its fetch */
-        return l == msg->peer->dialled[NODE_DATA];
-    case KVORUM__PEER_MESSAGE__BODY_PING:
-        return true;
-    default:
-        return l->purpose == NODE_CONTROL;
-    }
+    if (node_controller_get(n) != NULL)
+        node_clients_take_forward(n, msg);
+    else
+        node_controller_message(n, msg); /* responds with NOT_CONTROLLER */
 }
 
-/* Rule 1.4: who asks the controller is who said hello on this link, in that life of its process. */
-static bool is_of_its_sender(const struct node_message *msg)
-{
-    const struct node_link *l = msg->link;
-    const Kvorum__PeerMessage *m = msg->m;
-    switch (m->body_case) {
-    case KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST:
-        return m->register_request->node_id == l->peer_id &&
-               m->register_request->incarnation == l->peer_incarnation;
-    case KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST:
-        return m->heartbeat_request->node_id == l->peer_id &&
-               m->heartbeat_request->incarnation == l->peer_incarnation;
-    case KVORUM__PEER_MESSAGE__BODY_ALTER_PARTITION_REQUEST:
-        return m->alter_partition_request->node_id == l->peer_id;
-    case KVORUM__PEER_MESSAGE__BODY_ELECTION_REQUEST:
-        return m->election_request->node_id == l->peer_id;
-    case KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST:
-        return m->producer_ids_request->node_id == l->peer_id;
-    case KVORUM__PEER_MESSAGE__BODY_MIRROR_UPDATE_REQUEST:
-        return m->mirror_update_request->node_id == l->peer_id;
-    case KVORUM__PEER_MESSAGE__BODY_UPDATE_REQUEST:
-        return m->update_request->node_id == l->peer_id;
-    default:
-        return true;
-    }
-}
+#define BODY(name) KVORUM__PEER_MESSAGE__BODY_##name
+#define CALL(on, handler, result, limit)                                                           \
+    .link = (on), .serve = (handler), .response = BODY(result), .calls_max = (limit)
+#define DATA_CALL(handler, result, limit, since)                                                   \
+    CALL(NODE_ON_SENDERS_DATA, handler, result, limit), .level = (since)
+#define CONTROLLER_CALL(request, result)                                                           \
+    CALL(NODE_ON_CONTROL, node_controller_message, result, ALL),                                   \
+        .node_id_at = offsetof(Kvorum__##request, node_id)
 
-static void refuse_message(struct node *n, const struct node_message *msg, const char *why)
-{
-    kb_log_rate_warn(&n->link_rate, node_now(n), "link", "event=%s peer=%d body=%d", why,
-                     msg->peer->id, (int)msg->m->body_case);
-    kb_conn_close(msg->link->conn);
-}
+/* Only replication may use all requests of a data link. */
+enum { ALL = NODE_PEER_RPCS_MAX, HALF = ALL / 2, QUARTER = ALL / 4 };
 
-static void on_message(struct node *n, const struct node_message *msg)
-{
-    if (!on_its_link(msg)) {
-        refuse_message(n, msg, "message_on_wrong_link");
-        return;
-    }
-    if (!is_of_its_sender(msg)) {
-        refuse_message(n, msg, "message_of_another_node");
-        return;
-    }
-    switch (msg->m->body_case) {
-    case KVORUM__PEER_MESSAGE__BODY_PING:
-        node_links_take_ping(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_RAFT:
-        node_quorum_message(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_ALTER_PARTITION_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_ELECTION_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_MIRROR_UPDATE_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_UPDATE_REQUEST:
-        node_controller_message(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_BACKUP_CALL:
-        node_backups_serve(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_LOG_INFO_REQUEST:
-        node_log_info_serve(n, msg->m->log_info_request, &msg->reply);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST:
-        if (node_controller_get(n) != NULL)
-            node_clients_take_forward(n, msg);
-        else
-            node_controller_message(n, msg); /* responds with NOT_CONTROLLER */
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST:
-        node_replicate_fetch(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE:
-        node_fetcher_streamed(msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT:
-        node_replicate_durable(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST:
-        node_repair_serve(n, msg);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST:
-    case KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST:
-        node_txn_serve(n, msg->m, &msg->reply);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST:
-        node_share_serve(n, msg->m->share_request, msg->payload, &msg->reply);
-        break;
-    case KVORUM__PEER_MESSAGE__BODY_MIRROR_CALL:
-        node_mirror_serve(n, msg->m->mirror_call, &msg->reply);
-        break;
-    default:
-        refuse_message(n, msg, "unexpected_message");
-    }
-}
+/* A message's link is part of the protocol: released brokers close any other that carries it. */
+static const struct node_message_type message_types[] = {
+    [BODY(PING)] = {.link = NODE_ON_ANY, .serve = node_links_take_ping},
+    [BODY(RAFT)] = {.link = NODE_ON_CONTROL, .serve = node_quorum_message},
+    [BODY(DURABLE_REPORT)] = {.link = NODE_ON_SENDERS_DATA, .serve = node_replicate_durable},
+    [BODY(FETCH_RESPONSE)] = {.link = NODE_ON_RECEIVERS_DATA, .serve = node_fetcher_streamed},
+
+    [BODY(REGISTER_REQUEST)] = {CONTROLLER_CALL(RegisterRequest, REGISTER_RESPONSE),
+                                .incarnation_at = offsetof(Kvorum__RegisterRequest, incarnation)},
+    [BODY(HEARTBEAT_REQUEST)] = {CONTROLLER_CALL(HeartbeatRequest, HEARTBEAT_RESPONSE),
+                                 .incarnation_at = offsetof(Kvorum__HeartbeatRequest, incarnation)},
+    [BODY(ALTER_PARTITION_REQUEST)] = {CONTROLLER_CALL(AlterPartitionRequest,
+                                                       ALTER_PARTITION_RESPONSE)},
+    [BODY(ELECTION_REQUEST)] = {CONTROLLER_CALL(ElectionRequest, ELECTION_RESPONSE)},
+    [BODY(PRODUCER_IDS_REQUEST)] = {CONTROLLER_CALL(ProducerIdsRequest, PRODUCER_IDS_RESPONSE)},
+    [BODY(MIRROR_UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, MIRROR_UPDATE_RESPONSE),
+                                     .level = META_KVORUM_V7},
+    [BODY(UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, UPDATE_RESPONSE),
+                              .level = META_KVORUM_V8},
+    [BODY(FORWARD_REQUEST)] = {CALL(NODE_ON_CONTROL, on_forward, FORWARD_RESPONSE, ALL)},
+    [BODY(LOG_INFO_REQUEST)] = {CALL(NODE_ON_CONTROL, node_log_info_serve, LOG_INFO_RESPONSE, ALL)},
+
+    [BODY(FETCH_REQUEST)] = {DATA_CALL(node_replicate_fetch, FETCH_RESPONSE, ALL, 0)},
+    [BODY(TXN_VERIFY_REQUEST)] = {DATA_CALL(node_txn_serve, TXN_RESPONSE, HALF, META_KVORUM_V2)},
+    [BODY(TXN_MARKERS_REQUEST)] = {DATA_CALL(node_txn_serve, TXN_RESPONSE, HALF, META_KVORUM_V2)},
+    [BODY(SHARE_REQUEST)] = {DATA_CALL(node_share_serve, SHARE_RESPONSE, QUARTER, 0)},
+    [BODY(READ_RANGE_REQUEST)] = {DATA_CALL(node_repair_serve, READ_RANGE_RESPONSE, HALF,
+                                            META_KVORUM_V6)},
+    [BODY(MIRROR_CALL)] = {DATA_CALL(node_mirror_serve, MIRROR_RESULT, HALF, META_KVORUM_V7)},
+    [BODY(BACKUP_CALL)] = {DATA_CALL(node_backups_serve, BACKUP_RESULT, HALF, META_KVORUM_V8)},
+};
 
 static struct node_quorum_summary quorum_summary(const struct node *n)
 {
@@ -198,6 +127,8 @@ static struct node_quorum_summary quorum_summary(const struct node *n)
 }
 
 const struct node_peer_handler node_peer_wiring = {
+    .types = message_types,
+    .types_count = sizeof(message_types) / sizeof(message_types[0]),
     .quorum = quorum_summary,
     .connected = node_quorum_peer_accepting,
     .hello = node_identity_hello,
@@ -205,7 +136,6 @@ const struct node_peer_handler node_peer_wiring = {
     .crossed = node_history_crossed,
     .opened = on_opened,
     .heard = node_controller_heard,
-    .message = on_message,
     .closed = on_closed,
     .dead = on_dead,
     .client = node_clients_take_admin,
@@ -245,7 +175,7 @@ static void on_leader_changed(struct node *n, int32_t leader_id, uint64_t term)
 
 static void on_elected(struct node *n)
 {
-    node_controller_elected(n, node_log_info_serve);
+    node_controller_elected(n);
     node_lifecycle_leader(n);
 }
 

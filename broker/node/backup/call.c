@@ -2,6 +2,7 @@
  * a group or the pins of a partition can outgrow its header. */
 #include "broker/node/backup/private.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/bucket/tier.h"
 
@@ -11,11 +12,8 @@ enum {
     DECODED_BYTES_MAX = 256 << 20,
 };
 
-/* It is freed when both its owner and its request have ended. */
 struct backup_call {
-    struct node *node;
-    bool owned, pending;
-    uint64_t deadline_ms;
+    struct node_calls call;
     struct kb_arena arena;
     const Kvorum__BackupPeerResponse *response;
     Kvorum__BackupPeerResponse failure;
@@ -26,11 +24,8 @@ struct backup_call {
 struct service {
     struct node *node;
     struct node_reply reply;
-    struct backup_call *local; /* in place of reply */
     struct kb_buf response;
 };
-
-static void call_end(struct backup_call *c, const struct kb_view *response);
 
 static void pack_error(struct service *s, enum kw_error error, const char *message)
 {
@@ -48,14 +43,10 @@ static void respond(struct service *s)
     struct kb_chain payload = {0};
     if (s->response.size > RESPONSE_BYTES_MAX)
         pack_error(s, KW_MESSAGE_TOO_LARGE, "its description is larger than 32 MiB");
-    if (s->local != NULL) {
-        call_end(s->local, &(struct kb_view){s->response.data, s->response.size});
-    } else if (!s->node->freeing) {
-        m.body_case = KVORUM__PEER_MESSAGE__BODY_BACKUP_RESULT;
-        m.backup_result = (ProtobufCBinaryData){0, s->response.data};
-        kb_chain_add_copy(&payload, s->response.data, s->response.size);
-        node_reply_send(s->node, &s->reply, &m, &payload);
-    }
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_BACKUP_RESULT;
+    m.backup_result = (ProtobufCBinaryData){0, s->response.data};
+    kb_chain_add_copy(&payload, s->response.data, s->response.size);
+    node_reply_send(s->node, &s->reply, &m, &payload);
     kb_buf_release(&s->response);
     (void)kb_free(s);
 }
@@ -136,80 +127,50 @@ void node_backups_serve(struct node *n, const struct node_message *msg)
 
 /* ---- at the coordinator ---- */
 
-static void free_if_unused(struct backup_call *c)
-{
-    if (c->owned || c->pending)
-        return;
-    kb_arena_release(&c->arena);
-    (void)kb_free(c);
-}
-
-static void call_end(struct backup_call *c, const struct kb_view *response)
-{
-    ProtobufCMessage *message = &c->failure.base;
-    c->pending = false;
-    if (c->owned && response != NULL)
-        (void)kc_unpack(&kvorum__backup_peer_response__descriptor, &c->arena, *response,
-                        RESPONSE_BYTES_MAX, &message);
-    c->response = (const Kvorum__BackupPeerResponse *)message;
-    free_if_unused(c);
-}
-
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                         struct kb_view payload)
 {
-    bool valid = m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_BACKUP_RESULT;
-    (void)frame;
-    call_end(arg, valid ? &payload : NULL);
-}
-
-static void send_to_peer(struct backup_call *c, int32_t broker_id,
-                         const Kvorum__BackupPeerRequest *q)
-{
-    struct node_peer *peer = node_peer_find(c->node, broker_id);
-    struct node_link *link = peer != NULL ? peer->dialled[NODE_DATA] : NULL;
-    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-    struct kb_buf body = {0};
-    (void)kc_pack(&body, &q->base);
-    m.body_case = KVORUM__PEER_MESSAGE__BODY_BACKUP_CALL;
-    m.backup_call = (ProtobufCBinaryData){body.size, body.data};
-    if (link == NULL || node_link_call(link, &m, NULL, on_response, c) < 0)
-        call_end(c, NULL);
-    kb_buf_release(&body);
+    struct backup_call *c = arg;
+    ProtobufCMessage *message = &c->failure.base;
+    if (m != NULL)
+        (void)kc_unpack(&kvorum__backup_peer_response__descriptor, &c->arena, payload,
+                        RESPONSE_BYTES_MAX, &message);
+    c->response = (const Kvorum__BackupPeerResponse *)message;
 }
 
 struct backup_call *backup_call_send(struct node *n, int32_t broker_id,
                                      const Kvorum__BackupPeerRequest *q)
 {
     struct backup_call *c = kb_new(struct backup_call);
-    *c = (struct backup_call){.node = n,
-                              .owned = true,
-                              .pending = true,
-                              .deadline_ms = node_now(n) + CALL_TIMEOUT_MS,
-                              .failure = KVORUM__BACKUP_PEER_RESPONSE__INIT};
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    struct kb_buf body = {0};
+    kvorum__backup_peer_response__init(&c->failure);
     c->failure.error = KW_NETWORK_EXCEPTION;
     c->failure.message = kc_str(broker_id < 0 ? "it has no leader" : "its leader does not respond");
     kb_arena_init(&c->arena, DECODED_BYTES_MAX);
-    if (broker_id == n->config.node_id) {
-        struct service *s = kb_new(struct service);
-        *s = (struct service){.node = n, .reply.peer_id = broker_id, .local = c};
-        serve(s, q);
-    } else {
-        send_to_peer(c, broker_id, q);
-    }
+    (void)kc_pack(&body, &q->base);
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_BACKUP_CALL;
+    m.backup_call = (ProtobufCBinaryData){body.size, body.data};
+    (void)node_call_send(n, (struct node_call){.node_id = broker_id,
+                                               .request = &m,
+                                               .timeout_ms = CALL_TIMEOUT_MS,
+                                               .handle = &c->call,
+                                               .done = on_response,
+                                               .arg = c});
+    kb_buf_release(&body);
     return c;
 }
 
 const Kvorum__BackupPeerResponse *backup_call_response(struct backup_call *c)
 {
-    return c->response == NULL && node_now(c->node) >= c->deadline_ms ? &c->failure : c->response;
+    return c->response;
 }
 
 struct backup_call *backup_call_free(struct backup_call *c)
 {
-    if (c != NULL) {
-        c->owned = false;
-        free_if_unused(c);
-    }
-    return NULL;
+    if (c == NULL)
+        return NULL;
+    node_calls_cancel(&c->call);
+    kb_arena_release(&c->arena);
+    return kb_free(c);
 }

@@ -146,7 +146,7 @@ static const char *static_setting(const void *n, const char *name)
     return line != NULL ? line->value : NULL;
 }
 
-void node_controller_elected(struct node *n, node_log_info_fn *local_log_info)
+void node_controller_elected(struct node *n)
 {
     struct node_control *ctl = kb_new(struct node_control);
     struct meta_controller_config config;
@@ -188,7 +188,6 @@ void node_controller_elected(struct node *n, node_log_info_fn *local_log_info)
         e->heard_ms = p->heard_ms;
     }
     ctl->term = node_quorum_term(n);
-    ctl->local_log_info = local_log_info;
     ctl->elected_ms = node_now(n);
     ctl->c = meta_controller_new(n->image, &config, kb_env_random_u64(n->env), node_now(n),
                                  evidence, count);
@@ -693,29 +692,4 @@ void node_controller_message(struct node *n, const struct node_message *msg)
     default:
         KB_UNREACHABLE();
     }
-}
-
-/* A call of this broker to the active controller, which may be itself. 0, or -KB_ECLOSED: fn is not
- * called. */
-int node_controller_call(struct node *n, Kvorum__PeerMessage *m, struct kb_chain *payload,
-                         node_answer_fn *fn, void *arg)
-{
-    int32_t leader = node_quorum_leader_id(n);
-    if (leader == n->config.node_id) {
-        struct node_message msg = {.m = m, .reply = {.peer_id = leader, .fn = fn, .arg = arg}};
-        if (payload != NULL)
-            kb_chain_release(payload);
-        if (n->control == NULL)
-            return -KB_ECLOSED;
-        node_controller_message(n, &msg);
-        return 0;
-    }
-    struct node_peer *p = leader >= 0 ? node_peer_find(n, leader) : NULL;
-    struct node_link *l = p != NULL ? node_peer_link(p, NODE_CONTROL) : NULL;
-    if (l == NULL) {
-        if (payload != NULL)
-            kb_chain_release(payload);
-        return -KB_ECLOSED;
-    }
-    return node_link_call(l, m, payload, fn, arg);
 }

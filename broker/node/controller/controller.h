@@ -1,17 +1,14 @@
 #ifndef NODE_CONTROLLER_H
 #define NODE_CONTROLLER_H
 
-/* The active controller, and calls to it from this broker. */
+/* The active controller. */
 
 #include "broker/node/peer/link.h"
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/controller.h"
 
-/* How the controller asks the replicas of its own node. It responds before it returns. */
-typedef void node_log_info_fn(struct node *n, const Kvorum__LogInfoRequest *request,
-                              const struct node_reply *reply);
 /* The first entry of its own term is applied: make the speculative image. */
-void node_controller_elected(struct node *n, node_log_info_fn *local_log_info);
+void node_controller_elected(struct node *n);
 void node_controller_resigned(struct node *n);
 void node_controller_message(
     struct node *n, const struct node_message *msg); /* Register, Heartbeat, AlterPartition, … */
@@ -31,10 +28,6 @@ int node_controller_command(struct node *n, struct meta_result *result, node_com
                             void *arg);
 struct meta_controller *node_controller_get(struct node *n); /* NULL out of office */
 void node_controller_heard(struct node *n, struct node_peer *p);
-/* Call the active controller, which may be this node. -KB_ECLOSED or -KB_ELIMIT: fn is not called.
- */
-int node_controller_call(struct node *n, Kvorum__PeerMessage *m, struct kb_chain *payload,
-                         node_answer_fn *fn, void *arg);
 
 /* voters.c: a voter whose directory was lost is replaced by the one it has now (rule 11.3). */
 void node_voters_tick(struct node *n, uint64_t now_ms);

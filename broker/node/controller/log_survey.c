@@ -3,17 +3,18 @@
 #include "broker/node/controller/log_survey.h"
 
 #include "broker/node/controller/private.h"
+#include "broker/node/peer/rpc.h"
 
 enum {
     SURVEYS_MAX = 16, /* of requests; further ones wait */
     ITEMS_MAX = 500,  /* per LogInfo request, to keep the control link responsive */
 };
 
-/* The unanswered requests of one survey to one broker. It may outlive the survey. */
+/* The requests of one survey to one broker. */
 struct round {
-    struct survey_run *run; /* NULL once the survey has ended */
+    struct meta_survey *survey;
     int32_t broker_id;
-    size_t unanswered;
+    struct node_calls calls;
 };
 
 struct survey_run {
@@ -31,23 +32,12 @@ struct node_log_surveys {
     size_t count;
 };
 
-static void round_unref(struct round *r)
-{
-    KB_ASSERT(r->unanswered > 0);
-    if (--r->unanswered > 0)
-        return;
-    if (r->run != NULL)
-        (void)kb_map_remove(&r->run->rounds, (uint32_t)r->broker_id);
-    (void)kb_free(r);
-}
-
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                         struct kb_view payload)
 {
     struct round *r = arg;
-    if (r->run != NULL && m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_LOG_INFO_RESPONSE)
-        meta_survey_take(r->run->survey, r->broker_id, m->log_info_response);
-    round_unref(r);
+    if (m != NULL)
+        meta_survey_take(r->survey, r->broker_id, m->log_info_response);
 }
 
 static void send_request(struct node *n, struct round *r, struct meta_survey_key *keys,
@@ -56,8 +46,6 @@ static void send_request(struct node *n, struct round *r, struct meta_survey_key
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__LogInfoRequest request = KVORUM__LOG_INFO_REQUEST__INIT;
     Kvorum__LogInfoRequest__Item *items = kb_new_array(Kvorum__LogInfoRequest__Item, count);
-    struct node_peer *peer = node_peer_find(n, r->broker_id);
-    struct node_link *link = peer != NULL ? node_peer_link(peer, NODE_CONTROL) : NULL;
     request.items = kb_new_array(Kvorum__LogInfoRequest__Item *, count);
     for (size_t i = 0; i < count; i++) {
         kvorum__log_info_request__item__init(&items[i]);
@@ -68,11 +56,11 @@ static void send_request(struct node *n, struct round *r, struct meta_survey_key
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_LOG_INFO_REQUEST;
     m.log_info_request = &request;
-    r->unanswered++;
-    if (r->broker_id == n->config.node_id)
-        n->control->local_log_info(n, &request, &(struct node_reply){.fn = on_response, .arg = r});
-    else if (link == NULL || node_link_call(link, &m, NULL, on_response, r) < 0)
-        r->unanswered--;
+    (void)node_call_send(n, (struct node_call){.node_id = r->broker_id,
+                                               .request = &m,
+                                               .handle = &r->calls,
+                                               .done = on_response,
+                                               .arg = r});
     (void)kb_free((void *)request.items);
     (void)kb_free(items);
 }
@@ -82,13 +70,15 @@ static void ask_broker(struct node *n, struct survey_run *run, int32_t broker_id
     size_t count = 0;
     /* Also behind an unanswered round, so that the wait for a silent broker begins. */
     struct meta_survey_key *keys = meta_survey_ask(run->survey, broker_id, now_ms, &count);
-    if (count > 0 && kb_map_get(&run->rounds, (uint32_t)broker_id) == NULL) {
-        struct round *r = kb_new(struct round);
-        *r = (struct round){.run = run, .broker_id = broker_id, .unanswered = 1};
+    struct round *r = kb_map_get(&run->rounds, (uint32_t)broker_id);
+    if (r == NULL) {
+        r = kb_new(struct round);
+        *r = (struct round){.survey = run->survey, .broker_id = broker_id};
         (void)kb_map_put(&run->rounds, (uint32_t)broker_id, r);
+    }
+    if (!node_calls_pending(&r->calls)) {
         for (size_t at = 0; at < count; at += ITEMS_MAX)
             send_request(n, r, keys + at, count - at < ITEMS_MAX ? count - at : ITEMS_MAX);
-        round_unref(r);
     }
     (void)kb_free(keys);
 }
@@ -104,8 +94,10 @@ static void forget_rounds(struct survey_run *run)
 {
     size_t cursor = 0;
     struct round *r = NULL;
-    while ((r = kb_map_next(&run->rounds, &cursor, NULL)) != NULL)
-        r->run = NULL;
+    while ((r = kb_map_next(&run->rounds, &cursor, NULL)) != NULL) {
+        node_calls_cancel(&r->calls);
+        (void)kb_free(r);
+    }
     kb_map_release(&run->rounds);
 }
 

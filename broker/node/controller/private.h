@@ -11,7 +11,6 @@ struct node_control {
     bool ticking;
     struct kb_map newest_alters;      /* broker id -> struct newest_alter */
     struct node_log_surveys *surveys; /* NULL until it is needed */
-    node_log_info_fn *local_log_info;
     uint64_t elected_ms;
     struct kb_log_rate voters_rate;
 };

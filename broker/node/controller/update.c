@@ -1,6 +1,7 @@
 #include "broker/node/controller/update.h"
 
 #include "broker/node/controller/private.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
@@ -10,37 +11,27 @@ enum { UPDATE_TIMEOUT_MS = 10000, ARENA_BYTES = 64 << 20 };
 
 /* ---- at the sender ---- */
 
-/* It is freed when both its owner and its call have ended. */
 struct node_update {
     struct node *node;
-    node_update_fn *fn; /* NULL: the owner has ended */
+    node_update_fn *fn;
     void *arg;
-    bool calling;
+    struct node_calls call;
     bool waiting;           /* for the image to show what the response says */
-    struct kb_timer *timer; /* of the owner: delivers the result, or the timeout */
+    struct kb_timer *timer; /* delivers the result, or the timeout */
     int32_t error;
     struct kb_buf response;
 };
-
-static void free_if_unused(struct node_update *u)
-{
-    if (u->fn != NULL || u->calling)
-        return;
-    kb_buf_release(&u->response);
-    (void)kb_free(u);
-}
 
 struct node_update *node_update_cancel(struct node_update *u)
 {
     if (u == NULL)
         return NULL;
-    KB_ASSERT(u->fn != NULL);
     if (u->waiting && u->node->quorum != NULL)
         node_quorum_forget(u->node, u);
-    u->fn = NULL;
-    u->timer = kb_timer_free(u->timer);
-    free_if_unused(u);
-    return NULL;
+    node_calls_cancel(&u->call);
+    (void)kb_timer_free(u->timer);
+    kb_buf_release(&u->response);
+    return kb_free(u);
 }
 
 static void deliver(void *arg)
@@ -66,25 +57,14 @@ static void on_applied(void *arg, int result)
         kb_timer_arm(u->timer, 0);
 }
 
-static const Kvorum__UpdateResponse *response_in(const Kvorum__PeerMessage *m)
-{
-    if (m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_MIRROR_UPDATE_RESPONSE)
-        return m->mirror_update_response;
-    if (m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_UPDATE_RESPONSE)
-        return m->update_response;
-    return NULL;
-}
-
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                         struct kb_view payload)
 {
     struct node_update *u = arg;
-    const Kvorum__UpdateResponse *response = response_in(m);
-    u->calling = false;
-    if (u->fn == NULL || u->node->freeing) {
-        free_if_unused(u);
+    /* mirror_update_response is the same member of the union. */
+    const Kvorum__UpdateResponse *response = m != NULL ? m->update_response : NULL;
+    if (u->node->freeing)
         return;
-    }
     if (response == NULL || response->error == KW_NOT_CONTROLLER) {
         kb_timer_arm(u->timer, 0);
         return;
@@ -115,10 +95,11 @@ static void call(struct node_update *u, enum node_update_kind kind, const struct
         m.body_case = KVORUM__PEER_MESSAGE__BODY_UPDATE_REQUEST;
         m.update_request = &q;
     }
-    u->calling = true;
-    if (!meta_kvorum_at_least(n->image, mirror ? META_KVORUM_V7 : META_KVORUM_V8) ||
-        node_controller_call(n, &m, NULL, on_response, u) < 0)
-        on_response(u, NULL, NULL, (struct kb_view){0});
+    (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
+                                               .request = &m,
+                                               .handle = &u->call,
+                                               .done = on_response,
+                                               .arg = u});
 }
 
 struct node_update *node_update_send(struct node *n, enum node_update_kind kind,

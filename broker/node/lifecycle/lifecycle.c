@@ -12,6 +12,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/peer/rpc.h"
 #include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/bucket.h"
 
@@ -28,13 +29,11 @@ struct node_lifecycle {
     struct node *node;
     int32_t controller; /* whom we registered with; -1 nobody */
     uint64_t controller_term;
-    bool registering;
+    struct node_calls registration, heartbeat;
     bool registered;      /* this controller has our registration and reports */
     uint64_t register_ms; /* not before */
     uint64_t office_term; /* of the newest controller that is seen to be in office */
-    uint64_t call_id;     /* of the newest register or heartbeat call; older answers are void */
-    bool beating;
-    uint64_t beat_ms; /* next heartbeat */
+    uint64_t beat_ms;     /* next heartbeat */
     uint64_t beat_sent_ms;
     bool want_stop;
     uint64_t stop_deadline_ms;
@@ -49,17 +48,11 @@ struct node_lifecycle {
     size_t unreachable_voters_count;
     struct node_topology *topology;
     struct kb_timer *beat_timer;
-    LIST_HEAD(, ids_call) ids;
     struct kb_log_rate rate;
 };
 
-struct call {
-    struct node *node;
-    uint64_t id;
-    uint64_t sent_ms;
-};
-
 static void beat(struct node *n);
+static void register_if_due(struct node *n);
 static void on_beat_timer(void *arg);
 
 void node_lifecycle_start(struct node *n)
@@ -67,7 +60,6 @@ void node_lifecycle_start(struct node *n)
     struct node_lifecycle *y = kb_new(struct node_lifecycle);
     y->node = n;
     y->controller = -1;
-    LIST_INIT(&y->ids);
     y->beat_timer = kb_timer_new(n->env, on_beat_timer, y);
     y->topology = node_topology_new(n);
     n->lifecycle = y;
@@ -158,26 +150,18 @@ static bool exit_if_superseded(struct node *n, uint64_t registered_epoch)
 static void on_registered(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
                           struct kb_view payload)
 {
-    struct call *c = arg;
-    struct node *n = c->node;
+    struct node *n = arg;
     struct node_lifecycle *y = n->lifecycle;
-    bool current = c->id == y->call_id;
-    (void)frame;
-    (void)payload;
-    (void)kb_free(c);
-    if (!current)
+    const Kvorum__RegisterResponse *r = answer != NULL ? answer->register_response : NULL;
+    if (r == NULL || r->error == KW_NOT_CONTROLLER) {
+        register_if_due(n); /* it is, if the controller has taken office meanwhile */
         return;
-    y->registering = false;
-    y->register_ms = node_now(n) + RETRY_MS;
-    if (answer == NULL || answer->body_case != KVORUM__PEER_MESSAGE__BODY_REGISTER_RESPONSE)
-        return;
-    const Kvorum__RegisterResponse *r = answer->register_response;
+    }
     if (r->error != KW_NONE) {
-        if (r->error != KW_NOT_CONTROLLER)
-            kb_log_rate_warn(&y->rate, node_now(n), "lifecycle",
-                             "event=registration_refused error=%s why=\"%.200s\"",
-                             kw_error_name((enum kw_error)r->error),
-                             r->message != NULL ? r->message : "");
+        kb_log_rate_warn(&y->rate, node_now(n), "lifecycle",
+                         "event=registration_refused error=%s why=\"%.200s\"",
+                         kw_error_name((enum kw_error)r->error),
+                         r->message != NULL ? r->message : "");
         return;
     }
     if (exit_if_superseded(n, r->broker_epoch))
@@ -213,16 +197,14 @@ static void send_registration(struct node *n)
     add_abilities(n, &arena, &q);
     fill_endpoints(n, &arena, &q);
     node_partitions_report(n, &arena, &q.logs, &q.n_logs);
-    struct call *c = kb_new(struct call);
-    c->node = n;
-    c->id = ++y->call_id;
-    y->registering = true;
-    y->beat_sent_ms = node_now(n);
-    if (node_controller_call(n, &m, NULL, on_registered, c) < 0) {
-        y->registering = false;
-        y->register_ms = node_now(n) + RETRY_MS;
-        (void)kb_free(c);
-    }
+    y->register_ms = node_now(n) + RETRY_MS;
+    node_calls_cancel(&y->heartbeat);
+    (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
+                                               .request = &m,
+                                               .timeout_ms = CALL_TIMEOUT_MS,
+                                               .handle = &y->registration,
+                                               .done = on_registered,
+                                               .arg = n});
     kb_arena_release(&arena);
 }
 
@@ -230,9 +212,10 @@ static void send_registration(struct node *n)
 static bool can_register(struct node *n)
 {
     struct node_lifecycle *y = n->lifecycle;
-    return y != NULL && node_partitions_recovered(n) && y->controller >= 0 && !y->registered &&
-           !y->registering && node_quorum_core(n) != NULL && node_now(n) >= y->register_ms &&
-           n->state != NODE_STOPPED && !node_partitions_closing(n) && y->exit_ms == 0;
+    return y != NULL && !n->freeing && node_partitions_recovered(n) && y->controller >= 0 &&
+           !y->registered && !node_calls_pending(&y->registration) && node_quorum_core(n) != NULL &&
+           node_now(n) >= y->register_ms && n->state != NODE_STOPPED &&
+           !node_partitions_closing(n) && y->exit_ms == 0;
 }
 
 static void register_if_due(struct node *n)
@@ -263,8 +246,8 @@ void node_lifecycle_leader(struct node *n)
         y->controller = leader;
         y->controller_term = term;
         y->registered = false;
-        y->registering = false;
-        y->call_id++;
+        node_calls_cancel(&y->registration);
+        node_calls_cancel(&y->heartbeat);
         y->register_ms = 0;
         node_propose_again(n);
     }
@@ -277,9 +260,8 @@ void node_lifecycle_link(struct node *n, struct node_peer *peer)
     if (y == NULL || peer->id != y->controller)
         return;
     if (node_peer_link(peer, NODE_CONTROL) == NULL) {
-        y->registering = false;
-        y->beating = false;
-        y->call_id++;
+        node_calls_cancel(&y->registration);
+        node_calls_cancel(&y->heartbeat);
         return;
     }
     y->register_ms = 0;
@@ -344,7 +326,7 @@ static void stop_when_moved(struct node *n, uint64_t now_ms)
         stop_finish(n);
     } else if (y->leaving_ms == 0) {
         y->leaving_ms = now_ms;
-        y->beating = false;
+        node_calls_cancel(&y->heartbeat);
         beat(n);
     }
 }
@@ -366,18 +348,9 @@ static void note_heard(struct node *n, uint64_t sent_ms)
 static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
                            struct kb_view payload)
 {
-    struct call *c = arg;
-    struct node *n = c->node;
+    struct node *n = arg;
     struct node_lifecycle *y = n->lifecycle;
-    bool current = c->id == y->call_id;
-    uint64_t sent_ms = c->sent_ms;
-    (void)frame;
-    (void)payload;
-    (void)kb_free(c);
-    if (!current)
-        return;
-    y->beating = false;
-    if (answer == NULL || answer->body_case != KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_RESPONSE)
+    if (answer == NULL)
         return;
     const Kvorum__HeartbeatResponse *r = answer->heartbeat_response;
     if (r->error == KW_NOT_CONTROLLER)
@@ -393,7 +366,7 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
     /* A node that cannot store metadata would not learn that it was replaced (3.7). */
     if (!r->fenced && !node_quorum_is_full(n) &&
         node_metadata_stall_ms(n) < n->config.times.disk_stall_data)
-        note_heard(n, sent_ms);
+        note_heard(n, y->beat_sent_ms);
     y->unreachable_voters_count = 0;
     for (size_t i = 0; i < r->n_unreachable_voters && i < NODE_VOTERS_MAX; i++)
         y->unreachable_voters[y->unreachable_voters_count++] = r->unreachable_voters[i];
@@ -420,7 +393,7 @@ static void beat(struct node *n)
     struct kb_arena arena;
     node_dir_health_update(n);
     kb_timer_arm(y->beat_timer, n->config.times.broker_heartbeat);
-    if (!y->registered || n->broker_epoch == 0 || y->beating)
+    if (!y->registered || n->broker_epoch == 0 || node_calls_pending(&y->heartbeat))
         return;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST;
     m.heartbeat_request = &q;
@@ -444,16 +417,13 @@ static void beat(struct node *n)
     node_dirs_describe_health(n, &arena, &q);
     q.dead_links = dead;
     q.n_dead_links = node_dead_links(n, dead, now_ms);
-    struct call *c = kb_new(struct call);
-    c->node = n;
-    c->id = ++y->call_id;
-    c->sent_ms = now_ms;
-    y->beating = true;
     y->beat_sent_ms = now_ms;
-    if (node_controller_call(n, &m, NULL, on_beat_answer, c) < 0) {
-        y->beating = false;
-        (void)kb_free(c);
-    }
+    (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
+                                               .request = &m,
+                                               .timeout_ms = CALL_TIMEOUT_MS,
+                                               .handle = &y->heartbeat,
+                                               .done = on_beat_answer,
+                                               .arg = n});
     kb_arena_release(&arena);
 }
 
@@ -493,7 +463,7 @@ static void on_epoch_durable(struct node *n)
 {
     if (!node_dir_epochs_durable(n))
         return;
-    n->lifecycle->beating = false;
+    node_calls_cancel(&n->lifecycle->heartbeat);
     beat(n);
 }
 
@@ -548,7 +518,7 @@ void node_lifecycle_disk_failed(struct node_dir *d, int error)
     bool offline = node_dir_take_offline(d, why);
     (void)kb_free(why);
     if (offline && y != NULL) {
-        y->beating = false;
+        node_calls_cancel(&y->heartbeat);
         kb_timer_arm(y->beat_timer, 0);
     }
     if (offline)
@@ -564,7 +534,7 @@ void node_lifecycle_disk_failed(struct node_dir *d, int error)
     y->exit_ms = node_now(n) + EXIT_AFTER_MS;
     y->exit_error = error;
     y->want_stop = true;
-    y->beating = false;
+    node_calls_cancel(&y->heartbeat);
     beat(n);
 }
 
@@ -572,54 +542,19 @@ void node_lifecycle_disk_failed(struct node_dir *d, int error)
  * ------------------------------------------------------------------------------------------------
  */
 
-struct ids_call {
-    struct node *node;
-    node_producer_ids_fn *fn;
-    void *arg;
-    uint64_t deadline_ms;
-    bool sent;
-    LIST_ENTRY(ids_call) entries;
-};
-
-static void ids_finish(struct ids_call *c, int64_t first, int32_t count)
-{
-    node_producer_ids_fn *fn = c->fn;
-    LIST_REMOVE(c, entries);
-    if (fn != NULL)
-        fn(c->arg, first, count);
-    (void)kb_free(c);
-}
-
-static void on_ids(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
-                   struct kb_view payload)
-{
-    struct ids_call *c = arg;
-    (void)frame;
-    (void)payload;
-    if (answer != NULL && answer->body_case == KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_RESPONSE &&
-        answer->producer_ids_response->error == KW_NONE)
-        ids_finish(c, answer->producer_ids_response->first, answer->producer_ids_response->count);
-    else
-        ids_finish(c, -1, 0);
-}
-
-void node_lifecycle_producer_ids(struct node *n, node_producer_ids_fn *fn, void *arg)
+void node_lifecycle_producer_ids(struct node *n, node_answer_fn *fn, void *arg)
 {
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ProducerIdsRequest q = KVORUM__PRODUCER_IDS_REQUEST__INIT;
-    struct ids_call *c = kb_new(struct ids_call);
-    c->node = n;
-    c->fn = fn;
-    c->arg = arg;
-    LIST_INSERT_HEAD(&n->lifecycle->ids, c, entries);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST;
     m.producer_ids_request = &q;
     q.has_node_id = 1;
     q.node_id = n->config.node_id;
     q.has_broker_epoch = 1;
     q.broker_epoch = n->broker_epoch;
-    if (node_controller_call(n, &m, NULL, on_ids, c) < 0)
-        ids_finish(c, -1, 0);
+    (void)node_call_send(
+        n, (struct node_call){
+               .node_id = node_quorum_leader_id(n), .request = &m, .done = fn, .arg = arg});
 }
 
 /* ---- clock, stop
@@ -677,11 +612,6 @@ void node_lifecycle_tick(struct node *n, uint64_t now_ms)
     node_dir_health_tick(n, now_ms);
     if (n->state == NODE_FAILED)
         return;
-    if ((y->registering || y->beating) && now_ms > y->beat_sent_ms + CALL_TIMEOUT_MS) {
-        y->registering = false;
-        y->beating = false;
-        y->call_id++;
-    }
     if (n->broker_epoch != 0 && !node_partitions_closing(n))
         node_dir_epochs_write(n, on_epoch_durable);
     register_if_due(n);
@@ -703,20 +633,17 @@ void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struc
         stop_finish(n);
         return;
     }
-    y->beating = false;
+    node_calls_cancel(&y->heartbeat);
     beat(n);
 }
 
 void node_lifecycle_free(struct node *n)
 {
     struct node_lifecycle *y = n->lifecycle;
-    struct ids_call *c = NULL;
     if (y == NULL)
         return;
-    while ((c = LIST_FIRST(&y->ids)) != NULL) {
-        LIST_REMOVE(c, entries);
-        (void)kb_free(c);
-    }
+    node_calls_cancel(&y->registration);
+    node_calls_cancel(&y->heartbeat);
     (void)kb_timer_free(y->beat_timer);
     (void)node_topology_free(y->topology);
     n->lifecycle = kb_free(y);

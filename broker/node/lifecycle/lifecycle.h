@@ -5,6 +5,7 @@
 
 #include "broker/node/peer/link.h"
 #include "broker/node/base/state.h"
+#include "broker/node/peer/rpc.h"
 
 void node_lifecycle_start(struct node *n);
 void node_lifecycle_free(struct node *n);
@@ -28,9 +29,8 @@ bool node_lifecycle_hears_controller(struct node *n);
 /* The voters that the controller does not reach, as far as this node knows. Returns their number.
  */
 size_t node_lifecycle_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX]);
-/* A block of producer ids; fn(first, count) or count 0 on failure. */
-typedef void node_producer_ids_fn(void *arg, int64_t first, int32_t count);
-void node_lifecycle_producer_ids(struct node *n, node_producer_ids_fn *fn, void *arg);
+/* Ask the controller for a block of producer ids. fn gets a ProducerIdsResponse. */
+void node_lifecycle_producer_ids(struct node *n, node_answer_fn *fn, void *arg);
 
 /* Warn of voters and topic defaults that are others than this node's configuration says: the
  * cluster keeps those of its founding (3.2, 11.2). */

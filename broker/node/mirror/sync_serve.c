@@ -173,9 +173,10 @@ static void describe(struct node *n, const Kvorum__MirrorPeerRequest *q, struct 
     }
 }
 
-void node_mirror_serve(struct node *n, const Kvorum__MirrorCall *call,
-                       const struct node_reply *reply)
+void node_mirror_serve(struct node *n, const struct node_message *msg)
 {
+    const Kvorum__MirrorCall *call = msg->m->mirror_call;
+    const struct node_reply *reply = &msg->reply;
     Kvorum__MirrorPeerResponse response = KVORUM__MIRROR_PEER_RESPONSE__INIT;
     ProtobufCMessage *message = NULL;
     struct kb_arena decoded;

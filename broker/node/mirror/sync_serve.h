@@ -5,9 +5,7 @@
 
 enum { SYNC_DECODED_BYTES_MAX = 32 << 20 }; /* of a message between brokers */
 
-/* Serve a MirrorPeerRequest of the broker reply->peer_id, which may be this one. Both arguments
- * are borrowed for the call. */
-void node_mirror_serve(struct node *n, const Kvorum__MirrorCall *call,
-                       const struct node_reply *reply);
+/* Serve a MirrorPeerRequest. */
+void node_mirror_serve(struct node *n, const struct node_message *msg);
 
 #endif

@@ -4,11 +4,13 @@
 #include <stdio.h>
 
 #include "broker/node/mirror/sync_serve.h"
+#include "broker/node/peer/rpc.h"
 
 enum { STEP_TIMEOUT_MS = 2 * MIRROR_CALL_TIMEOUT_MS };
 
 struct sync_call {
-    struct sync_task *task; /* NULL: it is cancelled, but another node still owes the response */
+    struct sync_task *task;
+    struct node_calls peer_call;
     struct mirror_call call;
     sync_source_fn *source_fn;
     sync_broker_fn *broker_fn;
@@ -26,11 +28,10 @@ static void cancel_calls(struct sync_task *t)
     struct sync_call *c = LIST_FIRST(&t->calls_);
     while (c != NULL) {
         struct sync_call *next = LIST_NEXT(c, entries);
-        c->task = NULL;
-        if (c->source_fn != NULL) {
+        node_calls_cancel(&c->peer_call);
+        if (c->source_fn != NULL)
             mirror_call_cancel(&c->call);
-            (void)kb_free(c);
-        }
+        (void)kb_free(c);
         c = next;
     }
     LIST_INIT(&t->calls_);
@@ -140,10 +141,8 @@ static struct sync_call *call_new(struct sync_task *t, void *arg)
 
 static void call_end(struct sync_call *c)
 {
-    if (c->task != NULL) {
-        LIST_REMOVE(c, entries);
-        schedule(c->task);
-    }
+    LIST_REMOVE(c, entries);
+    schedule(c->task);
     (void)kb_free(c);
 }
 
@@ -205,9 +204,8 @@ static void pass_to_broker_fn(struct sync_call *c, const Kvorum__PeerMessage *m)
     struct kb_arena arena;
     ProtobufCMessage *response = NULL;
     kb_arena_init(&arena, SYNC_DECODED_BYTES_MAX);
-    if (m == NULL || m->body_case != KVORUM__PEER_MESSAGE__BODY_MIRROR_RESULT ||
-        kc_unpack(&kvorum__mirror_peer_response__descriptor, &arena,
-                  kc_view(&m->mirror_result->body), KC_FRAME_BYTES_MAX, &response) < 0)
+    if (m == NULL || kc_unpack(&kvorum__mirror_peer_response__descriptor, &arena,
+                               kc_view(&m->mirror_result->body), KC_FRAME_BYTES_MAX, &response) < 0)
         response = NULL;
     c->broker_fn(c->task, c->arg, (const Kvorum__MirrorPeerResponse *)response);
     kb_arena_release(&arena);
@@ -217,21 +215,15 @@ static void on_broker_response(void *arg, const Kvorum__PeerMessage *m, struct k
                                struct kb_view payload)
 {
     struct sync_call *c = arg;
-    (void)frame;
-    (void)payload;
-    if (c->task != NULL)
-        pass_to_broker_fn(c, m);
+    pass_to_broker_fn(c, m);
     call_end(c);
 }
 
-/* Only the link that we dialled keeps a request from arriving after a later one (rule 1.4). */
 void sync_ask_broker(struct sync_task *t, int32_t broker_id, const Kvorum__MirrorPeerRequest *q,
                      sync_broker_fn *fn, void *arg)
 {
     struct node *n = t->node;
     struct sync_call *c = call_new(t, arg);
-    struct node_peer *peer = node_peer_find(n, broker_id);
-    struct node_link *link = peer != NULL ? peer->dialled[NODE_DATA] : NULL;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__MirrorCall call = KVORUM__MIRROR_CALL__INIT;
     struct kb_buf body = {0};
@@ -241,12 +233,11 @@ void sync_ask_broker(struct sync_task *t, int32_t broker_id, const Kvorum__Mirro
     call.body = (ProtobufCBinaryData){body.size, body.data};
     m.body_case = KVORUM__PEER_MESSAGE__BODY_MIRROR_CALL;
     m.mirror_call = &call;
-    if (broker_id == n->config.node_id)
-        node_mirror_serve(
-            n, &call,
-            &(struct node_reply){.peer_id = broker_id, .fn = on_broker_response, .arg = c});
-    else if (link == NULL || node_link_call(link, &m, NULL, on_broker_response, c) < 0)
-        on_broker_response(c, NULL, NULL, (struct kb_view){0});
+    (void)node_call_send(n, (struct node_call){.node_id = broker_id,
+                                               .request = &m,
+                                               .handle = &c->peer_call,
+                                               .done = on_broker_response,
+                                               .arg = c});
     kb_buf_release(&body);
 }
 

@@ -7,6 +7,7 @@
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
+#include "broker/node/peer/rpc.h"
 #include "replication/log/format/head.h"
 
 enum {
@@ -53,7 +54,7 @@ struct fetcher {
     struct node_peer *peer;
     TAILQ_HEAD(entry_list, node_fetcher_entry) entries, due, reports;
     TAILQ_HEAD(, forgotten) forgotten;
-    int calls;
+    struct node_calls calls;
     uint64_t requests;           /* sent so far */
     uint64_t answered_ms;        /* the last answer came; 0 none */
     struct kb_timer *send_timer; /* soon, or at the next retry */
@@ -204,12 +205,12 @@ static void fetcher_send(struct fetcher *f)
     struct node_link *l = f->peer->dialled[NODE_DATA];
     uint64_t now_ms = node_now(n);
     uint64_t retry_ms = UINT64_MAX;
-    if (l == NULL || l->state != NODE_LINK_OPEN || f->calls >= CALLS_MAX)
+    if (l == NULL || l->state != NODE_LINK_OPEN || f->calls.count >= CALLS_MAX)
         return;
     struct kb_arena arena;
     kb_arena_init(&arena, 8U << 20);
     size_t count = fill_request(f, &arena, now_ms, &retry_ms);
-    if (count > 0 || (f->calls == 0 && !TAILQ_EMPTY(&f->entries))) {
+    if (count > 0 || (f->calls.count == 0 && !TAILQ_EMPTY(&f->entries))) {
         Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
         Kvorum__FetchRequest q = KVORUM__FETCH_REQUEST__INIT;
         m.body_case = KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST;
@@ -223,8 +224,11 @@ static void fetcher_send(struct fetcher *f)
         q.has_broker_epoch = 1;
         q.broker_epoch = n->broker_epoch;
         f->requests++;
-        if (node_link_call(l, &m, NULL, on_answer, f) == 0)
-            f->calls++;
+        (void)node_call_send(n, (struct node_call){.node_id = f->peer->id,
+                                                   .request = &m,
+                                                   .handle = &f->calls,
+                                                   .done = on_answer,
+                                                   .arg = f});
     }
     if (count == REQUEST_ITEMS_MAX) /* the others do not wait for the answer to these */
         send_in(f, 0);
@@ -513,7 +517,7 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
     if (item->fetch_offset != e->asked_offset)
         return;
     /* Streamed before the leader saw the overtaking request, which will take it back here. */
-    if (item->has_next_offset && f->calls > 1 && e->asked_in == f->requests &&
+    if (item->has_next_offset && f->calls.count > 1 && e->asked_in == f->requests &&
         !KB_MUTANT("stream-taken-after-rewind"))
         return;
     e->answer = (struct rep_answer){
@@ -576,16 +580,13 @@ static void on_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_bl
                       struct kb_view payload)
 {
     struct fetcher *f = arg;
-    f->calls--;
     if (answer == NULL)
         return; /* the link closed; everything is asked for again when it opens */
-    if (answer->body_case != KVORUM__PEER_MESSAGE__BODY_FETCH_RESPONSE)
-        return;
     take_response(f, answer->fetch_response, frame, payload);
     fetcher_send(f);
 }
 
-void node_fetcher_streamed(const struct node_message *msg)
+void node_fetcher_streamed(struct node *n, const struct node_message *msg)
 {
     if (msg->peer->fetcher != NULL)
         take_response(msg->peer->fetcher, msg->m->fetch_response, msg->frame, msg->payload);
@@ -678,7 +679,6 @@ void node_fetcher_link_open(struct node *n, struct node_peer *peer)
     struct fetcher *f = fetcher_of(n, peer);
     struct node_fetcher_entry *e = NULL;
     struct forgotten *g = NULL;
-    f->calls = 0;
     f->disk_stalled = false; /* a new link knows nothing */
     while ((g = TAILQ_FIRST(&f->forgotten)) != NULL) {
         TAILQ_REMOVE(&f->forgotten, g, entries);
@@ -692,13 +692,6 @@ void node_fetcher_link_open(struct node *n, struct node_peer *peer)
     }
     fetcher_send(f);
     kb_timer_arm(f->report_timer, 0);
-}
-
-void node_fetcher_link_closed(struct node *n, struct node_peer *peer)
-{
-    (void)n;
-    if (peer->fetcher != NULL)
-        ((struct fetcher *)peer->fetcher)->calls = 0;
 }
 
 void node_fetcher_free(struct node *n)

@@ -73,9 +73,9 @@ static Kvorum__LogInfoResponse__Item *describe(struct node_partition *p, struct 
     return arena->failed ? NULL : w;
 }
 
-void node_log_info_serve(struct node *n, const Kvorum__LogInfoRequest *request,
-                         const struct node_reply *reply)
+void node_log_info_serve(struct node *n, const struct node_message *msg)
 {
+    const Kvorum__LogInfoRequest *request = msg->m->log_info_request;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__LogInfoResponse response = KVORUM__LOG_INFO_RESPONSE__INIT;
     struct kb_arena arena;
@@ -95,6 +95,6 @@ void node_log_info_serve(struct node *n, const Kvorum__LogInfoRequest *request,
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_LOG_INFO_RESPONSE;
     m.log_info_response = &response;
-    node_reply_send(n, reply, &m, NULL);
+    node_reply_send(n, &msg->reply, &m, NULL);
     kb_arena_release(&arena);
 }

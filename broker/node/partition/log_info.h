@@ -5,7 +5,6 @@
 
 /* Tell the controller what the local replicas of leaderless partitions hold (rule 4.13). It
  * responds before it returns, and leaves out the replicas that are not ready. */
-void node_log_info_serve(struct node *n, const Kvorum__LogInfoRequest *request,
-                         const struct node_reply *reply);
+void node_log_info_serve(struct node *n, const struct node_message *msg);
 
 #endif

@@ -339,9 +339,9 @@ void node_replicate_fetch(struct node *n, const struct node_message *msg);   /* 
 void node_replicate_durable(struct node *n, const struct node_message *msg); /* DurableReport */
 void node_replicate_link_closed(struct node *n, struct node_link *l);
 void node_replicate_link_free(struct node_link *l);
-void node_fetcher_streamed(const struct node_message *msg); /* FetchResponse (rule 2.13) */
+void node_fetcher_streamed(struct node *n,
+                           const struct node_message *msg); /* FetchResponse (rule 2.13) */
 void node_fetcher_link_open(struct node *n, struct node_peer *peer);
-void node_fetcher_link_closed(struct node *n, struct node_peer *peer);
 void node_fetcher_disk(struct node *n); /* a directory's `stalled` changed: tell the leaders */
 /* The disk has space or makes progress again: its followers ask for records. */
 void node_fetcher_resume(struct node_dir *d);

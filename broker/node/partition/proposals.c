@@ -1,7 +1,7 @@
 /* What the replicas here want of the controller: ISR changes (rule 3.3) and reports that one cannot
  * go on. Those of one round of events travel in one request. */
 #include "broker/node/partition/private.h"
-#include "broker/node/controller/controller.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/disks/directory.h"
 
@@ -21,17 +21,15 @@ struct alter_item {
 struct alter_call {
     struct node *node;
     uint64_t term;
-    uint64_t deadline_ms;
     size_t count;
     struct alter_item *items;
-    LIST_ENTRY(alter_call) entries;
 };
 
 struct node_proposals {
     struct node *node;
     struct kb_timer *flush_timer; /* proposals and reports of this round */
     uint64_t flush_ms;            /* not before: a proposal was lost, e.g. without a controller */
-    LIST_HEAD(, alter_call) alters;
+    struct node_calls alters;
     uint64_t number; /* of the last request */
     struct kb_log_rate rate;
 };
@@ -72,7 +70,6 @@ static enum rep_proposal_result alter_result(int32_t error)
 
 static void alter_free(struct alter_call *c)
 {
-    LIST_REMOVE(c, entries);
     (void)kb_free(c->items);
     (void)kb_free(c);
 }
@@ -82,11 +79,8 @@ static void on_altered(void *arg, const Kvorum__PeerMessage *answer, struct kb_b
 {
     struct alter_call *c = arg;
     struct node *n = c->node;
-    const Kvorum__AlterPartitionResponse *r = NULL;
-    (void)frame;
-    (void)payload;
-    if (answer != NULL && answer->body_case == KVORUM__PEER_MESSAGE__BODY_ALTER_PARTITION_RESPONSE)
-        r = answer->alter_partition_response;
+    const Kvorum__AlterPartitionResponse *r = answer != NULL ? answer->alter_partition_response
+                                                             : NULL;
     bool current = c->term == node_quorum_term(n);
     for (size_t i = 0; i < c->count; i++) {
         enum rep_proposal_result result = REP_PROPOSAL_LOST;
@@ -100,7 +94,7 @@ static void on_altered(void *arg, const Kvorum__PeerMessage *answer, struct kb_b
         } else if (r != NULL && r->error == KW_STALE_BROKER_EPOCH) {
             result = REP_PROPOSAL_STALE;
         }
-        if (result == REP_PROPOSAL_LOST)
+        if (result == REP_PROPOSAL_LOST && current)
             n->replicas->proposals->flush_ms = node_now(n) + PROPOSE_RETRY_MS;
         alter_answer(n, &c->items[i], result);
     }
@@ -157,9 +151,7 @@ static void flush_proposals(struct node *n)
     kb_arena_init(&arena, 64U << 20);
     c->node = n;
     c->term = node_quorum_term(n);
-    c->deadline_ms = node_now(n) + ANSWER_TIMEOUT_MS;
     c->items = kb_new_array(struct alter_item, ALTER_ITEMS_MAX);
-    LIST_INSERT_HEAD(&y->alters, c, entries);
     q.items = kb_arena_new_array(&arena, Kvorum__AlterPartitionRequest__Item *, ALTER_ITEMS_MAX);
     for (p = node_partition_first(n); p != NULL && c->count < ALTER_ITEMS_MAX;
          p = node_partition_next(p)) {
@@ -189,22 +181,18 @@ static void flush_proposals(struct node *n)
     m.alter_partition_request = &q;
     if (c->count == 0)
         alter_free(c);
-    else if (node_controller_call(n, &m, NULL, on_altered, c) < 0)
-        on_altered(c, NULL, NULL, (struct kb_view){0});
+    else
+        (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
+                                                   .request = &m,
+                                                   .timeout_ms = ANSWER_TIMEOUT_MS,
+                                                   .handle = &y->alters,
+                                                   .done = on_altered,
+                                                   .arg = c});
     kb_arena_release(&arena);
 }
 
 /* ---- reports: a replica cannot go on
  * ------------------------------------------------------------------------------ */
-
-static void on_reported(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
-                        struct kb_view payload)
-{
-    (void)arg;
-    (void)answer;
-    (void)frame;
-    (void)payload; /* the image says what came of it; until then the report is repeated */
-}
 
 /* A replica that refused a cut below its HW is not one: it may hold the only good copy (2.6). */
 static bool report_is_damage(enum rep_report r)
@@ -259,7 +247,8 @@ static void flush_reports(struct node *n, uint64_t now_ms)
     q.broker_epoch = n->broker_epoch;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_ELECTION_REQUEST;
     m.election_request = &q;
-    (void)node_controller_call(n, &m, NULL, on_reported, n);
+    /* The image shows the result. Until then the report is repeated. */
+    (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n), .request = &m});
 }
 
 static void on_flush_timer(void *arg)
@@ -278,9 +267,7 @@ void node_propose(struct node_partition *p)
 void node_propose_again(struct node *n)
 {
     struct node_proposals *y = n->replicas->proposals;
-    struct alter_call *c = NULL;
-    LIST_FOREACH(c, &y->alters, entries)
-    c->deadline_ms = 0;
+    node_calls_expire(&y->alters);
     y->flush_ms = 0;
     if (kb_timer_armed(y->flush_timer))
         kb_timer_arm(y->flush_timer, 0);
@@ -331,22 +318,8 @@ void node_hand_over(struct node_partition *p)
 /* ---- life
  */
 
-static void expire_alters(struct node *n, uint64_t now_ms)
-{
-    struct alter_call *c = NULL;
-    LIST_FOREACH(c, &n->replicas->proposals->alters, entries)
-    {
-        if (c->deadline_ms > now_ms || c->count == 0)
-            continue;
-        for (size_t i = 0; i < c->count; i++)
-            alter_answer(n, &c->items[i], REP_PROPOSAL_LOST);
-        c->count = 0; /* a late answer finds nothing to say */
-    }
-}
-
 void node_proposals_tick(struct node *n, uint64_t now_ms, bool registered)
 {
-    expire_alters(n, now_ms);
     if (registered)
         flush_reports(n, now_ms);
 }
@@ -355,7 +328,6 @@ void node_proposals_start(struct node *n)
 {
     struct node_proposals *y = kb_new(struct node_proposals);
     y->node = n;
-    LIST_INIT(&y->alters);
     y->flush_timer = kb_timer_new(n->env, on_flush_timer, y);
     n->replicas->proposals = y;
 }
@@ -365,8 +337,7 @@ void node_proposals_free(struct node *n)
     struct node_proposals *y = n->replicas->proposals;
     if (y == NULL)
         return;
-    while (!LIST_EMPTY(&y->alters))
-        alter_free(LIST_FIRST(&y->alters));
+    KB_ASSERT(!node_calls_pending(&y->alters));
     (void)kb_timer_free(y->flush_timer);
     n->replicas->proposals = kb_free(y);
 }

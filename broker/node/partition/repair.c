@@ -359,7 +359,7 @@ void node_repair_tick(struct node *n, uint64_t now_ms)
     if (all == NULL)
         return;
     if (all->attempt != NULL)
-        node_repair_attempt_tick(all->attempt, now_ms);
+        node_repair_attempt_tick(all->attempt);
     TAILQ_FOREACH_SAFE(r, &all->replicas, entries, next)
     {
         if (count_ranges(r))

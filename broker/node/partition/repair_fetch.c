@@ -2,6 +2,7 @@
  * what fits the local log is installed (rules 2.14, 2.15). */
 #include "broker/node/partition/repair_private.h"
 
+#include "broker/node/peer/rpc.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -27,8 +28,7 @@ struct node_repair_attempt {
     int32_t forced_source;
     bool source_intact; /* an ISR member with a verified log, by its last response */
     bool scrub;         /* the last attempt found only incompatible copies */
-    uint64_t link_serial;
-    uint64_t deadline_ms;
+    struct node_calls call;
     struct node_offset_span part; /* of a range: what the source has not been asked for before */
     int64_t next;                 /* the batches are all that the source has in [part.from, next) */
     struct kb_buf batches;        /* charged to the data budget */
@@ -36,7 +36,7 @@ struct node_repair_attempt {
     struct node_repair_outcome outcome;
 };
 
-static bool try_request(struct node_repair_attempt *a);
+static void send_request(struct node_repair_attempt *a);
 static void request_from(struct node_repair_attempt *a, int64_t offset);
 
 static void drop_batches(struct node_repair_attempt *a)
@@ -45,23 +45,9 @@ static void drop_batches(struct node_repair_attempt *a)
     kb_buf_release(&a->batches);
 }
 
-static struct node_peer *source_peer(const struct node_repair_attempt *a)
-{
-    return node_peer_find(a->partition->node, a->sources[a->source]);
-}
-
-static void forget_request(struct node_repair_attempt *a)
-{
-    struct node_peer *peer = a->link_serial != 0 ? source_peer(a) : NULL;
-    struct node_link *l = peer != NULL ? node_peer_link_by_serial(peer, a->link_serial) : NULL;
-    if (l != NULL)
-        node_link_forget(l, a);
-    a->link_serial = 0;
-}
-
 void node_repair_attempt_free(struct node_repair_attempt *a)
 {
-    forget_request(a);
+    node_calls_cancel(&a->call);
     drop_batches(a);
     a->partition->node->replicas->repairs->attempt = NULL;
     (void)kb_free(a);
@@ -222,22 +208,20 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
                         struct kb_view payload)
 {
     struct node_repair_attempt *a = arg;
-    const Kvorum__ReadRangeResponse *rs = NULL;
-    (void)frame;
+    const Kvorum__ReadRangeResponse *rs = m != NULL ? m->read_range_response : NULL;
     KB_ASSERT(a->phase == PHASE_REQUESTING);
-    a->link_serial = 0;
     if (is_interrupted(a))
         return;
-    if (m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_READ_RANGE_RESPONSE)
-        rs = m->read_range_response;
     bool valid = rs != NULL && rs->error == KW_NONE && rs->from_offset == a->next &&
                  rs->to_offset >= a->next;
     if (valid && fits(a, rs)) {
         kb_buf_append(&a->batches, payload.data, payload.size);
         kb_budget_charge(&a->partition->node->data_budget, payload.size);
         a->next = rs->to_offset;
-        if (a->next < a->part.to && has_room(a) && try_request(a))
+        if (a->next < a->part.to && has_room(a)) {
+            send_request(a);
             return;
+        }
     }
     if (KB_MUTANT("repair-takes-missing-for-gap") && valid && rs->to_offset == rs->from_offset)
         a->next = a->part.to;
@@ -251,11 +235,9 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
 
 /* ---- requests ---- */
 
-static bool try_request(struct node_repair_attempt *a)
+static void send_request(struct node_repair_attempt *a)
 {
     struct node_partition *p = a->partition;
-    struct node_peer *peer = source_peer(a);
-    struct node_link *l = peer != NULL ? peer->dialled[NODE_DATA] : NULL;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ReadRangeRequest rq = KVORUM__READ_RANGE_REQUEST__INIT;
     KB_ASSERT(meta_kvorum_at_least(p->node->image, META_KVORUM_V6));
@@ -268,11 +250,12 @@ static bool try_request(struct node_repair_attempt *a)
     rq.to_offset = a->part.to;
     rq.scrub = a->scrub && source_is_in_sync(a);
     a->phase = PHASE_REQUESTING;
-    if (l == NULL || node_link_call(l, &m, NULL, on_response, a) < 0)
-        return false;
-    a->link_serial = l->serial;
-    a->deadline_ms = node_now(p->node) + RESPONSE_TIMEOUT_MS;
-    return true;
+    (void)node_call_send(p->node, (struct node_call){.node_id = a->sources[a->source],
+                                                     .request = &m,
+                                                     .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                                     .handle = &a->call,
+                                                     .done = on_response,
+                                                     .arg = a});
 }
 
 /* Ask the current source for the corrupt offsets from this one on, or else the next source for all
@@ -286,9 +269,8 @@ static void request_from(struct node_repair_attempt *a, int64_t offset)
             continue;
         a->next = offset > range.from ? offset : range.from;
         a->part = (struct node_offset_span){a->next, range.to};
-        if (try_request(a))
-            return;
-        note(a, NODE_REPAIR_UNREACHABLE);
+        send_request(a);
+        return;
     }
     finish(a, a->outcome);
 }
@@ -319,14 +301,10 @@ void node_repair_attempt_start(struct node_repair *r)
         request_from(a, 0);
 }
 
-void node_repair_attempt_tick(struct node_repair_attempt *a, uint64_t now_ms)
+void node_repair_attempt_tick(struct node_repair_attempt *a)
 {
-    if (a->phase == PHASE_REQUESTING && now_ms >= a->deadline_ms) {
-        forget_request(a);
-        on_response(a, NULL, NULL, (struct kb_view){0});
-    } else if (a->phase == PHASE_AWAITING_COMPACTION && !is_interrupted(a)) {
+    if (a->phase == PHASE_AWAITING_COMPACTION && !is_interrupted(a))
         install(a);
-    }
 }
 
 struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a)

@@ -64,7 +64,7 @@ bool node_repair_scrub(struct node_partition *p);
 
 /* Ask each other replica for each range. No other attempt may be running. */
 void node_repair_attempt_start(struct node_repair *r);
-void node_repair_attempt_tick(struct node_repair_attempt *a, uint64_t now_ms);
+void node_repair_attempt_tick(struct node_repair_attempt *a);
 /* The replica that is being repaired, or NULL. a may be NULL. */
 struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a);
 /* Only when its log and its checkpoints call back no more. */

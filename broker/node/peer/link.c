@@ -191,7 +191,7 @@ static void take_message(struct node_link *l, const Kvorum__PeerMessage *m, stru
         .frame = frame,
         .payload = payload,
     };
-    l->node->network->handler->message(l->node, &message);
+    node_message_dispatch(l->node, &message);
 }
 
 static void close_for_bad_frame(struct node_link *l, int error)
@@ -665,23 +665,6 @@ void node_links_stop(struct node *n)
     link_close(l);
 }
 
-/* Every call under way hears that there will be no answer; nothing is sent any more (node.freeing).
- */
-void node_links_fail_calls(struct node *n)
-{
-    size_t cursor = 0;
-    struct node_peer *p = NULL;
-    struct node_link *l = NULL;
-    while ((p = node_peer_next(n, &cursor)) != NULL) {
-        for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
-            if (p->dialled[purpose] != NULL)
-                node_link_fail_calls(p->dialled[purpose]);
-        }
-    }
-    LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
-    node_link_fail_calls(l);
-}
-
 static void drop_link(struct node_link *l)
 {
     l->node->network->handler->dropped(l);
@@ -710,6 +693,8 @@ void node_links_free(struct node *n)
         (void)kb_free(p);
     }
     kb_map_release(&n->network->peers);
+    KB_ASSERT(n->network->calls.count == 0);
+    kb_map_release(&n->network->calls);
     node_discovery_free(n);
     (void)kb_listener_close(n->network->peer_listener);
     n->network = kb_free(n->network);

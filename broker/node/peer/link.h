@@ -14,13 +14,9 @@
 
 struct meta_broker;
 struct node;
+struct node_message_type;
 
 enum node_purpose { NODE_CONTROL, NODE_DATA, NODE_PURPOSE_COUNT_ };
-
-struct node_link;
-/* The answer to node_link_call: answer NULL when the link closed first. payload is borrowed. */
-typedef void node_answer_fn(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
-                            struct kb_view payload);
 
 enum node_link_state { NODE_LINK_CLOSED, NODE_LINK_CONNECTING, NODE_LINK_HELLO, NODE_LINK_OPEN };
 
@@ -53,9 +49,8 @@ struct node_link {
     uint64_t partial_bytes; /* of the next one, at the last look ... */
     uint64_t growing_ms;    /* ... when it had become more */
     bool header_checked;    /* of that frame */
-    uint64_t next_request_id;
     uint64_t owed_since_ms; /* the oldest unanswered call, or the last answer */
-    struct kb_map calls;    /* request id -> struct node_call */
+    struct kb_map calls;    /* the set of unanswered request ids */
     void *fetch_session;    /* replicate.c: what this follower asked for */
     uint64_t polled_ms;     /* replicate.c: this follower's last FetchRequest */
     bool disk_stalled;      /* replicate.c: this follower says so: rule 9.4 */
@@ -142,33 +137,22 @@ void node_peer_drop_address(struct node_peer *p);
 struct node_link *node_peer_link(struct node_peer *p, enum node_purpose purpose);
 /* Send one message; payload (may be NULL) is taken. Never fails: a closed link drops it. */
 void node_link_send(struct node_link *l, Kvorum__PeerMessage *m, struct kb_chain *payload);
-/* Send and wait for the answer (or the link's end). -KB_ECLOSED or -KB_ELIMIT at once: fn is not
- * called. */
-int node_link_call(struct node_link *l, Kvorum__PeerMessage *m, struct kb_chain *payload,
-                   node_answer_fn *fn, void *arg);
-/* The link for a coordinator's request to a broker. NULL if there is none, or if calls_max requests
- * are unanswered on it, so that replication keeps some room. */
-struct node_link *node_broker_link(struct node *n, int32_t broker_id, size_t calls_max);
 /* NULL when that link is gone. */
 struct node_link *node_peer_link_by_serial(struct node_peer *p, uint64_t serial);
 void node_link_answer(struct node_link *l, uint64_t request_id, Kvorum__PeerMessage *m,
                       struct kb_chain *payload);
 /* Silence, pings. gap_ms: the loop stood still that long (rule 7.3): deadlines move by it. */
 void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms);
-/* Forget the calls whose arg is this (their fn is not called any more). */
-void node_link_forget(struct node_link *l, const void *arg);
 
 /* Where an answer goes: to a link (which may be gone by then), or to this broker itself. */
 struct node_reply {
     int32_t peer_id;
-    uint64_t link_serial;
+    uint64_t link_serial; /* 0: a local call */
     uint64_t request_id;
-    node_answer_fn *fn; /* not NULL: a local call */
-    void *arg;
 };
 
 /* A received message of a kind; request_id 0 = no answer wanted. link is open and is the served
- * one. */
+ * one. In a call of this node to itself, link and peer are NULL. */
 struct node_message {
     struct node_link *link;
     struct node_peer *peer;
@@ -181,7 +165,8 @@ struct node_message {
 
 void node_links_take_ping(struct node *n, const struct node_message *msg);
 
-/* Respond over the link of the request, if it is still open. Takes payload, which may be NULL. */
+/* Respond over the link of the request, if it is still open. Takes payload, which may be NULL.
+ * The payload for a local call must be in memory. */
 void node_reply_send(struct node *n, const struct node_reply *to, Kvorum__PeerMessage *m,
                      struct kb_chain *payload);
 
@@ -196,6 +181,8 @@ struct node_quorum_summary {
 /* How the peer layer reports upward. A callback may send on and close any link: a link is freed
  * only in a later event, and a peer only with the node. */
 struct node_peer_handler {
+    const struct node_message_type *types; /* by body_case; without hellos and responses */
+    size_t types_count;
     struct node_quorum_summary (*quorum)(const struct node *n); /* changes nothing */
     void (*connected)(struct node *n, struct node_peer *p);     /* TCP accepted our control link */
     void (*hello)(struct node *n, struct node_peer *p, const Kvorum__PeerHello *h);
@@ -205,7 +192,6 @@ struct node_peer_handler {
     void (*crossed)(struct node *n, const Kvorum__PeerHello *h);
     void (*opened)(struct node *n, struct node_peer *p, struct node_link *l);
     void (*heard)(struct node *n, struct node_peer *p); /* any frame on a control link */
-    void (*message)(struct node *n, const struct node_message *msg); /* not hellos or responses */
     void (*closed)(struct node *n, struct node_peer *p, struct node_link *l); /* l is freed next */
     void (*dead)(struct node *n, struct node_peer *p, const char *why); /* rule 7.2; static text */
     /* The first frame of an accepted connection. True: it is a Kafka request, and the callee has

@@ -22,6 +22,10 @@ struct node_network {
     struct meta_levels required_levels; /* of every peer */
     struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
 
+    struct kb_map calls; /* rpc.c: request id -> struct node_pending_call */
+    uint64_t call_id;    /* the last one */
+    unsigned sending;    /* depth of node_call_send, in which no call may complete */
+
     struct kb_log_rate login_rate; /* login.c */
     uint64_t decoy_secret;         /* makes the salts of unknown users; 0 until the first login */
     uint64_t refusing_since_ms;    /* admission.c; 0 = it has refused no node lately */
@@ -65,5 +69,7 @@ void node_route_forget(struct node_peer *p, enum node_purpose purpose);
 void node_link_take_answer(struct node_link *l, const Kvorum__PeerMessage *m,
                            struct kb_block *frame, struct kb_view payload);
 void node_link_fail_calls(struct node_link *l);
+/* Serve a peer's message, or close its link if the table does not allow it. */
+void node_message_dispatch(struct node *n, const struct node_message *msg);
 
 #endif

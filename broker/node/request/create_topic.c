@@ -1,6 +1,6 @@
 #include "broker/node/request/create_topic.h"
 
-#include "broker/node/controller/controller.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/client.h"
 #include "proto/kafka/call.h"
@@ -62,12 +62,9 @@ static void on_created_here(void *arg, struct kb_chain *frame, bool rejected, ui
 static void on_created_there(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
                              struct kb_view payload)
 {
-    (void)frame;
     if (answer != NULL)
         report_refusal(arg, payload);
-    created(arg, answer == NULL ||
-                     answer->body_case != KVORUM__PEER_MESSAGE__BODY_FORWARD_RESPONSE ||
-                     answer->forward_response->error != KW_NONE);
+    created(arg, answer == NULL || answer->forward_response->error != KW_NONE);
 }
 
 static struct kb_block *creation_frame(const struct node_topic_spec *spec)
@@ -154,12 +151,13 @@ void node_create_topic(struct node *n, const struct node_topic_spec *spec,
                                c);
     } else {
         Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-        struct kb_chain payload = {0};
         m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
         m.forward_request = &q;
-        kb_chain_add_block(&payload, frame, 0, frame->size);
-        if (node_controller_call(n, &m, &payload, on_created_there, c) < 0)
-            created(c, true);
+        (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
+                                                   .request = &m,
+                                                   .payload = frame,
+                                                   .done = on_created_there,
+                                                   .arg = c});
     }
     (void)kb_block_unref(frame);
 }

@@ -1,5 +1,6 @@
 /* Sends admin requests to the active controller and relays its responses. */
 #include "broker/node/controller/controller.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
@@ -13,11 +14,11 @@ enum {
 
 /* A request that belongs to the active controller, on its way there and back (rule 6.11). */
 struct forward {
-    struct node_request *rq; /* NULL: its client is gone */
+    struct node_request *rq;
     struct node *node;
     struct kb_block *answer; /* waits until its index is applied here */
     struct kb_view payload;
-    bool sent;
+    struct node_calls call;
     struct kb_timer *deadline;
     uint64_t retry_ms;
     TAILQ_ENTRY(forward) entries;
@@ -68,6 +69,7 @@ static void forward_free(struct forward *f)
     struct node_forwards *t = f->node->clients->forwards;
     TAILQ_REMOVE(&t->list, f, entries);
     t->count--;
+    node_calls_cancel(&f->call);
     node_quorum_forget(f->node, f);
     (void)kb_timer_free(f->deadline);
     (void)kb_block_unref(f->answer);
@@ -76,10 +78,7 @@ static void forward_free(struct forward *f)
 
 static void forward_cancel(struct node_request *rq)
 {
-    struct forward *f = rq->op;
-    f->rq = NULL; /* an answer under way is dropped when it comes */
-    if (!f->sent)
-        forward_free(f);
+    forward_free(rq->op);
     node_request_free(rq);
 }
 
@@ -89,20 +88,17 @@ static void forward_deliver(void *arg, int result)
     struct forward *f = arg;
     struct node_request *rq = f->rq;
     struct kb_chain frame = {0};
-    if (rq != NULL && result == 0 && f->answer != NULL) {
+    if (result == 0 && f->answer != NULL) {
         node_quota_relay(rq, f->payload);
         kb_chain_add_block(&frame, f->answer, (size_t)(f->payload.data - f->answer->data),
                            f->payload.size);
-        f->rq = NULL;
         forward_free(f);
         rq->op = NULL;
         node_request_send(rq, &frame);
         return;
     }
-    f->rq = NULL;
     forward_free(f);
-    if (rq != NULL)
-        node_request_time_out(rq);
+    node_request_time_out(rq);
 }
 
 static void arm_deadline(struct forward *f)
@@ -122,19 +118,17 @@ static void on_forward_deadline(void *arg)
 {
     struct forward *f = arg;
     struct node_request *rq = f->rq;
-    bool late = rq == NULL || node_request_time_left_ms(rq) == 0;
+    bool late = node_request_time_left_ms(rq) == 0;
     if (!late && !should_go_elsewhere(f->node)) {
         arm_deadline(f);
         return;
     }
-    f->rq = NULL;
-    if (!f->sent) /* otherwise the response frees it */
-        forward_free(f);
+    forward_free(f);
     if (!late) {
         rq->op = NULL;
         rq->cancel = NULL;
         node_request_reject(rq, "the disk is too full to apply metadata; use another broker");
-    } else if (rq != NULL) {
+    } else {
         node_request_time_out(rq);
     }
 }
@@ -154,16 +148,9 @@ static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, stru
 {
     struct forward *f = arg;
     struct node *n = f->node;
-    f->sent = false;
     if (n->freeing)
         return;
-    if (f->rq == NULL) {
-        forward_free(f);
-        return;
-    }
-    bool answered = answer != NULL &&
-                    answer->body_case == KVORUM__PEER_MESSAGE__BODY_FORWARD_RESPONSE;
-    if (answered && answer->forward_response->error == KW_INVALID_REQUEST) {
+    if (answer != NULL && answer->forward_response->error == KW_INVALID_REQUEST) {
         struct node_request *rq = f->rq;
         forward_free(f);
         rq->op = NULL;
@@ -171,7 +158,7 @@ static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, stru
         node_request_reject(rq, "the controller rejected the forwarded request");
         return;
     }
-    if (!answered || answer->forward_response->error != KW_NONE || payload.size <= 4) {
+    if (answer == NULL || answer->forward_response->error != KW_NONE || payload.size <= 4) {
         forward_try_later(f);
         return;
     }
@@ -197,10 +184,8 @@ static void forward_try(struct forward *f)
     struct node *n = f->node;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ForwardRequest q = node_request_origin(f->rq);
-    struct kb_chain payload = {0};
     if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
         struct node_request *rq = f->rq;
-        f->rq = NULL;
         forward_free(f);
         rq->op = NULL;
         rq->cancel = NULL;
@@ -211,16 +196,15 @@ static void forward_try(struct forward *f)
     m.forward_request = &q;
     q.has_first_attempt_index = f->rq->first_attempt_index != 0;
     q.first_attempt_index = f->rq->first_attempt_index;
-    kb_chain_add_block(&payload, f->rq->frame, 0, f->rq->frame->size);
-    f->sent = true;
-    if (node_quorum_leader_id(n) == n->config.node_id ||
-        node_controller_call(n, &m, &payload, on_forward_answer, f) < 0) {
-        kb_chain_release(&payload);
-        f->sent = false;
+    if (node_quorum_leader_id(n) == n->config.node_id)
         forward_try_later(f);
-        return;
-    }
-    node_request_note_attempt(f->rq);
+    else if (node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
+                                                  .request = &m,
+                                                  .payload = f->rq->frame,
+                                                  .handle = &f->call,
+                                                  .done = on_forward_answer,
+                                                  .arg = f}))
+        node_request_note_attempt(f->rq);
 }
 
 static void on_forward_timer(void *arg)
@@ -231,7 +215,7 @@ static void on_forward_timer(void *arg)
     uint64_t now_ms = node_now(t->node);
     TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
     {
-        if (f->sent || f->answer != NULL || f->rq == NULL)
+        if (node_calls_pending(&f->call) || f->answer != NULL)
             continue;
         if (now_ms >= f->retry_ms)
             forward_try(f);
@@ -277,15 +261,9 @@ struct node_forwards *node_forwards_new(struct node *n)
 
 struct node_forwards *node_forwards_free(struct node_forwards *t)
 {
-    struct forward *f = NULL;
-    struct forward *next = NULL;
     if (t == NULL)
         return NULL;
-    TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
-    {
-        KB_ASSERT(f->rq == NULL);
-        forward_free(f);
-    }
+    KB_ASSERT(t->count == 0);
     (void)kb_timer_free(t->timer);
     return kb_free(t);
 }

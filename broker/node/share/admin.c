@@ -8,8 +8,8 @@ enum { LAG_WAIT_MS = 1000 };
 
 struct node_share_admin_call {
     struct node *node;
-    struct node_share_admin_op *op; /* NULL once it has ended; responses may still be due */
-    size_t pending;                 /* peer requests */
+    struct node_share_admin_op *op;
+    struct node_calls calls;
     struct kb_timer *timer;
     uint64_t deadline_ms;
     enum { ASK_COORDINATOR, ASK_LEADERS, AWAIT_LEADERS, FINISHED } step;
@@ -22,10 +22,8 @@ struct node_share_admin_call {
     char group_bytes[];
 };
 
-static void free_if_unused(struct node_share_admin_call *c)
+static void call_free(struct node_share_admin_call *c)
 {
-    if (c->op != NULL || c->pending > 0)
-        return;
     (void)kb_free(c->items);
     (void)kb_free(c->finished);
     (void)kb_free(c);
@@ -33,9 +31,8 @@ static void free_if_unused(struct node_share_admin_call *c)
 
 static void detach(struct node_share_admin_call *c)
 {
-    KB_ASSERT(c->op != NULL);
     c->op->call_ = NULL;
-    c->op = NULL;
+    node_calls_cancel(&c->calls);
     c->timer = kb_timer_free(c->timer);
     LIST_REMOVE(c, entries);
 }
@@ -46,18 +43,16 @@ void node_share_admin_cancel(struct node_share_admin_op *op)
     if (c == NULL)
         return;
     detach(c);
-    free_if_unused(c);
+    call_free(c);
 }
 
 static void finish(struct node_share_admin_call *c, enum kw_error error)
 {
     struct node_share_admin_op *op = c->op;
     detach(c);
-    c->pending++; /* keeps c, should the callback cause a response */
     op->done(op, error, c->items,
              error == KW_NONE && op->kind == NODE_SHARE_SUMMARIZE ? c->count : 0);
-    c->pending--;
-    free_if_unused(c);
+    call_free(c);
 }
 
 void node_share_stop(struct node *n)
@@ -132,14 +127,9 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
 {
     struct node_share_admin_call *c = arg;
     bool succeeded = node_share_call_error(m) == KW_NONE;
-    (void)frame;
-    (void)payload;
-    c->pending--;
-    if (c->op != NULL && succeeded)
+    if (succeeded)
         take_response(c, m->share_response);
-    if (c->op != NULL)
-        kb_timer_arm(c->timer, succeeded ? 0 : SHARE_RETRY_MS);
-    free_if_unused(c);
+    kb_timer_arm(c->timer, succeeded ? 0 : SHARE_RETRY_MS);
 }
 
 /* ---- requests ---- */
@@ -154,7 +144,7 @@ static void send_items(struct node_share_admin_call *c, struct share_call call,
                        struct share_items *items)
 {
     call.items = items;
-    c->pending++;
+    call.handle = &c->calls;
     node_share_call(c->node, &call, on_response, c);
     share_items_release(items);
 }
@@ -199,12 +189,13 @@ static void on_timer(void *arg)
         for (size_t i = 0; i < meta_image_brokers_count(c->node->image); i++)
             ask_leader(c, meta_image_broker_at(c->node->image, i)->id);
     }
-    if (now_ms >= c->deadline_ms || (c->step != ASK_COORDINATOR && c->pending == 0)) {
+    if (now_ms >= c->deadline_ms ||
+        (c->step != ASK_COORDINATOR && !node_calls_pending(&c->calls))) {
         finish(c, c->step == ASK_COORDINATOR ? KW_COORDINATOR_NOT_AVAILABLE : KW_NONE);
         return;
     }
     kb_timer_arm(c->timer, c->deadline_ms - now_ms);
-    if (c->pending == 0)
+    if (!node_calls_pending(&c->calls))
         ask_coordinator(c);
 }
 

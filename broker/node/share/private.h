@@ -3,6 +3,7 @@
 
 #include "broker/node/base/state.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/share/leader.h"
 #include "broker/node/share/share.h"
 
@@ -160,9 +161,10 @@ struct share_call {
     struct kw_str group; /* goes to its coordinator; if null, to broker_id */
     int32_t broker_id;
     const struct share_items *items;
-    struct kb_block *payload; /* may be NULL */
+    struct kb_block *payload;  /* may be NULL */
+    struct node_calls *handle; /* may be NULL */
 };
-/* fn runs exactly once, possibly before this returns. It must not call the coordinator runtime. */
+/* Builds the ShareRequest for node_call_send. */
 void node_share_call(struct node *n, const struct share_call *call, node_answer_fn *fn, void *arg);
 /* For fn: KW_NONE if m->share_response is a success. */
 enum kw_error node_share_call_error(const Kvorum__PeerMessage *m);

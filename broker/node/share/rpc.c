@@ -1,4 +1,4 @@
-/* The transport of ShareRequest. A broker that has both roles calls itself. */
+/* Builds ShareRequest and its response, and passes each kind of request to its handler. */
 #include "broker/node/share/private.h"
 
 struct owned_item {
@@ -45,26 +45,10 @@ struct share_key share_item_key(const Kvorum__ShareItem *item)
     return key;
 }
 
-static bool call_peer(struct node *n, int32_t broker_id, Kvorum__ShareRequest *q,
-                      struct kb_block *block, const struct node_reply *reply)
-{
-    struct node_link *l = node_broker_link(n, broker_id, NODE_PEER_RPCS_MAX / 4);
-    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
-    struct kb_chain payload = {0};
-    if (l == NULL)
-        return false;
-    m.body_case = KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST;
-    m.share_request = q;
-    if (block != NULL)
-        kb_chain_add_block(&payload, block, 0, block->size);
-    return node_link_call(l, &m, &payload, reply->fn, reply->arg) == 0;
-}
-
 void node_share_call(struct node *n, const struct share_call *call, node_answer_fn *fn, void *arg)
 {
     Kvorum__ShareRequest q = KVORUM__SHARE_REQUEST__INIT;
-    const struct node_reply reply = {.fn = fn, .arg = arg};
-    struct kb_block *block = call->payload;
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     int32_t broker_id = call->broker_id;
     q.has_kind = true;
     q.kind = call->kind;
@@ -78,20 +62,19 @@ void node_share_call(struct node *n, const struct share_call *call, node_answer_
         q.group.len = (size_t)call->group.size;
         q.coordinator_epoch = home != NULL ? home->leader_epoch : -1;
     }
-    bool enabled = !n->freeing && node_share_enabled(n);
-    if (enabled && broker_id == n->config.node_id)
-        node_share_serve(n, &q,
-                         block != NULL ? kb_view_of(block->data, block->size) : (struct kb_view){0},
-                         &reply);
-    else if (!enabled || !call_peer(n, broker_id, &q, block, &reply))
-        fn(arg, NULL, NULL, (struct kb_view){0});
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST;
+    m.share_request = &q;
+    (void)node_call_send(n, (struct node_call){.node_id = node_share_enabled(n) ? broker_id : -1,
+                                               .request = &m,
+                                               .payload = call->payload,
+                                               .handle = call->handle,
+                                               .done = fn,
+                                               .arg = arg});
 }
 
 enum kw_error node_share_call_error(const Kvorum__PeerMessage *m)
 {
-    if (m == NULL || m->body_case != KVORUM__PEER_MESSAGE__BODY_SHARE_RESPONSE)
-        return KW_NETWORK_EXCEPTION;
-    return (enum kw_error)m->share_response->error;
+    return m != NULL ? (enum kw_error)m->share_response->error : KW_NETWORK_EXCEPTION;
 }
 
 void node_share_respond(struct node *n, const struct node_reply *to, enum kw_error error,
@@ -125,15 +108,16 @@ static void serve_high_watermarks(struct node *n, const Kvorum__ShareRequest *q,
     share_items_release(&results);
 }
 
-void node_share_serve(struct node *n, const Kvorum__ShareRequest *q, struct kb_view payload,
-                      const struct node_reply *reply)
+void node_share_serve(struct node *n, const struct node_message *msg)
 {
+    const Kvorum__ShareRequest *q = msg->m->share_request;
+    const struct node_reply *reply = &msg->reply;
     if (q->n_items > SHARE_ITEMS_MAX)
         node_share_respond(n, reply, KW_INVALID_REQUEST, NULL);
     else if (q->kind == SHARE_CALL_HIGH_WATERMARKS)
         serve_high_watermarks(n, q, reply);
     else if (q->kind == SHARE_CALL_DEAD_LETTERS)
-        node_share_serve_dead_letters(n, q, payload, reply);
+        node_share_serve_dead_letters(n, q, msg->payload, reply);
     else
         node_share_serve_state(n, q, reply);
 }

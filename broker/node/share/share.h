@@ -16,8 +16,6 @@ void node_share_free(struct node *n);
 /* Whether the feature levels allow share groups. */
 bool node_share_enabled(const struct node *n);
 size_t node_share_memory_bytes(const struct node *n);
-/* Serve a peer's request. q and payload are borrowed for the call. */
-void node_share_serve(struct node *n, const Kvorum__ShareRequest *q, struct kb_view payload,
-                      const struct node_reply *reply);
+void node_share_serve(struct node *n, const struct node_message *msg);
 
 #endif

@@ -60,10 +60,7 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
 {
     struct marker_call *call = arg;
     struct marker_sender *s = call->sender;
-    bool valid = m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_TXN_RESPONSE &&
-                 m->txn_response->n_errors == call->count;
-    (void)frame;
-    (void)payload;
+    bool valid = m != NULL && m->txn_response->n_errors == call->count;
     for (size_t i = 0; s->driver != NULL && i < call->count; i++) {
         struct target *t = &s->targets[call->targets[i]];
         if (t->call != call)
@@ -115,7 +112,9 @@ static void send_to_leader(struct marker_sender *s, const struct meta_partition 
     m.txn_markers_request = &q;
     call->sender = s;
     s->references++;
-    node_txn_call(s->driver->node, leader, &m, on_response, call);
+    (void)node_call_send(
+        s->driver->node,
+        (struct node_call){.node_id = leader, .request = &m, .done = on_response, .arg = call});
     (void)kb_free(q.partitions);
     (void)kb_free(items);
 }

@@ -2,6 +2,7 @@
 #define NODE_TXN_PRIVATE_H
 
 #include "broker/node/base/state.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/txn/txn.h"
 
 enum {
@@ -36,10 +37,6 @@ struct node_txn_driver {
 
 /* ---- serve.c ---- */
 
-/* Send a request to a broker, which may be this one or -1. fn runs exactly once, possibly before
- * this returns, and gets NULL if there is no response. */
-void node_txn_call(struct node *n, int32_t broker_id, Kvorum__PeerMessage *m, node_answer_fn *fn,
-                   void *arg);
 void node_txn_serve_stop(struct node *n);
 
 /* A TxnPartition with the storage for its topic id. */

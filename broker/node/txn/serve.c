@@ -1,5 +1,4 @@
-/* The two requests between a coordinator and a partition leader: their transport and their
- * receiving side. A broker that has both roles calls itself. */
+/* The receiving side of the two requests between a coordinator and a partition leader. */
 #include "broker/node/coord/marker.h"
 #include "broker/node/txn/private.h"
 
@@ -13,17 +12,6 @@ Kvorum__TxnPartition *node_txn_item_fill(struct node_txn_item *item, const struc
     p->topic_id = kc_uuid_field(&item->topic_id);
     p->partition = index;
     return p;
-}
-
-void node_txn_call(struct node *n, int32_t broker_id, Kvorum__PeerMessage *m, node_answer_fn *fn,
-                   void *arg)
-{
-    struct node_link *l = node_broker_link(n, broker_id, NODE_PEER_RPCS_MAX / 2);
-    bool enabled = meta_kvorum_at_least(n->image, META_KVORUM_V2);
-    if (enabled && broker_id == n->config.node_id)
-        node_txn_serve(n, m, &(struct node_reply){.fn = fn, .arg = arg});
-    else if (!enabled || l == NULL || node_link_call(l, m, NULL, fn, arg) < 0)
-        fn(arg, NULL, NULL, (struct kb_view){0});
 }
 
 /* A response without errors fails the whole request, which may be sent again. */
@@ -203,12 +191,13 @@ static void serve_markers(struct node *n, const Kvorum__TxnMarkersRequest *q,
         marker_service_finish(s);
 }
 
-void node_txn_serve(struct node *n, const Kvorum__PeerMessage *m, const struct node_reply *reply)
+void node_txn_serve(struct node *n, const struct node_message *msg)
 {
+    const Kvorum__PeerMessage *m = msg->m;
     if (m->body_case == KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST)
-        serve_verify(n, m->txn_verify_request, reply);
+        serve_verify(n, m->txn_verify_request, &msg->reply);
     else
-        serve_markers(n, m->txn_markers_request, reply);
+        serve_markers(n, m->txn_markers_request, &msg->reply);
 }
 
 void node_txn_serve_stop(struct node *n)

@@ -45,7 +45,7 @@ void node_txn_init(struct node *n);
 /* After the links' calls have failed, and before the shards and partitions are freed. */
 void node_txn_free(struct node *n);
 void node_txn_verify(struct node_verification *v);
-/* Serve a TxnVerifyRequest or TxnMarkersRequest. m is borrowed for the call. */
-void node_txn_serve(struct node *n, const Kvorum__PeerMessage *m, const struct node_reply *reply);
+/* Serve a TxnVerifyRequest or TxnMarkersRequest. */
+void node_txn_serve(struct node *n, const struct node_message *msg);
 
 #endif

@@ -45,10 +45,7 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
 {
     struct verify_call *call = arg;
     struct node *n = call->node;
-    (void)frame;
-    (void)payload;
-    if (m != NULL && m->body_case == KVORUM__PEER_MESSAGE__BODY_TXN_RESPONSE &&
-        m->txn_response->n_errors == call->count &&
+    if (m != NULL && m->txn_response->n_errors == call->count &&
         error_for_partition(m->txn_response->errors[0]) != KW_COORDINATOR_NOT_AVAILABLE) {
         finish(call, m->txn_response, KW_NONE);
     } else if (n->freeing || node_now(n) >= call->deadline_ms) {
@@ -101,7 +98,10 @@ static void send_call(struct verify_call *call)
     q.add = v->add;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST;
     m.txn_verify_request = &q;
-    node_txn_call(n, home != NULL ? home->leader : -1, &m, on_response, call);
+    (void)node_call_send(n, (struct node_call){.node_id = home != NULL ? home->leader : -1,
+                                               .request = &m,
+                                               .done = on_response,
+                                               .arg = call});
     (void)kb_free(q.partitions);
     (void)kb_free(items);
 }

@@ -8,6 +8,7 @@
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/peer/private.h"
+#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/private.h"
 
@@ -97,7 +98,7 @@ static void deliver(struct scenario *s, struct node_link *l, const Kvorum__PeerM
         .request_id = 1,
         .reply = {.peer_id = l->peer_id, .link_serial = l->serial, .request_id = 1},
     };
-    node_peer_wiring.message(controller(s), &msg);
+    node_message_dispatch(controller(s), &msg);
     scenario_run_for(s, 300);
 }
 
@@ -293,8 +294,8 @@ START_TEST(poll__of_who_follows_no_more_is_no_sign)
     w.has_partition = 1;
     w.has_forget = 1;
     w.forget = 1;
-    struct node_peer *peer = node_peer_find(follower, node_id(p->node));
-    ck_assert_int_eq(node_link_call(peer->dialled[NODE_DATA], &m, NULL, NULL, NULL), 0);
+    ck_assert(
+        node_call_send(follower, (struct node_call){.node_id = node_id(p->node), .request = &m}));
     scenario_run_for(&s, 1200);
     ck_assert_uint_eq(node_replicate_polled_ms(p, node_id(follower)), 0);
     ck_assert_uint_ge(silent_ms(p, follower), 1200);
@@ -325,8 +326,8 @@ START_TEST(error__repeated_by_each_append_delays_no_retry)
     stale.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id.bytes), p->topic_id.bytes};
     stale.leader_epoch = rep_leader_epoch(p->rep) - 1;
     scenario_run_for(&s, 1000);
-    struct node_peer *peer = node_peer_find(follower, node_id(p->node));
-    ck_assert_int_eq(node_link_call(peer->dialled[NODE_DATA], &m, NULL, NULL, NULL), 0);
+    ck_assert(
+        node_call_send(follower, (struct node_call){.node_id = node_id(p->node), .request = &m}));
     for (int i = 0; i < 100; i++) {
         scenario_send(&s, node_id(p->node), &record, NULL, NULL);
         scenario_run_for(&s, 10);
@@ -438,7 +439,7 @@ static void deliver_on(struct node_link *l, Kvorum__PeerMessage *m)
 {
     struct node_message msg = {
         .link = l, .peer = node_peer_find(l->node, l->peer_id), .m = m, .request_id = 1 << 30};
-    node_peer_wiring.message(l->node, &msg);
+    node_message_dispatch(l->node, &msg);
 }
 
 /* What a follower says of a partition in which nothing happens: where it stands by an image that is

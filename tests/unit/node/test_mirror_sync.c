@@ -4,6 +4,7 @@
 #include "broker/node/coord/group.h"
 #include "broker/node/mirror/sync_serve.h"
 #include "broker/node/partition/offsets.h"
+#include "broker/node/peer/rpc.h"
 #include "coordinator/metadata/access/acl.h"
 #include "tests/unit/node/two_clusters.h"
 
@@ -160,6 +161,7 @@ END_TEST
 static void on_served(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                       struct kb_view payload)
 {
+    ck_assert_ptr_nonnull(m);
     *(bool *)arg = true;
 }
 
@@ -184,9 +186,14 @@ static int64_t send_offset(int32_t sender, uint64_t applied_index, int64_t offse
     topic.n_partitions = topic.n_offsets = topic.n_metadata = group.n_topics = q.n_groups = 1;
     (void)kc_pack(&body, &q.base);
     call.body = (ProtobufCBinaryData){body.size, body.data};
-    node_mirror_serve(
-        fleet_node(coord_partition_of(fleet_node(TARGET), &coord_groups, KW_STR("g"))->leader),
-        &call, &(struct node_reply){.peer_id = sender, .fn = on_served, .arg = &served});
+    call.has_body = true;
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_MIRROR_CALL;
+    m.mirror_call = &call;
+    int32_t leader = coord_partition_of(fleet_node(TARGET), &coord_groups, KW_STR("g"))->leader;
+    (void)node_call_send(
+        fleet_node(sender),
+        (struct node_call){.node_id = leader, .request = &m, .done = on_served, .arg = &served});
     kb_buf_release(&body);
     TWO_UNTIL(served)
     return two_offset(TARGET, "g", "orders");

@@ -2,6 +2,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_info.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/peer/rpc.h"
 #include "replication/log/recover.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/unit/node/scenario.h"
@@ -306,8 +307,14 @@ START_TEST(log_info__leaves_out_an_epoch_without_records)
     Kvorum__LogInfoRequest__Item *items[] = {&item};
     item.has_topic_id = true;
     item.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id), p->topic_id.bytes};
-    node_log_info_serve(p->node, &(Kvorum__LogInfoRequest){.n_items = 1, .items = items},
-                        &(struct node_reply){.fn = read_last_epoch, .arg = &reported});
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_LOG_INFO_REQUEST;
+    m.log_info_request = &(Kvorum__LogInfoRequest){.n_items = 1, .items = items};
+    (void)node_call_send(p->node, (struct node_call){.node_id = node_id(p->node),
+                                                     .request = &m,
+                                                     .done = read_last_epoch,
+                                                     .arg = &reported});
+    scenario_run_for(&s, 10);
     ck_assert_int_eq(reported, written);
     scenario_end(&s);
 }
