@@ -13,42 +13,48 @@ enum {
     TOPICS_PER_STEP = 200,
     USERS_MAX = 1000,
     USER_BYTES_MAX = 256,
-    SPACE_ATTEMPTS = 20,
-    SPACE_RETRY_MS = 100,
 };
 
-static struct mirror_check *check_of(struct sync_task *t)
+static struct mirror_check *check_of(struct node_task *t)
 {
     return (struct mirror_check *)t;
 }
 
 void node_mirror_check_cancel(struct mirror_check *c)
 {
-    struct mirror_source *source = c->task.source;
     sync_state(c->task.node)->checks_count--;
-    sync_task_release(&c->task);
-    (void)mirror_source_free(source);
+    node_task_release(&c->task);
+    (void)mirror_source_free(c->survey.client.source);
     (void)kb_regex_free(c->topics_regex);
     (void)kb_regex_free(c->groups_regex);
     (void)kb_free(c);
 }
 
-static void fail(struct sync_task *t)
+static void fail(struct node_task *t)
 {
     struct mirror_check *c = check_of(t);
     Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
     response.has_error = true;
     response.error = c->error != KW_NONE ? c->error : sync_failure_code(c->survey.failure);
     response.message = t->error;
+    node_task_complete(t);
     c->caller.done(c->caller.arg, &response);
     node_mirror_check_cancel(c);
 }
 
-static void succeed(struct mirror_check *c)
+static void on_exceeded(struct node_task *t, enum node_task_limit limit)
 {
+    sync_note_limit(t, limit);
+    fail(t);
+}
+
+static void succeed(struct node_task *t)
+{
+    struct mirror_check *c = check_of(t);
     Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
     check_conclude(c);
     response.check = &c->result;
+    node_task_complete(t);
     c->caller.done(c->caller.arg, &response);
     node_mirror_check_cancel(c);
 }
@@ -68,50 +74,6 @@ static bool was_told(struct mirror_check *c, const char *what, const struct mirr
     return r->result == MIRROR_OK && error == KW_NONE;
 }
 
-/* ---- the space here ---- */
-
-static void on_space(struct sync_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
-{
-    struct mirror_check *c = arg;
-    (void)t;
-    if (r == NULL || !r->has_free_bytes)
-        return;
-    if (c->space.told++ == 0 || r->free_bytes < c->space.least_bytes)
-        c->space.least_bytes = r->free_bytes;
-    c->space.sum_bytes += r->free_bytes;
-}
-
-/* The first request makes a broker look at its volume, so it takes another to get the result. */
-static void read_space(struct sync_task *t);
-
-static void after_space(struct sync_task *t)
-{
-    struct mirror_check *c = check_of(t);
-    if (c->space.attempts == SPACE_ATTEMPTS ||
-        (c->space.attempts > 1 && c->space.told == c->space.asked))
-        succeed(c);
-    else
-        sync_after(t, SPACE_RETRY_MS, read_space);
-}
-
-static void read_space(struct sync_task *t)
-{
-    struct mirror_check *c = check_of(t);
-    Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-    q.has_free_space = q.free_space = true;
-    c->space.attempts++;
-    c->space.asked = c->space.told = 0;
-    c->space.sum_bytes = 0;
-    for (size_t i = 0; i < meta_image_brokers_count(t->node->image); i++) {
-        const struct meta_broker *b = meta_image_broker_at(t->node->image, i);
-        if (meta_broker_active(b)) {
-            c->space.asked++;
-            sync_ask_broker(t, b->id, &q, on_space, c);
-        }
-    }
-    sync_then(t, after_space);
-}
-
 /* ---- configs ---- */
 
 static void on_remark(void *arg, const char *kind, const char *text)
@@ -120,7 +82,7 @@ static void on_remark(void *arg, const char *kind, const char *text)
     check_find(c, false, kind, text, c->subject);
 }
 
-static void on_configs(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_configs(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_check *c = arg;
     const struct kw_describe_configs_response *r = response->message;
@@ -144,7 +106,7 @@ static void on_configs(struct sync_task *t, void *arg, struct mirror_response *r
     }
 }
 
-static void read_configs(struct sync_task *t)
+static void read_configs(struct node_task *t)
 {
     struct mirror_check *c = check_of(t);
     struct sync_topic *topics[TOPICS_PER_STEP];
@@ -156,12 +118,14 @@ static void read_configs(struct sync_task *t)
     }
     if (count > 0)
         sync_read_configs(t, &c->survey, topics, count, on_configs, c);
-    sync_then(t, count > 0 ? read_configs : read_space);
+    else
+        import_read_space(t, &c->space);
+    node_task_then(t, count > 0 ? read_configs : succeed);
 }
 
 /* ---- groups ---- */
 
-static void on_group_access(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_group_access(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct kw_offset_fetch_response *r = response->message;
     (void)arg;
@@ -171,19 +135,20 @@ static void on_group_access(struct sync_task *t, void *arg, struct mirror_respon
 
 /* Describe on the cluster lists all groups, also those whose offsets we may not read. Any broker
  * checks that permission, and a request without topics costs it nothing else. */
-static void read_group_access(struct sync_task *t)
+static void read_group_access(struct node_task *t)
 {
     struct mirror_check *c = check_of(t);
     struct kw_offset_fetch_request *q = kb_arena_new(&t->scratch, struct kw_offset_fetch_request);
     kw_offset_fetch_request_init(q);
     for (size_t i = 0; i < c->survey.groups_count; i++)
-        *SYNC_PUSH(&t->scratch, q->groups, q->groups_count) =
+        *NODE_PUSH(&t->scratch, q->groups, q->groups_count) =
             (struct kw_offset_fetch_request_group){.group_id = c->survey.groups[i].id,
                                                    .member_epoch = -1};
     if (q->groups_count > 0)
-        sync_ask_source(t, (struct sync_request){SYNC_ANY_BROKER, KW_API_OFFSET_FETCH, 8, 9, q},
+        sync_ask_source(t, &c->survey.client,
+                        (struct sync_request){SYNC_ANY_BROKER, KW_API_OFFSET_FETCH, 8, 9, q},
                         on_group_access, NULL);
-    sync_then(t, read_configs);
+    node_task_then(t, read_configs);
 }
 
 /* ---- sizes, users and ACLs ---- */
@@ -203,7 +168,7 @@ static void take_sizes(struct mirror_check *c, int32_t broker_id,
     }
 }
 
-static void on_log_dirs(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_log_dirs(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct kw_describe_log_dirs_response *r = response->message;
     int16_t error = r != NULL ? r->error_code : (int16_t)KW_NONE;
@@ -230,7 +195,7 @@ static bool exists_here(const struct meta_image *image, const char *user,
     return true;
 }
 
-static void on_users(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_users(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_check *c = arg;
     const struct kw_describe_user_scram_credentials_response *r = response->message;
@@ -245,7 +210,7 @@ static void on_users(struct sync_task *t, void *arg, struct mirror_response *res
         if (exists_here(t->node->image, user, &r->results[i]))
             continue;
         if (missing++ < USERS_MAX && name.size <= USER_BYTES_MAX)
-            *SYNC_PUSH(&t->arena, c->result.missing_users, c->result.n_missing_users) =
+            *NODE_PUSH(&t->arena, c->result.missing_users, c->result.n_missing_users) =
                 (ProtobufCBinaryData){(size_t)name.size, (uint8_t *)user};
     }
     if (missing > 0)
@@ -270,7 +235,7 @@ static void count_acl(struct mirror_check *c, const struct kw_acl *acl)
                    NULL);
 }
 
-static void on_acls(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_acls(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_check *c = arg;
     const struct kw_describe_acls_response *r = response->message;
@@ -314,7 +279,7 @@ static void select_topic(struct mirror_check *c, struct sync_topic *topic)
                    "its records cannot be read. Grant Read on it at the source", topic);
 }
 
-static void after_listing(struct sync_task *t)
+static void after_listing(struct node_task *t)
 {
     struct mirror_check *c = check_of(t);
     struct sync_survey *s = &c->survey;
@@ -337,18 +302,18 @@ static void after_listing(struct sync_task *t)
     sync_read_offsets(t, s, SYNC_END);
     sync_list_groups(t, s);
     for (size_t i = 0; i < s->brokers_count; i++)
-        sync_ask_source(t,
+        sync_ask_source(t, &c->survey.client,
                         (struct sync_request){s->brokers[i], KW_API_DESCRIBE_LOG_DIRS, 1, 4, dirs},
                         on_log_dirs, c);
     sync_ask_source(
-        t,
+        t, &c->survey.client,
         (struct sync_request){SYNC_ANY_BROKER, KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, users},
         on_users, c);
-    sync_read_acls(t, on_acls, c);
-    sync_then(t, read_group_access);
+    sync_read_acls(t, &c->survey.client, on_acls, c);
+    node_task_then(t, read_group_access);
 }
 
-static void on_versions(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_versions(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_check *c = arg;
     const struct kw_api_versions_response *r = sync_message(t, response);
@@ -364,12 +329,11 @@ static bool is_valid(struct mirror_check *c)
     const Kvorum__MirrorCheckRequest *q = c->request;
     const char *problem = meta_mirror_name_problem(q->name);
     if (problem != NULL)
-        sync_error(&c->task, "%s", problem);
+        node_task_error(&c->task, "%s", problem);
     else if (q->source == NULL || strlen(q->source) > META_MIRROR_TEXT_MAX)
-        sync_error(&c->task, "the source must be a list of HOST:PORT of at most %d bytes",
-                   META_MIRROR_TEXT_MAX);
-    return !sync_has_error(&c->task) &&
-           sync_compile(&c->task, "topics", q->topics, &c->topics_regex) &&
+        node_task_error(&c->task, "the source must be a list of HOST:PORT of at most %d bytes",
+                        META_MIRROR_TEXT_MAX);
+    return c->task.error == NULL && sync_compile(&c->task, "topics", q->topics, &c->topics_regex) &&
            sync_compile(&c->task, "groups", q->groups, &c->groups_regex);
 }
 
@@ -379,16 +343,17 @@ struct mirror_check *node_mirror_check(struct node *n, const Kvorum__MirrorCheck
     if (sync_state(n)->checks_count == CHECKS_MAX)
         return NULL;
     struct mirror_check *c = kb_new(struct mirror_check);
-    struct sync_task *t = &c->task;
+    struct node_task *t = &c->task;
     sync_state(n)->checks_count++;
-    sync_task_init(t, n, NULL, fail);
-    t->call_timeout_ms = CALL_TIMEOUT_MS;
+    node_task_init(t, n);
+    t->exceeded = on_exceeded;
+    c->survey.client.timeout_ms = CALL_TIMEOUT_MS;
     c->request = q;
     c->caller = caller;
     kvorum__mirror_check_response__init(&c->result);
     if (!is_valid(c)) {
         c->error = KW_INVALID_REQUEST;
-        sync_then(t, fail);
+        node_task_then(t, fail);
         return c;
     }
     struct kw_api_versions_request *versions = kb_arena_new(&t->arena,
@@ -398,9 +363,10 @@ struct mirror_check *node_mirror_check(struct node *n, const Kvorum__MirrorCheck
     versions->client_software_version = KW_STR("mirror");
     c->survey.topics_regex = c->topics_regex;
     c->survey.groups_regex = c->groups_regex;
-    t->source = mirror_source_new(n, q->name, q->source, NULL);
-    sync_ask_source(t, (struct sync_request){SYNC_ANY_BROKER, KW_API_API_VERSIONS, 0, 3, versions},
+    c->survey.client.source = mirror_source_new(n, q->name, q->source, NULL);
+    sync_ask_source(t, &c->survey.client,
+                    (struct sync_request){SYNC_ANY_BROKER, KW_API_API_VERSIONS, 0, 3, versions},
                     on_versions, c);
-    sync_then(t, after_listing);
+    node_task_then(t, after_listing);
     return c;
 }

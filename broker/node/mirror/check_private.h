@@ -21,7 +21,7 @@ struct check_finding {
 };
 
 struct mirror_check {
-    struct sync_task task; /* first */
+    struct node_task task; /* first */
     const Kvorum__MirrorCheckRequest *request;
     struct mirror_check_caller caller;
     struct kb_regex *topics_regex, *groups_regex;
@@ -31,11 +31,7 @@ struct mirror_check {
     const struct sync_topic *subject; /* whose configs are being looked at */
     bool cluster_denied;              /* the source's user lacks Describe on the cluster */
     size_t denied_groups;
-    struct {
-        size_t asked, told; /* brokers here */
-        uint64_t sum_bytes, least_bytes;
-        int attempts;
-    } space;
+    struct import_space space;
     struct check_finding *findings;
     size_t findings_count;
     enum kw_error error;

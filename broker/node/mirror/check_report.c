@@ -19,7 +19,7 @@ static struct check_finding *finding_of(struct mirror_check *c, bool error, cons
     }
     if (c->findings_count >= (error ? 2 * FINDINGS_MAX : FINDINGS_MAX))
         return NULL;
-    struct check_finding *f = SYNC_PUSH(&c->task.arena, c->findings, c->findings_count);
+    struct check_finding *f = NODE_PUSH(&c->task.arena, c->findings, c->findings_count);
     *f = (struct check_finding){.error = error,
                                 .kind = kind,
                                 .text = kb_arena_printf(&c->task.arena, "%s", text),
@@ -147,7 +147,7 @@ static void conclude_topics(struct mirror_check *c)
             count_topic(c, &c->survey.topics[i], t);
         size_bytes += TOPIC_BYTES + strlen(t->name) + (t->skipped != NULL ? strlen(t->skipped) : 0);
         if (size_bytes <= TOPICS_BYTES_MAX && c->caller.may_describe(c->caller.arg, t->name))
-            *SYNC_PUSH(&c->task.arena, r->topics, r->n_topics) = t;
+            *NODE_PUSH(&c->task.arena, r->topics, r->n_topics) = t;
         else
             r->hidden_topics++;
     }
@@ -162,7 +162,7 @@ static void conclude_space(struct mirror_check *c)
 {
     Kvorum__MirrorCheckResponse *r = &c->result;
     uint64_t needed = (uint64_t)r->needed_bytes; /* without has_needed_bytes, at least this */
-    r->has_free_bytes = c->space.told > 0 && c->space.told == c->space.asked;
+    r->has_free_bytes = c->space.complete;
     r->free_bytes = add_capped(0, c->space.sum_bytes, 1);
     if (!r->has_free_bytes)
         check_find(c, false, "incomplete", "not every broker here has reported its free space",
@@ -175,12 +175,13 @@ static void conclude_space(struct mirror_check *c)
                                    "topics with --topics",
                                    (needed >> 20) + 1, c->space.sum_bytes >> 20),
                    NULL);
-    else if (needed / c->space.told > c->space.least_bytes / 10 * 9)
+    else if (needed / c->space.brokers > c->space.least_bytes / 10 * 9)
         check_find(c, false, "space",
                    kb_arena_printf(&c->task.scratch,
                                    "the copies need about %" PRIu64 " MiB on each broker, and one "
                                    "has only %" PRIu64 " MiB free",
-                                   (needed / c->space.told >> 20) + 1, c->space.least_bytes >> 20),
+                                   (needed / c->space.brokers >> 20) + 1,
+                                   c->space.least_bytes >> 20),
                    NULL);
 }
 
@@ -227,7 +228,7 @@ void check_conclude(struct mirror_check *c)
 {
     Kvorum__MirrorCheckResponse *r = &c->result;
     struct kb_arena *arena = &c->task.arena;
-    r->cluster_id = kc_str(mirror_source_cluster_id(c->task.source));
+    r->cluster_id = kc_str(mirror_source_cluster_id(c->survey.client.source));
     r->has_brokers = r->has_groups = true;
     r->brokers = (uint32_t)c->survey.brokers_count;
     r->groups = (uint32_t)c->survey.groups_count;
@@ -241,6 +242,6 @@ void check_conclude(struct mirror_check *c)
         f->has_error = f->error = c->findings[i].error;
         f->kind = kc_str(c->findings[i].kind);
         f->text = finding_text(arena, &c->findings[i]);
-        *SYNC_PUSH(arena, r->findings, r->n_findings) = f;
+        *NODE_PUSH(arena, r->findings, r->n_findings) = f;
     }
 }

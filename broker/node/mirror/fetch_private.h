@@ -10,6 +10,7 @@
 #include "broker/node/mirror/mirror.h"
 #include "broker/node/mirror/source.h"
 #include "broker/node/partition/mirror_append.h"
+#include "broker/node/task/task.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 #define MIRROR_DISK_FULL "this broker's disk is full. Free space on it"
@@ -151,7 +152,7 @@ struct mirror_feed {
     bool asks_all; /* also about copies that have a link */
     uint64_t asked_ms;
     uint64_t asked_all_ms;
-    uint64_t backoff_ms;
+    struct node_retry retry; /* counts each request that closely follows another */
 
     /* fetch_pace.c */
     uint64_t throttle_bytes; /* per second; 0 = no limit */
@@ -173,8 +174,7 @@ struct node_mirrors {
 
     /* report.c */
     struct mirror_copies reports;
-    struct kb_timer *report_timer;
-    struct node_mirror_update *update;
+    struct node_task reporter;
 
     /* fetch_pace.c */
     uint64_t client_appends; /* the node's counter, as last seen */

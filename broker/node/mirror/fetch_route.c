@@ -4,15 +4,15 @@
 #include "proto/base/mutant.h"
 
 enum {
-    BACKOFF_MIN_MS = 25,
-    BACKOFF_MAX_MS = 1000,
-    ROTATE_BACKOFF_MS = 200, /* from here on, each request goes to another broker */
+    QUIET_MS = 2000,     /* without a request; then the backoff begins anew */
+    ROTATE_FAILURES = 3, /* from here on, each request goes to another broker */
     METADATA_TIMEOUT_MS = 10000,
     METADATA_VERSION_MIN = 10, /* topic ids */
     REFRESH_MS = 30000,        /* a leader that was replaced may not know it */
     SILENT_LINK_MS = 2000,
     DOUBT_MS = 5000, /* one broker's metadata may be stale, so a halt waits for others' */
 };
+static const struct node_retry_policy retry_policy = {.pause_ms = 25, .pause_ms_max = 1000};
 
 /* ---- the response ---- */
 
@@ -93,6 +93,7 @@ static void on_metadata(struct mirror_call *call, struct mirror_response *respon
     struct mirror_feed *f = call->arg;
     struct mirror_copy *c = NULL;
     f->asked_ms = node_now(f->node);
+    (void)node_retry_pause(f->node, &f->retry, &retry_policy);
     TAILQ_FOREACH(c, &f->copies, entries)
     {
         if (response->result == MIRROR_OK && c->member != NULL && has_moved(c)) {
@@ -149,11 +150,9 @@ static void on_timer(void *arg)
     struct mirror_feed *f = arg;
     if (mirror_call_pending(&f->call))
         return;
-    if (node_now(f->node) - f->asked_ms > 2 * (uint64_t)BACKOFF_MAX_MS)
-        f->backoff_ms = BACKOFF_MIN_MS;
-    else
-        f->backoff_ms = 2 * f->backoff_ms < BACKOFF_MAX_MS ? 2 * f->backoff_ms : BACKOFF_MAX_MS;
-    if (f->backoff_ms >= ROTATE_BACKOFF_MS)
+    if (node_now(f->node) - f->asked_ms > QUIET_MS)
+        node_retry_reset(f->node, &f->retry);
+    if (f->retry.failures >= ROTATE_FAILURES)
         mirror_source_rotate(f->source);
     f->call = (struct mirror_call){.channel = MIRROR_METADATA_CHANNEL,
                                    .api_key = KW_API_METADATA,
@@ -167,10 +166,8 @@ static void on_timer(void *arg)
 
 void mirror_feed_wake(struct mirror_feed *f)
 {
-    uint64_t now_ms = node_now(f->node);
-    uint64_t due_ms = f->asked_ms + f->backoff_ms;
     if (!mirror_call_pending(&f->call) && !kb_timer_armed(f->timer))
-        kb_timer_arm(f->timer, due_ms > now_ms ? due_ms - now_ms : 0);
+        kb_timer_arm(f->timer, node_retry_wait_ms(f->node, &f->retry));
 }
 
 void mirror_feed_survey(struct mirror_feed *f, uint64_t now_ms)
@@ -198,7 +195,6 @@ struct mirror_feed *mirror_feed_new(struct node *n, const struct meta_mirror *m)
     f->name = kb_strdup(m->name);
     f->source = mirror_source_new(n, m->name, m->source, m->source_cluster_id);
     f->timer = kb_timer_new(n->env, on_timer, f);
-    f->backoff_ms = BACKOFF_MIN_MS;
     f->asked_all_ms = node_now(n);
     kb_arena_init(&f->arena, SIZE_MAX / 2);
     TAILQ_INIT(&f->copies);

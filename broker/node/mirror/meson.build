@@ -23,9 +23,10 @@ node_mirror_sources = files(
   'sync_promote.c',
   'sync_serve.c',
   'sync_share.c',
+  'sync_source.c',
   'sync_survey.c',
-  'sync_task.c',
   'sync_topics.c',
+  'update.c',
   'verify.c',
   'verify_compare.c',
 )

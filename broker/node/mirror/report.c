@@ -1,13 +1,14 @@
 /* Updates for the controller: source epochs, halts, seals and progress. One is in flight at a time.
  * None is repeated: if it fails, its copy meets the same condition again. */
-#include "broker/node/controller/mirror.h"
+#include "broker/node/mirror/update.h"
 #include "broker/node/mirror/fetch_private.h"
 
 enum {
     POLL_MS = 10,
-    RETRY_MS = 200,
     PARTITIONS_MAX = 1000, /* with their messages, they fit in an update */
 };
+
+static void send_reports(struct node_task *t);
 
 void mirror_report(struct mirror_copy *c)
 {
@@ -15,8 +16,8 @@ void mirror_report(struct mirror_copy *c)
     if (!c->report.queued)
         TAILQ_INSERT_TAIL(&all->reports, c, report.entries);
     c->report.queued = true;
-    if (all->update == NULL && !kb_timer_armed(all->report_timer))
-        kb_timer_arm(all->report_timer, 0);
+    if (node_task_is_idle(&all->reporter))
+        node_task_then(&all->reporter, send_reports);
 }
 
 void mirror_report_forget(struct mirror_copy *c)
@@ -57,8 +58,9 @@ static void on_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
     struct mirror_copy *c = NULL;
     struct mirror_copy *next = NULL;
     bool failed = result->error != KW_NONE;
-    all->update = NULL;
-    kb_timer_arm(all->report_timer, failed || result->n_refusals > 0 ? RETRY_MS : 0);
+    node_task_after(&all->reporter,
+                    node_retry_update(n, &all->reporter.retry, !failed && result->n_refusals == 0),
+                    send_reports);
     TAILQ_FOREACH_SAFE(c, &all->reports, report.entries, next)
     {
         if (c->report.sent)
@@ -125,16 +127,17 @@ static void seal(struct node_mirrors *all)
     }
 }
 
-static void on_timer(void *arg)
+static void send_reports(struct node_task *t)
 {
-    struct node *n = arg;
+    struct node *n = t->node;
     struct node_mirrors *all = n->mirrors;
     Kvorum__MirrorUpdate update = KVORUM__MIRROR_UPDATE__INIT;
     struct mirror_copy *c = NULL;
     size_t capacity = 0;
-    if (all->update != NULL || TAILQ_EMPTY(&all->reports))
+    if (TAILQ_EMPTY(&all->reports))
         return;
     seal(all);
+    node_task_cancel(t); /* this step also takes what sealing has queued */
     TAILQ_FOREACH(c, &all->reports, report.entries)
     {
         if (update.n_partitions == PARTITIONS_MAX || !is_ready(c))
@@ -145,9 +148,9 @@ static void on_timer(void *arg)
         describe(c, update.partitions[update.n_partitions++]);
     }
     if (update.n_partitions > 0)
-        all->update = node_mirror_update_send(n, &update, on_updated, n);
+        (void)node_mirror_update_send(t, &update, on_updated, n);
     else
-        kb_timer_arm(all->report_timer, POLL_MS);
+        node_task_after(t, POLL_MS, send_reports);
     for (size_t i = 0; i < update.n_partitions; i++)
         (void)kb_free(update.partitions[i]);
     (void)kb_free(update.partitions);
@@ -156,11 +159,10 @@ static void on_timer(void *arg)
 void mirror_reports_init(struct node *n)
 {
     TAILQ_INIT(&n->mirrors->reports);
-    n->mirrors->report_timer = kb_timer_new(n->env, on_timer, n);
+    node_task_init(&n->mirrors->reporter, n);
 }
 
 void mirror_reports_free(struct node *n)
 {
-    (void)node_mirror_update_cancel(n->mirrors->update);
-    (void)kb_timer_free(n->mirrors->report_timer);
+    node_task_release(&n->mirrors->reporter);
 }

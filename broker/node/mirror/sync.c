@@ -70,7 +70,7 @@ static void report_error(struct sync_poll *p)
 {
     struct mirror_sync_report *r = &p->poller->report;
     const char *name = sync_mirror(p)->name;
-    bool failed = sync_has_error(&p->task);
+    bool failed = p->task.error != NULL;
     if (failed && r->error == NULL)
         kb_log_warn("mirror", "event=mirror_poll_failed mirror=%s why=%s", name,
                     KB_QUOTE(p->task.error));
@@ -82,22 +82,11 @@ static void report_error(struct sync_poll *p)
 
 /* ---- updates ---- */
 
-static void on_update_result(void *arg, const Kvorum__MirrorUpdateResult *result)
+void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn)
 {
-    struct sync_poll *p = arg;
-    p->sent = NULL;
-    p->on_result(p, result);
-    sync_unhold(&p->task);
-}
-
-void sync_send_update(struct sync_poll *p, sync_result_fn *fn)
-{
-    KB_ASSERT(p->sent == NULL);
     p->update.has_mirror_id = true;
     p->update.mirror_id = p->poller->mirror_id;
-    p->on_result = fn;
-    p->sent = node_mirror_update_send(p->task.node, &p->update, on_update_result, p);
-    sync_hold(&p->task);
+    (void)node_mirror_update_send(&p->task, &p->update, fn, p);
 }
 
 /* ---- a poll ---- */
@@ -109,20 +98,17 @@ const struct meta_mirror *sync_mirror(const struct sync_poll *p)
     return m;
 }
 
-static struct sync_poll *poll_free(struct sync_poll *p)
+static void begin_poll(struct node_task *t);
+
+static void poll_release(struct node_task *t)
 {
-    if (p == NULL)
-        return NULL;
-    (void)node_mirror_update_cancel(p->sent);
-    sync_share_cancel(p);
-    sync_task_release(&p->task);
+    struct sync_poll *p = sync_poll_of(t);
     (void)kb_regex_free(p->topics_regex);
     (void)kb_regex_free(p->groups_regex);
     report_release(&p->report);
-    return kb_free(p);
 }
 
-static void finish(struct sync_task *t)
+static void finish(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     struct sync_poller *poller = p->poller;
@@ -136,18 +122,24 @@ static void finish(struct sync_task *t)
         delay_ms = SOON_MS;
     }
     notes_move(&poller->report.waiting, &p->report.waiting);
-    poller->poll = poll_free(p);
-    kb_timer_arm(poller->timer, delay_ms);
+    (void)node_task_free(p);
+    node_task_after(&poller->task, delay_ms, begin_poll);
 }
 
-static void fail(struct sync_task *t)
+static void fail(struct node_task *t)
 {
     sync_wait_for(sync_poll_of(t), NULL, "%s", t->error);
     report_error(sync_poll_of(t));
     finish(t);
 }
 
-static void after_groups(struct sync_task *t)
+static void on_exceeded(struct node_task *t, enum node_task_limit limit)
+{
+    sync_note_limit(t, limit);
+    fail(t);
+}
+
+static void after_groups(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     struct mirror_sync_report *r = &p->poller->report;
@@ -161,13 +153,13 @@ static void after_groups(struct sync_task *t)
     finish(t);
 }
 
-static void after_acls(struct sync_task *t)
+static void after_acls(struct node_task *t)
 {
     sync_poll_of(t)->then = after_groups;
     sync_copy_groups(sync_poll_of(t));
 }
 
-static void after_topics(struct sync_task *t)
+static void after_topics(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     notes_move(&p->poller->report.skipped_topics, &p->report.skipped_topics);
@@ -177,14 +169,14 @@ static void after_topics(struct sync_task *t)
     sync_copy_acls(p);
 }
 
-static void after_positions(struct sync_task *t)
+static void after_positions(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     enum sync_verdict verdict = p->promoting ? sync_judge_promotion(p) : SYNC_WAIT;
     p->last_copy = verdict == SYNC_COPY_ONCE_MORE;
     if (verdict == SYNC_SEAL) {
         sync_request_seal(p);
-        sync_then(t, finish);
+        node_task_then(t, finish);
     } else if (p->promoting && !p->last_copy && node_now(t->node) < p->poller->copy_due_ms) {
         finish(t);
     } else {
@@ -203,7 +195,7 @@ static bool is_promoting(const struct meta_image *image, const struct meta_mirro
     return m->phase == META_MIRROR_PROMOTING;
 }
 
-static void after_listing(struct sync_task *t)
+static void after_listing(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     if (!p->survey.listed) {
@@ -220,18 +212,19 @@ static void after_listing(struct sync_task *t)
     sync_read_positions(p);
 }
 
-static void on_poll_due(void *arg)
+static void begin_poll(struct node_task *t)
 {
-    struct sync_poller *poller = arg;
-    struct node *n = poller->node;
+    struct sync_poller *poller = (struct sync_poller *)t;
+    struct node *n = poller->task.node;
     if (n->state != NODE_RUNNING) {
-        kb_timer_arm(poller->timer, SOON_MS);
+        node_task_after(&poller->task, SOON_MS, begin_poll);
         return;
     }
     struct sync_poll *p = kb_new(struct sync_poll);
-    poller->poll = p;
     p->poller = poller;
-    sync_task_init(&p->task, n, poller->source, fail);
+    p->survey.client.source = poller->source;
+    node_task_start(&p->task, t, poll_release);
+    p->task.exceeded = on_exceeded;
     const struct meta_mirror *m = sync_mirror(p);
     p->promoting = is_promoting(n->image, m);
     if (sync_compile(&p->task, "topics", m->topics, &p->topics_regex) &&
@@ -240,7 +233,7 @@ static void on_poll_due(void *arg)
         p->survey.groups_regex = p->groups_regex;
         sync_list_topics(&p->task, &p->survey, NULL, false);
     }
-    sync_then(&p->task, after_listing);
+    node_task_then(&p->task, after_listing);
 }
 
 /* ---- pollers ---- */
@@ -262,10 +255,9 @@ const struct mirror_sync_report *node_mirror_sync_report(const struct node *n, u
 static struct sync_poller *poller_new(struct node *n, const struct meta_mirror *m)
 {
     struct sync_poller *poller = kb_new(struct sync_poller);
-    poller->node = n;
+    node_task_init(&poller->task, n);
     poller->mirror_id = m->id;
     poller->source = mirror_source_new(n, m->name, m->source, m->source_cluster_id);
-    poller->timer = kb_timer_new(n->env, on_poll_due, poller);
     LIST_INSERT_HEAD(&sync_state(n)->pollers, poller, entries);
     return poller;
 }
@@ -273,8 +265,7 @@ static struct sync_poller *poller_new(struct node *n, const struct meta_mirror *
 static void poller_free(struct sync_poller *poller)
 {
     LIST_REMOVE(poller, entries);
-    (void)poll_free(poller->poll);
-    (void)kb_timer_free(poller->timer);
+    node_task_release(&poller->task);
     (void)mirror_source_free(poller->source);
     sync_promotion_release(&poller->promotion);
     report_release(&poller->report);
@@ -286,15 +277,14 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
 {
     poller->changed_index = m->changed_index;
     poller->phase = m->phase;
-    poller->poll = poll_free(poller->poll);
+    node_task_cancel(&poller->task);
     poller->copy_due_ms = 0;
     sync_promotion_release(&poller->promotion);
     notes_release(&poller->report.waiting);
-    kb_timer_cancel(poller->timer);
-    if (m->paused && is_promoting(poller->node->image, m))
+    if (m->paused && is_promoting(poller->task.node->image, m))
         sync_note(&poller->report.waiting, kw_str_null(), "the mirror is paused", false);
     if (!m->paused && m->phase != META_MIRROR_ENDED)
-        kb_timer_arm(poller->timer, 0);
+        node_task_after(&poller->task, 0, begin_poll);
     else
         poller->report.error = kb_free(poller->report.error);
 }

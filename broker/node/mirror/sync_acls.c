@@ -5,7 +5,7 @@
 #include "coordinator/groups/text.h"
 #include "coordinator/metadata/access/acl.h"
 
-enum { UPDATE_BYTES = NODE_MIRROR_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
+enum { UPDATE_BYTES = NODE_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
 
 struct plan {
     struct sync_poll *poll;
@@ -14,13 +14,14 @@ struct plan {
     size_t size_bytes;
 };
 
-void sync_read_acls(struct sync_task *t, sync_source_fn *fn, void *arg)
+void sync_read_acls(struct node_task *t, const struct sync_client *client, sync_source_fn *fn,
+                    void *arg)
 {
     struct kw_describe_acls_request *q = kb_arena_new(&t->arena, struct kw_describe_acls_request);
     q->resource_type_filter = q->pattern_type_filter = KW_ACL_ANY;
     q->operation = q->permission_type = KW_ACL_ANY;
-    sync_ask_source(t, (struct sync_request){SYNC_ANY_BROKER, KW_API_DESCRIBE_ACLS, 1, 3, q}, fn,
-                    arg);
+    sync_ask_source(t, client,
+                    (struct sync_request){SYNC_ANY_BROKER, KW_API_DESCRIBE_ACLS, 1, 3, q}, fn, arg);
 }
 
 struct kw_acl sync_acl_at(const struct kw_describe_acls_response_resource *resource, int32_t index)
@@ -104,7 +105,7 @@ static void add_change(struct plan *plan, const struct kw_acl *acl, bool remove)
     u->host = text_of(plan, acl->host);
     u->has_remove = u->remove = remove;
     plan->size_bytes += ENTRY_BYTES;
-    *SYNC_PUSH(&p->task.scratch, p->update.acls, p->update.n_acls) = u;
+    *NODE_PUSH(&p->task.scratch, p->update.acls, p->update.n_acls) = u;
 }
 
 static void plan_additions(struct plan *plan, enum kw_acl_permission permission)
@@ -134,7 +135,7 @@ static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
 /* False: leaving out an invalid entry would give more access than the source does. */
 static bool collect(struct plan *plan, const struct kw_describe_acls_response *r)
 {
-    struct sync_task *t = &plan->poll->task;
+    struct node_task *t = &plan->poll->task;
     for (int32_t i = 0; i < r->resources_count; i++) {
         const struct kw_describe_acls_response_resource *from = &r->resources[i];
         for (int32_t k = 0; k < from->acls_count; k++) {
@@ -143,14 +144,15 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
             if (!follows(plan->poll, &acl))
                 continue;
             if (problem == NULL) {
-                *SYNC_PUSH(&t->scratch, plan->source, plan->source_count) = acl;
+                *NODE_PUSH(&t->scratch, plan->source, plan->source_count) = acl;
                 continue;
             }
             bool denies = acl.permission != KW_ACL_ALLOW;
-            sync_error(t, "%s, because Kvorum does not accept it: %s",
-                       denies ? "no ACLs are copied until a DENY entry of the source is removed"
-                              : "an ACL of the source is left out",
-                       problem);
+            node_task_error(t, "%s, because Kvorum does not accept it: %s",
+                            denies
+                                ? "no ACLs are copied until a DENY entry of the source is removed"
+                                : "an ACL of the source is left out",
+                            problem);
             if (denies)
                 return false;
         }
@@ -160,24 +162,25 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
     return true;
 }
 
-static void on_acls_updated(struct sync_poll *p, const Kvorum__MirrorUpdateResult *result)
+static void on_acls_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
 {
+    struct sync_poll *p = arg;
     const char *why = result->n_refusals > 0 ? result->refusals[0]->message : result->message;
     p->again_soon |= p->more_acls && result->error == KW_NONE && result->n_refusals == 0;
     if (result->error != KW_NONE || result->n_refusals > 0)
-        sync_error(&p->task, "the controller refused the source's ACLs: %s",
-                   why != NULL ? why : "it gave no reason");
+        node_task_error(&p->task, "the controller refused the source's ACLs: %s",
+                        why != NULL ? why : "it gave no reason");
 }
 
-static void on_acls(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_acls(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct plan plan = {.poll = arg};
     const struct kw_describe_acls_response *r = sync_message(t, response);
     if (r != NULL && r->error_code == KW_CLUSTER_AUTHORIZATION_FAILED)
-        sync_error(t, "the source's ACLs cannot be read. Grant Describe on the cluster there");
+        node_task_error(t, "the source's ACLs cannot be read. Grant Describe on the cluster there");
     else if (r != NULL && r->error_code != KW_NONE && r->error_code != KW_SECURITY_DISABLED)
-        sync_error(t, "the source's ACLs cannot be read: %s",
-                   kw_error_name((enum kw_error)r->error_code));
+        node_task_error(t, "the source's ACLs cannot be read: %s",
+                        kw_error_name((enum kw_error)r->error_code));
     if (r == NULL || r->error_code != KW_NONE || !collect(&plan, r))
         return;
     /* If they take several polls, this order gives nobody an access in between that neither the
@@ -195,6 +198,6 @@ void sync_copy_acls(struct sync_poll *p)
     const struct meta_mirror *m = sync_mirror(p);
     kvorum__mirror_update__init(&p->update);
     if (m->acls && m->phase == META_MIRROR_OPEN)
-        sync_read_acls(&p->task, on_acls, p);
-    sync_then(&p->task, p->then);
+        sync_read_acls(&p->task, &p->survey.client, on_acls, p);
+    node_task_then(&p->task, p->then);
 }

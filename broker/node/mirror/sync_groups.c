@@ -4,15 +4,12 @@
 
 #include "broker/node/coord/group.h"
 #include "broker/node/mirror/sync_private.h"
-#include "broker/node/request/create_topic.h"
 #include "coordinator/groups/text.h"
 #include "proto/base/mutant.h"
 
 enum {
     GROUPS_PER_STEP = 128,
     GROUPS_PER_REQUEST = 64,
-    MESSAGE_BYTES = 512 << 10, /* to a coordinator; one more offset may follow */
-    OFFSET_BYTES = 48,         /* in such a message, without its metadata, at most */
     COORDINATOR_GRACE_MS = 15000,
 };
 
@@ -76,13 +73,11 @@ static const char *why_not_written(enum kw_error error)
     }
 }
 
-static void on_written(struct sync_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
+static void on_written(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
     const struct write *w = arg;
     for (size_t i = 0; i < w->count; i++) {
-        enum kw_error error = r != NULL && r->n_group_errors == w->count
-                                  ? (enum kw_error)r->group_errors[i]
-                                  : KW_COORDINATOR_NOT_AVAILABLE;
+        enum kw_error error = import_group_error(r, i, w->count);
         if (error == KW_NON_EMPTY_GROUP) /* nothing else matters then */
             w->groups[i]->error = KW_NONE;
         sync_group_failed(sync_poll_of(t), w->groups[i], error, why_not_written(error));
@@ -94,13 +89,11 @@ static void on_written(struct sync_task *t, void *arg, const Kvorum__MirrorPeerR
 void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct sync_group **groups,
                       sync_group_fn *then, void *arg)
 {
-    const struct meta_partition *home = coord_partition_of(p->task.node, &coord_groups,
-                                                           groups[0]->id);
     struct write *w = kb_arena_new(&p->task.scratch, struct write);
     *w = (struct write){groups, q->n_groups, then, arg};
     q->has_applied_index = true;
     q->applied_index = p->applied_index;
-    sync_ask_broker(&p->task, home != NULL ? home->leader : -1, q, on_written, w);
+    import_send_groups(&p->task, q, on_written, w);
 }
 
 /* A request to a coordinator in the making. It borrows from the source's response. */
@@ -110,7 +103,6 @@ struct message {
     Kvorum__MirrorPeerRequest request;
     struct sync_group **groups;
     size_t groups_count;
-    const struct sync_topic *topic; /* of the last offset */
     size_t size_bytes;
 };
 
@@ -126,36 +118,6 @@ static void message_flush(struct message *m)
         sync_send_groups(m->poll, &m->request, m->groups, NULL, NULL);
     kb_arena_release(&m->arena);
     message_init(m, m->poll);
-}
-
-static ProtobufCBinaryData field_of(struct kw_str s)
-{
-    return (ProtobufCBinaryData){(size_t)s.size, (uint8_t *)kc_str(s.data != NULL ? s.data : "")};
-}
-
-static Kvorum__MirrorOffsets *message_topic(struct message *m, struct sync_group *g,
-                                            const struct sync_topic *topic)
-{
-    if (m->groups_count == 0 || m->groups[m->groups_count - 1] != g) {
-        Kvorum__MirrorGroup *group = kb_arena_new(&m->arena, Kvorum__MirrorGroup);
-        kvorum__mirror_group__init(group);
-        group->has_name = true;
-        group->name = field_of(g->id);
-        *SYNC_PUSH(&m->arena, m->request.groups, m->request.n_groups) = group;
-        *SYNC_PUSH(&m->poll->task.scratch, m->groups, m->groups_count) = g;
-        m->size_bytes += (size_t)g->id.size;
-        m->topic = NULL;
-    }
-    Kvorum__MirrorGroup *group = m->request.groups[m->request.n_groups - 1];
-    if (m->topic != topic) {
-        Kvorum__MirrorOffsets *offsets = kb_arena_new(&m->arena, Kvorum__MirrorOffsets);
-        kvorum__mirror_offsets__init(offsets);
-        offsets->has_topic_id = true;
-        offsets->topic_id = kc_uuid_field(&topic->copy_id);
-        *SYNC_PUSH(&m->arena, group->topics, group->n_topics) = offsets;
-        m->topic = topic;
-    }
-    return group->topics[group->n_topics - 1];
 }
 
 struct fetched {
@@ -179,13 +141,17 @@ static void take_offset(struct message *m, struct sync_group *g, const struct sy
     int64_t offset = sync_group_offset(topic, from.partition, from.offset);
     if (from.error != KW_NONE || offset < 0)
         return;
-    if (m->size_bytes > MESSAGE_BYTES)
+    if (m->size_bytes > IMPORT_REQUEST_BYTES)
         message_flush(m);
-    Kvorum__MirrorOffsets *to = message_topic(m, g, topic);
-    *SYNC_PUSH(&m->arena, to->partitions, to->n_partitions) = from.partition;
-    *SYNC_PUSH(&m->arena, to->offsets, to->n_offsets) = offset;
-    *SYNC_PUSH(&m->arena, to->metadata, to->n_metadata) = field_of(from.metadata);
-    m->size_bytes += OFFSET_BYTES + (size_t)from.metadata.size;
+    if (m->groups_count == 0 || m->groups[m->groups_count - 1] != g) {
+        import_add_group(&m->request, &m->arena, g->id, false);
+        *NODE_PUSH(&m->poll->task.scratch, m->groups, m->groups_count) = g;
+        m->size_bytes += (size_t)g->id.size;
+    }
+    import_add_offset(
+        &m->request, &m->arena,
+        (struct import_offset){&topic->copy_id, from.partition, offset, from.metadata});
+    m->size_bytes += IMPORT_OFFSET_BYTES + (size_t)from.metadata.size;
     g->has_offsets = true;
 }
 
@@ -198,7 +164,7 @@ struct read {
     struct kw_offset_fetch_request request;
 };
 
-static void on_one_group(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_one_group(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct sync_poll *p = sync_poll_of(t);
     struct sync_group *g = arg;
@@ -225,15 +191,16 @@ static void on_one_group(struct sync_task *t, void *arg, struct mirror_response 
 }
 
 /* Kafka 2.8 takes one group in a request. */
-static void read_one_group(struct sync_task *t, struct sync_group *g)
+static void read_one_group(struct node_task *t, struct sync_group *g)
 {
     struct kw_offset_fetch_request *q = kb_arena_new(&t->scratch, struct kw_offset_fetch_request);
     kw_offset_fetch_request_init(q);
     q->group_id = g->id;
     q->topics_count = -1;
     q->require_stable = true;
-    sync_ask_source(t, (struct sync_request){g->broker_id, KW_API_OFFSET_FETCH, 7, 7, q},
-                    on_one_group, g);
+    sync_ask_source(t, &sync_poll_of(t)->survey.client,
+                    (struct sync_request){g->broker_id, KW_API_OFFSET_FETCH, 7, 7, q}, on_one_group,
+                    g);
 }
 
 static int topic_id_order(const void *a, const void *b)
@@ -279,7 +246,7 @@ static void take_group(struct message *m, struct sync_group *g,
     }
 }
 
-static void on_groups(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_groups(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct read *read = arg;
     struct message m;
@@ -309,7 +276,7 @@ static int batch_order(const void *left, const void *right)
 /* Returns how many groups from p->next on it has dealt with. */
 static size_t read_groups(struct sync_poll *p)
 {
-    struct sync_task *t = &p->task;
+    struct node_task *t = &p->task;
     struct read *read = kb_arena_new(&t->scratch, struct read);
     struct sync_group *first = read->groups = &p->survey.groups[p->next];
     if (first->error != KW_NONE)
@@ -324,13 +291,14 @@ static size_t read_groups(struct sync_poll *p)
         const struct sync_group *g = &first[read->count];
         if (g->share || g->shard != first->shard || g->broker_id != first->broker_id)
             break;
-        *SYNC_PUSH(&t->scratch, read->request.groups,
+        *NODE_PUSH(&t->scratch, read->request.groups,
                    read->request.groups_count) = (struct kw_offset_fetch_request_group){
             .group_id = g->id, .member_epoch = -1, .topics_count = -1};
         read->count++;
     }
     sync_ask_source(
-        t, (struct sync_request){first->broker_id, KW_API_OFFSET_FETCH, 8, 10, &read->request},
+        t, &sync_poll_of(t)->survey.client,
+        (struct sync_request){first->broker_id, KW_API_OFFSET_FETCH, 8, 10, &read->request},
         on_groups, read);
     return read->count;
 }
@@ -380,7 +348,7 @@ static void report_groups(struct sync_poll *p)
                       obstacles == 1 ? "" : "s", obstacle);
 }
 
-static void next_step(struct sync_task *t)
+static void next_step(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     kb_arena_reset(&t->scratch);
@@ -391,7 +359,7 @@ static void next_step(struct sync_task *t)
     }
     for (size_t end = p->next + GROUPS_PER_STEP; p->next < end && p->next < p->survey.groups_count;)
         p->next += read_groups(p);
-    sync_then(t, next_step);
+    node_task_then(t, next_step);
 }
 
 static int id_order(const void *a, const void *b)
@@ -417,15 +385,11 @@ static void sort_groups(struct node *n, struct sync_survey *s)
     qsort(s->groups, s->groups_count, sizeof(s->groups[0]), batch_order);
 }
 
-static void after_listing(struct sync_task *t)
+static void after_listing(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     struct sync_survey *s = &p->survey;
-    if (s->groups_count > 0 && meta_image_topic(t->node->image, NODE_OFFSETS_TOPIC) == NULL) {
-        node_create_topic(
-            t->node,
-            &(struct node_topic_spec){.name = NODE_OFFSETS_TOPIC, .partitions = -1, .replicas = -1},
-            NULL);
+    if (s->groups_count > 0 && !import_ensure_offsets_topic(t->node)) {
         for (size_t i = 0; i < s->groups_count; i++)
             sync_group_failed(p, &s->groups[i], KW_COORDINATOR_NOT_AVAILABLE,
                               NODE_OFFSETS_TOPIC " has not been created here yet");
@@ -435,7 +399,7 @@ static void after_listing(struct sync_task *t)
         sort_groups(t->node, s);
     }
     if (s->groups_problem != NULL) {
-        sync_error(t, "%s", s->groups_problem);
+        node_task_error(t, "%s", s->groups_problem);
         sync_wait_for(p, NULL, "%s", s->groups_problem);
     }
     next_step(t);
@@ -447,12 +411,12 @@ void sync_copy_groups(struct sync_poll *p)
     p->topics_count = p->next = 0;
     for (size_t i = 0; i < p->survey.topics_count; i++) {
         if (p->survey.topics[i].role == SYNC_TOPIC_COPIED)
-            *SYNC_PUSH(&p->task.arena, p->topics, p->topics_count) = &p->survey.topics[i];
+            *NODE_PUSH(&p->task.arena, p->topics, p->topics_count) = &p->survey.topics[i];
     }
     bool any_copy = p->topics_count > 0;
     if (any_copy)
         qsort(p->topics, p->topics_count, sizeof(struct sync_topic *), topic_id_order);
     if (any_copy && (KB_MUTANT("mirror-promote-skips-offsets") ? !p->last_copy : true))
         sync_list_groups(&p->task, &p->survey);
-    sync_then(&p->task, after_listing);
+    node_task_then(&p->task, after_listing);
 }

@@ -1,7 +1,7 @@
 #ifndef NODE_MIRROR_SYNC_PRIVATE_H
 #define NODE_MIRROR_SYNC_PRIVATE_H
 
-#include "broker/node/controller/mirror.h"
+#include "broker/node/mirror/update.h"
 #include "broker/node/mirror/sync.h"
 #include "broker/node/mirror/sync_survey.h"
 
@@ -26,13 +26,11 @@ struct sync_promotion {
 /* One for each mirror. It keeps nothing that a successor would miss, and starts again whenever an
  * operator changes the mirror. */
 struct sync_poller {
-    struct node *node;
+    struct node_task task; /* the running poll is its child */
     uint64_t mirror_id, changed_index;
     enum meta_mirror_phase phase;
     struct mirror_source *source;
-    struct kb_timer *timer;
-    struct sync_poll *poll; /* NULL between two */
-    uint64_t copy_due_ms;   /* a promotion polls more often, but then reads only offsets */
+    uint64_t copy_due_ms; /* a promotion polls more often, but then reads only offsets */
     size_t configs_cursor;
     uint64_t no_coordinator_ms; /* since when every poll has missed a coordinator; 0 = none did */
     struct sync_promotion promotion;
@@ -40,10 +38,8 @@ struct sync_poller {
     LIST_ENTRY(sync_poller) entries;
 };
 
-typedef void sync_result_fn(struct sync_poll *p, const Kvorum__MirrorUpdateResult *result);
-
 struct sync_poll {
-    struct sync_task task; /* first */
+    struct node_task task; /* first */
     struct sync_poller *poller;
     struct sync_survey survey;
     struct kb_regex *topics_regex, *groups_regex;
@@ -52,19 +48,16 @@ struct sync_poll {
     bool last_copy;         /* the promotion waits only for this poll */
     bool again_soon;        /* it has started something that the next poll can continue */
     struct mirror_sync_report report;
-    sync_step_fn *then; /* follows the part that is running */
+    node_step_fn *then; /* follows the part that is running */
     /* That part's progress. */
     size_t next;
     struct sync_topic **topics;
     size_t topics_count;
     bool more_acls; /* than fit into one update */
     Kvorum__MirrorUpdate update;
-    struct node_mirror_update *sent;
-    sync_result_fn *on_result;
-    LIST_HEAD(, sync_share_copy) share_copies;
 };
 
-static inline struct sync_poll *sync_poll_of(struct sync_task *t)
+static inline struct sync_poll *sync_poll_of(struct node_task *t)
 {
     return (struct sync_poll *)t;
 }
@@ -78,8 +71,8 @@ void sync_note(struct mirror_notes *notes, struct kw_str name, const char *reaso
 /* A promotion, if there is one, must wait. topic may be NULL. */
 void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Send p->update to the controller. fn gets the result before the task's next step. */
-void sync_send_update(struct sync_poll *p, sync_result_fn *fn);
+/* Send p->update to the controller. fn gets p and the result before the task's next step. */
+void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn);
 
 /* ---- the parts of a poll; each ends with the step p->then ---- */
 
@@ -90,7 +83,8 @@ void sync_copy_groups(struct sync_poll *p);
 /* ---- sync_acls.c ---- */
 
 /* Ask for all ACLs. The request lives in the task's arena. */
-void sync_read_acls(struct sync_task *t, sync_source_fn *fn, void *arg);
+void sync_read_acls(struct node_task *t, const struct sync_client *client, sync_source_fn *fn,
+                    void *arg);
 struct kw_acl sync_acl_at(const struct kw_describe_acls_response_resource *resource, int32_t index);
 /* Whether the mirror follows this entry of the source. */
 bool sync_wants_acl(const struct sync_survey *s, const struct kw_acl *acl);
@@ -110,7 +104,6 @@ typedef void sync_group_fn(struct sync_poll *p, struct sync_group *g, void *arg)
 void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct sync_group **groups,
                       sync_group_fn *then, void *arg);
 void sync_copy_share_group(struct sync_poll *p, struct sync_group *g);
-void sync_share_cancel(struct sync_poll *p);
 
 /* ---- sync_promote.c ---- */
 

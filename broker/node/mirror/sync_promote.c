@@ -54,7 +54,7 @@ static void take_high_watermarks(struct sync_poll *p, const Kvorum__MirrorOffset
     }
 }
 
-static void on_high_watermarks(struct sync_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
+static void on_high_watermarks(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
     (void)t;
     for (size_t i = 0; r != NULL && i < r->n_high_watermarks; i++)
@@ -70,7 +70,7 @@ static bool leads_any(const struct meta_topic *copy, int32_t broker_id)
     return false;
 }
 
-static void read_high_watermarks(struct sync_task *t)
+static void read_high_watermarks(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     const struct meta_image *image = t->node->image;
@@ -86,12 +86,12 @@ static void read_high_watermarks(struct sync_task *t)
             kvorum__mirror_offsets__init(o);
             o->has_topic_id = true;
             o->topic_id = kc_uuid_field(&copy->id);
-            *SYNC_PUSH(&t->scratch, q.high_watermarks, q.n_high_watermarks) = o;
+            *NODE_PUSH(&t->scratch, q.high_watermarks, q.n_high_watermarks) = o;
         }
         if (q.n_high_watermarks > 0)
-            sync_ask_broker(t, broker_id, &q, on_high_watermarks, p);
+            import_ask_broker(t, broker_id, &q, on_high_watermarks, p);
     }
-    sync_then(t, p->then);
+    node_task_then(t, p->then);
 }
 
 void sync_read_positions(struct sync_poll *p)
@@ -102,7 +102,7 @@ void sync_read_positions(struct sync_poll *p)
         sync_read_offsets(&p->task, &p->survey, SYNC_LAST_STABLE);
         sync_read_offsets(&p->task, &p->survey, SYNC_END);
     }
-    sync_then(&p->task, read_high_watermarks);
+    node_task_then(&p->task, read_high_watermarks);
 }
 
 /* ---- the conditions ---- */
@@ -247,8 +247,9 @@ enum sync_verdict sync_judge_promotion(struct sync_poll *p)
                : SYNC_COPY_ONCE_MORE;
 }
 
-static void on_seal_result(struct sync_poll *p, const Kvorum__MirrorUpdateResult *result)
+static void on_seal_result(void *arg, const Kvorum__MirrorUpdateResult *result)
 {
+    struct sync_poll *p = arg;
     if (result->error != KW_NONE)
         sync_wait_for(p, NULL, "the controller has not started the promotion: %s",
                       result->message != NULL ? result->message
@@ -271,7 +272,7 @@ void sync_request_seal(struct sync_poll *p)
         t->has_topic_id = t->has_partitions = true;
         t->topic_id = kc_uuid_field(&copy->id);
         t->partitions = (int32_t)copy->partitions_count;
-        *SYNC_PUSH(&p->task.scratch, ready->topics, ready->n_topics) = t;
+        *NODE_PUSH(&p->task.scratch, ready->topics, ready->n_topics) = t;
     }
     kvorum__mirror_update__init(&p->update);
     p->update.ready = ready;

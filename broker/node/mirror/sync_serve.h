@@ -3,9 +3,7 @@
 
 #include "broker/node/peer/link.h"
 
-enum { SYNC_DECODED_BYTES_MAX = 32 << 20 }; /* of a message between brokers */
-
-/* Serve a MirrorPeerRequest. */
+/* import_serve, with the progress of the copies that this broker leads. */
 void node_mirror_serve(struct node *n, const struct node_message *msg);
 
 #endif

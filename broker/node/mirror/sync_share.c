@@ -3,31 +3,18 @@
 #include <stdlib.h>
 
 #include "broker/node/mirror/sync_private.h"
-#include "broker/node/share/admin.h"
+#include "broker/node/share/admin_task.h"
 #include "broker/node/share/share.h"
-#include "broker/node/share/state_topic.h"
 
 /* In the scratch arena. */
 struct sync_share_copy {
-    struct node_share_admin_op op; /* first */
     struct sync_poll *poll;
     struct sync_group *group;
     struct node_share_offset *offsets;
     size_t offsets_count;
     struct kw_describe_share_group_offsets_request request;
     struct kw_describe_share_group_offsets_request_group asked;
-    LIST_ENTRY(sync_share_copy) entries; /* while op runs */
 };
-
-void sync_share_cancel(struct sync_poll *p)
-{
-    struct sync_share_copy *c = NULL;
-    LIST_FOREACH(c, &p->share_copies, entries)
-    {
-        node_share_admin_cancel(&c->op);
-    }
-    LIST_INIT(&p->share_copies);
-}
 
 static int offset_order(const void *left, const void *right)
 {
@@ -54,33 +41,32 @@ static void keep_changed(struct sync_share_copy *c, const struct node_share_offs
     c->offsets_count = kept;
 }
 
-static void on_state(struct node_share_admin_op *op, enum kw_error error,
-                     const struct node_share_offset *summary, size_t summary_count)
+static void on_reset(void *arg, enum kw_error error, const struct node_share_offset *summary,
+                     size_t summary_count)
 {
-    struct sync_share_copy *c = (struct sync_share_copy *)op;
-    if (error == KW_NONE && op->kind == NODE_SHARE_SUMMARIZE) {
-        keep_changed(c, summary, summary_count);
-        op->kind = NODE_SHARE_RESET;
-        op->items = c->offsets;
-        op->items_count = c->offsets_count;
-        if (op->items_count > 0) {
-            node_share_admin_run(c->poll->task.node, op);
-            return;
-        }
-    }
+    struct sync_share_copy *c = arg;
     sync_group_failed(c->poll, c->group, error, "its share coordinator here is not available");
-    LIST_REMOVE(c, entries);
-    sync_unhold(&c->poll->task);
+}
+
+static void on_summary(void *arg, enum kw_error error, const struct node_share_offset *summary,
+                       size_t summary_count)
+{
+    struct sync_share_copy *c = arg;
+    if (error == KW_NONE)
+        keep_changed(c, summary, summary_count);
+    const struct node_share_admin_op reset = {NODE_SHARE_RESET, c->group->id, c->offsets,
+                                              c->offsets_count};
+    if (error == KW_NONE && c->offsets_count > 0)
+        node_share_admin_call(&c->poll->task, reset, on_reset, c);
+    else
+        on_reset(c, error, NULL, 0);
 }
 
 static void on_unused(struct sync_poll *p, struct sync_group *g, void *arg)
 {
     struct sync_share_copy *c = arg;
-    c->op = (struct node_share_admin_op){
-        .kind = NODE_SHARE_SUMMARIZE, .group = g->id, .items = c->offsets, .done = on_state};
-    LIST_INSERT_HEAD(&p->share_copies, c, entries);
-    sync_hold(&p->task);
-    node_share_admin_run(p->task.node, &c->op);
+    node_share_admin_call(&p->task, (struct node_share_admin_op){NODE_SHARE_SUMMARIZE, g->id},
+                          on_summary, c);
 }
 
 static void take_offsets(struct sync_share_copy *c,
@@ -101,7 +87,7 @@ static void take_offsets(struct sync_share_copy *c,
             int64_t offset = sync_group_offset(topic, o->partition_index, o->start_offset);
             sync_group_failed(p, c->group, (enum kw_error)o->error_code, NULL);
             if (o->error_code == KW_NONE && offset >= 0)
-                *SYNC_PUSH(&p->task.scratch, c->offsets, c->offsets_count) =
+                *NODE_PUSH(&p->task.scratch, c->offsets, c->offsets_count) =
                     (struct node_share_offset){.topic_id = topic->copy_id,
                                                .partition = o->partition_index,
                                                .start_offset = offset};
@@ -113,32 +99,24 @@ static void write_offsets(struct sync_share_copy *c)
 {
     struct sync_poll *p = c->poll;
     struct node *n = p->task.node;
-    struct node_share_state_topic topic;
     Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-    Kvorum__MirrorGroup group = KVORUM__MIRROR_GROUP__INIT;
-    Kvorum__MirrorGroup *groups[] = {&group};
     if (!node_share_enabled(n)) {
         sync_group_failed(p, c->group, KW_UNSUPPORTED_VERSION,
                           "share groups are not enabled here. Run: kvorum feature upgrade");
         return;
     }
-    if (meta_image_topic(n->image, NODE_SHARE_STATE_TOPIC) == NULL) {
-        node_create_topic(n, node_share_state_topic(n, &topic), NULL);
+    if (!import_ensure_share_topic(n)) {
         sync_group_failed(p, c->group, KW_COORDINATOR_NOT_AVAILABLE,
                           NODE_SHARE_STATE_TOPIC " has not been created here yet");
         p->again_soon = true;
         return;
     }
     c->group->has_offsets = true;
-    group.has_name = group.has_share = group.share = true;
-    group.name = (ProtobufCBinaryData){(size_t)c->group->id.size,
-                                       (uint8_t *)kc_str(c->group->id.data)};
-    q.groups = groups;
-    q.n_groups = 1;
+    import_add_group(&q, &p->task.scratch, c->group->id, true);
     sync_send_groups(p, &q, &c->group, on_unused, c);
 }
 
-static void on_offsets(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_offsets(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct sync_share_copy *c = arg;
     const struct kw_describe_share_group_offsets_response *r = response->message;
@@ -166,7 +144,7 @@ void sync_copy_share_group(struct sync_poll *p, struct sync_group *g)
     c->request.groups = &c->asked;
     c->request.groups_count = 1;
     sync_ask_source(
-        &p->task,
+        &p->task, &p->survey.client,
         (struct sync_request){g->broker_id, KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, &c->request},
         on_offsets, c);
 }

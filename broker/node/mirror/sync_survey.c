@@ -7,14 +7,14 @@
 
 enum { DEFAULT_REPLICAS = 3, BROKERS_MAX = 4096 };
 
-bool sync_compile(struct sync_task *t, const char *what, const char *pattern, struct kb_regex **ret)
+bool sync_compile(struct node_task *t, const char *what, const char *pattern, struct kb_regex **ret)
 {
     struct kb_regex_error error;
     *ret = NULL;
     if (pattern == NULL || pattern[0] == '\0' ||
         kb_regex_compile(pattern, strlen(pattern), ret, &error) == 0)
         return true;
-    sync_error(t, "the regular expression for %s is invalid: %s", what, error.text);
+    node_task_error(t, "the regular expression for %s is invalid: %s", what, error.text);
     return false;
 }
 
@@ -31,7 +31,7 @@ static bool is_internal(const struct kw_metadata_response_topic *from, const cha
            strcmp(name, META_LOG_TOPIC) == 0 || strcmp(name, "__remote_log_metadata") == 0;
 }
 
-static const char *take_partitions(struct sync_task *t, struct sync_topic *topic,
+static const char *take_partitions(struct node_task *t, struct sync_topic *topic,
                                    const struct kw_metadata_response_topic *from)
 {
     if (from->error_code != KW_NONE)
@@ -71,7 +71,7 @@ static void take_coordinators(struct sync_survey *s, const struct kw_metadata_re
     }
 }
 
-static void take_topic(struct sync_task *t, struct sync_survey *s,
+static void take_topic(struct node_task *t, struct sync_survey *s,
                        const struct kw_metadata_response_topic *from)
 {
     char name[META_TOPIC_NAME_MAX + 1] = {0};
@@ -83,7 +83,7 @@ static void take_topic(struct sync_task *t, struct sync_survey *s,
         take_coordinators(s, from);
     if (is_internal(from, name) || !sync_matches(s->topics_regex, from->name))
         return;
-    struct sync_topic *topic = SYNC_PUSH(&t->arena, s->topics, s->topics_count);
+    struct sync_topic *topic = NODE_PUSH(&t->arena, s->topics, s->topics_count);
     topic->name = kb_arena_strndup(&t->arena, name, strlen(name));
     topic->id = from->topic_id;
     topic->operations = from->topic_authorized_operations;
@@ -101,22 +101,23 @@ static int id_order(const void *a, const void *b)
            (*(const int32_t *)a < *(const int32_t *)b);
 }
 
-static void on_metadata(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_metadata(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct sync_survey *s = arg;
     s->failure = response->result;
     if (response->result == MIRROR_UNSUPPORTED)
-        sync_error(t, "the source is older than Kafka 2.8, which a mirror needs for topic ids. "
-                      "Upgrade it, or use MirrorMaker");
+        node_task_error(t,
+                        "the source is older than Kafka 2.8, which a mirror needs for topic ids. "
+                        "Upgrade it, or use MirrorMaker");
     const struct kw_metadata_response *r = sync_message(t, response);
     if (r == NULL)
         return;
     for (int32_t i = 0; i < r->brokers_count && i < BROKERS_MAX; i++) {
         if (r->brokers[i].node_id >= 0)
-            *SYNC_PUSH(&t->arena, s->brokers, s->brokers_count) = r->brokers[i].node_id;
+            *NODE_PUSH(&t->arena, s->brokers, s->brokers_count) = r->brokers[i].node_id;
     }
     if (s->brokers_count == 0) {
-        sync_error(t, "the source lists no brokers; it may be starting");
+        node_task_error(t, "the source lists no brokers; it may be starting");
         return;
     }
     qsort(s->brokers, s->brokers_count, sizeof(s->brokers[0]), id_order);
@@ -126,14 +127,14 @@ static void on_metadata(struct sync_task *t, void *arg, struct mirror_response *
         qsort(s->topics, s->topics_count, sizeof(s->topics[0]), topic_order);
     for (size_t i = 1; i < s->topics_count; i++) {
         if (topic_order(&s->topics[i - 1], &s->topics[i]) == 0) {
-            sync_error(t, "the source lists a topic twice");
+            node_task_error(t, "the source lists a topic twice");
             return;
         }
     }
     s->listed = true;
 }
 
-void sync_list_topics(struct sync_task *t, struct sync_survey *s, const char *name,
+void sync_list_topics(struct node_task *t, struct sync_survey *s, const char *name,
                       bool with_operations)
 {
     struct kw_metadata_request *q = kb_arena_new(&t->arena, struct kw_metadata_request);
@@ -145,8 +146,9 @@ void sync_list_topics(struct sync_task *t, struct sync_survey *s, const char *na
         q->topics = kb_arena_new(&t->arena, struct kw_metadata_request_topic);
         q->topics->name = kw_str_of(name);
     }
-    sync_ask_source(t, (struct sync_request){SYNC_ANY_BROKER, KW_API_METADATA, 10, 12, q},
-                    on_metadata, s);
+    sync_ask_source(t, &s->client,
+                    (struct sync_request){SYNC_ANY_BROKER, KW_API_METADATA, 10, 12, q}, on_metadata,
+                    s);
 }
 
 struct sync_topic *sync_find_topic(const struct sync_survey *s, struct kw_str name)
@@ -200,7 +202,7 @@ struct offsets_call {
     struct kw_list_offsets_request request;
 };
 
-static void on_offsets(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_offsets(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct offsets_call *call = arg;
     const struct kw_list_offsets_response *r = sync_message(t, response);
@@ -219,7 +221,7 @@ static void on_offsets(struct sync_task *t, void *arg, struct mirror_response *r
     }
 }
 
-static void add_led_partitions(struct sync_task *t, struct offsets_call *call,
+static void add_led_partitions(struct node_task *t, struct offsets_call *call,
                                const struct sync_topic *topic, int32_t broker_id)
 {
     struct kw_list_offsets_request_topic *to = NULL;
@@ -227,9 +229,9 @@ static void add_led_partitions(struct sync_task *t, struct offsets_call *call,
         if (topic->partitions[i].leader != broker_id)
             continue;
         if (to == NULL)
-            to = SYNC_PUSH(&t->scratch, call->request.topics, call->request.topics_count);
+            to = NODE_PUSH(&t->scratch, call->request.topics, call->request.topics_count);
         to->name = kw_str_of(topic->name);
-        *SYNC_PUSH(&t->scratch, to->partitions,
+        *NODE_PUSH(&t->scratch, to->partitions,
                    to->partitions_count) = (struct kw_list_offsets_request_partition){
             .partition_index = i,
             .current_leader_epoch = topic->partitions[i].leader_epoch,
@@ -238,7 +240,7 @@ static void add_led_partitions(struct sync_task *t, struct offsets_call *call,
 }
 
 /* From version 5 on, a new leader refuses instead of reporting a high watermark that lags. */
-void sync_read_offsets(struct sync_task *t, struct sync_survey *s, enum sync_offset which)
+void sync_read_offsets(struct node_task *t, struct sync_survey *s, enum sync_offset which)
 {
     for (size_t b = 0; b < s->brokers_count; b++) {
         struct offsets_call *call = kb_arena_new(&t->scratch, struct offsets_call);
@@ -250,31 +252,33 @@ void sync_read_offsets(struct sync_task *t, struct sync_survey *s, enum sync_off
             add_led_partitions(t, call, &s->topics[i], s->brokers[b]);
         if (call->request.topics_count > 0)
             sync_ask_source(
-                t, (struct sync_request){s->brokers[b], KW_API_LIST_OFFSETS, 5, 7, &call->request},
+                t, &s->client,
+                (struct sync_request){s->brokers[b], KW_API_LIST_OFFSETS, 5, 7, &call->request},
                 on_offsets, call);
     }
 }
 
 /* Always the same broker: the defaults of two may differ, and the copy would follow each. */
-void sync_read_configs(struct sync_task *t, const struct sync_survey *s,
+void sync_read_configs(struct node_task *t, const struct sync_survey *s,
                        struct sync_topic *const *topics, size_t count, sync_source_fn *fn,
                        void *arg)
 {
     struct kw_describe_configs_request *q = kb_arena_new(&t->scratch,
                                                          struct kw_describe_configs_request);
     for (size_t i = 0; i < count; i++)
-        *SYNC_PUSH(&t->scratch, q->resources,
+        *NODE_PUSH(&t->scratch, q->resources,
                    q->resources_count) = (struct kw_describe_configs_request_resource){
             .resource_type = META_RESOURCE_TOPIC,
             .resource_name = kw_str_of(topics[i]->name),
             .configuration_keys_count = -1};
-    sync_ask_source(t, (struct sync_request){s->brokers[0], KW_API_DESCRIBE_CONFIGS, 1, 4, q}, fn,
+    sync_ask_source(t, &s->client,
+                    (struct sync_request){s->brokers[0], KW_API_DESCRIBE_CONFIGS, 1, 4, q}, fn,
                     arg);
 }
 
 /* ---- groups ---- */
 
-static void on_groups(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_groups(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct sync_survey *s = arg;
     const struct kw_list_groups_response *r = response->message;
@@ -286,7 +290,7 @@ static void on_groups(struct sync_task *t, void *arg, struct mirror_response *re
         const struct kw_list_groups_response_group *from = &r->groups[i];
         if (!sync_matches(s->groups_regex, from->group_id))
             continue;
-        *SYNC_PUSH(&t->arena, s->groups, s->groups_count) = (struct sync_group){
+        *NODE_PUSH(&t->arena, s->groups, s->groups_count) = (struct sync_group){
             .id = {kb_arena_strndup(&t->arena, from->group_id.data, (size_t)from->group_id.size),
                    from->group_id.size},
             .broker_id = response->broker_id,
@@ -296,12 +300,13 @@ static void on_groups(struct sync_task *t, void *arg, struct mirror_response *re
     }
 }
 
-void sync_list_groups(struct sync_task *t, struct sync_survey *s)
+void sync_list_groups(struct node_task *t, struct sync_survey *s)
 {
     const struct kw_list_groups_request *q = kb_arena_new(&t->arena, struct kw_list_groups_request);
     if (s->coordinator_missing)
         s->groups_problem = "a partition of __consumer_offsets has no leader at the source";
     for (size_t b = 0; b < s->brokers_count; b++)
-        sync_ask_source(t, (struct sync_request){s->brokers[b], KW_API_LIST_GROUPS, 4, 5, q},
+        sync_ask_source(t, &s->client,
+                        (struct sync_request){s->brokers[b], KW_API_LIST_GROUPS, 4, 5, q},
                         on_groups, s);
 }

@@ -4,7 +4,7 @@
 /* What a task learns about the source's topics and groups. Each function sends calls, and its
  * results are there in the task's next step. They live in the task's arena. */
 
-#include "broker/node/mirror/sync_task.h"
+#include "broker/node/mirror/sync_source.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/regex.h"
 
@@ -52,8 +52,9 @@ struct sync_group {
 };
 
 struct sync_survey {
-    /* Set by the caller. NULL matches everything. */
-    const struct kb_regex *topics_regex, *groups_regex;
+    /* Set by the caller. */
+    struct sync_client client;
+    const struct kb_regex *topics_regex, *groups_regex; /* NULL matches everything */
     /* By sync_list_topics. */
     bool listed;
     enum mirror_result failure;
@@ -71,13 +72,13 @@ struct sync_survey {
 };
 
 /* An empty or NULL pattern gives NULL. False: it is invalid, and the task has the error. */
-bool sync_compile(struct sync_task *t, const char *what, const char *pattern,
+bool sync_compile(struct node_task *t, const char *what, const char *pattern,
                   struct kb_regex **ret);
 bool sync_matches(const struct kb_regex *regex, struct kw_str text);
 
 /* The topics that match and are not internal; with a name, only that one. Unless s->listed is set
  * afterwards, the task has the error. */
-void sync_list_topics(struct sync_task *t, struct sync_survey *s, const char *name,
+void sync_list_topics(struct node_task *t, struct sync_survey *s, const char *name,
                       bool with_operations);
 /* NULL if it is not listed. */
 struct sync_topic *sync_find_topic(const struct sync_survey *s, struct kw_str name);
@@ -89,11 +90,11 @@ int32_t sync_replication_factor(const struct node *n, const struct sync_topic *t
 
 enum sync_offset { SYNC_START, SYNC_LAST_STABLE, SYNC_END };
 /* For the partitions of the selected topics that have a leader. */
-void sync_read_offsets(struct sync_task *t, struct sync_survey *s, enum sync_offset which);
+void sync_read_offsets(struct node_task *t, struct sync_survey *s, enum sync_offset which);
 /* The request lives in t->scratch. fn gets a DescribeConfigs response. */
-void sync_read_configs(struct sync_task *t, const struct sync_survey *s,
+void sync_read_configs(struct node_task *t, const struct sync_survey *s,
                        struct sync_topic *const *topics, size_t count, sync_source_fn *fn,
                        void *arg);
-void sync_list_groups(struct sync_task *t, struct sync_survey *s);
+void sync_list_groups(struct node_task *t, struct sync_survey *s);
 
 #endif

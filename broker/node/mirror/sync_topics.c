@@ -27,7 +27,7 @@ static Kvorum__MirrorTopicUpdate *add_update(struct sync_poll *p, const struct s
     u->partitions = topic->partitions_count;
     u->has_replication_factor = !u->has_topic_id;
     u->replication_factor = sync_replication_factor(p->task.node, topic);
-    *SYNC_PUSH(&p->task.scratch, p->update.topics, p->update.n_topics) = u;
+    *NODE_PUSH(&p->task.scratch, p->update.topics, p->update.n_topics) = u;
     return u;
 }
 
@@ -43,7 +43,7 @@ static void set_configs(struct sync_poll *p, Kvorum__MirrorTopicUpdate *u,
         kvorum__mirror_topic_update__config__init(c);
         c->name = kc_str(meta_topic_key_info((enum meta_topic_key)i)->name);
         c->value = kc_str(configs->values[i]);
-        *SYNC_PUSH(&p->task.scratch, u->configs, u->n_configs) = c;
+        *NODE_PUSH(&p->task.scratch, u->configs, u->n_configs) = c;
     }
 }
 
@@ -75,14 +75,15 @@ static void plan_topic(struct sync_poll *p, const struct sync_topic *topic,
         (void)add_update(p, topic);
 }
 
-static void on_topics_updated(struct sync_poll *p, const Kvorum__MirrorUpdateResult *result)
+static void on_topics_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
 {
+    struct sync_poll *p = arg;
     p->again_soon |= result->error == KW_NOT_CONTROLLER ||
                      (result->error == KW_NONE && result->n_refusals < p->update.n_topics);
     if (result->error != KW_NONE) {
-        sync_error(&p->task, "the controller refused the source's topics: %s",
-                   result->message != NULL ? result->message
-                                           : kw_error_name((enum kw_error)result->error));
+        node_task_error(&p->task, "the controller refused the source's topics: %s",
+                        result->message != NULL ? result->message
+                                                : kw_error_name((enum kw_error)result->error));
         sync_wait_for(p, NULL, "%s", p->task.error);
     }
     for (size_t i = 0; i < result->n_refusals; i++) {
@@ -99,7 +100,7 @@ static size_t step_size(const struct sync_poll *p)
                                                        : TOPICS_PER_STEP;
 }
 
-static void on_configs(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_configs(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct sync_poll *p = arg;
     const struct kw_describe_configs_response *r = sync_message(t, response);
@@ -128,7 +129,7 @@ static void on_configs(struct sync_task *t, void *arg, struct mirror_response *r
     }
 }
 
-static void next_step(struct sync_task *t)
+static void next_step(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     kb_arena_reset(&t->scratch);
@@ -140,7 +141,7 @@ static void next_step(struct sync_task *t)
     for (size_t i = 0; i < step_size(p); i++)
         p->topics[p->next + i]->selected = true;
     sync_read_configs(t, &p->survey, &p->topics[p->next], step_size(p), on_configs, p);
-    sync_then(t, next_step);
+    node_task_then(t, next_step);
 }
 
 static bool needs_update(struct sync_poll *p, const struct sync_topic *topic, bool refresh)
@@ -186,7 +187,7 @@ void sync_copy_topics(struct sync_poll *p)
         struct sync_topic *topic = &p->survey.topics[i];
         topic->selected = false;
         if (needs_update(p, topic, i >= first && i < first + REFRESHED_PER_POLL))
-            *SYNC_PUSH(&p->task.arena, p->topics, p->topics_count) = topic;
+            *NODE_PUSH(&p->task.arena, p->topics, p->topics_count) = topic;
     }
     next_step(&p->task);
 }

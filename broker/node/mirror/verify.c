@@ -22,7 +22,7 @@ struct verify_client {
 };
 
 struct mirror_verify {
-    struct sync_task task; /* first */
+    struct node_task task; /* first */
     const Kvorum__MirrorVerifyRequest *request;
     mirror_verify_fn *done; /* NULL: it is cancelled, and ends with its job */
     void *arg;
@@ -33,6 +33,7 @@ struct mirror_verify {
     struct mirror_response *fetched;
     struct kb_view fetched_records;
     struct node_read_op read;
+    struct node_wait reading;
     struct kb_job job;
     bool comparing; /* the job has the comparison, and reads both sides' records */
     struct verify_comparison comparison;
@@ -41,7 +42,7 @@ struct mirror_verify {
     LIST_ENTRY(mirror_verify) entries;
 };
 
-static struct mirror_verify *verify_of(struct sync_task *t)
+static struct mirror_verify *verify_of(struct node_task *t)
 {
     return (struct mirror_verify *)t;
 }
@@ -78,9 +79,8 @@ static struct verify_client *client_take(struct node *n, const struct meta_mirro
 static void verify_free(struct mirror_verify *v)
 {
     LIST_REMOVE(v, entries);
-    node_read_cancel(&v->read);
+    node_task_release(&v->task);
     node_read_release(&v->read);
-    sync_task_release(&v->task);
     if (v->client != NULL && --v->client->users == 0)
         kb_timer_arm(v->client->idle, CLIENT_IDLE_MS);
     (void)mirror_response_unref(v->fetched);
@@ -113,20 +113,27 @@ void verify_free_all(struct node *n)
 
 static void refuse(struct mirror_verify *v, enum kw_error error, const char *text)
 {
-    v->error = sync_has_error(&v->task) ? v->error : error;
-    sync_error(&v->task, "%s", text);
+    v->error = v->task.error != NULL ? v->error : error;
+    node_task_error(&v->task, "%s", text);
 }
 
-static void respond(struct sync_task *t)
+static void respond(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
     Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
-    response.has_error = sync_has_error(t);
+    response.has_error = t->error != NULL;
     response.error = v->error != KW_NONE ? v->error : sync_failure_code(v->survey.failure);
     response.message = response.has_error ? t->error : NULL;
     response.verify = response.has_error ? NULL : &v->result;
+    node_task_complete(t);
     v->done(v->arg, &response);
     verify_free(v);
+}
+
+static void on_exceeded(struct node_task *t, enum node_task_limit limit)
+{
+    sync_note_limit(t, limit);
+    respond(t);
 }
 
 /* NULL, and the step is refused, unless this broker leads the partition. */
@@ -167,7 +174,7 @@ static void settle_missing_keys(struct mirror_verify *v)
     c->difference = "the source has a record that is missing here, and no later record has its key";
 }
 
-static void conclude(struct sync_task *t)
+static void conclude(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
     struct verify_comparison *c = &v->comparison;
@@ -223,12 +230,12 @@ static void on_compared(struct kb_job *job, int result)
         verify_free(v);
 }
 
-static void compare(struct sync_task *t)
+static void compare(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
     struct verify_comparison *c = &v->comparison;
     const struct kb_chain *records = &v->read.records;
-    if (sync_has_error(t)) {
+    if (t->error != NULL) {
         respond(t);
         return;
     }
@@ -248,10 +255,16 @@ static void compare(struct sync_task *t)
 
 /* ---- reading both sides ---- */
 
+static void cancel_read(void *op)
+{
+    node_read_cancel(op);
+}
+
 static void on_read(struct node_read_op *op)
 {
     struct mirror_verify *v =
         (struct mirror_verify *)((char *)op - offsetof(struct mirror_verify, read));
+    node_wait_end(&v->reading);
     if (op->error == KW_KAFKA_STORAGE_ERROR)
         refuse(v, op->error, "the copy cannot be read here. See: kvorum log repair");
     else if (op->error != KW_NONE || op->downloading ||
@@ -259,10 +272,9 @@ static void on_read(struct node_read_op *op)
         refuse(v, KW_NOT_LEADER_OR_FOLLOWER, "the partition's leader or log start has moved");
     else if (op->no_memory)
         refuse(v, KW_THROTTLING_QUOTA_EXCEEDED, "this broker has no memory for reads now");
-    sync_unhold(&v->task);
 }
 
-static void on_fetched(struct sync_task *t, void *arg, struct mirror_response *response)
+static void on_fetched(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_verify *v = arg;
     const struct kw_fetch_response *r = sync_message(t, response);
@@ -283,13 +295,13 @@ static void on_fetched(struct sync_task *t, void *arg, struct mirror_response *r
 
 static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t source_leader)
 {
-    struct sync_task *t = &v->task;
+    struct node_task *t = &v->task;
     size_t share = t->node->read_budget.limit_bytes / VERIFIES_MAX;
     int32_t size_bytes = share < STEP_BYTES ? (int32_t)share : STEP_BYTES;
     kw_fetch_request_init(&v->fetch);
-    struct kw_fetch_request_topic *topic = SYNC_PUSH(&t->arena, v->fetch.topics,
+    struct kw_fetch_request_topic *topic = NODE_PUSH(&t->arena, v->fetch.topics,
                                                      v->fetch.topics_count);
-    struct kw_fetch_request_partition *asked = SYNC_PUSH(&t->arena, topic->partitions,
+    struct kw_fetch_request_partition *asked = NODE_PUSH(&t->arena, topic->partitions,
                                                          topic->partitions_count);
     kw_fetch_request_partition_init(asked);
     topic->topic = kw_str_of(v->request->topic);
@@ -297,7 +309,8 @@ static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t
     asked->partition = p->index;
     asked->fetch_offset = v->comparison.next_offset;
     asked->partition_max_bytes = v->fetch.max_bytes = size_bytes;
-    sync_ask_source(t, (struct sync_request){source_leader, KW_API_FETCH, 12, 13, &v->fetch},
+    sync_ask_source(t, &v->survey.client,
+                    (struct sync_request){source_leader, KW_API_FETCH, 12, 13, &v->fetch},
                     on_fetched, v);
     v->read = (struct node_read_op){.partition = p,
                                     .offset = v->comparison.next_offset,
@@ -307,12 +320,12 @@ static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t
                                     .current_leader_epoch = -1,
                                     .last_fetched_epoch = -1,
                                     .done = on_read};
-    sync_hold(t);
+    node_wait_begin(&v->reading, t, cancel_read, &v->read);
     node_read(&v->read);
-    sync_then(t, compare);
+    node_task_then(t, compare);
 }
 
-static void after_bounds(struct sync_task *t)
+static void after_bounds(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
     struct verify_comparison *c = &v->comparison;
@@ -322,7 +335,7 @@ static void after_bounds(struct sync_task *t)
     struct node_partition *p = find_partition(v);
     if (source->start < 0 || source->end < 0)
         refuse(v, KW_NETWORK_EXCEPTION, "the source does not report the partition's offsets");
-    if (p == NULL || sync_has_error(t)) {
+    if (p == NULL || t->error != NULL) {
         respond(t);
         return;
     }
@@ -342,7 +355,7 @@ static void after_bounds(struct sync_task *t)
         conclude(t);
 }
 
-static void after_listing(struct sync_task *t)
+static void after_listing(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
     struct sync_topic *topic = sync_find_topic(&v->survey, kw_str_of(v->request->topic));
@@ -353,7 +366,7 @@ static void after_listing(struct sync_task *t)
                                   v->request->partition >= topic->partitions_count))
         refuse(v, KW_INCONSISTENT_TOPIC_ID,
                "the source has deleted the topic and created it again. Use: kvorum mirror recopy");
-    if (topic == NULL || sync_has_error(t)) {
+    if (topic == NULL || t->error != NULL) {
         respond(t);
         return;
     }
@@ -364,7 +377,7 @@ static void after_listing(struct sync_task *t)
     }
     sync_read_offsets(t, &v->survey, SYNC_START);
     sync_read_offsets(t, &v->survey, SYNC_END);
-    sync_then(t, after_bounds);
+    node_task_then(t, after_bounds);
 }
 
 /* ---- the request ---- */
@@ -396,7 +409,7 @@ static void take_request(struct mirror_verify *v, const struct node_partition *p
         v->result.end_offset = q->end_offset;
 }
 
-static void begin(struct sync_task *t)
+static void begin(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
     const Kvorum__MirrorVerifyRequest *q = v->request;
@@ -423,9 +436,9 @@ static void begin(struct sync_task *t)
     }
     take_request(v, p, meta_mirrored_partition(partition));
     v->client = client_take(t->node, m);
-    t->source = v->client->source;
+    v->survey.client.source = v->client->source;
     sync_list_topics(t, &v->survey, q->topic, false);
-    sync_then(t, after_listing);
+    node_task_then(t, after_listing);
 }
 
 struct mirror_verify *node_mirror_verify(struct node *n, const Kvorum__MirrorVerifyRequest *q,
@@ -445,7 +458,8 @@ struct mirror_verify *node_mirror_verify(struct node *n, const Kvorum__MirrorVer
     v->arg = arg;
     kvorum__mirror_verify_response__init(&v->result);
     LIST_INSERT_HEAD(&sync_state(n)->verifies, v, entries);
-    sync_task_init(&v->task, n, NULL, respond);
-    sync_then(&v->task, begin);
+    node_task_init(&v->task, n);
+    v->task.exceeded = on_exceeded;
+    node_task_then(&v->task, begin);
     return v;
 }

@@ -16,7 +16,6 @@ enum {
     ACTIVE_BYTES = 32 << 20, /* of the budget per download, which holds about a quarter of that */
     UPLOAD_LAG_OBJECTS = 4,
     PROGRESS_MS = 1000,
-    REPORT_RETRY_MS = 200,
     REPORT_PARTITIONS_MAX = 500, /* with their problems, they fit in an update */
 };
 
@@ -37,7 +36,7 @@ struct restore_download {
     enum state state;
     const Kvorum__BackupPartition *source; /* in the index; NULL before the first attempt */
     uint64_t remaining_bytes;              /* UINT64_MAX: unknown */
-    struct restore_trouble trouble;
+    struct restore_attempts attempts;
     /* While it is active. */
     struct node_tier_load *load;
     struct tier_manifest manifest;
@@ -68,7 +67,7 @@ static void set_state(struct restore_download *d, enum state state)
 
 static const struct meta_partition *metadata_of(const struct restore_download *d)
 {
-    return meta_image_partition(d->all->node->image, &d->topic_id, d->key.index);
+    return meta_image_partition(d->all->task.node->image, &d->topic_id, d->key.index);
 }
 
 static bool needs_download(const struct node_partition *p)
@@ -84,7 +83,7 @@ static bool needs_download(const struct node_partition *p)
 /* NULL once the download is out of date. */
 static struct node_partition *partition_of(const struct restore_download *d)
 {
-    struct node_partition *p = node_partition_find(d->all->node, &d->topic_id, d->key.index);
+    struct node_partition *p = node_partition_find(d->all->task.node, &d->topic_id, d->key.index);
     return p != NULL && restore_of(d->all) != NULL && needs_download(p) &&
                    rep_leader_epoch(p->rep) == d->leader_epoch
                ? p
@@ -94,19 +93,19 @@ static struct node_partition *partition_of(const struct restore_download *d)
 /* It gives up its turn, so that one bad object holds up no other partition. */
 static void retry(struct restore_download *d, bool lasting, const char *object, const char *why)
 {
-    restore_trouble_add(&d->trouble, node_now(d->all->node), lasting, "%s%s%s",
-                        object != NULL ? object : "", object != NULL ? ": " : "", why);
+    restore_failed(d->all->task.node, &d->attempts, lasting, "%s%s%s", object != NULL ? object : "",
+                   object != NULL ? ": " : "", why);
     const struct meta_partition *m = metadata_of(d);
-    if (d->trouble.failures == RESTORE_FAILURES_SHOWN && m != NULL)
+    if (d->attempts.retry.failures == RESTORE_FAILURES_SHOWN && m != NULL)
         kb_log_warn("backup", "event=restore_retry tp=%s-%d why=%s", m->topic->name, m->index,
-                    KB_QUOTE(d->trouble.text));
+                    KB_QUOTE(d->attempts.retry.error));
     set_state(d, WAITING);
-    restore_wake(d->all);
+    node_task_wake(&d->all->task);
 }
 
 static void retry_load(struct restore_download *d, const char *object, int result)
 {
-    retry(d, result != -KB_EIO, object, node_tier_load_why(d->all->node, result));
+    retry(d, result != -KB_EIO, object, node_tier_load_why(d->all->task.node, result));
 }
 
 /* ---- appending ---- */
@@ -128,7 +127,7 @@ static void on_appended(struct node_mirror_append *op)
     struct restore_download *d = op->user;
     switch (op->result) {
     case NODE_MIRROR_OK:
-        restore_trouble_clear(&d->trouble);
+        node_retry_reset(d->all->task.node, &d->attempts.retry);
         set_state(d, READY);
         advance(d);
         break;
@@ -231,7 +230,7 @@ static bool waits_for_upload(struct restore_download *d, struct node_partition *
 
 static void advance(struct restore_download *d)
 {
-    struct node *n = d->all->node;
+    struct node *n = d->all->task.node;
     struct node_partition *p = partition_of(d);
     KB_ASSERT(d->state == READY);
     if (p == NULL || n->freeing)
@@ -240,7 +239,7 @@ static void advance(struct restore_download *d)
     if (end >= d->source->end_offset) {
         d->remaining_bytes = 0;
         set_state(d, APPENDED);
-        restore_wake(d->all);
+        node_task_wake(&d->all->task);
     } else if (d->source->manifest == NULL) {
         append(d, p, NULL);
     } else if (d->manifest.count == 0) {
@@ -259,9 +258,9 @@ static void advance(struct restore_download *d)
 static void begin(struct restore_download *d)
 {
     struct node_restores *all = d->all;
-    size_t fitting = all->node->client_budget.limit_bytes / ACTIVE_BYTES;
+    size_t fitting = all->task.node->client_budget.limit_bytes / ACTIVE_BYTES;
     if (all->active >= ACTIVE_MAX || (all->active > 0 && all->active >= fitting) ||
-        node_now(all->node) < d->trouble.retry_ms || restore_index(all) == NULL)
+        !node_retry_is_due(all->task.node, &d->attempts.retry) || restore_index(all) == NULL)
         return;
     const Kvorum__BackupTopic *t =
         restore_source_topic(all, &metadata_of(d)->topic->mirrored->source_topic_id);
@@ -288,7 +287,7 @@ static bool describe(struct restore_download *d, const struct node_partition *p,
     const struct meta_restore_partition *recorded = meta_restore_partition(p->node->image,
                                                                            metadata_of(d));
     struct meta_restore_problem problem =
-        restore_trouble_shown(d->all->index != NULL ? &d->trouble : &d->all->load_trouble);
+        restore_problem_of(d->all->index != NULL ? &d->attempts : &d->all->load_attempts);
     kvorum__restore_progress__init(ret);
     ret->has_topic_id = ret->has_partition = ret->has_leader_epoch = ret->has_done_bytes = true;
     ret->topic_id = kc_uuid_field(&d->topic_id);
@@ -310,9 +309,7 @@ static bool describe(struct restore_download *d, const struct node_partition *p,
 static void on_reported(void *arg, int32_t error, struct kb_view response)
 {
     struct node_restores *all = arg;
-    (void)response;
-    all->report = NULL;
-    all->report_ms = node_now(all->node) + (error != KW_NONE ? REPORT_RETRY_MS : 0);
+    (void)node_retry_update(all->task.node, &all->reporter.retry, error == KW_NONE);
 }
 
 static void report(struct node_restores *all)
@@ -320,9 +317,9 @@ static void report(struct node_restores *all)
     Kvorum__RestoreUpdate update = KVORUM__RESTORE_UPDATE__INIT;
     Kvorum__RestoreUpdate__Report list = KVORUM__RESTORE_UPDATE__REPORT__INIT;
     Kvorum__RestoreProgress *pointers[REPORT_PARTITIONS_MAX];
-    uint64_t now_ms = node_now(all->node);
+    uint64_t now_ms = node_now(all->task.node);
     bool progress = now_ms >= all->progress_ms + PROGRESS_MS;
-    if (all->report != NULL || all->downloads == NULL || now_ms < all->report_ms)
+    if (all->downloads == NULL || !node_task_is_ready(&all->reporter))
         return;
     Kvorum__RestoreProgress *items = kb_new_array(Kvorum__RestoreProgress, REPORT_PARTITIONS_MAX);
     for (struct restore_download *d = all->downloads;
@@ -339,8 +336,7 @@ static void report(struct node_restores *all)
     update.kind_case = KVORUM__RESTORE_UPDATE__KIND_REPORT;
     update.report = &list;
     if (list.n_partitions > 0)
-        all->report = node_update_send(all->node, NODE_UPDATE_RESTORE, &update.base, on_reported,
-                                       all);
+        node_task_update(&all->reporter, NODE_UPDATE_RESTORE, &update.base, on_reported, all);
     (void)kb_free(items);
 }
 
@@ -351,13 +347,13 @@ static void download_free(struct node_restores *all, struct restore_download *d)
     set_state(d, WAITING);
     KB_ASSERT(all->downloads != NULL);
     HASH_DEL(all->downloads, d);
-    restore_trouble_clear(&d->trouble);
+    node_retry_reset(d->all->task.node, &d->attempts.retry);
     (void)kb_free(d);
 }
 
 static void add_missing(struct node_restores *all)
 {
-    for (struct node_partition *p = node_partition_first(all->node); p != NULL;
+    for (struct node_partition *p = node_partition_first(all->task.node); p != NULL;
          p = node_partition_next(p)) {
         struct restore_download *d = NULL;
         HASH_FIND(hh, all->downloads, &p->key, sizeof(p->key), d);
@@ -377,7 +373,7 @@ void restore_downloads_run(struct node_restores *all)
 {
     struct restore_download *d = NULL;
     struct restore_download *next = NULL;
-    uint64_t now_ms = node_now(all->node);
+    uint64_t now_ms = node_now(all->task.node);
     if (all->image_changed || now_ms >= all->matched_ms + PROGRESS_MS) {
         HASH_ITER(hh, all->downloads, d, next)
         {
@@ -408,5 +404,4 @@ void restore_downloads_free(struct node_restores *all)
     {
         download_free(all, d);
     }
-    all->report = node_update_cancel(all->report);
 }

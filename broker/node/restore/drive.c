@@ -4,16 +4,12 @@
 #include "proto/base/mutant.h"
 
 enum {
-    POLL_MS = 50,
-    RETRY_MS = 200,
     STEP_SETTINGS = 2000,
     STEP_TOPICS = 200,
     STEP_PARTITIONS = 2000, /* unless it is one topic */
 };
 
-static void next_step(struct sync_task *t);
-
-static struct restore_driver *driver_of(struct sync_task *t)
+static struct restore_driver *driver_of(struct node_task *t)
 {
     return (struct restore_driver *)t;
 }
@@ -23,20 +19,19 @@ static struct restore_driver *driver_of(struct sync_task *t)
 static void on_updated(void *arg, int32_t error, struct kb_view response)
 {
     struct restore_driver *d = arg;
-    (void)response;
-    d->update = NULL;
     if (error == KW_MESSAGE_TOO_LARGE || error == KW_INVALID_REQUEST)
-        restore_trouble_add(&d->trouble, node_now(d->task.node), true,
-                            "The controller refuses a part of the backup with %s.",
-                            kw_error_name(error));
-    sync_after(&d->task, error == KW_NONE ? 0 : RETRY_MS, next_step);
+        restore_failed(d->task.node, &d->attempts, true,
+                       "The controller refuses a part of the backup with %s.",
+                       kw_error_name(error));
+    (void)node_retry_update(d->task.node, &d->task.retry, error == KW_NONE);
+    node_task_wake(&d->task);
 }
 
 static void on_stepped(void *arg, int32_t error, struct kb_view response)
 {
     struct restore_driver *d = arg;
     if (error == KW_NONE)
-        restore_trouble_clear(&d->trouble);
+        node_retry_reset(d->task.node, &d->attempts.retry);
     on_updated(d, error, response);
 }
 
@@ -44,18 +39,16 @@ static void send_update(struct restore_driver *d, Kvorum__RestoreUpdate *u, node
 {
     u->has_restore_id = true;
     u->restore_id = d->all->id;
-    d->update = node_update_send(d->task.node, NODE_UPDATE_RESTORE, &u->base, fn, d);
+    node_task_update(&d->task, NODE_UPDATE_RESTORE, &u->base, fn, d);
 }
 
-static void send_step(struct sync_task *t)
+static void send_step(struct node_task *t)
 {
     struct restore_driver *d = driver_of(t);
     Kvorum__RestoreUpdate u = KVORUM__RESTORE_UPDATE__INIT;
-    if (sync_has_error(t)) {
-        restore_cancel_share_writes(d);
-        restore_trouble_add(&d->trouble, node_now(t->node), false, "%s", t->error);
-        t->error[0] = '\0';
-        sync_then(t, next_step);
+    if (t->error != NULL) {
+        restore_failed(t->node, &d->attempts, false, "%s", t->error);
+        t->error = kb_free(t->error);
         return;
     }
     u.kind_case = KVORUM__RESTORE_UPDATE__KIND_STEP;
@@ -76,7 +69,7 @@ static void send_problem(struct restore_driver *d, struct meta_restore_problem s
 
 void restore_omit(struct restore_driver *d, char *text)
 {
-    *SYNC_PUSH(&d->task.scratch, d->step.omissions, d->step.n_omissions) = text;
+    *NODE_PUSH(&d->task.scratch, d->step.omissions, d->step.n_omissions) = text;
 }
 
 /* ---- settings ---- */
@@ -117,7 +110,7 @@ static void add_grant(struct restore_driver *d, const char *principal)
     acl->host = kc_str("*");
     record->kind_case = KC__RECORD__KIND_ACL;
     record->acl = acl;
-    *SYNC_PUSH(arena, d->step.settings, d->step.n_settings) = record;
+    *NODE_PUSH(arena, d->step.settings, d->step.n_settings) = record;
 }
 
 static void take_settings(struct restore_driver *d, const struct meta_restore *r,
@@ -139,7 +132,7 @@ static void take_settings(struct restore_driver *d, const struct meta_restore *r
             break;
         bytes += protobuf_c_message_get_packed_size(&record->base);
         if (meta_restore_judge(image, record, admin) != META_SETTING_LOCKS_OUT)
-            *SYNC_PUSH(&d->task.scratch, d->step.settings, d->step.n_settings) = record;
+            *NODE_PUSH(&d->task.scratch, d->step.settings, d->step.n_settings) = record;
         else
             restore_omit(d, kb_arena_printf(&d->task.scratch,
                                             "A Deny ACL of %s on the cluster is left out, because "
@@ -172,7 +165,7 @@ static void take_topics(struct restore_driver *d, const struct meta_restore *r,
         const char *changes = NULL; /* the plan has shown them */
         Kvorum__RestoreNewTopic *t = restore_new_topic(&target, from, arena, &changes);
         size_t missing = restore_missing_partitions(from);
-        *SYNC_PUSH(arena, d->step.topics, d->step.n_topics) = t;
+        *NODE_PUSH(arena, d->step.topics, d->step.n_topics) = t;
         bytes += protobuf_c_message_get_packed_size(&t->base);
         partitions += from->n_partitions;
         if (missing > 0)
@@ -217,12 +210,12 @@ static void take_step(struct restore_driver *d, const struct meta_restore *r,
     else
         s->last = true;
     if (r->phase == META_RESTORE_GROUPS)
-        sync_then(&d->task, send_step);
+        node_task_then(&d->task, send_step);
     else
         send_step(&d->task); /* at once, because it borrows from the image */
 }
 
-static void next_step(struct sync_task *t)
+static void next_step(struct node_task *t)
 {
     struct restore_driver *d = driver_of(t);
     const struct meta_restore *r = restore_of(d->all);
@@ -234,30 +227,24 @@ static void next_step(struct sync_task *t)
         send_update(d, &advance, on_updated);
         return;
     }
-    if (r == NULL || r->phase == META_RESTORE_RECORDS) {
-        sync_after(t, POLL_MS, next_step);
+    if (r == NULL || r->phase == META_RESTORE_RECORDS)
         return;
-    }
     const Kvorum__BackupIndex *index = restore_index(d->all);
     struct meta_restore_problem problem =
-        restore_trouble_shown(index != NULL ? &d->trouble : &d->all->load_trouble);
+        restore_problem_of(index != NULL ? &d->attempts : &d->all->load_attempts);
     if (problem.text != NULL && restore_problem_is_news(problem, r->problem, true))
         send_problem(d, problem);
-    else if (index == NULL || node_now(t->node) < d->trouble.retry_ms ||
-             (follows_topics(r) && !restore_check_inherited(d)))
-        sync_after(t, POLL_MS, next_step);
-    else
+    else if (index != NULL && node_retry_is_due(t->node, &d->attempts.retry) &&
+             (!follows_topics(r) || restore_check_inherited(d)))
         take_step(d, r, index);
 }
 
-/* A broker has not responded, or memory is short. */
-static void on_failed(struct sync_task *t)
+static void on_exceeded(struct node_task *t, enum node_task_limit limit)
 {
-    restore_cancel_share_writes(driver_of(t));
     kb_arena_reset(&t->scratch);
-    t->error[0] = '\0';
-    sync_error(t, "A broker does not respond, or broker %d lacks memory. Check kvorum health.",
-               t->node->config.node_id);
+    t->error = kb_free(t->error);
+    node_task_error(t, "A broker does not respond, or broker %d lacks memory. Check kvorum health.",
+                    t->node->config.node_id);
     send_step(t);
 }
 
@@ -265,8 +252,9 @@ struct restore_driver *restore_driver_new(struct node_restores *all)
 {
     struct restore_driver *d = kb_new(struct restore_driver);
     d->all = all;
-    sync_task_init(&d->task, all->node, NULL, on_failed);
-    sync_then(&d->task, next_step);
+    node_task_init(&d->task, all->task.node);
+    d->task.exceeded = on_exceeded;
+    node_task_poll(&d->task, next_step);
     return d;
 }
 
@@ -274,10 +262,8 @@ struct restore_driver *restore_driver_free(struct restore_driver *d)
 {
     if (d == NULL)
         return NULL;
-    (void)node_update_cancel(d->update);
     (void)restore_inherited_free(d->inherited);
-    restore_cancel_share_writes(d);
-    restore_trouble_clear(&d->trouble);
-    sync_task_release(&d->task);
+    node_retry_reset(d->task.node, &d->attempts.retry);
+    node_task_release(&d->task);
     return kb_free(d);
 }

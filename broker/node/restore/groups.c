@@ -1,21 +1,17 @@
-/* Writes the offsets of consumer groups and the start offsets of share groups, through the requests
- * that a mirror uses. Clients cannot read the topics yet, so every write may be repeated. */
+/* Writes the offsets of consumer groups and the start offsets of share groups. Clients cannot read
+ * the topics yet, so every write may be repeated. */
 #include <stdlib.h>
 
-#include "broker/node/coord/group.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/restore/private.h"
-#include "broker/node/share/admin.h"
+#include "broker/node/share/admin_task.h"
 #include "broker/node/share/share.h"
-#include "broker/node/share/state_topic.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 
 enum {
     STEP_GROUPS = 64,
-    STEP_BYTES = 1 << 20,      /* one more group may follow */
-    MESSAGE_BYTES = 512 << 10, /* one more offset may follow */
-    OFFSET_BYTES = 48,         /* in a message, without its metadata, at most */
+    STEP_BYTES = 1 << 20, /* one more group may follow */
 };
 
 /* A topic that awaits its records. */
@@ -27,10 +23,9 @@ struct target {
 
 /* In the scratch arena. */
 struct restore_share_write {
-    struct node_share_admin_op op; /* first */
+    struct node_share_admin_op op;
     struct restore_driver *driver;
     const Kvorum__BackupGroup *group;
-    LIST_ENTRY(restore_share_write) entries; /* while op runs */
 };
 
 struct writer {
@@ -80,7 +75,7 @@ static int64_t offset_of(const struct target *to, const Kvorum__BackupGroup__Top
 
 static struct kw_str id_of(const Kvorum__BackupGroup *g)
 {
-    return g->id.len > 0 ? kw_str_of_view(kc_view(&g->id)) : KW_STR("");
+    return import_str_of(&g->id);
 }
 
 /* Returns whether the coordinator has taken it. */
@@ -97,133 +92,91 @@ static bool take_result(struct restore_driver *d, const Kvorum__BackupGroup *g, 
                                         "Offsets of group %s are left out, because %s.",
                                         KB_QUOTE_BYTES(id_of(g).data, id_of(g).size), why));
     else if (error != KW_NONE)
-        sync_error(&d->task,
-                   "The coordinator of group %s is not available, or has reached a limit (%s). If "
-                   "this lasts, check kvorum health.",
-                   KB_QUOTE_BYTES(id_of(g).data, id_of(g).size), kw_error_name(error));
+        node_task_error(
+            &d->task,
+            "The coordinator of group %s is not available, or has reached a limit (%s). If "
+            "this lasts, check kvorum health.",
+            KB_QUOTE_BYTES(id_of(g).data, id_of(g).size), kw_error_name(error));
     return error == KW_NONE;
 }
 
-static int32_t error_of(const Kvorum__MirrorPeerResponse *r)
+static Kvorum__MirrorPeerRequest request_for(struct restore_driver *d, const Kvorum__BackupGroup *g)
 {
-    return r != NULL && r->n_group_errors == 1 ? r->group_errors[0] : KW_COORDINATOR_NOT_AVAILABLE;
+    Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
+    q.has_applied_index = q.has_restore_id = true;
+    q.applied_index = node_quorum_applied(d->task.node);
+    q.restore_id = d->all->id;
+    import_add_group(&q, &d->task.scratch, id_of(g), g->share);
+    return q;
 }
 
-static void send_group(struct restore_driver *d, const Kvorum__BackupGroup *g,
-                       Kvorum__MirrorGroup *offsets, sync_broker_fn *fn, void *arg)
+/* After an error the whole step is repeated, so nothing more is sent. */
+static void send_group(struct node_task *t, Kvorum__MirrorPeerRequest q, import_response_fn *fn,
+                       void *arg)
 {
-    struct node *n = d->task.node;
-    Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-    if (meta_image_topic(n->image, NODE_OFFSETS_TOPIC) == NULL) {
-        if (!sync_has_error(&d->task))
-            node_create_topic(n,
-                              &(struct node_topic_spec){
-                                  .name = NODE_OFFSETS_TOPIC, .partitions = -1, .replicas = -1},
-                              NULL);
-        sync_error(&d->task, NODE_OFFSETS_TOPIC " has not been created yet. If this lasts, check "
-                                                "offsets.topic.replication.factor.");
-        return;
-    }
-    const struct meta_partition *home = coord_partition_of(n, &coord_groups, id_of(g));
-    offsets->has_name = offsets->has_share = true;
-    offsets->name = g->id;
-    offsets->share = g->share;
-    q.groups = &offsets;
-    q.n_groups = 1;
-    q.has_applied_index = q.has_restore_id = true;
-    q.applied_index = node_quorum_applied(n);
-    q.restore_id = d->all->id;
-    sync_ask_broker(&d->task, home != NULL ? home->leader : -1, &q, fn, arg);
+    if (t->error == NULL && import_ensure_offsets_topic(t->node))
+        import_send_groups(t, &q, fn, arg);
+    else
+        node_task_error(t, NODE_OFFSETS_TOPIC " has not been created yet. If this lasts, check "
+                                              "offsets.topic.replication.factor.");
 }
 
 /* ---- consumer groups ---- */
 
-static void on_written(struct sync_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
+static void on_written(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
-    (void)take_result((struct restore_driver *)t, arg, error_of(r));
-}
-
-static Kvorum__MirrorOffsets *add_topic(struct kb_arena *arena, Kvorum__MirrorGroup *to,
-                                        const struct kb_uuid *id)
-{
-    Kvorum__MirrorOffsets *t = kb_arena_new(arena, Kvorum__MirrorOffsets);
-    kvorum__mirror_offsets__init(t);
-    t->has_topic_id = true;
-    t->topic_id = kc_uuid_field(id);
-    *SYNC_PUSH(arena, to->topics, to->n_topics) = t;
-    return t;
+    (void)take_result((struct restore_driver *)t, arg, import_group_error(r, 0, 1));
 }
 
 static void write_group(struct writer *w, Kvorum__BackupGroup *g)
 {
-    struct kb_arena *arena = &w->driver->task.scratch;
-    Kvorum__MirrorGroup message = KVORUM__MIRROR_GROUP__INIT;
+    struct node_task *t = &w->driver->task;
+    Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
     size_t begin_bytes = w->bytes;
     for (size_t i = 0; i < g->n_topics; i++) {
         const Kvorum__BackupGroup__Topic *from = g->topics[i];
         const struct target *target = target_of(w, from);
-        Kvorum__MirrorOffsets *to = NULL;
         for (size_t k = 0; k < from->n_partitions; k++) {
             int64_t offset = offset_of(target, from, k);
             if (offset < 0)
                 continue;
-            to = to != NULL ? to : add_topic(arena, &message, &target->id);
-            *SYNC_PUSH(arena, to->partitions, to->n_partitions) = from->partitions[k];
-            *SYNC_PUSH(arena, to->offsets, to->n_offsets) = offset;
-            *SYNC_PUSH(arena, to->metadata, to->n_metadata) = from->metadata[k];
-            w->bytes += OFFSET_BYTES + from->metadata[k].len;
-            if (w->bytes - begin_bytes < MESSAGE_BYTES)
+            if (w->bytes == begin_bytes)
+                q = request_for(w->driver, g);
+            import_add_offset(&q, &t->scratch,
+                              (struct import_offset){&target->id, from->partitions[k], offset,
+                                                     import_str_of(&from->metadata[k])});
+            w->bytes += IMPORT_OFFSET_BYTES + from->metadata[k].len;
+            if (w->bytes - begin_bytes < IMPORT_REQUEST_BYTES)
                 continue;
-            send_group(w->driver, g, &message, on_written, g);
-            kvorum__mirror_group__init(&message);
+            send_group(t, q, on_written, g);
             begin_bytes = w->bytes;
-            to = NULL;
         }
     }
-    if (message.n_topics > 0)
-        send_group(w->driver, g, &message, on_written, g);
+    if (w->bytes > begin_bytes)
+        send_group(t, q, on_written, g);
 }
 
 /* ---- share groups ---- */
 
-void restore_cancel_share_writes(struct restore_driver *d)
+static void on_reset(void *arg, enum kw_error error, const struct node_share_offset *summary,
+                     size_t summary_count)
 {
-    struct restore_share_write *s = NULL;
-    LIST_FOREACH(s, &d->share_writes, entries)
-    {
-        node_share_admin_cancel(&s->op);
-        sync_unhold(&d->task);
-    }
-    LIST_INIT(&d->share_writes);
-}
-
-static void on_reset(struct node_share_admin_op *op, enum kw_error error,
-                     const struct node_share_offset *summary, size_t summary_count)
-{
-    struct restore_share_write *s = (struct restore_share_write *)op;
-    (void)summary;
-    (void)summary_count;
+    struct restore_share_write *s = arg;
     (void)take_result(s->driver, s->group, error);
-    LIST_REMOVE(s, entries);
-    sync_unhold(&s->driver->task);
 }
 
-static void on_share_group_exists(struct sync_task *t, void *arg,
+static void on_share_group_exists(struct node_task *t, void *arg,
                                   const Kvorum__MirrorPeerResponse *r)
 {
     struct restore_share_write *s = arg;
-    if (!take_result(s->driver, s->group, error_of(r)))
-        return;
-    LIST_INSERT_HEAD(&s->driver->share_writes, s, entries);
-    sync_hold(t);
-    node_share_admin_run(t->node, &s->op);
+    if (take_result(s->driver, s->group, import_group_error(r, 0, 1)))
+        node_share_admin_call(t, s->op, on_reset, s);
 }
 
 static void write_share_group(struct writer *w, const Kvorum__BackupGroup *g)
 {
     struct restore_driver *d = w->driver;
     struct node *n = d->task.node;
-    struct node_share_state_topic topic;
     struct node_share_offset *starts = NULL;
     size_t count = 0;
     for (size_t i = 0; i < g->n_topics; i++) {
@@ -231,30 +184,26 @@ static void write_share_group(struct writer *w, const Kvorum__BackupGroup *g)
         for (size_t k = 0; k < g->topics[i]->n_partitions; k++) {
             int64_t offset = offset_of(target, g->topics[i], k);
             if (offset >= 0)
-                *SYNC_PUSH(&d->task.scratch, starts, count) =
+                *NODE_PUSH(&d->task.scratch, starts, count) =
                     (struct node_share_offset){.topic_id = target->id,
                                                .partition = g->topics[i]->partitions[k],
                                                .start_offset = offset};
         }
     }
-    w->bytes += count * OFFSET_BYTES;
+    w->bytes += count * IMPORT_OFFSET_BYTES;
     if (count == 0 || !take_result(d, g, node_share_enabled(n) ? KW_NONE : KW_UNSUPPORTED_VERSION))
         return;
-    if (meta_image_topic(n->image, NODE_SHARE_STATE_TOPIC) == NULL) {
-        node_create_topic(n, node_share_state_topic(n, &topic), NULL);
-        sync_error(&d->task, NODE_SHARE_STATE_TOPIC " has not been created yet. If this lasts, "
-                                                    "check its replication factor.");
+    if (!import_ensure_share_topic(n)) {
+        node_task_error(&d->task,
+                        NODE_SHARE_STATE_TOPIC " has not been created yet. If this lasts, "
+                                               "check its replication factor.");
         return;
     }
     struct restore_share_write *s = kb_arena_new(&d->task.scratch, struct restore_share_write);
     s->driver = d;
     s->group = g;
-    s->op = (struct node_share_admin_op){.kind = NODE_SHARE_RESET,
-                                         .group = id_of(g),
-                                         .items = starts,
-                                         .items_count = count,
-                                         .done = on_reset};
-    send_group(d, g, &(Kvorum__MirrorGroup)KVORUM__MIRROR_GROUP__INIT, on_share_group_exists, s);
+    s->op = (struct node_share_admin_op){NODE_SHARE_RESET, id_of(g), starts, count};
+    send_group(&d->task, request_for(d, g), on_share_group_exists, s);
 }
 
 void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *index)

@@ -29,8 +29,8 @@ static void conclude(struct check *c, int result, const char *object)
     struct node *n = all->driver->task.node;
     c->busy = false;
     if (result == -KB_EIO) {
-        restore_trouble_add(&all->driver->trouble, node_now(n), false, "%s: %s", object,
-                            node_tier_load_why(n, result));
+        restore_failed(n, &all->driver->attempts, false, "%s: %s", object,
+                       node_tier_load_why(n, result));
         return;
     }
     if (result < 0 && all->losses_count < META_RESTORE_OMISSIONS_MAX)
@@ -38,7 +38,7 @@ static void conclude(struct check *c, int result, const char *object)
             kb_asprintf("A part of the tiered history of %s-%zu cannot be read. %s: %s. For all "
                         "such objects, see: kvorum backup verify",
                         c->topic->name, c->partition, object, node_tier_load_why(n, result));
-    restore_trouble_clear(&all->driver->trouble);
+    node_retry_reset(n, &all->driver->attempts.retry);
     c->check = node_check_free(c->check);
     c->topic = NULL;
 }
@@ -80,7 +80,7 @@ static void take_next(struct restore_inherited *all, struct check *c)
     const struct meta_restore *r = restore_of(restores);
     for (; all->next_topic < r->topics_count; all->next_topic++, all->next_partition = 0) {
         const struct meta_restore_topic *state = &r->topics[all->next_topic];
-        const struct meta_topic *t = meta_image_topic_by_id(restores->node->image, &state->id);
+        const struct meta_topic *t = meta_image_topic_by_id(restores->task.node->image, &state->id);
         const Kvorum__BackupTopic *source =
             meta_topic_awaits_backup(t)
                 ? restore_source_topic(restores, &t->mirrored->source_topic_id)

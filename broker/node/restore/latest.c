@@ -14,22 +14,22 @@ struct choice {
 static void take(struct choice *c, const Kvorum__BackupSummary *b, bool own, struct kb_arena *arena)
 {
     if (own) {
-        *SYNC_PUSH(arena, c->own, c->own_count) = b;
+        *NODE_PUSH(arena, c->own, c->own_count) = b;
         return;
     }
-    *SYNC_PUSH(arena, c->foreign, c->foreign_count) = b;
+    *NODE_PUSH(arena, c->foreign, c->foreign_count) = b;
     for (size_t i = 0; i < c->newest_count; i++) {
         if (c->newest[i]->origin_id == b->origin_id)
             return;
     }
-    *SYNC_PUSH(arena, c->newest, c->newest_count) = b;
+    *NODE_PUSH(arena, c->newest, c->newest_count) = b;
 }
 
 static void add_ids(struct restore_candidates *to, const Kvorum__BackupSummary **from, size_t count,
                     struct kb_arena *arena)
 {
     for (size_t i = 0; i < count; i++)
-        *SYNC_PUSH(arena, to->items, to->count) = (struct restore_candidate){
+        *NODE_PUSH(arena, to->items, to->count) = (struct restore_candidate){
             .id = {from[i]->bootstrap_id, from[i]->sequence},
             .name = kb_arena_printf(arena, "%s", from[i]->id),
             .origin_id = from[i]->origin_id,
@@ -71,7 +71,7 @@ struct restore_candidates restore_candidates(const struct meta_image *image,
     /* Applications or settings may have created empty topics in a new cluster. */
     bool own_first = own_records || c.foreign_count == 0 || KB_MUTANT("restore-latest-is-own");
     if (topic == NULL && own_records && c.foreign_count > 0)
-        *SYNC_PUSH(arena, c.newest, c.newest_count) = c.own[0];
+        *NODE_PUSH(arena, c.newest, c.newest_count) = c.own[0];
     else if (own_first)
         add_ids(&ret, c.own, c.own_count, arena);
     if (c.newest_count > 1) {

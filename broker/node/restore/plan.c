@@ -30,7 +30,7 @@ void restore_find(struct restore_planner *p, bool error, const char *kind, const
     f->error = error;
     f->kind = kc_str(kind);
     f->text = kc_str(text);
-    *SYNC_PUSH(p->arena, p->plan.findings, p->plan.n_findings) = f;
+    *NODE_PUSH(p->arena, p->plan.findings, p->plan.n_findings) = f;
 }
 
 static void count_if(struct tally *t, bool applies, const char *name)
@@ -84,7 +84,7 @@ static void count_topic(struct restore_planner *p, struct survey *s,
     p->plan.inherited_bytes += item->inherited_bytes;
     p->plan.needed_bytes += needed;
     s->certain_bytes += item->tiered ? 0 : needed;
-    (void)kc_uuid_get(true, &from->topic_id, SYNC_PUSH(p->arena, s->ids, s->ids_count));
+    (void)kc_uuid_get(true, &from->topic_id, NODE_PUSH(p->arena, s->ids, s->ids_count));
     count_if(&s->fewer_replicas, item->replication_factor < from->replication_factor, item->name);
     count_if(&s->no_data, restore_missing_partitions(from) > 0, item->name);
     count_if(&s->untiered, !item->tiered && restore_is_tiered(from->configs, from->n_configs),
@@ -113,7 +113,7 @@ static struct meta_static_configs future_defaults(struct restore_planner *p)
         if (r->kind_case == KC__RECORD__KIND_CONFIG &&
             r->config->resource_type == META_RESOURCE_BROKER &&
             meta_restore_judge(p->node->image, r, NULL) == META_SETTING_NEW)
-            *SYNC_PUSH(p->arena, added->entries, added->count) =
+            *NODE_PUSH(p->arena, added->entries, added->count) =
                 (struct meta_config_entry){r->config->name, r->config->value};
     }
     if (added->count > 0)
@@ -149,7 +149,7 @@ static void plan_topic(struct restore_planner *p, struct survey *s, const Kvorum
     if (item->skipped == NULL && changes != NULL)
         find_changes(p, s, t->name, changes);
     if (p->plan.n_topics < TOPICS_LISTED)
-        *SYNC_PUSH(p->arena, p->plan.topics, p->plan.n_topics) = item;
+        *NODE_PUSH(p->arena, p->plan.topics, p->plan.n_topics) = item;
 }
 
 static void find_about_topics(struct restore_planner *p, const struct survey *s)

@@ -5,8 +5,7 @@
 
 #include "broker/node/backup/catalog.h"
 #include "broker/node/base/image.h"
-#include "broker/node/controller/update.h"
-#include "broker/node/mirror/sync_task.h"
+#include "broker/node/import/import.h"
 #include "broker/node/restore/request.h"
 #include "broker/node/restore/restore.h"
 #include "proto/cluster/restore_state.pb-c.h"
@@ -18,25 +17,21 @@ enum {
     RESTORE_FAILURES_SHOWN = 3,      /* in a row, before the operator is told */
 };
 
-/* Failures in a row, and the last one's cause. */
-struct restore_trouble {
-    unsigned failures;
+struct restore_attempts {
+    struct node_retry retry;
     unsigned lasting_failures; /* the last so many were a missing or corrupt object */
-    uint64_t retry_ms;
-    char *text;
 };
 
 /* Lives as long as one restore runs. */
 struct node_restores {
-    struct node *node;
+    struct node_task task;
     uint64_t id;
-    struct kb_timer *timer;
     bool image_changed; /* or a leadership; the downloads may be out of date */
 
     struct backup_index *index; /* NULL until it is needed and loaded */
     const Kvorum__BackupTopic **topics_by_id;
     struct node_backup_load *load;
-    struct restore_trouble load_trouble;
+    struct restore_attempts load_attempts;
 
     struct restore_driver *driver; /* only on the broker that drives it */
 
@@ -44,8 +39,7 @@ struct node_restores {
     struct restore_download *downloads; /* a table */
     size_t active;
     uint64_t matched_ms; /* when the table was last compared with the partitions */
-    struct node_update *report;
-    uint64_t report_ms;   /* not before; after a failure */
+    struct node_task reporter;
     uint64_t progress_ms; /* when progress was last reported */
 };
 
@@ -53,18 +47,16 @@ struct node_restores {
 
 /* NULL if this one no longer runs. */
 const struct meta_restore *restore_of(const struct node_restores *all);
-void restore_wake(struct node_restores *all);
-/* Begins to load it if needed. NULL: not yet; see load_trouble. */
+/* Begins to load it if needed. NULL: not yet; see load_attempts. */
 const Kvorum__BackupIndex *restore_index(struct node_restores *all);
 /* The index is loaded. NULL if it has no such topic. */
 const Kvorum__BackupTopic *restore_source_topic(const struct node_restores *all,
                                                 const struct kb_uuid *source_id);
 
-void restore_trouble_add(struct restore_trouble *t, uint64_t now_ms, bool lasting,
-                         const char *format, ...) __attribute__((format(printf, 4, 5)));
-void restore_trouble_clear(struct restore_trouble *t);
+void restore_failed(struct node *n, struct restore_attempts *t, bool lasting, const char *format,
+                    ...) __attribute__((format(printf, 4, 5)));
 /* What the operator is to see. The text is borrowed. */
-struct meta_restore_problem restore_trouble_shown(const struct restore_trouble *t);
+struct meta_restore_problem restore_problem_of(const struct restore_attempts *t);
 /* Whether the metadata needs the problem. Texts may differ in each attempt, so only a change of
  * kind counts unless `texts` is set. */
 bool restore_problem_is_news(struct meta_restore_problem now, struct meta_restore_problem recorded,
@@ -79,12 +71,10 @@ void restore_downloads_free(struct node_restores *all);
 /* ---- drive.c and groups.c ---- */
 
 struct restore_driver {
-    struct sync_task task; /* first */
+    struct node_task task; /* first */
     struct node_restores *all;
     Kvorum__RestoreStep step; /* in the making; it borrows from the scratch arena and the index */
-    struct node_update *update;
-    struct restore_trouble trouble;
-    LIST_HEAD(, restore_share_write) share_writes;
+    struct restore_attempts attempts;
     struct restore_inherited *inherited; /* NULL before that check */
 };
 struct restore_driver *restore_driver_new(struct node_restores *all);
@@ -94,7 +84,6 @@ void restore_omit(struct restore_driver *d, char *text);
 /* Writes the offsets of the step's groups, and sets its number of items. The task waits for the
  * writes, and has an error if they are to be repeated. */
 void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *index);
-void restore_cancel_share_writes(struct restore_driver *d);
 
 /* ---- inherited.c ---- */
 

@@ -3,10 +3,8 @@
 #include "broker/node/restore/private.h"
 #include "proto/base/bucket.h"
 
-enum { SPACE_ATTEMPTS = 20, SPACE_RETRY_MS = 100 };
-
 struct node_restore_request {
-    struct sync_task task; /* first */
+    struct node_task task; /* first */
     const Kvorum__RestoreRequest *request;
     struct node_restore_caller caller;
     Kvorum__RestoreOptions wanted;
@@ -21,15 +19,12 @@ struct node_restore_request {
     struct node_backup_list *list;
     struct node_backup_load *load;
     struct backup_index *index;
-    struct {
-        unsigned attempts, asked, told;
-    } space;
+    struct import_space space;
     struct restore_planner planner;
-    struct node_update *update;
     bool sent;
 };
 
-static struct node_restore_request *request_of(struct sync_task *t)
+static struct node_restore_request *request_of(struct node_task *t)
 {
     return (struct node_restore_request *)t;
 }
@@ -38,9 +33,8 @@ void node_restore_request_cancel(struct node_restore_request *r)
 {
     (void)node_backup_list_cancel(r->list);
     (void)node_backup_load_cancel(r->load);
-    (void)node_update_cancel(r->update);
     (void)backup_index_unref(r->index);
-    sync_task_release(&r->task);
+    node_task_release(&r->task);
     (void)kb_free(r);
 }
 
@@ -54,11 +48,12 @@ static void finish(struct node_restore_request *r, int32_t error, const char *me
         response.plan = &r->planner.plan;
     if (r->request->action_case != KVORUM__RESTORE_REQUEST__ACTION_PLAN)
         response.status = node_restore_status(r->task.node->image, &r->task.scratch);
+    node_task_complete(&r->task);
     r->caller.done(r->caller.arg, &response);
     node_restore_request_cancel(r);
 }
 
-static void on_failed(struct sync_task *t)
+static void on_exceeded(struct node_task *t, enum node_task_limit limit)
 {
     finish(request_of(t), KW_THROTTLING_QUOTA_EXCEEDED,
            "A broker does not respond, or this one lacks memory. Try again.");
@@ -76,7 +71,6 @@ static bool is_cancelled(const struct node_restore_request *r)
 static void on_updated(void *arg, int32_t error, struct kb_view response)
 {
     struct node_restore_request *r = arg;
-    r->update = NULL;
     if (error == KW_NONE || is_cancelled(r))
         finish(r, KW_NONE, NULL);
     else if (response.size > 0)
@@ -90,7 +84,7 @@ static void send_update(struct node_restore_request *r, const Kvorum__RestoreUpd
 {
     r->sent = true;
     r->caller.sending(r->caller.arg, r->index != NULL ? &r->wanted : NULL);
-    r->update = node_update_send(r->task.node, NODE_UPDATE_RESTORE, &u->base, on_updated, r);
+    node_task_update(&r->task, NODE_UPDATE_RESTORE, &u->base, on_updated, r);
 }
 
 static void send_cancel(struct node_restore_request *r)
@@ -133,9 +127,12 @@ static bool is_repeat(const struct node_restore_request *r)
            meta_restore_is_repeat(last, &r->wanted, r->request->start->request_id);
 }
 
-static void make_plan(struct node_restore_request *r)
+static void make_plan(struct node_task *t)
 {
-    const Kvorum__RestorePlan *plan = &r->planner.plan;
+    struct node_restore_request *r = request_of(t);
+    Kvorum__RestorePlan *plan = &r->planner.plan;
+    plan->has_free_bytes = r->space.complete;
+    plan->free_bytes = r->space.sum_bytes;
     if (is_repeat(r)) {
         finish(r, KW_NONE, NULL);
         return;
@@ -155,51 +152,9 @@ static void make_plan(struct node_restore_request *r)
     send_begin(r);
 }
 
-static void on_space(struct sync_task *t, void *arg, const Kvorum__MirrorPeerResponse *response)
-{
-    struct node_restore_request *r = request_of(t);
-    (void)arg;
-    if (response == NULL || !response->has_free_bytes)
-        return;
-    r->space.told++;
-    r->planner.plan.free_bytes += response->free_bytes;
-}
-
-static void read_space(struct sync_task *t);
-
-/* The first request makes a broker look at its volume, so it takes another to get the result. */
-static void after_space(struct sync_task *t)
-{
-    struct node_restore_request *r = request_of(t);
-    r->planner.plan.has_free_bytes = r->space.told > 0 && r->space.told == r->space.asked;
-    if (r->space.attempts == SPACE_ATTEMPTS ||
-        (r->space.attempts > 1 && r->planner.plan.has_free_bytes))
-        make_plan(r);
-    else
-        sync_after(t, SPACE_RETRY_MS, read_space);
-}
-
-static void read_space(struct sync_task *t)
-{
-    struct node_restore_request *r = request_of(t);
-    Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-    q.has_free_space = q.free_space = true;
-    r->space.attempts++;
-    r->space.asked = r->space.told = 0;
-    r->planner.plan.free_bytes = 0;
-    for (size_t i = 0; i < meta_image_brokers_count(t->node->image); i++) {
-        const struct meta_broker *b = meta_image_broker_at(t->node->image, i);
-        if (meta_broker_active(b)) {
-            r->space.asked++;
-            sync_ask_broker(t, b->id, &q, on_space, NULL);
-        }
-    }
-    sync_then(t, after_space);
-}
-
 /* ---- the backup ---- */
 
-static void load_next(struct sync_task *t);
+static void load_next(struct node_task *t);
 
 static void pass_over(struct node_restore_request *r, const struct restore_candidate *c)
 {
@@ -231,7 +186,8 @@ static void choose(struct node_restore_request *r, struct backup_index *index)
         restore_find(&r->planner, true, "bucket",
                      kb_arena_printf(arena, "%s To restore this one, give its id: %s",
                                      r->unreadable, r->wanted.backup));
-    sync_then(&r->task, read_space);
+    import_read_space(&r->task, &r->space);
+    node_task_then(&r->task, make_plan);
 }
 
 static void on_index(void *arg, enum kw_error error, const char *why, struct backup_index *index)
@@ -253,10 +209,10 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
         return;
     }
     (void)backup_index_unref(index);
-    sync_then(&r->task, load_next);
+    node_task_then(&r->task, load_next);
 }
 
-static void load_next(struct sync_task *t)
+static void load_next(struct node_task *t)
 {
     struct node_restore_request *r = request_of(t);
     for (; r->next_candidate < r->candidates.count; r->next_candidate++) {
@@ -296,7 +252,7 @@ static void on_listed(void *arg, const struct node_backup_listing *listing)
         r->unreadable = text;
         r->candidates.why = kb_arena_printf(arena, "%s %s", r->candidates.why, text);
     }
-    sync_then(&r->task, load_next);
+    node_task_then(&r->task, load_next);
 }
 
 /* NULL if they are valid. */
@@ -331,7 +287,7 @@ static void find_backup(struct node_restore_request *r)
     }
 }
 
-static void begin(struct sync_task *t)
+static void begin(struct node_task *t)
 {
     struct node_restore_request *r = request_of(t);
     const char *problem = check_options(&r->wanted);
@@ -356,7 +312,8 @@ struct node_restore_request *node_restore_request(struct node *n, const Kvorum__
                                       : q->action_case == KVORUM__RESTORE_REQUEST__ACTION_START
                                           ? q->start->options
                                           : NULL;
-    sync_task_init(&r->task, n, NULL, on_failed);
+    node_task_init(&r->task, n);
+    r->task.exceeded = on_exceeded;
     r->request = q;
     r->caller = caller;
     if (o != NULL)
@@ -367,6 +324,6 @@ struct node_restore_request *node_restore_request(struct node *n, const Kvorum__
                                           .admin = caller.admin,
                                           .arena = &r->task.arena,
                                           .plan = KVORUM__RESTORE_PLAN__INIT};
-    sync_then(&r->task, begin);
+    node_task_then(&r->task, begin);
     return r;
 }

@@ -8,12 +8,12 @@
 #include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/bucket.h"
 
-enum { TICK_MS = 50, RETRY_MS_MIN = 100, RETRY_DOUBLINGS_MAX = 5 };
+static const struct node_retry_policy retry_policy = {.pause_ms = 100, .pause_ms_max = 3200};
 
 /* ---- failures ---- */
 
-void restore_trouble_add(struct restore_trouble *t, uint64_t now_ms, bool lasting,
-                         const char *format, ...)
+void restore_failed(struct node *n, struct restore_attempts *t, bool lasting, const char *format,
+                    ...)
 {
     char text[RESTORE_TEXT_BYTES];
     va_list args;
@@ -24,26 +24,18 @@ void restore_trouble_add(struct restore_trouble *t, uint64_t now_ms, bool lastin
         if (*at < ' ' || *at > '~')
             *at = '?';
     }
-    (void)kb_free(t->text);
-    t->text = kb_strdup(text);
-    t->retry_ms = now_ms +
-                  ((uint64_t)RETRY_MS_MIN
-                   << (t->failures < RETRY_DOUBLINGS_MAX ? t->failures : RETRY_DOUBLINGS_MAX));
-    t->failures++;
+    if (t->retry.failures == 0)
+        t->lasting_failures = 0;
     t->lasting_failures = lasting ? t->lasting_failures + 1 : 0;
+    (void)node_retry_failed(n, &t->retry, &retry_policy, "%s", text);
 }
 
-void restore_trouble_clear(struct restore_trouble *t)
+struct meta_restore_problem restore_problem_of(const struct restore_attempts *t)
 {
-    (void)kb_free(t->text);
-    *t = (struct restore_trouble){0};
-}
-
-struct meta_restore_problem restore_trouble_shown(const struct restore_trouble *t)
-{
-    if (t->failures < RESTORE_FAILURES_SHOWN)
+    if (t->retry.failures < RESTORE_FAILURES_SHOWN)
         return (struct meta_restore_problem){0};
-    return (struct meta_restore_problem){t->text, t->lasting_failures >= RESTORE_FAILURES_SHOWN};
+    return (struct meta_restore_problem){t->retry.error,
+                                         t->lasting_failures >= RESTORE_FAILURES_SHOWN};
 }
 
 bool restore_problem_is_news(struct meta_restore_problem now, struct meta_restore_problem recorded,
@@ -68,35 +60,35 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
     struct node_restores *all = arg;
     all->load = NULL;
     if (error != KW_NONE) {
-        restore_trouble_add(&all->load_trouble, node_now(all->node),
-                            error != KW_KAFKA_STORAGE_ERROR, "%s", why);
+        restore_failed(all->task.node, &all->load_attempts, error != KW_KAFKA_STORAGE_ERROR, "%s",
+                       why);
         return;
     }
     size_t count = index->contents->n_topics;
-    restore_trouble_clear(&all->load_trouble);
+    node_retry_reset(all->task.node, &all->load_attempts.retry);
     all->index = index;
     all->topics_by_id = kb_new_array(const Kvorum__BackupTopic *, count + 1);
     for (size_t i = 0; i < count; i++)
         all->topics_by_id[i] = index->contents->topics[i];
     qsort(all->topics_by_id, count, sizeof(void *), id_order);
-    restore_wake(all);
+    node_task_wake(&all->task);
 }
 
 const Kvorum__BackupIndex *restore_index(struct node_restores *all)
 {
-    struct node *n = all->node;
+    struct node *n = all->task.node;
     const struct meta_restore *r = restore_of(all);
     struct meta_backup_id id;
     if (all->index != NULL)
         return all->index->contents;
-    if (r == NULL || all->load != NULL || node_now(n) < all->load_trouble.retry_ms)
+    if (r == NULL || all->load != NULL || !node_retry_is_due(n, &all->load_attempts.retry))
         return NULL;
     if (kb_bucket_name(n->env) == NULL)
-        restore_trouble_add(&all->load_trouble, node_now(n), false,
-                            "Broker %d has no bucket. Configure it, and restart the broker.",
-                            n->config.node_id);
+        restore_failed(n, &all->load_attempts, false,
+                       "Broker %d has no bucket. Configure it, and restart the broker.",
+                       n->config.node_id);
     else if (meta_backup_id_parse(r->options.backup, 0, &id) < 0)
-        restore_trouble_add(&all->load_trouble, node_now(n), true, "The backup's id is invalid.");
+        restore_failed(n, &all->load_attempts, true, "The backup's id is invalid.");
     else
         all->load = node_backup_load(n, id, on_index, all);
     return NULL;
@@ -116,26 +108,19 @@ const Kvorum__BackupTopic *restore_source_topic(const struct node_restores *all,
 
 const struct meta_restore *restore_of(const struct node_restores *all)
 {
-    const struct meta_restore *r = meta_restore_running(all->node->image);
+    const struct meta_restore *r = meta_restore_running(all->task.node->image);
     return r != NULL && r->id == all->id ? r : NULL;
 }
 
-void restore_wake(struct node_restores *all)
+static void on_tick(struct node_task *t)
 {
-    if (!all->node->freeing)
-        kb_timer_arm(all->timer, 0);
-}
-
-static void on_tick(void *arg)
-{
-    struct node_restores *all = arg;
-    struct node *n = all->node;
+    struct node_restores *all = (struct node_restores *)t;
+    struct node *n = all->task.node;
     if (restore_of(all) == NULL) {
         node_restores_stop(n);
         node_restores_leadership_changed(n); /* the next one may have begun */
         return;
     }
-    kb_timer_arm(all->timer, TICK_MS);
     if (meta_bucket_broker(n->image) != n->config.node_id)
         all->driver = restore_driver_free(all->driver);
     else if (all->driver == NULL)
@@ -148,10 +133,11 @@ void node_restores_leadership_changed(struct node *n)
     const struct meta_restore *r = n->image != NULL ? meta_restore_running(n->image) : NULL;
     if (n->restores == NULL && r != NULL && !n->freeing && !node_partitions_closing(n)) {
         n->restores = kb_new(struct node_restores);
-        n->restores->node = n;
         n->restores->id = r->id;
-        n->restores->timer = kb_timer_new(n->env, on_tick, n->restores);
-        restore_wake(n->restores);
+        node_task_init(&n->restores->task, n);
+        node_task_init(&n->restores->reporter, n);
+        node_task_poll(&n->restores->task, on_tick);
+        node_task_wake(&n->restores->task);
     }
     if (n->restores != NULL)
         n->restores->image_changed = true;
@@ -171,9 +157,10 @@ void node_restores_stop(struct node *n)
     (void)restore_driver_free(all->driver);
     restore_downloads_free(all);
     (void)node_backup_load_cancel(all->load);
-    restore_trouble_clear(&all->load_trouble);
+    node_retry_reset(all->task.node, &all->load_attempts.retry);
     (void)kb_free(all->topics_by_id);
     (void)backup_index_unref(all->index);
-    (void)kb_timer_free(all->timer);
+    node_task_release(&all->reporter);
+    node_task_release(&all->task);
     n->restores = kb_free(all);
 }

@@ -71,7 +71,7 @@ static void add_config(Kvorum__RestoreNewTopic *to, struct kb_arena *arena, cons
     kc__config_entry__init(e);
     e->name = kc_str(name);
     e->value = kc_str(value);
-    *SYNC_PUSH(arena, to->configs, to->n_configs) = e;
+    *NODE_PUSH(arena, to->configs, to->n_configs) = e;
 }
 
 static void add_number(Kvorum__RestoreNewTopic *to, struct kb_arena *arena, const char *name,
@@ -188,7 +188,7 @@ static void add_partitions(const Kvorum__BackupTopic *t, bool inherits, struct k
         if (!inherits || !p->has_tiered_end)
             continue;
         to->size_bytes[i] -= p->tiered_bytes;
-        *SYNC_PUSH(arena, to->inherited, to->n_inherited) = inherit(t, i, arena);
+        *NODE_PUSH(arena, to->inherited, to->n_inherited) = inherit(t, i, arena);
     }
 }
 

@@ -53,6 +53,14 @@ void node_retry_reset(struct node *n, struct node_retry *r)
     *r = (struct node_retry){0};
 }
 
+uint64_t node_retry_update(struct node *n, struct node_retry *r, bool succeeded)
+{
+    static const struct node_retry_policy policy = {.pause_ms = 200};
+    if (succeeded)
+        node_retry_reset(n, r);
+    return succeeded ? 0 : node_retry_pause(n, r, &policy);
+}
+
 uint64_t node_retry_wait_ms(const struct node *n, const struct node_retry *r)
 {
     uint64_t now_ms = r->due_ms != 0 ? kb_env_now_ms(n->env) : 0;

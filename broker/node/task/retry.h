@@ -40,6 +40,10 @@ bool node_retry_failed(struct node *n, struct node_retry *r, const struct node_r
 /* After a success. Forgets the failures, and clears their notice. */
 void node_retry_reset(struct node *n, struct node_retry *r);
 
+/* Counts the outcome of an update at the controller, with the policy that all updates share.
+ * Returns the pause in ms, which is 0 after a success. */
+uint64_t node_retry_update(struct node *n, struct node_retry *r, bool succeeded);
+
 /* The rest of the pause; 0 if the next attempt is due. */
 uint64_t node_retry_wait_ms(const struct node *n, const struct node_retry *r);
 bool node_retry_is_due(const struct node *n, const struct node_retry *r);

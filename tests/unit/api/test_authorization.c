@@ -4,7 +4,7 @@
 
 #include "broker/api/api.h"
 #include "broker/node/base/state.h"
-#include "broker/node/controller/mirror.h"
+#include "broker/node/mirror/update.h"
 #include "broker/node/request/authorize.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/quote.h"
@@ -304,7 +304,7 @@ static void add_copy(const char *name)
     update.topics = &items;
     update.n_topics = 1;
     result = PENDING;
-    (void)node_mirror_update_send(poller, &update, on_copied, NULL);
+    (void)node_mirror_update_send(node_root_task(poller), &update, on_copied, NULL);
     ck_assert_int_eq(await_result(), KW_NONE);
 }
 

@@ -1,6 +1,6 @@
 /* The mirror request, and what clients may do with a copy, on whole brokers. The source cannot be
  * reached, so the tests send the polling broker's updates themselves. */
-#include "broker/node/controller/mirror.h"
+#include "broker/node/mirror/update.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/api/calls.h"
@@ -76,7 +76,8 @@ static struct node_mirror_update *send_topic(int32_t broker, const char *name)
     update.topics = &items;
     update.n_topics = 1;
     result = PENDING;
-    return node_mirror_update_send(call_node(&s, broker), &update, on_updated, NULL);
+    return node_mirror_update_send(node_root_task(call_node(&s, broker)), &update, on_updated,
+                                   NULL);
 }
 
 static bool has_result(struct scenario *scenario)
@@ -250,7 +251,7 @@ START_TEST(update__ends_once_or_never_after_a_cancellation)
     ck_assert_int_eq(add_topic(1, "orders"), KW_TOPIC_ALREADY_EXISTS);
     ck_assert_int_eq(add_topic(2, "other"), KW_NOT_COORDINATOR);
     ck_assert_int_eq(add_topic(3, "other"), KW_NOT_COORDINATOR);
-    (void)node_mirror_update_cancel(send_topic(1, "other"));
+    (void)node_task_free(send_topic(1, "other"));
     scenario_run_for(&s, 11000);
     ck_assert_int_eq(result, PENDING);
     ck_assert_ptr_nonnull(meta_image_topic(image(), "other"));

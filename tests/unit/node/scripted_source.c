@@ -2,7 +2,7 @@
 
 #include "broker/api/api.h"
 #include "broker/node/controller/controller.h"
-#include "broker/node/controller/mirror.h"
+#include "broker/node/mirror/update.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
 #include "proto/kafka/messages_table.h"
 
@@ -467,7 +467,7 @@ static void create_copy(struct scripted_source *s, const char *retention_ms)
     update.mirror_id = meta_mirror_find(s->solo.node->image, "old")->id;
     update.topics = (Kvorum__MirrorTopicUpdate *[]){&topic};
     update.n_topics = 1;
-    (void)node_mirror_update_send(s->solo.node, &update, on_updated, &done);
+    (void)node_mirror_update_send(node_root_task(s->solo.node), &update, on_updated, &done);
     (void)sim_world_run_until_flag(s->solo.world, &done, WAIT_MS);
     KB_ASSERT(done);
 }

@@ -1,6 +1,6 @@
 /* A mirrored partition among whole brokers. The test takes the place of the fetcher: the mirror's
  * source cannot be reached. */
-#include "broker/node/controller/mirror.h"
+#include "broker/node/mirror/update.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/private.h"
@@ -72,7 +72,7 @@ static void on_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
 static void update(struct node *n, const Kvorum__MirrorUpdate *u)
 {
     bool done = false;
-    (void)node_mirror_update_send(n, u, on_updated, &done);
+    (void)node_mirror_update_send(node_root_task(n), u, on_updated, &done);
     ck_assert(sim_world_run_until_flag(s.world, &done, LIMIT_MS));
 }
 

@@ -1,0 +1,166 @@
+/* What every broker does for the one that polls or checks a source, or restores a backup. */
+#include "broker/node/base/storage.h"
+#include "broker/node/coord/group.h"
+#include "broker/node/import/import.h"
+#include "broker/node/quorum/quorum.h"
+#include "coordinator/groups/mirrored.h"
+#include "coordinator/metadata/bucket/restore.h"
+#include "proto/base/mutant.h"
+
+enum { VOLUME_AGE_MS = 1000 };
+
+static void respond(struct node *n, const struct node_reply *reply,
+                    const Kvorum__MirrorPeerResponse *response)
+{
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__MirrorCall result = KVORUM__MIRROR_CALL__INIT;
+    struct kb_buf body = {0};
+    (void)kc_pack(&body, &response->base);
+    result.has_body = body.size > 0;
+    result.body = (ProtobufCBinaryData){body.size, body.data};
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_MIRROR_RESULT;
+    m.mirror_result = &result;
+    node_reply_send(n, reply, &m, NULL);
+    kb_buf_release(&body);
+}
+
+/* ---- group offsets ---- */
+
+struct commit {
+    struct node *node;
+    struct node_reply reply;
+    size_t count;
+    int32_t errors[];
+};
+
+static void on_committed(void *arg, enum kw_error error)
+{
+    struct commit *c = arg;
+    Kvorum__MirrorPeerResponse response = KVORUM__MIRROR_PEER_RESPONSE__INIT;
+    for (size_t i = 0; error != KW_NONE && i < c->count; i++)
+        c->errors[i] = error;
+    response.group_errors = c->errors;
+    response.n_group_errors = c->count;
+    if (!c->node->freeing)
+        respond(c->node, &c->reply, &response);
+    (void)kb_free(c);
+}
+
+static bool read_group(const Kvorum__MirrorGroup *from, struct kb_arena *arena,
+                       struct group_mirrored *ret)
+{
+    struct group_mirrored_offset *offsets = NULL;
+    *ret = (struct group_mirrored){.id = import_str_of(&from->name), .share = from->share};
+    for (size_t i = 0; i < from->n_topics; i++) {
+        const Kvorum__MirrorOffsets *t = from->topics[i];
+        struct kb_uuid id;
+        if (kc_uuid_get(t->has_topic_id, &t->topic_id, &id) < 0 ||
+            t->n_offsets != t->n_partitions || t->n_metadata != t->n_partitions)
+            return false;
+        for (size_t k = 0; k < t->n_partitions; k++)
+            *NODE_PUSH(arena, offsets, ret->offsets_count) = (struct group_mirrored_offset){
+                id, t->partitions[k], t->offsets[k], import_str_of(&t->metadata[k])};
+    }
+    ret->offsets = offsets;
+    return true;
+}
+
+/* Once a new poller has been served, this image shows that its predecessor is none any more. So a
+ * late request cannot bring older offsets back. */
+static bool is_from_poller(const struct node *n, const Kvorum__MirrorPeerRequest *q, int32_t sender)
+{
+    const struct meta_restore *r = meta_restore_running(n->image);
+    if (q->has_restore_id) /* whoever drives it sends the same offsets */
+        return node_quorum_applied(n) >= q->applied_index && r != NULL && r->id == q->restore_id &&
+               r->phase == META_RESTORE_GROUPS;
+    return node_quorum_applied(n) >= q->applied_index &&
+           (meta_mirror_poller(n->image) == sender || KB_MUTANT("mirror-stale-poller-writes"));
+}
+
+/* All groups of a request belong to one shard, so that one batch holds their changes. */
+static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, struct kb_arena *arena,
+                         const struct node_reply *reply)
+{
+    struct commit *c = kb_alloc(sizeof(*c) + q->n_groups * sizeof(c->errors[0]));
+    struct group_mirrored *groups = kb_arena_new_array(arena, struct group_mirrored, q->n_groups);
+    struct kw_str first = import_str_of(&q->groups[0]->name);
+    enum kw_error error = KW_NONE;
+    struct coord_shard *s = coord_find_writable(n, &coord_groups, first, &error);
+    struct coord_effects fx;
+    *c = (struct commit){.node = n, .reply = *reply, .count = q->n_groups};
+    if (error == KW_NONE && !is_from_poller(n, q, reply->peer_id))
+        error = KW_NOT_COORDINATOR;
+    for (size_t i = 0; error == KW_NONE && i < q->n_groups; i++) {
+        if (!read_group(q->groups[i], arena, &groups[i]) ||
+            coord_partition_of(n, &coord_groups, groups[i].id) !=
+                coord_partition_of(n, &coord_groups, first))
+            error = KW_INVALID_REQUEST;
+        groups[i].restored = q->has_restore_id;
+    }
+    if (error != KW_NONE) {
+        on_committed(c, error);
+        return;
+    }
+    coord_effects_init(&fx);
+    group_shard_mirror(coord_machine(s), coord_time(s), groups, q->n_groups, &fx);
+    for (size_t i = 0; i < q->n_groups; i++)
+        c->errors[i] = groups[i].error;
+    coord_commit(s, &fx, on_committed, c);
+}
+
+static bool takes_replicas(const struct node_dir *d)
+{
+    return d->holds_replicas && d->state == NODE_DIR_ONLINE;
+}
+
+/* An earlier directory has the same free space. */
+static bool is_counted(struct node_dir *d)
+{
+    uint64_t id = node_storage_report(d)->volume.id;
+    for (struct node_dir *earlier = d->node->dirs; id != 0 && earlier < d; earlier++) {
+        if (takes_replicas(earlier) && node_storage_report(earlier)->volume.id == id)
+            return true;
+    }
+    return false;
+}
+
+static void add_free_space(struct node *n, Kvorum__MirrorPeerResponse *ret)
+{
+    for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        if (!takes_replicas(d))
+            continue;
+        node_storage_refresh(d, VOLUME_AGE_MS);
+        const struct kb_fs_volume *volume = &node_storage_report(d)->volume;
+        ret->has_free_bytes |= volume->path != NULL;
+        ret->free_bytes += is_counted(d) ? 0 : volume->free_bytes;
+    }
+}
+
+void import_serve(struct node *n, const struct node_message *msg, import_describe_fn *describe)
+{
+    Kvorum__MirrorPeerResponse response = KVORUM__MIRROR_PEER_RESPONSE__INIT;
+    const Kvorum__MirrorPeerRequest nothing = KVORUM__MIRROR_PEER_REQUEST__INIT;
+    ProtobufCMessage *message = NULL;
+    struct kb_arena decoded;
+    struct kb_arena arena;
+    kb_arena_init(&decoded, IMPORT_DECODED_BYTES_MAX);
+    kb_arena_init(&arena, SIZE_MAX / 2);
+    bool valid = n->image != NULL &&
+                 kc_unpack(&kvorum__mirror_peer_request__descriptor, &decoded,
+                           kc_view(&msg->m->mirror_call->body), KC_FRAME_BYTES_MAX, &message) == 0;
+    const Kvorum__MirrorPeerRequest *q = valid ? (const Kvorum__MirrorPeerRequest *)message
+                                               : &nothing;
+    if (q->n_groups > 0) {
+        copy_offsets(n, q, &arena, &msg->reply);
+    } else {
+        response.high_watermarks = q->high_watermarks;
+        response.n_high_watermarks = q->n_high_watermarks;
+        for (size_t i = 0; i < q->n_high_watermarks; i++)
+            describe(n, &arena, q->high_watermarks[i]);
+        if (q->free_space)
+            add_free_space(n, &response);
+        respond(n, &msg->reply, &response);
+    }
+    kb_arena_release(&arena);
+    kb_arena_release(&decoded);
+}
