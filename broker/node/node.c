@@ -256,7 +256,7 @@ static void on_tick(void *arg)
     node_lifecycle_tick(n, now_ms);
     node_partitions_tick(n, now_ms);
     node_tier_tick(n, now_ms);
-    node_backups_tick(n, now_ms);
+    node_backups_tick(n); /* before the polls, which rely on it */
     node_tasks_tick(n);
     (void)node_wall_ms(n); /* it drifts by what was said all the while, not at the end only */
     node_holds_tick(n, now_ms);

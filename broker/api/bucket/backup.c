@@ -141,9 +141,9 @@ static void on_listed(void *arg, const struct node_backup_listing *listing)
         reply_with_state(arg, &resp);
 }
 
-static void cancel_list(struct node_request *rq)
+static void cancel_task(struct node_request *rq)
 {
-    (void)node_backup_list_cancel(rq->op);
+    (void)node_task_free(rq->op);
     node_request_free(rq);
 }
 
@@ -160,8 +160,8 @@ struct inspection {
 static void cancel_inspection(struct node_request *rq)
 {
     const struct inspection *op = rq->op;
-    (void)node_backup_load_cancel(op->load);
-    (void)node_backup_verify_cancel(op->verify);
+    (void)node_task_free(op->load);
+    (void)node_task_free(op->verify);
     node_request_free(rq);
 }
 
@@ -231,7 +231,8 @@ static void on_loaded(void *arg, enum kw_error error, const char *why, struct ba
         describe(op->rq, index->contents);
     } else {
         op->summary = index->contents->summary;
-        op->verify = node_backup_verify(op->rq->node, index, op->cursor, NULL, on_verified, op);
+        op->verify = node_backup_verify(node_root_task(op->rq->node), index, op->cursor, NULL,
+                                        on_verified, op);
     }
     (void)backup_index_unref(index);
 }
@@ -248,7 +249,7 @@ static void inspect(struct node_request *rq, const Kvorum__BackupRequest *req,
     if (!read_id(rq, req, &id))
         return;
     *op = (struct inspection){.rq = rq, .cursor = cursor};
-    op->load = node_backup_load(rq->node, id, on_loaded, op);
+    op->load = node_backup_load(node_root_task(rq->node), id, on_loaded, op);
     rq->op = op;
     rq->cancel = cancel_inspection;
 }
@@ -262,12 +263,6 @@ static void on_former_removed(void *arg, enum kw_error error, const char *why, b
     resp.message = kc_str(why);
     resp.has_collecting = resp.collecting = more;
     reply(arg, &resp);
-}
-
-static void cancel_former(struct node_request *rq)
-{
-    (void)node_backup_former_cancel(rq->op);
-    node_request_free(rq);
 }
 
 /* False if it is not a former backup, and so the controller's to remove. */
@@ -285,8 +280,8 @@ static bool remove_former(struct node_request *rq, const Kvorum__BackupRequest *
         return true;
     }
     node_audit(rq, "remove_backup", "backup=%s", req->id);
-    rq->op = node_backup_former_remove(rq->node, id, on_former_removed, rq);
-    rq->cancel = cancel_former;
+    rq->op = node_backup_former_remove(node_root_task(rq->node), id, on_former_removed, rq);
+    rq->cancel = cancel_task;
     return true;
 }
 
@@ -341,8 +336,8 @@ bool api_backup_locally(struct node_request *rq)
         report_status(rq);
         break;
     case KVORUM__BACKUP_REQUEST__ACTION_LIST:
-        rq->op = node_backup_list(rq->node, on_listed, rq);
-        rq->cancel = cancel_list;
+        rq->op = node_backup_list(node_root_task(rq->node), on_listed, rq);
+        rq->cancel = cancel_task;
         break;
     case KVORUM__BACKUP_REQUEST__ACTION_DESCRIBE:
         inspect(rq, req, NULL);

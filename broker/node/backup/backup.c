@@ -25,14 +25,11 @@ static bool coordinates(const struct node *n)
 
 static void resign(struct node *n)
 {
-    backup_run_free(n);
-    backup_duties_free(n);
-    backup_sweep_free(n);
-    backup_scrub_free(n);
-    backup_damage_free(n);
+    node_task_release(&n->backups->coordinator.task);
+    n->backups->coordinator = (struct backup_coordinator){0};
 }
 
-void node_backups_tick(struct node *n, uint64_t now_ms)
+void node_backups_tick(struct node *n)
 {
     if (!is_ready(n))
         return;
@@ -41,18 +38,19 @@ void node_backups_tick(struct node *n, uint64_t now_ms)
         resign(n);
         backup_saves_free(n);
     }
-    backup_saves_tick(n, now_ms);
     if (!coordinates(n)) {
         resign(n);
         return;
     }
-    backup_run_tick(n, now_ms);
-    backup_sweep_tick(n, now_ms);
-    backup_duties_tick(n, now_ms);
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V9)) {
-        backup_scrub_tick(n, now_ms);
-        backup_damage_tick(n, now_ms);
+    struct backup_coordinator *c = &n->backups->coordinator;
+    if (c->task.node == NULL) {
+        node_task_init(&c->task, n);
+        backup_sweep_start(c);
+        backup_duties_start(c);
+        backup_scrub_start(c);
+        backup_damage_start(c);
     }
+    backup_run_match(c);
 }
 
 struct node_backup_report node_backup_report(struct node *n)
@@ -86,17 +84,17 @@ void node_backups_free(struct node *n)
     n->backups = kb_free(n->backups);
 }
 
-struct kb_bucket_call *backup_put(struct node *n, const char *key, struct kb_buf *bytes,
-                                  kb_bucket_fn *fn, void *arg)
+void backup_put(struct node_task *t, const char *key, struct kb_buf *bytes, kb_bucket_fn *fn,
+                void *arg)
 {
     struct kb_chain chain = {0};
     struct kb_block *block = kb_block_copy(bytes->data, bytes->size);
-    block->budget = &n->answer_budget;
+    block->budget = &t->node->answer_budget;
     kb_budget_charge(block->budget, block->capacity);
     kb_chain_add_block(&chain, block, 0, bytes->size);
     (void)kb_block_unref(block);
     kb_buf_release(bytes);
-    return kb_bucket_put(n->env, key, &chain, fn, arg);
+    node_task_put(t, key, &chain, fn, arg);
 }
 
 void backup_pack_group(struct kb_buf *to, const Kvorum__BackupGroup *g)

@@ -5,7 +5,7 @@
 
 #include "broker/node/peer/link.h"
 
-void node_backups_tick(struct node *n, uint64_t now_ms);
+void node_backups_tick(struct node *n);
 /* A peer's backup_call. */
 void node_backups_serve(struct node *n, const struct node_message *msg);
 /* Cancels all work. Call it before the logs are closed or freed. */

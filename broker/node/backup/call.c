@@ -2,7 +2,6 @@
  * a group or the pins of a partition can outgrow its header. */
 #include "broker/node/backup/private.h"
 #include "broker/node/coord/runtime.h"
-#include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/bucket/tier.h"
 
@@ -13,10 +12,10 @@ enum {
 };
 
 struct backup_call {
-    struct node_calls call;
-    struct kb_arena arena;
-    const Kvorum__BackupPeerResponse *response;
-    Kvorum__BackupPeerResponse failure;
+    struct node_task task;
+    int32_t broker_id;
+    backup_call_fn *fn;
+    void *arg;
 };
 
 /* ---- at the receiver ---- */
@@ -131,46 +130,36 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
                         struct kb_view payload)
 {
     struct backup_call *c = arg;
-    ProtobufCMessage *message = &c->failure.base;
+    Kvorum__BackupPeerResponse failure = KVORUM__BACKUP_PEER_RESPONSE__INIT;
+    ProtobufCMessage *message = &failure.base;
+    struct kb_arena arena;
+    failure.error = KW_NETWORK_EXCEPTION;
+    failure.message = kc_str(c->broker_id < 0 ? "it has no leader" : "its leader does not respond");
+    kb_arena_init(&arena, DECODED_BYTES_MAX);
     if (m != NULL)
-        (void)kc_unpack(&kvorum__backup_peer_response__descriptor, &c->arena, payload,
+        (void)kc_unpack(&kvorum__backup_peer_response__descriptor, &arena, payload,
                         RESPONSE_BYTES_MAX, &message);
-    c->response = (const Kvorum__BackupPeerResponse *)message;
+    node_task_complete(&c->task);
+    c->fn(c->arg, (const Kvorum__BackupPeerResponse *)message);
+    kb_arena_release(&arena);
+    (void)node_task_free(c);
 }
 
-struct backup_call *backup_call_send(struct node *n, int32_t broker_id,
-                                     const Kvorum__BackupPeerRequest *q)
+void backup_call_send(struct node_task *t, int32_t broker_id, const Kvorum__BackupPeerRequest *q,
+                      backup_call_fn *fn, void *arg)
 {
     struct backup_call *c = kb_new(struct backup_call);
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     struct kb_buf body = {0};
-    kvorum__backup_peer_response__init(&c->failure);
-    c->failure.error = KW_NETWORK_EXCEPTION;
-    c->failure.message = kc_str(broker_id < 0 ? "it has no leader" : "its leader does not respond");
-    kb_arena_init(&c->arena, DECODED_BYTES_MAX);
     (void)kc_pack(&body, &q->base);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_BACKUP_CALL;
     m.backup_call = (ProtobufCBinaryData){body.size, body.data};
-    (void)node_call_send(n, (struct node_call){.node_id = broker_id,
-                                               .request = &m,
-                                               .timeout_ms = CALL_TIMEOUT_MS,
-                                               .handle = &c->call,
-                                               .done = on_response,
-                                               .arg = c});
+    *c = (struct backup_call){.broker_id = broker_id, .fn = fn, .arg = arg};
+    node_task_start(&c->task, t, NULL);
+    node_task_call(&c->task, (struct node_call){.node_id = broker_id,
+                                                .request = &m,
+                                                .timeout_ms = CALL_TIMEOUT_MS,
+                                                .done = on_response,
+                                                .arg = c});
     kb_buf_release(&body);
-    return c;
-}
-
-const Kvorum__BackupPeerResponse *backup_call_response(struct backup_call *c)
-{
-    return c->response;
-}
-
-struct backup_call *backup_call_free(struct backup_call *c)
-{
-    if (c == NULL)
-        return NULL;
-    node_calls_cancel(&c->call);
-    kb_arena_release(&c->arena);
-    return kb_free(c);
 }

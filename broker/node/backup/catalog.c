@@ -7,7 +7,6 @@
 #include "broker/node/backup/private.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
-#include "proto/base/bucket.h"
 
 enum {
     ATTEMPTS_MAX = 3,    /* for corrupt bytes */
@@ -32,14 +31,14 @@ static struct kb_view bytes_of(const struct kb_bucket_result *r)
     return kb_view_of(r->block->data, r->block->size);
 }
 
-struct kb_bucket_call *backup_get_file(struct node *n, const struct meta_backup_key *key,
-                                       kb_bucket_fn *fn, void *arg)
+void backup_get_file(struct node_task *t, const struct meta_backup_key *key, kb_bucket_fn *fn,
+                     void *arg)
 {
     char text[META_BACKUP_KEY_SIZE];
     meta_backup_key_format(key, text);
     size_t size = key->file == META_BACKUP_SUMMARY ? BACKUP_SUMMARY_BYTES_MAX
                                                    : BACKUP_INDEX_BYTES_MAX;
-    return kb_bucket_get(n->env, text, 0, (uint32_t)size, fn, arg);
+    node_task_get(t, text, 0, (uint32_t)size, fn, arg);
 }
 
 /* For a summary from the bucket. */
@@ -65,16 +64,14 @@ static bool is_in_image(const struct node *n, struct meta_backup_id id)
 struct summary_reader {
     struct node_backup_list *list;
     struct meta_backup_key key;
-    bool has_index;
-    struct kb_bucket_call *call;
+    bool busy, has_index;
     unsigned attempts;
 };
 
 struct node_backup_list {
-    struct node *node;
+    struct node_task task;
     node_backup_list_fn *fn;
     void *arg;
-    struct kb_bucket_call *call;
     uint64_t *clusters; /* whose catalogs remain to be listed, from the last one on */
     size_t clusters_count, clusters_capacity;
     struct meta_backup_key *keys; /* of summaries and indexes */
@@ -85,25 +82,21 @@ struct node_backup_list {
     size_t backups_capacity, unreadable_capacity;
 };
 
-struct node_backup_list *node_backup_list_cancel(struct node_backup_list *l)
+static void list_release(struct node_task *t)
 {
-    if (l == NULL)
-        return NULL;
-    (void)kb_bucket_cancel(l->call);
-    for (size_t i = 0; i < SUMMARY_READERS; i++)
-        (void)kb_bucket_cancel(l->readers[i].call);
+    struct node_backup_list *l = (struct node_backup_list *)t;
     kb_arena_release(&l->arena);
     (void)kb_free(l->clusters);
     (void)kb_free(l->keys);
     (void)kb_free(l->result.backups);
     (void)kb_free(l->result.unreadable);
-    return kb_free(l);
 }
 
 static void list_fail(struct node_backup_list *l, const char *why)
 {
+    node_task_complete(&l->task);
     l->fn(l->arg, &(struct node_backup_listing){.error = why});
-    (void)node_backup_list_cancel(l);
+    (void)node_task_free(l);
 }
 
 static void add_backup(struct node_backup_list *l, Kvorum__BackupSummary *s)
@@ -125,7 +118,7 @@ static bool is_listed(const struct node_backup_list *l, uint64_t sequence)
 {
     for (size_t i = 0; i < l->result.count; i++) {
         const Kvorum__BackupSummary *s = l->result.backups[i];
-        if (s->sequence == sequence && s->bootstrap_id == meta_bucket_folder(l->node->image))
+        if (s->sequence == sequence && s->bootstrap_id == meta_bucket_folder(l->task.node->image))
             return true;
     }
     return false;
@@ -134,11 +127,11 @@ static bool is_listed(const struct node_backup_list *l, uint64_t sequence)
 static void list_finish(struct node_backup_list *l)
 {
     const struct meta_backup *own = NULL;
-    size_t count = meta_image_backups(l->node->image, &own);
+    size_t count = meta_image_backups(l->task.node->image, &own);
     for (size_t i = 0; i < count; i++) {
         if (!l->arena.failed &&
             (own[i].state != META_BACKUP_FAILED || !is_listed(l, own[i].sequence)))
-            add_backup(l, backup_summary_new(l->node->image, &own[i], &l->arena));
+            add_backup(l, backup_summary_new(l->task.node->image, &own[i], &l->arena));
     }
     if (l->arena.failed) {
         list_fail(l, "it has too many backups for this broker. Raise kvorum.memory.max.bytes");
@@ -146,8 +139,9 @@ static void list_finish(struct node_backup_list *l)
     }
     if (l->result.count > 0)
         qsort(l->result.backups, l->result.count, sizeof(void *), start_order);
+    node_task_complete(&l->task);
     l->fn(l->arg, &l->result);
-    (void)node_backup_list_cancel(l);
+    (void)node_task_free(l);
 }
 
 int backup_key_order(const void *left, const void *right)
@@ -172,8 +166,8 @@ static bool take_summary_key(struct node_backup_list *l, struct summary_reader *
         const struct meta_backup_key index = {.id = rd->key.id, .file = META_BACKUP_INDEX};
         rd->has_index = l->next_key < l->keys_count &&
                         backup_key_order(&l->keys[l->next_key], &index) == 0;
-        if (rd->key.file == META_BACKUP_SUMMARY && !is_in_image(l->node, rd->key.id) &&
-            (rd->has_index || meta_backup_is_former(l->node->image, rd->key.id.bootstrap_id)))
+        if (rd->key.file == META_BACKUP_SUMMARY && !is_in_image(l->task.node, rd->key.id) &&
+            (rd->has_index || meta_backup_is_former(l->task.node->image, rd->key.id.bootstrap_id)))
             return true;
     }
     return false;
@@ -181,17 +175,16 @@ static bool take_summary_key(struct node_backup_list *l, struct summary_reader *
 
 static void read_summaries(struct node_backup_list *l)
 {
-    bool busy = false;
     for (size_t i = 0; i < SUMMARY_READERS; i++) {
         struct summary_reader *rd = &l->readers[i];
-        if (rd->call == NULL && take_summary_key(l, rd)) {
+        if (!rd->busy && take_summary_key(l, rd)) {
             rd->list = l;
             rd->attempts = 1;
-            rd->call = backup_get_file(l->node, &rd->key, on_summary, rd);
+            rd->busy = true;
+            backup_get_file(&l->task, &rd->key, on_summary, rd);
         }
-        busy |= rd->call != NULL;
     }
-    if (!busy)
+    if (node_task_is_idle(&l->task))
         list_finish(l);
 }
 
@@ -202,7 +195,7 @@ static void on_summary(void *arg, const struct kb_bucket_result *r)
     Kvorum__BackupSummary *s = NULL;
     char id[META_BACKUP_ID_SIZE];
     int result = backup_get_result(r);
-    rd->call = NULL;
+    rd->busy = false;
     if (result == 0)
         result = backup_summary_parse(bytes_of(r), rd->key.id, &l->arena, &s);
     if (result == -KB_EIO) {
@@ -210,17 +203,18 @@ static void on_summary(void *arg, const struct kb_bucket_result *r)
         return;
     }
     if (result == 0) {
-        set_maker(l->node, s);
+        set_maker(l->task.node, s);
         s->state = rd->has_index ? s->state : META_BACKUP_REMOVING;
         add_backup(l, s);
     } else if (result == -KB_ECORRUPT && rd->attempts++ < ATTEMPTS_MAX) {
-        rd->call = backup_get_file(l->node, &rd->key, on_summary, rd);
+        rd->busy = true;
+        backup_get_file(&l->task, &rd->key, on_summary, rd);
     } else if (result != -KB_ENOENT) {
         meta_backup_id_format(rd->key.id, id);
         kb_array_reserve(l->result.unreadable, l->result.unreadable_count, l->unreadable_capacity);
         l->result.unreadable[l->result.unreadable_count++] =
             kb_arena_printf(&l->arena, "The summary of backup %s cannot be read: %s.", id,
-                            node_tier_load_why(l->node, result));
+                            node_tier_load_why(l->task.node, result));
     }
     read_summaries(l);
 }
@@ -232,7 +226,7 @@ static void list_catalog(struct node_backup_list *l, const char *token)
     char prefix[META_BACKUP_KEY_SIZE];
     if (l->clusters_count > 0) {
         meta_backup_key_prefix(l->clusters[l->clusters_count - 1], prefix);
-        l->call = kb_bucket_list(l->node->env, prefix, false, token, on_catalog_page, l);
+        node_task_list(&l->task, prefix, false, token, on_catalog_page, l);
         return;
     }
     if (l->keys_count > 0)
@@ -243,7 +237,6 @@ static void list_catalog(struct node_backup_list *l, const char *token)
 static void on_catalog_page(void *arg, const struct kb_bucket_result *r)
 {
     struct node_backup_list *l = arg;
-    l->call = NULL;
     if (r->status != KB_BUCKET_OK) {
         list_fail(l, r->why);
         return;
@@ -260,7 +253,6 @@ static void on_clusters_page(void *arg, const struct kb_bucket_result *r)
 {
     enum { HEX_DIGITS = 16 };
     struct node_backup_list *l = arg;
-    l->call = NULL;
     if (r->status != KB_BUCKET_OK) {
         list_fail(l, r->why);
         return;
@@ -274,31 +266,30 @@ static void on_clusters_page(void *arg, const struct kb_bucket_result *r)
         l->clusters[l->clusters_count++] = id;
     }
     if (r->next != NULL)
-        l->call = kb_bucket_list(l->node->env, "", true, r->next, on_clusters_page, l);
+        node_task_list(&l->task, "", true, r->next, on_clusters_page, l);
     else
         list_catalog(l, NULL);
 }
 
-struct node_backup_list *node_backup_list(struct node *n, node_backup_list_fn *fn, void *arg)
+struct node_backup_list *node_backup_list(struct node_task *parent, node_backup_list_fn *fn,
+                                          void *arg)
 {
     struct node_backup_list *l = kb_new(struct node_backup_list);
-    l->node = n;
+    node_task_start(&l->task, parent, list_release);
     l->fn = fn;
     l->arg = arg;
-    kb_arena_init(&l->arena, backup_index_memory_bytes(n));
-    l->call = kb_bucket_list(n->env, "", true, NULL, on_clusters_page, l);
+    kb_arena_init(&l->arena, backup_index_memory_bytes(parent->node));
+    node_task_list(&l->task, "", true, NULL, on_clusters_page, l);
     return l;
 }
 
 /* ---- loading ---- */
 
 struct node_backup_load {
-    struct node *node;
+    struct node_task task;
     node_backup_load_fn *fn;
     void *arg;
     struct meta_backup_key key; /* of the file that is being read */
-    struct kb_timer *timer;
-    struct kb_bucket_call *call;
     struct node_tier_attempts attempts;
     struct backup_index *index; /* its arena also holds the summary */
     Kvorum__BackupSummary *summary;
@@ -333,33 +324,31 @@ static void on_cache_expired(void *arg)
     node_backup_catalog_free(arg);
 }
 
-struct node_backup_load *node_backup_load_cancel(struct node_backup_load *l)
+static void load_release(struct node_task *t)
 {
-    if (l == NULL)
-        return NULL;
-    (void)kb_timer_free(l->timer);
-    (void)kb_bucket_cancel(l->call);
+    struct node_backup_load *l = (struct node_backup_load *)t;
     (void)backup_index_unref(l->index);
-    return kb_free(l);
 }
 
 static void load_succeed(struct node_backup_load *l, struct backup_index *index)
 {
-    struct node_backups *all = node_backups_of(l->node);
+    struct node_backups *all = node_backups_of(l->task.node);
     struct backup_index *older = all->cached;
     all->cached = backup_index_ref(index);
     (void)backup_index_unref(older);
     if (all->cache_timer == NULL)
-        all->cache_timer = kb_timer_new(l->node->env, on_cache_expired, l->node);
+        all->cache_timer = kb_timer_new(l->task.node->env, on_cache_expired, l->task.node);
     kb_timer_arm(all->cache_timer, CACHE_MS);
+    node_task_complete(&l->task);
     l->fn(l->arg, KW_NONE, NULL, backup_index_ref(index));
-    (void)node_backup_load_cancel(l);
+    (void)node_task_free(l);
 }
 
 static void load_fail(struct node_backup_load *l, enum kw_error error, const char *why)
 {
+    node_task_complete(&l->task);
     l->fn(l->arg, error, why, NULL);
-    (void)node_backup_load_cancel(l);
+    (void)node_task_free(l);
 }
 
 static void load_fail_by(struct node_backup_load *l, int result)
@@ -379,7 +368,7 @@ static void load_fail_by(struct node_backup_load *l, int result)
                             l->key.file == META_BACKUP_INDEX ? "index" : "summary", id,
                             result == -KB_ENOMEM
                                 ? "it is too large for this broker. Raise kvorum.memory.max.bytes"
-                                : node_tier_load_why(l->node, result),
+                                : node_tier_load_why(l->task.node, result),
                             key);
     load_fail(l, error, why);
     (void)kb_free(why);
@@ -389,17 +378,17 @@ static void on_file(void *arg, const struct kb_bucket_result *r);
 
 static void load_index(struct node_backup_load *l)
 {
-    const struct backup_index *cached = node_backups_of(l->node)->cached;
+    const struct backup_index *cached = node_backups_of(l->task.node)->cached;
     if (cached != NULL && strcmp(cached->contents->summary->id, l->summary->id) == 0) {
-        load_succeed(l, l->node->backups->cached);
+        load_succeed(l, l->task.node->backups->cached);
         return;
     }
     l->key.file = META_BACKUP_INDEX;
     l->key.attempt = l->summary->attempt;
-    if (l->summary->index_bytes > backup_index_memory_bytes(l->node))
+    if (l->summary->index_bytes > backup_index_memory_bytes(l->task.node))
         load_fail_by(l, -KB_ENOMEM);
     else
-        l->call = backup_get_file(l->node, &l->key, on_file, l);
+        backup_get_file(&l->task, &l->key, on_file, l);
 }
 
 static void on_file(void *arg, const struct kb_bucket_result *r)
@@ -408,37 +397,36 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
     struct kb_arena *arena = &l->index->arena_;
     Kvorum__BackupIndex *contents = NULL;
     int result = backup_get_result(r);
-    l->call = NULL;
     if (result == 0 && l->key.file == META_BACKUP_SUMMARY)
         result = backup_summary_parse(bytes_of(r), l->key.id, arena, &l->summary);
     else if (result == 0)
         result = backup_index_parse(bytes_of(r), &l->key, arena, &contents);
-    result = node_tier_attempt(l->node, &l->attempts, r, result);
-    node_findings_note_file(l->node, &l->key, result);
+    result = node_tier_attempt(l->task.node, &l->attempts, r, result);
+    node_findings_note_file(l->task.node, &l->key, result);
     if (result == -KB_EAGAIN) {
-        l->call = backup_get_file(l->node, &l->key, on_file, l);
+        backup_get_file(&l->task, &l->key, on_file, l);
     } else if (result < 0) {
         load_fail_by(l, result);
     } else if (contents == NULL) {
-        set_maker(l->node, l->summary);
+        set_maker(l->task.node, l->summary);
         load_index(l);
     } else {
         contents->summary = l->summary;
         l->index->contents = contents;
-        l->index->budget_ = &l->node->answer_budget;
+        l->index->budget_ = &l->task.node->answer_budget;
         kb_budget_charge(l->index->budget_, arena->used_bytes);
         load_succeed(l, l->index);
     }
 }
 
-static void load_begin(void *arg)
+static void load_begin(struct node_task *t)
 {
-    struct node_backup_load *l = arg;
-    const struct meta_image *image = l->node->image;
+    struct node_backup_load *l = (struct node_backup_load *)t;
+    const struct meta_image *image = l->task.node->image;
     const struct meta_backup *own = meta_backup_find(image, l->key.id.sequence);
     char why[META_BACKUP_ERROR_BYTES];
-    if (!is_in_image(l->node, l->key.id)) {
-        l->call = backup_get_file(l->node, &l->key, on_file, l);
+    if (!is_in_image(l->task.node, l->key.id)) {
+        backup_get_file(&l->task, &l->key, on_file, l);
     } else if (own == NULL) {
         load_fail(l, KW_RESOURCE_NOT_FOUND, META_BACKUP_NOT_FOUND);
     } else if (own->state != META_BACKUP_DONE) {
@@ -453,15 +441,15 @@ static void load_begin(void *arg)
     }
 }
 
-struct node_backup_load *node_backup_load(struct node *n, struct meta_backup_id id,
+struct node_backup_load *node_backup_load(struct node_task *parent, struct meta_backup_id id,
                                           node_backup_load_fn *fn, void *arg)
 {
     struct node_backup_load *l = kb_new(struct node_backup_load);
     *l = (struct node_backup_load){
-        .node = n, .fn = fn, .arg = arg, .key = {.id = id, .file = META_BACKUP_SUMMARY}};
+        .fn = fn, .arg = arg, .key = {.id = id, .file = META_BACKUP_SUMMARY}};
+    node_task_start(&l->task, parent, load_release);
     l->index = backup_index_ref(kb_new(struct backup_index));
-    kb_arena_init(&l->index->arena_, backup_index_memory_bytes(n));
-    l->timer = kb_timer_new(n->env, load_begin, l);
-    kb_timer_arm(l->timer, 0);
+    kb_arena_init(&l->index->arena_, backup_index_memory_bytes(parent->node));
+    node_task_after(&l->task, 0, load_begin);
     return l;
 }

@@ -5,13 +5,13 @@
  * and those of other clusters from the bucket alone. Nothing is written. The broker must have a
  * bucket.
  *
- * A callback runs once, in a later event, and the handle is gone then. Cancel every call before the
- * node is freed. */
+ * A list or a load is a child task, which ends with its callback. */
 
 #include "broker/node/backup/index.h"
 #include "proto/kafka/error.h"
 
 struct node;
+struct node_task;
 
 /* Borrowed for the callback. */
 struct node_backup_listing {
@@ -22,9 +22,8 @@ struct node_backup_listing {
     size_t unreadable_count;
 };
 typedef void node_backup_list_fn(void *arg, const struct node_backup_listing *listing);
-struct node_backup_list *node_backup_list(struct node *n, node_backup_list_fn *fn, void *arg);
-/* NULL accepted; returns NULL. */
-struct node_backup_list *node_backup_list_cancel(struct node_backup_list *l);
+struct node_backup_list *node_backup_list(struct node_task *parent, node_backup_list_fn *fn,
+                                          void *arg);
 
 /* A loaded index. It is counted, read-only, and charged to the node's answer_budget. It contains
  * SCRAM keys. A partition's manifest is loaded with node_tier_load_manifest. */
@@ -44,10 +43,8 @@ struct backup_index *backup_index_unref(struct backup_index *index);
  * cached for a short time, so repeated loads are cheap. */
 typedef void node_backup_load_fn(void *arg, enum kw_error error, const char *why,
                                  struct backup_index *index);
-struct node_backup_load *node_backup_load(struct node *n, struct meta_backup_id id,
+struct node_backup_load *node_backup_load(struct node_task *parent, struct meta_backup_id id,
                                           node_backup_load_fn *fn, void *arg);
-/* NULL accepted; returns NULL. */
-struct node_backup_load *node_backup_load_cancel(struct node_backup_load *l);
 
 /* Drops the cached index. Also for node_free. */
 void node_backup_catalog_free(struct node *n);

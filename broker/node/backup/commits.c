@@ -24,7 +24,7 @@ bool backup_read_commits(struct node *n, const Kvorum__BackupPeerRequest__Commit
     return true;
 }
 
-static struct backup_call *ask(struct backup_run *r, const struct backup_shard *s, int32_t leader)
+static void ask(struct backup_run *r, struct backup_shard *s)
 {
     Kvorum__BackupPeerRequest q = backup_run_request(r);
     Kvorum__BackupPeerRequest__Commits commits = KVORUM__BACKUP_PEER_REQUEST__COMMITS__INIT;
@@ -33,7 +33,7 @@ static struct backup_call *ask(struct backup_run *r, const struct backup_shard *
     commits.has_barrier = s->has_barrier;
     commits.barrier = s->barrier;
     q.commits = &commits;
-    return backup_call_send(r->node, leader, &q);
+    backup_shard_send(s, &q);
 }
 
 static void take(struct backup_run *r, struct backup_shard *s,

@@ -4,24 +4,21 @@
 #include "broker/node/backup/private.h"
 #include "broker/node/backup/verify.h"
 #include "broker/node/tier/identity.h"
+#include "coordinator/metadata/features.h"
 #include "replication/tier/pins.h"
 
 enum { PINS_PAUSE_MS = 3600000, REVIEW_MS = 1000 };
 
 struct backup_damage {
-    struct node *node;
-    uint64_t retry_ms;
+    struct node_task task;
     uint64_t review_ms, reviewed_index; /* nothing was due in that image */
     struct meta_backup_key file;        /* being read or written */
-    struct kb_bucket_call *call;
     struct node_tier_attempts attempts;
     struct meta_scrub_entry *findings; /* copies, while they are compared with the pins */
     size_t findings_count;
     bool marks; /* the summary being written calls its backup damaged */
 
-    struct node_backup_load *load; /* these three while pins are collected */
-    struct node_backup_verify *verify;
-    struct tier_pins pins;
+    struct tier_pins pins;                 /* being collected */
     uint64_t hopeless_backup, hopeless_ms; /* pins up to this backup wait until that time */
 };
 
@@ -47,7 +44,7 @@ static bool is_listed(const struct node *n, enum meta_scrub_list list,
 
 static void bucket_failed(struct backup_damage *d)
 {
-    d->retry_ms = node_now(d->node) + BACKUP_RETRY_MS;
+    (void)node_retry_pause(d->task.node, &d->task.retry, &backup_retry_policy);
 }
 
 /* ---- which backups need an object ---- */
@@ -62,11 +59,10 @@ static void on_pins(void *arg, const struct kb_bucket_result *r)
     uint64_t sequence = d->file.id.sequence;
     struct tier_pins pins = {0};
     int result = backup_get_result(r);
-    d->call = NULL;
     if (result == 0)
         result = tier_pins_merge(&pins, kb_view_of(r->block->data, r->block->size), file.name);
-    result = node_tier_attempt(d->node, &d->attempts, r, result);
-    node_findings_note_file(d->node, &d->file, result);
+    result = node_tier_attempt(d->task.node, &d->attempts, r, result);
+    node_findings_note_file(d->task.node, &d->file, result);
     if (result == -KB_EAGAIN) {
         compare_next(d, sequence - 1);
         return;
@@ -91,26 +87,26 @@ static void on_pins(void *arg, const struct kb_bucket_result *r)
 static void compare_next(struct backup_damage *d, uint64_t after)
 {
     const struct meta_backup *all = NULL;
-    size_t count = meta_image_backups(d->node->image, &all);
+    size_t count = meta_image_backups(d->task.node->image, &all);
     for (size_t i = 0; i < count; i++) {
         if (all[i].sequence > after && all[i].state == META_BACKUP_DONE) {
-            d->file = key_of(d->node, &all[i], META_BACKUP_PINS);
-            d->call = backup_get_file(d->node, &d->file, on_pins, d);
+            d->file = key_of(d->task.node, &all[i], META_BACKUP_PINS);
+            backup_get_file(&d->task, &d->file, on_pins, d);
             return;
         }
     }
     for (size_t i = 0; i < d->findings_count; i++)
-        node_findings_change(d->node, META_SCRUB_UPDATE, META_SCRUB_FINDINGS, &d->findings[i]);
+        node_findings_change(d->task.node, META_SCRUB_UPDATE, META_SCRUB_FINDINGS, &d->findings[i]);
     d->findings = kb_free(d->findings);
 }
 
 static bool compare_findings(struct backup_damage *d)
 {
-    const struct meta_scrub_entries *all = &node_findings(d->node)->lists[META_SCRUB_FINDINGS];
+    const struct meta_scrub_entries *all = &node_findings(d->task.node)->lists[META_SCRUB_FINDINGS];
     uint64_t after = UINT64_MAX;
-    if (meta_findings_are_compared(d->node->image))
+    if (meta_findings_are_compared(d->task.node->image))
         return false;
-    uint64_t last = meta_backup_last_done(d->node->image, false)->sequence;
+    uint64_t last = meta_backup_last_done(d->task.node->image, false)->sequence;
     d->findings = kb_realloc(d->findings, all->count * sizeof(*d->findings));
     d->findings_count = 0;
     for (size_t i = 0; i < all->count; i++) {
@@ -136,25 +132,24 @@ void backup_damage_note_summary(struct node *n, const struct meta_backup_key *ke
 static void on_put(void *arg, const struct kb_bucket_result *r)
 {
     struct backup_damage *d = arg;
-    d->call = NULL;
     if (r->status != KB_BUCKET_OK) {
         bucket_failed(d);
         return;
     }
-    node_findings_note_file(d->node, &d->file, 0);
+    node_findings_note_file(d->task.node, &d->file, 0);
     if (d->file.file == META_BACKUP_SUMMARY)
-        backup_damage_note_summary(d->node, &d->file, d->marks);
+        backup_damage_note_summary(d->task.node, &d->file, d->marks);
 }
 
 /* After a disaster, only the summary can tell a new cluster to prefer another backup. */
 static bool write_summary(struct backup_damage *d, const struct meta_backup *b)
 {
-    d->file = key_of(d->node, b, META_BACKUP_SUMMARY);
-    d->marks = meta_backup_damage(d->node->image, b->sequence) > 0;
-    if (d->marks != is_listed(d->node, META_SCRUB_MARKED, &d->file) ||
-        is_listed(d->node, META_SCRUB_FINDINGS, &d->file))
-        d->call = backup_put_summary(d->node, b, on_put, d);
-    return d->call != NULL;
+    d->file = key_of(d->task.node, b, META_BACKUP_SUMMARY);
+    d->marks = meta_backup_damage(d->task.node->image, b->sequence) > 0;
+    if (d->marks != is_listed(d->task.node, META_SCRUB_MARKED, &d->file) ||
+        is_listed(d->task.node, META_SCRUB_FINDINGS, &d->file))
+        backup_put_summary(&d->task, b, on_put, d);
+    return !node_task_is_idle(&d->task);
 }
 
 /* ---- pins ---- */
@@ -162,7 +157,7 @@ static bool write_summary(struct backup_damage *d, const struct meta_backup *b)
 static void give_up_pins(struct backup_damage *d)
 {
     d->hopeless_backup = d->file.id.sequence;
-    d->hopeless_ms = node_now(d->node) + PINS_PAUSE_MS;
+    d->hopeless_ms = node_now(d->task.node) + PINS_PAUSE_MS;
 }
 
 static enum node_check_depth skip_object(void *arg, const struct tier_entry *object)
@@ -183,13 +178,12 @@ static void on_collected(void *arg, const Kvorum__BackupVerifyStep *step, const 
     struct backup_damage *d = arg;
     const struct meta_scrub_entry file = entry_of(&d->file);
     struct kb_buf bytes = {0};
-    d->verify = NULL;
     if (step == NULL || step->next != NULL || d->hopeless_backup == d->file.id.sequence) {
         bucket_failed(d);
     } else {
         tier_pins_sort(&d->pins);
         tier_pins_format(&d->pins, file.name, &bytes);
-        d->call = backup_put(d->node, file.name, &bytes, on_put, d);
+        backup_put(&d->task, file.name, &bytes, on_put, d);
     }
     tier_pins_release(&d->pins);
 }
@@ -200,9 +194,8 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
     static const struct node_backup_verify_options options = {
         .step_ms = INT64_MAX, .depth = skip_object, .checked = pin};
     struct backup_damage *d = arg;
-    d->load = NULL;
     if (error == KW_NONE)
-        d->verify = node_backup_verify(d->node, index, &start, &options, on_collected, d);
+        node_backup_verify(&d->task, index, &start, &options, on_collected, d);
     else if (error == KW_KAFKA_STORAGE_ERROR)
         bucket_failed(d);
     else
@@ -212,12 +205,12 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
 
 static bool rebuild_pins(struct backup_damage *d, const struct meta_backup *b)
 {
-    d->file = key_of(d->node, b, META_BACKUP_PINS);
-    if (node_now(d->node) >= d->hopeless_ms)
+    d->file = key_of(d->task.node, b, META_BACKUP_PINS);
+    if (node_now(d->task.node) >= d->hopeless_ms)
         d->hopeless_backup = 0;
-    if (b->sequence > d->hopeless_backup && is_listed(d->node, META_SCRUB_FINDINGS, &d->file))
-        d->load = node_backup_load(d->node, d->file.id, on_index, d);
-    return d->load != NULL;
+    if (b->sequence > d->hopeless_backup && is_listed(d->task.node, META_SCRUB_FINDINGS, &d->file))
+        node_backup_load(&d->task, d->file.id, on_index, d);
+    return !node_task_is_idle(&d->task);
 }
 
 /* ---- forgetting ---- */
@@ -258,7 +251,7 @@ static bool start_for_some_backup(struct backup_damage *d,
                                   bool (*start)(struct backup_damage *, const struct meta_backup *))
 {
     const struct meta_backup *all = NULL;
-    size_t count = meta_image_backups(d->node->image, &all);
+    size_t count = meta_image_backups(d->task.node->image, &all);
     for (size_t i = 0; i < count; i++) {
         if (all[i].state == META_BACKUP_DONE && start(d, &all[i]))
             return true;
@@ -269,22 +262,21 @@ static bool start_for_some_backup(struct backup_damage *d,
 /* Returns whether something has begun, or has to wait. */
 static bool start_next(struct backup_damage *d)
 {
-    const struct meta_scrub *s = node_findings(d->node);
+    const struct meta_scrub *s = node_findings(d->task.node);
     const char *why = NULL;
     if (s->lists[META_SCRUB_FINDINGS].count + s->lists[META_SCRUB_MARKED].count == 0)
         return false;
-    return node_tier_bucket_check(d->node, &why) < 0 || start_for_some_backup(d, rebuild_pins) ||
-           compare_findings(d) || start_for_some_backup(d, write_summary);
+    return node_tier_bucket_check(d->task.node, &why) < 0 ||
+           start_for_some_backup(d, rebuild_pins) || compare_findings(d) ||
+           start_for_some_backup(d, write_summary);
 }
 
-void backup_damage_tick(struct node *n, uint64_t now_ms)
+static void poll_findings(struct node_task *t)
 {
-    if (n->backups->damage == NULL) {
-        n->backups->damage = kb_new(struct backup_damage);
-        n->backups->damage->node = n;
-    }
-    struct backup_damage *d = n->backups->damage;
-    if (d->call != NULL || d->load != NULL || d->verify != NULL || now_ms < d->retry_ms ||
+    struct backup_damage *d = (struct backup_damage *)t;
+    struct node *n = t->node;
+    uint64_t now_ms = node_now(n);
+    if (!meta_kvorum_at_least(n->image, META_KVORUM_V9) ||
         (now_ms < d->review_ms && d->reviewed_index == meta_image_last_index(n->image)) ||
         node_findings_are_pending(n) || start_next(d))
         return;
@@ -293,15 +285,16 @@ void backup_damage_tick(struct node *n, uint64_t now_ms)
     d->reviewed_index = meta_image_last_index(n->image);
 }
 
-void backup_damage_free(struct node *n)
+static void release(struct node_task *t)
 {
-    struct backup_damage *d = n->backups->damage;
-    if (d == NULL)
-        return;
-    (void)kb_bucket_cancel(d->call);
-    (void)node_backup_load_cancel(d->load);
-    (void)node_backup_verify_cancel(d->verify);
+    struct backup_damage *d = (struct backup_damage *)t;
     tier_pins_release(&d->pins);
     (void)kb_free(d->findings);
-    n->backups->damage = kb_free(d);
+}
+
+void backup_damage_start(struct backup_coordinator *c)
+{
+    struct backup_damage *d = kb_new(struct backup_damage);
+    node_task_start(&d->task, &c->task, release);
+    node_task_poll(&d->task, poll_findings);
 }

@@ -4,49 +4,36 @@
 #include <inttypes.h>
 
 #include "broker/node/backup/run_private.h"
-#include "broker/node/base/notices.h"
-#include "broker/node/controller/update.h"
 #include "broker/node/tier/identity.h"
 #include "coordinator/metadata/bucket/backup_admin.h"
 #include "coordinator/metadata/bucket/restore.h"
 #include "coordinator/metadata/bucket/scrub.h"
 
-#define NOTICE "backup-summary"
 enum {
     PAUSE_MS = 60000,          /* between two scheduled backups, so that objects can be deleted */
     FAILURE_PAUSE_MS = 300000, /* both at most the interval */
-    NOTICE_AFTER_MS = 10000,
+};
+
+static const struct node_retry_policy retry_policy = {
+    .pause_ms = BACKUP_RETRY_MS,
+    .notice = {.key = "backup-summary", .after_ms = 10000},
 };
 
 /* Publishing and removing have one each, so that a failing removal does not stop the backups. */
-struct duty {
-    struct node *node;
+struct summary_task {
+    struct node_task task;
     struct meta_backup wanted; /* only the sequence number and the state */
     struct node_folder_claim claim;
     bool changed; /* the summary is as wanted */
-    struct kb_bucket_call *call;
-    struct node_update *update;
-    uint64_t retry_ms, failing_since_ms;
-    char *error;
 };
-
-struct backup_duties {
-    struct duty making, removing;
-};
-
-static bool is_idle(const struct duty *d)
-{
-    return d->call == NULL && d->update == NULL && node_now(d->node) >= d->retry_ms;
-}
 
 static void on_updated(void *arg, int32_t error, struct kb_view response)
 {
-    struct duty *d = arg;
-    const struct meta_backup *b = meta_backup_find(d->node->image, d->wanted.sequence);
-    (void)response;
-    d->update = NULL;
+    struct summary_task *d = arg;
+    const struct meta_backup *b = meta_backup_find(d->task.node->image, d->wanted.sequence);
+    node_retry_reset(d->task.node, &d->task.retry);
     if (error != KW_NONE)
-        d->retry_ms = node_now(d->node) + BACKUP_RETRY_MS;
+        (void)node_retry_pause(d->task.node, &d->task.retry, &retry_policy);
     else if (d->wanted.state == META_BACKUP_REMOVED)
         kb_log_info("backup", "event=backup_removed backup=%" PRIu64, d->wanted.sequence);
     else if (d->wanted.state == META_BACKUP_DONE && b != NULL)
@@ -57,40 +44,36 @@ static void on_updated(void *arg, int32_t error, struct kb_view response)
                     b->totals.uploaded_bytes);
 }
 
-static void want(struct duty *d, uint64_t sequence, enum meta_backup_state state)
+static void want(struct summary_task *d, uint64_t sequence, enum meta_backup_state state)
 {
     if (d->wanted.sequence == sequence && d->wanted.state == state)
         return;
     d->wanted = (struct meta_backup){.sequence = sequence, .state = state};
     d->claim = (struct node_folder_claim){0};
     d->changed = false;
+    node_retry_reset(d->task.node, &d->task.retry);
 }
 
-static void send_update(struct duty *d, uint64_t sequence, enum meta_backup_state state)
+static void send_update(struct summary_task *d, uint64_t sequence, enum meta_backup_state state)
 {
     want(d, sequence, state);
     const Kc__BackupRecord record = meta_backup_record(&d->wanted);
-    d->update = node_update_send(d->node, NODE_UPDATE_BACKUP, &record.base, on_updated, d);
+    node_task_update(&d->task, NODE_UPDATE_BACKUP, &record.base, on_updated, d);
 }
 
 /* ---- summaries ---- */
 
-static void summary_failed(struct duty *d, const char *why)
+static void summary_failed(struct summary_task *d, const char *why)
 {
-    uint64_t now_ms = node_now(d->node);
-    (void)kb_free(d->error);
-    d->error = kb_asprintf("the summary of backup %" PRIu64 " cannot be %s: %s", d->wanted.sequence,
-                           d->wanted.state == META_BACKUP_DONE ? "written" : "deleted", why);
-    d->retry_ms = now_ms + BACKUP_RETRY_MS;
-    d->failing_since_ms = d->failing_since_ms != 0 ? d->failing_since_ms : now_ms;
-    if (now_ms >= d->failing_since_ms + NOTICE_AFTER_MS)
-        (void)node_notice_set(d->node, NOTICE, NODE_NOTICE_WARNING, "%s", d->error);
+    (void)node_retry_failed(d->task.node, &d->task.retry, &retry_policy,
+                            "the summary of backup %" PRIu64 " cannot be %s: %s",
+                            d->wanted.sequence,
+                            d->wanted.state == META_BACKUP_DONE ? "written" : "deleted", why);
 }
 
 static void on_summary_changed(void *arg, const struct kb_bucket_result *r)
 {
-    struct duty *d = arg;
-    d->call = NULL;
+    struct summary_task *d = arg;
     if (r->status != KB_BUCKET_OK) {
         summary_failed(d, r->why);
         return;
@@ -101,18 +84,17 @@ static void on_summary_changed(void *arg, const struct kb_bucket_result *r)
 
 /* A summary changes between two claims of the folder, and then the backup reaches this state.
  * Returns whether the summary is to be changed now. */
-static bool advance(struct duty *d, const struct meta_backup *b, enum meta_backup_state state)
+static bool advance(struct summary_task *d, const struct meta_backup *b,
+                    enum meta_backup_state state)
 {
     const char *why = NULL;
     want(d, b->sequence, state);
-    int result = node_folder_claim(d->node, &d->claim, &why);
+    int result = node_folder_claim(d->task.node, &d->claim, &why);
     if (result == -KB_EIO)
         summary_failed(d, why);
     if (result < 0 || !d->changed)
         return result == 0;
-    d->error = kb_free(d->error);
-    d->failing_since_ms = 0;
-    (void)node_notice_clear(d->node, NOTICE);
+    node_retry_reset(d->task.node, &d->task.retry);
     send_update(d, b->sequence, state);
     return false;
 }
@@ -125,34 +107,34 @@ static void summary_key(const struct node *n, uint64_t sequence, char ret[META_B
 }
 
 /* Its bytes follow from the committed record, so any coordinator may write it at any time. */
-struct kb_bucket_call *backup_put_summary(struct node *n, const struct meta_backup *b,
-                                          kb_bucket_fn *fn, void *arg)
+void backup_put_summary(struct node_task *t, const struct meta_backup *b, kb_bucket_fn *fn,
+                        void *arg)
 {
     char key[META_BACKUP_KEY_SIZE];
     struct kb_buf bytes = {0};
     struct kb_arena arena;
     kb_arena_init(&arena, SIZE_MAX / 2);
-    Kvorum__BackupSummary *summary = backup_summary_new(n->image, b, &arena);
+    Kvorum__BackupSummary *summary = backup_summary_new(t->node->image, b, &arena);
     summary->state = META_BACKUP_DONE;
     (void)kc_pack(&bytes, &summary->base);
     kb_arena_release(&arena);
     backup_file_finish(&bytes, META_BACKUP_SUMMARY);
-    summary_key(n, b->sequence, key);
-    return backup_put(n, key, &bytes, fn, arg);
+    summary_key(t->node, b->sequence, key);
+    backup_put(t, key, &bytes, fn, arg);
 }
 
-static void write_summary(struct duty *d, const struct meta_backup *b)
+static void write_summary(struct summary_task *d, const struct meta_backup *b)
 {
     if (advance(d, b, META_BACKUP_DONE))
-        d->call = backup_put_summary(d->node, b, on_summary_changed, d);
+        backup_put_summary(&d->task, b, on_summary_changed, d);
 }
 
-static void delete_summary(struct duty *d, const struct meta_backup *b)
+static void delete_summary(struct summary_task *d, const struct meta_backup *b)
 {
     char key[META_BACKUP_KEY_SIZE];
-    summary_key(d->node, b->sequence, key);
+    summary_key(d->task.node, b->sequence, key);
     if (advance(d, b, META_BACKUP_REMOVED))
-        d->call = kb_bucket_delete(d->node->env, key, on_summary_changed, d);
+        node_task_delete(&d->task, key, on_summary_changed, d);
 }
 
 /* ---- the schedule ---- */
@@ -235,70 +217,56 @@ static const struct meta_backup *surplus(const struct node *n)
     return oldest;
 }
 
-static void continue_making(struct duty *d)
+static void continue_making(struct node_task *t)
 {
-    const struct meta_backup *active = meta_backup_active(d->node->image);
+    struct summary_task *d = (struct summary_task *)t;
+    const struct meta_backup *active = meta_backup_active(d->task.node->image);
     if (active != NULL && active->state == META_BACKUP_WRITTEN)
         write_summary(d, active);
-    else if (active == NULL && is_due(d->node) && may_begin(d->node))
-        send_update(d, meta_backup_last_sequence(d->node->image) + 1, META_BACKUP_RUNNING);
+    else if (active == NULL && is_due(d->task.node) && may_begin(d->task.node))
+        send_update(d, meta_backup_last_sequence(d->task.node->image) + 1, META_BACKUP_RUNNING);
 }
 
-static void continue_removing(struct duty *d)
+static void continue_removing(struct node_task *t)
 {
+    struct summary_task *d = (struct summary_task *)t;
     const struct meta_backup *all = NULL;
-    size_t count = meta_image_backups(d->node->image, &all);
+    size_t count = meta_image_backups(d->task.node->image, &all);
     for (size_t i = 0; i < count; i++) {
         if (all[i].state == META_BACKUP_REMOVING) {
             delete_summary(d, &all[i]);
             return;
         }
     }
-    const struct meta_backup *b = surplus(d->node);
+    const struct meta_backup *b = surplus(d->task.node);
     if (b != NULL)
         send_update(d, b->sequence, META_BACKUP_REMOVING);
 }
 
-void backup_duties_tick(struct node *n, uint64_t now_ms)
+static struct node_task *start(struct node_task *parent, node_step_fn *step)
 {
-    (void)now_ms;
-    if (n->backups->duties == NULL) {
-        n->backups->duties = kb_new(struct backup_duties);
-        n->backups->duties->making.node = n->backups->duties->removing.node = n;
-    }
-    if (is_idle(&n->backups->duties->making))
-        continue_making(&n->backups->duties->making);
-    if (is_idle(&n->backups->duties->removing))
-        continue_removing(&n->backups->duties->removing);
+    struct summary_task *d = kb_new(struct summary_task);
+    node_task_start(&d->task, parent, NULL);
+    node_task_poll(&d->task, step);
+    return &d->task;
+}
+
+void backup_duties_start(struct backup_coordinator *c)
+{
+    c->making = start(&c->task, continue_making);
+    c->removing = start(&c->task, continue_removing);
 }
 
 void backup_duties_report(const struct node *n, struct node_backup_report *ret)
 {
-    const struct backup_duties *all = n->backups->duties;
+    const struct backup_coordinator *c = &n->backups->coordinator;
     const struct meta_backup *active = meta_backup_active(n->image);
     if (active != NULL && active->state == META_BACKUP_WRITTEN) {
         ret->sequence = active->sequence;
         ret->partitions = ret->partitions_done = active->totals.partitions;
         ret->uploaded_bytes = active->totals.uploaded_bytes;
-        ret->obstacle = all != NULL ? all->making.error : NULL;
+        ret->obstacle = c->making != NULL ? c->making->retry.error : NULL;
     }
-    if (all != NULL && all->removing.error != NULL)
-        ret->collect_error = all->removing.error;
-}
-
-static void duty_release(struct duty *d)
-{
-    (void)kb_bucket_cancel(d->call);
-    (void)node_update_cancel(d->update);
-    (void)kb_free(d->error);
-}
-
-void backup_duties_free(struct node *n)
-{
-    if (n->backups->duties == NULL)
-        return;
-    duty_release(&n->backups->duties->making);
-    duty_release(&n->backups->duties->removing);
-    (void)node_notice_clear(n, NOTICE);
-    n->backups->duties = kb_free(n->backups->duties);
+    if (c->removing != NULL && c->removing->retry.error != NULL)
+        ret->collect_error = c->removing->retry.error;
 }

@@ -6,12 +6,11 @@
 
 #include "broker/node/backup/catalog.h"
 
-/* Runs once, in a later event, and the handle is gone then. With KW_NONE, `more` asks for another
+/* The step is a child task, which ends with this callback. With KW_NONE, `more` asks for another
  * step. Otherwise why is a borrowed sentence, and error is one of BackupResponse's. */
 typedef void node_backup_former_fn(void *arg, enum kw_error error, const char *why, bool more);
-struct node_backup_former *node_backup_former_remove(struct node *n, struct meta_backup_id id,
+struct node_backup_former *node_backup_former_remove(struct node_task *parent,
+                                                     struct meta_backup_id id,
                                                      node_backup_former_fn *fn, void *arg);
-/* NULL accepted; returns NULL. */
-struct node_backup_former *node_backup_former_cancel(struct node_backup_former *f);
 
 #endif

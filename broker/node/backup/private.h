@@ -1,16 +1,15 @@
 #ifndef NODE_BACKUP_PRIVATE_H
 #define NODE_BACKUP_PRIVATE_H
 
-/* The parts of this folder advance on the node's tick and look at the image each time, so none of
- * them has to be told of a change. */
+/* The tasks of this folder poll the image, so none of them has to be told of a change. */
 
 #include "broker/node/backup/backup.h"
 #include "broker/node/backup/catalog.h"
-#include "broker/node/base/state.h"
+#include "broker/node/task/calls.h"
 #include "broker/node/tier/folder.h"
-#include "proto/base/bucket.h"
 
 enum { BACKUP_RETRY_MS = 500 };
+static const struct node_retry_policy backup_retry_policy = {.pause_ms = BACKUP_RETRY_MS};
 
 /* Each part is NULL until it is needed. */
 struct node_backups {
@@ -19,11 +18,12 @@ struct node_backups {
     struct backup_index *cached; /* catalog.c */
     struct kb_timer *cache_timer;
     struct backup_saves *saves; /* on any leader */
-    struct backup_run *run;     /* these only on the coordinator */
-    struct backup_duties *duties;
-    struct backup_sweep *sweep;
-    struct backup_scrub *scrub;
-    struct backup_damage *damage;
+    struct backup_coordinator {
+        struct node_task task; /* zeroed on other brokers; the parent of all that it runs */
+        struct backup_run *run;
+        struct node_task *making, *removing; /* duties.c */
+        struct backup_sweep *sweep;
+    } coordinator;
 };
 
 /* ---- backup.c ---- */
@@ -31,8 +31,8 @@ struct node_backups {
 /* Makes the state at the first call. */
 struct node_backups *node_backups_of(struct node *n);
 /* Stores the bytes, which it releases. */
-struct kb_bucket_call *backup_put(struct node *n, const char *key, struct kb_buf *bytes,
-                                  kb_bucket_fn *fn, void *arg);
+void backup_put(struct node_task *t, const char *key, struct kb_buf *bytes, kb_bucket_fn *fn,
+                void *arg);
 /* Append a packed index that has only this part. Packed messages merge when they are joined. */
 void backup_pack_group(struct kb_buf *to, const Kvorum__BackupGroup *g);
 
@@ -40,8 +40,8 @@ void backup_pack_group(struct kb_buf *to, const Kvorum__BackupGroup *g);
 
 /* The most that a parsed index may take. */
 size_t backup_index_memory_bytes(const struct node *n);
-struct kb_bucket_call *backup_get_file(struct node *n, const struct meta_backup_key *key,
-                                       kb_bucket_fn *fn, void *arg);
+void backup_get_file(struct node_task *t, const struct meta_backup_key *key, kb_bucket_fn *fn,
+                     void *arg);
 /* 0, -KB_ENOENT or -KB_EIO. */
 int backup_get_result(const struct kb_bucket_result *r);
 /* Compares two struct meta_backup_key by backup and then by file, without their attempts. */
@@ -49,13 +49,10 @@ int backup_key_order(const void *left, const void *right);
 
 /* ---- call.c: the coordinator's requests to brokers, itself included ---- */
 
-struct backup_call;
-struct backup_call *backup_call_send(struct node *n, int32_t broker_id,
-                                     const Kvorum__BackupPeerRequest *q);
-/* NULL while it is under way. A broker that does not respond gives a response with an error. */
-const Kvorum__BackupPeerResponse *backup_call_response(struct backup_call *c);
-/* Also while it is under way. NULL accepted; returns NULL. */
-struct backup_call *backup_call_free(struct backup_call *c);
+/* The response is borrowed. A broker that does not respond gives one with an error. */
+typedef void backup_call_fn(void *arg, const Kvorum__BackupPeerResponse *response);
+void backup_call_send(struct node_task *t, int32_t broker_id, const Kvorum__BackupPeerRequest *q,
+                      backup_call_fn *fn, void *arg);
 
 /* ---- offsets.c ---- */
 
@@ -78,39 +75,34 @@ bool backup_read_commits(struct node *n, const Kvorum__BackupPeerRequest__Commit
 /* Begins those that are new, and reports on all. The result borrows from them and the arena. */
 void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, struct kb_arena *arena,
                         Kvorum__BackupPeerResponse *ret);
-void backup_saves_tick(struct node *n, uint64_t now_ms);
 void backup_saves_free(struct node *n);
 
 /* ---- run.c: one attempt at the running backup ---- */
 
-void backup_run_tick(struct node *n, uint64_t now_ms);
+/* Starts or cancels it, as the image says. */
+void backup_run_match(struct backup_coordinator *c);
 void backup_run_report(const struct node *n, struct node_backup_report *ret);
-void backup_run_free(struct node *n);
 
 /* ---- duties.c: the schedule, and the summaries in the bucket ---- */
 
-struct kb_bucket_call *backup_put_summary(struct node *n, const struct meta_backup *b,
-                                          kb_bucket_fn *fn, void *arg);
-void backup_duties_tick(struct node *n, uint64_t now_ms);
+void backup_put_summary(struct node_task *t, const struct meta_backup *b, kb_bucket_fn *fn,
+                        void *arg);
+void backup_duties_start(struct backup_coordinator *c);
 void backup_duties_report(const struct node *n, struct node_backup_report *ret);
-void backup_duties_free(struct node *n);
 
 /* ---- scrub.c: verifying the bucket in the background ---- */
 
-void backup_scrub_tick(struct node *n, uint64_t now_ms);
-void backup_scrub_free(struct node *n);
+void backup_scrub_start(struct backup_coordinator *c);
 
 /* ---- damage.c: what findings mean for the backups ---- */
 
 /* Whether this cluster's summary in the bucket calls its backup damaged. For any broker. */
 void backup_damage_note_summary(struct node *n, const struct meta_backup_key *key, bool marked);
-void backup_damage_tick(struct node *n, uint64_t now_ms);
-void backup_damage_free(struct node *n);
+void backup_damage_start(struct backup_coordinator *c);
 
 /* ---- sweep.c: deleting what no backup refers to ---- */
 
-void backup_sweep_tick(struct node *n, uint64_t now_ms);
+void backup_sweep_start(struct backup_coordinator *c);
 void backup_sweep_report(const struct node *n, struct node_backup_report *ret);
-void backup_sweep_free(struct node *n);
 
 #endif

@@ -8,6 +8,7 @@
 enum { REPAIR_WAIT_MS = 120000, FAILURES_MAX = 5 };
 
 struct backup_reuse {
+    struct node_task task;
     struct backup_save *save;
     struct node_referrer by;
     bool downloads_all;
@@ -18,27 +19,19 @@ struct backup_reuse {
     uint64_t wait_end_ms; /* for the tier's repairs; 0 before the check has ended */
 };
 
-struct backup_reuse *backup_reuse_free(struct backup_reuse *r)
-{
-    if (r == NULL)
-        return NULL;
-    (void)node_check_free(r->check);
-    return kb_free(r);
-}
-
 static enum node_check_depth depth_of(void *arg, const struct tier_entry *object)
 {
     const struct backup_reuse *r = arg;
     if (KB_MUTANT("backup-reuses-unchecked"))
         return NODE_CHECK_NOTHING;
-    return r->downloads_all || backup_saves_may_download(r->save->node, object->size_bytes)
+    return r->downloads_all || backup_saves_may_download(r->task.node, object->size_bytes)
                ? NODE_CHECK_BYTES
                : NODE_CHECK_LISTED;
 }
 
 static void take_damage(struct backup_reuse *r, const struct node_check_step *step)
 {
-    const struct meta_scrub_entry *f = node_finding_of(r->save->node, &r->by, step->entry);
+    const struct meta_scrub_entry *f = node_finding_of(r->task.node, &r->by, step->entry);
     r->result.repairable |= f == NULL || f->tier != META_FINDING_LOST;
     if (r->result.count++ == 0) {
         r->result.first = *step->entry;
@@ -48,7 +41,7 @@ static void take_damage(struct backup_reuse *r, const struct node_check_step *st
 
 static bool is_being_repaired(const struct backup_reuse *r)
 {
-    const struct node *n = r->save->node;
+    const struct node *n = r->task.node;
     const struct meta_scrub_entry *all = NULL;
     size_t count = meta_scrub_of_partition(node_findings(n), META_SCRUB_FINDINGS, &r->by.topic_id,
                                            r->by.partition, &all);
@@ -62,15 +55,17 @@ static bool is_being_repaired(const struct backup_reuse *r)
 static void finish(struct backup_reuse *r)
 {
     struct backup_save *s = r->save;
-    const struct backup_reuse_result result = r->result;
-    uint64_t now_ms = node_now(s->node);
+    uint64_t now_ms = node_now(s->task.node);
     if (r->wait_end_ms == 0)
         r->wait_end_ms = now_ms + REPAIR_WAIT_MS;
-    if (r->by.kind == NODE_REFERRER_TIER && result.repairable && is_being_repaired(r) &&
-        now_ms < r->wait_end_ms)
+    if (r->by.kind == NODE_REFERRER_TIER && r->result.repairable && is_being_repaired(r) &&
+        now_ms < r->wait_end_ms) {
         s->state = BACKUP_SAVE_WAITING;
-    else
-        r->fn(s, &result);
+        return;
+    }
+    node_task_complete(&r->task);
+    r->fn(s, &r->result);
+    (void)node_task_free(r);
 }
 
 static void on_step(void *arg, const struct node_check_step *step)
@@ -102,20 +97,21 @@ static void on_step(void *arg, const struct node_check_step *step)
 struct backup_reuse *backup_reuse_start(struct backup_save *s, const struct tier_manifest *m,
                                         bool is_tier, backup_reuse_fn *fn)
 {
-    const struct meta_backup *previous = meta_backup_last_done(s->node->image, false);
+    const struct meta_backup *previous = meta_backup_last_done(s->task.node->image, false);
     struct backup_reuse *r = kb_new(struct backup_reuse);
+    node_task_start(&r->task, &s->task, NULL);
     r->save = s;
     r->fn = fn;
     r->by = backup_save_referrer(s, is_tier);
     /* Where one object is bad, others may be, and not every finding may have had room. */
     r->downloads_all = !is_tier && previous != NULL &&
-                       meta_backup_damage(s->node->image, previous->sequence) > 0;
-    r->check = node_check_start(s->node, &(struct node_check_options){.by = r->by,
-                                                                      .entries = m,
-                                                                      .to = INT64_MAX,
-                                                                      .depth = depth_of,
-                                                                      .fn = on_step,
-                                                                      .arg = r});
+                       meta_backup_damage(s->task.node->image, previous->sequence) > 0;
+    r->check = node_check_start(&r->task, &(struct node_check_options){.by = r->by,
+                                                                       .entries = m,
+                                                                       .to = INT64_MAX,
+                                                                       .depth = depth_of,
+                                                                       .fn = on_step,
+                                                                       .arg = r});
     return r;
 }
 

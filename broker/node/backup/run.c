@@ -4,14 +4,13 @@
 #include <stdio.h>
 
 #include "broker/node/backup/run_private.h"
-#include "broker/node/controller/update.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/bucket/backup_admin.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 
-enum { OBSTACLE_SHOWN_MS = 3000 };
+enum { ERROR_SHOWN_MS = 3000 };
 
 bool backup_includes(const struct meta_topic *t)
 {
@@ -41,41 +40,36 @@ void backup_run_fail(struct backup_run *r, const char *format, ...)
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     r->failure = kb_strdup(text);
-    r->retry_ms = 0;
+    node_retry_reset(r->task.node, &r->task.retry);
+    node_task_cancel(&r->requests);
     kb_log_warn("backup", "event=backup_failed backup=%" PRIu64 " reason=%s", r->sequence,
                 KB_QUOTE(text));
 }
 
 /* Takes the text. */
-static bool note_obstacle(struct backup_run *r, char *text, uint64_t *since_ms, uint64_t limit_ms)
+static bool note_error(struct backup_run *r, char *text, struct node_retry *retry,
+                       uint64_t limit_ms)
 {
-    (void)kb_free(r->obstacle);
-    r->obstacle = text;
-    r->obstacle_ms = node_now(r->node);
-    if (*since_ms == 0)
-        *since_ms = r->obstacle_ms;
-    return r->obstacle_ms >= *since_ms + limit_ms;
+    (void)kb_free(r->last_error);
+    r->last_error = text;
+    r->last_error_ms = node_now(r->task.node);
+    (void)node_retry_pause(r->task.node, retry, &backup_retry_policy);
+    return node_retry_has_lasted(r->task.node, retry, limit_ms);
 }
 
 bool backup_run_note_failure(struct backup_run *r, const char *topic, int32_t partition,
-                             const char *why, uint64_t *since_ms, uint64_t patience_ms)
+                             const char *why, struct node_retry *retry, uint64_t timeout_ms)
 {
     char *text = partition < 0 ? kb_asprintf("%s: %s", topic, why)
                                : kb_asprintf("%s-%d: %s", topic, partition, why);
-    return note_obstacle(r, text, since_ms, patience_ms);
+    return note_error(r, text, retry, timeout_ms);
 }
 
 static void bucket_failed(struct backup_run *r, const char *why)
 {
-    r->retry_ms = node_now(r->node) + BACKUP_RETRY_MS;
-    if (note_obstacle(r, kb_strdup(why), &r->failing_since_ms, BACKUP_BUCKET_PATIENCE_MS))
-        backup_run_fail(r, "broker %d cannot use the bucket: %s", r->node->config.node_id, why);
-}
-
-static bool may_call(const struct backup_run *r)
-{
-    return !r->answered && r->update == NULL && r->load == NULL && r->put == NULL &&
-           node_now(r->node) >= r->retry_ms;
+    if (note_error(r, kb_strdup(why), &r->task.retry, BACKUP_BUCKET_TIMEOUT_MS))
+        backup_run_fail(r, "broker %d cannot use the bucket: %s", r->task.node->config.node_id,
+                        why);
 }
 
 /* ---- the controller ---- */
@@ -83,27 +77,21 @@ static bool may_call(const struct backup_run *r)
 static void on_updated(void *arg, int32_t error, struct kb_view response)
 {
     struct backup_run *r = arg;
-    (void)response;
-    r->update = NULL;
     r->answered = error == KW_NONE;
     if (r->answered)
         return;
-    r->retry_ms = node_now(r->node) + BACKUP_RETRY_MS;
-    (void)note_obstacle(r, kb_strdup("the cluster has no active controller"), &r->failing_since_ms,
-                        0);
+    (void)note_error(r, kb_strdup("the cluster has no active controller"), &r->task.retry, 0);
 }
 
 static void send_state(struct backup_run *r, enum meta_backup_state state)
 {
-    if (!may_call(r))
-        return;
     const Kc__BackupRecord record =
         meta_backup_record(&(struct meta_backup){.sequence = r->sequence,
                                                  .state = state,
                                                  .attempt = r->attempt,
                                                  .totals = r->totals,
                                                  .error = r->failure});
-    r->update = node_update_send(r->node, NODE_UPDATE_BACKUP, &record.base, on_updated, r);
+    node_task_update(&r->task, NODE_UPDATE_BACKUP, &record.base, on_updated, r);
 }
 
 /* An update that changes nothing brings this image up to the controller's. That excludes the
@@ -111,16 +99,16 @@ static void send_state(struct backup_run *r, enum meta_backup_state state)
  * the partitions, it covers every producer id in them. */
 static bool catch_up(struct backup_run *r)
 {
-    send_state(r, META_BACKUP_RUNNING);
     if (r->answered)
-        r->applied_index = node_quorum_applied(r->node);
+        r->applied_index = node_quorum_applied(r->task.node);
+    else
+        send_state(r, META_BACKUP_RUNNING);
     return r->answered;
 }
 
 /* The run is freed when the image shows the result. */
 static bool commit(struct backup_run *r)
 {
-    r->answered = false;
     send_state(r, r->failure != NULL ? META_BACKUP_FAILED : META_BACKUP_WRITTEN);
     return false;
 }
@@ -130,7 +118,6 @@ static bool commit(struct backup_run *r)
 static void on_previous(void *arg, enum kw_error error, const char *why, struct backup_index *index)
 {
     struct backup_run *r = arg;
-    r->load = NULL;
     r->previous = index;
     r->answered = error != KW_KAFKA_STORAGE_ERROR; /* without it, everything is uploaded */
     if (!r->answered)
@@ -142,9 +129,9 @@ static void on_previous(void *arg, enum kw_error error, const char *why, struct 
 static bool claim_folder(struct backup_run *r)
 {
     const char *why = NULL;
-    int result = node_folder_claim(r->node, &r->claim, &why);
-    if (result == -KB_EIO && node_folder_mismatch(r->node) != NULL)
-        backup_run_fail(r, "on broker %d, %s", r->node->config.node_id, why);
+    int result = node_folder_claim(r->task.node, &r->claim, &why);
+    if (result == -KB_EIO && node_folder_mismatch(r->task.node) != NULL)
+        backup_run_fail(r, "on broker %d, %s", r->task.node->config.node_id, why);
     else if (result == -KB_EIO)
         bucket_failed(r, why);
     return result == 0;
@@ -152,23 +139,22 @@ static bool claim_folder(struct backup_run *r)
 
 static bool load_previous(struct backup_run *r)
 {
-    const struct meta_image *image = r->node->image;
+    const struct meta_image *image = r->task.node->image;
     const struct meta_backup *previous = meta_backup_last_done(image, false);
     if (!claim_folder(r))
         return false;
-    if (r->load == NULL && (previous == NULL || meta_backup_find(image, r->sequence)->full))
+    if (previous == NULL || meta_backup_find(image, r->sequence)->full)
         return true;
-    if (may_call(r))
-        r->load = node_backup_load(
-            r->node, (struct meta_backup_id){meta_bucket_folder(image), previous->sequence},
-            on_previous, r);
+    if (!r->answered)
+        node_backup_load(&r->task,
+                         (struct meta_backup_id){meta_bucket_folder(image), previous->sequence},
+                         on_previous, r);
     return r->answered;
 }
 
 static void on_put(void *arg, const struct kb_bucket_result *result)
 {
     struct backup_run *r = arg;
-    r->put = NULL;
     r->answered = result->status == KB_BUCKET_OK;
     if (!r->answered)
         bucket_failed(r, result->why);
@@ -178,17 +164,17 @@ static void on_put(void *arg, const struct kb_bucket_result *result)
 static bool put_file(struct backup_run *r, enum meta_backup_file file)
 {
     const struct meta_backup_key key = {
-        {meta_bucket_folder(r->node->image), r->sequence}, r->attempt, file};
+        {meta_bucket_folder(r->task.node->image), r->sequence}, r->attempt, file};
     char name[META_BACKUP_KEY_SIZE];
     struct kb_buf bytes = {0};
-    if (!may_call(r))
-        return r->answered;
+    if (r->answered)
+        return true;
     meta_backup_key_format(&key, name);
     if (file == META_BACKUP_PINS)
         tier_pins_format(&r->pins, name, &bytes);
     else
         kb_buf_append(&bytes, r->index.data, r->index.size);
-    r->put = backup_put(r->node, name, &bytes, on_put, r);
+    backup_put(&r->task, name, &bytes, on_put, r);
     return false;
 }
 
@@ -236,49 +222,61 @@ static bool advance(struct backup_run *r)
 
 static void charge(struct backup_run *r)
 {
-    kb_budget_give(&r->node->answer_budget, r->charged_bytes);
-    r->charged_bytes = r->arena.used_bytes + r->index.size + r->pins.hashes.size;
-    kb_budget_charge(&r->node->answer_budget, r->charged_bytes);
+    kb_budget_give(&r->task.node->answer_budget, r->charged_bytes);
+    r->charged_bytes = r->index.size + r->pins.hashes.size;
+    kb_budget_charge(&r->task.node->answer_budget, r->charged_bytes);
 }
 
-static struct backup_run *run_new(struct node *n, const struct meta_backup *b)
+static void run_steps(struct node_task *t)
 {
-    struct backup_run *r = kb_new(struct backup_run);
-    r->node = n;
-    r->sequence = b->sequence;
-    r->attempt = kb_env_random_u64(n->env);
-    r->applied_index = node_quorum_applied(n);
-    kb_arena_init(&r->arena, SIZE_MAX / 2);
-    kb_log_info("backup", "event=backup_started backup=%" PRIu64 " scheduled=%s", b->sequence,
-                b->token == 0 ? "true" : "false");
-    return r;
-}
-
-void backup_run_tick(struct node *n, uint64_t now_ms)
-{
-    const struct meta_backup *b = meta_backup_active(n->image);
-    bool running = b != NULL && b->state == META_BACKUP_RUNNING;
-    if (n->backups->run != NULL && (!running || b->sequence != n->backups->run->sequence))
-        backup_run_free(n);
-    if (!running)
-        return;
-    if (n->backups->run == NULL)
-        n->backups->run = run_new(n, b);
-    struct backup_run *r = n->backups->run;
+    struct backup_run *r = (struct backup_run *)t;
     while (advance(r)) {
+        KB_ASSERT(node_task_is_idle(t));
+        KB_ASSERT(node_task_is_idle(&r->requests));
         r->step++;
         r->claim = (struct node_folder_claim){0};
         r->answered = false;
-        r->failing_since_ms = r->retry_ms = 0;
+        node_retry_reset(t->node, &t->retry);
     }
-    if (r->obstacle != NULL && now_ms > r->obstacle_ms + OBSTACLE_SHOWN_MS)
-        r->obstacle = kb_free(r->obstacle);
     charge(r);
+}
+
+static void release(struct node_task *t)
+{
+    struct backup_run *r = (struct backup_run *)t;
+    node_task_release(&r->requests);
+    backup_run_free_leaders(r);
+    (void)backup_index_unref(r->previous);
+    kb_budget_give(&t->node->answer_budget, r->charged_bytes);
+    kb_buf_release(&r->index);
+    tier_pins_release(&r->pins);
+    (void)kb_free(r->failure);
+    (void)kb_free(r->last_error);
+}
+
+void backup_run_match(struct backup_coordinator *c)
+{
+    struct node *n = c->task.node;
+    const struct meta_backup *b = meta_backup_active(n->image);
+    bool running = b != NULL && b->state == META_BACKUP_RUNNING;
+    if (c->run != NULL && (!running || b->sequence != c->run->sequence))
+        c->run = node_task_free(c->run);
+    if (!running || c->run != NULL)
+        return;
+    struct backup_run *r = c->run = kb_new(struct backup_run);
+    r->sequence = b->sequence;
+    r->attempt = kb_env_random_u64(n->env);
+    r->applied_index = node_quorum_applied(n);
+    node_task_init(&r->requests, n);
+    node_task_start(&r->task, &c->task, release);
+    node_task_poll(&r->task, run_steps);
+    kb_log_info("backup", "event=backup_started backup=%" PRIu64 " scheduled=%s", b->sequence,
+                b->token == 0 ? "true" : "false");
 }
 
 void backup_run_report(const struct node *n, struct node_backup_report *ret)
 {
-    const struct backup_run *r = n->backups->run;
+    const struct backup_run *r = n->backups->coordinator.run;
     if (r == NULL)
         return;
     ret->sequence = r->sequence;
@@ -286,26 +284,6 @@ void backup_run_report(const struct node *n, struct node_backup_report *ret)
     ret->partitions_done = r->partitions_done;
     ret->uploaded_bytes = r->totals.uploaded_bytes;
     ret->pending_bytes = r->pending_bytes;
-    ret->obstacle = r->obstacle;
-}
-
-void backup_run_free(struct node *n)
-{
-    struct backup_run *r = n->backups->run;
-    if (r == NULL)
-        return;
-    (void)node_update_cancel(r->update);
-    (void)node_backup_load_cancel(r->load);
-    (void)kb_bucket_cancel(r->put);
-    backup_run_free_shards(r);
-    backup_run_free_groups(r);
-    backup_run_free_leaders(r);
-    (void)backup_index_unref(r->previous);
-    kb_budget_give(&n->answer_budget, r->charged_bytes);
-    kb_arena_release(&r->arena);
-    kb_buf_release(&r->index);
-    tier_pins_release(&r->pins);
-    (void)kb_free(r->failure);
-    (void)kb_free(r->obstacle);
-    n->backups->run = kb_free(r);
+    if (node_now(r->task.node) <= r->last_error_ms + ERROR_SHOWN_MS)
+        ret->obstacle = r->last_error;
 }

@@ -61,7 +61,7 @@ static void add_topic(struct backup_run *r, const struct backup_run_topic *saved
         int32_t factor = (int32_t)meta_replication_factor(from->partitions[i]);
         t.replication_factor = factor > t.replication_factor ? factor : t.replication_factor;
     }
-    add_configs(r->node, from, arena, &t);
+    add_configs(r->task.node, from, arena, &t);
     t.n_partitions = saved->count;
     t.partitions = kb_arena_calloc(arena, saved->count, sizeof(void *));
     for (size_t i = 0; i < saved->count; i++) {
@@ -96,14 +96,15 @@ static void add_topic_defaults(struct backup_run *r)
     static const enum meta_topic_key keys[] = {META_DELETE_RETENTION_MS, META_MIN_COMPACTION_LAG_MS,
                                                META_TIMESTAMP_TYPE, META_MAX_MESSAGE_BYTES,
                                                META_MIN_INSYNC_REPLICAS};
-    const struct meta_static_configs statics = node_static_configs(r->node);
+    const struct meta_static_configs statics = node_static_configs(r->task.node);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         Kvorum__BackupIndex part = KVORUM__BACKUP_INDEX__INIT;
         Kc__ConfigEntry entry = KC__CONFIG_ENTRY__INIT;
         Kc__ConfigEntry *list[] = {&entry};
         enum meta_config_source source = META_SOURCE_DEFAULT;
         entry.name = kc_str(meta_topic_key_info(keys[i])->name);
-        entry.value = kc_str(meta_topic_value(r->node->image, NULL, &statics, keys[i], &source));
+        entry.value =
+            kc_str(meta_topic_value(r->task.node->image, NULL, &statics, keys[i], &source));
         part.topic_defaults = list;
         part.n_topic_defaults = 1;
         if (source != META_SOURCE_DEFAULT)
@@ -114,13 +115,13 @@ static void add_topic_defaults(struct backup_run *r)
 static void add_summary(struct backup_run *r, struct kb_arena *arena)
 {
     Kvorum__BackupIndex part = KVORUM__BACKUP_INDEX__INIT;
-    struct meta_backup b = *meta_backup_find(r->node->image, r->sequence);
+    struct meta_backup b = *meta_backup_find(r->task.node->image, r->sequence);
     b.state = META_BACKUP_DONE;
     b.attempt = r->attempt;
     b.totals = r->totals;
-    part.summary = backup_summary_new(r->node->image, &b, arena);
+    part.summary = backup_summary_new(r->task.node->image, &b, arena);
     part.has_next_producer_id = true;
-    part.next_producer_id = meta_image_next_producer_id(r->node->image);
+    part.next_producer_id = meta_image_next_producer_id(r->task.node->image);
     (void)kc_pack(&r->index, &part.base);
 }
 
@@ -128,10 +129,10 @@ static void add_summary(struct backup_run *r, struct kb_arena *arena)
 static void check_readable(struct backup_run *r)
 {
     const struct meta_backup_key key = {
-        {meta_bucket_folder(r->node->image), r->sequence}, r->attempt, META_BACKUP_INDEX};
+        {meta_bucket_folder(r->task.node->image), r->sequence}, r->attempt, META_BACKUP_INDEX};
     Kvorum__BackupIndex *parsed = NULL;
     struct kb_arena arena;
-    kb_arena_init(&arena, backup_index_memory_bytes(r->node));
+    kb_arena_init(&arena, backup_index_memory_bytes(r->task.node));
     int result = r->index.size > BACKUP_INDEX_BYTES_MAX
                      ? -KB_ETOOBIG
                      : backup_index_parse(kb_view_of(r->index.data, r->index.size), &key, &arena,
@@ -140,7 +141,7 @@ static void check_readable(struct backup_run *r)
         backup_run_fail(r,
                         "its index of %zu bytes is too large for broker %d to read. Raise "
                         "kvorum.memory.max.bytes",
-                        r->index.size, r->node->config.node_id);
+                        r->index.size, r->task.node->config.node_id);
     else if (result < 0)
         backup_run_fail(r, "its index cannot be read back: %s", kb_err_name(result));
     kb_arena_release(&arena);
@@ -148,7 +149,7 @@ static void check_readable(struct backup_run *r)
 
 void backup_run_finish_index(struct backup_run *r)
 {
-    const struct meta_image *image = r->node->image;
+    const struct meta_image *image = r->task.node->image;
     struct kb_arena arena;
     kb_arena_init(&arena, SIZE_MAX / 2);
     for (size_t i = 0; i < r->topics_count; i++) {

@@ -10,7 +10,8 @@ enum {
 
 struct leader {
     int32_t id; /* -1 stands for the partitions without one */
-    struct backup_call *call;
+    struct backup_run *run;
+    bool is_asked;
     struct backup_run_partition *asked[REQUEST_PARTITIONS];
     size_t count;
 };
@@ -23,14 +24,8 @@ struct backup_leaders {
 
 void backup_run_free_leaders(struct backup_run *r)
 {
-    struct leader *l = NULL;
-    size_t cursor = 0;
-    if (r->leaders == NULL)
-        return;
-    while ((l = kb_map_next(&r->leaders->by_id, &cursor, NULL)) != NULL)
-        (void)backup_call_free(l->call);
-    kb_map_release(&r->leaders->by_id);
-    r->leaders = NULL;
+    if (r->leaders != NULL)
+        kb_map_release(&r->leaders->by_id);
 }
 
 /* ---- the list ---- */
@@ -45,9 +40,9 @@ static void add_topic(struct backup_run *r, const struct meta_topic *from)
         !KB_MUTANT("backup-reuses-deleted-topic"))
         old = NULL;
     t->id = from->id;
-    t->name = kb_arena_printf(&r->arena, "%s", from->name);
+    t->name = kb_arena_printf(&r->task.arena, "%s", from->name);
     t->count = from->partitions_count;
-    t->partitions = kb_arena_new_array(&r->arena, struct backup_run_partition, t->count);
+    t->partitions = kb_arena_new_array(&r->task.arena, struct backup_run_partition, t->count);
     for (size_t i = 0; i < t->count; i++) {
         t->partitions[i] = (struct backup_run_partition){
             .topic = t,
@@ -60,11 +55,11 @@ static void add_topic(struct backup_run *r, const struct meta_topic *from)
 
 static void list_partitions(struct backup_run *r)
 {
-    const struct meta_image *image = r->node->image;
-    r->leaders = kb_arena_new(&r->arena, struct backup_leaders);
-    r->leaders->unfinished = kb_arena_calloc(&r->arena, meta_image_partitions_count(image),
+    const struct meta_image *image = r->task.node->image;
+    r->leaders = kb_arena_new(&r->task.arena, struct backup_leaders);
+    r->leaders->unfinished = kb_arena_calloc(&r->task.arena, meta_image_partitions_count(image),
                                              sizeof(void *));
-    r->topics = kb_arena_new_array(&r->arena, struct backup_run_topic,
+    r->topics = kb_arena_new_array(&r->task.arena, struct backup_run_topic,
                                    meta_image_topics_count(image));
     for (size_t i = 0; i < meta_image_topics_count(image); i++) {
         if (backup_includes(meta_image_topic_at(image, i)))
@@ -80,7 +75,7 @@ static void set_result(struct backup_run *r, struct backup_run_partition *p,
     struct kb_buf packed = {0};
     ProtobufCMessage *copy = NULL;
     (void)kc_pack(&packed, &result->base);
-    int unpacked = kc_unpack(result->base.descriptor, &r->arena,
+    int unpacked = kc_unpack(result->base.descriptor, &r->task.arena,
                              kb_view_of(packed.data, packed.size), packed.size, &copy);
     KB_ASSERT(unpacked == 0);
     kb_buf_release(&packed);
@@ -95,7 +90,7 @@ static void give_up(struct backup_run *r, struct backup_run_partition *p, const 
     Kvorum__BackupPartition missing = KVORUM__BACKUP_PARTITION__INIT;
     if (!KB_MUTANT("backup-hides-missing-partition"))
         missing.has_missing = missing.missing = true;
-    p->why_missing = kb_arena_printf(&r->arena, "%s", why);
+    p->why_missing = kb_arena_printf(&r->task.arena, "%s", why);
     set_result(r, p, &missing);
 }
 
@@ -106,8 +101,8 @@ static void take_failure(struct backup_run *r, const struct leader *l,
     bool bucket = error == KW_KAFKA_STORAGE_ERROR;
     if (error == KW_INVALID_CONFIG)
         backup_run_fail(r, "broker %d has no bucket. " META_BACKUP_SET_BUCKET, l->id);
-    if (!backup_run_note_failure(r, p->topic->name, p->index, why, &p->failing_since_ms,
-                                 bucket ? BACKUP_BUCKET_PATIENCE_MS : BACKUP_PATIENCE_MS))
+    if (!backup_run_note_failure(r, p->topic->name, p->index, why, &p->retry,
+                                 bucket ? BACKUP_BUCKET_TIMEOUT_MS : BACKUP_TIMEOUT_MS))
         return;
     if (bucket)
         backup_run_fail(r, "broker %d cannot store %s-%d: %s", l->id, p->topic->name, p->index,
@@ -126,23 +121,22 @@ static void take_report(struct backup_run *r, const struct leader *l,
     p->uploaded_bytes = report->uploaded_bytes;
     p->pending_bytes = report->pending_bytes;
     if (report->saved != NULL && backup_partition_is_valid(report->saved)) {
-        p->pins = kb_view_of(kb_arena_memdup(&r->arena, report->pins.data, report->pins.len),
+        p->pins = kb_view_of(kb_arena_memdup(&r->task.arena, report->pins.data, report->pins.len),
                              report->pins.len);
         if (report->error == KW_CORRUPT_MESSAGE && report->message != NULL)
-            p->why_missing = kb_arena_printf(&r->arena, "%s", report->message);
+            p->why_missing = kb_arena_printf(&r->task.arena, "%s", report->message);
         set_result(r, p, report->saved);
     } else if (report->saved != NULL || report->error != KW_NONE) {
         take_failure(r, l, p, report->error, report->message);
     } else {
-        p->failing_since_ms = 0;
+        node_retry_reset(r->task.node, &p->retry);
     }
 }
 
-static void take_response(struct backup_run *r, struct leader *l)
+static void on_response(void *arg, const Kvorum__BackupPeerResponse *response)
 {
-    const Kvorum__BackupPeerResponse *response = backup_call_response(l->call);
-    if (response == NULL)
-        return;
+    struct leader *l = arg;
+    struct backup_run *r = l->run;
     for (size_t i = 0; i < l->count; i++) {
         l->asked[i]->is_asked = false;
         if (response->error == KW_NONE && response->n_partitions == l->count)
@@ -151,25 +145,27 @@ static void take_response(struct backup_run *r, struct leader *l)
             take_failure(r, l, l->asked[i], response->error, response->message);
     }
     l->count = 0;
-    l->call = backup_call_free(l->call);
+    l->is_asked = false;
 }
 
 /* ---- requests ---- */
 
 static void assign(struct backup_run *r, struct backup_run_partition *p)
 {
-    const struct meta_partition *m = meta_image_partition(r->node->image, &p->topic->id, p->index);
+    const struct meta_partition *m = meta_image_partition(r->task.node->image, &p->topic->id,
+                                                          p->index);
     if (m == NULL) {
         give_up(r, p, "its topic was deleted during the backup");
         return;
     }
     struct leader *l = kb_map_get(&r->leaders->by_id, (uint32_t)m->leader);
     if (l == NULL) {
-        l = kb_arena_new(&r->arena, struct leader);
+        l = kb_arena_new(&r->task.arena, struct leader);
         l->id = m->leader;
+        l->run = r;
         (void)kb_map_put(&r->leaders->by_id, (uint32_t)m->leader, l);
     }
-    if (l->call == NULL && l->count < REQUEST_PARTITIONS) {
+    if (!l->is_asked && l->count < REQUEST_PARTITIONS) {
         l->asked[l->count++] = p;
         p->is_asked = true;
     }
@@ -198,7 +194,8 @@ static void ask(struct backup_run *r, struct leader *l)
     }
     q.partitions = pointers;
     q.n_partitions = l->count;
-    l->call = backup_call_send(r->node, l->id, &q);
+    l->is_asked = true;
+    backup_call_send(&r->requests, l->id, &q, on_response, l);
     (void)kb_free(items);
 }
 
@@ -209,10 +206,6 @@ bool backup_run_save_partitions(struct backup_run *r)
     if (r->leaders == NULL)
         list_partitions(r);
     struct backup_leaders *all = r->leaders;
-    for (size_t cursor = 0; (l = kb_map_next(&all->by_id, &cursor, NULL)) != NULL;) {
-        if (l->call != NULL)
-            take_response(r, l);
-    }
     for (size_t i = 0; i < all->unfinished_count; i++) {
         struct backup_run_partition *p = all->unfinished[i];
         if (p->result == NULL && !p->is_asked && kept < WINDOW)
@@ -222,7 +215,7 @@ bool backup_run_save_partitions(struct backup_run *r)
     }
     all->unfinished_count = kept;
     for (size_t cursor = 0; (l = kb_map_next(&all->by_id, &cursor, NULL)) != NULL;) {
-        if (l->call == NULL && l->count > 0)
+        if (!l->is_asked && l->count > 0)
             ask(r, l);
     }
     return kept == 0;

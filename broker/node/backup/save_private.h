@@ -27,21 +27,22 @@ enum backup_save_state {
 };
 
 struct backup_save {
-    struct node *node;
+    struct node_task task;
     struct node_partition_key key;
     struct kb_uuid topic_id;
     uint64_t sequence, attempt;
     int32_t leader_epoch;
     enum backup_save_state state;
-    uint64_t retry_ms, asked_ms;
+    uint64_t asked_ms;
     struct backup_saved previous;
     struct backup_upload *upload; /* from its first turn until it is done */
 
-    enum kw_error error; /* of the last step */
-    char *why;
-    char *lacks; /* what is lost of its tiered part, or NULL */
+    enum kw_error error; /* of the last step; the retry has its text */
+    char *lacks;         /* what is lost of its tiered part, or NULL */
     uint64_t uploaded_bytes;
-    struct backup_saved saved; /* these four once it is done */
+
+    /* The results. They are valid in state BACKUP_SAVE_DONE. */
+    struct backup_saved saved;
     struct backup_size {
         uint64_t data_bytes, records;
         int64_t max_timestamp;
@@ -69,15 +70,13 @@ struct backup_reuse_result {
     int error;
     bool repairable; /* the leader had not given up on all of them */
 };
-/* Runs once, in a later event, and frees the check. */
+/* Runs once, in a later event, and the check is gone then. */
 typedef void backup_reuse_fn(struct backup_save *s, const struct backup_reuse_result *result);
 /* Copies m. With is_tier, it also pins the objects, and waits for the repair of bad ones. The save
  * waits meanwhile, and while the bucket fails; call backup_reuse_continue at its next turn. */
 struct backup_reuse *backup_reuse_start(struct backup_save *s, const struct tier_manifest *m,
                                         bool is_tier, backup_reuse_fn *fn);
 void backup_reuse_continue(struct backup_reuse *r);
-/* NULL accepted; returns NULL. */
-struct backup_reuse *backup_reuse_free(struct backup_reuse *r);
 /* What a backup lacks with such a tier, for the caller to free. */
 char *backup_reuse_describe(const struct node *n, const struct backup_reuse_result *r);
 

@@ -11,10 +11,10 @@ enum {
 };
 
 struct backup_saves {
+    struct node_task task;
     uint64_t sequence, attempt;
     struct backup_save *by_key;
     TAILQ_HEAD(, backup_save) unfinished; /* in the order of their arrival */
-    struct kb_timer *timer;
     size_t charged_bytes;
     uint64_t checked_bytes;
 };
@@ -27,7 +27,7 @@ static void save_free(struct backup_saves *all, struct backup_save *s)
         TAILQ_REMOVE(&all->unfinished, s, unfinished);
     log_epochs_release(&s->tiered_epochs);
     tier_pins_release(&s->pins);
-    (void)kb_free(s->why);
+    node_task_release(&s->task);
     (void)kb_free(s->lacks);
     (void)kb_free(s);
 }
@@ -40,7 +40,7 @@ void backup_saves_free(struct node *n)
     while (all->by_key != NULL)
         save_free(all, all->by_key);
     kb_budget_give(&n->answer_budget, all->charged_bytes);
-    (void)kb_timer_free(all->timer);
+    node_task_release(&all->task);
     n->backups->saves = kb_free(all);
 }
 
@@ -57,11 +57,13 @@ static void forget_ended_backup(struct node *n)
 static bool may_continue(const struct backup_save *s, uint64_t now_ms)
 {
     return s->state == BACKUP_SAVE_WAITING &&
-           (s->upload == NULL || (now_ms >= s->retry_ms && now_ms < s->asked_ms + UNASKED_MS));
+           (s->upload == NULL ||
+            (node_retry_is_due(s->task.node, &s->task.retry) && now_ms < s->asked_ms + UNASKED_MS));
 }
 
-void backup_saves_tick(struct node *n, uint64_t now_ms)
+static void give_turns(struct node_task *t)
 {
+    struct node *n = t->node;
     struct backup_save *s = NULL;
     struct backup_save *next = NULL;
     size_t running = 0;
@@ -81,7 +83,7 @@ void backup_saves_tick(struct node *n, uint64_t now_ms)
     }
     for (s = TAILQ_FIRST(&all->unfinished); s != NULL && running < RUNNING_MAX;
          s = TAILQ_NEXT(s, unfinished)) {
-        if (!may_continue(s, now_ms))
+        if (!may_continue(s, node_now(n)))
             continue;
         backup_upload_continue(s);
         running += s->state == BACKUP_SAVE_RUNNING;
@@ -91,14 +93,9 @@ void backup_saves_tick(struct node *n, uint64_t now_ms)
     kb_budget_charge(&n->answer_budget, all->charged_bytes);
 }
 
-static void on_woken(void *arg)
-{
-    backup_saves_tick(arg, node_now(arg));
-}
-
 void backup_saves_wake(struct node *n)
 {
-    kb_timer_arm(n->backups->saves->timer, 0);
+    node_task_wake(&n->backups->saves->task);
 }
 
 bool backup_saves_may_download(struct node *n, uint64_t bytes)
@@ -140,13 +137,13 @@ static struct backup_save *save_new(struct node *n, const Kvorum__BackupPeerRequ
         rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &high_watermark) != REP_READ_OK)
         return NULL;
     struct backup_save *s = kb_new(struct backup_save);
-    *s = (struct backup_save){.node = n,
-                              .key = *key,
+    *s = (struct backup_save){.key = *key,
                               .topic_id = id,
                               .sequence = q->sequence,
                               .attempt = q->attempt,
                               .leader_epoch = rep_leader_epoch(p->rep),
                               .is_queued = true};
+    node_task_init(&s->task, n);
     HASH_ADD(hh, all->by_key, key, sizeof(s->key), s);
     TAILQ_INSERT_TAIL(&all->unfinished, s, unfinished);
     backup_saves_wake(n);
@@ -228,9 +225,9 @@ static void report(struct backup_save *s, bool with_result, struct kb_arena *are
         ret->message = kc_str("its leader is not ready, or has too few in-sync replicas");
         return;
     }
-    s->asked_ms = node_now(s->node);
+    s->asked_ms = node_now(s->task.node);
     ret->error = s->error;
-    ret->message = s->error != KW_NONE ? s->why : NULL;
+    ret->message = s->error != KW_NONE ? s->task.retry.error : NULL;
     ret->has_uploaded_bytes = ret->has_pending_bytes = true;
     ret->uploaded_bytes = s->uploaded_bytes;
     ret->pending_bytes = backup_upload_pending_bytes(s);
@@ -251,7 +248,8 @@ void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, stru
     if (n->backups->saves == NULL) {
         n->backups->saves = kb_new(struct backup_saves);
         n->backups->saves->sequence = q->sequence;
-        n->backups->saves->timer = kb_timer_new(n->env, on_woken, n);
+        node_task_init(&n->backups->saves->task, n);
+        node_task_poll(&n->backups->saves->task, give_turns);
         TAILQ_INIT(&n->backups->saves->unfinished);
     }
     KB_ASSERT(n->backups->saves->sequence == q->sequence);

@@ -4,6 +4,7 @@
 #include "broker/node/backup/private.h"
 #include "broker/node/backup/verify.h"
 #include "broker/node/tier/identity.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/trash.h"
 #include "replication/tier/pins.h"
 
@@ -14,15 +15,13 @@ enum {
 };
 
 struct backup_scrub {
-    struct node *node;
+    struct node_task task;
     struct meta_scrub_cursor at;
     struct node_check_pace pace;
-    uint64_t first_pass_ms, retry_ms, stint_end_ms, commit_ms;
+    uint64_t first_pass_ms, stint_end_ms, commit_ms;
     /* Backups share most objects with the tiers and each other. These are verified in this pass. */
     struct tier_pins verified, unsorted;
     struct node_check *check;
-    struct node_backup_load *load;
-    struct node_backup_verify *verify;
 };
 
 static uint64_t stint_ms(const struct backup_scrub *s)
@@ -32,13 +31,16 @@ static uint64_t stint_ms(const struct backup_scrub *s)
 
 static void end_stint(struct backup_scrub *s, bool bucket_failed)
 {
-    uint64_t now_ms = node_now(s->node);
-    s->check = node_check_free(s->check);
-    s->retry_ms = bucket_failed ? now_ms + BACKUP_RETRY_MS : 0;
+    uint64_t now_ms = node_now(s->task.node);
+    s->check = node_task_free(s->check);
+    if (bucket_failed)
+        (void)node_retry_pause(s->task.node, &s->task.retry, &backup_retry_policy);
+    else
+        node_retry_reset(s->task.node, &s->task.retry);
     if (now_ms < s->commit_ms || bucket_failed)
         return;
     s->commit_ms = now_ms + stint_ms(s) / 2;
-    node_findings_set_cursor(s->node, &s->at);
+    node_findings_set_cursor(s->task.node, &s->at);
 }
 
 static void remember(void *arg, const struct node_check_step *step)
@@ -54,7 +56,7 @@ static void remember(void *arg, const struct node_check_step *step)
 static void begin_backup(struct backup_scrub *s, uint64_t below, enum meta_scrub_phase phase)
 {
     const struct meta_backup *all = NULL;
-    size_t i = meta_image_backups(s->node->image, &all);
+    size_t i = meta_image_backups(s->task.node->image, &all);
     while (i > 0 && (all[i - 1].sequence >= below || all[i - 1].state != META_BACKUP_DONE))
         i--;
     s->at = (struct meta_scrub_cursor){.started_ms = s->at.started_ms,
@@ -69,9 +71,10 @@ static void begin_backup(struct backup_scrub *s, uint64_t below, enum meta_scrub
         return;
     }
     tier_pins_release(&s->verified);
-    s->at.finished_ms = kb_env_wall_ms(s->node->env);
-    node_findings_set_cursor(s->node, &s->at);
-    kb_log_info("backup", "event=bucket_scrubbed damaged=%u", node_finding_counts(s->node).objects);
+    s->at.finished_ms = kb_env_wall_ms(s->task.node->env);
+    node_findings_set_cursor(s->task.node, &s->at);
+    kb_log_info("backup", "event=bucket_scrubbed damaged=%u",
+                node_finding_counts(s->task.node).objects);
 }
 
 static enum node_check_depth depth_of(void *arg, const struct tier_entry *object)
@@ -83,7 +86,6 @@ static enum node_check_depth depth_of(void *arg, const struct tier_entry *object
 static void on_verified(void *arg, const Kvorum__BackupVerifyStep *step, const char *why)
 {
     struct backup_scrub *s = arg;
-    s->verify = NULL;
     if (step != NULL && step->next == NULL) {
         begin_backup(s, s->at.backup, META_SCRUB_OLDER_BACKUPS);
     } else if (step != NULL) {
@@ -99,10 +101,9 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
     struct backup_scrub *s = arg;
     const Kvorum__BackupCursor from = {
         .topic = s->at.topic, .partition = s->at.partition, .offset = s->at.offset};
-    s->load = NULL;
     if (error == KW_NONE)
-        s->verify = node_backup_verify(
-            s->node, index, &from,
+        node_backup_verify(
+            &s->task, index, &from,
             &(struct node_backup_verify_options){
                 .step_ms = stint_ms(s), .pace = &s->pace, .depth = depth_of, .checked = remember},
             on_verified, s);
@@ -116,16 +117,16 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
 /* Backups may come and go faster than one is read, so the cursor follows the newest. */
 static void continue_backups(struct backup_scrub *s)
 {
-    const struct meta_image *image = s->node->image;
+    const struct meta_image *image = s->task.node->image;
     const struct meta_backup *b = meta_backup_find(image, s->at.backup);
     const struct meta_backup *newest = meta_backup_last_done(image, false);
     if (s->at.phase == META_SCRUB_NEWEST_BACKUP && newest != NULL &&
         newest->sequence > s->at.backup && (b == NULL || b->state != META_BACKUP_DONE))
         s->at.backup = newest->sequence;
-    node_check_pace_charge(s->node, &s->pace, 1);
-    s->load = node_backup_load(
-        s->node, (struct meta_backup_id){s->node->backups->bootstrap_id, s->at.backup}, on_index,
-        s);
+    node_check_pace_charge(s->task.node, &s->pace, 1);
+    node_backup_load(&s->task,
+                     (struct meta_backup_id){s->task.node->backups->bootstrap_id, s->at.backup},
+                     on_index, s);
 }
 
 /* ---- tiered partitions ---- */
@@ -159,7 +160,7 @@ static void on_step(void *arg, const struct node_check_step *step)
     s->at.offset = step->entry != NULL ? step->offset : 0;
     s->at.partition += step->entry == NULL;
     if (step->entry == NULL || step->result == -KB_EIO ||
-        (moved && node_now(s->node) >= s->stint_end_ms))
+        (moved && node_now(s->task.node) >= s->stint_end_ms))
         end_stint(s, step->result == -KB_EIO);
     else
         node_check_next(s->check);
@@ -169,22 +170,22 @@ static void check_tier(struct backup_scrub *s, const struct meta_tier *tier)
 {
     const struct tier_entry manifest = node_finding_entry(tier->manifest, tier->start_offset,
                                                           tier->end_offset);
-    s->stint_end_ms = node_now(s->node) + stint_ms(s);
+    s->stint_end_ms = node_now(s->task.node) + stint_ms(s);
     s->check = node_check_start(
-        s->node, &(struct node_check_options){
-                     .by = {NODE_REFERRER_TIER, s->at.topic_id, (int32_t)s->at.partition, 0},
-                     .manifest = &manifest,
-                     .from = s->at.offset,
-                     .to = tier->end_offset,
-                     .resumes = true,
-                     .pace = &s->pace,
-                     .fn = on_step,
-                     .arg = s});
+        &s->task, &(struct node_check_options){
+                      .by = {NODE_REFERRER_TIER, s->at.topic_id, (int32_t)s->at.partition, 0},
+                      .manifest = &manifest,
+                      .from = s->at.offset,
+                      .to = tier->end_offset,
+                      .resumes = true,
+                      .pace = &s->pace,
+                      .fn = on_step,
+                      .arg = s});
 }
 
 static void continue_tiers(struct backup_scrub *s)
 {
-    const struct meta_image *image = s->node->image;
+    const struct meta_image *image = s->task.node->image;
     const struct meta_topic *t = meta_scrub_topic(image, &s->at.topic_id);
     for (; t != NULL && s->at.partition < t->partitions_count;
          s->at.partition++, s->at.offset = 0) {
@@ -213,35 +214,19 @@ static void continue_tiers(struct backup_scrub *s)
 /* A start in the future was taken from a wrong clock. */
 static bool is_due(const struct backup_scrub *s, uint64_t now_ms)
 {
-    int64_t age_ms = kb_env_wall_ms(s->node->env) - s->at.started_ms;
+    int64_t age_ms = kb_env_wall_ms(s->task.node->env) - s->at.started_ms;
     if (s->at.started_ms == 0)
         return now_ms >= s->first_pass_ms;
-    return (uint64_t)(age_ms < 0 ? -age_ms : age_ms) >= s->node->config.tier.scrub_interval_ms;
+    return (uint64_t)(age_ms < 0 ? -age_ms : age_ms) >= s->task.node->config.tier.scrub_interval_ms;
 }
 
-static struct backup_scrub *scrub_new(struct node *n, uint64_t now_ms)
+static void begin_stint(struct node_task *t)
 {
-    const struct node_tier_config *c = &n->config.tier;
-    struct backup_scrub *s = kb_new(struct backup_scrub);
-    s->node = n;
-    s->at = meta_image_scrub(n->image)->cursor;
-    s->pace.request_us = UINT64_C(3600000000) / c->scrub_requests_per_hour;
-    s->first_pass_ms = now_ms + (c->scrub_interval_ms < FIRST_PASS_MS ? c->scrub_interval_ms
-                                                                      : FIRST_PASS_MS);
-    return s;
-}
-
-void backup_scrub_tick(struct node *n, uint64_t now_ms)
-{
+    struct backup_scrub *s = (struct backup_scrub *)t;
+    struct node *n = t->node;
     const char *why = NULL;
-    if (n->config.tier.scrub_requests_per_hour == 0 || meta_bucket_id(n->image) == 0)
-        return;
-    if (n->backups->scrub == NULL)
-        n->backups->scrub = scrub_new(n, now_ms);
-    struct backup_scrub *s = n->backups->scrub;
-    if (s->check != NULL || s->load != NULL || s->verify != NULL || now_ms < s->retry_ms ||
-        kb_env_now_us(n->env) < s->pace.next_us ||
-        (s->at.phase == META_SCRUB_IDLE && !is_due(s, now_ms)) ||
+    if (kb_env_now_us(n->env) < s->pace.next_us ||
+        (s->at.phase == META_SCRUB_IDLE && !is_due(s, node_now(n))) ||
         node_tier_bucket_check(n, &why) < 0)
         return;
     if (s->at.phase == META_SCRUB_IDLE) {
@@ -255,15 +240,31 @@ void backup_scrub_tick(struct node *n, uint64_t now_ms)
         continue_backups(s);
 }
 
-void backup_scrub_free(struct node *n)
+static void await_bucket(struct node_task *t)
 {
-    struct backup_scrub *s = n->backups->scrub;
-    if (s == NULL)
+    struct backup_scrub *s = (struct backup_scrub *)t;
+    struct node *n = t->node;
+    const struct node_tier_config *c = &n->config.tier;
+    if (c->scrub_requests_per_hour == 0 || meta_bucket_id(n->image) == 0 ||
+        !meta_kvorum_at_least(n->image, META_KVORUM_V9))
         return;
-    (void)node_check_free(s->check);
-    (void)node_backup_load_cancel(s->load);
-    (void)node_backup_verify_cancel(s->verify);
+    s->at = meta_image_scrub(n->image)->cursor;
+    s->pace.request_us = UINT64_C(3600000000) / c->scrub_requests_per_hour;
+    s->first_pass_ms = node_now(n) + (c->scrub_interval_ms < FIRST_PASS_MS ? c->scrub_interval_ms
+                                                                           : FIRST_PASS_MS);
+    node_task_poll(t, begin_stint);
+}
+
+static void release(struct node_task *t)
+{
+    struct backup_scrub *s = (struct backup_scrub *)t;
     tier_pins_release(&s->verified);
     tier_pins_release(&s->unsorted);
-    n->backups->scrub = kb_free(s);
+}
+
+void backup_scrub_start(struct backup_coordinator *c)
+{
+    struct backup_scrub *s = kb_new(struct backup_scrub);
+    node_task_start(&s->task, &c->task, release);
+    node_task_poll(&s->task, await_bucket);
 }

@@ -27,14 +27,11 @@ struct backup_upload {
     char tier_manifest[TIER_NAME_SIZE]; /* that `tier` is from */
     struct backup_reuse *reuse;
     char putting[TIER_NAME_SIZE];
-    struct node_tier_load *load;
-    struct node_tier_copy *copy;
-    struct kb_bucket_call *put;
 };
 
 struct node_partition *backup_save_partition(const struct backup_save *s)
 {
-    struct node_partition *p = node_partition_find(s->node, &s->topic_id, s->key.index);
+    struct node_partition *p = node_partition_find(s->task.node, &s->topic_id, s->key.index);
     return p != NULL && node_partition_check_leader(p, s->leader_epoch) == KW_NONE ? p : NULL;
 }
 
@@ -43,49 +40,47 @@ void backup_upload_free(struct backup_save *s)
     struct backup_upload *u = s->upload;
     if (u == NULL)
         return;
-    (void)node_tier_load_cancel(u->load);
-    (void)node_tier_copy_cancel(u->copy);
-    (void)kb_bucket_cancel(u->put);
-    (void)backup_reuse_free(u->reuse);
+    node_task_cancel(&s->task);
     tier_manifest_release(&u->previous);
     tier_manifest_release(&u->tier);
     tier_manifest_release(&u->tail);
     tier_manifest_release(&u->rest);
-    node_compaction_resume(s->node, &s->key);
+    node_compaction_resume(s->task.node, &s->key);
     s->upload = kb_free(u);
 }
 
 /* Takes why. */
 static void wait_for_retry(struct backup_save *s, enum kw_error error, char *why)
 {
-    (void)kb_free(s->why);
-    s->why = why;
+    (void)node_retry_failed(s->task.node, &s->task.retry, &backup_retry_policy, "%s", why);
+    (void)kb_free(why);
     s->error = error;
     s->state = BACKUP_SAVE_WAITING;
-    s->retry_ms = node_now(s->node) + BACKUP_RETRY_MS;
 }
 
 static void step_succeeded(struct backup_save *s)
 {
     s->error = KW_NONE;
+    node_retry_reset(s->task.node, &s->task.retry);
     backup_upload_continue(s);
 }
 
 void backup_upload_load_failed(struct backup_save *s, const char *what, int result)
 {
-    wait_for_retry(s, result == -KB_EIO ? KW_KAFKA_STORAGE_ERROR : KW_CORRUPT_MESSAGE,
-                   kb_asprintf("%s cannot be read: %s", what, node_tier_load_why(s->node, result)));
+    wait_for_retry(
+        s, result == -KB_EIO ? KW_KAFKA_STORAGE_ERROR : KW_CORRUPT_MESSAGE,
+        kb_asprintf("%s cannot be read: %s", what, node_tier_load_why(s->task.node, result)));
 }
 
 static void new_name(const struct backup_save *s, enum tier_kind kind, char ret[TIER_NAME_SIZE])
 {
-    tier_name_format(&(struct tier_name){.bootstrap_id = meta_bucket_folder(s->node->image),
+    tier_name_format(&(struct tier_name){.bootstrap_id = meta_bucket_folder(s->task.node->image),
                                          .area = TIER_AREA_BACKUP,
                                          .topic_id = s->topic_id,
                                          .partition = s->key.index,
                                          .sequence = s->sequence,
                                          .leader_epoch = s->leader_epoch,
-                                         .random = kb_env_random_u64(s->node->env),
+                                         .random = kb_env_random_u64(s->task.node->env),
                                          .kind = kind},
                      ret);
 }
@@ -125,8 +120,7 @@ static bool previous_has_loaded(struct backup_save *s, const char *name, int64_t
 {
     const struct node_referrer by = backup_save_referrer(s, false);
     const struct tier_entry e = node_finding_entry(name, s->previous.start_offset, end_offset);
-    s->upload->load = NULL;
-    node_findings_note(s->node, &by, &e, result);
+    node_findings_note(s->task.node, &by, &e, result);
     if (result == -KB_EIO)
         backup_upload_load_failed(s, "its previous manifest", result);
     return result != -KB_EIO;
@@ -150,7 +144,7 @@ static void on_chain_checked(struct backup_save *s, const struct backup_reuse_re
 {
     struct backup_upload *u = s->upload;
     const struct node_partition *p = backup_save_partition(s);
-    u->reuse = backup_reuse_free(u->reuse);
+    u->reuse = NULL;
     u->checked.chain = true;
     if (bad->count > 0 && p != NULL && rep_purged_below(p->rep) <= bad->first.start_offset)
         tier_manifest_truncate_end(&u->tail, bad->first.start_offset);
@@ -222,7 +216,7 @@ static void fit_tail(struct backup_save *s, const struct node_partition *p)
                                            .compacted = log_get_config(p->log)->cleanup_compact,
                                            .size_bytes = log_size_bytes(p->log),
                                            .segment_count = log_segment_count(p->log),
-                                           .object_bytes = s->node->config.tier.object_bytes,
+                                           .object_bytes = s->task.node->config.tier.object_bytes,
                                        });
     tier_manifest_release(&u->rest);
     backup_chain_split(&u->tail, from, &u->rest);
@@ -236,7 +230,6 @@ static void on_tier(void *arg, int result, struct tier_manifest *m)
     struct backup_save *s = arg;
     struct backup_upload *u = s->upload;
     const struct node_partition *p = backup_save_partition(s);
-    u->load = NULL;
     if (result == 0) {
         u->tier = *m;
         tier_manifest_truncate_start(&u->tier, s->saved.start_offset);
@@ -247,7 +240,7 @@ static void on_tier(void *arg, int result, struct tier_manifest *m)
     }
     if (result < 0) {
         const struct node_referrer by = backup_save_referrer(s, true);
-        node_findings_note_manifest(s->node, &by, u->tier_manifest, result);
+        node_findings_note_manifest(s->task.node, &by, u->tier_manifest, result);
         backup_upload_load_failed(s, "the manifest of its tiered part", result);
         return;
     }
@@ -260,13 +253,13 @@ static void on_tier(void *arg, int result, struct tier_manifest *m)
 static void on_tier_checked(struct backup_save *s, const struct backup_reuse_result *bad)
 {
     struct backup_upload *u = s->upload;
-    u->reuse = backup_reuse_free(u->reuse);
+    u->reuse = NULL;
     if (bad->repairable && u->repair_rounds++ < REPAIR_ROUNDS_MAX) {
         u->planned = false;
         tier_pins_release(&s->pins);
     } else {
         u->checked.tier = true;
-        s->lacks = bad->count > 0 ? backup_reuse_describe(s->node, bad) : NULL;
+        s->lacks = bad->count > 0 ? backup_reuse_describe(s->task.node, bad) : NULL;
     }
     step_succeeded(s);
 }
@@ -295,11 +288,11 @@ static void plan(struct backup_save *s, const struct node_partition *p)
     if (remote_end > u->stable && !KB_MUTANT("backup-splits-tiered-transaction"))
         set_bound(u, p);
     const struct meta_tier *tier =
-        meta_partition_tier(meta_image_partition(s->node->image, &p->topic_id, p->index));
+        meta_partition_tier(meta_image_partition(s->task.node->image, &p->topic_id, p->index));
     node_partition_epochs(p, s->saved.start_offset, remote_end, META_TIER_EPOCHS_MAX,
                           &s->tiered_epochs);
     memcpy(u->tier_manifest, tier->manifest, strlen(tier->manifest) + 1);
-    u->load = node_tier_load_manifest(s->node, tier->manifest, on_tier, s);
+    node_tier_load_manifest(&s->task, tier->manifest, on_tier, s);
 }
 
 /* ---- new objects ---- */
@@ -308,7 +301,6 @@ static void on_copied(void *arg, int result, const struct tier_entry *entry, con
 {
     struct backup_save *s = arg;
     struct backup_upload *u = s->upload;
-    u->copy = NULL;
     if (result == 0) {
         tier_manifest_append(&u->tail, entry);
         backup_chain_join(&u->tail, &u->rest);
@@ -320,7 +312,8 @@ static void on_copied(void *arg, int result, const struct tier_entry *entry, con
         step_succeeded(s);
     } else if (result == -KB_ECLOSED) { /* the next turn sees what has changed */
         s->state = BACKUP_SAVE_WAITING;
-        s->retry_ms = node_now(s->node) + NODE_TICK_MS;
+        (void)node_retry_pause(s->task.node, &s->task.retry,
+                               &(struct node_retry_policy){.pause_ms = NODE_TICK_MS});
     } else {
         const struct node_partition *p = backup_save_partition(s);
         bool corrupt = p != NULL && log_has_ranges(p->log);
@@ -342,7 +335,7 @@ static void copy_next(struct backup_save *s, struct node_partition *p)
     }
     new_name(s, TIER_KIND_OBJECT, name);
     int64_t to = u->rest.count > 0 ? u->rest.entries[0].start_offset : u->bound;
-    u->copy = node_tier_copy(p, name, next_offset(s), to, on_copied, s);
+    node_tier_copy(&s->task, p, name, next_offset(s), to, on_copied, s);
 }
 
 uint64_t backup_upload_pending_bytes(const struct backup_save *s)
@@ -413,7 +406,6 @@ static char *next_manifest_name(struct backup_save *s)
 static void on_manifest_put(void *arg, const struct kb_bucket_result *r)
 {
     struct backup_save *s = arg;
-    s->upload->put = NULL;
     if (r->status != KB_BUCKET_OK) {
         wait_for_retry(s, KW_KAFKA_STORAGE_ERROR, kb_strdup(r->why));
         return;
@@ -429,7 +421,7 @@ static void put_manifest(struct backup_save *s, const struct tier_manifest *m)
     new_name(s, TIER_KIND_MANIFEST, u->putting);
     tier_manifest_format(m, u->putting, &bytes);
     if (bytes.size <= TIER_MANIFEST_BYTES_MAX)
-        u->put = backup_put(s->node, u->putting, &bytes, on_manifest_put, s);
+        backup_put(&s->task, u->putting, &bytes, on_manifest_put, s);
     else
         wait_for_retry(s, KW_MESSAGE_TOO_LARGE,
                        kb_asprintf("it takes %zu objects, which is too many. Raise segment.bytes "
@@ -451,7 +443,7 @@ static void finish(struct backup_save *s)
         tier_pins_add(&s->pins, s->saved.tiered_manifest);
     backup_upload_free(s);
     s->state = BACKUP_SAVE_DONE;
-    backup_saves_wake(s->node);
+    backup_saves_wake(s->task.node);
 }
 
 /* ---- the next step ---- */
@@ -472,10 +464,9 @@ static bool check_previous(struct backup_save *s, const struct node_partition *p
     if (u->checked.chain || s->previous.manifest[0] == '\0')
         return true;
     if (!u->has_previous) {
-        u->load = node_tier_load_manifest(s->node, s->previous.manifest, on_previous, s);
+        node_tier_load_manifest(&s->task, s->previous.manifest, on_previous, s);
     } else if (!u->checked.tiered_manifest && s->previous.tiered_manifest[0] != '\0') {
-        u->load = node_tier_load_manifest(s->node, s->previous.tiered_manifest, on_previous_tiered,
-                                          s);
+        node_tier_load_manifest(&s->task, s->previous.tiered_manifest, on_previous_tiered, s);
     } else {
         tier_manifest_truncate_start(&u->tail, node_partition_log_start(p));
         tier_manifest_truncate_start(&u->tail, node_partition_remote_end(p));
@@ -511,11 +502,11 @@ void backup_upload_continue(struct backup_save *s)
     if (s->upload == NULL) {
         s->upload = kb_new(struct backup_upload);
         s->upload->bound = -1;
-        node_compaction_pause(s->node, &s->key);
+        node_compaction_pause(s->task.node, &s->key);
     }
     struct backup_upload *u = s->upload;
     const char *why = NULL;
-    int checked = node_tier_bucket_check(s->node, &why);
+    int checked = node_tier_bucket_check(s->task.node, &why);
     if (checked == -KB_EIO)
         wait_for_retry(s, KW_KAFKA_STORAGE_ERROR, kb_strdup(why));
     if (checked < 0 || (u->bound < 0 && node_compaction_is_running(p)))

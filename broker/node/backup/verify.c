@@ -6,7 +6,7 @@
 enum { STEP_MS = 2000, PROBLEMS_MAX = 100, RECORD_MS = 2000 };
 
 struct node_backup_verify {
-    struct node *node;
+    struct node_task task;
     struct backup_index *index;
     struct node_backup_verify_options options;
     bool is_own;
@@ -17,39 +17,31 @@ struct node_backup_verify {
     struct meta_backup_key file; /* that the first step is checking */
     Kvorum__BackupCursor at;
     bool in_tiered_manifest; /* it is checked before the partition's whole one */
-    struct kb_timer *timer;
-    struct kb_bucket_call *call;
     struct node_tier_attempts attempts;
     struct node_check *check;
-    struct kb_arena arena;
     Kvorum__BackupVerifyStep step;
     Kvorum__BackupVerifyStep__Problem *problems[PROBLEMS_MAX];
 };
 
-struct node_backup_verify *node_backup_verify_cancel(struct node_backup_verify *v)
+static void release(struct node_task *t)
 {
-    if (v == NULL)
-        return NULL;
-    (void)kb_timer_free(v->timer);
-    (void)kb_bucket_cancel(v->call);
-    (void)node_check_free(v->check);
+    struct node_backup_verify *v = (struct node_backup_verify *)t;
     (void)backup_index_unref(v->index);
-    kb_arena_release(&v->arena);
-    return kb_free(v);
 }
 
 /* The operator's next command should show what this one has found. */
-static void respond(void *arg)
+static void respond(struct node_task *t)
 {
-    struct node_backup_verify *v = arg;
-    bool is_recorded = !node_findings_are_pending(v->node) &&
-                       meta_findings_are_compared(v->node->image);
-    if (!is_recorded && v->options.checked == NULL && node_now(v->node) < v->deadline_ms) {
-        kb_timer_arm(v->timer, NODE_TICK_MS);
+    struct node_backup_verify *v = (struct node_backup_verify *)t;
+    bool is_recorded = !node_findings_are_pending(v->task.node) &&
+                       meta_findings_are_compared(v->task.node->image);
+    if (!is_recorded && v->options.checked == NULL && node_now(v->task.node) < v->deadline_ms) {
+        node_task_after(&v->task, NODE_TICK_MS, respond);
         return;
     }
+    node_task_complete(&v->task);
     v->fn(v->arg, &v->step, NULL);
-    (void)node_backup_verify_cancel(v);
+    (void)node_task_free(v);
 }
 
 static void end_step(struct node_backup_verify *v, bool last)
@@ -58,8 +50,8 @@ static void end_step(struct node_backup_verify *v, bool last)
     v->step.has_objects = v->step.has_data_bytes = true;
     v->step.next = last ? NULL : &v->at;
     v->step.problems = v->problems;
-    v->deadline_ms = node_now(v->node) + RECORD_MS;
-    kb_timer_arm(v->timer, 0);
+    v->deadline_ms = node_now(v->task.node) + RECORD_MS;
+    node_task_after(&v->task, 0, respond);
 }
 
 static void bucket_failed(struct node_backup_verify *v)
@@ -68,19 +60,20 @@ static void bucket_failed(struct node_backup_verify *v)
         end_step(v, false);
         return;
     }
-    v->fn(v->arg, NULL, node_tier_load_why(v->node, -KB_EIO));
-    (void)node_backup_verify_cancel(v);
+    node_task_complete(&v->task);
+    v->fn(v->arg, NULL, node_tier_load_why(v->task.node, -KB_EIO));
+    (void)node_task_free(v);
 }
 
 static Kvorum__BackupVerifyStep__Problem *add_problem(struct node_backup_verify *v,
                                                       const char *object, int result)
 {
-    Kvorum__BackupVerifyStep__Problem *p = kb_arena_new(&v->arena,
+    Kvorum__BackupVerifyStep__Problem *p = kb_arena_new(&v->task.arena,
                                                         Kvorum__BackupVerifyStep__Problem);
     KB_ASSERT(v->step.n_problems < PROBLEMS_MAX);
     kvorum__backup_verify_step__problem__init(p);
-    p->object = kb_arena_printf(&v->arena, "%s", object);
-    p->reason = kb_arena_printf(&v->arena, "%s", node_tier_load_why(v->node, result));
+    p->object = kb_arena_printf(&v->task.arena, "%s", object);
+    p->reason = kb_arena_printf(&v->task.arena, "%s", node_tier_load_why(v->task.node, result));
     v->problems[v->step.n_problems++] = p;
     return p;
 }
@@ -108,7 +101,7 @@ static const Kvorum__BackupPartition *partition_at(const struct node_backup_veri
 static bool is_over(const struct node_backup_verify *v)
 {
     return v->moved &&
-           (node_now(v->node) >= v->deadline_ms || v->step.n_problems + 2 >= PROBLEMS_MAX);
+           (node_now(v->task.node) >= v->deadline_ms || v->step.n_problems + 2 >= PROBLEMS_MAX);
 }
 
 static void next_partition(struct node_backup_verify *v)
@@ -177,8 +170,8 @@ static void check_partition(struct node_backup_verify *v, bool tiered_manifest)
     memcpy(options.by.topic_id.bytes, v->index->contents->topics[v->at.topic]->topic_id.data,
            sizeof(options.by.topic_id.bytes));
     v->in_tiered_manifest = tiered_manifest;
-    (void)node_check_free(v->check);
-    v->check = node_check_start(v->node, &options);
+    (void)node_task_free(v->check);
+    v->check = node_check_start(&v->task, &options);
 }
 
 static void advance(struct node_backup_verify *v)
@@ -208,7 +201,7 @@ static int parse_file(struct node_backup_verify *v, struct kb_view bytes, const 
     struct tier_pins pins = {0};
     struct kb_arena arena;
     int result = 0;
-    kb_arena_init(&arena, backup_index_memory_bytes(v->node));
+    kb_arena_init(&arena, backup_index_memory_bytes(v->task.node));
     if (v->file.file == META_BACKUP_SUMMARY)
         result = backup_summary_parse(bytes, v->file.id, &arena, &summary);
     else if (v->file.file == META_BACKUP_INDEX)
@@ -216,7 +209,7 @@ static int parse_file(struct node_backup_verify *v, struct kb_view bytes, const 
     else
         result = tier_pins_merge(&pins, bytes, name);
     if (summary != NULL && v->is_own)
-        backup_damage_note_summary(v->node, &v->file, summary->damaged > 0);
+        backup_damage_note_summary(v->task.node, &v->file, summary->damaged > 0);
     tier_pins_release(&pins);
     kb_arena_release(&arena);
     return result;
@@ -227,11 +220,10 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
     struct node_backup_verify *v = arg;
     char name[META_BACKUP_KEY_SIZE];
     int result = backup_get_result(r);
-    v->call = NULL;
     meta_backup_key_format(&v->file, name);
     if (result == 0)
         result = parse_file(v, kb_view_of(r->block->data, r->block->size), name);
-    result = node_tier_attempt(v->node, &v->attempts, r, result);
+    result = node_tier_attempt(v->task.node, &v->attempts, r, result);
     if (result == -KB_EIO) {
         bucket_failed(v);
         return;
@@ -240,7 +232,7 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
         check_file(v);
         return;
     }
-    node_findings_note_file(v->node, &v->file, result);
+    node_findings_note_file(v->task.node, &v->file, result);
     if (result < 0)
         (void)add_problem(v, name, result);
     if (v->file.file++ == META_BACKUP_PINS)
@@ -254,11 +246,11 @@ static void check_file(struct node_backup_verify *v)
 {
     char name[META_BACKUP_KEY_SIZE];
     meta_backup_key_format(&v->file, name);
-    node_check_pace_charge(v->node, v->options.pace, 1);
-    v->call = kb_bucket_get(v->node->env, name, 0, BACKUP_INDEX_BYTES_MAX, on_file, v);
+    node_check_pace_charge(v->task.node, v->options.pace, 1);
+    node_task_get(&v->task, name, 0, BACKUP_INDEX_BYTES_MAX, on_file, v);
 }
 
-struct node_backup_verify *node_backup_verify(struct node *n, struct backup_index *index,
+struct node_backup_verify *node_backup_verify(struct node_task *parent, struct backup_index *index,
                                               const Kvorum__BackupCursor *from,
                                               const struct node_backup_verify_options *options,
                                               node_backup_verify_fn *fn, void *arg)
@@ -266,7 +258,6 @@ struct node_backup_verify *node_backup_verify(struct node *n, struct backup_inde
     const Kvorum__BackupSummary *s = index->contents->summary;
     struct node_backup_verify *v = kb_new(struct node_backup_verify);
     *v = (struct node_backup_verify){
-        .node = n,
         .index = backup_index_ref(index),
         .fn = fn,
         .arg = arg,
@@ -276,12 +267,11 @@ struct node_backup_verify *node_backup_verify(struct node *n, struct backup_inde
         .file = {{s->bootstrap_id, s->sequence}, s->attempt, META_BACKUP_SUMMARY},
         .at = KVORUM__BACKUP_CURSOR__INIT,
         .step = KVORUM__BACKUP_VERIFY_STEP__INIT};
-    v->deadline_ms = node_now(n) + v->options.step_ms;
+    v->deadline_ms = node_now(parent->node) + v->options.step_ms;
     v->at.topic = from->topic;
     v->at.partition = from->partition;
     v->at.offset = from->offset;
-    kb_arena_init(&v->arena, SIZE_MAX / 2);
-    v->timer = kb_timer_new(n->env, respond, v);
+    node_task_start(&v->task, parent, release);
     if (from->topic == 0 && from->partition == 0 && from->offset == 0)
         check_file(v);
     else

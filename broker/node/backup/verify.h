@@ -8,7 +8,7 @@
 #include "broker/node/backup/catalog.h"
 #include "broker/node/tier/check.h"
 
-/* Runs once, in a later event, and the handle is gone then. The arguments are borrowed. If the
+/* The step is a child task, which ends with this callback. The arguments are borrowed. If the
  * bucket failed before the step got anywhere, step is NULL and why has the cause. */
 typedef void node_backup_verify_fn(void *arg, const Kvorum__BackupVerifyStep *step,
                                    const char *why);
@@ -22,11 +22,9 @@ struct node_backup_verify_options {
 };
 /* options is copied, and NULL for the command. Takes a reference to the index. A cursor beyond its
  * end gives an empty last step. */
-struct node_backup_verify *node_backup_verify(struct node *n, struct backup_index *index,
+struct node_backup_verify *node_backup_verify(struct node_task *parent, struct backup_index *index,
                                               const Kvorum__BackupCursor *from,
                                               const struct node_backup_verify_options *options,
                                               node_backup_verify_fn *fn, void *arg);
-/* NULL accepted; returns NULL. */
-struct node_backup_verify *node_backup_verify_cancel(struct node_backup_verify *v);
 
 #endif

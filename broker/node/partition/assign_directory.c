@@ -1,6 +1,6 @@
 /* Tells the controller which directory has a replica's log. One request is in flight at a time. */
-#include "broker/node/controller/update.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/task/calls.h"
 #include "proto/cluster/directory.pb-c.h"
 
 enum { BATCH_MAX = 1000 };
@@ -11,21 +11,14 @@ struct wish {
 };
 
 struct node_directory_wishes {
-    struct node *node;
-    struct kb_timer *timer;
-    struct node_update *update;
+    struct node_task task;
     struct wish *items;
     size_t count, capacity;
 };
 
-static void on_response(void *arg, int32_t error, struct kb_view response)
+static void send_all(struct node_task *t)
 {
-    ((struct node_directory_wishes *)arg)->update = NULL;
-}
-
-static void send_all(void *arg)
-{
-    struct node_directory_wishes *w = arg;
+    struct node_directory_wishes *w = (struct node_directory_wishes *)t;
     Kvorum__DirectoryUpdate update = KVORUM__DIRECTORY_UPDATE__INIT;
     Kvorum__DirectoryMove *moves[BATCH_MAX];
     for (size_t i = 0; i < w->count; i++) {
@@ -35,7 +28,7 @@ static void send_all(void *arg)
     update.moves = moves;
     update.n_moves = w->count;
     w->count = 0;
-    w->update = node_update_send(w->node, NODE_UPDATE_DIRECTORY, &update.base, on_response, w);
+    node_task_update(t, NODE_UPDATE_DIRECTORY, &update.base, NULL, NULL);
 }
 
 void node_assign_directory(struct node_dir *d, const struct meta_partition *m)
@@ -45,10 +38,9 @@ void node_assign_directory(struct node_dir *d, const struct meta_partition *m)
     Kvorum__DirectoryMove q = KVORUM__DIRECTORY_MOVE__INIT;
     if (w == NULL) {
         w = n->replicas->directory_wishes = kb_new(struct node_directory_wishes);
-        w->node = n;
-        w->timer = kb_timer_new(n->env, send_all, w);
+        node_task_init(&w->task, n);
     }
-    if (w->update != NULL || w->count == BATCH_MAX)
+    if ((w->count == 0 && !node_task_is_idle(&w->task)) || w->count == BATCH_MAX)
         return;
     q.has_topic_id = q.has_partition = q.has_directory_id = q.has_partition_epoch = true;
     q.partition = m->index;
@@ -56,7 +48,8 @@ void node_assign_directory(struct node_dir *d, const struct meta_partition *m)
     q.partition_epoch = m->partition_epoch;
     kb_array_reserve(w->items, w->count, w->capacity);
     w->items[w->count++] = (struct wish){q, m->topic->id};
-    kb_timer_arm(w->timer, 0);
+    if (w->count == 1)
+        node_task_then(&w->task, send_all);
 }
 
 void node_directory_wishes_free(struct node *n)
@@ -64,8 +57,7 @@ void node_directory_wishes_free(struct node *n)
     struct node_directory_wishes *w = n->replicas->directory_wishes;
     if (w == NULL)
         return;
-    (void)node_update_cancel(w->update);
-    (void)kb_timer_free(w->timer);
+    node_task_release(&w->task);
     (void)kb_free(w->items);
     n->replicas->directory_wishes = kb_free(w);
 }

@@ -29,6 +29,7 @@ enum state {
 };
 
 struct restore_download {
+    struct node_task task;
     struct node_partition_key key;
     struct kb_uuid topic_id;
     struct node_restores *all;
@@ -38,7 +39,6 @@ struct restore_download {
     uint64_t remaining_bytes;              /* UINT64_MAX: unknown */
     struct restore_attempts attempts;
     /* While it is active. */
-    struct node_tier_load *load;
     struct tier_manifest manifest;
     struct node_tier_scan *scan;
     struct node_mirror_append append;
@@ -59,15 +59,15 @@ static void set_state(struct restore_download *d, enum state state)
     d->state = state;
     if (is_active(state))
         return;
-    d->load = node_tier_load_cancel(d->load);
-    d->scan = node_tier_scan_free(d->scan);
+    node_task_cancel(&d->task);
+    d->scan = NULL;
     tier_manifest_release(&d->manifest);
     d->manifest = (struct tier_manifest){0};
 }
 
 static const struct meta_partition *metadata_of(const struct restore_download *d)
 {
-    return meta_image_partition(d->all->task.node->image, &d->topic_id, d->key.index);
+    return meta_image_partition(d->task.node->image, &d->topic_id, d->key.index);
 }
 
 static bool needs_download(const struct node_partition *p)
@@ -83,7 +83,7 @@ static bool needs_download(const struct node_partition *p)
 /* NULL once the download is out of date. */
 static struct node_partition *partition_of(const struct restore_download *d)
 {
-    struct node_partition *p = node_partition_find(d->all->task.node, &d->topic_id, d->key.index);
+    struct node_partition *p = node_partition_find(d->task.node, &d->topic_id, d->key.index);
     return p != NULL && restore_of(d->all) != NULL && needs_download(p) &&
                    rep_leader_epoch(p->rep) == d->leader_epoch
                ? p
@@ -93,7 +93,7 @@ static struct node_partition *partition_of(const struct restore_download *d)
 /* It gives up its turn, so that one bad object holds up no other partition. */
 static void retry(struct restore_download *d, bool lasting, const char *object, const char *why)
 {
-    restore_failed(d->all->task.node, &d->attempts, lasting, "%s%s%s", object != NULL ? object : "",
+    restore_failed(d->task.node, &d->attempts, lasting, "%s%s%s", object != NULL ? object : "",
                    object != NULL ? ": " : "", why);
     const struct meta_partition *m = metadata_of(d);
     if (d->attempts.retry.failures == RESTORE_FAILURES_SHOWN && m != NULL)
@@ -105,7 +105,7 @@ static void retry(struct restore_download *d, bool lasting, const char *object, 
 
 static void retry_load(struct restore_download *d, const char *object, int result)
 {
-    retry(d, result != -KB_EIO, object, node_tier_load_why(d->all->task.node, result));
+    retry(d, result != -KB_EIO, object, node_tier_load_why(d->task.node, result));
 }
 
 /* ---- appending ---- */
@@ -127,7 +127,7 @@ static void on_appended(struct node_mirror_append *op)
     struct restore_download *d = op->user;
     switch (op->result) {
     case NODE_MIRROR_OK:
-        node_retry_reset(d->all->task.node, &d->attempts.retry);
+        node_retry_reset(d->task.node, &d->attempts.retry);
         set_state(d, READY);
         advance(d);
         break;
@@ -200,7 +200,6 @@ static void on_piece(void *arg, int result, const struct node_tier_piece *piece)
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct restore_download *d = arg;
-    d->load = NULL;
     if (result < 0) {
         retry_load(d, d->source->manifest, result);
         return;
@@ -230,7 +229,7 @@ static bool waits_for_upload(struct restore_download *d, struct node_partition *
 
 static void advance(struct restore_download *d)
 {
-    struct node *n = d->all->task.node;
+    struct node *n = d->task.node;
     struct node_partition *p = partition_of(d);
     KB_ASSERT(d->state == READY);
     if (p == NULL || n->freeing)
@@ -244,11 +243,11 @@ static void advance(struct restore_download *d)
         append(d, p, NULL);
     } else if (d->manifest.count == 0) {
         set_state(d, LOADING);
-        d->load = node_tier_load_manifest(n, d->source->manifest, on_manifest, d);
+        node_tier_load_manifest(&d->task, d->source->manifest, on_manifest, d);
     } else if (!waits_for_upload(d, p)) {
         int64_t start = d->source->start_offset;
         if (d->scan == NULL)
-            d->scan = node_tier_scan_new(n, &d->manifest, end > start ? end : start,
+            d->scan = node_tier_scan_new(&d->task, &d->manifest, end > start ? end : start,
                                          &n->client_budget);
         set_state(d, LOADING);
         node_tier_scan_next(d->scan, on_piece, d);
@@ -347,7 +346,8 @@ static void download_free(struct node_restores *all, struct restore_download *d)
     set_state(d, WAITING);
     KB_ASSERT(all->downloads != NULL);
     HASH_DEL(all->downloads, d);
-    node_retry_reset(d->all->task.node, &d->attempts.retry);
+    node_retry_reset(d->task.node, &d->attempts.retry);
+    node_task_release(&d->task);
     (void)kb_free(d);
 }
 
@@ -363,6 +363,7 @@ static void add_missing(struct node_restores *all)
         d->key = p->key;
         d->topic_id = p->topic_id;
         d->all = all;
+        node_task_init(&d->task, all->task.node);
         d->leader_epoch = rep_leader_epoch(p->rep);
         d->remaining_bytes = UINT64_MAX;
         HASH_ADD(hh, all->downloads, key, sizeof(d->key), d);

@@ -262,7 +262,7 @@ struct restore_driver *restore_driver_free(struct restore_driver *d)
 {
     if (d == NULL)
         return NULL;
-    (void)restore_inherited_free(d->inherited);
+    (void)node_task_free(d->inherited);
     node_retry_reset(d->task.node, &d->attempts.retry);
     node_task_release(&d->task);
     return kb_free(d);

@@ -15,6 +15,7 @@ struct check {
 };
 
 struct restore_inherited {
+    struct node_task task;
     struct restore_driver *driver;
     size_t next_topic, next_partition; /* in meta_restore.topics, which no longer changes */
     struct check checks[CHECKS_MAX];
@@ -34,12 +35,13 @@ static void conclude(struct check *c, int result, const char *object)
         return;
     }
     if (result < 0 && all->losses_count < META_RESTORE_OMISSIONS_MAX)
-        all->losses[all->losses_count++] =
-            kb_asprintf("A part of the tiered history of %s-%zu cannot be read. %s: %s. For all "
-                        "such objects, see: kvorum backup verify",
-                        c->topic->name, c->partition, object, node_tier_load_why(n, result));
+        all->losses[all->losses_count++] = kb_arena_printf(
+            &all->task.arena,
+            "A part of the tiered history of %s-%zu cannot be read. %s: %s. For all "
+            "such objects, see: kvorum backup verify",
+            c->topic->name, c->partition, object, node_tier_load_why(n, result));
     node_retry_reset(n, &all->driver->attempts.retry);
-    c->check = node_check_free(c->check);
+    c->check = node_task_free(c->check);
     c->topic = NULL;
 }
 
@@ -70,7 +72,7 @@ static void start(struct check *c)
                                                .fn = on_step,
                                                .arg = c};
     c->all->inherits = true;
-    c->check = node_check_start(c->all->driver->task.node, &options);
+    c->check = node_check_start(&c->all->task, &options);
 }
 
 /* Gives c the next partition that downloads less than the backup has, if there is one. */
@@ -104,6 +106,7 @@ bool restore_check_inherited(struct restore_driver *d)
     if (d->inherited == NULL) {
         d->inherited = kb_new(struct restore_inherited);
         d->inherited->driver = d;
+        node_task_start(&d->inherited->task, node_root_task(d->task.node), NULL);
     }
     for (struct check *c = d->inherited->checks; c < d->inherited->checks + CHECKS_MAX; c++) {
         if (c->topic == NULL)
@@ -131,13 +134,4 @@ void restore_omit_inherited(struct restore_driver *d)
                                "history may be corrupt. See: kvorum backup verify"));
     for (size_t i = 0; i < d->inherited->losses_count; i++)
         restore_omit(d, d->inherited->losses[i]);
-}
-
-struct restore_inherited *restore_inherited_free(struct restore_inherited *all)
-{
-    for (size_t i = 0; all != NULL && i < CHECKS_MAX; i++)
-        (void)node_check_free(all->checks[i].check);
-    for (size_t i = 0; all != NULL && i < all->losses_count; i++)
-        (void)kb_free(all->losses[i]);
-    return kb_free(all);
 }

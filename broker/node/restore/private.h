@@ -30,7 +30,7 @@ struct node_restores {
 
     struct backup_index *index; /* NULL until it is needed and loaded */
     const Kvorum__BackupTopic **topics_by_id;
-    struct node_backup_load *load;
+    struct node_task loader;
     struct restore_attempts load_attempts;
 
     struct restore_driver *driver; /* only on the broker that drives it */
@@ -75,7 +75,7 @@ struct restore_driver {
     struct node_restores *all;
     Kvorum__RestoreStep step; /* in the making; it borrows from the scratch arena and the index */
     struct restore_attempts attempts;
-    struct restore_inherited *inherited; /* NULL before that check */
+    struct restore_inherited *inherited; /* a task that runs beside it; NULL before that */
 };
 struct restore_driver *restore_driver_new(struct node_restores *all);
 /* NULL accepted; returns NULL. */
@@ -91,8 +91,6 @@ void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *i
 bool restore_check_inherited(struct restore_driver *d);
 /* Adds what it has found to the step. */
 void restore_omit_inherited(struct restore_driver *d);
-/* NULL accepted; returns NULL. */
-struct restore_inherited *restore_inherited_free(struct restore_inherited *all);
 
 /* ---- topic.c ---- */
 

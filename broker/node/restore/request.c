@@ -1,7 +1,6 @@
 /* An operator's request: find the backup, load its index, ask for free space, make the plan, and
  * then start or cancel the restore at the controller. */
 #include "broker/node/restore/private.h"
-#include "proto/base/bucket.h"
 
 struct node_restore_request {
     struct node_task task; /* first */
@@ -16,8 +15,6 @@ struct node_restore_request {
         size_t count;
     } flawed;               /* candidates that were passed over */
     const char *unreadable; /* about a summary, which may be that of the latest backup */
-    struct node_backup_list *list;
-    struct node_backup_load *load;
     struct backup_index *index;
     struct import_space space;
     struct restore_planner planner;
@@ -31,8 +28,6 @@ static struct node_restore_request *request_of(struct node_task *t)
 
 void node_restore_request_cancel(struct node_restore_request *r)
 {
-    (void)node_backup_list_cancel(r->list);
-    (void)node_backup_load_cancel(r->load);
     (void)backup_index_unref(r->index);
     node_task_release(&r->task);
     (void)kb_free(r);
@@ -194,7 +189,6 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
 {
     struct node_restore_request *r = arg;
     const struct restore_candidate *c = &r->candidates.items[r->next_candidate++];
-    r->load = NULL;
     if (error != KW_NONE && !c->damaged) {
         finish(r, error, why);
         return;
@@ -220,7 +214,7 @@ static void load_next(struct node_task *t)
         if (r->flawed.newest != NULL && r->flawed.newest->origin_id != c->origin_id)
             break; /* another cluster's backup is no substitute */
         if (r->wanted.topic != NULL || !(c->incomplete || c->damaged)) {
-            r->load = node_backup_load(t->node, c->id, on_index, r);
+            node_backup_load(&r->task, c->id, on_index, r);
             return;
         }
         pass_over(r, c);
@@ -239,7 +233,6 @@ static void on_listed(void *arg, const struct node_backup_listing *listing)
 {
     struct node_restore_request *r = arg;
     struct kb_arena *arena = &r->task.arena;
-    r->list = NULL;
     if (listing->error != NULL) {
         finish(r, KW_KAFKA_STORAGE_ERROR,
                kb_arena_printf(arena, "The bucket cannot be listed: %s", listing->error));
@@ -275,7 +268,7 @@ static void find_backup(struct node_restore_request *r)
     struct node *n = r->task.node;
     struct restore_candidate *c = kb_arena_new(&r->task.arena, struct restore_candidate);
     if (r->wanted.backup == NULL) {
-        r->list = node_backup_list(n, on_listed, r);
+        node_backup_list(&r->task, on_listed, r);
     } else if (meta_backup_id_parse(r->wanted.backup, meta_bucket_folder(n->image), &c->id) < 0) {
         finish(r, KW_INVALID_REQUEST, "This is not the id of a backup. See: kvorum backup ls");
     } else {

@@ -6,7 +6,6 @@
 
 #include "broker/node/restore/private.h"
 #include "coordinator/metadata/bucket/tier.h"
-#include "proto/base/bucket.h"
 
 static const struct node_retry_policy retry_policy = {.pause_ms = 100, .pause_ms_max = 3200};
 
@@ -58,7 +57,6 @@ static int id_order(const void *left, const void *right)
 static void on_index(void *arg, enum kw_error error, const char *why, struct backup_index *index)
 {
     struct node_restores *all = arg;
-    all->load = NULL;
     if (error != KW_NONE) {
         restore_failed(all->task.node, &all->load_attempts, error != KW_KAFKA_STORAGE_ERROR, "%s",
                        why);
@@ -81,7 +79,8 @@ const Kvorum__BackupIndex *restore_index(struct node_restores *all)
     struct meta_backup_id id;
     if (all->index != NULL)
         return all->index->contents;
-    if (r == NULL || all->load != NULL || !node_retry_is_due(n, &all->load_attempts.retry))
+    if (r == NULL || !node_task_is_idle(&all->loader) ||
+        !node_retry_is_due(n, &all->load_attempts.retry))
         return NULL;
     if (kb_bucket_name(n->env) == NULL)
         restore_failed(n, &all->load_attempts, false,
@@ -90,7 +89,7 @@ const Kvorum__BackupIndex *restore_index(struct node_restores *all)
     else if (meta_backup_id_parse(r->options.backup, 0, &id) < 0)
         restore_failed(n, &all->load_attempts, true, "The backup's id is invalid.");
     else
-        all->load = node_backup_load(n, id, on_index, all);
+        node_backup_load(&all->loader, id, on_index, all);
     return NULL;
 }
 
@@ -136,6 +135,7 @@ void node_restores_leadership_changed(struct node *n)
         n->restores->id = r->id;
         node_task_init(&n->restores->task, n);
         node_task_init(&n->restores->reporter, n);
+        node_task_init(&n->restores->loader, n);
         node_task_poll(&n->restores->task, on_tick);
         node_task_wake(&n->restores->task);
     }
@@ -156,7 +156,7 @@ void node_restores_stop(struct node *n)
         return;
     (void)restore_driver_free(all->driver);
     restore_downloads_free(all);
-    (void)node_backup_load_cancel(all->load);
+    node_task_release(&all->loader);
     node_retry_reset(all->task.node, &all->load_attempts.retry);
     (void)kb_free(all->topics_by_id);
     (void)backup_index_unref(all->index);

@@ -4,8 +4,8 @@
 /* Background work in steps. A task owns its timer and all that it waits for: calls (calls.h), child
  * tasks and other operations. It cancels them when it ends, so nothing calls back afterwards.
  *
- * A task is the first member of its owner's struct, and does not move. Steps and callbacks run in
- * later events, and each of them may end the task. */
+ * A task does not move. Make it the first member of its owner's struct, so that a step can cast it.
+ * Steps and callbacks run in later events, and each of them may end the task. */
 
 #include "broker/node/base/state.h"
 #include "broker/node/task/retry.h"

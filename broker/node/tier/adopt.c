@@ -6,10 +6,10 @@
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
 #include "coordinator/metadata/recover.h"
-#include "proto/base/bucket.h"
 
 struct tier_adoption {
-    struct tier_task *task;
+    struct node_task task;
+    struct tier_task *owner;
     size_t history; /* being listed; an index into the previous bootstrap ids */
     /* The latest manifest so far. At first it is the record's, and "" without one. */
     char name[TIER_NAME_SIZE];
@@ -23,31 +23,25 @@ struct tier_adoption {
     size_t uploads_count, uploads_capacity;
     struct tier_entry total; /* of the record and the uploads whose footers were read */
     bool done;
-    struct kb_bucket_call *call;
-    struct node_tier_load *load;
 };
 
-struct tier_adoption *tier_adoption_free(struct tier_adoption *a)
+static void release(struct node_task *t)
 {
-    if (a == NULL)
-        return NULL;
-    (void)kb_bucket_cancel(a->call);
-    (void)node_tier_load_cancel(a->load);
+    struct tier_adoption *a = (struct tier_adoption *)t;
     tier_manifest_release(&a->manifest);
     (void)kb_free(a->uploads);
-    return kb_free(a);
 }
 
 static void fail(struct tier_adoption *a, const char *why)
 {
-    struct tier_task *t = a->task;
+    struct tier_task *t = a->owner;
     tier_task_end_work(t, why);
     tier_task_continue(t);
 }
 
 static void succeed(struct tier_adoption *a)
 {
-    const struct meta_partition *m = tier_task_metadata(a->task);
+    const struct meta_partition *m = tier_task_metadata(a->owner);
     a->done = true;
     if (m != NULL)
         kb_log_warn("tier", "event=tier_recovered tp=%s-%d recorded_end=%lld end=%lld manifest=%s",
@@ -55,7 +49,7 @@ static void succeed(struct tier_adoption *a)
                     (long long)(a->keeps_record ? meta_tier_state(m)->end_offset
                                                 : tier_manifest_total(&a->manifest).end_offset),
                     a->name);
-    tier_task_continue(a->task);
+    tier_task_continue(a->owner);
 }
 
 /* ---- the record ---- */
@@ -79,7 +73,7 @@ static void guess_epochs(const struct tier_adoption *a, const struct meta_tier *
 
 void tier_adoption_propose(struct tier_adoption *a)
 {
-    const struct meta_tier *old = meta_tier_state(tier_task_metadata(a->task));
+    const struct meta_tier *old = meta_tier_state(tier_task_metadata(a->owner));
     struct log_epochs epochs = {0};
     if (!a->done)
         return;
@@ -93,7 +87,7 @@ void tier_adoption_propose(struct tier_adoption *a)
     if (record.start_offset >= record.end_offset)
         record = (struct meta_tier){0};
     guess_epochs(a, old, &epochs);
-    tier_task_propose(a->task, &record, &epochs, -1);
+    tier_task_propose(a->owner, &record, &epochs, -1);
     log_epochs_release(&epochs);
 }
 
@@ -102,7 +96,6 @@ void tier_adoption_propose(struct tier_adoption *a)
 static void on_footer(void *arg, int result, struct tier_footer *f)
 {
     struct tier_adoption *a = arg;
-    a->load = NULL;
     if (result == 0)
         tier_footer_release(f);
     else if (result == -KB_ENOENT)
@@ -111,23 +104,22 @@ static void on_footer(void *arg, int result, struct tier_footer *f)
     if (result == 0 || result == -KB_ENOENT)
         succeed(a);
     else
-        fail(a, node_tier_load_why(a->task->node, result));
+        fail(a, node_tier_load_why(a->task.node, result));
 }
 
 /* The lost history cannot have deleted a manifest or objects in another folder. */
 static bool has_inherited(const struct tier_adoption *a)
 {
-    const struct tier_task *t = a->task;
+    const struct tier_task *t = a->owner;
     const struct meta_scrub_entry *folders = NULL;
     return a->recorded.bootstrap_id == 0 ||
-           meta_scrub_of_partition(node_findings(t->node), META_SCRUB_FOLDERS, &t->topic_id,
+           meta_scrub_of_partition(node_findings(t->task.node), META_SCRUB_FOLDERS, &t->topic_id,
                                    t->index, &folders) > 0;
 }
 
 static void on_folder_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_adoption *a = arg;
-    a->call = NULL;
     a->keeps_record = r->entries_count == 0;
     if (r->status == KB_BUCKET_OK)
         succeed(a);
@@ -145,7 +137,7 @@ static void explain_absence(struct tier_adoption *a)
     if (a->keeps_record)
         succeed(a);
     else
-        a->call = kb_bucket_list(a->task->node->env, prefix, false, NULL, on_folder_listed, a);
+        node_task_list(&a->task, prefix, false, NULL, on_folder_listed, a);
 }
 
 /* A rebuild ignores objects with later names than the manifest's, so that name moves up. */
@@ -176,13 +168,12 @@ static void read_uploads(struct tier_adoption *a);
 static void on_upload(void *arg, int result, const struct tier_entry *e)
 {
     struct tier_adoption *a = arg;
-    a->load = NULL;
     if (result == 0)
         add_upload(a, e);
     if (result == 0 || node_tier_is_damage(result))
         read_uploads(a);
     else
-        fail(a, node_tier_load_why(a->task->node, result));
+        fail(a, node_tier_load_why(a->task.node, result));
 }
 
 /* Without an intact manifest, the footers show where the history ends. The record then names the
@@ -190,8 +181,7 @@ static void on_upload(void *arg, int result, const struct tier_entry *e)
 static void read_uploads(struct tier_adoption *a)
 {
     if (a->uploads_count > 0) {
-        a->load = node_tier_load_entry(a->task->node, &a->uploads[--a->uploads_count], on_upload,
-                                       a);
+        node_tier_load_entry(&a->task, &a->uploads[--a->uploads_count], on_upload, a);
     } else if (a->total.object_count == 0) {
         explain_absence(a);
     } else {
@@ -205,14 +195,13 @@ static void read_uploads(struct tier_adoption *a)
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct tier_adoption *a = arg;
-    a->load = NULL;
     if (node_tier_is_damage(result)) {
         a->keeps_record = result == -KB_ECORRUPT;
         read_uploads(a);
         return;
     }
     if (result < 0) {
-        char *why = kb_asprintf("%s: %s", a->name, node_tier_load_why(a->task->node, result));
+        char *why = kb_asprintf("%s: %s", a->name, node_tier_load_why(a->task.node, result));
         fail(a, why);
         (void)kb_free(why);
         return;
@@ -220,7 +209,7 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
     a->manifest = *m;
     /* A deposed leader's manifest may have arrived after its object was collected. */
     if (a->is_newer && m->count > 0 && !m->entries[m->count - 1].is_page)
-        a->load = node_tier_load_footer(a->task->node, &m->entries[m->count - 1], on_footer, a);
+        node_tier_load_footer(&a->task, &m->entries[m->count - 1], on_footer, a);
     else
         succeed(a);
 }
@@ -249,10 +238,9 @@ static void list(struct tier_adoption *a, const char *token);
 static void on_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_adoption *a = arg;
-    struct node *n = a->task->node;
+    struct node *n = a->task.node;
     const uint64_t *ids = NULL;
     struct tier_name name;
-    a->call = NULL;
     if (r->status != KB_BUCKET_OK) {
         fail(a, r->why);
         return;
@@ -272,21 +260,22 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
     if (r->next != NULL || ++a->history < meta_image_previous_founding_ids(n->image, &ids))
         list(a, r->next);
     else if (a->name[0] != '\0')
-        a->load = node_tier_load_manifest(n, a->name, on_manifest, a);
+        node_tier_load_manifest(&a->task, a->name, on_manifest, a);
     else
         read_uploads(a);
 }
 
 static void list(struct tier_adoption *a, const char *token)
 {
-    const struct tier_task *t = a->task;
+    const struct tier_task *t = a->owner;
     char folder[TIER_NAME_SIZE];
-    const struct tier_name name = {.bootstrap_id = meta_history_folder(t->node->image, a->history),
-                                   .area = TIER_AREA_TIER,
-                                   .topic_id = t->topic_id,
-                                   .partition = t->index};
+    const struct tier_name name = {
+        .bootstrap_id = meta_history_folder(t->task.node->image, a->history),
+        .area = TIER_AREA_TIER,
+        .topic_id = t->topic_id,
+        .partition = t->index};
     tier_name_prefix(&name, TIER_NAME_PARTITION, folder);
-    a->call = kb_bucket_list(t->node->env, folder, false, token, on_listed, a);
+    node_task_list(&a->task, folder, false, token, on_listed, a);
 }
 
 struct tier_adoption *tier_adoption_start(struct tier_task *t, const struct meta_tier *record)
@@ -294,8 +283,9 @@ struct tier_adoption *tier_adoption_start(struct tier_task *t, const struct meta
     struct tier_adoption *a = kb_new(struct tier_adoption);
     const uint64_t *ids = NULL;
     struct tier_name name = {0};
-    size_t count = meta_image_previous_founding_ids(t->node->image, &ids);
-    a->task = t;
+    size_t count = meta_image_previous_founding_ids(t->task.node->image, &ids);
+    node_task_start(&a->task, &t->task, release);
+    a->owner = t;
     a->history = count - record->recoveries;
     if (record->manifest != NULL)
         (void)snprintf(a->name, sizeof(a->name), "%s", record->manifest);
@@ -303,7 +293,7 @@ struct tier_adoption *tier_adoption_start(struct tier_task *t, const struct meta
         a->sequence_min = record->sequence + 1;
     /* A manifest that those histories have inherited precedes all of their own. */
     for (size_t i = a->history; i < count && tier_name_parse(a->name, &name) == 0; i++) {
-        if (name.bootstrap_id == meta_history_folder(t->node->image, i))
+        if (name.bootstrap_id == meta_history_folder(t->task.node->image, i))
             a->latest = a->recorded = name;
     }
     a->total =

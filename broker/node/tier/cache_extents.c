@@ -67,7 +67,7 @@ static void drop(struct cache_extent *e)
         e->block->budget = &x->cache->responses;
         kb_budget_charge(e->block->budget, e->block->capacity);
     }
-    (void)node_tier_load_cancel(e->load);
+    (void)node_task_free(e->load);
     (void)kb_block_unref(e->block);
     log_aborted_release(&e->aborted);
     (void)kb_free(e);
@@ -288,7 +288,8 @@ struct cache_extent *cache_extent_start(struct cache_extents *x, const struct ti
     insert(x, &d->key, e);
     charge_throttle(x, run.size_bytes);
     if (run.count > 0)
-        e->load = node_tier_load_chunks(n, f, run.first, run.count, NULL, on_chunks, e);
+        e->load = node_tier_load_chunks(node_root_task(n), f, run.first, run.count, NULL, on_chunks,
+                                        e);
     else
         become_ready(e);
     return e;

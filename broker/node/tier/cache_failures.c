@@ -7,12 +7,14 @@
 #include "proto/base/quote.h"
 
 #define NOTICE "tier-read"
-enum { PAUSE_MS = 100, PAUSE_MS_MAX = 1000, NOTICE_FAILURES = 3, FORGET_MS = 60000 };
+enum { NOTICE_FAILURES = 3, FORGET_MS = 60000 };
+
+static const struct node_retry_policy retry_policy = {.pause_ms = 100, .pause_ms_max = 1000};
 
 struct failure {
     char name[TIER_NAME_SIZE];
     int error;
-    uint64_t count, last_ms;
+    struct node_retry retry;
     TAILQ_ENTRY(failure) by_age;
     UT_hash_handle hh;
 };
@@ -70,7 +72,7 @@ static void report(struct cache_failures *f, const struct failure *e,
     kb_log_rate_warn(&f->rate, node_now(n), "tier",
                      "event=remote_read_failed tp=%s-%d object=%s why=%s", p->topic, p->index,
                      e->name, KB_QUOTE(why));
-    if (e->count < NOTICE_FAILURES || node_tier_is_damage(e->error))
+    if (e->retry.failures < NOTICE_FAILURES || node_tier_is_damage(e->error))
         return;
     f->noticed = e;
     (void)node_notice_set(n, NOTICE, NODE_NOTICE_WARNING,
@@ -98,8 +100,7 @@ void cache_failures_note(struct cache_failures *f, const struct tier_entry *what
     }
     TAILQ_INSERT_TAIL(&f->by_age, e, by_age);
     e->error = result;
-    e->count++;
-    e->last_ms = node_now(f->node);
+    (void)node_retry_pause(f->node, &e->retry, &retry_policy);
     f->node->counters.remote_read_errors++;
     node_findings_note(f->node, &by, what, result);
     report(f, e, key);
@@ -108,10 +109,7 @@ void cache_failures_note(struct cache_failures *f, const struct tier_entry *what
 int cache_failures_pause(const struct cache_failures *f, const char *name)
 {
     const struct failure *e = find(f, name);
-    if (e == NULL)
-        return 0;
-    uint64_t pause_ms = e->count < PAUSE_MS_MAX / PAUSE_MS ? e->count * PAUSE_MS : PAUSE_MS_MAX;
-    return node_now(f->node) < e->last_ms + pause_ms ? e->error : 0;
+    return e != NULL && !node_retry_is_due(f->node, &e->retry) ? e->error : 0;
 }
 
 bool cache_failures_has(const struct cache_failures *f, const char *name)
@@ -125,7 +123,7 @@ bool cache_failures_expire(struct cache_failures *f)
     struct failure *next = NULL;
     TAILQ_FOREACH_SAFE(e, &f->by_age, by_age, next)
     {
-        if (node_now(f->node) < e->last_ms + FORGET_MS)
+        if (node_now(f->node) < e->retry.due_ms + FORGET_MS)
             return true;
         forget(f, e);
     }

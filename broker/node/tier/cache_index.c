@@ -73,7 +73,7 @@ static void drop(struct cache_index *x, struct item *it)
     KB_ASSERT(x->by_name != NULL);
     HASH_DEL(x->by_name, it);
     x->bytes -= it->bytes;
-    (void)node_tier_load_cancel(it->load);
+    (void)node_task_free(it->load);
     tier_manifest_release(&it->listing.manifest);
     tier_footer_release(&it->listing.footer);
     (void)kb_free(it);
@@ -142,11 +142,11 @@ static void start_load(struct cache_index *x, const struct cache_cursor *at)
     HASH_ADD_STR(x->by_name, name, it);
     x->loads++;
     if (at->kind == TIER_KIND_MANIFEST)
-        it->load = node_tier_load_manifest(n, it->name, on_manifest, it);
+        it->load = node_tier_load_manifest(node_root_task(n), it->name, on_manifest, it);
     else if (at->kind == TIER_KIND_PAGE)
-        it->load = node_tier_load_page(n, &at->entry, on_manifest, it);
+        it->load = node_tier_load_page(node_root_task(n), &at->entry, on_manifest, it);
     else
-        it->load = node_tier_load_footer(n, &at->entry, on_footer, it);
+        it->load = node_tier_load_footer(node_root_task(n), &at->entry, on_footer, it);
 }
 
 /* Intact bytes can still contradict what refers to them, for example by listing their own name. */

@@ -39,7 +39,7 @@ struct cache_searches *cache_searches_new(void)
 static void search_free(struct tier_search *s)
 {
     TAILQ_REMOVE(&s->cache->searches->queue, s, entries);
-    (void)node_tier_load_cancel(s->load);
+    (void)node_task_free(s->load);
     (void)kb_block_unref(s->chunk);
     (void)kb_free(s);
 }
@@ -61,7 +61,7 @@ void cache_search_cancel(struct node_remote_search *request)
     struct tier_search *s = request->running_;
     request->running_ = NULL;
     s->request = NULL;
-    s->load = node_tier_load_cancel(s->load);
+    s->load = node_task_free(s->load);
 }
 
 static void finish(struct tier_search *s, enum kw_error error)
@@ -184,7 +184,8 @@ static int descend(struct tier_search *s)
     } else if (s->at.kind != TIER_KIND_OBJECT) {
         cache_cursor_descend(&s->at, &l->manifest.entries[index]);
     } else {
-        s->load = node_tier_load_chunks(n, &l->footer, index, 1, &n->read_budget, on_chunk, s);
+        s->load = node_tier_load_chunks(node_root_task(n), &l->footer, index, 1, &n->read_budget,
+                                        on_chunk, s);
         return CACHE_PENDING;
     }
     return 0;

@@ -6,14 +6,13 @@
 #include "broker/node/base/state.h"
 #include "broker/node/tier/scan.h"
 #include "broker/node/tier/task_private.h"
-#include "proto/base/bucket.h"
 #include "proto/base/quote.h"
 #include "replication/tier/pins.h"
 
 enum { LISTED_TEXT_BYTES = KB_BUCKET_KEY_BYTES_MAX + 32 };
 
 struct node_check {
-    struct node *node;
+    struct node_task task;
     struct node_check_options options; /* without the manifest and the entries */
     bool loaded;
     struct tier_manifest manifest, page;
@@ -21,9 +20,6 @@ struct node_check {
     int64_t offset;
     char folder[TIER_NAME_SIZE]; /* that `listed` is of */
     struct tier_pins listed;     /* names with their sizes */
-    struct kb_timer *timer;
-    struct kb_bucket_call *call;
-    struct node_tier_load *load;
     struct node_tier_scan *scan;
 };
 
@@ -37,7 +33,7 @@ void node_check_pace_charge(struct node *n, struct node_check_pace *pace, unsign
 
 static void charge(struct node_check *c, unsigned requests)
 {
-    node_check_pace_charge(c->node, c->options.pace, requests);
+    node_check_pace_charge(c->task.node, c->options.pace, requests);
 }
 
 /* c may be gone afterwards. */
@@ -46,12 +42,12 @@ static void end_step(struct node_check *c, struct node_check_step step)
     const struct tier_entry entry = c->entry;
     if (step.object_ended || (step.result < 0 && step.result != -KB_EIO)) {
         c->offset = entry.end_offset;
-        c->scan = node_tier_scan_free(c->scan);
+        c->scan = node_task_free(c->scan);
     }
     if (step.result == -KB_EIO)
-        kb_log_rate_warn(&tier_of(c->node)->rate, node_now(c->node), "tier",
+        kb_log_rate_warn(&tier_of(c->task.node)->rate, node_now(c->task.node), "tier",
                          "event=object_unreadable object=%s reason=%s", entry.name,
-                         KB_QUOTE(node_tier_load_why(c->node, step.result)));
+                         KB_QUOTE(node_tier_load_why(c->task.node, step.result)));
     charge(c, step.result == -KB_ECORRUPT ? 2 : 0); /* the repeated downloads */
     step.entry = &entry;
     step.offset = c->offset;
@@ -73,7 +69,7 @@ static void on_piece(void *arg, int result, const struct node_tier_piece *piece)
         step.object_ended = c->offset >= c->entry.end_offset;
     }
     if (result < 0 || (step.object_ended && saw_start))
-        node_findings_note(c->node, &c->options.by, &c->entry, result);
+        node_findings_note(c->task.node, &c->options.by, &c->entry, result);
     end_step(c, step);
 }
 
@@ -81,9 +77,9 @@ static void read_piece(struct node_check *c)
 {
     charge(c, c->scan == NULL ? 2 : 1);
     if (c->scan == NULL)
-        c->scan = node_tier_scan_new(c->node,
+        c->scan = node_tier_scan_new(&c->task,
                                      &(struct tier_manifest){.entries = &c->entry, .count = 1},
-                                     c->offset, &c->node->read_budget);
+                                     c->offset, &c->task.node->read_budget);
     node_tier_scan_next(c->scan, on_piece, c);
 }
 
@@ -109,7 +105,6 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct node_check *c = arg;
     char text[LISTED_TEXT_BYTES];
-    c->call = NULL;
     if (r->status != KB_BUCKET_OK) {
         c->folder[0] = '\0';
         read_piece(c);
@@ -128,7 +123,7 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
 static void list(struct node_check *c, const char *token)
 {
     charge(c, 1);
-    c->call = kb_bucket_list(c->node->env, c->folder, false, token, on_listed, c);
+    node_task_list(&c->task, c->folder, false, token, on_listed, c);
 }
 
 static void check_object(struct node_check *c)
@@ -139,7 +134,7 @@ static void check_object(struct node_check *c)
     if (depth == NODE_CHECK_NOTHING) {
         end_step(c, (struct node_check_step){.object_ended = true});
     } else if (depth == NODE_CHECK_BYTES || tier_name_parse(c->entry.name, &name) < 0 ||
-               node_finding_of(c->node, &o->by, &c->entry) != NULL) {
+               node_finding_of(c->task.node, &o->by, &c->entry) != NULL) {
         read_piece(c);
     } else if (c->folder[0] != '\0' && strncmp(c->entry.name, c->folder, strlen(c->folder)) == 0) {
         look_up(c);
@@ -156,7 +151,6 @@ static void on_loaded(void *arg, int result, struct tier_manifest *m)
 {
     struct node_check *c = arg;
     struct tier_manifest *to = c->loaded ? &c->page : &c->manifest;
-    c->load = NULL;
     c->loaded |= result != -KB_EIO;
     tier_manifest_release(to);
     if (result == 0) {
@@ -164,21 +158,21 @@ static void on_loaded(void *arg, int result, struct tier_manifest *m)
         *to = *m;
         if (total.start_offset > c->entry.start_offset || total.end_offset < c->entry.end_offset)
             result = -KB_ECORRUPT;
-        node_findings_note_folders(c->node, &c->options.by, to);
+        node_findings_note_folders(c->task.node, &c->options.by, to);
     }
-    node_findings_note(c->node, &c->options.by, &c->entry, result);
+    node_findings_note(c->task.node, &c->options.by, &c->entry, result);
     end_step(c, (struct node_check_step){.result = result});
 }
 
-static void step(void *arg)
+static void step(struct node_task *t)
 {
-    struct node_check *c = arg;
+    struct node_check *c = (struct node_check *)t;
     bool in_page = tier_manifest_find(&c->page, c->offset) < c->page.count;
     const struct tier_manifest *m = in_page ? &c->page : &c->manifest;
     size_t at = tier_manifest_find(m, c->offset);
     if (!c->loaded) {
         charge(c, 1);
-        c->load = node_tier_load_manifest(c->node, c->entry.name, on_loaded, c);
+        node_tier_load_manifest(&c->task, c->entry.name, on_loaded, c);
         return;
     }
     if (at == m->count || c->offset >= c->options.to) {
@@ -188,7 +182,7 @@ static void step(void *arg)
     c->entry = m->entries[at];
     if (c->entry.is_page) {
         charge(c, 1);
-        c->load = node_tier_load_page(c->node, &c->entry, on_loaded, c);
+        node_tier_load_page(&c->task, &c->entry, on_loaded, c);
     } else if (c->scan != NULL) {
         read_piece(c);
     } else {
@@ -196,10 +190,19 @@ static void step(void *arg)
     }
 }
 
-struct node_check *node_check_start(struct node *n, const struct node_check_options *options)
+static void release(struct node_task *t)
+{
+    struct node_check *c = (struct node_check *)t;
+    tier_manifest_release(&c->manifest);
+    tier_manifest_release(&c->page);
+    tier_pins_release(&c->listed);
+}
+
+struct node_check *node_check_start(struct node_task *parent,
+                                    const struct node_check_options *options)
 {
     struct node_check *c = kb_new(struct node_check);
-    c->node = n;
+    node_task_start(&c->task, parent, release);
     c->options = *options;
     c->options.manifest = NULL;
     c->options.entries = NULL;
@@ -209,28 +212,13 @@ struct node_check *node_check_start(struct node *n, const struct node_check_opti
         tier_manifest_copy(options->entries, &c->manifest);
     else
         c->entry = *options->manifest;
-    c->timer = kb_timer_new(n->env, step, c);
     node_check_next(c);
     return c;
 }
 
 void node_check_next(struct node_check *c)
 {
-    uint64_t now_us = kb_env_now_us(c->node->env);
+    uint64_t now_us = kb_env_now_us(c->task.node->env);
     uint64_t next_us = c->options.pace != NULL ? c->options.pace->next_us : 0;
-    kb_timer_arm(c->timer, next_us > now_us ? (next_us - now_us) / 1000 : 0);
-}
-
-struct node_check *node_check_free(struct node_check *c)
-{
-    if (c == NULL)
-        return NULL;
-    (void)kb_timer_free(c->timer);
-    (void)kb_bucket_cancel(c->call);
-    (void)node_tier_load_cancel(c->load);
-    (void)node_tier_scan_free(c->scan);
-    tier_manifest_release(&c->manifest);
-    tier_manifest_release(&c->page);
-    tier_pins_release(&c->listed);
-    return kb_free(c);
+    node_task_after(&c->task, next_us > now_us ? (next_us - now_us) / 1000 : 0, step);
 }

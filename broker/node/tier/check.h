@@ -45,11 +45,10 @@ struct node_check_options {
     void (*fn)(void *arg, const struct node_check_step *step);
     void *arg;
 };
-/* Also begins the first step. */
-struct node_check *node_check_start(struct node *n, const struct node_check_options *options);
+/* A child task that lasts until it is freed. Also begins the first step. */
+struct node_check *node_check_start(struct node_task *parent,
+                                    const struct node_check_options *options);
 /* One step at a time. fn runs in a later event. */
 void node_check_next(struct node_check *c);
-/* Cancels a step in progress. NULL accepted; returns NULL. */
-struct node_check *node_check_free(struct node_check *c);
 
 #endif

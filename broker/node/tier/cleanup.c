@@ -10,13 +10,13 @@ enum {
 };
 
 struct cleanup {
+    struct node_task task;
     struct kb_uuid topic_id;
     uint64_t final_ms; /* a sweep that begins after this may be the last one */
     bool is_final;     /* of the last sweep that began */
     bool listed;       /* in the image, as of this check */
     struct tier_sweep *sweep;
     struct tier_sweep_schedule schedule;
-    struct node_update *update;
     UT_hash_handle hh;
 };
 
@@ -28,8 +28,8 @@ struct tier_cleanups {
 static void cleanup_free(struct tier_cleanups *all, struct cleanup *c)
 {
     HASH_DEL(all->table, c);
-    (void)tier_sweep_cancel(c->sweep);
-    (void)node_update_cancel(c->update);
+    (void)node_task_free(c->sweep);
+    node_task_release(&c->task);
     (void)kb_free(c);
 }
 
@@ -42,13 +42,7 @@ void tier_cleanups_free(struct node *n)
 }
 
 /* The image shows the result. */
-static void on_response(void *arg, int32_t error, struct kb_view response)
-{
-    struct cleanup *c = arg;
-    c->update = NULL;
-}
-
-static void report_done(struct node *n, struct cleanup *c)
+static void report_done(struct cleanup *c)
 {
     Kc__TierCleanupRecord done = KC__TIER_CLEANUP_RECORD__INIT;
     Kc__Record record = KC__RECORD__INIT;
@@ -56,7 +50,7 @@ static void report_done(struct node *n, struct cleanup *c)
     done.topic_id = kc_uuid_field(&c->topic_id);
     record.kind_case = KC__RECORD__KIND_TIER_CLEANUP;
     record.tier_cleanup = &done;
-    c->update = node_update_send(n, NODE_UPDATE_TIER, &record.base, on_response, c);
+    node_task_update(&c->task, NODE_UPDATE_TIER, &record.base, NULL, NULL);
 }
 
 static void check(struct node *n, struct cleanup *c, uint64_t now_ms)
@@ -64,12 +58,12 @@ static void check(struct node *n, struct cleanup *c, uint64_t now_ms)
     const struct tier_sweep_schedule *last = &c->schedule;
     const struct tier_sweep_scope scope = {
         .topic_id = c->topic_id, .partition = -1, .sequence = UINT64_MAX};
-    if (c->sweep != NULL || c->update != NULL)
+    if (c->sweep != NULL || !node_task_is_idle(&c->task))
         return;
     bool is_empty = last->complete && last->held == 0;
     uint64_t due_ms = is_empty ? c->final_ms : tier_sweep_due_ms(n, last, scope.sequence);
     if ((is_empty && c->is_final) || KB_MUTANT("tier-deleted-topic-stays")) {
-        report_done(n, c);
+        report_done(c);
     } else if (last->last_ms == 0 || now_ms >= due_ms) {
         c->is_final = now_ms >= c->final_ms;
         tier_sweep_start(n, &scope, &c->schedule, &c->sweep);
@@ -85,6 +79,7 @@ static struct cleanup *cleanup_of(struct node *n, const struct kb_uuid *id, uint
     if (c != NULL)
         return c;
     c = kb_new(struct cleanup);
+    node_task_init(&c->task, n);
     c->topic_id = *id;
     c->final_ms = now_ms + (wait_ms > LATE_PUT_MS ? wait_ms : LATE_PUT_MS);
     HASH_ADD(hh, all->table, topic_id, sizeof(c->topic_id), c);

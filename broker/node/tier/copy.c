@@ -7,8 +7,8 @@
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/tiered.h"
+#include "broker/node/task/calls.h"
 #include "broker/node/tier/identity.h"
-#include "proto/base/bucket.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
 
@@ -26,6 +26,8 @@ enum copy_phase {
 };
 
 struct node_tier_copy {
+    struct node_task task;
+    struct node_wait in_parent; /* it is no child, because its job may outlive the parent */
     struct kb_job job;
     struct node *node;
     LIST_ENTRY(node_tier_copy) entries;
@@ -39,9 +41,7 @@ struct node_tier_copy {
 
     enum copy_phase phase;
     bool busy; /* a job or a caller uses it, so a cancellation cannot free it */
-    struct kb_timer *timer;
     struct log_read read;
-    struct kb_bucket_call *call;
     int64_t next_offset;
     struct kb_slice range; /* holds a reference to the file */
     struct kb_buf footer_bytes;
@@ -71,18 +71,15 @@ static void copy_free(struct node_tier_copy *c)
     (void)kb_free(c);
 }
 
-struct node_tier_copy *node_tier_copy_cancel(struct node_tier_copy *c)
+static void cancel(void *arg)
 {
-    if (c == NULL)
-        return NULL;
+    struct node_tier_copy *c = arg;
     KB_ASSERT(c->fn != NULL);
     c->fn = NULL;
-    c->timer = kb_timer_free(c->timer);
-    c->call = kb_bucket_cancel(c->call);
+    node_task_release(&c->task);
     log_read_cancel(&c->read);
     if (!c->busy)
         copy_free(c);
-    return NULL;
 }
 
 void node_tier_copies_free(struct node *n)
@@ -104,7 +101,8 @@ static void finish(struct node_tier_copy *c, int result, const char *why)
     node_tier_copy_fn *fn = c->fn;
     void *arg = c->arg;
     const struct tier_entry entry = c->entry;
-    (void)node_tier_copy_cancel(c);
+    node_wait_end(&c->in_parent);
+    cancel(c);
     fn(arg, result, result == 0 ? &entry : NULL, why);
 }
 
@@ -129,10 +127,16 @@ static uint64_t copy_rate(const struct node *n)
 
 static void read_next(struct node_tier_copy *c);
 static void verify_next(struct node_tier_copy *c);
+static void resume(struct node_task *t);
+
+static struct node_tier_copy *copy_of(struct kb_job *job)
+{
+    return (struct node_tier_copy *)((char *)job - offsetof(struct node_tier_copy, job));
+}
 
 static int check_piece(struct kb_job *job, struct kb_fs *fs)
 {
-    struct node_tier_copy *c = (struct node_tier_copy *)job;
+    struct node_tier_copy *c = copy_of(job);
     struct kb_fd *fd = NULL;
     int r = kb_fs_open(fs, c->path, KB_FS_READ, &fd);
     if (r < 0)
@@ -153,7 +157,7 @@ static int check_piece(struct kb_job *job, struct kb_fs *fs)
 
 static void on_checked(struct kb_job *job, int result)
 {
-    struct node_tier_copy *c = (struct node_tier_copy *)job;
+    struct node_tier_copy *c = copy_of(job);
     kb_budget_give(&c->node->read_budget, c->piece_bytes);
     c->busy = false;
     if (c->fn == NULL) {
@@ -218,7 +222,6 @@ static void verify_next(struct node_tier_copy *c)
 static void on_put(void *arg, const struct kb_bucket_result *r)
 {
     struct node_tier_copy *c = arg;
-    c->call = NULL;
     if (r->status != KB_BUCKET_OK && !KB_MUTANT("tier-failed-put-counts")) {
         finish(c, -KB_EIO, r->why);
         return;
@@ -235,7 +238,7 @@ static void put(struct node_tier_copy *c)
     kb_chain_add_file(&chain, c->range.file, c->range.position, c->range.size);
     kb_chain_add_copy(&chain, c->footer_bytes.data, c->footer_bytes.size);
     kb_buf_release(&c->footer_bytes);
-    c->call = kb_bucket_put(c->node->env, c->entry.name, &chain, on_put, c);
+    node_task_put(&c->task, c->entry.name, &chain, on_put, c);
 }
 
 static void take_turn(struct node_tier_copy *c)
@@ -245,7 +248,7 @@ static void take_turn(struct node_tier_copy *c)
     uint64_t at_us = all->put_us > now_us ? all->put_us : now_us;
     all->put_us = at_us + c->entry.size_bytes * 1000000 / copy_rate(c->node);
     c->phase = COPY_THROTTLED;
-    kb_timer_arm(c->timer, (at_us - now_us) / 1000);
+    node_task_after(&c->task, (at_us - now_us) / 1000, resume);
 }
 
 static int make_footer(struct node_tier_copy *c, const struct log *log)
@@ -310,10 +313,10 @@ static void take_slice(struct node_tier_copy *c, const struct node_partition *p,
                        const struct kb_slice *s)
 {
     if (s != NULL && s->file == NULL) { /* the segments changed during the read */
-        kb_timer_arm(c->timer, 0);
+        node_task_after(&c->task, 0, resume);
     } else if (c->range.file == NULL && s == NULL) {
         c->next_offset = segment_end(p->log, c->next_offset);
-        kb_timer_arm(c->timer, 0);
+        node_task_after(&c->task, 0, resume);
     } else if (c->range.file == NULL) {
         int64_t end = segment_end(p->log, c->read.next_offset - 1);
         c->to = end < c->to ? end : c->to;
@@ -342,7 +345,7 @@ static void take_result(struct node_tier_copy *c, int result, const struct kb_ch
     } else if (result == LOG_READ_OUT_OF_RANGE) {
         finish(c, -KB_ECLOSED, "the records were deleted");
     } else if (result == -KB_ELIMIT) {
-        kb_timer_arm(c->timer, WAIT_MS);
+        node_task_after(&c->task, WAIT_MS, resume);
     } else if (result != LOG_READ_OK || c->phase == COPY_DOUBTING) {
         (void)snprintf(why, sizeof(why), "its log is corrupt or unreadable at offset %lld",
                        (long long)c->next_offset);
@@ -385,13 +388,13 @@ static void read_next(struct node_tier_copy *c)
         on_read(&c->read, result);
 }
 
-static void on_timer(void *arg)
+static void resume(struct node_task *t)
 {
-    struct node_tier_copy *c = arg;
+    struct node_tier_copy *c = (struct node_tier_copy *)t;
     const char *why = NULL;
     int r = node_tier_bucket_check(c->node, &why);
     if (r == -KB_EAGAIN)
-        kb_timer_arm(c->timer, WAIT_MS);
+        node_task_after(&c->task, WAIT_MS, resume);
     else if (r < 0)
         finish(c, r, why);
     else if (c->phase == COPY_THROTTLED)
@@ -400,8 +403,8 @@ static void on_timer(void *arg)
         read_next(c);
 }
 
-struct node_tier_copy *node_tier_copy(struct node_partition *p, const char *name, int64_t from,
-                                      int64_t to, node_tier_copy_fn *fn, void *arg)
+void node_tier_copy(struct node_task *parent, struct node_partition *p, const char *name,
+                    int64_t from, int64_t to, node_tier_copy_fn *fn, void *arg)
 {
     struct node *n = p->node;
     struct node_tier_copy *c = kb_new(struct node_tier_copy);
@@ -438,7 +441,7 @@ struct node_tier_copy *node_tier_copy(struct node_partition *p, const char *name
     if (n->tier_copies == NULL)
         n->tier_copies = kb_new(struct node_tier_copies);
     LIST_INSERT_HEAD(&n->tier_copies->all, c, entries);
-    c->timer = kb_timer_new(n->env, on_timer, c);
-    kb_timer_arm(c->timer, 0);
-    return c;
+    node_task_init(&c->task, n);
+    node_wait_begin(&c->in_parent, parent, cancel, c);
+    node_task_after(&c->task, 0, resume);
 }

@@ -11,9 +11,9 @@
 struct log;
 struct node;
 struct node_partition;
-struct node_tier_copy;
+struct node_task;
 
-/* Runs once, in a later event, and the handle is gone then. The pointers are borrowed.
+/* Runs once, in a later event, unless the parent cancels it. The pointers are borrowed.
  *   0            the object is stored, and entry describes it
  *   -KB_ENOENT   the range is a gap, so nothing was stored
  *   -KB_ECLOSED  the leader epoch has ended, or the log no longer has the records
@@ -27,10 +27,8 @@ typedef void node_tier_copy_fn(void *arg, int result, const struct tier_entry *e
  * transactions are final only below the last stable offset. The object begins at
  * `from` and ends with a batch: at `to`, at the end of a segment or at kvorum.tier.object.bytes,
  * whichever comes first. name is copied. */
-struct node_tier_copy *node_tier_copy(struct node_partition *p, const char *name, int64_t from,
-                                      int64_t to, node_tier_copy_fn *fn, void *arg);
-/* fn will not run. NULL accepted; returns NULL. */
-struct node_tier_copy *node_tier_copy_cancel(struct node_tier_copy *c);
+void node_tier_copy(struct node_task *parent, struct node_partition *p, const char *name,
+                    int64_t from, int64_t to, node_tier_copy_fn *fn, void *arg);
 /* For node_free, after every copy was cancelled and before the logs are freed. */
 void node_tier_copies_free(struct node *n);
 

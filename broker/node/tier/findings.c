@@ -10,17 +10,16 @@
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/scrub.pb-c.h"
 
-enum { QUEUE_MAX = 4096, UPDATE_CHANGES_MAX = 256, RETRY_MS = 200, REVIEW_MS = 1000 };
+enum { QUEUE_MAX = 4096, UPDATE_CHANGES_MAX = 256, REVIEW_MS = 1000 };
 
 struct tier_findings {
+    struct node_task task;
     struct meta_scrub local; /* below level 9 */
     struct meta_scrub_change *queue;
     size_t count, capacity;
     size_t sent;    /* the first ones, while the update is under way */
     size_t due;     /* the first ones, which the next update takes; 0 until they are chosen */
     uint64_t round; /* of the listing that they wait for */
-    struct node_update *update;
-    uint64_t retry_ms;
     uint64_t review_ms, reviewed_index;
 };
 
@@ -31,8 +30,10 @@ static bool is_replicated(const struct node *n)
 
 static struct tier_findings *state_of(struct node *n)
 {
-    if (tier_of(n)->findings == NULL)
+    if (tier_of(n)->findings == NULL) {
         n->tier->findings = kb_new(struct tier_findings);
+        node_task_init(&n->tier->findings->task, n);
+    }
     return n->tier->findings;
 }
 
@@ -88,13 +89,12 @@ static void on_updated(void *arg, int32_t error, struct kb_view response)
 {
     struct node *n = arg;
     struct tier_findings *s = state_of(n);
-    if (error == KW_NONE || error == KW_INVALID_REQUEST) {
+    bool decided = error == KW_NONE || error == KW_INVALID_REQUEST;
+    (void)node_retry_update(n, &s->task.retry, decided);
+    if (decided) {
         s->count -= s->sent;
         memmove(s->queue, s->queue + s->sent, s->count * sizeof(*s->queue));
-    } else {
-        s->retry_ms = node_now(n) + RETRY_MS;
     }
-    s->update = NULL;
     s->sent = 0;
 }
 
@@ -110,7 +110,7 @@ static void send_update(struct node *n, struct tier_findings *s)
         meta_scrub_change_pack(&s->queue[i], &packed[i]);
         records[i] = (ProtobufCBinaryData){packed[i].size, packed[i].data};
     }
-    s->update = node_update_send(n, NODE_UPDATE_SCRUB, &update.base, on_updated, n);
+    node_task_update(&s->task, NODE_UPDATE_SCRUB, &update.base, on_updated, n);
     for (size_t i = 0; i < update.n_records; i++)
         kb_buf_release(&packed[i]);
 }
@@ -318,7 +318,7 @@ static void publish_local(struct node *n, struct tier_findings *s)
 void tier_findings_tick(struct node *n, uint64_t now_ms)
 {
     struct tier_findings *s = state_of(n);
-    if (s->count > 0 && s->update == NULL && now_ms >= s->retry_ms)
+    if (s->count > 0 && node_task_is_ready(&s->task))
         flush(n, s);
     if (now_ms < s->review_ms && s->reviewed_index == meta_image_last_index(n->image))
         return;
@@ -336,7 +336,7 @@ void tier_findings_free(struct node *n)
     struct tier_findings *s = n->tier->findings;
     if (s == NULL)
         return;
-    (void)node_update_cancel(s->update);
+    node_task_release(&s->task);
     meta_scrub_release(&s->local);
     (void)kb_free(s->queue);
     n->tier->findings = kb_free(s);

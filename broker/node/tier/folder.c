@@ -7,7 +7,6 @@
 #include "broker/node/tier/task_private.h"
 #include "coordinator/metadata/bucket/backup.h"
 #include "coordinator/metadata/features.h"
-#include "proto/base/bucket.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/metadata.pb-c.h"
@@ -17,24 +16,24 @@
     "A Kvorum cluster tells the age of this folder by this object's name. Keep it.\n"
 
 enum {
-    RESULT_MS = 250,  /* so long, callers get the last result instead of a new round */
-    RETRY_MS = 3000,  /* after a failure or another broker's claim, if nobody asks */
-    VALID_MS = 60000, /* of a success, while the image keeps its marker */
-    LISTINGS_MIN = 3, /* before a marker that keeps changing counts as missing */
+    RESULT_MS = 250,   /* so long, callers get the last result instead of a new round */
+    UNASKED_MS = 3000, /* after a failure or another broker's claim, if nobody asks */
+    VALID_MS = 60000,  /* of a success, while the image keeps its marker */
+    LISTINGS_MIN = 3,  /* before a marker that keeps changing counts as missing */
 };
 
+static const struct node_retry_policy retry_policy = {.pause_ms = RESULT_MS};
+
 struct round {
-    bool running, claims;
+    bool claims;
     enum { MARKERS, CATALOG, TIER } part; /* being listed */
     struct tier_folder_listing listing;
     unsigned listings;
     uint64_t goal; /* the generation that completes the claim; 0 until the first match */
-    struct kb_bucket_call *call;
-    struct node_update *update;
 };
 
 struct tier_folder {
-    struct node *node;
+    struct node_task task;
     uint64_t id;
     struct round round;
     /* Rounds are numbered. These are the last of each kind; a claim waits for the wanted one. */
@@ -43,7 +42,6 @@ struct tier_folder {
     struct meta_folder_marker found; /* the last committed one that this bucket had */
     uint64_t found_ms, required_generation;
     struct meta_folder_marker next; /* a repeat uses the same name, so that none pile up */
-    char *error;                    /* of the last round */
     char *mismatch;                 /* stays until a listing matches */
 };
 
@@ -56,12 +54,11 @@ static bool has_markers(const struct node *n)
 
 static void release_round(struct tier_folder *f)
 {
-    (void)kb_bucket_cancel(f->round.call);
-    (void)node_update_cancel(f->round.update);
+    node_task_cancel(&f->task);
     tier_folder_listing_release(&f->round.listing);
     f->round = (struct round){0};
-    f->ended_ms = node_now(f->node);
-    f->error = kb_free(f->error);
+    f->ended_ms = node_now(f->task.node);
+    node_retry_reset(f->task.node, &f->task.retry);
 }
 
 /* why is NULL after a success. */
@@ -70,25 +67,26 @@ static void finish(struct tier_folder *f, const char *why)
     bool claims = f->round.claims;
     release_round(f);
     if (why != NULL) {
-        f->error = kb_strdup(why);
+        (void)node_retry_failed(f->task.node, &f->task.retry, &retry_policy, "%s", why);
         f->failed = f->begun;
     } else {
         f->claimed = claims ? f->begun : f->claimed;
         f->found_ms = f->ended_ms;
     }
-    tier_tasks_wake(f->node);
+    tier_tasks_wake(f->task.node);
 }
 
 /* It says nothing about the bucket, so the callers wait for the tick to begin another round. */
 static void await_controller(struct tier_folder *f)
 {
     release_round(f);
+    (void)node_retry_pause(f->task.node, &f->task.retry, &retry_policy);
     f->wanted = f->begun + 1;
 }
 
 static void report_mismatch(struct tier_folder *f, bool is_newer, const char *key)
 {
-    const char *bucket = kb_bucket_name(f->node->env);
+    const char *bucket = kb_bucket_name(f->task.node->env);
     if (f->mismatch == NULL)
         kb_log_error("tier", "event=folder_mismatch bucket=%s older=%s object=%s", KB_QUOTE(bucket),
                      is_newer ? "cluster" : "bucket", key);
@@ -107,7 +105,7 @@ static void report_mismatch(struct tier_folder *f, bool is_newer, const char *ke
             "there. Give all brokers the bucket that has it, or finish copying that bucket. If it "
             "is lost, run: kvorum backup new-folder",
             bucket, key);
-    (void)node_notice_set(f->node, NOTICE, NODE_NOTICE_PROBLEM, "%s", f->mismatch);
+    (void)node_notice_set(f->task.node, NOTICE, NODE_NOTICE_PROBLEM, "%s", f->mismatch);
     f->claimed = 0;
     finish(f, f->mismatch);
 }
@@ -115,7 +113,7 @@ static void report_mismatch(struct tier_folder *f, bool is_newer, const char *ke
 static void clear_mismatch(struct tier_folder *f)
 {
     f->mismatch = kb_free(f->mismatch);
-    (void)node_notice_clear(f->node, NOTICE);
+    (void)node_notice_clear(f->task.node, NOTICE);
 }
 
 /* ---- replacing the marker ---- */
@@ -127,7 +125,6 @@ static void delete_next(struct tier_folder *f);
 static void on_deleted(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_folder *f = arg;
-    f->round.call = NULL;
     if (r->status == KB_BUCKET_OK)
         delete_next(f);
     else
@@ -145,7 +142,7 @@ static void delete_next(struct tier_folder *f)
             (m.generation == f->found.generation && m.token == f->found.token))
             continue;
         tier_marker_format(f->id, m, key);
-        f->round.call = kb_bucket_delete(f->node->env, key, on_deleted, f);
+        node_task_delete(&f->task, key, on_deleted, f);
         return;
     }
     finish(f, NULL);
@@ -154,7 +151,6 @@ static void delete_next(struct tier_folder *f)
 static void on_committed(void *arg, int32_t error, struct kb_view response)
 {
     struct tier_folder *f = arg;
-    f->round.update = NULL;
     if (error == KW_NONE) {
         f->found = f->next;
         delete_next(f);
@@ -170,7 +166,6 @@ static void on_stored(void *arg, const struct kb_bucket_result *result)
     struct tier_folder *f = arg;
     Kc__FolderRecord r = KC__FOLDER_RECORD__INIT;
     Kc__Record record = KC__RECORD__INIT;
-    f->round.call = NULL;
     if (result->status != KB_BUCKET_OK) {
         finish(f, result->why);
         return;
@@ -181,7 +176,7 @@ static void on_stored(void *arg, const struct kb_bucket_result *result)
     r.token = f->next.token;
     record.kind_case = KC__RECORD__KIND_FOLDER;
     record.folder = &r;
-    f->round.update = node_update_send(f->node, NODE_UPDATE_TIER, &record.base, on_committed, f);
+    node_task_update(&f->task, NODE_UPDATE_TIER, &record.base, on_committed, f);
 }
 
 static void store_next(struct tier_folder *f)
@@ -189,10 +184,10 @@ static void store_next(struct tier_folder *f)
     struct kb_chain chain = {0};
     char key[TIER_NAME_SIZE];
     if (f->next.generation != f->round.goal)
-        f->next = (struct meta_folder_marker){f->round.goal, kb_env_random_u64(f->node->env)};
+        f->next = (struct meta_folder_marker){f->round.goal, kb_env_random_u64(f->task.node->env)};
     tier_marker_format(f->id, f->next, key);
     kb_chain_add_copy(&chain, MARKER_TEXT, strlen(MARKER_TEXT));
-    f->round.call = kb_bucket_put(f->node->env, key, &chain, on_stored, f);
+    node_task_put(&f->task, key, &chain, on_stored, f);
 }
 
 /* ---- comparing ---- */
@@ -201,19 +196,19 @@ static void store_next(struct tier_folder *f)
 static bool continue_if_matching(struct tier_folder *f)
 {
     struct round *r = &f->round;
-    const struct meta_folder_marker now = meta_folder_marker(f->node->image);
+    const struct meta_folder_marker now = meta_folder_marker(f->task.node->image);
     const struct meta_folder_marker m = tier_folder_listing_has(&r->listing, now)
                                             ? now
                                             : r->listing.expected;
     char key[TIER_NAME_SIZE];
     if (!tier_folder_listing_has(&r->listing, m) ||
-        tier_folder_listing_is_newer(&r->listing, f->node->image, key))
+        tier_folder_listing_is_newer(&r->listing, f->task.node->image, key))
         return false;
     clear_mismatch(f);
     f->found = m;
     f->matched = f->begun;
     r->goal = r->goal != 0 ? r->goal : m.generation + 1;
-    if (!r->claims || !has_markers(f->node))
+    if (!r->claims || !has_markers(f->task.node))
         finish(f, NULL);
     else if (m.generation >= r->goal)
         delete_next(f);
@@ -228,9 +223,8 @@ static void on_caught_up(void *arg, int32_t error, struct kb_view response)
 {
     struct tier_folder *f = arg;
     const struct tier_folder_listing *l = &f->round.listing;
-    const struct meta_folder_marker now = meta_folder_marker(f->node->image);
+    const struct meta_folder_marker now = meta_folder_marker(f->task.node->image);
     char key[TIER_NAME_SIZE];
-    f->round.update = NULL;
     if (error != KW_INVALID_UPDATE_VERSION) {
         await_controller(f);
         return;
@@ -242,7 +236,7 @@ static void on_caught_up(void *arg, int32_t error, struct kb_view response)
         list(f); /* it may have shown a marker between those two */
         return;
     }
-    bool is_newer = tier_folder_listing_is_newer(l, f->node->image, key);
+    bool is_newer = tier_folder_listing_is_newer(l, f->task.node->image, key);
     if (!is_newer)
         tier_marker_format(f->id, now, key);
     report_mismatch(f, is_newer, key);
@@ -253,8 +247,8 @@ static void catch_up(struct tier_folder *f)
 {
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_BUCKET_ID;
-    record.bucket_id = meta_bucket_id(f->node->image);
-    f->round.update = node_update_send(f->node, NODE_UPDATE_TIER, &record.base, on_caught_up, f);
+    record.bucket_id = meta_bucket_id(f->task.node->image);
+    node_task_update(&f->task, NODE_UPDATE_TIER, &record.base, on_caught_up, f);
 }
 
 /* ---- listing ---- */
@@ -272,7 +266,6 @@ static bool lists_next_part(const struct tier_folder *f)
 static void on_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_folder *f = arg;
-    f->round.call = NULL;
     if (r->status != KB_BUCKET_OK) {
         finish(f, r->why);
         return;
@@ -299,12 +292,12 @@ static void list_part(struct tier_folder *f, const char *token)
     else
         tier_name_prefix(&(struct tier_name){.bootstrap_id = f->id, .area = TIER_AREA_TIER},
                          TIER_NAME_AREA, prefix);
-    f->round.call = kb_bucket_list(f->node->env, prefix, false, token, on_listed, f);
+    node_task_list(&f->task, prefix, false, token, on_listed, f);
 }
 
 static void list(struct tier_folder *f)
 {
-    tier_folder_listing_begin(&f->round.listing, f->node->image);
+    tier_folder_listing_begin(&f->round.listing, f->task.node->image);
     f->round.listings++;
     f->round.part = MARKERS;
     list_part(f, NULL);
@@ -316,35 +309,38 @@ static void list(struct tier_folder *f)
 static bool needs_claim(const struct tier_folder *f)
 {
     return f->claimed == 0 || f->wanted > f->begun ||
-           (f->found.generation == 0 && has_markers(f->node));
+           (f->found.generation == 0 && has_markers(f->task.node));
 }
 
 static void begin_after(struct tier_folder *f, uint64_t pause_ms)
 {
-    if (f->round.running || (f->ended_ms != 0 && node_now(f->node) < f->ended_ms + pause_ms))
+    if (!node_task_is_idle(&f->task) ||
+        (f->ended_ms != 0 && node_now(f->task.node) < f->ended_ms + pause_ms))
         return;
-    f->round = (struct round){.running = true, .claims = needs_claim(f)};
+    f->round = (struct round){.claims = needs_claim(f)};
     f->begun++;
     list(f);
 }
 
 static void begin_soon(struct tier_folder *f)
 {
-    begin_after(f, f->found_ms == f->ended_ms ? 0 : RESULT_MS);
+    if (node_task_is_ready(&f->task))
+        begin_after(f, 0);
 }
 
 static struct tier_folder *folder_of(struct node *n)
 {
     if (tier_of(n)->folder == NULL) {
         n->tier->folder = kb_new(struct tier_folder);
-        *n->tier->folder = (struct tier_folder){.node = n, .id = meta_bucket_folder(n->image)};
+        n->tier->folder->id = meta_bucket_folder(n->image);
+        node_task_init(&n->tier->folder->task, n);
     }
     return n->tier->folder;
 }
 
 static bool found_latest(const struct tier_folder *f)
 {
-    return f->found.generation == meta_folder_marker(f->node->image).generation;
+    return f->found.generation == meta_folder_marker(f->task.node->image).generation;
 }
 
 int tier_folder_check(struct node *n, const char **ret_why)
@@ -353,8 +349,9 @@ int tier_folder_check(struct node *n, const char **ret_why)
     if (f->claimed != 0 && f->found.generation >= f->required_generation &&
         node_now(n) < f->found_ms + (found_latest(f) ? VALID_MS : RESULT_MS))
         return 0;
-    if (f->mismatch != NULL || (f->error != NULL && node_now(n) < f->ended_ms + RESULT_MS)) {
-        *ret_why = f->mismatch != NULL ? f->mismatch : f->error;
+    if (f->mismatch != NULL ||
+        (f->task.retry.error != NULL && !node_retry_is_due(n, &f->task.retry))) {
+        *ret_why = f->mismatch != NULL ? f->mismatch : f->task.retry.error;
         return -KB_EIO;
     }
     begin_soon(f);
@@ -381,8 +378,8 @@ int node_folder_claim(struct node *n, struct node_folder_claim *claim, const cha
         claim->round_ = f->begun + 1;
     if (f->claimed >= claim->round_)
         return 0;
-    if (f->mismatch != NULL || (f->error != NULL && f->failed >= claim->round_)) {
-        *ret_why = f->mismatch != NULL ? f->mismatch : f->error;
+    if (f->mismatch != NULL || (f->task.retry.error != NULL && f->failed >= claim->round_)) {
+        *ret_why = f->mismatch != NULL ? f->mismatch : f->task.retry.error;
         claim->round_ = 0;
         return -KB_EIO;
     }
@@ -411,9 +408,9 @@ bool tier_folder_tick(struct node *n)
     else if (f->mismatch != NULL && meta_folder_marker(n->image).generation == 0)
         begin_after(f, VALID_MS); /* each round lists the whole tier */
     else if (needs_claim(f))
-        begin_after(f, RETRY_MS);
+        begin_after(f, UNASKED_MS);
     else
-        begin_after(f, found_latest(f) ? VALID_MS : RETRY_MS + interval_ms);
+        begin_after(f, found_latest(f) ? VALID_MS : UNASKED_MS + interval_ms);
     return f->claimed != 0;
 }
 
@@ -424,7 +421,9 @@ bool tier_folder_applied(struct node *n)
         return false;
     release_round(f);
     clear_mismatch(f);
-    *f = (struct tier_folder){.node = n, .id = meta_bucket_folder(n->image), .begun = f->begun};
+    node_task_release(&f->task);
+    *f = (struct tier_folder){.id = meta_bucket_folder(n->image), .begun = f->begun};
+    node_task_init(&f->task, n);
     return true;
 }
 
@@ -433,6 +432,7 @@ void tier_folder_free(struct node *n)
     if (n->tier->folder == NULL)
         return;
     release_round(n->tier->folder);
+    node_task_release(&n->tier->folder->task);
     (void)kb_free(n->tier->folder->mismatch);
     n->tier->folder = kb_free(n->tier->folder);
 }

@@ -1,8 +1,8 @@
 #ifndef NODE_TIER_HEAL_PRIVATE_H
 #define NODE_TIER_HEAL_PRIVATE_H
 
-/* Between the files that find and repair damage in the bucket; see HEALING.md. Each _free accepts
- * NULL and returns NULL. */
+/* Between the files that find and repair damage in the bucket; see HEALING.md. Each _start begins a
+ * child task, which ends with its callback. */
 
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/findings.h"
@@ -31,7 +31,6 @@ void tier_findings_show(struct node *n, bool shown);
 
 /* See node_remote_reader. */
 int64_t tier_removable_end(struct node_partition *p, int64_t wanted, bool urgent);
-struct tier_read_back *tier_read_back_free(struct tier_read_back *r);
 
 /* ---- rebuild.c: the objects of a lost manifest or page, from their footers ---- */
 
@@ -40,10 +39,10 @@ struct tier_read_back *tier_read_back_free(struct tier_read_back *r);
  * and ends above it. why is NULL unless it has failed. */
 typedef void tier_rebuild_fn(void *arg, const struct tier_entry *objects, size_t count,
                              const char *why);
-/* With is_first, an object may begin below the lost entry. The callback may free the rebuild. */
-struct tier_rebuild *tier_rebuild_start(struct tier_task *t, const struct tier_entry *lost,
-                                        bool is_first, tier_rebuild_fn *fn, void *arg);
-struct tier_rebuild *tier_rebuild_free(struct tier_rebuild *r);
+/* With is_first, an object may begin below the lost entry. */
+void tier_rebuild_start(struct node_task *parent, struct tier_task *t,
+                        const struct tier_entry *lost, bool is_first, tier_rebuild_fn *fn,
+                        void *arg);
 
 /* ---- salvage.c: a new object from what can be read of another ---- */
 
@@ -52,23 +51,23 @@ struct tier_salvage_options {
     struct tier_entry previous; /* in the manifest; its name is "" without one */
     struct tier_entry source;   /* an object that covers the range; likewise */
     bool accepts_loss;          /* otherwise damage in the range ends it with -KB_ENOENT */
-    node_tier_copy_fn *fn;      /* may free the salvage */
+    node_tier_copy_fn *fn;
     void *arg;
 };
 /* It holds the new object in memory, and adds what it leaves out to t->consent. */
-struct tier_salvage *tier_salvage_start(struct tier_task *t, const struct tier_salvage_options *o);
-struct tier_salvage *tier_salvage_free(struct tier_salvage *s);
+void tier_salvage_start(struct node_task *parent, struct tier_task *t,
+                        const struct tier_salvage_options *o);
 
 /* ---- repair.c: replacing one entry of a manifest ---- */
 
 /* The finding that the task should work on now, or NULL. */
 const struct meta_scrub_entry *tier_repair_due(const struct tier_task *t);
-/* Runs once, in a later event, and may free the repair. why is NULL unless it has failed. */
+/* Runs once, in a later event. why is NULL unless it has failed. */
 typedef void tier_repair_fn(void *arg, bool changed, const char *why);
 /* Changes *m, the committed manifest, which must outlive the repair. Without a finding, the
  * manifest itself is lost, and *m is empty. */
-struct tier_repair *tier_repair_start(struct tier_task *t, const struct meta_scrub_entry *finding,
-                                      struct tier_manifest *m, tier_repair_fn *fn, void *arg);
-struct tier_repair *tier_repair_free(struct tier_repair *r);
+void tier_repair_start(struct node_task *parent, struct tier_task *t,
+                       const struct meta_scrub_entry *finding, struct tier_manifest *m,
+                       tier_repair_fn *fn, void *arg);
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/tier/task_private.h"
-#include "proto/base/bucket.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/metadata.pb-c.h"
 
@@ -15,17 +14,16 @@
 
 enum {
     KEY_SIZE = sizeof(NODE_TIER_MARKER_PREFIX) + 16,
-    RESULT_MS = 250, /* so long, callers get a failure instead of a new check */
-    RETRY_MS = 5000, /* if nobody asks */
+    UNASKED_MS = 5000, /* added to the pause if nobody asks */
 };
 
+/* During the pause, callers get the failure instead of a new check. */
+static const struct node_retry_policy retry_policy = {.pause_ms = 250};
+
 struct tier_identity {
+    struct node_task task;
     uint64_t confirmed_id;
     uint64_t own_id; /* of a marker that this broker may have stored; or 0 */
-    struct kb_bucket_call *call;
-    struct node_update *update;
-    char *error;
-    uint64_t failed_ms;
 };
 
 static void format_key(uint64_t id, char ret[KEY_SIZE])
@@ -33,24 +31,23 @@ static void format_key(uint64_t id, char ret[KEY_SIZE])
     (void)snprintf(ret, KEY_SIZE, NODE_TIER_MARKER_PREFIX "%016" PRIx64, id);
 }
 
-/* Takes why. */
-static void fail(struct node *n, char *why)
+static void fail(struct node *n, const char *why)
 {
-    struct tier_identity *s = n->tier->identity;
-    (void)kb_free(s->error);
-    s->error = why;
-    s->failed_ms = node_now(n);
+    (void)node_retry_failed(n, &n->tier->identity->task.retry, &retry_policy, "%s", why);
 }
 
 static void report_other_bucket(struct node *n)
 {
+    struct node_retry *retry = &n->tier->identity->task.retry;
     char key[KEY_SIZE];
     format_key(meta_bucket_id(n->image), key);
-    fail(n, kb_asprintf("this broker's bucket %s is not the cluster's, because it lacks the object "
-                        "%s. Give all brokers the same bucket. If you have replaced the bucket on "
-                        "purpose, create that object in it, with any content",
-                        kb_bucket_name(n->env), key));
-    if (node_notice_set(n, NOTICE, NODE_NOTICE_PROBLEM, "%s.", n->tier->identity->error))
+    (void)node_retry_failed(
+        n, retry, &retry_policy,
+        "this broker's bucket %s is not the cluster's, because it lacks the object "
+        "%s. Give all brokers the same bucket. If you have replaced the bucket on "
+        "purpose, create that object in it, with any content",
+        kb_bucket_name(n->env), key);
+    if (node_notice_set(n, NOTICE, NODE_NOTICE_PROBLEM, "%s.", retry->error))
         kb_log_error("tier", "event=wrong_bucket bucket=%s missing=%s",
                      KB_QUOTE(kb_bucket_name(n->env)), key);
 }
@@ -59,14 +56,13 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
 {
     struct node *n = arg;
     struct tier_identity *s = n->tier->identity;
-    s->call = NULL;
     if (r->status == KB_BUCKET_OK) {
         s->confirmed_id = meta_bucket_id(n->image);
         (void)node_notice_clear(n, NOTICE);
     } else if (r->status == KB_BUCKET_NOT_FOUND) {
         report_other_bucket(n);
     } else {
-        fail(n, kb_strdup(r->why));
+        fail(n, r->why);
     }
 }
 
@@ -86,18 +82,19 @@ static void look_for_marker(struct node *n)
     char key[KEY_SIZE];
     format_key(lost ? s->own_id : id, key);
     s->own_id = 0;
-    s->call = lost ? kb_bucket_delete(n->env, key, on_deleted, n)
-                   : kb_bucket_get(n->env, key, 0, 1, on_got, n);
+    if (lost)
+        node_task_delete(&s->task, key, on_deleted, n);
+    else
+        node_task_get(&s->task, key, 0, 1, on_got, n);
 }
 
 static void on_response(void *arg, int32_t error, struct kb_view response)
 {
     struct node *n = arg;
-    n->tier->identity->update = NULL;
     if (meta_bucket_id(n->image) != 0)
         look_for_marker(n);
     else
-        fail(n, kb_strdup("the controller has not recorded the bucket yet"));
+        fail(n, "the controller has not recorded the bucket yet");
 }
 
 static void on_put(void *arg, const struct kb_bucket_result *r)
@@ -105,13 +102,12 @@ static void on_put(void *arg, const struct kb_bucket_result *r)
     struct node *n = arg;
     struct tier_identity *s = n->tier->identity;
     Kc__Record record = KC__RECORD__INIT;
-    s->call = NULL;
     record.kind_case = KC__RECORD__KIND_BUCKET_ID;
     record.bucket_id = s->own_id;
     if (r->status == KB_BUCKET_OK)
-        s->update = node_update_send(n, NODE_UPDATE_TIER, &record.base, on_response, n);
+        node_task_update(&s->task, NODE_UPDATE_TIER, &record.base, on_response, n);
     else
-        fail(n, kb_strdup(r->why));
+        fail(n, r->why);
 }
 
 static void store_marker(struct node *n)
@@ -123,23 +119,25 @@ static void store_marker(struct node *n)
         s->own_id = kb_env_random_u64(n->env) | 1;
     format_key(s->own_id, key);
     kb_chain_add_copy(&chain, MARKER_TEXT, strlen(MARKER_TEXT));
-    s->call = kb_bucket_put(n->env, key, &chain, on_put, n);
+    node_task_put(&s->task, key, &chain, on_put, n);
 }
 
-static int check(struct node *n, uint64_t result_ms, const char **ret_why)
+static int check(struct node *n, uint64_t extra_ms, const char **ret_why)
 {
     struct node_tier *all = tier_of(n);
     uint64_t id = meta_bucket_id(n->image);
     KB_ASSERT(tier_has_bucket(n));
-    if (all->identity == NULL)
+    if (all->identity == NULL) {
         all->identity = kb_new(struct tier_identity);
+        node_task_init(&all->identity->task, n);
+    }
     struct tier_identity *s = all->identity;
     if (id != 0 && s->confirmed_id == id)
         return 0;
-    if (s->call != NULL || s->update != NULL)
+    if (!node_task_is_idle(&s->task))
         return -KB_EAGAIN;
-    if (s->error != NULL && node_now(n) < s->failed_ms + result_ms) {
-        *ret_why = s->error;
+    if (s->task.retry.error != NULL && node_now(n) < s->task.retry.due_ms + extra_ms) {
+        *ret_why = s->task.retry.error;
         return -KB_EIO;
     }
     if (id != 0)
@@ -151,7 +149,7 @@ static int check(struct node *n, uint64_t result_ms, const char **ret_why)
 
 int tier_identity_check(struct node *n, const char **ret_why)
 {
-    return check(n, RESULT_MS, ret_why);
+    return check(n, 0, ret_why);
 }
 
 int node_tier_bucket_check(struct node *n, const char **ret_why)
@@ -163,7 +161,8 @@ int node_tier_bucket_check(struct node *n, const char **ret_why)
 bool tier_bucket_may_be_wrong(struct node *n)
 {
     const char *why = NULL;
-    return meta_bucket_id(n->image) != 0 && (check(n, RETRY_MS, &why) < 0 || !tier_folder_tick(n));
+    return meta_bucket_id(n->image) != 0 &&
+           (check(n, UNASKED_MS, &why) < 0 || !tier_folder_tick(n));
 }
 
 void tier_identity_free(struct node *n)
@@ -171,8 +170,6 @@ void tier_identity_free(struct node *n)
     struct tier_identity *s = n->tier->identity;
     if (s == NULL)
         return;
-    (void)kb_bucket_cancel(s->call);
-    (void)node_update_cancel(s->update);
-    (void)kb_free(s->error);
+    node_task_release(&s->task);
     n->tier->identity = kb_free(s);
 }

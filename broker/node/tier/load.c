@@ -1,7 +1,5 @@
 #include "broker/node/tier/load.h"
 
-#include "broker/node/base/state.h"
-#include "proto/base/bucket.h"
 #include "proto/base/crc32c.h"
 
 enum { ATTEMPTS_MAX = 3, USUAL_FOOTER_BYTES = 16 << 10 };
@@ -9,7 +7,7 @@ enum { ATTEMPTS_MAX = 3, USUAL_FOOTER_BYTES = 16 << 10 };
 enum load_kind { LOAD_MANIFEST, LOAD_PAGE, LOAD_FOOTER, LOAD_ENTRY, LOAD_CHUNKS };
 
 struct node_tier_load {
-    struct node *node;
+    struct node_task task;
     enum load_kind kind;
     struct tier_entry entry; /* only the name, unless it loads a page or a footer */
     uint64_t position;
@@ -17,7 +15,6 @@ struct node_tier_load {
     struct tier_chunk *chunks;
     size_t chunk_count;
     struct kb_budget *budget;
-    struct kb_bucket_call *call;
     struct node_tier_attempts attempts;
     union {
         node_tier_manifest_fn *manifest;
@@ -34,15 +31,12 @@ union loaded {
     struct tier_entry entry;
 };
 
-struct node_tier_load *node_tier_load_cancel(struct node_tier_load *l)
+static void release(struct node_task *t)
 {
-    if (l == NULL)
-        return NULL;
-    (void)kb_bucket_cancel(l->call);
+    struct node_tier_load *l = (struct node_tier_load *)t;
     if (l->budget != NULL)
         kb_budget_give(l->budget, l->size_bytes);
     (void)kb_free(l->chunks);
-    return kb_free(l);
 }
 
 static int verify(const struct node_tier_load *l, const struct kb_bucket_result *r,
@@ -123,14 +117,13 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
     union loaded loaded = {0};
     int result = needs_more(l, r)
                      ? -KB_EAGAIN
-                     : node_tier_attempt(l->node, &l->attempts, r, verify(l, r, &loaded));
-    l->call = NULL;
+                     : node_tier_attempt(l->task.node, &l->attempts, r, verify(l, r, &loaded));
     if (result == -KB_EAGAIN) {
         request(l);
         return;
     }
     const struct node_tier_load done = *l;
-    (void)node_tier_load_cancel(l);
+    (void)node_task_free(l);
     if (done.kind == LOAD_CHUNKS)
         done.fn.chunks(done.arg, result, result == 0 ? keep_block(r->block, done.budget) : NULL);
     else if (done.kind == LOAD_ENTRY)
@@ -143,14 +136,14 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
 
 static void request(struct node_tier_load *l)
 {
-    l->call = kb_bucket_get(l->node->env, l->entry.name, l->position, l->size_bytes, on_got, l);
+    node_task_get(&l->task, l->entry.name, l->position, l->size_bytes, on_got, l);
 }
 
-static struct node_tier_load *load_new(struct node *n, enum load_kind kind, const char *name,
-                                       void *arg)
+static struct node_tier_load *load_new(struct node_task *parent, enum load_kind kind,
+                                       const char *name, void *arg)
 {
     struct node_tier_load *l = kb_new(struct node_tier_load);
-    l->node = n;
+    node_task_start(&l->task, parent, release);
     l->kind = kind;
     l->arg = arg;
     /* A longer name is no manifest's, and the empty one fails in the bucket. */
@@ -159,20 +152,20 @@ static struct node_tier_load *load_new(struct node *n, enum load_kind kind, cons
     return l;
 }
 
-struct node_tier_load *node_tier_load_manifest(struct node *n, const char *name,
+struct node_tier_load *node_tier_load_manifest(struct node_task *parent, const char *name,
                                                node_tier_manifest_fn *fn, void *arg)
 {
-    struct node_tier_load *l = load_new(n, LOAD_MANIFEST, name, arg);
+    struct node_tier_load *l = load_new(parent, LOAD_MANIFEST, name, arg);
     l->size_bytes = TIER_MANIFEST_BYTES_MAX;
     l->fn.manifest = fn;
     request(l);
     return l;
 }
 
-struct node_tier_load *node_tier_load_page(struct node *n, const struct tier_entry *page,
+struct node_tier_load *node_tier_load_page(struct node_task *parent, const struct tier_entry *page,
                                            node_tier_manifest_fn *fn, void *arg)
 {
-    struct node_tier_load *l = load_new(n, LOAD_PAGE, page->name, arg);
+    struct node_tier_load *l = load_new(parent, LOAD_PAGE, page->name, arg);
     KB_ASSERT(page->is_page);
     l->entry = *page;
     l->size_bytes = (uint32_t)page->size_bytes;
@@ -181,10 +174,11 @@ struct node_tier_load *node_tier_load_page(struct node *n, const struct tier_ent
     return l;
 }
 
-struct node_tier_load *node_tier_load_footer(struct node *n, const struct tier_entry *object,
+struct node_tier_load *node_tier_load_footer(struct node_task *parent,
+                                             const struct tier_entry *object,
                                              node_tier_footer_fn *fn, void *arg)
 {
-    struct node_tier_load *l = load_new(n, LOAD_FOOTER, object->name, arg);
+    struct node_tier_load *l = load_new(parent, LOAD_FOOTER, object->name, arg);
     KB_ASSERT(!object->is_page);
     l->entry = *object;
     l->position = object->data_bytes;
@@ -194,10 +188,11 @@ struct node_tier_load *node_tier_load_footer(struct node *n, const struct tier_e
     return l;
 }
 
-struct node_tier_load *node_tier_load_entry(struct node *n, const struct tier_entry *object,
-                                            node_tier_entry_fn *fn, void *arg)
+struct node_tier_load *node_tier_load_entry(struct node_task *parent,
+                                            const struct tier_entry *object, node_tier_entry_fn *fn,
+                                            void *arg)
 {
-    struct node_tier_load *l = load_new(n, LOAD_ENTRY, object->name, arg);
+    struct node_tier_load *l = load_new(parent, LOAD_ENTRY, object->name, arg);
     l->entry = *object;
     l->fn.entry = fn;
     select_last_bytes(l, USUAL_FOOTER_BYTES);
@@ -205,11 +200,11 @@ struct node_tier_load *node_tier_load_entry(struct node *n, const struct tier_en
     return l;
 }
 
-struct node_tier_load *node_tier_load_chunks(struct node *n, const struct tier_footer *f,
+struct node_tier_load *node_tier_load_chunks(struct node_task *parent, const struct tier_footer *f,
                                              size_t first, size_t count, struct kb_budget *budget,
                                              node_tier_chunks_fn *fn, void *arg)
 {
-    struct node_tier_load *l = load_new(n, LOAD_CHUNKS, f->name, arg);
+    struct node_tier_load *l = load_new(parent, LOAD_CHUNKS, f->name, arg);
     KB_ASSERT(count > 0);
     KB_ASSERT(first + count <= f->chunk_count);
     const struct tier_chunk *last = &f->chunks[first + count - 1];

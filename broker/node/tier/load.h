@@ -4,39 +4,37 @@
 /* Downloads manifests, footers and batches, and verifies them. Nothing here is cached. The broker
  * must have a bucket.
  *
- * A callback runs once, in a later event, and the handle is gone then. Corrupt bytes are downloaded
- * again, as node_tier_attempt says. Other failures are the caller's to retry. A result is 0,
- * -KB_ECORRUPT, -KB_ENOENT, -KB_EUNSUPPORTED (a later format) or -KB_EIO (the bucket failed).
- * Arguments are copied. Cancel every load before the node is freed. */
+ * A load is a child task, which ends with its callback. Arguments are copied. Corrupt bytes are
+ * downloaded again, as node_tier_attempt says. Other failures are the caller's to retry. A result
+ * is 0, -KB_ECORRUPT, -KB_ENOENT, -KB_EUNSUPPORTED (a later format) or -KB_EIO (the bucket failed).
+ */
 
+#include "broker/node/task/calls.h"
 #include "replication/tier/object.h"
-
-struct kb_block;
-struct kb_bucket_result;
-struct node;
-struct node_tier_load;
 
 /* With result 0 the callee owns the contents of *m, and releases them. Otherwise m is NULL. */
 typedef void node_tier_manifest_fn(void *arg, int result, struct tier_manifest *m);
-struct node_tier_load *node_tier_load_manifest(struct node *n, const char *name,
+struct node_tier_load *node_tier_load_manifest(struct node_task *parent, const char *name,
                                                node_tier_manifest_fn *fn, void *arg);
-struct node_tier_load *node_tier_load_page(struct node *n, const struct tier_entry *page,
+struct node_tier_load *node_tier_load_page(struct node_task *parent, const struct tier_entry *page,
                                            node_tier_manifest_fn *fn, void *arg);
 
 /* Likewise for *f. */
 typedef void node_tier_footer_fn(void *arg, int result, struct tier_footer *f);
-struct node_tier_load *node_tier_load_footer(struct node *n, const struct tier_entry *object,
+struct node_tier_load *node_tier_load_footer(struct node_task *parent,
+                                             const struct tier_entry *object,
                                              node_tier_footer_fn *fn, void *arg);
 
 /* Completes an entry as tier_footer_describe does. e is borrowed, and NULL after an error. */
 typedef void node_tier_entry_fn(void *arg, int result, const struct tier_entry *e);
-struct node_tier_load *node_tier_load_entry(struct node *n, const struct tier_entry *object,
-                                            node_tier_entry_fn *fn, void *arg);
+struct node_tier_load *node_tier_load_entry(struct node_task *parent,
+                                            const struct tier_entry *object, node_tier_entry_fn *fn,
+                                            void *arg);
 
 /* With result 0 the callee owns the only reference to the block, which holds exactly the chunks. */
 typedef void node_tier_chunks_fn(void *arg, int result, struct kb_block *batches);
 /* The block is charged to budget (may be NULL) from now on, also above its limit. */
-struct node_tier_load *node_tier_load_chunks(struct node *n, const struct tier_footer *f,
+struct node_tier_load *node_tier_load_chunks(struct node_task *parent, const struct tier_footer *f,
                                              size_t first, size_t count, struct kb_budget *budget,
                                              node_tier_chunks_fn *fn, void *arg);
 
@@ -56,8 +54,5 @@ bool node_tier_is_damage(int result);
 
 /* The cause of a failure, for a message after the object's name. Valid during the callback. */
 const char *node_tier_load_why(const struct node *n, int result);
-
-/* The callback will not run. NULL accepted; returns NULL. */
-struct node_tier_load *node_tier_load_cancel(struct node_tier_load *l);
 
 #endif

@@ -17,6 +17,7 @@ node_tier_sources = files(
   'identity.c',
   'load.c',
   'pins.c',
+  'purge.c',
   'read_back.c',
   'rebuild.c',
   'repair.c',

@@ -2,28 +2,32 @@
 
 #include <inttypes.h>
 
-#include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
+#include "broker/node/task/calls.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
 #include "coordinator/metadata/bucket/backup.h"
-#include "proto/base/bucket.h"
 #include "proto/base/mutant.h"
 
-#define NOTICE "backup-pins"
-enum { RETRY_MS = 1000, QUIET_FAILURES = 2 };
+enum { QUIET_FAILURES = 2 };
+
+static const struct node_retry_policy retry_policy = {
+    .pause_ms = 1000,
+    .notice =
+        {.key = "backup-pins",
+         .suffix =
+             ". Nothing is deleted from the bucket until it is readable or the backup is removed.",
+         .after_failures = QUIET_FAILURES + 1},
+};
 
 struct node_tier_pins {
+    struct node_task task;
     struct tier_pins all;
     size_t charged_bytes;
     /* It holds the pins of so many backups: all that were done up to this sequence number. */
     size_t backups_count;
     uint64_t last_sequence;
     struct meta_backup_key loading;
-    struct kb_bucket_call *call;
-    uint64_t retry_ms;
-    unsigned failures;
-    char *error;
 };
 
 static void charge(struct node *n)
@@ -33,27 +37,14 @@ static void charge(struct node *n)
     kb_budget_charge(&n->answer_budget, n->tier_pins->charged_bytes);
 }
 
-static void clear_error(struct node *n)
-{
-    n->tier_pins->failures = 0;
-    n->tier_pins->error = kb_free(n->tier_pins->error);
-    (void)node_notice_clear(n, NOTICE);
-}
-
 static void note_failure(struct node *n, int result)
 {
     struct node_tier_pins *p = n->tier_pins;
-    p->retry_ms = node_now(n) + RETRY_MS;
-    if (p->failures++ < QUIET_FAILURES)
-        return;
-    node_findings_note_file(n, &p->loading, result);
-    (void)kb_free(p->error);
-    p->error = kb_asprintf("the list of the objects of backup %" PRIu64 " cannot be read: %s",
-                           p->loading.id.sequence, node_tier_load_why(n, result));
-    if (node_notice_set(n, NOTICE, NODE_NOTICE_WARNING,
-                        "%s. Nothing is deleted from the bucket until it is readable or the backup "
-                        "is removed.",
-                        p->error))
+    if (p->task.retry.failures >= QUIET_FAILURES)
+        node_findings_note_file(n, &p->loading, result);
+    if (node_retry_failed(n, &p->task.retry, &retry_policy,
+                          "the list of the objects of backup %" PRIu64 " cannot be read: %s",
+                          p->loading.id.sequence, node_tier_load_why(n, result)))
         kb_log_warn("backup", "event=pins_unreadable backup=%" PRIu64 " error=%s",
                     p->loading.id.sequence, kb_err_name(result));
 }
@@ -64,7 +55,6 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
     struct node_tier_pins *p = n->tier_pins;
     char key[META_BACKUP_KEY_SIZE];
     int result = r->status == KB_BUCKET_NOT_FOUND ? -KB_ENOENT : -KB_EIO;
-    p->call = NULL;
     meta_backup_key_format(&p->loading, key);
     if (r->status == KB_BUCKET_OK)
         result = tier_pins_merge(&p->all, kb_view_of(r->block->data, r->block->size), key);
@@ -75,7 +65,7 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
     p->backups_count++;
     p->last_sequence = p->loading.id.sequence;
     charge(n);
-    clear_error(n);
+    node_retry_reset(n, &p->task.retry);
     (void)node_tier_pins(n);
 }
 
@@ -118,21 +108,23 @@ static bool is_changing(const struct meta_image *image)
 const struct tier_pins *node_tier_pins(struct node *n)
 {
     char key[META_BACKUP_KEY_SIZE];
-    if (n->tier_pins == NULL)
+    if (n->tier_pins == NULL) {
         n->tier_pins = kb_new(struct node_tier_pins);
+        node_task_init(&n->tier_pins->task, n);
+    }
     struct node_tier_pins *p = n->tier_pins;
-    if (p->call != NULL)
+    if (!node_task_is_idle(&p->task))
         return NULL;
     const struct meta_backup *next = forget_removed(n);
     if (next == NULL || KB_MUTANT("backup-pins-nothing")) {
-        clear_error(n);
+        node_retry_reset(n, &p->task.retry);
         return is_changing(n->image) ? NULL : &p->all;
     }
-    if (node_now(n) >= p->retry_ms) {
+    if (node_task_is_ready(&p->task)) {
         p->loading = (struct meta_backup_key){
             {meta_bucket_folder(n->image), next->sequence}, next->attempt, META_BACKUP_PINS};
         meta_backup_key_format(&p->loading, key);
-        p->call = kb_bucket_get(n->env, key, 0, TIER_PINS_BYTES_MAX, on_got, n);
+        node_task_get(&p->task, key, 0, TIER_PINS_BYTES_MAX, on_got, n);
     }
     return NULL;
 }
@@ -149,16 +141,16 @@ uint64_t node_tier_pins_version(const struct node *n)
 
 const char *node_tier_pins_error(const struct node *n)
 {
-    return n->tier_pins != NULL ? n->tier_pins->error : NULL;
+    const struct node_tier_pins *p = n->tier_pins;
+    return p != NULL && p->task.retry.failures > QUIET_FAILURES ? p->task.retry.error : NULL;
 }
 
 void node_tier_pins_free(struct node *n)
 {
     if (n->tier_pins == NULL)
         return;
-    (void)kb_bucket_cancel(n->tier_pins->call);
+    node_task_release(&n->tier_pins->task);
     tier_pins_release(&n->tier_pins->all);
     charge(n);
-    (void)kb_free(n->tier_pins->error);
     n->tier_pins = kb_free(n->tier_pins);
 }

@@ -5,28 +5,25 @@
 #include "broker/node/tier/heal_private.h"
 #include "proto/base/mutant.h"
 
-enum { RUNNING_MAX = 4, RETRY_MS = 1000, VALID_MS = 60000 };
+enum { RUNNING_MAX = 4, VALID_MS = 60000 };
+
+static const struct node_retry_policy retry_policy = {.pause_ms = 1000};
 
 struct tier_read_back {
-    struct node *node;
+    struct node_task task;
     struct node_check *check;
     int64_t wanted;       /* of that check */
     int64_t verified_end; /* from the local start on */
-    uint64_t stepped_ms, retry_ms;
+    uint64_t stepped_ms;
     bool bucket_fails;
 };
 
-static void stop(struct tier_read_back *r)
+static void stop(struct node_task *t)
 {
-    r->node->tier->reading_back -= r->check != NULL;
-    r->check = node_check_free(r->check);
-}
-
-struct tier_read_back *tier_read_back_free(struct tier_read_back *r)
-{
-    if (r != NULL)
-        stop(r);
-    return kb_free(r);
+    struct tier_read_back *r = (struct tier_read_back *)t;
+    node_task_cancel(t);
+    t->node->tier->reading_back -= r->check != NULL;
+    r->check = NULL;
 }
 
 static int64_t min_offset(int64_t a, int64_t b)
@@ -37,14 +34,14 @@ static int64_t min_offset(int64_t a, int64_t b)
 static void on_step(void *arg, const struct node_check_step *step)
 {
     struct tier_read_back *r = arg;
-    r->stepped_ms = node_now(r->node);
+    r->stepped_ms = node_now(r->task.node);
     r->bucket_fails = step->result == -KB_EIO;
     if (step->result < 0)
-        r->retry_ms = r->stepped_ms + RETRY_MS;
+        (void)node_retry_pause(r->task.node, &r->task.retry, &retry_policy);
     else
         r->verified_end = min_offset(step->offset, r->wanted);
     if (step->result < 0 || step->entry == NULL)
-        stop(r);
+        stop(&r->task);
     else
         node_check_next(r->check);
 }
@@ -57,28 +54,30 @@ static void start(struct tier_read_back *r, const struct node_partition *p, int6
     int64_t local_start = log_start_offset(p->log);
     r->wanted = wanted;
     r->check = node_check_start(
-        p->node, &(struct node_check_options){
-                     .by = tier_referrer(&p->key),
-                     .manifest = &manifest,
-                     .from = r->verified_end > local_start ? r->verified_end : local_start,
-                     .to = wanted,
-                     .fn = on_step,
-                     .arg = r});
+        &r->task, &(struct node_check_options){
+                      .by = tier_referrer(&p->key),
+                      .manifest = &manifest,
+                      .from = r->verified_end > local_start ? r->verified_end : local_start,
+                      .to = wanted,
+                      .fn = on_step,
+                      .arg = r});
     p->node->tier->reading_back++;
 }
 
 static int64_t verified_end(struct tier_task *t, const struct node_partition *p, int64_t wanted,
                             bool urgent)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     if (t->read_back == NULL) {
         t->read_back = kb_new(struct tier_read_back);
-        t->read_back->node = n;
+        node_task_start(&t->read_back->task, node_root_task(n), stop);
     }
     struct tier_read_back *r = t->read_back;
-    if (r->check == NULL && node_now(n) > r->stepped_ms + VALID_MS)
-        *r = (struct tier_read_back){.node = n};
-    if (r->check == NULL && r->verified_end < wanted && node_now(n) >= r->retry_ms &&
+    if (r->check == NULL && node_now(n) > r->stepped_ms + VALID_MS) {
+        r->verified_end = 0;
+        r->bucket_fails = false;
+    }
+    if (node_task_is_ready(&r->task) && r->verified_end < wanted &&
         n->tier->reading_back < RUNNING_MAX)
         start(r, p, wanted);
     /* Otherwise an outage of the bucket would stop the producers, although it has the records. */

@@ -8,7 +8,6 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/load.h"
-#include "proto/base/bucket.h"
 #include "proto/base/mutant.h"
 
 struct candidate {
@@ -18,7 +17,8 @@ struct candidate {
 };
 
 struct tier_rebuild {
-    struct tier_task *task;
+    struct node_task task;
+    struct tier_task *owner;
     struct tier_entry lost;
     bool is_first;
     tier_rebuild_fn *fn;
@@ -32,20 +32,22 @@ struct tier_rebuild {
     size_t found_count, found_capacity;
     int64_t found_offsets;
     struct tier_entry covering; /* its end is 0 without one */
-    struct kb_bucket_call *call;
-    struct node_tier_load *load;
 };
 
-struct tier_rebuild *tier_rebuild_free(struct tier_rebuild *r)
+static void release(struct node_task *t)
 {
-    if (r == NULL)
-        return NULL;
-    (void)kb_bucket_cancel(r->call);
-    (void)node_tier_load_cancel(r->load);
+    struct tier_rebuild *r = (struct tier_rebuild *)t;
     (void)kb_free(r->folders);
     (void)kb_free(r->candidates);
     (void)kb_free(r->found);
-    return kb_free(r);
+}
+
+static void finish(struct tier_rebuild *r, const struct tier_entry *objects, size_t count,
+                   const char *why)
+{
+    node_task_complete(&r->task);
+    r->fn(r->arg, objects, count, why);
+    (void)node_task_free(r);
 }
 
 static void succeed(struct tier_rebuild *r)
@@ -56,9 +58,9 @@ static void succeed(struct tier_rebuild *r)
         r->found[r->found_count - 1 - i] = e;
     }
     if (r->found_count == 0 && r->covering.end_offset > 0)
-        r->fn(r->arg, &r->covering, 1, NULL);
+        finish(r, &r->covering, 1, NULL);
     else
-        r->fn(r->arg, r->found, r->found_count, NULL);
+        finish(r, r->found, r->found_count, NULL);
 }
 
 /* ---- footers ---- */
@@ -87,7 +89,7 @@ static bool covers(const struct tier_rebuild *r, const struct tier_entry *e)
 {
     return e->start_offset <= r->lost.start_offset && e->end_offset > r->lost.end_offset &&
            e->end_offset <= r->folders[r->folder].end_offset &&
-           e->end_offset <= meta_tier_state(tier_task_metadata(r->task))->end_offset;
+           e->end_offset <= meta_tier_state(tier_task_metadata(r->owner))->end_offset;
 }
 
 static void claim(struct tier_rebuild *r, const struct tier_entry *e)
@@ -111,12 +113,11 @@ static void read_next(struct tier_rebuild *r);
 static void on_entry(void *arg, int result, const struct tier_entry *e)
 {
     struct tier_rebuild *r = arg;
-    const struct node_partition *p = tier_task_partition(r->task);
-    r->load = NULL;
+    const struct node_partition *p = tier_task_partition(r->owner);
     if (p == NULL || (result < 0 && !node_tier_is_damage(result))) {
-        r->fn(r->arg, NULL, 0,
-              p == NULL ? "this broker no longer leads the partition"
-                        : node_tier_load_why(p->node, result));
+        finish(r, NULL, 0,
+               p == NULL ? "this broker no longer leads the partition"
+                         : node_tier_load_why(p->node, result));
         return;
     }
     if (result == 0 && is_in_range(r, e) && has_right_epoch(r, p, e))
@@ -138,7 +139,7 @@ static void read_next(struct tier_rebuild *r)
         const struct candidate *c = &r->candidates[--r->count];
         struct tier_entry e = {.size_bytes = c->size_bytes, .created_ms = c->modified_ms};
         tier_name_format(&c->name, e.name);
-        r->load = node_tier_load_entry(r->task->node, &e, on_entry, r);
+        node_tier_load_entry(&r->task, &e, on_entry, r);
     }
 }
 
@@ -159,9 +160,8 @@ static void on_listed(void *arg, const struct kb_bucket_result *result)
     /* What was written after the lost file was not in it, and may be garbage. */
     bool has_lost = strncmp(r->lost.name, folder, strlen(folder)) == 0 &&
                     tier_name_parse(r->lost.name, &lost) == 0;
-    r->call = NULL;
     if (result->status != KB_BUCKET_OK) {
-        r->fn(r->arg, NULL, 0, result->why);
+        finish(r, NULL, 0, result->why);
         return;
     }
     for (size_t i = 0; i < result->entries_count; i++) {
@@ -183,8 +183,7 @@ static void on_listed(void *arg, const struct kb_bucket_result *result)
 
 static void list(struct tier_rebuild *r, const char *token)
 {
-    r->call = kb_bucket_list(r->task->node->env, r->folders[r->folder].name, false, token,
-                             on_listed, r);
+    node_task_list(&r->task, r->folders[r->folder].name, false, token, on_listed, r);
 }
 
 static void add_folder(struct tier_rebuild *r, const char *name, int64_t end_offset)
@@ -210,24 +209,26 @@ static void add_folder_of_lost(struct tier_rebuild *r, const struct node_referre
         return;
     name.area = TIER_AREA_TIER;
     tier_name_format(&name, e.name);
-    node_findings_note_folders(r->task->node, by,
+    node_findings_note_folders(r->task.node, by,
                                &(struct tier_manifest){.entries = &e, .count = 1});
     tier_name_prefix(&name, TIER_NAME_PARTITION, e.name);
     add_folder(r, e.name, e.end_offset);
 }
 
-struct tier_rebuild *tier_rebuild_start(struct tier_task *t, const struct tier_entry *lost,
-                                        bool is_first, tier_rebuild_fn *fn, void *arg)
+void tier_rebuild_start(struct node_task *parent, struct tier_task *t,
+                        const struct tier_entry *lost, bool is_first, tier_rebuild_fn *fn,
+                        void *arg)
 {
     const struct node_referrer by = tier_referrer(&t->key);
     const struct meta_scrub_entry *others = NULL;
-    size_t count = meta_scrub_of_partition(node_findings(t->node), META_SCRUB_FOLDERS, &t->topic_id,
-                                           t->index, &others);
+    size_t count = meta_scrub_of_partition(node_findings(t->task.node), META_SCRUB_FOLDERS,
+                                           &t->topic_id, t->index, &others);
     char own[TIER_NAME_SIZE];
     struct tier_rebuild *r = kb_new(struct tier_rebuild);
-    *r =
-        (struct tier_rebuild){.task = t, .lost = *lost, .is_first = is_first, .fn = fn, .arg = arg};
-    tier_own_folder(t->node, &by, own);
+    *r = (struct tier_rebuild){
+        .owner = t, .lost = *lost, .is_first = is_first, .fn = fn, .arg = arg};
+    node_task_start(&r->task, parent, release);
+    tier_own_folder(t->task.node, &by, own);
     add_folder(r, own, INT64_MAX);
     for (size_t i = 0; i < count; i++) {
         if (others[i].end_offset > lost->start_offset)
@@ -235,5 +236,4 @@ struct tier_rebuild *tier_rebuild_start(struct tier_task *t, const struct tier_e
     }
     add_folder_of_lost(r, &by);
     list(r, NULL);
-    return r;
 }

@@ -17,7 +17,8 @@ enum {
 };
 
 struct tier_repair {
-    struct tier_task *task;
+    struct node_task task;
+    struct tier_task *owner;
     struct node_referrer by;
     struct tier_manifest *manifest;
     tier_repair_fn *fn;
@@ -26,14 +27,9 @@ struct tier_repair {
     /* At first the finding. Then its entry, without the offsets below the log start. */
     struct tier_entry bad;
     struct tier_entry source; /* an object that may have intact chunks of it */
-    bool corrupt, is_first, was_lost;
+    bool corrupt, is_first, was_lost, salvages;
     struct tier_manifest replacement;
-    struct kb_timer *timer;
-    struct node_tier_load *load;
     struct node_check *check;
-    struct tier_rebuild *rebuild;
-    struct node_tier_copy *copy;
-    struct tier_salvage *salvage;
 };
 
 /* ---- the operator's consent ---- */
@@ -63,7 +59,7 @@ size_t node_tier_given_up(const struct node_partition *p, const struct node_tier
 static bool has_consent(const struct tier_task *t, int64_t from, int64_t to)
 {
     const struct tier_consent *c = &t->consent;
-    return node_now(t->node) < c->until_ms && c->span.from <= from && to <= c->span.to;
+    return node_now(t->task.node) < c->until_ms && c->span.from <= from && to <= c->span.to;
 }
 
 /* An attempt that was not committed has given up nothing. */
@@ -81,58 +77,65 @@ const struct meta_scrub_entry *tier_repair_due(const struct tier_task *t)
 {
     const struct meta_scrub_entry *all = NULL;
     const struct meta_scrub_entry *lost = NULL;
-    size_t count = meta_scrub_of_partition(node_findings(t->node), META_SCRUB_FINDINGS,
+    size_t count = meta_scrub_of_partition(node_findings(t->task.node), META_SCRUB_FINDINGS,
                                            &t->topic_id, t->index, &all);
-    if (node_findings_are_pending(t->node) || node_now(t->node) < t->repairs.next_ms)
+    if (node_findings_are_pending(t->task.node) || node_now(t->task.node) < t->repairs.next_ms)
         return NULL;
     for (size_t i = 0; i < count; i++) {
         const struct meta_scrub_entry *f = &all[(t->repairs.turn + i) % count];
-        if (!meta_finding_is_in_tier(t->node->image, f))
+        if (!meta_finding_is_in_tier(t->task.node->image, f))
             continue;
         if (f->tier == META_FINDING_SUSPECTED || has_consent(t, f->start_offset, f->end_offset))
             return f;
         lost = lost != NULL ? lost : f;
     }
-    return node_now(t->node) >= t->repairs.lost_ms ? lost : NULL;
+    return node_now(t->task.node) >= t->repairs.lost_ms ? lost : NULL;
 }
 
 static uint64_t after_pause(const struct tier_repair *r, uint64_t factor)
 {
-    struct node *n = r->task->node;
+    struct node *n = r->task.node;
     uint64_t pause_ms = (node_now(n) - r->started_ms) * factor + n->config.tier.task_interval_ms;
-    r->task->repairs.turn++;
+    r->owner->repairs.turn++;
     return node_now(n) + PAUSE_MS_MIN + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+}
+
+static void finish(struct tier_repair *r, bool changed, const char *why)
+{
+    node_task_complete(&r->task);
+    r->fn(r->arg, changed, why);
+    (void)node_task_free(r);
 }
 
 /* The pause outlasts the task's backoff, so that ordinary uploads continue. */
 static void fail(struct tier_repair *r, const char *why)
 {
-    r->task->repairs.next_ms = after_pause(r, 1);
-    r->fn(r->arg, false, why);
+    r->owner->repairs.next_ms = after_pause(r, 1);
+    finish(r, false, why);
 }
 
 static void conclude(struct tier_repair *r, enum meta_finding_tier state)
 {
-    struct node *n = r->task->node;
+    struct node *n = r->task.node;
     const struct meta_scrub_entry *known = node_finding_of(n, &r->by, &r->bad);
     struct meta_scrub_entry f = tier_finding_for(&r->by, &r->bad);
     f.tier = state;
     f.corrupt = r->corrupt;
     if (known == NULL || known->tier != state || known->corrupt != f.corrupt)
         node_findings_change(n, META_SCRUB_UPDATE, META_SCRUB_FINDINGS, &f);
-    if (state == META_FINDING_LOST && has_consent(r->task, f.start_offset, f.end_offset))
-        r->task->repairs.next_ms = after_pause(r, 1); /* it would be due at once */
+    if (state == META_FINDING_LOST && has_consent(r->owner, f.start_offset, f.end_offset))
+        r->owner->repairs.next_ms = after_pause(r, 1); /* it would be due at once */
     else if (state == META_FINDING_LOST)
-        r->task->repairs.lost_ms = after_pause(r, PAUSE_FACTOR);
-    r->fn(r->arg, false, NULL);
+        r->owner->repairs.lost_ms = after_pause(r, PAUSE_FACTOR);
+    finish(r, false, NULL);
 }
 
 /* Ends the repair and returns NULL if the leadership has ended. */
 static struct node_partition *partition_of(struct tier_repair *r)
 {
-    struct node_partition *p = tier_task_partition(r->task);
+    struct node_partition *p = tier_task_partition(r->owner);
     if (p == NULL)
-        r->fn(r->arg, false, NULL);
+        finish(r, false, NULL);
     return p;
 }
 
@@ -157,7 +160,7 @@ static void leave_gap(struct tier_repair *r, int64_t to)
                            .last_epoch = to == r->bad.end_offset ? r->bad.last_epoch : -1};
     if (e.start_offset >= to)
         return;
-    tier_upload_new_name(r->task->upload, TIER_KIND_PAGE, e.name);
+    tier_upload_new_name(r->owner->upload, TIER_KIND_PAGE, e.name);
     tier_manifest_append(&r->replacement, &e);
 }
 
@@ -184,7 +187,7 @@ static void replace(struct tier_repair *r, const struct node_partition *p, const
                 "event=object_replaced tp=%s-%d object=%s start=%lld end=%lld source=%s gaps=%zu",
                 p->topic, p->index, r->bad.name, (long long)r->bad.start_offset,
                 (long long)r->bad.end_offset, source, gaps);
-    r->fn(r->arg, true, NULL);
+    finish(r, true, NULL);
 }
 
 /* ---- from the disk, or from intact chunks ---- */
@@ -194,7 +197,6 @@ static void copy_next(struct tier_repair *r);
 static void on_copied(void *arg, int result, const struct tier_entry *entry, const char *why)
 {
     struct tier_repair *r = arg;
-    r->copy = NULL;
     if (result == 0) {
         tier_manifest_append(&r->replacement, entry);
         copy_next(r);
@@ -210,13 +212,14 @@ static void salvage(struct tier_repair *r)
     struct tier_salvage_options o = {
         .range = r->bad,
         .source = r->source,
-        .accepts_loss = has_consent(r->task, r->bad.start_offset, r->bad.end_offset),
+        .accepts_loss = has_consent(r->owner, r->bad.start_offset, r->bad.end_offset),
         .fn = on_copied,
         .arg = r};
     if (!r->is_first)
         o.previous = r->manifest->entries[tier_manifest_find(r->manifest, r->bad.start_offset - 1)];
-    if (o.accepts_loss || (r->bad.is_page && r->source.name[0] != '\0'))
-        r->salvage = tier_salvage_start(r->task, &o);
+    r->salvages = o.accepts_loss || (r->bad.is_page && r->source.name[0] != '\0');
+    if (r->salvages)
+        tier_salvage_start(&r->task, r->owner, &o);
     else
         conclude(r, META_FINDING_LOST);
 }
@@ -232,14 +235,14 @@ static void copy_next(struct tier_repair *r)
     if (local_start < r->bad.end_offset)
         leave_gap(r, local_start);
     if (next_offset(r) == r->bad.end_offset) {
-        replace(r, p, r->salvage != NULL ? "chunks" : "disk");
+        replace(r, p, r->salvages ? "chunks" : "disk");
     } else if (next_offset(r) < local_start && r->replacement.count == 0) {
         salvage(r);
     } else if (next_offset(r) < local_start || node_partition_last_stable(p) < r->bad.end_offset) {
         fail(r, NULL); /* records were deleted meanwhile, or it is a new leader */
     } else {
-        tier_upload_new_name(r->task->upload, TIER_KIND_OBJECT, name);
-        r->copy = node_tier_copy(p, name, next_offset(r), r->bad.end_offset, on_copied, r);
+        tier_upload_new_name(r->owner->upload, TIER_KIND_OBJECT, name);
+        node_tier_copy(&r->task, p, name, next_offset(r), r->bad.end_offset, on_copied, r);
     }
 }
 
@@ -273,7 +276,7 @@ static void on_rebuilt(void *arg, const struct tier_entry *objects, size_t count
 
 static void repair_entry(struct tier_repair *r)
 {
-    struct tier_task *t = r->task;
+    struct tier_task *t = r->owner;
     const struct node_partition *p = partition_of(r);
     if (p == NULL)
         return;
@@ -283,10 +286,10 @@ static void repair_entry(struct tier_repair *r)
     if (r->is_first)
         r->bad.start_offset = start;
     if (start >= r->bad.end_offset) {
-        r->fn(r->arg, false, NULL);
+        finish(r, false, NULL);
     } else if (r->bad.is_page) {
-        t->sweep = tier_sweep_cancel(t->sweep); /* the rebuild may need what it takes for garbage */
-        r->rebuild = tier_rebuild_start(t, &r->bad, r->is_first, on_rebuilt, r);
+        t->sweep = node_task_free(t->sweep); /* the rebuild may need what it takes for garbage */
+        tier_rebuild_start(&r->task, t, &r->bad, r->is_first, on_rebuilt, r);
     } else if (!r->was_lost && r->bad.start_offset < node_partition_local_start(p)) {
         conclude(r, META_FINDING_LOST); /* it may return, so only the next attempt divides it */
     } else {
@@ -302,7 +305,7 @@ static void take_error(struct tier_repair *r, int result)
     if (node_tier_is_damage(result))
         repair_entry(r);
     else
-        fail(r, node_tier_load_why(r->task->node, result));
+        fail(r, node_tier_load_why(r->task.node, result));
 }
 
 static void on_step(void *arg, const struct node_check_step *step)
@@ -311,12 +314,12 @@ static void on_step(void *arg, const struct node_check_step *step)
     if (step->result < 0)
         take_error(r, step->result);
     else if (step->object_ended || r->bad.is_page) /* the check has resolved the finding */
-        r->fn(r->arg, false, NULL);
+        finish(r, false, NULL);
     else
         node_check_next(r->check);
 }
 
-static void locate(void *arg);
+static void locate(struct node_task *t);
 
 static size_t finding_index(const struct tier_repair *r)
 {
@@ -326,22 +329,21 @@ static size_t finding_index(const struct tier_repair *r)
 static void on_page(void *arg, int result, struct tier_manifest *page)
 {
     struct tier_repair *r = arg;
-    r->load = NULL;
     if (result == 0) {
         tier_manifest_expand(r->manifest, finding_index(r), page);
         tier_manifest_release(page);
-        locate(r);
+        locate(&r->task);
     } else if (node_tier_is_damage(result)) { /* the page's finding takes over the range */
-        node_findings_note(r->task->node, &r->by, &r->manifest->entries[finding_index(r)], result);
+        node_findings_note(r->task.node, &r->by, &r->manifest->entries[finding_index(r)], result);
         conclude(r, META_FINDING_REPLACED);
     } else {
         take_error(r, result);
     }
 }
 
-static void locate(void *arg)
+static void locate(struct node_task *t)
 {
-    struct tier_repair *r = arg;
+    struct tier_repair *r = (struct tier_repair *)t;
     size_t at = finding_index(r);
     const struct tier_entry *e = at < r->manifest->count ? &r->manifest->entries[at] : NULL;
     if (r->manifest->count == 0) {
@@ -350,16 +352,16 @@ static void locate(void *arg)
         r->bad = *e;
         if (!e->is_page)
             r->source = *e;
-        forget_attempt(&r->task->consent, e);
+        forget_attempt(&r->owner->consent, e);
         r->check = node_check_start(
-            r->task->node, &(struct node_check_options){
-                               .by = r->by,
-                               .entries = &(struct tier_manifest){.entries = &r->bad, .count = 1},
-                               .to = INT64_MAX,
-                               .fn = on_step,
-                               .arg = r});
+            &r->task, &(struct node_check_options){
+                          .by = r->by,
+                          .entries = &(struct tier_manifest){.entries = &r->bad, .count = 1},
+                          .to = INT64_MAX,
+                          .fn = on_step,
+                          .arg = r});
     } else if (e != NULL && e->is_page) {
-        r->load = node_tier_load_page(r->task->node, e, on_page, r);
+        node_tier_load_page(&r->task, e, on_page, r);
     } else {
         conclude(r, META_FINDING_REPLACED);
     }
@@ -367,18 +369,25 @@ static void locate(void *arg)
 
 /* ---- life ---- */
 
-struct tier_repair *tier_repair_start(struct tier_task *t, const struct meta_scrub_entry *finding,
-                                      struct tier_manifest *m, tier_repair_fn *fn, void *arg)
+static void release(struct node_task *t)
+{
+    struct tier_repair *r = (struct tier_repair *)t;
+    tier_manifest_release(&r->replacement);
+}
+
+void tier_repair_start(struct node_task *parent, struct tier_task *t,
+                       const struct meta_scrub_entry *finding, struct tier_manifest *m,
+                       tier_repair_fn *fn, void *arg)
 {
     const struct meta_tier *record = meta_tier_state(tier_task_metadata(t));
     struct tier_repair *r = kb_new(struct tier_repair);
     KB_ASSERT((finding == NULL) == (m->count == 0));
-    *r = (struct tier_repair){.task = t,
+    *r = (struct tier_repair){.owner = t,
                               .by = tier_referrer(&t->key),
                               .manifest = m,
                               .fn = fn,
                               .arg = arg,
-                              .started_ms = node_now(t->node)};
+                              .started_ms = node_now(t->task.node)};
     if (finding != NULL) {
         r->bad = node_finding_entry(finding->name, finding->start_offset, finding->end_offset);
         r->corrupt = finding->corrupt;
@@ -387,24 +396,9 @@ struct tier_repair *tier_repair_start(struct tier_task *t, const struct meta_scr
         r->bad = node_finding_entry(record->manifest, record->start_offset, record->end_offset);
         r->bad.is_page = true;
         r->bad.max_timestamp = record->max_timestamp;
-        r->bad.created_ms = node_latest_ms(t->node);
+        r->bad.created_ms = node_latest_ms(t->task.node);
         r->bad.last_epoch = record->last_epoch;
     }
-    r->timer = kb_timer_new(t->node->env, locate, r);
-    kb_timer_arm(r->timer, 0);
-    return r;
-}
-
-struct tier_repair *tier_repair_free(struct tier_repair *r)
-{
-    if (r == NULL)
-        return NULL;
-    (void)kb_timer_free(r->timer);
-    (void)node_tier_load_cancel(r->load);
-    (void)node_check_free(r->check);
-    (void)tier_rebuild_free(r->rebuild);
-    (void)node_tier_copy_cancel(r->copy);
-    (void)tier_salvage_free(r->salvage);
-    tier_manifest_release(&r->replacement);
-    return kb_free(r);
+    node_task_start(&r->task, parent, release);
+    node_task_after(&r->task, 0, locate);
 }

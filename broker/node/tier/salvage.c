@@ -6,7 +6,6 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/load.h"
-#include "proto/base/bucket.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/empty_batch.h"
 #include "replication/log/format/head.h"
@@ -19,7 +18,8 @@ struct producer {
 };
 
 struct tier_salvage {
-    struct tier_task *task;
+    struct node_task task;
+    struct tier_task *owner;
     struct tier_salvage_options options;
     struct tier_entry reading; /* the previous entry, and then the source */
     bool reads_source;
@@ -33,28 +33,22 @@ struct tier_salvage {
     bool refused; /* by the builder */
     struct kb_chain bytes;
     struct tier_entry entry;
-    struct kb_timer *timer;
-    struct node_tier_load *load;
-    struct kb_bucket_call *call;
 };
 
-struct tier_salvage *tier_salvage_free(struct tier_salvage *s)
+static void release(struct node_task *t)
 {
-    if (s == NULL)
-        return NULL;
-    (void)kb_timer_free(s->timer);
-    (void)node_tier_load_cancel(s->load);
-    (void)kb_bucket_cancel(s->call);
+    struct tier_salvage *s = (struct tier_salvage *)t;
     (void)tier_builder_free(s->builder);
     (void)kb_free(s->producers);
     tier_footer_release(&s->footer);
     kb_chain_release(&s->bytes);
-    return kb_free(s);
 }
 
 static void finish(struct tier_salvage *s, int result, const char *why)
 {
+    node_task_complete(&s->task);
     s->options.fn(s->options.arg, result, result == 0 ? &s->entry : NULL, why);
+    (void)node_task_free(s);
 }
 
 /* ---- transactions ---- */
@@ -108,7 +102,7 @@ static int32_t epoch_at(const struct tier_salvage *s, int64_t offset)
     const struct tier_entry *range = &s->options.range;
     int32_t epoch = offset < s->footer.end_offset
                         ? log_epochs_at(&s->footer.epochs, offset)
-                        : node_partition_epoch_at(tier_task_partition(s->task), offset);
+                        : node_partition_epoch_at(tier_task_partition(s->owner), offset);
     if (range->last_epoch >= 0 && (offset == range->end_offset - 1 || epoch > range->last_epoch))
         epoch = range->last_epoch;
     return epoch > s->last.epoch ? epoch : s->last.epoch;
@@ -149,7 +143,7 @@ static void fill_lost(struct tier_salvage *s)
     int64_t end = s->options.range.end_offset;
     const struct node_tier_span lost = {tier_builder_end_offset(s->builder),
                                         s->lost_end < end ? s->lost_end : end};
-    struct tier_consent *c = &s->task->consent;
+    struct tier_consent *c = &s->owner->consent;
     if (lost.from >= lost.to)
         return;
     for (size_t i = 0; i < s->footer.aborted.count; i++) {
@@ -167,7 +161,6 @@ static void fill_lost(struct tier_salvage *s)
 static void on_put(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_salvage *s = arg;
-    s->call = NULL;
     finish(s, r->status == KB_BUCKET_OK ? 0 : -KB_EIO, r->why);
 }
 
@@ -181,30 +174,29 @@ static void store(struct tier_salvage *s)
         finish(s, -KB_EIO, "the intact part of a corrupt object does not make a valid one");
     } else {
         kb_chain_add_copy(&s->bytes, footer.data, footer.size);
-        s->call = kb_bucket_put(s->task->node->env, s->entry.name, &s->bytes, on_put, s);
+        node_task_put(&s->task, s->entry.name, &s->bytes, on_put, s);
     }
     kb_buf_release(&footer);
 }
 
 /* ---- reading ---- */
 
-static void read_entry(void *arg);
+static void read_entry(struct node_task *t);
 static void read_chunk(struct tier_salvage *s);
 
 /* Takes the result of a load. If it returns false, s may be gone. */
 static bool continues(struct tier_salvage *s, int result)
 {
-    const struct node_referrer by = tier_referrer(&s->task->key);
+    const struct node_referrer by = tier_referrer(&s->owner->key);
     bool is_loss = s->reads_source && node_tier_is_damage(result);
-    s->load = NULL;
     if (result < 0 && !s->reads_source)
-        node_findings_note(s->task->node, &by, &s->reading, result);
-    if (tier_task_partition(s->task) == NULL)
+        node_findings_note(s->task.node, &by, &s->reading, result);
+    if (tier_task_partition(s->owner) == NULL)
         finish(s, -KB_ECLOSED, NULL);
     else if (result == 0 || (is_loss && s->options.accepts_loss))
         return true;
     else
-        finish(s, is_loss ? -KB_ENOENT : -KB_EIO, node_tier_load_why(s->task->node, result));
+        finish(s, is_loss ? -KB_ENOENT : -KB_EIO, node_tier_load_why(s->task.node, result));
     return false;
 }
 
@@ -239,13 +231,13 @@ static void read_chunk(struct tier_salvage *s)
     const struct tier_footer *f = &s->footer;
     if (s->chunk < f->chunk_count &&
         s->chunk <= tier_footer_find(f, s->options.range.end_offset - 1)) {
-        s->load = node_tier_load_chunks(s->task->node, f, s->chunk, 1, NULL, on_chunk, s);
+        node_tier_load_chunks(&s->task, f, s->chunk, 1, NULL, on_chunk, s);
     } else if (s->reads_source) {
         store(s);
     } else {
         s->reads_source = true;
         s->reading = s->options.source;
-        kb_timer_arm(s->timer, 0);
+        node_task_after(&s->task, 0, read_entry);
     }
 }
 
@@ -275,25 +267,26 @@ static void on_page(void *arg, int result, struct tier_manifest *page)
         tier_manifest_release(page);
     }
     if (continues(s, result))
-        read_entry(s);
+        read_entry(&s->task);
 }
 
-static void read_entry(void *arg)
+static void read_entry(struct node_task *t)
 {
-    struct tier_salvage *s = arg;
+    struct tier_salvage *s = (struct tier_salvage *)t;
     if (s->reading.name[0] == '\0')
         on_footer(s, -KB_ENOENT, NULL);
     else if (s->reading.is_page)
-        s->load = node_tier_load_page(s->task->node, &s->reading, on_page, s);
+        node_tier_load_page(&s->task, &s->reading, on_page, s);
     else
-        s->load = node_tier_load_footer(s->task->node, &s->reading, on_footer, s);
+        node_tier_load_footer(&s->task, &s->reading, on_footer, s);
 }
 
-struct tier_salvage *tier_salvage_start(struct tier_task *t, const struct tier_salvage_options *o)
+void tier_salvage_start(struct node_task *parent, struct tier_task *t,
+                        const struct tier_salvage_options *o)
 {
     struct tier_salvage *s = kb_new(struct tier_salvage);
     char name[TIER_NAME_SIZE];
-    s->task = t;
+    s->owner = t;
     s->options = *o;
     s->reads_source = !o->accepts_loss || o->previous.name[0] == '\0';
     s->reading = s->reads_source ? o->source : o->previous;
@@ -305,7 +298,6 @@ struct tier_salvage *tier_salvage_start(struct tier_task *t, const struct tier_s
                                        .start_offset = o->range.start_offset,
                                        .gaps_below = INT64_MAX,
                                        .created_ms = tier_oldest_of(&o->range).newest_ms});
-    s->timer = kb_timer_new(t->node->env, read_entry, s);
-    kb_timer_arm(s->timer, 0);
-    return s;
+    node_task_start(&s->task, parent, release);
+    node_task_after(&s->task, 0, read_entry);
 }

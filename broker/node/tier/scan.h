@@ -23,15 +23,13 @@ enum { NODE_TIER_SCAN_END = 1 };
  * call tries the same place again. The callback may continue or free the scan. */
 typedef void node_tier_scan_fn(void *arg, int result, const struct node_tier_piece *piece);
 
-/* Copies m. An offset below its start means the start. Blocks are charged to budget (may be NULL),
- * also above its limit. */
-struct node_tier_scan *node_tier_scan_new(struct node *n, const struct tier_manifest *m,
+/* A child task that lasts until it is freed. Copies m. An offset below its start means the start.
+ * Blocks are charged to budget (may be NULL), also above its limit. */
+struct node_tier_scan *node_tier_scan_new(struct node_task *parent, const struct tier_manifest *m,
                                           int64_t offset, struct kb_budget *budget);
 /* One call at a time. fn runs in a later event. */
 void node_tier_scan_next(struct node_tier_scan *s, node_tier_scan_fn *fn, void *arg);
 /* The object or page that the scan has reached, for messages; "" at the end. Borrowed. */
 const char *node_tier_scan_name(const struct node_tier_scan *s);
-/* Cancels a call in progress. NULL accepted; returns NULL. */
-struct node_tier_scan *node_tier_scan_free(struct node_tier_scan *s);
 
 #endif

@@ -1,14 +1,12 @@
+#include "broker/node/tier/purge.h"
 #include "broker/node/tier/sweep_private.h"
 
-#include "broker/node/base/notices.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/pins.h"
 #include "broker/node/tier/task_private.h"
-#include "proto/base/bucket.h"
 #include "proto/base/mutant.h"
 
-#define NOTICE "tier:delete"
 enum {
     RUNNING_MAX = 4,
     PAUSE_INTERVALS = 10,
@@ -16,8 +14,15 @@ enum {
     LIST_PAGE_KEYS = 1000,
 };
 
+/* It has no pause, because the schedule says when a folder is swept again. */
+static const struct node_retry_policy retry_policy = {
+    .notice = {.key = "tier:delete",
+               .prefix = "deleted records stay in the bucket, because ",
+               .after_failures = TIER_QUIET_FAILURES + 1},
+};
+
 struct tier_sweep {
-    struct node *node;
+    struct node_task task;
     struct tier_sweep_scope scope;
     struct tier_sweep_schedule *schedule;
     struct tier_sweep **owner;
@@ -26,7 +31,6 @@ struct tier_sweep {
     uint64_t start_ms;
     char folder[TIER_NAME_SIZE];
 
-    struct node_tier_load *load;
     struct tier_manifest manifest;
     size_t next_entry;
     struct tier_pins live; /* what the record refers to */
@@ -34,20 +38,13 @@ struct tier_sweep {
     /* The first listing deletes manifests, and a second one the rest. So each manifest in the
      * bucket has its objects, which a recovery relies on. */
     bool second_listing, needs_second;
-    struct kb_bucket_call *call;
-    char *token;           /* of the listing's next page */
-    struct kb_buf garbage; /* names of this page, each with its NUL */
-    size_t next_garbage;
-    struct node_folder_claim claim; /* for this page */
-    bool waits;                     /* for the pins or the claim */
     uint64_t listed, held, pins_version;
 };
 
 struct tier_sweeps {
     TAILQ_HEAD(, tier_sweep) waiting; /* by start_ms */
-    TAILQ_HEAD(, tier_sweep) running;
     size_t running_count;
-    unsigned failures; /* in a row */
+    struct node_retry retry;
 };
 
 /* ---- the schedule ---- */
@@ -76,24 +73,16 @@ uint64_t tier_sweep_due_ms(const struct node *n, const struct tier_sweep_schedul
 
 /* ---- ending ---- */
 
-struct tier_sweep *tier_sweep_cancel(struct tier_sweep *s)
+static void release(struct node_task *t)
 {
-    if (s == NULL)
-        return NULL;
-    struct tier_sweeps *all = s->node->tier->sweeps;
-    if (s->running) {
-        TAILQ_REMOVE(&all->running, s, entries);
+    struct tier_sweep *s = (struct tier_sweep *)t;
+    struct tier_sweeps *all = s->task.node->tier->sweeps;
+    if (s->running)
         all->running_count--;
-    } else {
+    else
         TAILQ_REMOVE(&all->waiting, s, entries);
-    }
-    (void)node_tier_load_cancel(s->load);
-    (void)kb_bucket_cancel(s->call);
     tier_manifest_release(&s->manifest);
     tier_pins_release(&s->live);
-    kb_buf_release(&s->garbage);
-    (void)kb_free(s->token);
-    return kb_free(s);
 }
 
 static void report_failure(struct node *n, const char *name, const char *why)
@@ -101,17 +90,14 @@ static void report_failure(struct node *n, const char *name, const char *why)
     n->tier->stats.errors++;
     kb_log_rate_warn(&n->tier->rate, node_now(n), "tier",
                      "event=sweep_failed object=%s reason=\"%s\"", name, why);
-    if (n->tier->sweeps->failures++ >= TIER_QUIET_FAILURES)
-        (void)node_notice_set(n, NOTICE, NODE_NOTICE_WARNING,
-                              "deleted records stay in the bucket, because a request for %s "
-                              "fails: %s",
-                              name, why);
+    (void)node_retry_failed(n, &n->tier->sweeps->retry, &retry_policy, "a request for %s fails: %s",
+                            name, why);
 }
 
 /* why is NULL after a success, and name says what has failed. */
 static void finish(struct tier_sweep *s, const char *name, const char *why)
 {
-    struct node *n = s->node;
+    struct node *n = s->task.node;
     struct tier_sweep_schedule *schedule = s->schedule;
     schedule->unchanged = has_changed(n, schedule, s->scope.sequence) ? 0 : schedule->unchanged + 1;
     schedule->last_ms = node_now(n);
@@ -120,70 +106,15 @@ static void finish(struct tier_sweep *s, const char *name, const char *why)
     schedule->complete = why == NULL;
     schedule->listed = s->listed;
     schedule->held = s->held;
-    if (why != NULL) {
+    if (why != NULL)
         report_failure(n, name, why);
-    } else {
-        n->tier->sweeps->failures = 0;
-        (void)node_notice_clear(n, NOTICE);
-    }
+    else
+        node_retry_reset(n, &n->tier->sweeps->retry);
     *s->owner = NULL;
-    (void)tier_sweep_cancel(s);
+    (void)node_task_free(s);
 }
 
 /* ---- listing and deleting ---- */
-
-static void list_next(struct tier_sweep *s);
-static void delete_next(struct tier_sweep *s);
-
-static const char *next_garbage(const struct tier_sweep *s)
-{
-    return (const char *)s->garbage.data + s->next_garbage;
-}
-
-static void on_deleted(void *arg, const struct kb_bucket_result *r)
-{
-    struct tier_sweep *s = arg;
-    s->call = NULL;
-    if (r->status != KB_BUCKET_OK) {
-        finish(s, next_garbage(s), r->why);
-        return;
-    }
-    s->node->tier->stats.deleted_objects++;
-    s->next_garbage += strlen(next_garbage(s)) + 1;
-    delete_next(s);
-}
-
-static void delete_if_claimed(struct tier_sweep *s)
-{
-    const char *why = NULL;
-    int r = node_folder_claim(s->node, &s->claim, &why);
-    s->waits = r == -KB_EAGAIN;
-    if (r == 0)
-        s->call = kb_bucket_delete(s->node->env, next_garbage(s), on_deleted, s);
-    else if (!s->waits)
-        finish(s, next_garbage(s), why);
-}
-
-static void delete_next(struct tier_sweep *s)
-{
-    for (; s->next_garbage < s->garbage.size; s->next_garbage += strlen(next_garbage(s)) + 1) {
-        const struct tier_pins *pins = s->second_listing ? node_tier_pins(s->node) : NULL;
-        s->waits = s->second_listing && pins == NULL;
-        if (s->waits)
-            return;
-        if (pins == NULL || !tier_pins_hold(pins, next_garbage(s))) {
-            delete_if_claimed(s);
-            return;
-        }
-        s->held++;
-    }
-    if (s->token == NULL && (s->second_listing || !s->needs_second)) {
-        finish(s, NULL, NULL);
-        return;
-    }
-    s->second_listing |= s->token == NULL;
-    list_next(s);
-}
 
 /* No later record can refer to it either: its sequence number is taken, or its writer is fenced. */
 static bool is_garbage(const struct tier_sweep *s, const char *key, const struct tier_name *name)
@@ -195,36 +126,46 @@ static bool is_garbage(const struct tier_sweep *s, const char *key, const struct
     return decided && !tier_pins_hold(&s->live, key);
 }
 
-static void on_listed(void *arg, const struct kb_bucket_result *r)
+static enum node_purge_verdict judge(struct node_task *t, const char *key)
 {
-    struct tier_sweep *s = arg;
-    s->call = NULL;
-    if (r->status != KB_BUCKET_OK) {
-        finish(s, s->folder, r->why);
-        return;
-    }
-    (void)kb_free(s->token);
-    s->token = r->next != NULL ? kb_strdup(r->next) : NULL;
-    s->garbage.size = s->next_garbage = 0;
-    s->claim = (struct node_folder_claim){0};
-    for (size_t i = 0; i < r->entries_count; i++) {
-        const char *key = r->entries[i].key;
-        struct tier_name name;
-        s->listed += !s->second_listing;
-        if (strncmp(key, s->folder, strlen(s->folder)) != 0 || tier_name_parse(key, &name) < 0 ||
-            !is_garbage(s, key, &name))
-            continue;
-        if (s->second_listing || name.kind == TIER_KIND_MANIFEST)
-            kb_buf_append(&s->garbage, key, strlen(key) + 1);
-        else
-            s->needs_second = true;
-    }
-    delete_next(s);
+    struct tier_sweep *s = (struct tier_sweep *)t;
+    struct tier_name name;
+    if (tier_name_parse(key, &name) < 0 || !is_garbage(s, key, &name))
+        return NODE_PURGE_KEEP;
+    s->needs_second |= name.kind != TIER_KIND_MANIFEST;
+    if (!s->second_listing)
+        return name.kind == TIER_KIND_MANIFEST ? NODE_PURGE_DELETE : NODE_PURGE_KEEP;
+    const struct tier_pins *pins = node_tier_pins(t->node);
+    if (pins == NULL)
+        return NODE_PURGE_WAIT;
+    if (!tier_pins_hold(pins, key))
+        return NODE_PURGE_DELETE;
+    s->held++;
+    return NODE_PURGE_KEEP;
 }
 
-static void list_next(struct tier_sweep *s)
+static void purge(struct tier_sweep *s);
+
+static void on_purged(struct node_task *t, const struct node_purge_result *r)
 {
-    s->call = kb_bucket_list(s->node->env, s->folder, false, s->token, on_listed, s);
+    struct tier_sweep *s = (struct tier_sweep *)t;
+    s->listed = s->second_listing ? s->listed : r->listed;
+    if (r->why != NULL || s->second_listing || !s->needs_second) {
+        finish(s, r->key, r->why);
+        return;
+    }
+    s->second_listing = true;
+    purge(s);
+}
+
+static void purge(struct tier_sweep *s)
+{
+    node_purge(&s->task,
+               &(struct node_purge_options){.prefix = s->folder,
+                                            .claims = true,
+                                            .deleted = &s->task.node->tier->stats.deleted_objects,
+                                            .judge = judge,
+                                            .done = on_purged});
 }
 
 /* ---- what the record refers to ---- */
@@ -245,11 +186,11 @@ static void mark_next(struct tier_sweep *s);
 static void on_page(void *arg, int result, struct tier_manifest *page)
 {
     struct tier_sweep *s = arg;
-    s->load = NULL;
     if (result < 0) {
         const struct node_referrer by = referrer_of(s);
-        node_findings_note(s->node, &by, &s->manifest.entries[s->next_entry], result);
-        finish(s, s->manifest.entries[s->next_entry].name, node_tier_load_why(s->node, result));
+        node_findings_note(s->task.node, &by, &s->manifest.entries[s->next_entry], result);
+        finish(s, s->manifest.entries[s->next_entry].name,
+               node_tier_load_why(s->task.node, result));
         return;
     }
     for (size_t i = 0; i < page->count && !KB_MUTANT("tier-sweep-ignores-pages"); i++)
@@ -265,23 +206,22 @@ static void mark_next(struct tier_sweep *s)
         const struct tier_entry *e = &s->manifest.entries[s->next_entry];
         tier_pins_add(&s->live, e->name);
         if (e->is_page && is_in_folder(s, e->name)) {
-            s->load = node_tier_load_page(s->node, e, on_page, s);
+            node_tier_load_page(&s->task, e, on_page, s);
             return;
         }
     }
     tier_pins_sort(&s->live);
     tier_manifest_release(&s->manifest);
-    list_next(s);
+    purge(s);
 }
 
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct tier_sweep *s = arg;
-    s->load = NULL;
     if (result < 0) {
         const struct node_referrer by = referrer_of(s);
-        node_findings_note_manifest(s->node, &by, s->scope.manifest, result);
-        finish(s, s->scope.manifest, node_tier_load_why(s->node, result));
+        node_findings_note_manifest(s->task.node, &by, s->scope.manifest, result);
+        finish(s, s->scope.manifest, node_tier_load_why(s->task.node, result));
         return;
     }
     s->manifest = *m;
@@ -293,16 +233,15 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
 
 static void run(struct tier_sweep *s)
 {
-    struct tier_sweeps *all = s->node->tier->sweeps;
+    struct tier_sweeps *all = s->task.node->tier->sweeps;
     TAILQ_REMOVE(&all->waiting, s, entries);
-    TAILQ_INSERT_TAIL(&all->running, s, entries);
     all->running_count++;
     s->running = true;
-    s->pins_version = node_tier_pins_version(s->node);
+    s->pins_version = node_tier_pins_version(s->task.node);
     if (is_in_folder(s, s->scope.manifest))
-        s->load = node_tier_load_manifest(s->node, s->scope.manifest, on_manifest, s);
+        node_tier_load_manifest(&s->task, s->scope.manifest, on_manifest, s);
     else
-        list_next(s);
+        purge(s);
 }
 
 void tier_sweep_start(struct node *n, const struct tier_sweep_scope *scope,
@@ -314,14 +253,14 @@ void tier_sweep_start(struct node *n, const struct tier_sweep_scope *scope,
                                    .topic_id = scope->topic_id,
                                    .partition = scope->partition};
     KB_ASSERT(*owner == NULL);
-    *s = (struct tier_sweep){.node = n, .scope = *scope, .schedule = schedule, .owner = owner};
+    *s = (struct tier_sweep){.scope = *scope, .schedule = schedule, .owner = owner};
+    node_task_start(&s->task, node_root_task(n), release);
     s->start_ms = node_now(n) + n->config.tier.task_interval_ms;
     tier_name_prefix(&name, scope->partition < 0 ? TIER_NAME_TOPIC : TIER_NAME_PARTITION,
                      s->folder);
     if (n->tier->sweeps == NULL) {
         n->tier->sweeps = kb_new(struct tier_sweeps);
         TAILQ_INIT(&n->tier->sweeps->waiting);
-        TAILQ_INIT(&n->tier->sweeps->running);
     }
     TAILQ_INSERT_TAIL(&n->tier->sweeps->waiting, s, entries);
     *owner = s;
@@ -331,14 +270,8 @@ void tier_sweeps_tick(struct node *n, uint64_t now_ms)
 {
     struct tier_sweeps *all = n->tier->sweeps;
     struct tier_sweep *s = NULL;
-    struct tier_sweep *next = NULL;
     if (all == NULL)
         return;
-    TAILQ_FOREACH_SAFE(s, &all->running, entries, next)
-    {
-        if (s->waits)
-            delete_next(s);
-    }
     while (all->running_count < RUNNING_MAX && (s = TAILQ_FIRST(&all->waiting)) != NULL &&
            s->start_ms <= now_ms)
         run(s);
@@ -347,7 +280,10 @@ void tier_sweeps_tick(struct node *n, uint64_t now_ms)
 void tier_sweeps_free(struct node *n)
 {
     struct tier_sweeps *all = n->tier->sweeps;
-    KB_ASSERT(all == NULL || TAILQ_EMPTY(&all->waiting));
-    KB_ASSERT(all == NULL || all->running_count == 0);
+    if (all == NULL)
+        return;
+    KB_ASSERT(TAILQ_EMPTY(&all->waiting));
+    KB_ASSERT(all->running_count == 0);
+    node_retry_reset(n, &all->retry);
     n->tier->sweeps = kb_free(all);
 }

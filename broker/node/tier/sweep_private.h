@@ -32,11 +32,9 @@ uint64_t tier_sweep_pause_ms(const struct node *n);
 
 struct tier_sweep;
 /* It begins after one task interval, which readers of the garbage get to finish. When it ends, it
- * updates *schedule and clears *owner, which holds it until then. */
+ * updates *schedule and clears *owner, which holds it until then. node_task_free cancels it. */
 void tier_sweep_start(struct node *n, const struct tier_sweep_scope *scope,
                       struct tier_sweep_schedule *schedule, struct tier_sweep **owner);
-/* NULL accepted; returns NULL. */
-struct tier_sweep *tier_sweep_cancel(struct tier_sweep *s);
 void tier_sweeps_tick(struct node *n, uint64_t now_ms);
 /* After all sweeps were cancelled. */
 void tier_sweeps_free(struct node *n);

@@ -7,13 +7,11 @@
 #include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/task_private.h"
-#include "proto/base/bucket.h"
 #include "proto/cluster/metadata.pb-c.h"
 
 enum {
     RUNNING_MAX = 4,
     CHECK_MS_MAX = 1000, /* a check needs no request to the bucket */
-    PROPOSE_RETRY_MS = 200,
     BACKOFF_MS_MIN = 250,
     BACKOFF_MS_MAX = 30000,
 };
@@ -25,13 +23,14 @@ bool tier_has_bucket(const struct node *n)
 
 const struct meta_partition *tier_task_metadata(const struct tier_task *t)
 {
-    const struct meta_partition *m = meta_image_partition(t->node->image, &t->topic_id, t->index);
+    const struct meta_partition *m = meta_image_partition(t->task.node->image, &t->topic_id,
+                                                          t->index);
     return m != NULL && m->leader_epoch == t->leader_epoch ? m : NULL;
 }
 
 struct node_partition *tier_task_partition(const struct tier_task *t)
 {
-    struct node_partition *p = node_partition_find(t->node, &t->topic_id, t->index);
+    struct node_partition *p = node_partition_find(t->task.node, &t->topic_id, t->index);
     bool serves = p != NULL && p->state == NODE_PARTITION_OPEN && p->leading &&
                   rep_leader_epoch(p->rep) == t->leader_epoch && tier_task_metadata(t) != NULL;
     return serves ? p : NULL;
@@ -42,47 +41,51 @@ struct node_partition *tier_task_partition(const struct tier_task *t)
 static void stop_waiting(struct tier_task *t)
 {
     if (t->waiting)
-        TAILQ_REMOVE(&t->node->tier->waiting, t, entries);
+        TAILQ_REMOVE(&t->task.node->tier->waiting, t, entries);
     t->waiting = false;
 }
 
 static void stop_work(struct tier_task *t)
 {
-    t->node->tier->running -= t->upload != NULL || t->adoption != NULL;
-    t->upload = tier_upload_free(t->upload);
+    t->task.node->tier->running -= t->upload != NULL || t->adoption != NULL;
+    t->upload = node_task_free(t->upload);
     t->claim = (struct node_folder_claim){0};
     t->claimed = false;
-    t->adoption = tier_adoption_free(t->adoption);
+    t->adoption = node_task_free(t->adoption);
 }
 
-static void set_error(struct tier_task *t, const char *why)
+const char *tier_task_error(const struct tier_task *t)
 {
-    if (t->error == NULL ? why == NULL : why != NULL && strcmp(t->error, why) == 0)
-        return;
-    (void)kb_free(t->error);
-    t->error = why != NULL ? kb_strdup(why) : NULL;
-    t->node->tier->notice_outdated = true;
+    return t->misconfigured
+               ? "this broker needs the bucket and remote.log.storage.system.enable=true"
+               : t->task.retry.error;
 }
 
-static uint64_t backoff_ms(const struct node *n, unsigned failures)
+static void forget_failures(struct tier_task *t)
 {
-    uint64_t limit_ms = n->config.tier.task_interval_ms;
-    uint64_t wait_ms = (uint64_t)BACKOFF_MS_MIN << (failures < 8 ? failures - 1 : 7);
+    t->task.node->tier->notice_outdated |= t->task.retry.failures > 0;
+    node_retry_reset(t->task.node, &t->task.retry);
+}
+
+static struct node_retry_policy retry_policy(const struct node *n)
+{
+    uint32_t limit_ms = n->config.tier.task_interval_ms;
     limit_ms = limit_ms < CHECK_MS_MAX ? CHECK_MS_MAX : limit_ms;
-    limit_ms = limit_ms > BACKOFF_MS_MAX ? BACKOFF_MS_MAX : limit_ms;
-    return wait_ms < limit_ms ? wait_ms : limit_ms;
+    return (struct node_retry_policy){BACKOFF_MS_MIN,
+                                      limit_ms < BACKOFF_MS_MAX ? limit_ms : BACKOFF_MS_MAX};
 }
 
 static void note_failure(struct tier_task *t, const char *why)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     const struct meta_partition *m = tier_task_metadata(t);
+    const struct node_retry_policy policy = retry_policy(n);
     n->tier->stats.errors++;
     n->tier->notice_outdated = true;
-    t->retry_ms = node_now(n) + backoff_ms(n, ++t->failures);
+    (void)node_retry_failed(n, &t->task.retry, &policy, "%s", why);
     /* Each attempt reads a whole object from the disk, so all partitions wait if many fail. */
-    if (++n->tier->failures > RUNNING_MAX)
-        n->tier->retry_ms = node_now(n) + backoff_ms(n, n->tier->failures / RUNNING_MAX);
+    if (++n->tier->failures > RUNNING_MAX && n->tier->failures % RUNNING_MAX == 1)
+        (void)node_retry_pause(n, &n->tier->retry, &policy);
     if (m != NULL)
         kb_log_rate_warn(&n->tier->rate, node_now(n), "tier",
                          "event=upload_failed tp=%s-%d reason=\"%s\"", m->topic->name, t->index,
@@ -91,11 +94,13 @@ static void note_failure(struct tier_task *t, const char *why)
 
 void tier_task_end_work(struct tier_task *t, const char *why)
 {
-    if (why != NULL)
+    if (why != NULL) {
         note_failure(t, why);
-    else
-        t->failures = t->node->tier->failures = 0;
-    set_error(t, why);
+    } else {
+        forget_failures(t);
+        t->task.node->tier->failures = 0;
+        node_retry_reset(t->task.node, &t->task.node->tier->retry);
+    }
     stop_work(t);
 }
 
@@ -103,12 +108,13 @@ void tier_task_free(struct tier_task *t)
 {
     stop_waiting(t);
     stop_work(t);
-    set_error(t, NULL);
-    (void)node_update_cancel(t->update);
-    (void)tier_sweep_cancel(t->sweep);
-    (void)tier_read_back_free(t->read_back);
+    t->task.node->tier->notice_outdated = true;
+    node_task_release(&t->proposer);
+    (void)node_task_free(t->sweep);
+    (void)node_task_free(t->read_back);
     (void)kb_free(t->consent.given_up);
-    HASH_DEL(t->node->tier->tasks, t);
+    HASH_DEL(t->task.node->tier->tasks, t);
+    node_task_release(&t->task);
     (void)kb_free(t);
 }
 
@@ -127,8 +133,7 @@ struct meta_tier tier_record_of(const struct tier_entry *total, const char *mani
 static void on_response(void *arg, int32_t error, struct kb_view response)
 {
     struct tier_task *t = arg;
-    t->update = NULL;
-    t->propose_ms = error != KW_NONE ? node_now(t->node) + PROPOSE_RETRY_MS : 0;
+    (void)node_retry_update(t->task.node, &t->proposer.retry, error == KW_NONE);
     if (error == KW_INVALID_REQUEST)
         tier_task_end_work(t, "the controller has refused the tier record");
     tier_task_continue(t);
@@ -142,7 +147,7 @@ void tier_task_propose(struct tier_task *t, const struct meta_tier *record,
     struct meta_tier next = *record;
     Kc__TierRecord r;
     Kc__Record body = KC__RECORD__INIT;
-    KB_ASSERT(t->update == NULL);
+    KB_ASSERT(node_task_is_idle(&t->proposer));
     KB_ASSERT(epochs->count <= META_TIER_EPOCHS_MAX);
     for (next.epochs_count = 0; next.epochs_count < epochs->count; next.epochs_count++) {
         numbers[next.epochs_count] = epochs->entries[next.epochs_count].epoch;
@@ -158,7 +163,7 @@ void tier_task_propose(struct tier_task *t, const struct meta_tier *record,
     r.appended_from = appended_from;
     body.kind_case = KC__RECORD__KIND_TIER;
     body.tier = &r;
-    t->update = node_update_send(t->node, NODE_UPDATE_TIER, &body.base, on_response, t);
+    node_task_update(&t->proposer, NODE_UPDATE_TIER, &body.base, on_response, t);
 }
 
 /* Like tier_upload_is_stored, but also waits for the claim that must follow (rule 15.18). */
@@ -166,7 +171,7 @@ static bool is_upload_ready(struct tier_task *t, struct meta_tier *ret, int64_t 
 {
     const char *why = NULL;
     if (!t->claimed && tier_upload_is_stored(t->upload, &(struct meta_tier){0}, &(int64_t){0})) {
-        int r = node_folder_claim(t->node, &t->claim, &why);
+        int r = node_folder_claim(t->task.node, &t->claim, &why);
         t->claimed = r == 0;
         if (r == -KB_EIO)
             tier_task_end_work(t, why);
@@ -215,7 +220,7 @@ static bool has_due_upload(struct tier_task *t, const struct node_partition *p,
     if (!is_due)
         t->due_ms = 0;
     else if (t->due_ms == 0)
-        t->due_ms = node_now(t->node);
+        t->due_ms = node_now(t->task.node);
     return is_due;
 }
 
@@ -239,11 +244,11 @@ static bool has_work(struct tier_task *t, const struct meta_partition *m)
 /* Not while a record is undecided: its manifest may replace the one that an upload would change. */
 static bool may_start(struct tier_task *t, const struct meta_partition *m)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     const struct meta_tier *record = meta_tier_state(m);
     const struct node_partition *p = tier_task_partition(t);
-    if (t->upload != NULL || t->adoption != NULL || t->update != NULL || n->state != NODE_RUNNING ||
-        node_now(n) < t->retry_ms || !tier_has_bucket(n) || !node_image_is_current(n, node_now(n)))
+    if (!node_task_is_ready(&t->task) || !node_task_is_idle(&t->proposer) ||
+        n->state != NODE_RUNNING || !tier_has_bucket(n) || !node_image_is_current(n, node_now(n)))
         return false;
     return meta_tier_is_stale(m) ||
            (n->config.tier.enabled && p != NULL &&
@@ -253,7 +258,7 @@ static bool may_start(struct tier_task *t, const struct meta_partition *m)
 /* With work ahead the sweep waits a little, since that work makes more garbage. */
 static void sweep_if_due(struct tier_task *t, const struct meta_tier *record, bool work_ahead)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     uint64_t due_ms = tier_sweep_due_ms(n, &t->schedule, record->sequence);
     uint64_t now_ms = node_now(n);
     if (t->sweep != NULL || t->upload != NULL || now_ms < due_ms || !tier_has_bucket(n) ||
@@ -276,10 +281,10 @@ static void sweep_if_due(struct tier_task *t, const struct meta_tier *record, bo
 static void propose(struct tier_task *t, const struct meta_partition *m)
 {
     struct node_partition *p = tier_task_partition(t);
-    if (t->update != NULL || !meta_topic_is_tiered(m->topic))
+    if (!node_task_is_idle(&t->proposer) || !meta_topic_is_tiered(m->topic))
         return;
-    if (node_now(t->node) < t->propose_ms)
-        t->check_ms = t->propose_ms;
+    if (!node_task_is_ready(&t->proposer))
+        t->check_ms = t->proposer.retry.due_ms;
     else if (t->adoption != NULL)
         tier_adoption_propose(t->adoption);
     else if (p != NULL && !meta_tier_is_stale(m))
@@ -288,7 +293,7 @@ static void propose(struct tier_task *t, const struct meta_partition *m)
 
 void tier_task_check(struct tier_task *t)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     const struct meta_partition *m = tier_task_metadata(t);
     uint32_t interval_ms = n->config.tier.task_interval_ms;
     if (m == NULL) {
@@ -306,14 +311,13 @@ void tier_task_check(struct tier_task *t)
         tier_task_end_work(t, NULL);
     propose(t, m);
     bool work = has_work(t, m);
-    if (meta_topic_is_tiered(m->topic) && (!tier_has_bucket(n) || !n->config.tier.enabled)) {
-        t->failures = TIER_QUIET_FAILURES + 1;
-        set_error(t, "this broker needs the bucket and remote.log.storage.system.enable=true");
-    } else if (!work && t->upload == NULL) {
-        t->failures = 0;
-        set_error(t, NULL);
-    }
-    sweep_if_due(t, meta_tier_state(m), work || t->update != NULL);
+    bool misconfigured = meta_topic_is_tiered(m->topic) &&
+                         (!tier_has_bucket(n) || !n->config.tier.enabled);
+    n->tier->notice_outdated |= misconfigured != t->misconfigured;
+    t->misconfigured = misconfigured;
+    if (!work && t->upload == NULL)
+        forget_failures(t);
+    sweep_if_due(t, meta_tier_state(m), work || !node_task_is_idle(&t->proposer));
     if (work && !t->waiting && may_start(t, m)) {
         t->waiting = true;
         TAILQ_INSERT_TAIL(&n->tier->waiting, t, entries);
@@ -324,7 +328,7 @@ void tier_tasks_start_waiting(struct node *n)
 {
     struct node_tier *all = n->tier;
     struct tier_task *t = NULL;
-    while (all->running < RUNNING_MAX && node_now(n) >= all->retry_ms &&
+    while (all->running < RUNNING_MAX && node_retry_is_due(n, &all->retry) &&
            (t = TAILQ_FIRST(&all->waiting)) != NULL) {
         const struct meta_partition *m = tier_task_metadata(t);
         const char *why = NULL;
@@ -347,7 +351,7 @@ void tier_tasks_start_waiting(struct node *n)
 
 void tier_task_continue(struct tier_task *t)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     tier_task_check(t);
     tier_tasks_start_waiting(n);
 }

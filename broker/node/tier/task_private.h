@@ -4,7 +4,7 @@
 /* What the files behind tier.h share. A task is this broker's leadership of one partition, in one
  * leader epoch. Nothing in it must survive: the next leader continues from the tier record. */
 
-#include "broker/node/controller/update.h"
+#include "broker/node/task/calls.h"
 #include "broker/node/tier/folder.h"
 #include "broker/node/tier/loss.h"
 #include "broker/node/tier/sweep_private.h"
@@ -28,7 +28,7 @@ struct tier_consent {
 };
 
 struct tier_task {
-    struct node *node;
+    struct node_task task; /* the upload or adoption is its child */
     struct node_partition_key key;
     struct kb_uuid topic_id;
     int32_t index, leader_epoch;
@@ -47,9 +47,7 @@ struct tier_task {
     struct tier_oldest oldest; /* the committed manifest's first entry */
     int64_t gap_end;           /* the log has no batch to upload below this offset */
     uint64_t due_ms;           /* since when an upload has been due without success; or 0 */
-    unsigned failures;         /* in a row */
-    char *error;
-    uint64_t retry_ms;
+    bool misconfigured;        /* the topic is tiered, and this broker cannot upload */
 
     struct tier_read_back *read_back; /* NULL until local retention needs it */
     struct {
@@ -58,9 +56,8 @@ struct tier_task {
     } repairs;
     struct tier_consent consent;
 
-    struct node_update *update;
+    struct node_task proposer;
     uint64_t proposed_sequence; /* of the last record that was sent */
-    uint64_t propose_ms;        /* not before */
 
     struct tier_sweep *sweep;
     struct tier_sweep_schedule schedule;
@@ -72,7 +69,7 @@ struct node_tier {
     TAILQ_HEAD(, tier_task) waiting;
     size_t running;    /* uploads and adoptions */
     unsigned failures; /* in a row, of any tasks */
-    uint64_t retry_ms;
+    struct node_retry retry;
     bool notice_outdated;
     struct tier_identity *identity;
     struct tier_folder *folder;
@@ -99,6 +96,8 @@ bool tier_has_bucket(const struct node *n);
 /* A record for a manifest with this total. It borrows the name. */
 struct meta_tier tier_record_of(const struct tier_entry *total, const char *manifest);
 
+/* Why it cannot upload, or NULL. */
+const char *tier_task_error(const struct tier_task *t);
 /* NULL if the image has ended the task's leader epoch. */
 const struct meta_partition *tier_task_metadata(const struct tier_task *t);
 /* NULL unless the local replica serves in that epoch. */
@@ -142,14 +141,12 @@ bool tier_upload_is_stored(const struct tier_upload *u, struct meta_tier *ret,
                            int64_t *ret_appended_from);
 /* A name that sorts above all that the task has used. */
 void tier_upload_new_name(struct tier_upload *u, enum tier_kind kind, char ret[TIER_NAME_SIZE]);
-struct tier_upload *tier_upload_free(struct tier_upload *u);
 
 /* ---- adopt.c: a record from the bucket, after a quorum recovery ---- */
 
 struct tier_adoption *tier_adoption_start(struct tier_task *t, const struct meta_tier *record);
 /* Proposes its result, if it has one by now. */
 void tier_adoption_propose(struct tier_adoption *a);
-struct tier_adoption *tier_adoption_free(struct tier_adoption *a);
 
 /* ---- identity.c ---- */
 

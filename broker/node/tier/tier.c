@@ -44,7 +44,8 @@ static void look_at_partition(struct node *n, const struct meta_partition *m)
     if (m->leader != n->config.node_id || m->leader_broker_epoch != n->broker_epoch)
         return;
     t = kb_new(struct tier_task);
-    t->node = n;
+    node_task_init(&t->task, n);
+    node_task_init(&t->proposer, n);
     t->key = key;
     t->topic_id = m->topic->id;
     t->index = m->index;
@@ -66,12 +67,14 @@ static void leave_folder(struct node *n)
 {
     tier_cleanups_free(n);
     for (struct tier_task *t = n->tier->tasks; t != NULL; t = t->hh.next) {
-        t->sweep = tier_sweep_cancel(t->sweep);
+        t->sweep = node_task_free(t->sweep);
         if (t->upload != NULL)
             tier_task_end_work(t, NULL);
         t->oldest = (struct tier_oldest){0}; /* so the manifest is loaded, and stored again */
-        t->retry_ms = n->tier->retry_ms = 0;
+        node_retry_reset(n, &t->task.retry);
     }
+    node_retry_reset(n, &n->tier->retry);
+    n->tier->notice_outdated = true;
 }
 
 void node_tier_applied(struct node *n, const struct meta_delta *delta)
@@ -99,7 +102,8 @@ static void update_notice(struct node *n)
     size_t count = 0;
     n->tier->notice_outdated = false;
     for (const struct tier_task *t = n->tier->tasks; t != NULL; t = t->hh.next) {
-        if (t->error == NULL || t->failures <= TIER_QUIET_FAILURES || tier_task_metadata(t) == NULL)
+        if ((!t->misconfigured && t->task.retry.failures <= TIER_QUIET_FAILURES) ||
+            tier_task_metadata(t) == NULL)
             continue;
         first = first != NULL ? first : t;
         count++;
@@ -110,13 +114,14 @@ static void update_notice(struct node *n)
     }
     const struct meta_partition *m = tier_task_metadata(first);
     bool stale = meta_tier_is_stale(m);
-    size_t size = strlen(first->error);
+    const char *error = tier_task_error(first);
+    size_t size = strlen(error);
     (void)node_notice_set(
         n, NOTICE, stale ? NODE_NOTICE_PROBLEM : NODE_NOTICE_WARNING, "%s-%d%s %s: %.*s. %s",
         m->topic->name, m->index, count > 1 ? ", like other partitions," : "",
         stale ? "cannot be compared with the bucket after the quorum recovery"
               : "cannot be uploaded",
-        (int)(size - (size > 0 && first->error[size - 1] == '.')), first->error,
+        (int)(size - (size > 0 && error[size - 1] == '.')), error,
         stale ? "It serves nothing until then." : "Its records stay on the disks until then.");
 }
 
@@ -186,7 +191,7 @@ bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret
         .pending_bytes = due.pending_bytes,
         .lag_bytes = lags ? due.bytes : 0,
         .lag_ms = lags && t->due_ms != 0 ? node_now(p->node) - t->due_ms : 0,
-        .error = t->error};
+        .error = tier_task_error(t)};
     return true;
 }
 

@@ -9,12 +9,12 @@
 #include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
-#include "proto/base/bucket.h"
 
 enum { FIRST_PAGE_ENTRIES = 4, UPLOADS_SHIFT = 40 };
 
 struct tier_upload {
-    struct tier_task *task;
+    struct node_task task;
+    struct tier_task *owner;
     struct tier_name name;     /* the latest that it has chosen, but for the kind */
     char base[TIER_NAME_SIZE]; /* the committed manifest that it changes; "" = none */
     struct tier_manifest manifest;
@@ -24,27 +24,17 @@ struct tier_upload {
     struct tier_entry object; /* that it adds; its name is "" without one */
     char stored_name[TIER_NAME_SIZE];
     bool stored;
-    struct node_tier_load *load;
-    struct node_tier_copy *copy;
-    struct tier_repair *repair;
-    struct kb_bucket_call *call;
 };
 
-struct tier_upload *tier_upload_free(struct tier_upload *u)
+static void release(struct node_task *t)
 {
-    if (u == NULL)
-        return NULL;
-    (void)node_tier_load_cancel(u->load);
-    (void)node_tier_copy_cancel(u->copy);
-    (void)tier_repair_free(u->repair);
-    (void)kb_bucket_cancel(u->call);
+    struct tier_upload *u = (struct tier_upload *)t;
     tier_manifest_release(&u->manifest);
-    return kb_free(u);
 }
 
 static void finish(struct tier_upload *u, const char *why)
 {
-    struct tier_task *t = u->task;
+    struct tier_task *t = u->owner;
     tier_task_end_work(t, why);
     tier_task_continue(t);
 }
@@ -60,13 +50,13 @@ static void format_name(const struct tier_upload *u, enum tier_kind kind, char r
 static uint64_t next_random(struct tier_task *t)
 {
     return (uint64_t)++t->uploads << UPLOADS_SHIFT |
-           kb_env_random_u64(t->node->env) >> (64 - UPLOADS_SHIFT);
+           kb_env_random_u64(t->task.node->env) >> (64 - UPLOADS_SHIFT);
 }
 
 void tier_upload_new_name(struct tier_upload *u, enum tier_kind kind, char ret[TIER_NAME_SIZE])
 {
-    u->name.random = next_random(u->task);
-    u->task->used_sequence = u->name.sequence;
+    u->name.random = next_random(u->owner);
+    u->owner->used_sequence = u->name.sequence;
     format_name(u, kind, ret);
 }
 
@@ -80,12 +70,12 @@ static bool continues(const struct tier_upload *u, const struct meta_partition *
 /* Ends the upload and returns NULL unless it can still be committed. */
 static struct node_partition *partition_of(struct tier_upload *u, const struct meta_tier **ret)
 {
-    struct node_partition *p = tier_task_partition(u->task);
-    if (p == NULL || !continues(u, tier_task_metadata(u->task))) {
+    struct node_partition *p = tier_task_partition(u->owner);
+    if (p == NULL || !continues(u, tier_task_metadata(u->owner))) {
         finish(u, NULL);
         return NULL;
     }
-    *ret = meta_tier_state(tier_task_metadata(u->task));
+    *ret = meta_tier_state(tier_task_metadata(u->owner));
     return p;
 }
 
@@ -96,16 +86,15 @@ static void put(struct tier_upload *u, const char *name, struct kb_buf *bytes, k
     struct kb_chain chain = {0};
     kb_chain_add_copy(&chain, bytes->data, bytes->size);
     kb_buf_release(bytes);
-    u->call = kb_bucket_put(u->task->node->env, name, &chain, fn, u);
+    node_task_put(&u->task, name, &chain, fn, u);
 }
 
 static void on_manifest_put(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_upload *u = arg;
-    u->call = NULL;
     u->stored = r->status == KB_BUCKET_OK;
     if (u->stored)
-        tier_task_continue(u->task);
+        tier_task_continue(u->owner);
     else
         finish(u, r->why);
 }
@@ -123,7 +112,6 @@ static void store(struct tier_upload *u);
 static void on_page_put(void *arg, const struct kb_bucket_result *r)
 {
     struct tier_upload *u = arg;
-    u->call = NULL;
     if (r->status == KB_BUCKET_OK)
         store(u);
     else
@@ -146,7 +134,7 @@ static void store(struct tier_upload *u)
     size_t entries = page_entries(&u->manifest);
     if (!u->changed) {
         if (u->manifest.count > 0)
-            u->task->oldest = tier_oldest_of(&u->manifest.entries[0]);
+            u->owner->oldest = tier_oldest_of(&u->manifest.entries[0]);
         finish(u, NULL);
     } else if (tier_manifest_page_due(&u->manifest, entries)) {
         tier_upload_new_name(u, TIER_KIND_PAGE, name);
@@ -162,13 +150,12 @@ static void store(struct tier_upload *u)
 static void on_copied(void *arg, int result, const struct tier_entry *entry, const char *why)
 {
     struct tier_upload *u = arg;
-    u->copy = NULL;
     if (result == 0) {
         u->object = *entry;
         u->changed = true;
         tier_manifest_append(&u->manifest, entry);
     } else if (result == -KB_ENOENT) {
-        u->task->gap_end = u->copy_to;
+        u->owner->gap_end = u->copy_to;
     } else {
         finish(u, result == -KB_ECLOSED ? NULL : why);
         return;
@@ -182,7 +169,7 @@ static bool copy_due(struct tier_upload *u, struct node_partition *p,
 {
     char name[TIER_NAME_SIZE];
     struct tier_due due = tier_due_upload(p, record);
-    if (due.to <= due.from || due.to <= u->task->gap_end)
+    if (due.to <= due.from || due.to <= u->owner->gap_end)
         return false;
     KB_ASSERT(record->manifest == NULL || due.from == record->end_offset);
     format_name(u, TIER_KIND_OBJECT, name);
@@ -193,8 +180,8 @@ static bool copy_due(struct tier_upload *u, struct node_partition *p,
                          p->topic, p->index, (long long)due.from,
                          (long long)node_partition_local_start(p));
     u->copy_to = due.to;
-    u->task->used_sequence = u->name.sequence;
-    u->copy = node_tier_copy(p, name, due.from, due.to, on_copied, u);
+    u->owner->used_sequence = u->name.sequence;
+    node_tier_copy(&u->task, p, name, due.from, due.to, on_copied, u);
     return true;
 }
 
@@ -205,16 +192,15 @@ static void trim(struct tier_upload *u);
 static void on_page(void *arg, int result, struct tier_manifest *page)
 {
     struct tier_upload *u = arg;
-    const struct node_referrer by = tier_referrer(&u->task->key);
-    u->load = NULL;
+    const struct node_referrer by = tier_referrer(&u->owner->key);
     if (result == -KB_EIO) {
-        finish(u, node_tier_load_why(u->task->node, result));
+        finish(u, node_tier_load_why(u->task.node, result));
         return;
     }
-    node_findings_note(u->task->node, &by, &u->manifest.entries[0], result);
+    node_findings_note(u->task.node, &by, &u->manifest.entries[0], result);
     u->keeps_page = result < 0; /* it expires as a whole, and must not stop the uploads */
     if (result == 0) {
-        node_findings_note_folders(u->task->node, &by, page);
+        node_findings_note_folders(u->task.node, &by, page);
         tier_manifest_expand(&u->manifest, 0, page);
         tier_manifest_release(page);
         u->changed = true;
@@ -259,7 +245,7 @@ static void trim(struct tier_upload *u)
     if (u->manifest.count == 0) /* the task commits an empty record */
         finish(u, NULL);
     else if (u->manifest.entries[0].is_page && !u->keeps_page)
-        u->load = node_tier_load_page(p->node, &u->manifest.entries[0], on_page, u);
+        node_tier_load_page(&u->task, &u->manifest.entries[0], on_page, u);
     else if (!copy_due(u, p, record))
         store(u);
 }
@@ -267,7 +253,6 @@ static void trim(struct tier_upload *u)
 static void on_repaired(void *arg, bool changed, const char *why)
 {
     struct tier_upload *u = arg;
-    u->repair = tier_repair_free(u->repair);
     u->changed = changed;
     if (changed)
         store(u);
@@ -278,16 +263,16 @@ static void on_repaired(void *arg, bool changed, const char *why)
 /* result is that of loading the manifest. */
 static bool starts_repair(struct tier_upload *u, int result)
 {
-    struct tier_task *t = u->task;
+    struct tier_task *t = u->owner;
     const struct node_referrer by = tier_referrer(&t->key);
     if (result < 0)
         tier_manifest_release(&u->manifest);
-    node_findings_note_manifest(t->node, &by, u->base, result);
-    node_findings_note_folders(t->node, &by, &u->manifest);
+    node_findings_note_manifest(t->task.node, &by, u->base, result);
+    node_findings_note_folders(t->task.node, &by, &u->manifest);
     const struct meta_scrub_entry *finding = result == 0 ? tier_repair_due(t) : NULL;
     if (finding != NULL || node_tier_is_damage(result))
-        u->repair = tier_repair_start(t, finding, &u->manifest, on_repaired, u);
-    return u->repair != NULL;
+        tier_repair_start(&u->task, t, finding, &u->manifest, on_repaired, u);
+    return !node_task_is_idle(&u->task);
 }
 
 static void on_manifest(void *arg, int result, struct tier_manifest *m)
@@ -295,7 +280,6 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
     struct tier_upload *u = arg;
     const struct meta_tier *record = NULL;
     struct tier_name base;
-    u->load = NULL;
     if (result == 0)
         u->manifest = *m;
     if (partition_of(u, &record) == NULL)
@@ -308,7 +292,7 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
     if (starts_repair(u, result))
         return;
     if (result < 0) {
-        finish(u, node_tier_load_why(u->task->node, result));
+        finish(u, node_tier_load_why(u->task.node, result));
         return;
     }
     /* The cluster that wrote an inherited manifest may delete it. */
@@ -320,9 +304,10 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
 
 struct tier_upload *tier_upload_start(struct tier_task *t, const struct meta_tier *record)
 {
-    struct node *n = t->node;
+    struct node *n = t->task.node;
     struct tier_upload *u = kb_new(struct tier_upload);
-    u->task = t;
+    node_task_start(&u->task, &t->task, release);
+    u->owner = t;
     u->name = (struct tier_name){
         .bootstrap_id = meta_bucket_folder(n->image),
         .area = TIER_AREA_TIER,
@@ -333,9 +318,9 @@ struct tier_upload *tier_upload_start(struct tier_task *t, const struct meta_tie
         .random = next_random(t),
     };
     if (record->manifest == NULL)
-        return copy_due(u, tier_task_partition(t), record) ? u : tier_upload_free(u);
+        return copy_due(u, tier_task_partition(t), record) ? u : node_task_free(u);
     (void)snprintf(u->base, sizeof(u->base), "%s", record->manifest);
-    u->load = node_tier_load_manifest(n, u->base, on_manifest, u);
+    node_tier_load_manifest(&u->task, u->base, on_manifest, u);
     return u;
 }
 
@@ -346,8 +331,8 @@ static void note_commit(struct tier_task *t, const struct meta_partition *m)
     if (u->object.name[0] == '\0')
         return;
     t->due_ms = 0;
-    t->node->tier->stats.uploaded_objects++;
-    t->node->tier->stats.uploaded_bytes += u->object.size_bytes;
+    t->task.node->tier->stats.uploaded_objects++;
+    t->task.node->tier->stats.uploaded_bytes += u->object.size_bytes;
     kb_log_debug("tier", "event=uploaded tp=%s-%d start=%lld end=%lld object=%s", m->topic->name,
                  m->index, (long long)u->object.start_offset, (long long)u->object.end_offset,
                  u->object.name);

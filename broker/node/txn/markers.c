@@ -3,6 +3,7 @@
  * A delayed marker would end the producer's next transaction. So a marker is sent again only when
  * the last attempt cannot be appended after the new one: it has failed, its link has closed, or it
  * names an older leader epoch. Only the last attempt counts (rule 13.6). */
+#include "broker/node/task/retry.h"
 #include "broker/node/txn/private.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
@@ -23,7 +24,7 @@ struct marker_sender {
     size_t references;
     int32_t remaining;
     uint64_t started_ms;
-    uint64_t retry_ms;
+    struct node_retry retry;
     TAILQ_ENTRY(marker_sender) entries;
     struct target targets[]; /* one for each partition of the record */
 };
@@ -153,12 +154,8 @@ static void send_due(struct marker_sender *s, uint64_t now_ms)
 }
 
 /* Quick retries during a failover, and few during an outage. */
-static uint64_t backoff_ms(uint64_t waited_ms)
-{
-    enum { BACKOFF_MS_MAX = 500 };
-    uint64_t ms = NODE_TXN_RETRY_MS / 2 + waited_ms / 16;
-    return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
-}
+static const struct node_retry_policy retry_policy = {
+    .pause_ms = NODE_TXN_RETRY_MS / 2, .pause_ms_max = 500, .elapsed_divisor = 16};
 
 bool node_txn_markers_poll(struct node_txn_driver *d)
 {
@@ -182,8 +179,8 @@ bool node_txn_markers_poll(struct node_txn_driver *d)
             txn_shard_markers_done(d->state, coord_time(d->shard), s->record->id);
             sender_detach(d, s);
             completed = true;
-        } else if (now_ms >= s->retry_ms) {
-            s->retry_ms = now_ms + backoff_ms(now_ms - s->started_ms);
+        } else if (node_retry_is_due(d->node, &s->retry)) {
+            (void)node_retry_pause(d->node, &s->retry, &retry_policy);
             send_due(s, now_ms);
         }
     }
