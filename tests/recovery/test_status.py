@@ -169,7 +169,8 @@ def test_a_lost_majority_points_to_the_recovery(new_cluster):
     text = wait_for_text(admin, "status", "3 of 3 nodes up", advice, "data directory has changed on nodes 2 and 3")
     assert "none can be written" in text, text
     led = re.search(r"below min.insync.replicas: orders-(\d)", text)[1]
-    wait_until("the survivor can be read", lambda: admin.run("consume", "orders", "--partition", led, "-e", code=None).returncode == 0)
+    wait_for_text(admin, "status", "· no controller")  # until it resigns, node 1 serves readers as usual
+    admin("consume", "orders", "--partition", led, "-e")
     assert "partitions with a leader: 53/53" not in text
     admin("health", code=UNHEALTHY)
 

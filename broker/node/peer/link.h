@@ -98,12 +98,13 @@ struct node_peer {
     struct kb_timer *grace;
     struct ks_key_cache *login_keys; /* admission.c; may be NULL */
     void *fetcher;                   /* fetcher.c: what we follow there */
-    uint64_t lost_ms;      /* a link to it closed and nothing is decided yet (10.5); 0 = no */
-    uint64_t replaced_ms;  /* that was last decided, by fencing it; 0 = never */
-    uint64_t proof_asked;  /* liveness.c: the newest ping that asked for a sign of life … */
-    uint64_t proof_link;   /* … and the serial of the link it went out on */
-    uint64_t proof_heard;  /* the newest such ping that was answered */
-    uint64_t data_open_ms; /* our data link was last seen open; 0 = never */
+    uint64_t lost_ms;       /* a link to it closed and nothing is decided yet (10.5); 0 = no */
+    uint64_t replaced_ms;   /* that was last decided, by fencing it; 0 = never */
+    uint64_t proof_asked;   /* liveness.c: the newest ping that asked for a sign of life … */
+    uint64_t proof_link;    /* … and the serial of the link it went out on */
+    uint64_t proof_heard;   /* the newest such ping that was answered */
+    uint64_t leaderless_ms; /* of its last ping, if that named no controller; otherwise 0 */
+    uint64_t data_open_ms;  /* our data link was last seen open; 0 = never */
 };
 
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */

@@ -69,6 +69,24 @@ bool node_is_level_with_peers(struct node *n)
            n->network->peers_index <= meta_image_last_index(n->image);
 }
 
+static bool has_resigned(struct node *n, int32_t id)
+{
+    if (id == n->config.node_id)
+        return n->network->handler->quorum(n).leader_id < 0;
+    const struct node_peer *p = node_peer_find(n, id);
+    return p != NULL && p->leaderless_ms != 0 && node_now(n) <= p->leaderless_ms + SILENT_MS;
+}
+
+/* An observer has no election timeout, so it names a resigned controller until another is elected.
+ */
+void node_peer_names_controller(struct node_peer *p, int32_t leader_id)
+{
+    struct node *n = p->node;
+    p->leaderless_ms = leader_id < 0 ? node_now(n) : 0;
+    if (leader_id >= 0 && !has_resigned(n, leader_id))
+        n->network->controller_named_ms = node_now(n);
+}
+
 bool node_peers_have_controller(struct node *n)
 {
     uint64_t heard_ms = n->network->controller_named_ms;

@@ -52,8 +52,7 @@ void node_links_take_ping(struct node *n, const struct node_message *msg)
 {
     const Kvorum__Ping *ping = msg->m->ping;
     n->network->ping_heard_ms = node_now(n);
-    if (ping->has_leader_id && ping->leader_id >= 0)
-        n->network->controller_named_ms = node_now(n);
+    node_peer_names_controller(msg->peer, ping->has_leader_id ? ping->leader_id : -1);
     if (ping->commit_index > n->network->peers_index)
         n->network->peers_index = ping->commit_index;
     if (ping->commit_index > meta_image_last_index(n->image) &&

@@ -34,6 +34,8 @@ struct node_network {
     bool transport_decided;
 };
 
+/* A ping of this peer names leader_id, or -1, as the active controller. */
+void node_peer_names_controller(struct node_peer *p, int32_t leader_id);
 void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 /* sequence 0: only a sign of life of ours; else the answer to it is node_leader_proven's. */
 void node_link_ping(struct node_link *l, uint64_t sequence);

@@ -360,6 +360,36 @@ START_TEST(metadata__of_a_broker_behind_its_peer_names_no_leader)
 }
 END_TEST
 
+/* Rule 10.7. Three of five voters are lost. One returns empty, as an observer, before the
+ * controller resigns. */
+START_TEST(metadata__of_survivors_ignores_an_observer_of_a_resigned_controller)
+{
+    struct stage s;
+    stage_init_nodes(&s, 1, NODES_MAX, NODES_MAX);
+    int32_t controller = sim_cluster_controller(s.cluster) + 1;
+    int first = partition_led_by(&s, controller);
+    int second = (first + 1) % PARTITIONS;
+    int32_t other = s.leaders[second];
+    uint32_t lost = 0;
+    for (int32_t id = 1; id <= NODES_MAX; id++) {
+        if (id == controller || id == other)
+            continue;
+        lost = (uint32_t)id - 1;
+        sim_cluster_kill(s.cluster, lost, false);
+    }
+    sim_world_run_for(s.world, 10);
+    sim_cluster_replace_disk(s.cluster, lost, NULL);
+    sim_cluster_start(s.cluster, lost);
+    sim_world_run_for(s.world, 10000);
+    ck_assert_int_eq(node_quorum_leader_id(sim_cluster_node(s.cluster, lost)), controller);
+    (void)ask(&s, controller);
+    ck_assert_int_eq(s.leaders[first], controller);
+    (void)ask(&s, other);
+    ck_assert_int_eq(s.leaders[second], other);
+    stage_release(&s);
+}
+END_TEST
+
 /* Without a quorum nothing is decided: an image that no peer has overtaken holds. */
 START_TEST(metadata__without_a_quorum_names_leaders_of_others)
 {
@@ -568,4 +598,5 @@ UNIT_MAIN("node_metadata_hold", metadata__waits_for_a_live_broker,
           metadata__of_a_broker_that_returns_names_no_former_leader,
           metadata__does_not_deny_a_topic_before_it_has_caught_up,
           metadata__does_not_name_a_leader_that_died_before_the_question,
-          metadata__waits_for_a_silent_leader_only_shortly)
+          metadata__waits_for_a_silent_leader_only_shortly,
+          metadata__of_survivors_ignores_an_observer_of_a_resigned_controller)
