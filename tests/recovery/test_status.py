@@ -4,6 +4,8 @@ import json
 import os
 import re
 import shutil
+import signal
+import threading
 from pathlib import Path
 
 import pytest
@@ -126,6 +128,15 @@ def test_metrics_tell_a_hanging_transaction_from_a_slow_one(bench):
     admin("topic", "rm", "__transaction_state", "--yes")
     wait_until("it hangs", lambda: metric(broker, "kvorum_hanging_transactions") == 1, pause=0.2)
     admin("health", code=UNHEALTHY)
+
+
+def test_a_command_waits_for_a_stalled_node_until_its_timeout(bench):
+    cluster = with_metrics(bench, bench.cluster(1))
+    admin, process = Admin(cluster.binary, cluster.brokers), cluster.broker(1).process
+    process.send_signal(signal.SIGSTOP)
+    assert "timed out" in admin.run("group", "ls", timeout="1500ms", code=4).stderr
+    threading.Timer(2.5, process.send_signal, [signal.SIGCONT]).start()
+    admin("group", "ls")
 
 
 def test_a_log_that_is_corrupt_to_its_end_is_named(bench):

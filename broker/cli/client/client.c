@@ -199,6 +199,17 @@ static uint64_t patience_ms(const struct cli_client *c, const struct cli_request
     return has_choice ? PATIENCE_MS * (uint64_t)request->tries : 0;
 }
 
+static bool has_timed_out(const struct wire_peer *p)
+{
+    return p->result == -ETIMEDOUT;
+}
+
+/* A silent node may only be busy, so it gets the time that the user has asked for. */
+static bool waits_for_silent_node(const struct cli_client *c)
+{
+    return CLI_GIVEN(c->args, TIMEOUT) && first_peer(c, has_timed_out) != NULL;
+}
+
 int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_request *request)
 {
     int r = 0;
@@ -210,8 +221,8 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
         r = call_within(c, arena, request, 1, patience_ms(c, request));
         if (r < 0 && request->peer_ != NULL && !request->peer_->ready)
             request->peer_->stuck = true;
-    } while (r < 0 && r != -EPROTONOSUPPORT && r != -ENOMEM && r != -ENOTCONN &&
-             cli_client_pause(c));
+    } while (r < 0 && r != -EPROTONOSUPPORT && r != -ENOMEM &&
+             (r != -ENOTCONN || waits_for_silent_node(c)) && cli_client_pause(c));
     return r;
 }
 
