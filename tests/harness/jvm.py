@@ -45,7 +45,8 @@ class Tools:
         return self.run(TOOLS + "TopicCommand", *arguments, **keys)
 
     def groups(self, *arguments):
-        return self.run(TOOLS + "consumer.group.ConsumerGroupCommand", *arguments)
+        """The tool's default timeout of 5 s includes loading its classes, which a busy machine cannot do in time."""
+        return self.run(TOOLS + "consumer.group.ConsumerGroupCommand", "--timeout", "60000", *arguments)
 
     def offsets(self, topic, *arguments):
         """kafka-get-offsets: partition -> offset"""

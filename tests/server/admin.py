@@ -120,8 +120,8 @@ class Admin:
                     self.done[name] += await asyncio.to_thread(succeeds, random.choice(self.crowd.brokers), request)
             await asyncio.sleep(2)
 
-    async def command(self, name, command, cluster, wrap, statuses=(0, 1, 10)):
-        """The admin command, which a sanitizer watches too."""
+    async def command(self, name, command, cluster, wrap, statuses=(0, 1, 4, 10)):
+        """The admin command, which a sanitizer watches too. Status 4 says that no broker responded within a second."""
         number = 0
         while not self.crowd.stopping:
             number += 1
