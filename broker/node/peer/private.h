@@ -24,6 +24,7 @@ struct node_network {
 
     struct kb_map calls; /* rpc.c: request id -> struct node_pending_call */
     uint64_t call_id;    /* the last one */
+    uint64_t data_calls; /* sent on data links so far; tests count fetches by it */
     unsigned sending;    /* depth of node_call_send, in which no call may complete */
 
     struct kb_log_rate login_rate; /* login.c */

@@ -177,6 +177,7 @@ static bool send_to_peer(struct node *n, const struct node_message_type *type,
     if (l->calls.count == 0)
         l->owed_since_ms = node_now(n);
     (void)kb_map_put(&l->calls, id, l);
+    n->network->data_calls += l->purpose == NODE_DATA;
     call->request->has_request_id = true;
     call->request->request_id = id;
     if (call->payload != NULL)

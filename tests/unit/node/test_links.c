@@ -362,11 +362,6 @@ START_TEST(data_link__closed_at_once_is_dialled_with_backoff)
 }
 END_TEST
 
-static uint64_t polls_of(struct node *follower, struct node *leader)
-{
-    return node_peer_find(follower, node_id(leader))->dialled[NODE_DATA]->next_request_id;
-}
-
 static int64_t hw_of(struct scenario *s, uint32_t node)
 {
     struct node *n = sim_cluster_node(s->cluster, node);
@@ -401,12 +396,11 @@ START_TEST(poll__of_who_knows_a_higher_mark_waits)
         scenario_run_for(&s, 1);
     }
     scenario_run_for(&s, 1000);
-    struct node *leads = sim_cluster_node(s.cluster, next);
     struct node *follows = sim_cluster_node(s.cluster, third);
-    uint64_t before = polls_of(follows, leads);
+    uint64_t before = follows->network->data_calls;
     scenario_run_for(&s, 2000);
     ck_assert_int_eq(hw_of(&s, next), 0);
-    ck_assert_uint_le(polls_of(follows, leads) - before, 10);
+    ck_assert_uint_le(follows->network->data_calls - before, 10);
     sim_net_heal_all(s.world);
     sim_cluster_start(s.cluster, leader);
     scenario_until(&s, scenario_whole, 30000, "whole again");

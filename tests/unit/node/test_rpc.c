@@ -130,14 +130,19 @@ END_TEST
 START_TEST(limit__counts_cancelled_calls_until_their_responses)
 {
     struct caller c;
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__ShareRequest q = KVORUM__SHARE_REQUEST__INIT;
+    m.body_case = BODY(SHARE_REQUEST);
+    m.share_request = &q;
     begin(&c);
-    while (call(&c, PEER))
+    while (send_message(&c, PEER, &m))
         node_calls_cancel(&c.calls);
     const struct node_link *l = node_peer_find(c.node, PEER)->dialled[NODE_DATA];
-    ck_assert_uint_eq(l->calls.count, NODE_PEER_RPCS_MAX / 2);
-    expect_after(&c, 500, 0, 1);
-    ck_assert(call(&c, PEER));
+    ck_assert_uint_eq(l->calls.count, NODE_PEER_RPCS_MAX / 4);
+    ck_assert(call(&c, PEER)); /* its limit is higher */
     expect_after(&c, 500, 1, 1);
+    ck_assert(send_message(&c, PEER, &m));
+    expect_after(&c, 500, 2, 1);
     scenario_end(&c.s);
 }
 END_TEST

@@ -2,6 +2,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/link.h"
+#include "broker/node/peer/private.h"
 #include "tests/unit/node/scenario.h"
 
 static struct scenario s;
@@ -14,7 +15,7 @@ static struct node_partition *replica_at(struct node *n)
 
 static uint64_t fetches(void)
 {
-    return node_peer_find(follower, leader->config.node_id)->dialled[NODE_DATA]->next_request_id;
+    return follower->network->data_calls;
 }
 
 static void produce(int count, size_t size)
