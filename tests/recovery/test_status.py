@@ -92,6 +92,9 @@ def test_a_hanging_transaction_is_named_and_aborted(new_cluster):
     live = Transactions(cluster, "audit", "slow")
     live.write("still open")
     producer = lose_commit_marker(cluster, admin)
+    # While a coordinator moves, the commands can only say that the transaction may hang.
+    wait_until("the preferred leaders are back", lambda: admin.json("topic", "describe", "orders", "__transaction_state")["topics"], pause=0.3,
+               accept=lambda topics: all(p["leader"] == p["replicas"][0] for t in topics for p in t["partitions"]))
 
     text = wait_for_text(admin, "health", "degraded", f"producer {producer.id} hangs in orders-0", "stop at offset 1",
                          "kvorum txn abort --topic orders:0")
@@ -127,6 +130,11 @@ def test_metrics_tell_a_hanging_transaction_from_a_slow_one(bench):
     admin("health")
     admin("topic", "rm", "__transaction_state", "--yes")
     wait_until("it hangs", lambda: metric(broker, "kvorum_hanging_transactions") == 1, pause=0.2)
+    admin("health", code=UNHEALTHY)
+    broker.kill()
+    broker.start()
+    wait_until("a new leader names it, and the cluster never looks healthy", lambda: admin.run("health", code=None),
+               accept=lambda done: done.returncode == 0 or "hangs in orders-0" in done.stdout + done.stderr)
     admin("health", code=UNHEALTHY)
 
 

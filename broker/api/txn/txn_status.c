@@ -51,16 +51,20 @@ static bool is_old_in_log(const struct node_partition *p, Kvorum__StatusTransact
     struct log_producer_info oldest;
     uint64_t now_ms = node_now(p->node);
     if (p->state != NODE_PARTITION_OPEN || !p->leading ||
-        now_ms < p->unstable_since_ms + GRACE_MS ||
-        !log_producers_oldest_open(log_producers(p->log), &oldest) ||
-        oldest.txn_first_offset != p->unstable_offset || is_mirrored(p))
+        !log_producers_oldest_open(log_producers(p->log), &oldest) || is_mirrored(p))
+        return false;
+    uint64_t age_ms = oldest.txn_first_offset == p->unstable_offset ? now_ms - p->unstable_since_ms
+                                                                    : 0;
+    /* One that began under an earlier leader may be of any age. */
+    if (age_ms < GRACE_MS &&
+        log_epoch_at(p->log, oldest.txn_first_offset) == rep_leader_epoch(p->rep))
         return false;
     ret->has_producer_id = ret->has_partition = ret->has_start_offset = ret->has_age_ms = true;
     ret->topic = p->topic;
     ret->partition = p->index;
     ret->start_offset = oldest.txn_first_offset;
     ret->producer_id = oldest.producer_id;
-    ret->age_ms = now_ms - p->unstable_since_ms;
+    ret->age_ms = age_ms;
     return true;
 }
 

@@ -550,7 +550,7 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
         cli_hanging_confirm(ret, &later);
         cli_cluster_release(&later);
     }
-    if (ret->hanging_count > 0 && ret->verdict == CLI_HEALTHY)
+    if ((ret->hanging_count > 0 || ret->hanging_unknown) && ret->verdict == CLI_HEALTHY)
         ret->verdict = CLI_DEGRADED;
     if (r == CLI_OK && ret->with_mirrors)
         cli_mirrors_gather(args, ret);

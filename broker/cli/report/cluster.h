@@ -71,6 +71,7 @@ struct cli_cluster {
     bool changes;  /* metadata can change: a controller is in office and has its majority */
     struct cli_hanging *hanging;
     size_t hanging_count;
+    bool hanging_unknown; /* an old transaction could not be checked, and nothing else is wrong */
     enum cli_verdict verdict;
     /* Everything above describes one cluster. The responses may come from several. */
     struct cli_response *responses;

@@ -27,12 +27,22 @@ static bool collect_unfinished(struct cli_cluster *c, struct kb_map *ret)
            coordinators == c->best->transactions->coordinators_total;
 }
 
+/* Otherwise it is no news that a coordinator has not reported. */
+static bool expects_all_coordinators(const struct cli_cluster *c)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (!c->nodes[i].controller_only && report_of(&c->nodes[i]) == NULL)
+            return false;
+    }
+    return !c->local_ && c->verdict == CLI_HEALTHY;
+}
+
 void cli_hanging_suspect(struct cli_cluster *c)
 {
     struct kb_map unfinished = {0};
     size_t capacity = 0;
     bool complete = collect_unfinished(c, &unfinished);
-    for (size_t i = 0; complete && i < c->nodes_count; i++) {
+    for (size_t i = 0; i < c->nodes_count; i++) {
         const Kvorum__StatusTransactions *r = report_of(&c->nodes[i]);
         for (size_t k = 0; r != NULL && k < r->n_old; k++) {
             const Kvorum__StatusTransaction *t = r->old[k];
@@ -41,6 +51,10 @@ void cli_hanging_suspect(struct cli_cluster *c)
             kb_array_reserve(c->hanging, c->hanging_count, capacity);
             c->hanging[c->hanging_count++] = (struct cli_hanging){c->nodes[i].id, t};
         }
+    }
+    if (!complete && c->hanging_count > 0) {
+        c->hanging_unknown = expects_all_coordinators(c);
+        c->hanging_count = 0;
     }
     kb_map_release(&unfinished);
 }
@@ -66,6 +80,9 @@ void cli_hanging_confirm(struct cli_cluster *c, const struct cli_cluster *later)
             c->hanging[kept++] = c->hanging[i];
     }
     c->hanging_count = kept;
+    c->hanging_unknown = kept == 0 && c->verdict == CLI_HEALTHY &&
+                         (later->best == NULL || later->verdict != CLI_HEALTHY ||
+                          later->hanging_unknown);
 }
 
 static void describe(const Kvorum__StatusTransaction *t, json_t *list)
@@ -85,6 +102,12 @@ static void describe(const Kvorum__StatusTransaction *t, json_t *list)
 void cli_hanging_problems(const struct cli_cluster *c, json_t *list)
 {
     size_t named = 0;
+    if (c->hanging_unknown)
+        (void)json_array_append_new(
+            list,
+            json_string(
+                "an open transaction may hang: not all transaction coordinators have reported. "
+                "This is normal during a leader change. See: kvorum txn find-hanging"));
     for (int internal = 0; internal <= 1; internal++) {
         for (size_t i = 0; i < c->hanging_count && named < SENTENCES_MAX; i++) {
             if (cli_topic_is_internal(c->hanging[i].transaction->topic) != (internal != 0))

@@ -307,6 +307,34 @@ START_TEST(overdue_transactions__are_named)
 }
 END_TEST
 
+START_TEST(old_transaction__that_cannot_be_checked_is_not_healthy)
+{
+    enum { LOADING, NO_SECOND_RESPONSE, KNOWN, OLD_RELEASE, CASES };
+    static int32_t three[] = {1, 2, 3};
+    for (int i = 0; i < CASES; i++) {
+        Kvorum__StatusTransaction old = KVORUM__STATUS_TRANSACTION__INIT;
+        Kvorum__StatusTransactions report = KVORUM__STATUS_TRANSACTIONS__INIT;
+        struct cluster w;
+        struct cli_cluster c = {0};
+        cluster_init(&w, 3, 3, three, 3, "shop");
+        old.topic = kc_str("orders");
+        report.old = (Kvorum__StatusTransaction *[]){&old};
+        report.n_old = report.coordinators = 1;
+        report.has_coordinators = report.has_coordinators_total = true;
+        report.coordinators_total = i == NO_SECOND_RESPONSE ? 3 : 4;
+        report.unfinished_producer_ids = &old.producer_id;
+        report.n_unfinished_producer_ids = i == KNOWN;
+        w.nodes[0].transactions = w.nodes[1].transactions = &report;
+        w.nodes[2].transactions = i == OLD_RELEASE ? NULL : &report;
+        cluster_ask(&w, &c);
+        ck_assert_uint_eq(c.hanging_count, 0);
+        ck_assert_int_eq(c.hanging_unknown, i < KNOWN);
+        ck_assert_int_eq(c.verdict, i < KNOWN ? CLI_DEGRADED : CLI_HEALTHY);
+        cli_cluster_release(&c);
+    }
+}
+END_TEST
+
 static void expect_warning(const struct cli_cluster *c, const char *start)
 {
     json_t *warnings = cli_cluster_warnings(c);
@@ -373,4 +401,4 @@ UNIT_MAIN("cli_cluster", controller__that_denies_the_request_is_known_from_the_o
           clusters__a_stale_node_is_no_other_cluster, partitions__count_even_if_not_listed,
           limits__fade_from_problem_to_warning, nodes__out_of_space_are_not_well,
           voters__are_not_who_a_file_names, voters__are_not_who_has_lost_its_directory,
-          voters__before_the_founding)
+          voters__before_the_founding, old_transaction__that_cannot_be_checked_is_not_healthy)
