@@ -349,8 +349,5 @@ void api_describe_configs(struct node_request *rq)
     resp.results_count = req->resources_count;
     for (int32_t i = 0; i < req->resources_count && !rq->arena.failed; i++)
         describe(&(struct description){rq, req, &req->resources[i], &resp.results[i]}, &keys_left);
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, &resp);
+    api_respond(rq, &resp);
 }

@@ -63,8 +63,5 @@ void api_list_config_resources(struct node_request *rq)
     }
     if (resp.error_code == KW_NONE)
         list(rq, wanted != 0 ? wanted : ALL_TYPES, &resp);
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, &resp);
+    api_respond(rq, &resp);
 }

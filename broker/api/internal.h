@@ -122,6 +122,8 @@ void api_create_topic(struct node *n, const struct node_topic_spec *spec);
 /* At the controller: log a refusal of such a request, which no client gets to see. */
 void api_auto_create_decided(struct node *n, const struct kw_create_topics_response_topic *result);
 
+/* Respond, or reject the request if its arena has refused a part of the response. */
+void api_respond(struct node_request *rq, const void *body);
 /* Elements of a response array in the request's arena; rejects nothing: NULL on refusal. */
 #define api_new_array(rq, type, count) kb_arena_new_array(&(rq)->arena, type, (size_t)(count))
 

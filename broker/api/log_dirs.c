@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/api/access/access.h"
+#include "broker/api/private_api.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/offsets.h"
@@ -210,10 +211,7 @@ static void respond_log_dirs(struct node_request *rq, const void *request, bool 
             result->volume_id = (int64_t)node_storage_report(d)->volume.id;
     }
     kb_map_release(&selected);
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, &resp);
+    api_respond(rq, &resp);
 }
 
 /* Before version 3, a response without directories means that the client is not authorized. */
@@ -306,18 +304,9 @@ void api_stray_logs_fail(struct node_request *rq, int error, const char *text)
 
 void api_stray_logs(struct node_request *rq)
 {
-    ProtobufCMessage *message = NULL;
-    if (kc_unpack(&kvorum__stray_logs_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
-                  &message) < 0) {
-        node_request_reject(rq, "malformed body");
+    const Kvorum__StrayLogsRequest *req = rq->message;
+    if (req->n_remove > 0 && !api_private_admit(rq, KW_ACL_ALTER, "The request"))
         return;
-    }
-    const Kvorum__StrayLogsRequest *req = (const Kvorum__StrayLogsRequest *)message;
-    if (req->n_remove > 0 && !node_authorize_cluster(rq, KW_ACL_ALTER)) {
-        api_stray_logs_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                            "The request needs the Alter permission on the cluster.");
-        return;
-    }
     for (size_t i = 0; i < req->n_remove; i++) {
         node_audit(rq, "delete_stray_log", "name=%s", KB_QUOTE(req->remove[i]));
         for (size_t k = 0; k < rq->node->dirs_count; k++)

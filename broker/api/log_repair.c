@@ -1,7 +1,6 @@
 /* Kvorum's own request behind `kvorum log repair`: describe, scrub and repair one local replica. */
-#include "broker/api/log_repair.h"
-
 #include "broker/api/log_dirs.h"
+#include "broker/api/private_api.h"
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/repair_command.h"
 #include "broker/node/request/audit.h"
@@ -27,20 +26,6 @@ struct call {
     Kvorum__LogRepairResponse response;
 };
 
-static void set_error(Kvorum__LogRepairResponse *response, int error, const char *text)
-{
-    response->has_error = true;
-    response->error = error;
-    response->message = kc_str(text);
-}
-
-void api_log_repair_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__LogRepairResponse response = KVORUM__LOG_REPAIR_RESPONSE__INIT;
-    set_error(&response, error, text);
-    node_request_respond(rq, &response);
-}
-
 /* ---- the response ---- */
 
 static enum kc_repair_obstacle obstacle_of(const struct node_partition *p)
@@ -57,12 +42,6 @@ static enum kc_repair_obstacle obstacle_of(const struct node_partition *p)
     default:
         return KC_REPAIR_PENDING;
     }
-}
-
-static char *arena_text(struct node_request *rq, const char *text)
-{
-    char *copy = api_new_array(rq, char, strlen(text) + 1);
-    return copy != NULL ? memcpy(copy, text, strlen(text) + 1) : NULL;
 }
 
 static void describe_ranges(struct call *c, const struct log *log)
@@ -86,7 +65,7 @@ static void describe_ranges(struct call *c, const struct log *log)
         item->from_offset = range.from;
         item->to_offset = range.to;
         item->size_bytes = range.size_bytes;
-        item->file = arena_text(c->rq, path);
+        item->file = kc_str(api_text(c->rq, kw_str_of(path)));
         (void)kb_free(path);
     }
 }
@@ -141,7 +120,7 @@ static void describe_loss(struct call *c, const struct log_loss *loss, int resul
     }
     out->has_restored = out->restored = loss->restored;
     if (result == 0 && loss->stray_dir != NULL)
-        out->stray_log = arena_text(c->rq, loss->stray_dir);
+        out->stray_log = kc_str(api_text(c->rq, kw_str_of(loss->stray_dir)));
 }
 
 static void respond(struct call *c)
@@ -166,10 +145,7 @@ static void respond(struct call *c)
         describe_ranges(c, p->log);
         describe_tier(c, p);
     }
-    if (c->rq->arena.failed)
-        node_request_reject_no_memory(c->rq);
-    else
-        node_request_respond(c->rq, out);
+    api_respond(c->rq, out);
 }
 
 static void on_command_done(void *arg, int result, const struct log_loss *loss)
@@ -179,21 +155,23 @@ static void on_command_done(void *arg, int result, const struct log_loss *loss)
     if (loss != NULL)
         describe_loss(c, loss, result);
     if (result == -KB_EINVAL)
-        set_error(out, KW_INVALID_TXN_STATE,
-                  "A transaction's outcome is unknown, or more transactions end in the range than "
-                  "it has offsets.");
+        kc_response_set_error(
+            &out->base, KW_INVALID_TXN_STATE,
+            "A transaction's outcome is unknown, or more transactions end in the range than "
+            "it has offsets.");
     else if (result == -KB_EUNREACHABLE)
-        set_error(
-            out, KW_NOT_ENOUGH_REPLICAS,
+        kc_response_set_error(
+            &out->base, KW_NOT_ENOUGH_REPLICAS,
             "Not every replica has confirmed that it lacks these records. One may be down, or "
             "another repair command may be running. Run the command again.");
     else if (result == -KB_EAGAIN || result == -KB_ECLOSED)
-        set_error(out, KW_OFFSET_NOT_AVAILABLE, "The log has changed. Run the command again.");
+        kc_response_set_error(&out->base, KW_OFFSET_NOT_AVAILABLE,
+                              "The log has changed. Run the command again.");
     else if (result == -KB_ENOSPC)
-        set_error(out, KW_KAFKA_STORAGE_ERROR,
-                  "The disk is full. Free as much space as the corrupt file takes.");
+        kc_response_set_error(&out->base, KW_KAFKA_STORAGE_ERROR,
+                              "The disk is full. Free as much space as the corrupt file takes.");
     else if (result < 0)
-        set_error(out, KW_KAFKA_STORAGE_ERROR, kb_err_text(result));
+        kc_response_set_error(&out->base, KW_KAFKA_STORAGE_ERROR, kb_err_text(result));
     respond(c);
 }
 
@@ -208,8 +186,8 @@ static void cancel(struct node_request *rq)
 static void await(struct call *c, struct node_repair_command *command)
 {
     if (command == NULL) {
-        api_log_repair_fail(c->rq, KW_THROTTLING_QUOTA_EXCEEDED,
-                            "Too many repair commands are running on this broker. Try again.");
+        api_private_fail(c->rq, KW_THROTTLING_QUOTA_EXCEEDED,
+                         "Too many repair commands are running on this broker. Try again.");
         return;
     }
     c->command = command;
@@ -239,7 +217,7 @@ static void accept_loss(struct call *c, struct node_partition *p,
 {
     struct log_loss *loss = kb_new(struct log_loss);
     if (!read_loss(in, loss)) {
-        api_log_repair_fail(c->rq, KW_INVALID_REQUEST, "The range or a transaction is invalid.");
+        api_private_fail(c->rq, KW_INVALID_REQUEST, "The range or a transaction is invalid.");
     } else {
         if (!in->dry_run)
             node_audit(c->rq, "accept_loss", "tp=%s-%d from=%lld to=%lld", p->topic, p->index,
@@ -289,18 +267,16 @@ static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepai
 
 void api_log_repair(struct node_request *rq)
 {
-    ProtobufCMessage *message = NULL;
     struct call *c = kb_arena_new(&rq->arena, struct call);
-    if (c == NULL || kc_unpack(&kvorum__log_repair_request__descriptor, &rq->arena, rq->body,
-                               KC_FRAME_BYTES_MAX, &message) < 0) {
-        node_request_reject(rq, "malformed body");
+    if (c == NULL) {
+        node_request_reject_no_memory(rq);
         return;
     }
-    const Kvorum__LogRepairRequest *in = (const Kvorum__LogRepairRequest *)message;
+    const Kvorum__LogRepairRequest *in = rq->message;
     if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V6)) {
-        api_log_repair_fail(rq, KW_UNSUPPORTED_VERSION,
-                            "This command needs kvorum.version 6. Upgrade all nodes, then run: "
-                            "kvorum feature upgrade");
+        api_private_fail(rq, KW_UNSUPPORTED_VERSION,
+                         "This command needs kvorum.version 6. Upgrade all nodes, then run: "
+                         "kvorum feature upgrade");
         return;
     }
     const struct meta_topic *t = api_topic(rq, kw_str_of(in->topic != NULL ? in->topic : ""),
@@ -308,7 +284,7 @@ void api_log_repair(struct node_request *rq)
     if (t == NULL || in->partition < 0 || (size_t)in->partition >= t->partitions_count ||
         (in->has_topic_id && (in->topic_id.len != sizeof(t->id.bytes) ||
                               memcmp(in->topic_id.data, t->id.bytes, in->topic_id.len) != 0))) {
-        api_log_repair_fail(rq, KW_UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.");
+        api_private_fail(rq, KW_UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.");
         return;
     }
     *c = (struct call){.rq = rq,

@@ -35,6 +35,7 @@ api_lib = static_library('api', files(
     'mirror/mirror_status.c',
     'bucket/restore.c',
     'otlp.c',
+    'private_api.c',
     'produce.c',
     'producer_id.c',
     'quorum.c',

@@ -39,10 +39,7 @@ void api_alter_reassignments_fail(struct node_request *rq, int error, const char
                     .error_code = resp.error_code,
                     .error_message = resp.error_message};
     }
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, &resp);
+    api_respond(rq, &resp);
 }
 
 void api_alter_reassignments(struct node_request *rq)

@@ -4,6 +4,7 @@
 
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/private_api.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/partition/move.h"
 #include "coordinator/metadata/disks/directory.h"
@@ -185,15 +186,6 @@ void api_alter_log_dirs_fail(struct node_request *rq, int error, const char *tex
 
 /* ---- giving up an offline directory ---- */
 
-void api_remove_log_dir_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__DirectoryResult result = KVORUM__DIRECTORY_RESULT__INIT;
-    result.has_error = 1;
-    result.error = error;
-    result.message = kc_str(text);
-    node_request_respond(rq, &result);
-}
-
 static void on_removed(void *arg, int32_t error, struct kb_view response)
 {
     struct node_request *rq = arg;
@@ -201,25 +193,22 @@ static void on_removed(void *arg, int32_t error, struct kb_view response)
     if (result != NULL)
         node_request_respond(rq, result);
     else
-        api_remove_log_dir_fail(rq, KW_NOT_CONTROLLER,
-                                "No controller has responded. See: kvorum status");
+        api_private_fail(rq, KW_NOT_CONTROLLER, "No controller has responded. See: kvorum status");
 }
 
 void api_remove_log_dir(struct node_request *rq)
 {
-    ProtobufCMessage *message = NULL;
     Kvorum__DirectoryUpdate update = KVORUM__DIRECTORY_UPDATE__INIT;
     struct node_update **handle = kb_arena_calloc(&rq->arena, 1, sizeof(void *));
-    if (handle == NULL || kc_unpack(&kvorum__directory_removal__descriptor, &rq->arena, rq->body,
-                                    META_TEXT_MAX, &message) < 0) {
+    if (handle == NULL || rq->body.size > META_TEXT_MAX) {
         node_request_reject(rq, "malformed body");
         return;
     }
     if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V8)) {
-        api_remove_log_dir_fail(rq, KW_UNSUPPORTED_VERSION, NEEDS_LEVEL);
+        api_private_fail(rq, KW_UNSUPPORTED_VERSION, NEEDS_LEVEL);
         return;
     }
-    const Kvorum__DirectoryRemoval *q = update.removal = (Kvorum__DirectoryRemoval *)message;
+    const Kvorum__DirectoryRemoval *q = update.removal = rq->message;
     if (!q->dry_run)
         node_audit(rq, "remove_log_dir", "node=%d dir=%s force=%d", q->node_id,
                    KB_QUOTE(q->directory != NULL ? q->directory : ""), q->force);

@@ -9,6 +9,5 @@ struct node_request;
 void api_alter_log_dirs(struct node_request *rq);
 void api_alter_log_dirs_fail(struct node_request *rq, int error, const char *text);
 void api_remove_log_dir(struct node_request *rq);
-void api_remove_log_dir_fail(struct node_request *rq, int error, const char *text);
 
 #endif

@@ -698,16 +698,13 @@ static void take_visitor(struct node_request *rq, const Kvorum__StatusVisitor *v
 
 void api_status(struct node_request *rq)
 {
-    ProtobufCMessage *message = NULL;
-    if (kc_unpack(&kvorum__status_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
-                  &message) < 0)
-        node_request_reject(rq, "malformed body");
-    else if (((const Kvorum__StatusRequest *)message)->visitor != NULL)
-        take_visitor(rq, ((const Kvorum__StatusRequest *)message)->visitor);
-    else if (!may_describe(rq, (const Kvorum__StatusRequest *)message))
+    const Kvorum__StatusRequest *req = rq->message;
+    if (req->visitor != NULL)
+        take_visitor(rq, req->visitor);
+    else if (!may_describe(rq, req))
         respond_denied(rq);
-    else if (((const Kvorum__StatusRequest *)message)->storage)
-        api_after_scan(rq, SCAN_WAIT_MS, respond, message);
+    else if (req->storage)
+        api_after_scan(rq, SCAN_WAIT_MS, respond, req);
     else
-        respond(rq, message, false);
+        respond(rq, req, false);
 }

@@ -4,15 +4,12 @@
 #include "broker/api/configs.h"
 #include "broker/api/group/consumer_groups.h"
 #include "broker/api/access/delegation_tokens.h"
-#include "broker/api/elect.h"
-#include "broker/api/bucket/backup.h"
 #include "broker/api/log_dirs.h"
-#include "broker/api/log_repair.h"
 #include "broker/api/mirror/mirror_source.h"
 #include "broker/api/membership.h"
 #include "broker/api/mirror/mirror.h"
-#include "broker/api/bucket/restore.h"
 #include "broker/api/access/quotas.h"
+#include "broker/api/private_api.h"
 #include "broker/api/reassign.h"
 #include "broker/api/replica_dirs.h"
 #include "broker/api/access/scram.h"
@@ -100,10 +97,10 @@ static struct node_api table[] = {
     {.key = KW_API_KVORUM_ELECT,
      .access = NEEDS_CLUSTER(DESCRIBE, "to elect, also Alter"),
      .handle = api_elect,
-     .timeout_ms = api_elect_timeout_ms,
+     .timeout_ms = api_private_timeout_ms,
      .forward = true,
      .controller_level = META_KVORUM_V6,
-     .fail = api_elect_fail},
+     .fail = api_private_fail},
     {.key = KW_API_ALTER_PARTITION_REASSIGNMENTS,
      .access = NEEDS_CLUSTER(ALTER, NULL),
      .handle = api_alter_reassignments,
@@ -319,36 +316,36 @@ static struct node_api table[] = {
      .handle = api_stray_logs},
     {.key = KW_API_KVORUM_REMOVE_LOG_DIR,
      .access = NEEDS_CLUSTER(ALTER, NULL),
-     .fail = api_remove_log_dir_fail,
+     .fail = api_private_fail,
      .handle = api_remove_log_dir},
     {.key = KW_API_KVORUM_MIRROR_SOURCE,
      .access = NEEDS_CLUSTER(DESCRIBE, "to check a source, also Alter; to verify, Read on Topic"),
-     .fail = api_mirror_source_fail,
+     .fail = api_private_fail,
      .handle = api_mirror_source},
     {.key = KW_API_KVORUM_BACKUP,
      .access = NEEDS(DESCRIBE, CLUSTER, "to create, verify or remove a backup, also Alter"),
      .handle = api_backup,
      .handle_locally = api_backup_locally,
-     .timeout_ms = api_backup_timeout_ms,
+     .timeout_ms = api_private_timeout_ms,
      .forward = true,
      .controller_level = META_KVORUM_V8,
-     .fail = api_backup_fail},
+     .fail = api_private_fail},
     {.key = KW_API_KVORUM_LOG_REPAIR,
      .access = NEEDS_CLUSTER(ALTER, NULL),
-     .fail = api_log_repair_fail,
+     .fail = api_private_fail,
      .handle = api_log_repair},
     {.key = KW_API_KVORUM_MIRROR,
      .access = NEEDS(DESCRIBE, CLUSTER,
                      "to list a topic, also Describe on it; to change a mirror, Alter"),
      .handle = api_mirror,
      .handle_locally = api_mirror_locally,
-     .timeout_ms = api_mirror_timeout_ms,
+     .timeout_ms = api_private_timeout_ms,
      .forward = true,
      .controller_level = META_KVORUM_V7,
-     .fail = api_mirror_fail},
+     .fail = api_private_fail},
     {.key = KW_API_KVORUM_RESTORE,
      .access = NEEDS_CLUSTER(DESCRIBE, "to plan, start or cancel a restore, Alter"),
-     .fail = api_restore_fail,
+     .fail = api_private_fail,
      .handle = api_restore},
     {.key = KW_API_KVORUM_TRASH,
      .access = NEEDS(
@@ -356,10 +353,10 @@ static struct node_api table[] = {
          "to erase it, Delete; to restore it, Delete and Create; for stray logs, Alter on Cluster"),
      .handle = api_trash,
      .handle_locally = api_trash_locally,
-     .timeout_ms = api_trash_timeout_ms,
+     .timeout_ms = api_private_timeout_ms,
      .forward = true,
      .controller_level = META_KVORUM_V6,
-     .fail = api_trash_fail},
+     .fail = api_private_fail},
     {.key = KW_API_DESCRIBE_LOG_DIRS,
      .access = NEEDS_CLUSTER(DESCRIBE, NULL),
      .fail = api_describe_log_dirs_fail,

@@ -2,6 +2,7 @@
 
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/private_api.h"
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/image.h"
 #include "broker/node/controller/controller.h"
@@ -45,38 +46,6 @@ struct meta_trash_period api_trash_period(struct node *n, const struct meta_imag
     if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
         p.expires_ms = INT64_MAX;
     return p;
-}
-
-/* In the request's arena; NULL if it is malformed. */
-static const Kvorum__TrashRequest *decode(struct node_request *rq)
-{
-    ProtobufCMessage *message = NULL;
-    int r = kc_unpack(&kvorum__trash_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
-                      &message);
-    return r == 0 ? (const Kvorum__TrashRequest *)message : NULL;
-}
-
-int32_t api_trash_timeout_ms(struct node_request *rq)
-{
-    const Kvorum__TrashRequest *req = decode(rq);
-    return req != NULL ? req->timeout_ms : 0;
-}
-
-void api_trash_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__TrashResponse resp = KVORUM__TRASH_RESPONSE__INIT;
-    resp.has_error = 1;
-    resp.error = error;
-    resp.message = kc_str(text);
-    node_request_respond(rq, &resp);
-}
-
-static void respond(struct node_request *rq, const Kvorum__TrashResponse *resp)
-{
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, resp);
 }
 
 /* ---- at any broker ---- */
@@ -224,7 +193,7 @@ static void list_trash(struct node_request *rq, const Kvorum__TrashList *req)
     resp.has_retention_ms = resp.has_short_of_space = 1;
     resp.retention_ms = period.expires_ms - period.deleted_ms;
     resp.short_of_space = node_trash_is_short_of_space(n);
-    respond(rq, &resp);
+    api_respond(rq, &resp);
 }
 
 static void describe_stray(struct node_request *rq, const struct log_stray *s,
@@ -255,7 +224,7 @@ static void respond_inspected(struct node_request *rq, const void *arg, bool fre
     Kvorum__TrashStray *items = api_new_array(rq, Kvorum__TrashStray, req->n_strays);
     resp.strays = kb_arena_calloc(&rq->arena, req->n_strays, sizeof(void *));
     if (!fresh || api_scan_error(rq->node) < 0) {
-        api_trash_fail(
+        api_private_fail(
             rq, KW_KAFKA_STORAGE_ERROR,
             "The broker cannot read its data directory. Check the disk and the broker's log.");
         return;
@@ -270,21 +239,12 @@ static void respond_inspected(struct node_request *rq, const void *arg, bool fre
         items[i].directory_id = kc_uuid_field(&d->id);
         resp.strays[resp.n_strays++] = &items[i];
     }
-    respond(rq, &resp);
-}
-
-static bool admit_to_strays(struct node_request *rq)
-{
-    if (node_authorize_cluster(rq, KW_ACL_ALTER))
-        return true;
-    api_trash_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                   "Restoring a stray log needs the Alter permission on the cluster.");
-    return false;
+    api_respond(rq, &resp);
 }
 
 static void inspect_strays(struct node_request *rq, const Kvorum__TrashInspect *req)
 {
-    if (!admit_to_strays(rq))
+    if (!api_private_admit(rq, KW_ACL_ALTER, "Restoring a stray log"))
         return;
     for (size_t i = 0; i < req->n_strays; i++) {
         for (size_t k = 0; k < rq->node->dirs_count; k++)
@@ -295,11 +255,10 @@ static void inspect_strays(struct node_request *rq, const Kvorum__TrashInspect *
 
 bool api_trash_locally(struct node_request *rq)
 {
-    const Kvorum__TrashRequest *req = decode(rq);
-    if (req == NULL)
-        node_request_reject(rq, "malformed body");
-    else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND__NOT_SET)
-        api_trash_fail(rq, KW_INVALID_REQUEST, "The request has no action that this broker knows.");
+    const Kvorum__TrashRequest *req = rq->message;
+    if (req->kind_case == KVORUM__TRASH_REQUEST__KIND__NOT_SET)
+        api_private_fail(rq, KW_INVALID_REQUEST,
+                         "The request has no action that this broker knows.");
     else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_LIST)
         list_trash(rq, req->list);
     else if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_INSPECT)
@@ -399,10 +358,10 @@ void api_trash(struct node_request *rq)
     struct command k = {.rq = rq,
                         .c = node_controller_get(rq->node),
                         .result = {.mutations = node_quota_mutations(rq)}};
-    const Kvorum__TrashRequest *req = decode(rq);
+    const Kvorum__TrashRequest *req = rq->message;
     Kvorum__TrashResponse *resp = kb_arena_new(&rq->arena, Kvorum__TrashResponse);
-    if (req == NULL || resp == NULL) {
-        node_request_reject(rq, "malformed body");
+    if (resp == NULL) {
+        node_request_reject_no_memory(rq);
         return;
     }
     if (k.c == NULL || meta_controller_scanning(k.c)) {

@@ -8,8 +8,6 @@
 
 void api_trash(struct node_request *rq);
 bool api_trash_locally(struct node_request *rq);
-void api_trash_fail(struct node_request *rq, int error, const char *text);
-int32_t api_trash_timeout_ms(struct node_request *rq);
 
 /* For a topic that is deleted now, by this node's settings and this image. */
 struct meta_trash_period api_trash_period(struct node *n, const struct meta_image *image);

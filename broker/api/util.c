@@ -254,3 +254,11 @@ void api_wait_start(struct api_wait *w, struct node_request *rq,
     rq->cancel = cancel_wait;
     try_answer(w);
 }
+
+void api_respond(struct node_request *rq, const void *body)
+{
+    if (rq->arena.failed)
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, body);
+}

@@ -4,14 +4,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
-#include "proto/cluster/backup.pb-c.h"
-#include "proto/cluster/directory.pb-c.h"
-#include "proto/cluster/election.pb-c.h"
-#include "proto/cluster/mirror.pb-c.h"
-#include "proto/cluster/restore.pb-c.h"
-#include "proto/cluster/status.pb-c.h"
-#include "proto/cluster/trash.pb-c.h"
-#include "proto/cluster/unpack.h"
+#include "proto/cluster/private_api.h"
 #include "proto/kafka/api.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages_table.h"
@@ -84,44 +77,15 @@ static void judge_request(struct cstage *s, const void *message, struct cstage_w
     }
 }
 
-static const struct private_api {
-    int16_t key;
-    const ProtobufCMessageDescriptor *request, *response;
-} private_apis[] = {
-    {KW_API_KVORUM_STATUS, &kvorum__status_request__descriptor,
-     &kvorum__status_response__descriptor},
-    {KW_API_KVORUM_STRAY_LOGS, &kvorum__stray_logs_request__descriptor,
-     &kvorum__stray_logs_response__descriptor},
-    {KW_API_KVORUM_REMOVE_LOG_DIR, &kvorum__directory_removal__descriptor,
-     &kvorum__directory_result__descriptor},
-    {KW_API_KVORUM_BACKUP, &kvorum__backup_request__descriptor,
-     &kvorum__backup_response__descriptor},
-    {KW_API_KVORUM_ELECT, &kvorum__elect_request__descriptor, &kvorum__elect_response__descriptor},
-    {KW_API_KVORUM_MIRROR, &kvorum__mirror_request__descriptor,
-     &kvorum__mirror_response__descriptor},
-    {KW_API_KVORUM_RESTORE, &kvorum__restore_request__descriptor,
-     &kvorum__restore_response__descriptor},
-    {KW_API_KVORUM_TRASH, &kvorum__trash_request__descriptor, &kvorum__trash_response__descriptor},
-};
-
-static const struct private_api *find_private(int16_t api_key)
-{
-    for (size_t i = 0; i < sizeof(private_apis) / sizeof(private_apis[0]); i++) {
-        if (private_apis[i].key == api_key)
-            return &private_apis[i];
-    }
-    return NULL;
-}
-
 static bool is_private(int16_t api_key)
 {
-    return find_private(api_key) != NULL;
+    return kc_private_api_find(api_key) != NULL;
 }
 
 static bool read_private(int16_t api_key, struct kw_reader *rd, struct kb_arena *arena)
 {
     ProtobufCMessage *m = NULL;
-    return kc_unpack(find_private(api_key)->request, arena,
+    return kc_unpack(kc_private_api_find(api_key)->request, arena,
                      kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) == 0;
 }
 
@@ -297,7 +261,7 @@ static void read_answer(struct words_handles *h, const struct cstage_waiting *w,
     struct kb_arena arena;
     kb_arena_init(&arena, SIZE_MAX / 2);
     if (is_private(w->api_key)) {
-        int r = kc_unpack(find_private(w->api_key)->response, &arena,
+        int r = kc_unpack(kc_private_api_find(w->api_key)->response, &arena,
                           kb_view_of(rd->next, kw_reader_left(rd)), SIZE_MAX, &status);
         KB_ASSERT(r == 0);
     } else {

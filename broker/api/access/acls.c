@@ -142,11 +142,8 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
 void api_acl_check(struct node_request *rq)
 {
     Kvorum__AclCheckResponse resp = KVORUM__ACL_CHECK_RESPONSE__INIT;
-    ProtobufCMessage *message = NULL;
-    int r = kc_unpack(&kvorum__acl_check_request__descriptor, &rq->arena, rq->body,
-                      KC_FRAME_BYTES_MAX, &message);
-    const Kvorum__AclCheckRequest *req = (const Kvorum__AclCheckRequest *)message;
-    if (r < 0 || req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
+    const Kvorum__AclCheckRequest *req = rq->message;
+    if (req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
         node_request_reject(rq, "malformed body");
         return;
     }

@@ -1,7 +1,7 @@
-#include "broker/api/bucket/backup.h"
-
+/* Kvorum's own request about backups (proto/cluster/backup.proto). */
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/private_api.h"
 #include "broker/node/backup/backup.h"
 #include "broker/node/backup/former.h"
 #include "broker/node/backup/verify.h"
@@ -16,58 +16,19 @@
 
 enum { MISSING_MAX = 1000 };
 
-/* In the request's arena; NULL if it is malformed. */
-static const Kvorum__BackupRequest *decode(struct node_request *rq)
-{
-    ProtobufCMessage *message = NULL;
-    int r = kc_unpack(&kvorum__backup_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
-                      &message);
-    return r == 0 ? (const Kvorum__BackupRequest *)message : NULL;
-}
-
-int32_t api_backup_timeout_ms(struct node_request *rq)
-{
-    const Kvorum__BackupRequest *req = decode(rq);
-    return req != NULL ? req->timeout_ms : 0;
-}
-
 static void reply(struct node_request *rq, Kvorum__BackupResponse *resp)
 {
     resp->has_error = true;
-    rq->op = NULL;
-    rq->cancel = NULL;
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, resp);
+    api_respond(rq, resp);
 }
 
-void api_backup_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__BackupResponse resp = KVORUM__BACKUP_RESPONSE__INIT;
-    resp.error = error;
-    resp.message = kc_str(text);
-    reply(rq, &resp);
-}
-
-/* Both respond if they return false. */
-static bool authorize(struct node_request *rq, enum kw_acl_operation operation)
-{
-    if (node_authorize_cluster(rq, operation))
-        return true;
-    api_backup_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                    operation == KW_ACL_ALTER
-                        ? "The request needs the Alter permission on the cluster."
-                        : "The request needs the Describe permission on the cluster.");
-    return false;
-}
-
+/* Responds if it returns false. */
 static bool read_id(struct node_request *rq, const Kvorum__BackupRequest *req,
                     struct meta_backup_id *ret)
 {
     if (meta_backup_id_parse(req->id, meta_bucket_folder(rq->node->image), ret) == 0)
         return true;
-    api_backup_fail(rq, KW_RESOURCE_NOT_FOUND, "That is not a backup's id. See: kvorum backup ls");
+    api_private_fail(rq, KW_RESOURCE_NOT_FOUND, "That is not a backup's id. See: kvorum backup ls");
     return false;
 }
 
@@ -124,8 +85,8 @@ static void report_status(struct node_request *rq)
 
 static void fail_by_bucket(struct node_request *rq, const char *why)
 {
-    api_backup_fail(rq, KW_KAFKA_STORAGE_ERROR,
-                    kb_arena_printf(&rq->arena, "The bucket cannot be read: %s", why));
+    api_private_fail(rq, KW_KAFKA_STORAGE_ERROR,
+                     kb_arena_printf(&rq->arena, "The bucket cannot be read: %s", why));
 }
 
 static void on_listed(void *arg, const struct node_backup_listing *listing)
@@ -226,7 +187,7 @@ static void on_loaded(void *arg, enum kw_error error, const char *why, struct ba
     struct inspection *op = arg;
     op->load = NULL;
     if (error != KW_NONE) {
-        api_backup_fail(op->rq, error, why);
+        api_private_fail(op->rq, error, why);
     } else if (op->cursor == NULL) {
         describe(op->rq, index->contents);
     } else {
@@ -273,10 +234,10 @@ static bool remove_former(struct node_request *rq, const Kvorum__BackupRequest *
     if (meta_backup_id_parse(req->id, meta_bucket_folder(image), &id) < 0 ||
         !meta_backup_is_former(image, id.bootstrap_id))
         return false;
-    if (!authorize(rq, KW_ACL_ALTER))
+    if (!api_private_admit(rq, KW_ACL_ALTER, "The request"))
         return true;
     if (meta_restore_uses_backup(image, id.bootstrap_id, id.sequence)) {
-        api_backup_fail(rq, KW_POLICY_VIOLATION, META_RESTORE_USES_BACKUP);
+        api_private_fail(rq, KW_POLICY_VIOLATION, META_RESTORE_USES_BACKUP);
         return true;
     }
     node_audit(rq, "remove_backup", "backup=%s", req->id);
@@ -292,14 +253,14 @@ static bool is_available(struct node_request *rq)
 {
     const struct node *n = rq->node;
     if (!n->caught_up)
-        api_backup_fail(rq, KW_BROKER_NOT_AVAILABLE, "The broker is still starting. Try again.");
+        api_private_fail(rq, KW_BROKER_NOT_AVAILABLE, "The broker is still starting. Try again.");
     else if (kb_bucket_name(n->env) == NULL)
-        api_backup_fail(rq, KW_INVALID_CONFIG,
-                        kb_arena_printf(&rq->arena,
-                                        "Broker %d has no bucket. " META_BACKUP_SET_BUCKET,
-                                        n->config.node_id));
+        api_private_fail(rq, KW_INVALID_CONFIG,
+                         kb_arena_printf(&rq->arena,
+                                         "Broker %d has no bucket. " META_BACKUP_SET_BUCKET,
+                                         n->config.node_id));
     else if (!meta_kvorum_at_least(n->image, META_KVORUM_V8))
-        api_backup_fail(rq, KW_UNSUPPORTED_VERSION, META_BACKUP_NEEDS_LEVEL);
+        api_private_fail(rq, KW_UNSUPPORTED_VERSION, META_BACKUP_NEEDS_LEVEL);
     else
         return true;
     return false;
@@ -311,19 +272,16 @@ static bool refuse_for_mismatch(struct node_request *rq)
     const char *why = node_folder_mismatch(rq->node);
     if (why == NULL || meta_backup_active(rq->node->image) != NULL)
         return false;
-    api_backup_fail(rq, KW_POLICY_VIOLATION,
-                    kb_arena_printf(&rq->arena, "On broker %d, %s", rq->node->config.node_id, why));
+    api_private_fail(
+        rq, KW_POLICY_VIOLATION,
+        kb_arena_printf(&rq->arena, "On broker %d, %s", rq->node->config.node_id, why));
     return true;
 }
 
 bool api_backup_locally(struct node_request *rq)
 {
-    const Kvorum__BackupRequest *req = decode(rq);
-    if (req == NULL) {
-        node_request_reject(rq, "malformed body");
-        return true;
-    }
-    if (!authorize(rq, KW_ACL_DESCRIBE) || !is_available(rq))
+    const Kvorum__BackupRequest *req = rq->message;
+    if (!api_private_admit(rq, KW_ACL_DESCRIBE, "The request") || !is_available(rq))
         return true;
     switch (req->action_case) {
     case KVORUM__BACKUP_REQUEST__ACTION_CREATE:
@@ -343,12 +301,12 @@ bool api_backup_locally(struct node_request *rq)
         inspect(rq, req, NULL);
         break;
     case KVORUM__BACKUP_REQUEST__ACTION_VERIFY:
-        if (authorize(rq, KW_ACL_ALTER))
+        if (api_private_admit(rq, KW_ACL_ALTER, "The request"))
             inspect(rq, req, req->verify);
         break;
     default:
-        api_backup_fail(rq, KW_INVALID_REQUEST,
-                        "The request has no action that this broker knows.");
+        api_private_fail(rq, KW_INVALID_REQUEST,
+                         "The request has no action that this broker knows.");
     }
     return true;
 }
@@ -360,7 +318,7 @@ static bool leave_folder(struct node_request *rq, uint64_t folder, struct meta_r
 {
     const struct meta_image *image = meta_controller_image(node_controller_get(rq->node));
     if (!meta_kvorum_at_least(image, META_KVORUM_V9)) {
-        api_backup_fail(rq, KW_UNSUPPORTED_VERSION, "A new folder needs kvorum.version 9.");
+        api_private_fail(rq, KW_UNSUPPORTED_VERSION, "A new folder needs kvorum.version 9.");
         return false;
     }
     if (folder == meta_bucket_folder(image))
@@ -383,16 +341,17 @@ static bool decide(struct node_request *rq, const Kvorum__BackupRequest *req,
     if (req->action_case == KVORUM__BACKUP_REQUEST__ACTION_LEAVE_FOLDER)
         return leave_folder(rq, req->leave_folder, result);
     if (req->action_case != KVORUM__BACKUP_REQUEST__ACTION_REMOVE) {
-        api_backup_fail(rq, KW_INVALID_REQUEST, "The request has no action, or no token.");
+        api_private_fail(rq, KW_INVALID_REQUEST, "The request has no action, or no token.");
         return false;
     }
     if (!read_id(rq, req, &id))
         return false;
     if (id.bootstrap_id != meta_bucket_folder(rq->node->image)) {
-        api_backup_fail(rq, KW_POLICY_VIOLATION,
-                        "Another cluster made this backup, and only that cluster can remove it. If "
-                        "it no longer exists and no restored topic reads its objects, delete its "
-                        "folder from the bucket.");
+        api_private_fail(
+            rq, KW_POLICY_VIOLATION,
+            "Another cluster made this backup, and only that cluster can remove it. If "
+            "it no longer exists and no restored topic reads its objects, delete its "
+            "folder from the bucket.");
         return false;
     }
     meta_controller_backup_remove(c, id.sequence, wall_ms, result, ret);
@@ -407,18 +366,18 @@ void api_backup(struct node_request *rq)
     struct meta_controller *c = node_controller_get(rq->node);
     struct meta_result result = {0};
     struct meta_backup_verdict verdict = {0};
-    const Kvorum__BackupRequest *req = decode(rq);
+    const Kvorum__BackupRequest *req = rq->message;
     Kvorum__BackupResponse *resp = kb_arena_new(&rq->arena, Kvorum__BackupResponse);
     Kvorum__BackupSummary **backups = kb_arena_calloc(&rq->arena, 1, sizeof(void *));
-    if (req == NULL || resp == NULL || backups == NULL) {
-        node_request_reject(rq, "malformed body");
+    if (resp == NULL || backups == NULL) {
+        node_request_reject_no_memory(rq);
         return;
     }
     if (c == NULL) {
         node_request_retry_later(rq);
         return;
     }
-    if (!authorize(rq, KW_ACL_ALTER) || !decide(rq, req, &result, &verdict))
+    if (!api_private_admit(rq, KW_ACL_ALTER, "The request") || !decide(rq, req, &result, &verdict))
         return;
     kvorum__backup_response__init(resp);
     resp->has_error = resp->has_coordinator = true;

@@ -1,7 +1,7 @@
-#include "broker/api/bucket/restore.h"
-
+/* Kvorum's own request about restores (proto/cluster/restore.proto). */
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
+#include "broker/api/private_api.h"
 #include "broker/api/trash.h"
 #include "broker/node/restore/request.h"
 #include "coordinator/metadata/features.h"
@@ -13,15 +13,6 @@ struct restore_op {
     struct meta_acl_client admin;
     struct node_restore_request *running;
 };
-
-void api_restore_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__RestoreResponse response = KVORUM__RESTORE_RESPONSE__INIT;
-    response.has_error = true;
-    response.error = error;
-    response.message = kc_str(text);
-    node_request_respond(rq, &response);
-}
 
 static bool may_describe(struct node_request *rq, const char *topic)
 {
@@ -44,10 +35,7 @@ static void describe(struct node_request *rq)
     response.has_error = true;
     response.status = node_restore_status(rq->node->image, &rq->arena);
     hide_names(rq, response.status);
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, &response);
+    api_respond(rq, &response);
 }
 
 static void on_sending(void *arg, const Kvorum__RestoreOptions *o)
@@ -62,10 +50,7 @@ static void on_sending(void *arg, const Kvorum__RestoreOptions *o)
 
 static void on_done(void *arg, const Kvorum__RestoreResponse *response)
 {
-    struct node_request *rq = ((struct restore_op *)arg)->rq;
-    rq->op = NULL;
-    rq->cancel = NULL;
-    node_request_respond(rq, response);
+    node_request_respond(((struct restore_op *)arg)->rq, response);
 }
 
 static void cancel(struct node_request *rq)
@@ -78,11 +63,8 @@ static void cancel(struct node_request *rq)
  */
 static void run(struct node_request *rq, struct restore_op *op)
 {
-    if (!node_authorize_cluster(rq, KW_ACL_ALTER)) {
-        api_restore_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                         "A restore needs the Alter permission on the cluster.");
+    if (!api_private_admit(rq, KW_ACL_ALTER, "A restore"))
         return;
-    }
     op->rq = rq;
     op->admin = (struct meta_acl_client){.principal = rq->principal, .host = rq->client_host};
     op->running = node_restore_request(
@@ -98,18 +80,16 @@ static void run(struct node_request *rq, struct restore_op *op)
 
 void api_restore(struct node_request *rq)
 {
-    ProtobufCMessage *message = NULL;
     struct restore_op *op = kb_arena_new(&rq->arena, struct restore_op);
-    if (op == NULL || kc_unpack(&kvorum__restore_request__descriptor, &rq->arena, rq->body,
-                                KC_FRAME_BYTES_MAX, &message) < 0) {
-        node_request_reject(rq, "malformed body");
+    if (op == NULL) {
+        node_request_reject_no_memory(rq);
         return;
     }
-    op->request = (const Kvorum__RestoreRequest *)message;
+    op->request = rq->message;
     if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V8))
-        api_restore_fail(rq, KW_UNSUPPORTED_VERSION, META_RESTORE_NEEDS_LEVEL);
+        api_private_fail(rq, KW_UNSUPPORTED_VERSION, META_RESTORE_NEEDS_LEVEL);
     else if (op->request->action_case == KVORUM__RESTORE_REQUEST__ACTION__NOT_SET)
-        api_restore_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
+        api_private_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
     else if (op->request->action_case == KVORUM__RESTORE_REQUEST__ACTION_STATUS)
         describe(rq);
     else

@@ -1,34 +1,11 @@
 #include "broker/api/mirror/mirror.h"
 
 #include "broker/api/access/access.h"
+#include "broker/api/private_api.h"
 #include "broker/api/trash.h"
 #include "broker/node/controller/controller.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
-
-/* In the request's arena; NULL if it is malformed. */
-static const Kvorum__MirrorRequest *decode(struct node_request *rq)
-{
-    ProtobufCMessage *message = NULL;
-    int r = kc_unpack(&kvorum__mirror_request__descriptor, &rq->arena, rq->body, KC_FRAME_BYTES_MAX,
-                      &message);
-    return r == 0 ? (const Kvorum__MirrorRequest *)message : NULL;
-}
-
-int32_t api_mirror_timeout_ms(struct node_request *rq)
-{
-    const Kvorum__MirrorRequest *req = decode(rq);
-    return req != NULL ? req->timeout_ms : 0;
-}
-
-void api_mirror_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__MirrorResponse resp = KVORUM__MIRROR_RESPONSE__INIT;
-    resp.has_error = 1;
-    resp.error = error;
-    resp.message = kc_str(text);
-    node_request_respond(rq, &resp);
-}
 
 /* ---- at any broker ---- */
 
@@ -36,11 +13,8 @@ static void describe(struct node_request *rq, const Kvorum__MirrorRequest *req)
 {
     const struct meta_image *image = rq->node->image;
     Kvorum__MirrorResponse resp = KVORUM__MIRROR_RESPONSE__INIT;
-    if (!node_authorize_cluster(rq, KW_ACL_DESCRIBE)) {
-        api_mirror_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                        "Describing mirrors needs the Describe permission on the cluster.");
+    if (!api_private_admit(rq, KW_ACL_DESCRIBE, "Describing mirrors"))
         return;
-    }
     api_mirror_describe(rq, req->name, req->status, &resp);
     resp.has_error = 1;
     if (!meta_kvorum_at_least(image, META_KVORUM_V7)) {
@@ -50,20 +24,15 @@ static void describe(struct node_request *rq, const Kvorum__MirrorRequest *req)
         resp.error = KW_RESOURCE_NOT_FOUND;
         resp.message = kc_str("There is no mirror of this name. See: kvorum mirror status");
     }
-    if (rq->arena.failed)
-        node_request_reject_no_memory(rq);
-    else
-        node_request_respond(rq, &resp);
+    api_respond(rq, &resp);
 }
 
 bool api_mirror_locally(struct node_request *rq)
 {
-    const Kvorum__MirrorRequest *req = decode(rq);
-    if (req == NULL)
-        node_request_reject(rq, "malformed body");
-    else if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION__NOT_SET)
-        api_mirror_fail(rq, KW_INVALID_REQUEST,
-                        "The request has no action that this broker knows.");
+    const Kvorum__MirrorRequest *req = rq->message;
+    if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION__NOT_SET)
+        api_private_fail(rq, KW_INVALID_REQUEST,
+                         "The request has no action that this broker knows.");
     else if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_STATUS)
         describe(rq, req);
     else
@@ -80,21 +49,18 @@ void api_mirror(struct node_request *rq)
     struct meta_controller *c = node_controller_get(rq->node);
     struct meta_result result = {0};
     struct kw_str why = kw_str_null();
-    const Kvorum__MirrorRequest *req = decode(rq);
+    const Kvorum__MirrorRequest *req = rq->message;
     Kvorum__MirrorResponse *resp = kb_arena_new(&rq->arena, Kvorum__MirrorResponse);
-    if (req == NULL || resp == NULL) {
-        node_request_reject(rq, "malformed body");
+    if (resp == NULL) {
+        node_request_reject_no_memory(rq);
         return;
     }
     if (c == NULL) {
         node_request_retry_later(rq);
         return;
     }
-    if (!node_authorize_cluster(rq, KW_ACL_ALTER)) {
-        api_mirror_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                        "Changing a mirror needs the Alter permission on the cluster.");
+    if (!api_private_admit(rq, KW_ACL_ALTER, "Changing a mirror"))
         return;
-    }
     kvorum__mirror_response__init(resp);
     resp->has_error = 1;
     resp->error = meta_controller_mirror_request(

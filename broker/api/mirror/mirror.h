@@ -8,8 +8,6 @@
 
 void api_mirror(struct node_request *rq);
 bool api_mirror_locally(struct node_request *rq);
-void api_mirror_fail(struct node_request *rq, int error, const char *text);
-int32_t api_mirror_timeout_ms(struct node_request *rq);
 
 /* mirror_status.c: sets ret->mirrors to the mirror of this name, or with NULL to all. The caller
  * has checked Describe on the cluster. The result borrows from the request's arena and the image,

@@ -3,34 +3,23 @@
 #include "broker/api/mirror/mirror_source.h"
 
 #include "broker/api/access/access.h"
+#include "broker/api/private_api.h"
 #include "broker/node/mirror/check.h"
 #include "broker/node/mirror/sync.h"
 #include "broker/node/mirror/verify.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
-void api_mirror_source_fail(struct node_request *rq, int error, const char *text)
-{
-    Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
-    response.has_error = true;
-    response.error = error;
-    response.message = kc_str(text);
-    node_request_respond(rq, &response);
-}
-
 static void on_done(void *arg, const Kvorum__MirrorSourceResponse *response)
 {
-    struct node_request *rq = arg;
-    rq->op = NULL;
-    rq->cancel = NULL;
-    node_request_respond(rq, response);
+    node_request_respond(arg, response);
 }
 
 static void await(struct node_request *rq, void *op, void (*cancel)(struct node_request *rq))
 {
     if (op == NULL) {
-        api_mirror_source_fail(rq, KW_THROTTLING_QUOTA_EXCEEDED,
-                               "This broker runs too many such requests. Try again.");
+        api_private_fail(rq, KW_THROTTLING_QUOTA_EXCEEDED,
+                         "This broker runs too many such requests. Try again.");
         return;
     }
     rq->op = op;
@@ -51,11 +40,8 @@ static void cancel_check(struct node_request *rq)
 /* It makes the broker connect to an address of the client's choice, with a mirror's secrets. */
 static void check(struct node_request *rq, const Kvorum__MirrorCheckRequest *q)
 {
-    if (!node_authorize_cluster(rq, KW_ACL_ALTER)) {
-        api_mirror_source_fail(rq, KW_CLUSTER_AUTHORIZATION_FAILED,
-                               "The request needs the Alter permission on the cluster.");
+    if (!api_private_admit(rq, KW_ACL_ALTER, "The request"))
         return;
-    }
     node_audit(rq, "check_mirror", "name=%s source=%s", KB_QUOTE(q->name != NULL ? q->name : ""),
                KB_QUOTE(q->source != NULL ? q->source : ""));
     await(rq,
@@ -73,33 +59,27 @@ static void cancel_verify(struct node_request *rq)
 static void verify(struct node_request *rq, const Kvorum__MirrorVerifyRequest *q)
 {
     if (q->name == NULL || q->topic == NULL)
-        api_mirror_source_fail(rq, KW_INVALID_REQUEST, "The request needs a mirror and a topic.");
+        api_private_fail(rq, KW_INVALID_REQUEST, "The request needs a mirror and a topic.");
     else if (!node_authorize(rq, KW_ACL_READ, KW_ACL_TOPIC, kw_str_of(q->topic)))
-        api_mirror_source_fail(rq, KW_TOPIC_AUTHORIZATION_FAILED,
-                               "The request needs the Read permission on the topic.");
+        api_private_fail(rq, KW_TOPIC_AUTHORIZATION_FAILED,
+                         "The request needs the Read permission on the topic.");
     else
         await(rq, node_mirror_verify(rq->node, q, on_done, rq), cancel_verify);
 }
 
 void api_mirror_source(struct node_request *rq)
 {
-    ProtobufCMessage *message = NULL;
-    if (kc_unpack(&kvorum__mirror_source_request__descriptor, &rq->arena, rq->body,
-                  KC_FRAME_BYTES_MAX, &message) < 0) {
-        node_request_reject(rq, "malformed body");
-        return;
-    }
-    const Kvorum__MirrorSourceRequest *in = (const Kvorum__MirrorSourceRequest *)message;
+    const Kvorum__MirrorSourceRequest *in = rq->message;
     if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V7))
-        api_mirror_source_fail(rq, KW_UNSUPPORTED_VERSION,
-                               "This command needs kvorum.version 7. Upgrade all nodes, then run: "
-                               "kvorum feature upgrade");
+        api_private_fail(rq, KW_UNSUPPORTED_VERSION,
+                         "This command needs kvorum.version 7. Upgrade all nodes, then run: "
+                         "kvorum feature upgrade");
     else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK)
         check(rq, in->check);
     else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY)
         verify(rq, in->verify);
     else
-        api_mirror_source_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
+        api_private_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
 }
 
 /* ---- status ---- */

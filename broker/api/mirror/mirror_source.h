@@ -6,7 +6,6 @@
 #include "proto/cluster/mirror_sync.pb-c.h"
 
 void api_mirror_source(struct node_request *rq);
-void api_mirror_source_fail(struct node_request *rq, int error, const char *text);
 
 /* What this broker has learnt by polling, with the topics and groups that the client may describe.
  * NULL unless it polls, or if the request's arena refuses. Valid until the event ends. */

@@ -50,8 +50,8 @@ struct node_request {
     struct kb_block *frame; /* the whole frame; owned reference */
     struct kb_view body;    /* behind the header */
     struct kb_arena arena;  /* decoded request, continuation */
-    /* The decoded body, a struct kw_NAME_request in the arena, which the handler may change. NULL
-     * for Kvorum's own APIs, for SASL, and for an unknown version of ApiVersions. */
+    /* The decoded body in the arena, which the handler may change: a struct kw_NAME_request, or a
+     * protobuf message for Kvorum's own APIs. NULL for SASL and unknown versions of ApiVersions. */
     void *message;
     bool checked_locally; /* set by handle_locally, which a further dispatch then skips */
     uint64_t received_us;

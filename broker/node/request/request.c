@@ -7,7 +7,7 @@
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "proto/base/quote.h"
-#include "proto/cluster/unpack.h"
+#include "proto/cluster/private_api.h"
 #include "proto/kafka/messages_table.h"
 
 enum { REQUEST_ARENA_BYTES = 64 << 20 }; /* and an eighth of the memory limit */
@@ -150,13 +150,20 @@ static const struct kw_message *request_type(const struct kw_request_header *h)
 bool node_request_decode(struct node_request *rq)
 {
     const struct kw_message *type = request_type(&rq->header);
-    struct kw_reader rd;
-    if (type == NULL)
-        return true;
-    kw_reader_init(&rd, rq->body.data, rq->body.size);
-    rq->message = kb_arena_alloc(&rq->arena, type->size);
-    if (rq->message != NULL &&
-        type->read(&rd, rq->header.api_version, &rq->arena, rq->message) == 0)
+    const struct kc_private_api *own = kc_private_api_find(rq->header.api_key);
+    int r = 0;
+    if (own != NULL) {
+        ProtobufCMessage *message = NULL;
+        r = kc_unpack(own->request, &rq->arena, rq->body, KC_FRAME_BYTES_MAX, &message);
+        rq->message = message;
+    } else if (type != NULL) {
+        struct kw_reader rd;
+        kw_reader_init(&rd, rq->body.data, rq->body.size);
+        rq->message = kb_arena_alloc(&rq->arena, type->size);
+        r = rq->message != NULL ? type->read(&rd, rq->header.api_version, &rq->arena, rq->message)
+                                : -KB_ENOMEM;
+    }
+    if (r == 0)
         return true;
     if (rq->arena.failed)
         node_request_reject_no_memory(rq);
