@@ -6,9 +6,9 @@
 #include "broker/cli/client/wire_private.h"
 
 struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t port,
-                               int16_t api_key, const ProtobufCMessage *request)
+                               const ProtobufCMessage *request)
 {
-    return cli_calls_add_as(set, host, port, NULL, api_key, request);
+    return cli_calls_add_as(set, host, port, NULL, request);
 }
 
 bool cli_call_other_address(const struct cli_call *call, size_t index, char ret[CLI_ADDRESS_BYTES])
@@ -17,8 +17,7 @@ bool cli_call_other_address(const struct cli_call *call, size_t index, char ret[
 }
 
 struct cli_call *cli_calls_add_as(struct cli_calls *set, const char *host, uint16_t port,
-                                  const char *tls_name, int16_t api_key,
-                                  const ProtobufCMessage *request)
+                                  const char *tls_name, const ProtobufCMessage *request)
 {
     if (set->wire_ == NULL) {
         const struct cli_wire_options options = {.use = CLI_WIRE_PRIVATE,
@@ -31,8 +30,8 @@ struct cli_call *cli_calls_add_as(struct cli_calls *set, const char *host, uint1
     struct wire_peer *p = wire_peer_add(set->wire_, WIRE_BOOTSTRAP_ID - (int32_t)set->count, host,
                                         port);
     struct cli_call *call = kb_new(struct cli_call);
-    *call = (struct cli_call){
-        .host = p->host, .port = port, .result = -EINPROGRESS, .peer_ = p, .api_key_ = api_key};
+    *call = (struct cli_call){.host = p->host, .port = port, .result = -EINPROGRESS, .peer_ = p};
+    call->api_ = kc_private_api_of(request);
     (void)kc_pack(&call->request_, request);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     kb_array_reserve(set->calls, set->count, set->capacity);
@@ -60,7 +59,7 @@ static void advance(struct cli_call *call, uint64_t deadline_ms)
         call->result = p->result;
     } else if (p->ready && !call->sent_) {
         const struct wire_call pending = {
-            .api_key = call->api_key_, .deadline_ms = deadline_ms, .fn = on_response, .arg = call};
+            .api_key = call->api_->key, .deadline_ms = deadline_ms, .fn = on_response, .arg = call};
         struct kb_view body = kb_view_of(call->request_.data, call->request_.size);
         int r = wire_send(p, &pending, &body);
         call->result = r < 0 ? r : -EINPROGRESS;
@@ -89,12 +88,12 @@ void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *don
     }
 }
 
-const void *cli_call_response(struct cli_call *call, const ProtobufCMessageDescriptor *type,
-                              struct kb_arena *arena)
+const void *cli_call_response(struct cli_call *call, struct kb_arena *arena)
 {
     ProtobufCMessage *message = NULL;
     struct kb_view body = kb_view_of(call->response_.data, call->response_.size);
-    if (call->result == 0 && kc_unpack(type, arena, body, CLI_ANSWER_BYTES_MAX, &message) < 0)
+    if (call->result == 0 &&
+        kc_unpack(call->api_->response, arena, body, CLI_ANSWER_BYTES_MAX, &message) < 0)
         call->result = -EPROTO;
     return call->result == 0 ? message : NULL;
 }
@@ -127,4 +126,18 @@ void cli_calls_release(struct cli_calls *set)
     }
     (void)kb_free(set->calls);
     *set = (struct cli_calls){0};
+}
+
+const void *cli_call_once(const struct cli_args *args, const char *host, uint16_t port,
+                          const ProtobufCMessage *request, int64_t timeout_ms,
+                          struct kb_arena *arena, int *ret_result)
+{
+    struct cli_calls calls = {.security = args->security};
+    struct cli_call *call = cli_calls_add(&calls, host, port, request);
+    cli_calls_run(&calls, cli_now_ms() + (uint64_t)timeout_ms, NULL, NULL);
+    const void *response = cli_call_response(call, arena);
+    if (ret_result != NULL)
+        *ret_result = call->result;
+    cli_calls_release(&calls);
+    return response;
 }

@@ -16,7 +16,7 @@ int cli_client_open(struct cli_client *c, const struct cli_args *args)
         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
     };
     *c = (struct cli_client){.args = args};
-    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
+    cli_client_renew(c);
     kb_arena_init(&c->metadata_arena_, CLI_ARENA_BYTES);
     cli_loop_init(&c->loop_);
     c->wire = cli_wire_new(&options);
@@ -133,6 +133,8 @@ void cli_client_prepare(struct cli_client *c, struct cli_request *requests, size
     for (size_t i = 0; i < count; i++) {
         struct cli_request *r = &requests[i];
         r->response = NULL;
+        if (r->message != NULL)
+            r->api_key = kc_private_api_of(r->message)->key;
         r->peer_ = r->node_id == CLI_ANY_NODE ? any_peer(c) : wire_peer_find(c->wire, r->node_id);
     }
     for (size_t i = 0; i < count; i++) {
@@ -153,6 +155,32 @@ static void on_response(void *arg, int result, const void *response)
     r->response = response;
 }
 
+static int send_request(struct cli_client *c, const struct wire_call *call, struct cli_request *r)
+{
+    struct kb_buf bytes = {0};
+    if (r->message == NULL)
+        return wire_send(r->peer_, call, r->request);
+    kc_request_set_timeout(r->message, cli_server_timeout_ms(c));
+    (void)kc_pack(&bytes, r->message);
+    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
+    int result = wire_send(r->peer_, call, &body);
+    kb_buf_release(&bytes);
+    return result;
+}
+
+/* The wire delivers the response to a message as bytes. Returns r->result. */
+static int unpack_response(struct cli_request *r, struct kb_arena *arena)
+{
+    ProtobufCMessage *response = NULL;
+    if (r->message == NULL || r->response == NULL)
+        return r->result;
+    if (kc_unpack(kc_private_api_of(r->message)->response, arena,
+                  *(const struct kb_view *)r->response, CLI_ARENA_BYTES, &response) < 0)
+        r->result = -EPROTO;
+    r->response = response;
+    return r->result;
+}
+
 /* Responses are awaited until the command's deadline, or for patience_ms if that is not 0. */
 static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
                        size_t count, uint64_t patience_ms)
@@ -171,17 +199,18 @@ static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_
                                        .fn = on_response,
                                        .arg = r};
         if (r->result == 0)
-            r->result = wire_send(r->peer_, &call, r->request);
+            r->result = send_request(c, &call, r);
     }
     while (first_peer(c, is_busy) != NULL && cli_loop_step(&c->loop_, deadline_ms))
         continue;
     while ((late = first_peer(c, is_busy)) != NULL)
         wire_peer_close(late, -ETIMEDOUT);
+    int first = 0;
     for (size_t i = 0; i < count; i++) {
-        if (requests[i].result < 0)
-            return requests[i].result;
+        if (unpack_response(&requests[i], arena) < 0 && first == 0)
+            first = requests[i].result;
     }
-    return 0;
+    return first;
 }
 
 int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
@@ -210,6 +239,19 @@ static bool waits_for_silent_node(const struct cli_client *c)
     return CLI_GIVEN(c->args, TIMEOUT) && first_peer(c, has_timed_out) != NULL;
 }
 
+static bool is_worth_repeating(const struct cli_client *c, const struct cli_request *r)
+{
+    if (r->message != NULL && r->result == -EPROTO && r->peer_->ready)
+        return false; /* the frame was intact, so the broker would send the same message again */
+    if (r->result == -ENOTCONN)
+        return waits_for_silent_node(c);
+    if (r->result < 0)
+        return r->result != -EPROTONOSUPPORT && r->result != -ENOMEM;
+    int32_t error = r->message != NULL ? kc_response_error(r->response) : KW_NONE;
+    return error == KW_NOT_CONTROLLER || (r->patient && (error == KW_THROTTLING_QUOTA_EXCEEDED ||
+                                                         error == KW_BROKER_NOT_AVAILABLE));
+}
+
 int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_request *request)
 {
     int r = 0;
@@ -221,9 +263,20 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
         r = call_within(c, arena, request, 1, patience_ms(c, request));
         if (r < 0 && request->peer_ != NULL && !request->peer_->ready)
             request->peer_->stuck = true;
-    } while (r < 0 && r != -EPROTONOSUPPORT && r != -ENOMEM &&
-             (r != -ENOTCONN || waits_for_silent_node(c)) && cli_client_pause(c));
+    } while (is_worth_repeating(c, request) && cli_client_pause(c));
     return r;
+}
+
+void cli_client_renew(struct cli_client *c)
+{
+    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+}
+
+int32_t cli_server_timeout_ms(const struct cli_client *c)
+{
+    uint64_t now_ms = cli_now_ms();
+    uint64_t left_ms = c->deadline_ms > now_ms ? c->deadline_ms - now_ms : 0;
+    return left_ms > 400 ? (int32_t)(left_ms - 200) : (int32_t)(left_ms / 2 + 1);
 }
 
 bool cli_client_pause(struct cli_client *c)

@@ -2,6 +2,7 @@
 #define CLI_CLIENT_H
 
 #include "broker/cli/client/wire.h"
+#include "proto/cluster/private_api.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
 
@@ -34,12 +35,14 @@ struct cli_request {
     int16_t api_key;
     int16_t version_cap; /* do not use a later one; 0 = no cap (a cap of 0 cannot be asked for) */
     const void *request; /* struct kw_X_request, of kw_X_request_init */
-    /* Results. */
-    unsigned tries;  /* more than 1: an earlier one may have been carried out */
-    int result;      /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
-    int16_t version; /* that was used; set by prepare as well */
-    const void
-        *response; /* struct kw_X_response in the arena of the call; NULL unless result is 0 */
+    /* One of Kvorum's own requests, instead of the three above. The client sets its timeout. */
+    ProtobufCMessage *message;
+    bool patient;   /* cli_client_ask also repeats the message while the broker starts or is busy */
+                    /* Results. */
+    unsigned tries; /* more than 1: an earlier one may have been carried out */
+    int result;     /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
+    int16_t version;      /* that was used; set by prepare as well */
+    const void *response; /* decoded, in the arena of the call; NULL unless result is 0 */
     /* Private. */
     struct wire_peer *peer_;
 };
@@ -56,7 +59,8 @@ void cli_client_prepare(struct cli_client *c, struct cli_request *requests, size
  * fails is not sent again. */
 int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_request *requests,
                     size_t count);
-/* One request to any node; when a node fails or is slow another is asked. */
+/* One request to any node; when a node fails or is slow another is asked. A message is also
+ * repeated while its response says that there is no controller. */
 int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_request *request);
 
 /* Metadata of these topics (count -1: all), without creating any; brokers become known by id. 0 and
@@ -75,6 +79,10 @@ int cli_client_txn_coordinator(struct cli_client *c, const char *transactional_i
 /* Is there a broker of this id? */
 bool cli_client_knows(const struct cli_client *c, int32_t node_id);
 
+/* Give the next operation all of --timeout, for example after a question to the user. */
+void cli_client_renew(struct cli_client *c);
+/* For the timeout fields of requests: a little less than what is left. */
+int32_t cli_server_timeout_ms(const struct cli_client *c);
 /* Wait a little before the next attempt. False: the deadline is over. */
 bool cli_client_pause(struct cli_client *c);
 /* Is it worth another attempt? For results of requests and for Kafka's errors. */

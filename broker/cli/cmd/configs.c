@@ -499,7 +499,7 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
     }
     json_decref(deletions);
     json_decref(topics);
-    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms; /* the question took its time */
+    cli_client_renew(c);
     return r;
 }
 

@@ -36,11 +36,6 @@ bool cli_deletions_are_shown(const struct cli_args *args)
     return args->dry_run || (!args->yes && isatty(STDIN_FILENO) && isatty(STDERR_FILENO));
 }
 
-static void restart_deadline(struct cli_client *c)
-{
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-}
-
 static bool is_stricter(const struct cli_cleanup_change *c)
 {
     return c->retention_ms >= 0 || c->retention_bytes >= 0 || c->compacts || c->drops_remote;
@@ -68,7 +63,7 @@ static bool describe_on(const struct survey *s, int32_t node_id, struct topic *t
                 .resource_name = topics[i].metadata->name,
                 .configuration_keys = keys,
                 .configuration_keys_count = CLI_CLEANUP_KEYS};
-    restart_deadline(s->client);
+    cli_client_renew(s->client);
     (void)cli_client_call(s->client, &arena, &r, 1);
     const struct kw_describe_configs_response *got = r.response;
     for (int32_t i = 0; got != NULL && i < got->results_count; i++) {
@@ -108,11 +103,9 @@ static int by_partition(const void *a, const void *b)
 
 static void gather_status(struct survey *s, json_t *names)
 {
-    struct cli_args quiet = *s->client->args;
-    quiet.quiet = true;
     if (json_object_size(names) == 1)
         s->cluster.topic = json_object_iter_key(json_object_iter(names));
-    (void)cli_cluster_gather(&quiet, false, &s->cluster);
+    (void)cli_cluster_probe(s->client->args, &s->cluster);
     for (size_t i = 0; i < s->cluster.nodes_count; i++) {
         const Kvorum__StatusResponse *node = s->cluster.nodes[i].status;
         for (size_t k = 0; node != NULL && k < node->n_partitions; k++) {
@@ -195,7 +188,7 @@ static struct cli_offset *fetch_offsets(const struct survey *s, enum position po
                                         .timestamp = timestamp_of(&t->cleanup, position)};
         }
     }
-    restart_deadline(s->client);
+    cli_client_renew(s->client);
     cli_offsets_fetch(s->client, s->arena, list, count, false);
     return list;
 }
@@ -348,7 +341,7 @@ json_t *cli_deletions_plan(struct cli_client *c, struct kb_arena *arena,
     cli_cluster_release(&s.cluster);
     (void)kb_free(s.led);
     (void)kb_free(s.topics);
-    restart_deadline(c);
+    cli_client_renew(c);
     return plan;
 }
 

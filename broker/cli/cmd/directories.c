@@ -116,21 +116,16 @@ struct removal {
 static int call_node(struct removal *r, size_t attempt)
 {
     const struct cli_cluster *c = &r->cluster;
-    struct cli_calls calls = {.security = r->args->security};
+    int result = -ENOTCONN;
     const struct cli_node *n = NULL;
     for (size_t i = 0; i < c->nodes_count && n == NULL; i++) {
         n = &c->nodes[(attempt + i) % c->nodes_count];
         n = cli_node_serves(n) && n->status != NULL && !n->controller_only ? n : NULL;
     }
     r->result = NULL;
-    if (n == NULL)
-        return -ENOTCONN;
-    struct cli_call *call = cli_calls_add(&calls, n->host, n->port, KW_API_KVORUM_REMOVE_LOG_DIR,
-                                          &r->request.base);
-    cli_calls_run(&calls, cli_now_ms() + (uint64_t)r->args->timeout_ms, NULL, NULL);
-    r->result = cli_call_response(call, &kvorum__directory_result__descriptor, &r->arena);
-    int result = call->result;
-    cli_calls_release(&calls);
+    if (n != NULL)
+        r->result = cli_call_once(r->args, n->host, n->port, &r->request.base, r->args->timeout_ms,
+                                  &r->arena, &result);
     return result;
 }
 

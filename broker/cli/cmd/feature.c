@@ -92,7 +92,7 @@ static int send_updates(struct cli_client *c, struct kb_arena *arena,
                         struct kw_update_features_request *rq, bool validate_only)
 {
     struct cli_request call = {.api_key = KW_API_UPDATE_FEATURES, .request = rq};
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the prompt took time */
+    cli_client_renew(c);
     rq->timeout_ms = cli_server_timeout_ms(c);
     rq->validate_only = validate_only;
     int r = cli_admin(c, arena, FAILURE, &call);

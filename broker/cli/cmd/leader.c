@@ -207,7 +207,7 @@ static int elect_by_kafka_request(struct cli_client *c, struct kb_arena *arena,
                      : CLI_OK;
     if (result != CLI_OK)
         return result;
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the question took its time */
+    cli_client_renew(c);
     request->timeout_ms = cli_server_timeout_ms(c);
     result = cli_admin(c, arena, FAILURE, &r);
     if (result != CLI_OK)

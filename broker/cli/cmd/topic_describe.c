@@ -594,16 +594,14 @@ static int render(const struct cli_args *args, FILE *key)
     struct cli_client c;
     struct kb_arena arena;
     struct cli_cluster cluster = {.with_mirrors = true};
-    struct cli_args quiet = *args;
     int r = cli_client_init(&c, args);
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     if (r == CLI_OK)
         r = cli_need_topics(&c, "cannot describe");
     if (r == CLI_OK) {
-        quiet.quiet = true;
         if (args->operands_count == 1)
             cluster.topic = args->operands[0];
-        (void)cli_cluster_gather(&quiet, false, &cluster); /* Apache Kafka does not answer it */
+        (void)cli_cluster_probe(args, &cluster); /* Apache Kafka does not answer it */
         describe(&c, &arena, &cluster, key);
     }
     cli_cluster_release(&cluster);

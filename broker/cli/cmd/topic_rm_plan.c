@@ -157,7 +157,7 @@ char *cli_topic_rm_plan(struct cli_client *c, struct kb_arena *arena, json_t **r
         cli_trash_load(c, arena, args->operands, args->operands_count, &trash) != CLI_OK)
         trash = (struct cli_trash){0};
     (void)cli_groups_list(c, arena, &groups.list, &groups.count);
-    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
+    cli_client_renew(c);
     if (cli_client_refresh(c, NULL, -1) < 0)
         groups.count = 0;
     *ret_json = json_object();

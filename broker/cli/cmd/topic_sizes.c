@@ -5,11 +5,9 @@
 json_t *cli_topic_sizes(const struct cli_args *args, json_t **ret_mirrored)
 {
     struct cli_cluster c = {.nodes_only = true, .metrics = true, .topic_metrics = true};
-    struct cli_args quiet = *args;
     json_t *sizes = json_object();
-    quiet.quiet = true;
     c.with_mirrors = ret_mirrored != NULL;
-    (void)cli_cluster_gather(&quiet, false, &c);
+    (void)cli_cluster_probe(args, &c);
     for (size_t i = 0; i < c.nodes_count; i++) {
         const Kvorum__StatusResponse *s = c.nodes[i].status;
         for (size_t k = 0; s != NULL && s->metrics != NULL && k < s->metrics->n_topics; k++) {

@@ -289,7 +289,7 @@ static int carry_out(struct trim *t)
 {
     struct cli_client *c = t->client;
     const struct item *reported = NULL;
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the prompt took time */
+    cli_client_renew(c);
     int r = cli_refresh_for(c, FAILURE, NULL, 0);
     if (r != CLI_OK)
         return r;

@@ -299,7 +299,7 @@ static int alter_one(struct cli_client *c, struct kb_arena *arena, const char *n
     const struct cli_config_resource target = {
         .type = CLI_CONFIG_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
     int r = CLI_OK;
-    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
+    cli_client_renew(c);
     if (args->configs_count > 0)
         r = (validate_only ? cli_configs_validate : cli_configs_change)(
             c, arena, &target, args->configs, args->configs_count);
@@ -588,7 +588,7 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     r = plan_and_ask(c, arena);
     if (r != CLI_OK || c->args->dry_run)
         return r;
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the question took its time */
+    cli_client_renew(c);
     if (c->args->purge && cli_trash_is_supported(c, arena))
         return purge_topics(c, arena, &d);
     return delete_topics(c, arena, &d);

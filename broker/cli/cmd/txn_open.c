@@ -166,9 +166,7 @@ static bool is_mirrored(struct scan *s)
 {
     if (s->mirrored == NULL) {
         struct cli_cluster cluster = {.nodes_only = true, .with_mirrors = true};
-        struct cli_args quiet = *s->client->args;
-        quiet.quiet = true;
-        (void)cli_cluster_gather(&quiet, false, &cluster); /* Apache Kafka does not answer it */
+        (void)cli_cluster_probe(s->client->args, &cluster); /* Apache Kafka does not answer it */
         s->mirrored = cli_mirrored_topics_json(&cluster);
         cli_cluster_release(&cluster);
     }
@@ -339,14 +337,14 @@ static void scan_unstable(struct scan *s, struct cli_offset *list, size_t count)
         ends[i] = list[i].result == 0 ? list[i].offset : INT64_MAX;
         list[i].timestamp = CLI_LAST_STABLE;
     }
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_client_renew(c);
     cli_offsets_fetch(c, s->arena, list, count, false);
     for (size_t i = 0; i < count; i++) {
         if (list[i].result == 0 && list[i].offset >= ends[i])
             continue;
         /* Each partition gets the whole timeout, until one has failed. */
         if (s->code == CLI_OK || list[i].result == 0)
-            c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+            cli_client_renew(c);
         s->topic = list[i].topic;
         scan_partition(s, list[i].partition);
     }

@@ -144,7 +144,7 @@ static int describe_entity(struct cli_client *c, const struct compat_entity *e, 
         (void)puts(" are:");
     }
     kb_arena_init(&arena, CLI_ARENA_BYTES);
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* there may be many */
+    cli_client_renew(c); /* there may be many */
     int r = cli_configs_describe(c, &arena, &resource, true, &got);
     if (r == CLI_OK)
         cli_configs_sort(got);

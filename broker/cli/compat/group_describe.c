@@ -152,7 +152,7 @@ int compat_group_describe(const struct compat_line *line, struct cli_client *c, 
     struct kb_arena arena;
     struct cli_group g;
     kb_arena_init(&arena, CLI_ARENA_BYTES);
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_client_renew(c);
     int r = cli_group_load(c, &arena, name, &g);
     if (r == CLI_OK &&
         (g.about == NULL || g.type == CLI_GROUP_SHARE || g.type == CLI_GROUP_STREAMS)) {

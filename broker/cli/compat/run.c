@@ -14,7 +14,7 @@ int compat_connect(struct cli_client *c, const struct cli_args *args)
     do {
         failed.result = cli_client_refresh(c, NULL, -1);
         if (failed.result == 0 && c->metadata->brokers_count > 0) {
-            c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
+            cli_client_renew(c);
             return CLI_OK;
         }
         if (!warned && !cli_wire_is_locked_out(c->wire))

@@ -18,10 +18,8 @@ static void print_bucket_failure(const struct cli_cluster *c)
 
 void cli_print_causes(const struct cli_args *args)
 {
-    struct cli_args quiet = *args;
     struct cli_cluster c = {.summary = true};
-    quiet.quiet = true;
-    if (cli_cluster_gather(&quiet, false, &c) == CLI_OK) {
+    if (cli_cluster_probe(args, &c) == CLI_OK) {
         json_t *problems = cli_words_problems(&c);
         for (size_t i = 0; i < json_array_size(problems) && i < PROBLEMS_MAX; i++)
             cli_error("%s", json_string_value(json_array_get(problems, i)));

@@ -148,10 +148,8 @@ int cli_kafka_fail(const char *what, int16_t error, struct kw_str message)
 
 bool cli_tell_no_quorum(const struct cli_args *args)
 {
-    struct cli_args quiet = *args;
     struct cli_cluster c = {0};
-    quiet.quiet = true;
-    bool told = cli_cluster_gather(&quiet, false, &c) == CLI_OK && !c.changes;
+    bool told = cli_cluster_probe(args, &c) == CLI_OK && !c.changes;
     if (told) {
         struct kb_buf text = {0};
         cli_words_no_quorum(&c, &text);
@@ -213,13 +211,6 @@ int cli_partition_missing(const char *topic, int64_t partition, int32_t partitio
     return CLI_NOT_FOUND;
 }
 
-int32_t cli_server_timeout_ms(const struct cli_client *c)
-{
-    uint64_t now_ms = cli_now_ms();
-    uint64_t left_ms = c->deadline_ms > now_ms ? c->deadline_ms - now_ms : 0;
-    return left_ms > 400 ? (int32_t)(left_ms - 200) : (int32_t)(left_ms / 2 + 1);
-}
-
 int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
               struct cli_request *request)
 {
@@ -233,6 +224,20 @@ int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
         return CLI_TIMEOUT;
     }
     return r == 0 ? CLI_OK : cli_client_fail(c, what, request);
+}
+
+int cli_private_call(struct cli_client *c, struct kb_arena *arena, const char *what,
+                     struct cli_request *r)
+{
+    int code = CLI_OK;
+    if (r->node_id == CLI_ANY_NODE)
+        code = cli_admin(c, arena, what, r);
+    else if (cli_client_call(c, arena, r, 1) < 0)
+        code = cli_client_fail(c, what, r);
+    if (code != CLI_OK || kc_response_error(r->response) == KW_NONE)
+        return code;
+    return cli_kafka_fail(what, (int16_t)kc_response_error(r->response),
+                          kw_str_of(kc_response_text(r->response)));
 }
 
 int cli_confirm(const struct cli_args *args, const char *question)

@@ -48,8 +48,10 @@ int cli_partition_missing(const char *topic, int64_t partition, int32_t partitio
 /* Send an admin command to any node and tell what went wrong. CLI_OK or the exit code. */
 int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
               struct cli_request *request);
-/* For the timeout fields of requests: a little less than what is left. */
-int32_t cli_server_timeout_ms(const struct cli_client *c);
+/* The same for one of Kvorum's own requests, to r->node_id. An error in the response is a failure
+ * too. With CLI_OK, r->response is set. */
+int cli_private_call(struct cli_client *c, struct kb_arena *arena, const char *what,
+                     struct cli_request *r);
 /* --yes, or yes typed on a terminal. CLI_OK, CLI_FAILED (no), or CLI_USAGE without a terminal. */
 int cli_confirm(const struct cli_args *args, const char *question);
 

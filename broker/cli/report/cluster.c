@@ -38,7 +38,7 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port, const ch
     q.has_topic_metrics = q.topic_metrics = c->topic_metrics;
     q.has_log_metrics = q.log_metrics = c->log_metrics;
     q.topic = kc_str(c->topic);
-    cli_calls_add_as(&c->calls_, host, port, tls_name, KW_API_KVORUM_STATUS, &q.base)->tag = order;
+    cli_calls_add_as(&c->calls_, host, port, tls_name, &q.base)->tag = order;
 }
 
 static struct cli_node *find_node(const struct cli_cluster *c, int32_t id)
@@ -162,8 +162,7 @@ static void add_response(struct cli_cluster *c, const struct cli_call *call,
 static void on_answer(void *arg, struct cli_call *call)
 {
     struct cli_cluster *c = arg;
-    const Kvorum__StatusResponse *s = cli_call_response(call, &kvorum__status_response__descriptor,
-                                                        &c->arena_);
+    const Kvorum__StatusResponse *s = cli_call_response(call, &c->arena_);
     if (s == NULL)
         return;
     if (!is_whole(s)) {
@@ -555,6 +554,31 @@ int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_clust
     if (r == CLI_OK && ret->with_mirrors)
         cli_mirrors_gather(args, ret);
     return r;
+}
+
+int cli_cluster_probe(const struct cli_args *args, struct cli_cluster *ret)
+{
+    struct cli_args quiet = *args;
+    quiet.quiet = true;
+    return cli_cluster_gather(&quiet, false, ret);
+}
+
+int cli_cluster_await(const struct cli_args *args, bool with_mirrors, uint64_t deadline_ms,
+                      struct cli_cluster *ret)
+{
+    const uint64_t round_ms = cli_security_node_timeout_ms(args->security);
+    struct cli_args round = *args;
+    round.quiet = true;
+    for (;;) {
+        const uint64_t began_ms = cli_now_ms();
+        *ret = (struct cli_cluster){.nodes_only = true, .with_mirrors = with_mirrors};
+        int r = cli_cluster_gather(&round, false, ret);
+        if ((r == CLI_OK && !ret->mirrors_missing) || !round.quiet)
+            return r;
+        cli_cluster_release(ret);
+        round.quiet = cli_now_ms() - began_ms >= round_ms &&
+                      cli_now_ms() + 2 * round_ms < deadline_ms;
+    }
 }
 
 void cli_cluster_release(struct cli_cluster *c)

@@ -99,6 +99,12 @@ struct cli_cluster {
  * local: the first of the list alone. CLI_OK, CLI_USAGE or CLI_NO_NODE, told on stderr unless
  * quiet. */
 int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_cluster *ret);
+/* The same for all nodes, without messages. */
+int cli_cluster_probe(const struct cli_args *args, struct cli_cluster *ret);
+/* Only the nodes, and perhaps the mirrors, with messages even if quiet. Nodes get a short time to
+ * respond, so slow ones are asked again until the deadline. It overwrites *ret. */
+int cli_cluster_await(const struct cli_args *args, bool with_mirrors, uint64_t deadline_ms,
+                      struct cli_cluster *ret);
 void cli_cluster_release(struct cli_cluster *c);
 /* NULL if there is none. */
 const struct cli_node *cli_cluster_node(const struct cli_cluster *c, int32_t id);

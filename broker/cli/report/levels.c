@@ -143,11 +143,20 @@ int cli_need_level(const struct cli_cluster *c, const char *what, int32_t level)
         cli_error("%s: no node that responded is part of a cluster. See: kvorum status", what);
         return CLI_FAILED;
     }
-    for (size_t i = 0; i < s->n_features; i++) {
-        if (strcmp(s->features[i]->name, "kvorum.version") == 0 &&
-            s->features[i]->finalized >= level)
-            return CLI_OK;
+    return cli_finalized_level(s) >= level ? CLI_OK : cli_level_fail(what, level);
+}
+
+int32_t cli_finalized_level(const Kvorum__StatusResponse *s)
+{
+    for (size_t i = 0; s != NULL && i < s->n_features; i++) {
+        if (kw_str_is(kw_str_of(s->features[i]->name), "kvorum.version"))
+            return s->features[i]->finalized;
     }
+    return 0;
+}
+
+int cli_level_fail(const char *what, int32_t level)
+{
     cli_error(
         "%s: this needs kvorum.version %d. Upgrade every node, then run: kvorum feature upgrade",
         what, level);

@@ -14,6 +14,10 @@ struct cli_feature {
 
 /* False when there is no such feature. The first release reports none. */
 bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_feature *ret);
+/* The finalized kvorum.version. 0 if the node reports none, or s is NULL. */
+int32_t cli_finalized_level(const Kvorum__StatusResponse *s);
+/* Prints that this level is needed, and returns CLI_FAILED. */
+int cli_level_fail(const char *what, int32_t level);
 /* CLI_OK if kvorum.version is at least `level`. Otherwise prints "WHAT: …" and fails. */
 int cli_need_level(const struct cli_cluster *c, const char *what, int32_t level);
 /* A new array. */

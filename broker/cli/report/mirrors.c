@@ -124,7 +124,7 @@ static void ask_brokers(const struct cli_cluster *c, struct cli_calls *calls)
         const struct cli_call *first = c->calls_.calls[r->order];
         if (r->shown && cli_node_has_mirrors(r->status))
             (void)cli_calls_add_as(calls, r->host, r->port, cli_call_tls_name(first),
-                                   KW_API_KVORUM_MIRROR, &request.base);
+                                   &request.base);
     }
 }
 
@@ -136,8 +136,7 @@ void cli_mirrors_gather(const struct cli_args *args, struct cli_cluster *c)
     const Kvorum__MirrorResponse **got = kb_calloc(calls.count + 1, sizeof(void *));
     size_t count = 0;
     for (size_t i = 0; i < calls.count; i++) {
-        got[count] = cli_call_response(calls.calls[i], &kvorum__mirror_response__descriptor,
-                                       &c->arena_);
+        got[count] = cli_call_response(calls.calls[i], &c->arena_);
         if (!is_usable(got[count]))
             continue;
         if (c->mirrors == NULL || got[count]->applied_index > c->mirrors->applied_index)

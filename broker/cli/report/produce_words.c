@@ -142,12 +142,10 @@ static const Kvorum__StatusPartition *find_partition(const struct cli_cluster *c
 static void tell_replicas(const struct cli_args *args, const struct cli_topic *t,
                           const struct cli_delivery *d, const char *end)
 {
-    struct cli_args quiet = *args;
     struct cli_cluster c = {.topic = t->name};
     struct kb_buf text = {0};
-    quiet.quiet = true;
     const Kvorum__StatusPartition *p = NULL;
-    if (cli_cluster_gather(&quiet, false, &c) == CLI_OK)
+    if (cli_cluster_probe(args, &c) == CLI_OK)
         p = find_partition(&c, t->name, d->partition);
     if (p != NULL) {
         kb_buf_printf(&text, "%zu in-sync replica%s, %d required (%s).", p->n_isr,

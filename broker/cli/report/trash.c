@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "broker/cli/client/private_response.h"
+#include "broker/cli/report/levels.h"
 
 enum { LEVEL_WITH_TRASH = 6 }; /* of kvorum.version */
 
@@ -29,32 +29,21 @@ int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *wh
     int r = cli_refresh_for(c, what, NULL, 0);
     if (r != CLI_OK || cli_trash_is_supported(c, arena))
         return r;
-    cli_error(
-        "%s: this needs kvorum.version %d. Upgrade every node, then run: kvorum feature upgrade",
-        what, LEVEL_WITH_TRASH);
-    return CLI_FAILED;
+    return cli_level_fail(what, LEVEL_WITH_TRASH);
 }
 
-const void **cli_ask_brokers(struct cli_client *c, struct kb_arena *arena, int16_t api_key,
-                             const ProtobufCMessage *request,
-                             const ProtobufCMessageDescriptor *type)
+const struct cli_request *cli_ask_brokers(struct cli_client *c, struct kb_arena *arena,
+                                          ProtobufCMessage *request)
 {
     size_t count = (size_t)c->metadata->brokers_count;
     struct cli_request *calls = kb_arena_new_array(arena, struct cli_request, count);
-    const void **responses = kb_arena_calloc(arena, count, sizeof(void *));
-    struct kb_buf bytes = {0};
-    (void)kc_pack(&bytes, request);
-    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
     for (size_t i = 0; i < count; i++)
-        calls[i] = (struct cli_request){
-            .node_id = c->metadata->brokers[i].node_id, .api_key = api_key, .request = &body};
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+        calls[i] = (struct cli_request){.node_id = c->metadata->brokers[i].node_id,
+                                        .message = request};
+    cli_client_renew(c);
     (void)cli_client_call(c, arena, calls, count);
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    for (size_t i = 0; i < count; i++)
-        responses[i] = cli_private_response(&calls[i], type, arena);
-    kb_buf_release(&bytes);
-    return responses;
+    cli_client_renew(c);
+    return calls;
 }
 
 static bool is_well_formed(Kvorum__TrashTopic *const *topics, size_t count)
@@ -75,31 +64,17 @@ static bool is_usable(const Kvorum__TrashResponse *got)
 int cli_trash_call(struct cli_client *c, struct kb_arena *arena, const char *what, int32_t node_id,
                    Kvorum__TrashRequest *request, const Kvorum__TrashResponse **ret)
 {
-    struct kb_buf bytes = {0};
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    request->has_timeout_ms = 1;
-    request->timeout_ms = cli_server_timeout_ms(c);
-    (void)kc_pack(&bytes, &request->base);
-    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
-    struct cli_request r = {.node_id = node_id, .api_key = KW_API_KVORUM_TRASH, .request = &body};
-    int result = CLI_OK;
-    if (node_id == CLI_ANY_NODE)
-        result = cli_admin(c, arena, what, &r);
-    else
-        (void)cli_client_call(c, arena, &r, 1);
-    kb_buf_release(&bytes);
-    if (result != CLI_OK)
-        return result;
-    const Kvorum__TrashResponse *got = cli_private_response(&r, &kvorum__trash_response__descriptor,
-                                                            arena);
-    if (!is_usable(got)) {
-        r.result = r.result < 0 ? r.result : -EPROTO;
+    struct cli_request r = {.node_id = node_id, .message = &request->base};
+    cli_client_renew(c);
+    int code = cli_private_call(c, arena, what, &r);
+    if (code != CLI_OK)
+        return code;
+    if (!is_usable(r.response)) {
+        r.result = -EPROTO;
         return cli_client_fail(c, what, &r);
     }
-    if (got->error != KW_NONE)
-        return cli_kafka_fail(what, (int16_t)got->error, kw_str_of(got->message));
     if (ret != NULL)
-        *ret = got;
+        *ret = r.response;
     return CLI_OK;
 }
 
@@ -118,10 +93,9 @@ int cli_trash_load(struct cli_client *c, struct kb_arena *arena, const char *con
     ret->count = (size_t)c->metadata->brokers_count;
     ret->ids = kb_arena_new_array(arena, int32_t, ret->count);
     ret->brokers = kb_arena_calloc(arena, ret->count, sizeof(void *));
-    const void **got = cli_ask_brokers(c, arena, KW_API_KVORUM_TRASH, &request.base,
-                                       &kvorum__trash_response__descriptor);
+    const struct cli_request *got = cli_ask_brokers(c, arena, &request.base);
     for (size_t i = 0; i < ret->count; i++) {
-        const Kvorum__TrashResponse *response = got[i];
+        const Kvorum__TrashResponse *response = got[i].response;
         ret->ids[i] = c->metadata->brokers[i].node_id;
         ret->brokers[i] = is_usable(response) && response->error == KW_NONE ? response : NULL;
     }

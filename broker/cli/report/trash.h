@@ -13,9 +13,8 @@ bool cli_trash_is_supported(struct cli_client *c, struct kb_arena *arena);
 int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *what);
 /* One of Kvorum's own requests to each broker of the metadata, in that order. A response is NULL if
  * the broker has not given it in time. Prints nothing. */
-const void **cli_ask_brokers(struct cli_client *c, struct kb_arena *arena, int16_t api_key,
-                             const ProtobufCMessage *request,
-                             const ProtobufCMessageDescriptor *type);
+const struct cli_request *cli_ask_brokers(struct cli_client *c, struct kb_arena *arena,
+                                          ProtobufCMessage *request);
 /* To this node, or CLI_ANY_NODE. It gets the whole of --timeout. ret may be NULL. */
 int cli_trash_call(struct cli_client *c, struct kb_arena *arena, const char *what, int32_t node_id,
                    Kvorum__TrashRequest *request, const Kvorum__TrashResponse **ret);

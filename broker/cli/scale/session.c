@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <stdarg.h>
 
+#include "broker/cli/report/levels.h"
 #include "broker/cli/scale/private.h"
 
 enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000, KVORUM_VERSION_MIN = 3 };
@@ -75,18 +76,12 @@ int scale_load_nodes(struct scale *s)
 
 bool scale_is_below_level(struct scale *s, int32_t level)
 {
-    struct cli_args quiet = *s->args;
-    quiet.quiet = true;
     if (s->cluster.best == NULL) {
         s->cluster.summary = true;
-        (void)cli_cluster_gather(&quiet, false, &s->cluster);
+        (void)cli_cluster_probe(s->args, &s->cluster);
     }
-    for (size_t i = 0; s->cluster.best != NULL && i < s->cluster.best->n_features; i++) {
-        const Kvorum__StatusFeature *f = s->cluster.best->features[i];
-        if (strcmp(f->name, "kvorum.version") == 0)
-            return f->finalized < level;
-    }
-    return false;
+    int32_t finalized = cli_finalized_level(s->cluster.best);
+    return finalized > 0 && finalized < level;
 }
 
 int scale_confirm(struct scale *s)

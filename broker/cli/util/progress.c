@@ -6,7 +6,7 @@
 
 #include "broker/cli/util/util.h"
 
-enum { BAR_CELLS = 12, LINE_EVERY_MS = 5000 };
+enum { BAR_CELLS = 12, LINE_EVERY_MS = 5000, POLL_MS = 200 };
 
 /* 0 if stderr cannot be redrawn. */
 static size_t terminal_width(void)
@@ -44,4 +44,30 @@ void cli_progress_bar(int64_t percent, struct kb_buf *ret)
     for (int i = 0; i < BAR_CELLS; i++)
         kb_buf_append_str(ret, i < percent * BAR_CELLS / 100 ? "#" : "-");
     kb_buf_printf(ret, "] %" PRId64 "%%", percent);
+}
+
+int cli_progress_await(struct cli_progress *p, struct cli_wait w)
+{
+    struct kb_buf line = {0};
+    int r = CLI_WAITING;
+    int given_up = CLI_OK;
+    while (given_up == CLI_OK) {
+        line.size = 0;
+        r = w.look(w.arg, &line);
+        if (r != CLI_WAITING)
+            break;
+        if (!w.quiet)
+            cli_progress_draw(p, &line);
+        if (cli_now_ms() >= w.deadline_ms)
+            given_up = CLI_TIMEOUT;
+        else if (!cli_pause(POLL_MS))
+            given_up = CLI_INTERRUPTED;
+    }
+    cli_progress_end(p);
+    if (r == CLI_WAITING) {
+        cli_error("%s%.*s", w.prefix, (int)line.size, (const char *)line.data);
+        cli_error("%s", w.farewell);
+    }
+    kb_buf_release(&line);
+    return r == CLI_WAITING ? given_up : r;
 }

@@ -20,4 +20,18 @@ void cli_progress_end(struct cli_progress *p);
 /* Append "[####--------] 37%". */
 void cli_progress_bar(int64_t percent, struct kb_buf *ret);
 
+/* Waiting for work that the cluster continues without the command. */
+enum { CLI_WAITING = -1 };
+struct cli_wait {
+    /* Returns an exit code, or CLI_WAITING after it has appended a line of progress. */
+    int (*look)(void *arg, struct kb_buf *ret_line);
+    void *arg;
+    bool quiet;
+    uint64_t deadline_ms;
+    /* At the deadline or a signal, the last line is printed after `prefix`, and then `farewell`. */
+    const char *prefix, *farewell;
+};
+/* Returns the exit code of look, CLI_TIMEOUT or CLI_INTERRUPTED. */
+int cli_progress_await(struct cli_progress *p, struct cli_wait w);
+
 #endif

@@ -59,9 +59,9 @@ int http_local_status(const struct cli_args *args, const Kvorum__StatusRequest *
     int code = CLI_OK;
     if (cli_address_parse(args->bootstrap, strlen(args->bootstrap), &host, &port) < 0)
         return cli_bootstrap_fail(args->bootstrap);
-    struct cli_call *call = cli_calls_add(&calls, host, port, KW_API_KVORUM_STATUS, &request->base);
+    struct cli_call *call = cli_calls_add(&calls, host, port, &request->base);
     cli_calls_run(&calls, cli_now_ms() + (uint64_t)args->timeout_ms, NULL, NULL);
-    *ret = cli_call_response(call, &kvorum__status_response__descriptor, arena);
+    *ret = cli_call_response(call, arena);
     if (cli_calls_refusal(&calls) != NULL) {
         code = cli_refusal_fail(cli_calls_refusal(&calls));
     } else if (*ret == NULL) {

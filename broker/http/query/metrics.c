@@ -240,12 +240,10 @@ static void print_conditions(FILE *out, const Kvorum__StatusResponse *s)
 static int64_t count_hanging(const struct cli_args *args, const Kvorum__StatusResponse *s)
 {
     struct cli_cluster c = {.summary = true};
-    struct cli_args quiet = *args;
     int64_t count = 0;
     if (s->transactions->n_old == 0)
         return 0;
-    quiet.quiet = true;
-    (void)cli_cluster_gather(&quiet, false, &c);
+    (void)cli_cluster_probe(args, &c);
     for (size_t i = 0; i < c.hanging_count; i++)
         count += c.hanging[i].leader_id == s->node_id;
     cli_cluster_release(&c);

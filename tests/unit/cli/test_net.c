@@ -110,8 +110,7 @@ START_TEST(calls__leave_time_for_the_next_address)
     pthread_t server;
     host_open(&h);
     ck_assert_int_eq(pthread_create(&server, NULL, serve, &h), 0);
-    struct cli_call *call = cli_calls_add(&calls, "two-addresses.test", h.port,
-                                          KW_API_KVORUM_STATUS, &request.base);
+    struct cli_call *call = cli_calls_add(&calls, "two-addresses.test", h.port, &request.base);
     cli_calls_run(&calls, cli_now_ms() + CLI_NODE_TIMEOUT_MS, NULL, NULL);
     ck_assert_int_eq(call->result, 0);
     ck_assert_int_eq(pthread_join(server, NULL), 0);

@@ -1,5 +1,4 @@
 /* kvorum acl check. A broker makes the decision, because its settings count as well as the ACLs. */
-#include "broker/cli/client/calls.h"
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
@@ -69,8 +68,12 @@ static int run(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK)
         return r;
     const Kvorum__AclCheckResponse *resp = NULL;
-    for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++)
-        resp = cli_acl_check_at(c, arena, &c->metadata->brokers[i], &req);
+    for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++) {
+        struct cli_request call = {.node_id = c->metadata->brokers[i].node_id,
+                                   .message = &req.base};
+        (void)cli_client_call(c, arena, &call, 1);
+        resp = call.response;
+    }
     if (resp == NULL) {
         cli_error(
             "%s: no broker responded. Apache Kafka and Kvorum's first release do not support it",

@@ -1,7 +1,5 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 
-#include "broker/cli/client/calls.h"
-
 enum { REMOVALS_MAX = 1000 }; /* per request */
 
 void cli_acl_list_add(struct cli_acl_list *list, struct kw_acl acl)
@@ -99,7 +97,7 @@ static int delete_some(struct cli_client *c, struct kb_arena *arena,
                                                    .operation = a->operation,
                                                    .permission_type = a->permission};
     }
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_client_renew(c);
     int r = cli_admin(c, arena, failure, &call);
     const struct kw_delete_acls_response *resp = call.response;
     for (int32_t i = 0; r == CLI_OK && i < resp->filter_results_count; i++) {
@@ -120,22 +118,6 @@ int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,
     return r;
 }
 
-const Kvorum__AclCheckResponse *cli_acl_check_at(struct cli_client *c, struct kb_arena *arena,
-                                                 const struct kw_metadata_response_broker *broker,
-                                                 const Kvorum__AclCheckRequest *request)
-{
-    struct cli_calls calls = {.security = c->args->security};
-    char *host = kb_strndup(broker->host.data, (size_t)broker->host.size);
-    struct cli_call *call = cli_calls_add(&calls, host, (uint16_t)broker->port,
-                                          KW_API_KVORUM_ACL_CHECK, &request->base);
-    cli_calls_run(&calls, c->deadline_ms, NULL, NULL);
-    const Kvorum__AclCheckResponse *resp =
-        cli_call_response(call, &kvorum__acl_check_response__descriptor, arena);
-    cli_calls_release(&calls);
-    (void)kb_free(host);
-    return resp;
-}
-
 bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
                            enum kw_acl_resource resource)
 {
@@ -148,10 +130,11 @@ bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
     request.operation = KW_ACL_DESCRIBE;
     request.resource_type = resource;
     for (int32_t i = 0; i < c->metadata->brokers_count; i++) {
-        const Kvorum__AclCheckResponse *resp = cli_acl_check_at(c, arena, &c->metadata->brokers[i],
-                                                                &request);
+        struct cli_request call = {.node_id = c->metadata->brokers[i].node_id,
+                                   .message = &request.base};
+        (void)cli_client_call(c, arena, &call, 1);
+        const Kvorum__AclCheckResponse *resp = call.response;
         if (resp == NULL) { /* Kafka and older releases can only say that they have no ACLs */
-            struct cli_request call;
             const struct kw_describe_acls_response *acls = describe(c, arena, &filter, &call);
             return acls != NULL && acls->error_code == KW_SECURITY_DISABLED;
         }

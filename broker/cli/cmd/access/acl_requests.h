@@ -24,10 +24,6 @@ int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct c
 int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,
                     const struct cli_acl_list *filters);
 
-/* That broker's decision, in the arena, or NULL if it gave none. Prints nothing. */
-const Kvorum__AclCheckResponse *cli_acl_check_at(struct cli_client *c, struct kb_arena *arena,
-                                                 const struct kw_metadata_response_broker *broker,
-                                                 const Kvorum__AclCheckRequest *request);
 /* Whether every broker of the client's metadata confirms that this user may describe every
  * resource of the type. Only then is a list of them complete. Prints nothing. */
 bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,

@@ -89,7 +89,7 @@ static int send_changes(struct cli_client *c, struct kb_arena *arena,
 {
     static const char failure[] = "cannot change the user";
     struct cli_request call = {.api_key = KW_API_ALTER_USER_SCRAM_CREDENTIALS, .request = rq};
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* a prompt took time */
+    cli_client_renew(c);
     int r = cli_admin(c, arena, failure, &call);
     if (r != CLI_OK)
         return r;

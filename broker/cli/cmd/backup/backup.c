@@ -40,7 +40,7 @@ static int try_to_begin(struct cli_backup_run *run, struct kb_buf *ret_line)
     if (got->error != KW_CONCURRENT_TRANSACTIONS)
         return cli_backup_check(run, got->error, got->message);
     kb_buf_printf(ret_line, "waiting for backup %" PRIu64 ", which is still running", c->sequence);
-    return CLI_BACKUP_WAITING;
+    return CLI_WAITING;
 }
 
 static int look_at_backup(struct cli_backup_run *run, struct kb_buf *ret_line)
@@ -70,7 +70,7 @@ static int look_at_backup(struct cli_backup_run *run, struct kb_buf *ret_line)
     else
         kb_buf_printf(ret_line, "backup %" PRIu64 ": %s", c->sequence,
                       coordinates ? "running" : "the coordinating broker does not respond");
-    return CLI_BACKUP_WAITING;
+    return CLI_WAITING;
 }
 
 static int report_backup(struct cli_backup_run *run, const Kvorum__BackupSummary *b)
@@ -210,7 +210,7 @@ static int send_removals(struct cli_backup_run *run, struct kb_buf *ret_line)
             return r;
         if (got->collecting) {
             kb_buf_append_str(ret_line, "deleting objects");
-            return CLI_BACKUP_WAITING;
+            return CLI_WAITING;
         }
     }
     return CLI_OK;
@@ -222,7 +222,7 @@ static int look_at_removal(struct cli_backup_run *run, struct kb_buf *ret_line)
     const Kvorum__BackupResponse *all = cli_backup_poll(run, &coordinates);
     if (!coordinates) {
         kb_buf_append_str(ret_line, "waiting for the coordinating broker");
-        return CLI_BACKUP_WAITING;
+        return CLI_WAITING;
     }
     bool is_left = all->collecting;
     for (size_t i = 0; i < all->n_backups; i++)
@@ -231,7 +231,7 @@ static int look_at_removal(struct cli_backup_run *run, struct kb_buf *ret_line)
     kb_buf_append_str(ret_line, "deleting objects");
     kb_buf_append_str(ret_line, all->collect_error != NULL ? "; retrying: " : "");
     cli_escape_controls(kw_str_of(all->collect_error), ret_line);
-    return is_left ? CLI_BACKUP_WAITING : CLI_OK;
+    return is_left ? CLI_WAITING : CLI_OK;
 }
 
 static int carry_out(struct cli_backup_run *run)

@@ -38,19 +38,18 @@ struct cli_backup_run {
     struct kb_arena arena; /* of responses */
     struct cli_progress line;
     uint64_t deadline_ms; /* by --timeout; UINT64_MAX without it */
-    void *arg;            /* the command's own */
+    int (*look_)(struct cli_backup_run *run, struct kb_buf *ret_line);
+    void *arg; /* the command's own */
 };
 /* Calls fn, unless the cluster cannot have backups. */
 typedef int cli_backup_fn(struct cli_backup_run *run);
 int cli_backup_with(const struct cli_args *args, const char *what, cli_backup_fn *fn, void *arg);
-/* The nodes' states. Release *ret, also after an error. */
-int cli_backup_gather(const struct cli_backup_run *run, struct cli_cluster *ret);
 
 /* Sends a BackupRequest or a RestoreRequest, and repeats it while it fails for a passing reason.
  * CLI_OK: *ret is the response, which may have an error. */
 int cli_backup_ask(struct cli_backup_run *run, Kvorum__BackupRequest *request,
                    const Kvorum__BackupResponse **ret);
-int cli_restore_ask(struct cli_backup_run *run, const Kvorum__RestoreRequest *request,
+int cli_restore_ask(struct cli_backup_run *run, Kvorum__RestoreRequest *request,
                     const Kvorum__RestoreResponse **ret);
 /* CLI_OK for KW_NONE. */
 int cli_backup_check(struct cli_backup_run *run, int32_t error, const char *message);
@@ -63,8 +62,7 @@ const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *
 const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, int32_t node_id);
 const Kvorum__RestoreResponse *cli_restore_poll(struct cli_backup_run *run);
 
-/* Returns an exit code, or CLI_BACKUP_WAITING with a line of progress in ret_line. */
-enum { CLI_BACKUP_WAITING = -1 };
+/* Returns an exit code, or CLI_WAITING with a line of progress in ret_line. */
 typedef int cli_backup_look_fn(struct cli_backup_run *run, struct kb_buf *ret_line);
 /* Calls look until it returns an exit code, each time after emptying the arena. After --timeout or
  * a signal it prints `farewell`. */

@@ -29,7 +29,7 @@ static int survey(struct cli_backup_run *run, struct survey *s)
 {
     enum { LEVEL_WITH_FOLDERS = 9 };
     struct cli_cluster c;
-    int r = cli_backup_gather(run, &c);
+    int r = cli_cluster_await(run->args, false, run->client.deadline_ms, &c);
     if (r == CLI_OK)
         r = cli_need_level(&c, run->what, LEVEL_WITH_FOLDERS);
     if (r == CLI_OK)
@@ -58,7 +58,7 @@ static int look_at_folder(struct cli_backup_run *run, struct kb_buf *ret_line)
         return CLI_OK;
     }
     kb_buf_append_str(ret_line, "waiting for the coordinating broker");
-    return CLI_BACKUP_WAITING;
+    return CLI_WAITING;
 }
 
 /* *folder becomes the new one. */

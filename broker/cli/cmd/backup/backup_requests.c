@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <openssl/rand.h>
 
-#include "broker/cli/client/private_response.h"
 #include "broker/cli/cmd/backup/backup.h"
 #include "broker/cli/report/bucket.h"
 #include "broker/cli/report/levels.h"
@@ -12,32 +11,13 @@ enum {
     LEVEL_WITH_BACKUPS = 8, /* of kvorum.version */
     REQUEST_MS = 120000,    /* a broker may wait for the bucket's timeouts */
     POLL_REQUEST_MS = 5000,
-    POLL_MS = 200,
 };
-
-/* Nodes get only a short time to respond, so slow ones are asked again until --timeout. */
-int cli_backup_gather(const struct cli_backup_run *run, struct cli_cluster *ret)
-{
-    const uint64_t round_ms = cli_security_node_timeout_ms(run->args->security);
-    struct cli_args args = *run->args;
-    args.quiet = true;
-    for (;;) {
-        const uint64_t began_ms = cli_now_ms();
-        *ret = (struct cli_cluster){.nodes_only = true};
-        int r = cli_cluster_gather(&args, false, ret);
-        if (r == CLI_OK || !args.quiet)
-            return r;
-        cli_cluster_release(ret);
-        args.quiet = cli_now_ms() - began_ms >= round_ms &&
-                     cli_now_ms() + 2 * round_ms < run->client.deadline_ms;
-    }
-}
 
 static int check_cluster(const struct cli_backup_run *run)
 {
     struct cli_cluster c;
     bool has_broker = false;
-    int r = cli_backup_gather(run, &c);
+    int r = cli_cluster_await(run->args, false, run->client.deadline_ms, &c);
     if (r == CLI_FAILED)
         cli_error("%s: only Kvorum has backups. To copy a Kafka cluster, see: kvorum mirror create "
                   "--help",
@@ -74,73 +54,38 @@ int cli_backup_with(const struct cli_args *args, const char *what, cli_backup_fn
 
 /* ---- requests ---- */
 
-/* The response, or NULL with r->result set. */
-static const void *exchange(struct cli_backup_run *run, const ProtobufCMessage *request,
-                            struct cli_request *r)
-{
-    const bool is_backup = request->descriptor == &kvorum__backup_request__descriptor;
-    struct kb_buf bytes = {0};
-    (void)kc_pack(&bytes, request);
-    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
-    r->api_key = is_backup ? KW_API_KVORUM_BACKUP : KW_API_KVORUM_RESTORE;
-    r->request = &body;
-    if (r->node_id == CLI_ANY_NODE)
-        (void)cli_client_ask(&run->client, &run->arena, r);
-    else
-        (void)cli_client_call(&run->client, &run->arena, r, 1);
-    r->request = NULL;
-    kb_buf_release(&bytes);
-    return cli_private_response(
-        r, is_backup ? &kvorum__backup_response__descriptor : &kvorum__restore_response__descriptor,
-        &run->arena);
-}
-
 /* Every request gets all of --timeout, because the question before it may have taken any time. */
-static void begin_request(struct cli_backup_run *run)
+static const void *ask(struct cli_backup_run *run, ProtobufCMessage *request, int *ret_code)
 {
+    struct cli_request r = {.message = request, .patient = true};
     const int64_t given_ms = run->args->timeout_ms;
     const bool is_shorter = CLI_GIVEN(run->args, TIMEOUT) && given_ms < REQUEST_MS;
     run->client.deadline_ms = cli_now_ms() + (uint64_t)(is_shorter ? given_ms : REQUEST_MS);
-}
-
-static bool passes(int32_t error)
-{
-    return error == KW_NOT_CONTROLLER || error == KW_THROTTLING_QUOTA_EXCEEDED ||
-           error == KW_BROKER_NOT_AVAILABLE;
-}
-
-static int fail(struct cli_backup_run *run, const struct cli_request *r)
-{
+    if (cli_client_ask(&run->client, &run->arena, &r) == 0)
+        return r.response;
     cli_progress_end(&run->line);
-    if (r->result != -ETIMEDOUT)
-        return cli_client_fail(&run->client, run->what, r);
-    (void)cli_tell_no_quorum(run->args);
-    cli_error("%s: the broker has not responded in time. See: kvorum status", run->what);
-    return CLI_TIMEOUT;
+    if (r.result == -ETIMEDOUT) {
+        (void)cli_tell_no_quorum(run->args);
+        cli_error("%s: the broker has not responded in time. See: kvorum status", run->what);
+    }
+    *ret_code = r.result == -ETIMEDOUT ? CLI_TIMEOUT : cli_client_fail(&run->client, run->what, &r);
+    return NULL;
 }
 
 int cli_backup_ask(struct cli_backup_run *run, Kvorum__BackupRequest *request,
                    const Kvorum__BackupResponse **ret)
 {
-    struct cli_request r = {.node_id = CLI_ANY_NODE};
-    begin_request(run);
-    do {
-        request->has_timeout_ms = true;
-        request->timeout_ms = cli_server_timeout_ms(&run->client);
-        *ret = exchange(run, &request->base, &r);
-    } while (*ret != NULL && passes((*ret)->error) && cli_client_pause(&run->client));
-    return *ret != NULL ? CLI_OK : fail(run, &r);
+    int code = CLI_OK;
+    *ret = ask(run, &request->base, &code);
+    return code;
 }
 
-int cli_restore_ask(struct cli_backup_run *run, const Kvorum__RestoreRequest *request,
+int cli_restore_ask(struct cli_backup_run *run, Kvorum__RestoreRequest *request,
                     const Kvorum__RestoreResponse **ret)
 {
-    struct cli_request r = {.node_id = CLI_ANY_NODE};
-    begin_request(run);
-    do {
-        *ret = exchange(run, &request->base, &r);
-    } while (*ret != NULL && passes((*ret)->error) && cli_client_pause(&run->client));
-    return *ret != NULL ? CLI_OK : fail(run, &r);
+    int code = CLI_OK;
+    *ret = ask(run, &request->base, &code);
+    return code;
 }
 
 int cli_backup_check(struct cli_backup_run *run, int32_t error, const char *message)
@@ -175,16 +120,23 @@ int cli_backup_call(struct cli_backup_run *run, Kvorum__BackupRequest__ActionCas
     return cli_backup_check(run, (*ret)->error, (*ret)->message);
 }
 
+static const void *poll_node(struct cli_backup_run *run, int32_t node_id, ProtobufCMessage *request)
+{
+    struct cli_client *c = &run->client;
+    struct cli_request r = {.node_id = node_id, .message = request};
+    int result = node_id == CLI_ANY_NODE ? cli_client_ask(c, &run->arena, &r)
+                                         : cli_client_call(c, &run->arena, &r, 1);
+    return result == 0 && kc_response_error(r.response) == KW_NONE ? r.response : NULL;
+}
+
 const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, int32_t node_id)
 {
-    const Kvorum__BackupRequest request = simple_request(KVORUM__BACKUP_REQUEST__ACTION_STATUS);
-    struct cli_request r = {.node_id = node_id};
+    Kvorum__BackupRequest request = simple_request(KVORUM__BACKUP_REQUEST__ACTION_STATUS);
     run->client.deadline_ms = cli_now_ms() + POLL_REQUEST_MS;
     /* This also teaches the client the other brokers, in case its first one fails. */
     if (!cli_client_knows(&run->client, node_id) && node_id != CLI_ANY_NODE)
         (void)cli_client_refresh(&run->client, NULL, 0);
-    const Kvorum__BackupResponse *got = exchange(run, &request.base, &r);
-    return got != NULL && got->error == KW_NONE ? got : NULL;
+    return poll_node(run, node_id, &request.base);
 }
 
 const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *ret_coordinates)
@@ -201,43 +153,30 @@ const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *
 const Kvorum__RestoreResponse *cli_restore_poll(struct cli_backup_run *run)
 {
     Kvorum__RestoreRequest request = KVORUM__RESTORE_REQUEST__INIT;
-    struct cli_request r = {.node_id = CLI_ANY_NODE};
     request.action_case = KVORUM__RESTORE_REQUEST__ACTION_STATUS;
     request.status = true;
     run->client.deadline_ms = cli_now_ms() + POLL_REQUEST_MS;
     if (run->client.metadata == NULL)
         (void)cli_client_refresh(&run->client, NULL, 0);
-    const Kvorum__RestoreResponse *got = exchange(run, &request.base, &r);
-    return got != NULL && got->error == KW_NONE ? got : NULL;
+    return poll_node(run, CLI_ANY_NODE, &request.base);
 }
 
 /* ---- waiting ---- */
 
+static int look_anew(void *arg, struct kb_buf *ret_line)
+{
+    struct cli_backup_run *run = arg;
+    kb_arena_reset(&run->arena);
+    return run->look_(run, ret_line);
+}
+
 int cli_backup_await(struct cli_backup_run *run, cli_backup_look_fn *look, const char *farewell)
 {
-    int r = CLI_BACKUP_WAITING;
+    const struct cli_wait w = {look_anew, run, run->args->quiet, run->deadline_ms, "", farewell};
     if (run->line.drawn_ms == 0) /* a short wait leaves no line in a script's log */
         run->line.drawn_ms = cli_now_ms();
-    while (r == CLI_BACKUP_WAITING) {
-        struct kb_buf line = {0};
-        kb_arena_reset(&run->arena);
-        r = look(run, &line);
-        const bool waits = r == CLI_BACKUP_WAITING;
-        if (waits && !run->args->quiet)
-            cli_progress_draw(&run->line, &line);
-        if (waits && cli_now_ms() >= run->deadline_ms)
-            r = CLI_TIMEOUT;
-        else if (waits && !cli_pause(POLL_MS))
-            r = CLI_INTERRUPTED;
-        if (r != CLI_BACKUP_WAITING)
-            cli_progress_end(&run->line);
-        if (waits && r != CLI_BACKUP_WAITING) {
-            cli_error("%.*s", (int)line.size, (const char *)line.data);
-            cli_error("%s", farewell);
-        }
-        kb_buf_release(&line);
-    }
-    return r;
+    run->look_ = look;
+    return cli_progress_await(&run->line, w);
 }
 
 uint64_t cli_backup_token(void)

@@ -10,7 +10,7 @@ struct restore {
     const Kvorum__RestoreStatus *status; /* the last one; in the arena */
 };
 
-static int call(struct cli_backup_run *run, const Kvorum__RestoreRequest *request,
+static int call(struct cli_backup_run *run, Kvorum__RestoreRequest *request,
                 const Kvorum__RestoreResponse **ret)
 {
     int r = cli_restore_ask(run, request, ret);
@@ -54,7 +54,7 @@ static int look(struct cli_backup_run *run, struct kb_buf *ret_line)
     const Kvorum__RestoreStatus *s = restore->status = got != NULL ? got->status : NULL;
     if (s == NULL || s->id < restore->id) {
         kb_buf_append_str(ret_line, "waiting for a broker that has the status of the restore");
-        return CLI_BACKUP_WAITING;
+        return CLI_WAITING;
     }
     if (s->id > restore->id) {
         cli_progress_end(&run->line);
@@ -62,21 +62,19 @@ static int look(struct cli_backup_run *run, struct kb_buf *ret_line)
         return CLI_FAILED;
     }
     cli_restore_progress(s, ret_line);
-    return s->running && !is_stuck(s) ? CLI_BACKUP_WAITING : CLI_OK;
+    return s->running && !is_stuck(s) ? CLI_WAITING : CLI_OK;
 }
 
 /* Until a broker has applied the end of the restore, it refuses clients of the topics. */
 static void await_brokers(const struct cli_backup_run *run)
 {
     const uint64_t deadline_ms = cli_now_ms() + STRAGGLER_MS;
-    struct cli_args quiet = *run->args;
     uint64_t index = 0;
     bool is_behind = false;
-    quiet.quiet = true;
     do {
         struct cli_cluster c = {.nodes_only = true};
         is_behind = false;
-        if (cli_cluster_gather(&quiet, false, &c) == CLI_OK && index == 0)
+        if (cli_cluster_probe(run->args, &c) == CLI_OK && index == 0)
             index = c.best->applied_index;
         for (size_t i = 0; i < c.nodes_count; i++)
             is_behind |= cli_node_serves(&c.nodes[i]) && !cli_node_denies(&c.nodes[i]) &&

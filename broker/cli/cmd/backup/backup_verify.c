@@ -90,7 +90,7 @@ static int step(struct cli_backup_run *run, struct kb_buf *ret_line)
     if (got->error == KW_KAFKA_STORAGE_ERROR && cli_now_ms() - v->stepped_ms < PATIENCE_MS) {
         kb_buf_append_str(ret_line, "verifying; retrying: ");
         cli_escape_controls(kw_str_of(got->message), ret_line);
-        return cli_pause(RETRY_MS) ? CLI_BACKUP_WAITING : CLI_INTERRUPTED;
+        return cli_pause(RETRY_MS) ? CLI_WAITING : CLI_INTERRUPTED;
     }
     if (got->error != KW_NONE)
         return cli_backup_check(run, got->error, got->message);
@@ -108,7 +108,7 @@ static int step(struct cli_backup_run *run, struct kb_buf *ret_line)
     v->cursor = *got->verify->next;
     v->cursor.base.n_unknown_fields = 0; /* they are in the arena */
     describe(v, v->backup->data_bytes, ret_line);
-    return CLI_BACKUP_WAITING;
+    return CLI_WAITING;
 }
 
 static int report(struct cli_backup_run *run)

@@ -82,7 +82,7 @@ static int elect_without_absent(struct cli_client *c, struct kb_arena *arena, co
             items[what.count++] =
                 (struct cli_unclean_item){.topic = name, .partition = (int32_t)i, .node = -1};
     }
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_client_renew(c);
     int r = what.count > 0 ? cli_unclean_elect(c, arena, &what, &unused) : CLI_OK;
     json_decref(unused);
     return r;

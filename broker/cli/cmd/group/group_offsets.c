@@ -139,7 +139,7 @@ static int carry_out(struct removal *r)
     int result = 0;
     (void)snprintf(what, sizeof(what), "cannot delete offsets of group \"%s\"", r->group.name);
     r->errors = kb_new_array(int16_t, r->group.count);
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms; /* the prompt took time */
+    cli_client_renew(c);
     do {
         for (size_t i = 0; i < r->group.count; i++)
             r->errors[i] = KW_UNKNOWN_SERVER_ERROR; /* unless the response names the row */

@@ -332,7 +332,7 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     struct libscols_table *t = cli_table_new(args, columns);
     json_t *list = json_array();
     int first = CLI_OK;
-    c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms; /* the question took its time */
+    cli_client_renew(c);
     for (size_t i = 0; i < args->operands_count; i++) {
         const char *status = NULL;
         int one = rm_one(c, arena, args->operands[i], &status);

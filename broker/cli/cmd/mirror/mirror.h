@@ -4,7 +4,6 @@
 /* kvorum mirror, and what its commands share. The first operand is the mirror's name. Functions
  * that return an exit code have printed their errors. */
 
-#include "broker/cli/client/private_response.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/mirrors.h"
 #include "proto/base/regex.h"

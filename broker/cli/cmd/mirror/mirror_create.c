@@ -10,7 +10,7 @@ static int check(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *
     const struct cli_args *args = run->args;
     Kvorum__MirrorSourceRequest request = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
     Kvorum__MirrorCheckRequest asked = KVORUM__MIRROR_CHECK_REQUEST__INIT;
-    struct kb_buf bytes = {0};
+    struct cli_request r = {.node_id = CLI_ANY_NODE, .message = &request.base};
     asked.name = kc_str(run->name);
     asked.source = kc_str(args->source);
     asked.topics = kc_str(args->topic_pattern);
@@ -18,23 +18,13 @@ static int check(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *
     asked.has_acls = asked.acls = args->acls;
     request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK;
     request.check = &asked;
-    (void)kc_pack(&bytes, &request.base);
-    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
-    struct cli_request r = {.api_key = KW_API_KVORUM_MIRROR_SOURCE, .request = &body};
     run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, CHECK_MS);
-    (void)cli_client_ask(&run->client, &run->arena, &r);
-    kb_buf_release(&bytes);
-    const Kvorum__MirrorSourceResponse *got =
-        cli_private_response(&r, &kvorum__mirror_source_response__descriptor, &run->arena);
-    if (got != NULL && got->error != KW_NONE)
-        return cli_kafka_fail("cannot check the source", (int16_t)got->error,
-                              kw_str_of(got->message));
-    if (got == NULL || got->check == NULL) {
-        r.result = r.result < 0 ? r.result : -EPROTO;
-        return cli_client_fail(&run->client, "cannot check the source", &r);
-    }
-    *ret = got->check;
-    return CLI_OK;
+    int code = cli_private_call(&run->client, &run->arena, "cannot check the source", &r);
+    if (code != CLI_OK)
+        return code;
+    *ret = ((const Kvorum__MirrorSourceResponse *)r.response)->check;
+    r.result = -EPROTO;
+    return *ret != NULL ? CLI_OK : cli_client_fail(&run->client, "cannot check the source", &r);
 }
 
 static json_t *number_or_null(bool known, int64_t value)

@@ -16,34 +16,19 @@ static int compile(const char *option, const char *pattern, struct kb_regex **re
     return CLI_USAGE;
 }
 
-static int gather(struct cli_mirror_run *run, bool quiet)
-{
-    struct cli_args args = *run->args;
-    args.quiet = quiet;
-    cli_cluster_release(&run->cluster);
-    run->cluster = (struct cli_cluster){.nodes_only = true, .with_mirrors = true};
-    int r = cli_cluster_gather(&args, false, &run->cluster);
-    run->mirror = run->name != NULL ? cli_mirror_find(&run->cluster, run->name) : NULL;
-    return r;
-}
-
 bool cli_mirror_reload(struct cli_mirror_run *run)
 {
-    return gather(run, true) == CLI_OK && !run->cluster.mirrors_missing;
+    cli_cluster_release(&run->cluster);
+    run->cluster = (struct cli_cluster){.nodes_only = true, .with_mirrors = true};
+    int r = cli_cluster_probe(run->args, &run->cluster);
+    run->mirror = cli_mirror_find(&run->cluster, run->name);
+    return r == CLI_OK && !run->cluster.mirrors_missing;
 }
 
-/* Nodes get only a short time to respond, so slow ones are asked again until --timeout. */
 static int load(struct cli_mirror_run *run)
 {
-    const uint64_t round_ms = cli_security_node_timeout_ms(run->args->security);
-    uint64_t began_ms = 0;
-    do {
-        began_ms = cli_now_ms();
-        if (cli_mirror_reload(run))
-            return CLI_OK;
-    } while (cli_now_ms() - began_ms >= round_ms &&
-             cli_now_ms() + 2 * round_ms < run->client.deadline_ms);
-    int r = gather(run, false);
+    int r = cli_cluster_await(run->args, true, run->client.deadline_ms, &run->cluster);
+    run->mirror = run->name != NULL ? cli_mirror_find(&run->cluster, run->name) : NULL;
     if (r == CLI_FAILED)
         cli_error("%s: send this command to the Kvorum cluster that holds the copy, not to the "
                   "source",
@@ -103,37 +88,15 @@ int64_t cli_mirror_timeout_ms(const struct cli_mirror_run *run, int64_t default_
     return CLI_GIVEN(run->args, TIMEOUT) ? run->args->timeout_ms : default_ms;
 }
 
-static int send_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request,
-                       const Kvorum__MirrorResponse **ret)
-{
-    struct kb_buf bytes = {0};
-    request->has_timeout_ms = true;
-    request->timeout_ms = cli_server_timeout_ms(&run->client);
-    (void)kc_pack(&bytes, &request->base);
-    const struct kb_view body = kb_view_of(bytes.data, bytes.size);
-    struct cli_request r = {.api_key = KW_API_KVORUM_MIRROR, .request = &body};
-    int code = cli_admin(&run->client, &run->arena, run->what, &r);
-    kb_buf_release(&bytes);
-    if (code != CLI_OK)
-        return code;
-    *ret = cli_private_response(&r, &kvorum__mirror_response__descriptor, &run->arena);
-    return *ret != NULL ? CLI_OK : cli_client_fail(&run->client, run->what, &r);
-}
-
 int cli_mirror_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request)
 {
     enum { REQUEST_MS_MAX = 60000 }; /* --timeout may be meant for a long promotion */
     const int64_t timeout_ms = run->args->timeout_ms;
-    const Kvorum__MirrorResponse *got = NULL;
+    struct cli_request r = {.node_id = CLI_ANY_NODE, .message = &request->base};
     run->client.deadline_ms = cli_now_ms() +
                               (uint64_t)(timeout_ms < REQUEST_MS_MAX ? timeout_ms : REQUEST_MS_MAX);
     request->name = kc_str(run->name);
-    do {
-        int r = send_change(run, request, &got);
-        if (r != CLI_OK || got == NULL || got->error == KW_NONE)
-            return r;
-    } while (got->error == KW_NOT_CONTROLLER && cli_client_pause(&run->client));
-    return cli_kafka_fail(run->what, (int16_t)got->error, kw_str_of(got->message));
+    return cli_private_call(&run->client, &run->arena, run->what, &r);
 }
 
 const char *cli_mirror_text(struct cli_mirror_run *run, struct kw_str text)

@@ -3,10 +3,7 @@
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/cli/util/progress.h"
 
-enum {
-    POLL_MS = 200,
-    STRAGGLER_MS = 15000, /* for a broker that is in service, but that this command cannot ask */
-};
+enum { STRAGGLER_MS = 15000 }; /* for a broker in service that this command cannot ask */
 
 struct change {
     bool is_failover;
@@ -190,8 +187,6 @@ static void describe_wait(const struct cli_mirror_run *run, const struct tally *
     }
 }
 
-enum { WAITING = -1 };
-
 static int look_at_brokers(struct cli_mirror_run *run, struct kb_buf *ret_why)
 {
     struct change *change = run->arg;
@@ -204,16 +199,18 @@ static int look_at_brokers(struct cli_mirror_run *run, struct kb_buf *ret_why)
         return CLI_OK;
     kb_buf_printf(ret_why, "node %d has not confirmed that the topics are writable", id);
     if (cli_now_ms() - change->writable_ms < STRAGGLER_MS)
-        return WAITING;
+        return CLI_WAITING;
     cli_progress_end(&change->line);
     cli_error("warning: %.*s. See: kvorum status", (int)ret_why->size, (const char *)ret_why->data);
     return CLI_OK;
 }
 
-/* An exit code, or WAITING with the reason in ret_why. */
-static int look(struct cli_mirror_run *run, struct kb_buf *ret_why)
+/* An exit code, or CLI_WAITING with the reason in ret_why. */
+static int look(void *arg, struct kb_buf *ret_why)
 {
+    struct cli_mirror_run *run = arg;
     struct change *change = run->arg;
+    kb_buf_append_str(ret_why, "waiting: ");
     bool is_known = cli_mirror_reload(run);
     if (is_known && run->mirror == NULL && run->cluster.changes) {
         cli_progress_end(&change->line);
@@ -223,7 +220,7 @@ static int look(struct cli_mirror_run *run, struct kb_buf *ret_why)
     if (!is_known || run->mirror == NULL ||
         run->cluster.mirrors->applied_index < change->begun_index) {
         kb_buf_append_str(ret_why, "no broker reports the state of the mirror");
-        return WAITING;
+        return CLI_WAITING;
     }
     const struct tally n = tally_of(run);
     bool is_whole = run->topics == NULL;
@@ -246,42 +243,22 @@ static int look(struct cli_mirror_run *run, struct kb_buf *ret_why)
     if (n.in_state[CLI_COPY_PROMOTING] > 0 || run->mirror->phase == CLI_MIRROR_PROMOTING)
         offer_failover(run);
     describe_wait(run, &n, ret_why);
-    return WAITING;
-}
-
-static int give_up(struct cli_mirror_run *run, int code, const struct kb_buf *why)
-{
-    struct change *change = run->arg;
-    cli_progress_end(&change->line);
-    cli_error("still %.*s", (int)why->size, (const char *)why->data);
-    if (change->is_failover)
-        cli_error("the failover continues. To wait for it, repeat this command");
-    else
-        cli_error("the promotion continues. To wait for it, repeat this command. To cancel it: "
-                  "kvorum mirror resume %s",
-                  run->name);
-    return code;
+    return CLI_WAITING;
 }
 
 static int await_writable(struct cli_mirror_run *run)
 {
     struct change *change = run->arg;
-    const uint64_t deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, INT64_MAX);
-    int r = WAITING;
-    while (r == WAITING) {
-        struct kb_buf why = {0};
-        kb_buf_append_str(&why, "waiting: ");
-        r = look(run, &why);
-        if (r == WAITING && !run->args->quiet)
-            cli_progress_draw(&change->line, &why);
-        if (r == WAITING && cli_now_ms() >= deadline_ms)
-            r = give_up(run, CLI_TIMEOUT, &why);
-        if (r == WAITING && !cli_pause(POLL_MS))
-            r = give_up(run, CLI_INTERRUPTED, &why);
-        kb_buf_release(&why);
-    }
-    cli_progress_end(&change->line);
-    return r;
+    struct cli_wait w = {.look = look, .arg = run, .quiet = run->args->quiet, .prefix = "still "};
+    w.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, INT64_MAX);
+    w.farewell = "the failover continues. To wait for it, repeat this command";
+    if (!change->is_failover)
+        w.farewell =
+            kb_arena_printf(&run->arena,
+                            "the promotion continues. To wait for it, repeat this command. "
+                            "To cancel it: kvorum mirror resume %s",
+                            run->name);
+    return cli_progress_await(&change->line, w);
 }
 
 /* ---- the commands ---- */

@@ -92,9 +92,9 @@ static void find_leaders(struct verification *v)
 
 /* ---- steps ---- */
 
-static void pack_step(const struct verification *v, const struct partition *p, struct kb_buf *ret)
+static Kvorum__MirrorVerifyRequest next_step(const struct verification *v,
+                                             const struct partition *p)
 {
-    Kvorum__MirrorSourceRequest request = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
     Kvorum__MirrorVerifyRequest step = KVORUM__MIRROR_VERIFY_REQUEST__INIT;
     step.name = kc_str(v->run->name);
     step.topic = kc_str(p->topic);
@@ -108,9 +108,7 @@ static void pack_step(const struct verification *v, const struct partition *p, s
     step.local_checksum = p->last.local_checksum;
     step.has_missing_keys = p->missing_keys.size > 0;
     step.missing_keys = (ProtobufCBinaryData){p->missing_keys.size, p->missing_keys.data};
-    request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY;
-    request.verify = &step;
-    (void)kc_pack(ret, &request.base);
+    return step;
 }
 
 static void take_step(struct verification *v, struct partition *p,
@@ -146,11 +144,9 @@ static void take_step(struct verification *v, struct partition *p,
 }
 
 /* False if the step has failed. */
-static bool take_response(struct verification *v, struct partition *p, struct cli_request *r,
-                          struct kb_arena *arena)
+static bool take_response(struct verification *v, struct partition *p, const struct cli_request *r)
 {
-    const Kvorum__MirrorSourceResponse *got =
-        cli_private_response(r, &kvorum__mirror_source_response__descriptor, arena);
+    const Kvorum__MirrorSourceResponse *got = r->response;
     if (got != NULL && got->error == KW_NONE && got->verify != NULL) {
         take_step(v, p, got->verify);
         return true;
@@ -188,27 +184,27 @@ static bool run_round(struct verification *v)
 {
     struct partition *chosen[STEPS_MAX];
     struct cli_request requests[STEPS_MAX];
-    struct kb_buf bytes[STEPS_MAX] = {0};
-    struct kb_view bodies[STEPS_MAX];
+    Kvorum__MirrorSourceRequest messages[STEPS_MAX];
+    Kvorum__MirrorVerifyRequest steps[STEPS_MAX];
     struct kb_arena arena;
     size_t count = choose(v, chosen);
     bool is_smooth = count > 0;
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     for (size_t i = 0; i < count; i++) {
-        pack_step(v, chosen[i], &bytes[i]);
-        bodies[i] = kb_view_of(bytes[i].data, bytes[i].size);
+        steps[i] = next_step(v, chosen[i]);
+        kvorum__mirror_source_request__init(&messages[i]);
+        messages[i].action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY;
+        messages[i].verify = &steps[i];
         requests[i] = (struct cli_request){.node_id = chosen[i]->leader,
-                                           .api_key = KW_API_KVORUM_MIRROR_SOURCE,
-                                           .request = &bodies[i]};
+                                           .message = &messages[i].base};
     }
     (void)cli_client_call(&v->run->client, &arena, requests, count);
     for (size_t i = 0; i < count; i++) {
-        if (take_response(v, chosen[i], &requests[i], &arena))
+        if (take_response(v, chosen[i], &requests[i]))
             v->run->client.deadline_ms = cli_now_ms() +
                                          (uint64_t)cli_mirror_timeout_ms(v->run, PATIENCE_MS);
         else if (chosen[i]->outcome == PENDING)
             is_smooth = false;
-        kb_buf_release(&bytes[i]);
     }
     kb_arena_release(&arena);
     while (v->first_pending < v->count && v->partitions[v->first_pending].outcome != PENDING)

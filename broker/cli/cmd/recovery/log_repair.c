@@ -101,8 +101,7 @@ static bool is_well_formed(const Kvorum__LogRepairResponse *response)
 /* NULL: call->result says why. */
 static const Kvorum__LogRepairResponse *response_of(struct command *c, struct cli_call *call)
 {
-    const Kvorum__LogRepairResponse *response =
-        cli_call_response(call, &kvorum__log_repair_response__descriptor, &c->arena);
+    const Kvorum__LogRepairResponse *response = cli_call_response(call, &c->arena);
     if (response == NULL || is_well_formed(response))
         return response;
     call->result = -EPROTO;
@@ -122,8 +121,7 @@ static void call_replicas(struct command *c, const Kvorum__LogRepairRequest *req
     for (size_t i = 0; i < c->r.count; i++) {
         const struct cli_node *n = c->r.replicas[i].node;
         if (c->r.replicas[i].problem == NULL)
-            cli_calls_add(&calls, n->host, n->port, KW_API_KVORUM_LOG_REPAIR, &request->base)->tag =
-                i;
+            cli_calls_add(&calls, n->host, n->port, &request->base)->tag = i;
     }
     cli_calls_run(&calls, cli_now_ms() + wait_ms, NULL, NULL);
     for (size_t i = 0; i < calls.count; i++) {
@@ -220,8 +218,7 @@ static int find_replicas(struct command *c)
     for (size_t i = 0; i < c->cluster.nodes_count; i++) {
         const struct cli_node *n = &c->cluster.nodes[i];
         if (n->status != NULL && !n->controller_only)
-            (void)cli_calls_add(&calls, n->host, n->port, KW_API_KVORUM_LOG_REPAIR,
-                                &c->request.base);
+            (void)cli_calls_add(&calls, n->host, n->port, &c->request.base);
     }
     cli_calls_run(&calls, cli_now_ms() + (uint64_t)c->r.args->timeout_ms, NULL, NULL);
     for (size_t i = 0; i < calls.count; i++) {
@@ -257,7 +254,7 @@ static const Kvorum__LogRepairResponse *request_loss(struct command *c,
     request.action_case = KVORUM__LOG_REPAIR_REQUEST__ACTION_LOSS;
     request.loss = &loss;
     struct cli_call *call = cli_calls_add(&calls, replica->node->host, replica->node->port,
-                                          KW_API_KVORUM_LOG_REPAIR, &request.base);
+                                          &request.base);
     cli_calls_run(&calls, cli_now_ms() + timeout_ms(c, DISK_TIMEOUT_MS), NULL, NULL);
     const Kvorum__LogRepairResponse *response = response_of(c, call);
     const char *problem = NULL;

@@ -34,14 +34,9 @@ struct strays {
 static const Kvorum__StrayLogsResponse *call_node(struct strays *s, const struct cli_node *n,
                                                   const Kvorum__StrayLogsRequest *request)
 {
-    struct cli_calls calls = {.security = s->args->security};
-    struct cli_call *call = cli_calls_add(&calls, n->host, n->port, KW_API_KVORUM_STRAY_LOGS,
-                                          &request->base);
-    cli_calls_run(&calls, cli_now_ms() + (uint64_t)s->args->timeout_ms, NULL, NULL);
-    const Kvorum__StrayLogsResponse *response =
-        cli_call_response(call, &kvorum__stray_logs_response__descriptor, &s->arena);
-    int result = call->result;
-    cli_calls_release(&calls);
+    int result = 0;
+    const Kvorum__StrayLogsResponse *response = cli_call_once(
+        s->args, n->host, n->port, &request->base, s->args->timeout_ms, &s->arena, &result);
     for (size_t i = 0; response != NULL && i < response->n_logs; i++) {
         if (response->logs[i]->name == NULL) {
             response = NULL;

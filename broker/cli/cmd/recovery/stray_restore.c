@@ -98,12 +98,11 @@ static int inspect_node(struct restore *r, int32_t node_id, const Kvorum__StrayL
 
 static int choose(struct restore *r)
 {
-    const Kvorum__StrayLogsRequest request = KVORUM__STRAY_LOGS_REQUEST__INIT;
-    const void **lists = cli_ask_brokers(r->c, r->arena, KW_API_KVORUM_STRAY_LOGS, &request.base,
-                                         &kvorum__stray_logs_response__descriptor);
+    Kvorum__StrayLogsRequest request = KVORUM__STRAY_LOGS_REQUEST__INIT;
+    const struct cli_request *lists = cli_ask_brokers(r->c, r->arena, &request.base);
     int result = CLI_OK;
     for (int32_t i = 0; i < r->c->metadata->brokers_count && result == CLI_OK; i++) {
-        const Kvorum__StrayLogsResponse *list = lists[i];
+        const Kvorum__StrayLogsResponse *list = lists[i].response;
         int32_t id = r->c->metadata->brokers[i].node_id;
         if (r->c->args->node_id >= 0 && r->c->args->node_id != id)
             continue;

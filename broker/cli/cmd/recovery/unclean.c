@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "broker/cli/client/calls.h"
 #include "broker/cli/cmd/recovery/unclean_private.h"
+#include "broker/cli/report/levels.h"
 
 enum {
     ITEMS_MAX = 2000,     /* per request */
@@ -23,19 +23,6 @@ struct election {
     struct unclean_plan plan;
 };
 
-/* 0 and the response in the arena, or a negative errno. */
-static int call(const struct election *e, int16_t api_key, const ProtobufCMessage *request,
-                const ProtobufCMessageDescriptor *type, int64_t timeout_ms, const void **ret)
-{
-    struct cli_calls calls = {.security = e->client->args->security};
-    struct cli_call *k = cli_calls_add(&calls, e->host, e->port, api_key, request);
-    cli_calls_run(&calls, cli_now_ms() + (uint64_t)timeout_ms, NULL, NULL);
-    *ret = cli_call_response(k, type, e->arena);
-    int r = *ret != NULL ? 0 : k->result;
-    cli_calls_release(&calls);
-    return r;
-}
-
 /* Choose the first broker that responds, and return its status. NULL if there is none. */
 static const Kvorum__StatusResponse *choose_broker(struct election *e)
 {
@@ -46,8 +33,8 @@ static const Kvorum__StatusResponse *choose_broker(struct election *e)
         e->host = kb_arena_printf(e->arena, "%.*s", CLI_STR(m->brokers[i].host));
         e->port = (uint16_t)m->brokers[i].port;
         if (e->host != NULL)
-            (void)call(e, KW_API_KVORUM_STATUS, &request.base, &kvorum__status_response__descriptor,
-                       e->client->args->timeout_ms, &status);
+            status = cli_call_once(e->client->args, e->host, e->port, &request.base,
+                                   e->client->args->timeout_ms, e->arena, NULL);
     }
     return status;
 }
@@ -58,12 +45,7 @@ int cli_unclean_has_plans(struct cli_client *c, struct kb_arena *arena)
     const Kvorum__StatusResponse *status = choose_broker(&e);
     if (status != NULL && status->denied != NULL)
         return -EACCES;
-    for (size_t i = 0; status != NULL && i < status->n_features; i++) {
-        const Kvorum__StatusFeature *f = status->features[i];
-        if (f->name != NULL && strcmp(f->name, "kvorum.version") == 0)
-            return f->finalized >= LEVEL_WITH_PLANS;
-    }
-    return 0;
+    return cli_finalized_level(status) >= LEVEL_WITH_PLANS;
 }
 
 /* ---- requests ---- */
@@ -88,12 +70,10 @@ static int send_request(struct election *e, Kvorum__ElectRequest *request,
     const struct cli_args *args = e->client->args;
     int64_t timeout_ms = CLI_GIVEN(args, TIMEOUT) && args->timeout_ms < INT32_MAX ? args->timeout_ms
                                                                                   : TIMEOUT_MS;
-    const void *response = NULL;
-    request->has_timeout_ms = true;
-    request->timeout_ms = (int32_t)timeout_ms;
-    int r = call(e, KW_API_KVORUM_ELECT, &request->base, &kvorum__elect_response__descriptor,
-                 timeout_ms + RESPONSE_MS, &response);
-    *ret = response;
+    int r = 0;
+    kc_request_set_timeout(&request->base, (int32_t)timeout_ms);
+    *ret = cli_call_once(args, e->host, e->port, &request->base, timeout_ms + RESPONSE_MS, e->arena,
+                         &r);
     if (*ret != NULL && (*ret)->error != KW_NONE)
         return cli_kafka_fail(FAILURE, (int16_t)(*ret)->error, kw_str_of((*ret)->message));
     if (*ret != NULL && (*ret)->n_items == request->n_items)
@@ -243,7 +223,7 @@ int cli_unclean_elect(struct cli_client *c, struct kb_arena *arena, const struct
         r = elects ? request_all(&e, false) : CLI_OK;
         if (report_failures(&e.plan, false) != CLI_OK)
             refused = CLI_FAILED;
-        c->deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
+        cli_client_renew(c);
         if (elects)
             (void)cli_client_pause(c); /* until the other nodes have heard of it */
         print_outcome(&e, ret);

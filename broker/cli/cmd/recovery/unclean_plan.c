@@ -74,7 +74,7 @@ void unclean_find_groups(struct cli_client *c, struct kb_arena *arena, struct un
 {
     struct cli_listed_group *list = NULL;
     size_t count = 0;
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_client_renew(c);
     plan->groups_complete = cli_groups_list(c, arena, &list, &count) == CLI_OK;
     plan->coordinators_offline = !are_all_groups_online(c);
     plan->groups_complete &= !plan->coordinators_offline;
@@ -89,7 +89,7 @@ void unclean_find_groups(struct cli_client *c, struct kb_arena *arena, struct un
                                         .version_cap = OFFSET_FETCH_CAP,
                                         .request = &bodies[i]};
     }
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    cli_client_renew(c);
     (void)cli_client_call(c, arena, calls, count);
     for (size_t i = 0; i < count; i++) {
         const struct kw_offset_fetch_response *got = calls[i].response;
