@@ -112,7 +112,7 @@ static int run_with_profile(const struct cli_command *c, struct cli_args *args,
                             const struct cli_profile *profile)
 {
     int r = cli_credentials_load_profile(args, profile);
-    if (r == CLI_OK && (c->options & CLI_BIT(YES)) != 0) {
+    if (r == CLI_OK && cli_command_takes(c, &cli_opt_yes)) {
         args->plan_profile = profile->name;
         if (!args->quiet)
             cli_error("using profile \"%s\" (%s)", profile->name, args->bootstrap);
@@ -156,9 +156,9 @@ int cli_main(int argc, char *const *argv)
     }
     struct kb_arena arena;
     kb_arena_init(&arena, CONFIGS_BYTES_MAX);
-    for (size_t i = 0; CLI_GIVEN(&args, CONFIG) && i < args.configs_count; i++)
+    for (size_t i = 0; cli_command_takes(c, &cli_opt_config) && i < args.configs_count; i++)
         args.configs[i] = cli_config_without_unit(&arena, args.configs[i]);
-    r = cli_command_connects(c) ? run_online(c, &args) : c->run(&args);
+    r = c->offline ? c->run(&args) : run_online(c, &args);
     kb_arena_release(&arena);
     if (fflush(stdout) != 0 && r == CLI_OK)
         r = CLI_FAILED;

@@ -123,7 +123,7 @@ static void print_entry(const struct cli_command *command, FILE *out)
 
 void cli_help_reference(FILE *out)
 {
-    const struct cli_command online = {.options = CLI_ONLINE};
+    const struct cli_command online = {.offline = false};
     (void)fputs("\n## Common options\n\nEvery command takes these options:\n", out);
     print_options(&online, CLI_SCOPE_ALWAYS, TABLE_HEADING, true, out);
     (void)fputs("\nCommands that connect to a cluster also take these:\n", out);

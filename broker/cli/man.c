@@ -108,7 +108,7 @@ static void print_command(const struct cli_command *c)
 
 int cli_man(int argc, char *const *argv)
 {
-    const struct cli_command online = {.options = CLI_ONLINE};
+    const struct cli_command online = {.offline = false};
     if (argc != 1) {
         cli_error("usage: kvorum man | man -l -");
         return CLI_USAGE;

@@ -103,8 +103,8 @@ static int dump(const char *path, uint8_t mode, bool json)
     args.out = open_memstream(&text, &size);
     args.json = json;
     args.json_lines = json;
-    args.verify = (mode & 8) != 0;
-    args.deep = (mode & 16) != 0;
+    args.log.verify = (mode & 8) != 0;
+    args.log.deep = (mode & 16) != 0;
     int r = cli_log_dump(&args);
     (void)fclose(args.out);
     if (json)

@@ -236,7 +236,7 @@ static bool has_timed_out(const struct wire_peer *p)
 /* A silent node may only be busy, so it gets the time that the user has asked for. */
 static bool waits_for_silent_node(const struct cli_client *c)
 {
-    return CLI_GIVEN(c->args, TIMEOUT) && first_peer(c, has_timed_out) != NULL;
+    return CLI_GIVEN(c->args, timeout_ms) && first_peer(c, has_timed_out) != NULL;
 }
 
 static bool is_worth_repeating(const struct cli_client *c, const struct cli_request *r)

@@ -624,7 +624,7 @@ static int any_broker(struct cli_client *c, struct kb_arena *arena, struct cli_c
 static bool cluster_responds(struct cli_client *c)
 {
     uint64_t deadline_ms = c->deadline_ms;
-    if (!CLI_GIVEN(c->args, TIMEOUT))
+    if (!CLI_GIVEN(c->args, timeout_ms))
         c->deadline_ms = cli_now_ms() + EXPLAIN_WAIT_MS;
     bool responds = cli_client_refresh(c, NULL, 0) >= 0 && c->metadata->brokers_count > 0;
     c->deadline_ms = deadline_ms;
@@ -640,7 +640,7 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
         cli_error("%s", KINDS);
         return CLI_USAGE;
     }
-    if (args->operands_count == 1 && !CLI_GIVEN(args, BOOTSTRAP) && !cluster_responds(c))
+    if (args->operands_count == 1 && !CLI_GIVEN(args, bootstrap) && !cluster_responds(c))
         return cli_config_explain_builtin(args, key);
     int r = args->operands_count == 3 ? cli_config_read_resource(c, 1, false, &resource)
                                       : any_broker(c, arena, &resource);

@@ -119,7 +119,8 @@ static void flush(void *arg)
 static void on_group_error(void *arg, int16_t error, const char *text)
 {
     struct consume *c = arg;
-    cli_error("cannot join group \"%s\": %s (%s)", c->args->group, text, kw_error_name(error));
+    cli_error("cannot join group \"%s\": %s (%s)", c->args->records.group, text,
+              kw_error_name(error));
     c->code = cli_denied_or_failed(error);
     c->loop.stop = true;
 }
@@ -128,8 +129,8 @@ static void on_assigned(void *arg, size_t count, int32_t generation)
 {
     struct consume *c = arg;
     if (!c->args->quiet)
-        cli_error("group \"%s\": generation %d, %zu partition%s", c->args->group, generation, count,
-                  count == 1 ? "" : "s");
+        cli_error("group \"%s\": generation %d, %zu partition%s", c->args->records.group,
+                  generation, count, count == 1 ? "" : "s");
 }
 
 /* ---- the course of things ----------------------------------------------------------------------
@@ -143,7 +144,7 @@ static void add_partitions(struct consume *c)
         for (size_t k = 0; k < i; k++)
             again = again || c->topics[k] == c->topics[i];
         for (int32_t p = 0; p < t->partitions_count && !again; p++) {
-            if (c->args->partition < 0 || c->args->partition == p)
+            if (c->args->records.partition < 0 || c->args->records.partition == p)
                 cli_consumer_add(c->consumer, c->topics[i], p, c->start);
         }
     }
@@ -171,8 +172,8 @@ static void begin(struct consume *c)
         if (waits_for(c, t))
             return;
         code = cli_topic_wait(c->args, c->wire, c->topics[i], c->began_ms);
-        if (code == CLI_OK && c->args->partition >= t->partitions_count)
-            code = cli_partition_missing(t->name, c->args->partition, t->partitions_count);
+        if (code == CLI_OK && c->args->records.partition >= t->partitions_count)
+            code = cli_partition_missing(t->name, c->args->records.partition, t->partitions_count);
     }
     if (code < 0)
         return;
@@ -205,7 +206,7 @@ static void look_for_leaders(struct consume *c)
     int32_t partition = 0;
     uint64_t away_ms = cli_consumer_away_ms(c->consumer, &topic, &partition);
     bool late = away_ms >= (uint64_t)c->args->timeout_ms;
-    bool gives_up = late && c->args->stop_at_end;
+    bool gives_up = late && c->args->records.stop_at_end;
     if (!gives_up && !((late || away_ms >= PATIENCE_MS) && may_tell_of_wait(c)))
         return;
     cli_error("%s-%d has no leader that can be reached%s. See: kvorum status",
@@ -232,10 +233,10 @@ static void watch_group(struct consume *c, bool stable)
         return;
     if (error == KW_NONE)
         cli_error("waiting for group \"%s\" to rebalance. See: kvorum group describe %s",
-                  c->args->group, c->args->group);
+                  c->args->records.group, c->args->records.group);
     else
-        cli_error("waiting to join group \"%s\": %s (%s). See: kvorum status", c->args->group,
-                  kw_error_message(error), kw_error_name(error));
+        cli_error("waiting to join group \"%s\": %s (%s). See: kvorum status",
+                  c->args->records.group, kw_error_message(error), kw_error_name(error));
     cli_print_causes(c->args);
 }
 
@@ -281,10 +282,10 @@ static void on_change(void *arg)
         c->loop.stop = true;
         return;
     }
-    bool at_end = stable && c->args->stop_at_end && cli_consumer_at_end(c->consumer);
+    bool at_end = stable && c->args->records.stop_at_end && cli_consumer_at_end(c->consumer);
     bool broken = stable && c->failed > 0 && c->failed == cli_consumer_count(c->consumer);
     /* With --exit, the other partitions are read to their ends first. */
-    broken |= c->corrupt && !c->args->stop_at_end;
+    broken |= c->corrupt && !c->args->records.stop_at_end;
     if (!c->ending && (c->left == 0 || at_end || broken))
         end(c);
     if (!c->ending)
@@ -309,21 +310,21 @@ static void on_signal(void *arg, int number)
 static int take_start(struct consume *c)
 {
     const struct cli_args *args = c->args;
-    if (args->from_timestamp != NULL) {
+    if (args->records.from_timestamp != NULL) {
         c->start.kind = CLI_START_TIMESTAMP;
-        if (!cli_parse_number(args->from_timestamp, 0, INT64_MAX, &c->start.value) &&
-            !cli_parse_datetime(args->from_timestamp, &c->start.value)) {
+        if (!cli_parse_number(args->records.from_timestamp, 0, INT64_MAX, &c->start.value) &&
+            !cli_parse_datetime(args->records.from_timestamp, &c->start.value)) {
             cli_error("--from-timestamp: \"%s\" is not a time such as 2026-01-31T12:00:00Z, or "
                       "milliseconds since 1970",
-                      args->from_timestamp);
+                      args->records.from_timestamp);
             return CLI_USAGE;
         }
-    } else if (args->last > 0) {
-        c->start = (struct cli_start){CLI_START_LAST, args->last};
-    } else if (args->offset >= 0) {
-        c->start = (struct cli_start){CLI_START_OFFSET, args->offset};
+    } else if (args->records.last > 0) {
+        c->start = (struct cli_start){CLI_START_LAST, args->records.last};
+    } else if (args->records.offset >= 0) {
+        c->start = (struct cli_start){CLI_START_OFFSET, args->records.offset};
     } else {
-        c->start.kind = args->offset == -1 ? CLI_START_END : CLI_START_BEGINNING;
+        c->start.kind = args->records.offset == -1 ? CLI_START_END : CLI_START_BEGINNING;
     }
     return CLI_OK;
 }
@@ -331,16 +332,16 @@ static int take_start(struct consume *c)
 static int take_options(struct consume *c)
 {
     const struct cli_args *args = c->args;
-    if (args->group != NULL && args->partition >= 0) {
+    if (args->records.group != NULL && args->records.partition >= 0) {
         cli_error(
             "--partition cannot be used with --group, because the group assigns the partitions");
         return CLI_USAGE;
     }
-    if (CLI_GIVEN(args, OFFSET) && args->from_timestamp != NULL) {
+    if (CLI_GIVEN(args, records.offset) && args->records.from_timestamp != NULL) {
         cli_error("give either --offset or --from-timestamp, not both");
         return CLI_USAGE;
     }
-    c->format = cli_format_new(args->format != NULL ? args->format : "%v\\n");
+    c->format = cli_format_new(args->records.format != NULL ? args->records.format : "%v\\n");
     return c->format == NULL ? CLI_USAGE : take_start(c);
 }
 
@@ -368,13 +369,13 @@ static void start(struct consume *c)
                                             .on_error = on_error,
                                             .on_gap = on_gap,
                                             .on_stall = on_stall,
-                                            .read_committed = c->args->read_committed,
+                                            .read_committed = c->args->records.read_committed,
                                             .arg = c};
     c->consumer = cli_consumer_new(&co);
     const struct cli_membership_options go = {.loop = &c->loop,
                                               .wire = c->wire,
                                               .consumer = c->consumer,
-                                              .name = c->args->group,
+                                              .name = c->args->records.group,
                                               .topics = c->topics,
                                               .topics_count = c->args->operands_count,
                                               .start = c->start,
@@ -384,7 +385,7 @@ static void start(struct consume *c)
                                               .on_assigned = on_assigned,
                                               .before_commit = flush,
                                               .arg = c};
-    if (c->args->group != NULL)
+    if (c->args->records.group != NULL)
         c->group = cli_membership_new(&go);
     cli_loop_signals(&c->loop, signals);
     cli_loop_run(&c->loop);

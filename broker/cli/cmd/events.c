@@ -132,8 +132,8 @@ int cli_events(const struct cli_args *args)
 {
     struct cli_cluster c = {.summary = true};
     int r = cli_cluster_gather(args, false, &c);
-    if (r == CLI_OK && !args->follow)
+    if (r == CLI_OK && !args->cluster.follow)
         print_all(args, &c);
     cli_cluster_release(&c);
-    return r == CLI_OK && args->follow ? follow(args) : r;
+    return r == CLI_OK && args->cluster.follow ? follow(args) : r;
 }

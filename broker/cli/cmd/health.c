@@ -37,7 +37,8 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
     bool healthy = strcmp(s->state, "running") == 0;
     json_t *why = json_array();
     cli_node_problems(s, why);
-    if (healthy && args->in_sync && (!s->has_replicas_catching_up || s->replicas_catching_up > 0)) {
+    if (healthy && args->cluster.in_sync &&
+        (!s->has_replicas_catching_up || s->replicas_catching_up > 0)) {
         healthy = false;
         (void)json_array_append_new(
             why, json_string(s->has_replicas_catching_up
@@ -93,13 +94,13 @@ static int render_health(const struct cli_args *args, FILE *key)
     if (probed.state != NULL) {
         probed.has_replicas_catching_up = true;
         probed.replicas_catching_up = !in_sync;
-        (void)fprintf(key, "%s %d", probed.state, args->in_sync && in_sync);
+        (void)fprintf(key, "%s %d", probed.state, args->cluster.in_sync && in_sync);
         return health_local(args, &probed);
     }
     int r = cli_cluster_gather(args, args->local, &c);
     if (r == CLI_OK)
         cli_cluster_key(&c, key);
-    if (r == CLI_OK && args->in_sync)
+    if (r == CLI_OK && args->cluster.in_sync)
         (void)fprintf(key, "%d", c.best->replicas_catching_up > 0);
     if (r == CLI_OK)
         r = args->local ? health_local(args, c.best) : health_cluster(args, &c);

@@ -96,7 +96,7 @@ static int choose_all(struct cli_client *c, struct kb_arena *arena,
 {
     const struct cli_args *args = c->args;
     struct chosen ch = {.arena = arena, .client = c, .request = request};
-    if (args->all && args->unclean) {
+    if (args->all && args->cluster.unclean) {
         choose_leaderless(c, arena, request);
         return CLI_OK;
     }
@@ -201,7 +201,7 @@ static int elect_by_kafka_request(struct cli_client *c, struct kb_arena *arena,
     struct cli_request r = {.api_key = KW_API_ELECT_LEADERS, .request = request};
     if (request->topic_partitions_count == 0)
         return print_results(c, &nothing);
-    int result = c->args->unclean
+    int result = c->args->cluster.unclean
                      ? cli_confirm(c->args,
                                    "An unclean election may lose acknowledged records permanently.")
                      : CLI_OK;
@@ -225,13 +225,13 @@ static int elect(struct cli_client *c, struct kb_arena *arena)
     const struct cli_args *args = c->args;
     struct kw_elect_leaders_request request;
     kw_elect_leaders_request_init(&request);
-    request.election_type = args->unclean ? UNCLEAN : PREFERRED;
+    request.election_type = args->cluster.unclean ? UNCLEAN : PREFERRED;
     int r = cli_refresh_for(c, FAILURE, NULL, 0);
     if (r == CLI_OK)
         r = choose_all(c, arena, &request);
     if (r != CLI_OK)
         return r;
-    int has_plans = args->unclean ? cli_unclean_has_plans(c, arena) : 0;
+    int has_plans = args->cluster.unclean ? cli_unclean_has_plans(c, arena) : 0;
     if (has_plans > 0)
         return elect_with_plan(c, arena, &request);
     if (!args->dry_run && args->node_id < 0)
@@ -248,9 +248,9 @@ int cli_leader_elect(const struct cli_args *args)
     const char *problem = NULL;
     if (args->all && args->operands_count > 0)
         problem = "give either topics or --all, not both";
-    else if (args->unclean && !args->all && args->operands_count == 0)
+    else if (args->cluster.unclean && !args->all && args->operands_count == 0)
         problem = "an unclean election needs its topics: name them as TOPIC[:P,…], or give --all";
-    else if (!args->unclean && (args->dry_run || args->node_id >= 0))
+    else if (!args->cluster.unclean && (args->dry_run || args->node_id >= 0))
         problem = "--dry-run and --node need --unclean";
     if (problem == NULL)
         return cli_with_client(args, elect);

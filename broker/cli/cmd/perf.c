@@ -161,9 +161,9 @@ static void on_signal(void *arg, int number)
 static void print_period(const struct perf *p, const struct period *period, FILE *out)
 {
     uint64_t elapsed_us = cli_now_us() - period->began_us;
-    cli_meter_print(&period->produced, elapsed_us, p->args->size_bytes, "produced", out);
+    cli_meter_print(&period->produced, elapsed_us, p->args->perf.size_bytes, "produced", out);
     if (p->consumer != NULL)
-        cli_meter_print(&period->consumed, elapsed_us, p->args->size_bytes, "consumed", out);
+        cli_meter_print(&period->consumed, elapsed_us, p->args->perf.size_bytes, "consumed", out);
 }
 
 static void print_summary(const struct perf *p)
@@ -180,15 +180,15 @@ static void print_summary(const struct perf *p)
         return;
     }
     json_t *o = json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "topic", args->operands[0],
-                          "record_bytes", (json_int_t)args->size_bytes, "elapsed_ms",
+                          "record_bytes", (json_int_t)args->perf.size_bytes, "elapsed_ms",
                           (json_int_t)(elapsed_us / 1000), "sent", (json_int_t)p->sent, "failed",
                           (json_int_t)p->failed, "pending", (json_int_t)pending, "retries",
                           (json_int_t)p->retries);
-    (void)json_object_set_new(o, "produced",
-                              cli_meter_json(&p->total.produced, elapsed_us, args->size_bytes));
+    (void)json_object_set_new(
+        o, "produced", cli_meter_json(&p->total.produced, elapsed_us, args->perf.size_bytes));
     if (p->consumer != NULL)
-        (void)json_object_set_new(o, "consumed",
-                                  cli_meter_json(&p->total.consumed, elapsed_us, args->size_bytes));
+        (void)json_object_set_new(
+            o, "consumed", cli_meter_json(&p->total.consumed, elapsed_us, args->perf.size_bytes));
     cli_json_print(args, o);
 }
 
@@ -216,7 +216,7 @@ static void send_record(struct perf *p)
         header.value = kw_bytes_of(stamp, strlen(stamp));
     }
     struct kw_bytes value = kw_bytes_of(p->pool + kb_prng_below(&p->prng, POOL_BYTES),
-                                        (size_t)p->args->size_bytes);
+                                        (size_t)p->args->perf.size_bytes);
     /* Round robin, also to partitions without a leader: a failover must show in the latency. */
     int32_t partition = (int32_t)(p->sent % (uint64_t)p->partitions);
     if (cli_producer_add(p->producer, p->write_topic, partition, cli_wall_ms(),
@@ -230,7 +230,7 @@ static void send_record(struct perf *p)
 
 static bool wants_more(const struct perf *p)
 {
-    uint64_t limit_ms = (uint64_t)p->args->duration_ms;
+    uint64_t limit_ms = (uint64_t)p->args->perf.duration_ms;
     return !p->loop.stop && p->interrupted_ms == 0 && (int64_t)p->sent != p->args->count &&
            (limit_ms == 0 || (cli_now_us() - p->total.began_us) / 1000 < limit_ms);
 }
@@ -243,7 +243,7 @@ static bool has_room(const struct perf *p)
 
 static void generate(struct perf *p)
 {
-    double gap_ms = p->args->rate > 0 ? 1000 / (double)p->args->rate : 0;
+    double gap_ms = p->args->perf.rate > 0 ? 1000 / (double)p->args->perf.rate : 0;
     double due_ms = 0; /* of the next record, since the start */
     p->total.began_us = p->interval.began_us = cli_now_us();
     while (wants_more(p)) {
@@ -267,7 +267,7 @@ static void drain(struct perf *p)
     while (!p->loop.stop &&
            (p->interrupted_ms == 0 || cli_now_ms() - p->interrupted_ms < LAST_CALL_MS)) {
         bool unread = p->consumer != NULL && t->consumed.records < t->produced.records;
-        bool unsent = p->args->acks == 0 && cli_wire_unsent_all(p->write_wire) > 0;
+        bool unsent = p->args->records.acks == 0 && cli_wire_unsent_all(p->write_wire) > 0;
         if (cli_producer_pending(p->producer) == 0) {
             if (!unread && !unsent)
                 return;
@@ -308,9 +308,9 @@ static void start_producer(struct perf *p, int codec)
     }
     const struct cli_producer_options options = {.loop = &p->loop,
                                                  .wire = p->write_wire,
-                                                 .acks = (int16_t)p->args->acks,
+                                                 .acks = (int16_t)p->args->records.acks,
                                                  .codec = codec,
-                                                 .idempotent = p->args->acks == -1,
+                                                 .idempotent = p->args->records.acks == -1,
                                                  .delivery_timeout_ms = (uint32_t)p->patience_ms,
                                                  .on_delivery = on_delivery,
                                                  .on_retry = on_retry,
@@ -361,7 +361,7 @@ static int create_topic(const struct cli_args *args)
     struct cli_args inner = *args;
     char *text = NULL;
     size_t size = 0;
-    inner.if_not_exists = true;
+    inner.topic.if_not_exists = true;
     inner.out = open_memstream(&text, &size);
     if (inner.out == NULL)
         abort();
@@ -375,9 +375,9 @@ static struct perf *perf_new(const struct cli_args *args)
 {
     static const int signals[] = {SIGINT, SIGTERM, 0};
     struct perf *p = kb_new(struct perf);
-    size_t pool_bytes = POOL_BYTES + (size_t)args->size_bytes;
+    size_t pool_bytes = POOL_BYTES + (size_t)args->perf.size_bytes;
     p->args = args;
-    p->patience_ms = CLI_GIVEN(args, TIMEOUT) ? (uint64_t)args->timeout_ms : CLI_DELIVERY_MS;
+    p->patience_ms = CLI_GIVEN(args, timeout_ms) ? (uint64_t)args->timeout_ms : CLI_DELIVERY_MS;
     if (p->patience_ms > UINT32_MAX)
         p->patience_ms = UINT32_MAX;
     kb_prng_init(&p->prng, cli_now_us() ^ (uint64_t)getpid() << 40);
@@ -406,18 +406,19 @@ static struct perf *perf_free(struct perf *p)
 
 int cli_perf(const struct cli_args *args)
 {
-    int codec = args->codec != NULL ? kw_codec_parse(args->codec) : KW_CODEC_NONE;
+    int codec = args->records.codec != NULL ? kw_codec_parse(args->records.codec) : KW_CODEC_NONE;
     if (codec < 0) {
-        cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->codec);
+        cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->records.codec);
         return CLI_USAGE;
     }
-    bool create = args->partitions > 0 || args->replication > 0 || args->configs_count > 0;
+    bool create = args->topic.partitions > 0 || args->topic.replication > 0 ||
+                  args->configs_count > 0;
     int code = create ? create_topic(args) : CLI_OK;
     if (code != CLI_OK)
         return code;
     struct perf *p = perf_new(args);
     start_producer(p, codec);
-    if (!p->loop.stop && args->consume)
+    if (!p->loop.stop && args->perf.consume)
         start_consumer(p);
     if (!p->loop.stop) {
         generate(p);

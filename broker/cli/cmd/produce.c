@@ -129,10 +129,10 @@ static int take_line(struct produce *p, const char *text, size_t size)
     const struct cli_topic *t = cli_wire_topic_at(p->wire, p->topic);
     struct cli_input_record in = {.value = kw_bytes_of(text, size),
                                   .headers = p->headers,
-                                  .headers_count = (int32_t)p->args->headers_count};
-    int32_t partition = (int32_t)p->args->partition;
+                                  .headers_count = (int32_t)p->args->records.headers_count};
+    int32_t partition = (int32_t)p->args->records.partition;
     p->lines++;
-    if ((!p->args->raw && !trim_line(p->lines, &in.value)) ||
+    if ((!p->args->records.raw && !trim_line(p->lines, &in.value)) ||
         !p->style->parse(p->style->arg, p->lines, &in))
         return -KB_EINVAL;
     if (partition < 0)
@@ -224,8 +224,8 @@ static void begin(struct produce *p)
     int code = cli_topic_wait(p->args, p->wire, p->topic, p->began_ms);
     if (code < 0)
         return;
-    if (code == CLI_OK && p->args->partition >= t->partitions_count)
-        code = cli_partition_missing(t->name, p->args->partition, t->partitions_count);
+    if (code == CLI_OK && p->args->records.partition >= t->partitions_count)
+        code = cli_partition_missing(t->name, p->args->records.partition, t->partitions_count);
     if (code != CLI_OK) {
         p->code = code;
         p->loop.stop = true;
@@ -293,19 +293,19 @@ static void on_signal(void *arg, int number)
 static int take_options(struct produce *p, struct cli_producer_options *o)
 {
     const struct cli_args *args = p->args;
-    o->acks = (int16_t)args->acks;
+    o->acks = (int16_t)args->records.acks;
     o->idempotent = p->style->idempotent;
-    o->codec = args->codec != NULL ? kw_codec_parse(args->codec) : KW_CODEC_NONE;
+    o->codec = args->records.codec != NULL ? kw_codec_parse(args->records.codec) : KW_CODEC_NONE;
     o->linger_ms = p->style->linger_ms;
     o->delivery_timeout_ms = p->style->delivery_ms;
     if (o->codec < 0) {
-        cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->codec);
+        cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->records.codec);
         return CLI_USAGE;
     }
-    for (size_t i = 0; i < args->headers_count; i++) {
-        const char *equals = strchr(args->headers[i], '=');
-        size_t size = (size_t)(equals - args->headers[i]);
-        p->headers[i].key = (struct kw_str){args->headers[i], (int32_t)size};
+    for (size_t i = 0; i < args->records.headers_count; i++) {
+        const char *equals = strchr(args->records.headers[i], '=');
+        size_t size = (size_t)(equals - args->records.headers[i]);
+        p->headers[i].key = (struct kw_str){args->records.headers[i], (int32_t)size};
         p->headers[i].value = kw_bytes_of(equals + 1, strlen(equals + 1));
     }
     return CLI_OK;
@@ -388,21 +388,23 @@ static bool split_key(void *arg, uint64_t number, struct cli_input_record *recor
 static bool fill_record(void *arg, uint64_t number, struct cli_input_record *record)
 {
     const struct cli_args *args = ((struct keys *)arg)->args;
-    if (args->key != NULL)
-        record->key = kw_bytes_of(args->key, strlen(args->key));
-    record->value = args->tombstone ? (struct kw_bytes){0}
-                                    : kw_bytes_of(args->value, strlen(args->value));
+    if (args->records.key != NULL)
+        record->key = kw_bytes_of(args->records.key, strlen(args->records.key));
+    record->value = args->records.tombstone
+                        ? (struct kw_bytes){0}
+                        : kw_bytes_of(args->records.value, strlen(args->records.value));
     return true;
 }
 
 /* NULL, or why the options contradict each other. */
 static const char *conflict_of(const struct cli_args *args, bool one_record)
 {
-    if (args->value != NULL && args->tombstone)
+    if (args->records.value != NULL && args->records.tombstone)
         return "a tombstone has no value. Give either --value or --tombstone";
-    if (args->key != NULL && !one_record && (args->key_separator != NULL || *args->key == '\0'))
+    if (args->records.key != NULL && !one_record &&
+        (args->records.key_separator != NULL || *args->records.key == '\0'))
         return "--key needs --value or --tombstone. For keys on stdin, use --key-separator";
-    if (args->key_separator != NULL && one_record)
+    if (args->records.key_separator != NULL && one_record)
         return "--key-separator applies only to stdin. With --value or --tombstone, use --key";
     return NULL;
 }
@@ -410,17 +412,17 @@ static const char *conflict_of(const struct cli_args *args, bool one_record)
 /* Earlier releases had no option --key, and took it as an abbreviation of --key-separator. */
 static const char *separator_of(const struct cli_args *args)
 {
-    if (args->key == NULL)
-        return args->key_separator;
+    if (args->records.key == NULL)
+        return args->records.key_separator;
     if (!args->quiet)
         cli_error("warning: without --value or --tombstone, --key means --key-separator");
-    return args->key;
+    return args->records.key;
 }
 
 int cli_produce(const struct cli_args *args)
 {
     struct keys keys = {.args = args};
-    bool one_record = args->value != NULL || args->tombstone;
+    bool one_record = args->records.value != NULL || args->records.tombstone;
     const char *conflict = conflict_of(args, one_record);
     if (conflict != NULL) {
         cli_error("%s", conflict);
@@ -430,9 +432,9 @@ int cli_produce(const struct cli_args *args)
         .parse = one_record ? fill_record : split_key,
         .one_record = one_record,
         .arg = &keys,
-        .idempotent = args->acks == -1,
+        .idempotent = args->records.acks == -1,
         .linger_ms = CLI_LINGER_MS,
-        .delivery_ms = CLI_GIVEN(args, TIMEOUT) ? (uint32_t)args->timeout_ms : CLI_DELIVERY_MS,
+        .delivery_ms = CLI_GIVEN(args, timeout_ms) ? (uint32_t)args->timeout_ms : CLI_DELIVERY_MS,
     };
     keys.written = one_record ? NULL : separator_of(args);
     if (keys.written != NULL)

@@ -49,7 +49,7 @@ int cli_profile_select(const struct cli_args *args, struct cli_profile *ret)
     bool has_file = args->login[CLI_LOGIN_CONFIG] != NULL;
     int r = CLI_OK;
     /* A profile's credentials go to another address only if the same command line names both. */
-    if (args->profile == NULL && (CLI_GIVEN(args, BOOTSTRAP) || has_file || args->local))
+    if (args->profile == NULL && (CLI_GIVEN(args, bootstrap) || has_file || args->local))
         return CLI_OK;
     if (has_file) {
         cli_error("give either --profile or --command-config, not both");
@@ -93,11 +93,11 @@ static char *absolute_path(const char *path)
 
 static int take_options(const struct cli_args *args, struct cli_profile *p)
 {
-    if (!CLI_GIVEN(args, BOOTSTRAP)) {
+    if (!CLI_GIVEN(args, bootstrap)) {
         cli_error("a profile needs the addresses of brokers. Add -b HOST:PORT,…");
         return CLI_USAGE;
     }
-    if (args->save_password &&
+    if (args->access.save_password &&
         (args->login[CLI_LOGIN_USER] == NULL || args->login[CLI_LOGIN_PASSWORD_FILE] != NULL)) {
         cli_error("--save-password needs --user, and cannot be used with --password-file");
         return CLI_USAGE;
@@ -118,7 +118,7 @@ int cli_profile_create(const struct cli_args *args)
 {
     struct cli_profile p = {.name = kb_strdup(args->operands[0])};
     int r = take_options(args, &p);
-    if (r == CLI_OK && args->save_password) {
+    if (r == CLI_OK && args->access.save_password) {
         p.values[CLI_PROFILE_PASSWORD] = isatty(STDIN_FILENO) ? cli_ask_password("Password: ")
                                                               : cli_read_password("-");
         r = p.values[CLI_PROFILE_PASSWORD] != NULL ? CLI_OK : CLI_USAGE;
@@ -190,11 +190,11 @@ int cli_profile_ls(const struct cli_args *args)
 int cli_profile_use(const struct cli_args *args)
 {
     struct cli_profile p = {0};
-    if (args->none == (args->operands_count > 0)) {
+    if (args->access.none == (args->operands_count > 0)) {
         cli_error("give either the name of a profile or --none. List: kvorum profile ls");
         return CLI_USAGE;
     }
-    int r = args->none ? CLI_OK : cli_profile_read(args->operands[0], &p);
+    int r = args->access.none ? CLI_OK : cli_profile_read(args->operands[0], &p);
     if (r == CLI_OK)
         r = cli_profile_set_current(p.name);
     if (r == CLI_OK && args->json)

@@ -189,11 +189,12 @@ static int64_t remote_size(const struct topic *t)
 static bool passes(const struct cli_args *a, const struct partition *p)
 {
     const struct kw_metadata_response_partition *m = p->meta;
-    bool any = a->under_replicated || a->unavailable || a->under_min_isr || a->at_min_isr;
-    return !any || (a->under_replicated && m->isr_nodes_count < p->factor) ||
-           (a->unavailable && m->leader_id < 0) ||
-           (a->under_min_isr && m->isr_nodes_count < p->min_isr) ||
-           (a->at_min_isr && m->isr_nodes_count == p->min_isr);
+    bool any = a->topic.under_replicated || a->topic.unavailable || a->topic.under_min_isr ||
+               a->topic.at_min_isr;
+    return !any || (a->topic.under_replicated && m->isr_nodes_count < p->factor) ||
+           (a->topic.unavailable && m->leader_id < 0) ||
+           (a->topic.under_min_isr && m->isr_nodes_count < p->min_isr) ||
+           (a->topic.at_min_isr && m->isr_nodes_count == p->min_isr);
 }
 
 /* Everything about one topic; partitions that the filters hold back are left out. */
@@ -562,8 +563,8 @@ static void describe(struct cli_client *c, struct kb_arena *arena, struct cli_cl
     struct cli_moving moving = cli_moving_load(c, arena);
     json_t *list = json_array();
     json_t *mirrored = cli_mirrored_topics_json(cluster);
-    bool filtered = args->under_replicated || args->unavailable || args->under_min_isr ||
-                    args->at_min_isr;
+    bool filtered = args->topic.under_replicated || args->topic.unavailable ||
+                    args->topic.under_min_isr || args->topic.at_min_isr;
     const struct kw_metadata_response_topic **topics =
         cli_topics_sorted(c, args->internal || args->operands_count > 0 || filtered, &count);
     for (size_t i = 0; i < count; i++) {

@@ -105,7 +105,7 @@ static void describe_groups(const json_t *names, struct kb_buf *text)
 static void describe_trash(const struct cli_args *args, const struct cli_trash *trash,
                            struct kb_buf *text)
 {
-    if (args->purge || trash->listed == NULL || trash->listed->retention_ms == 0) {
+    if (args->topic.purge || trash->listed == NULL || trash->listed->retention_ms == 0) {
         kb_buf_append_str(text, " This cannot be undone.");
         return;
     }

@@ -29,11 +29,11 @@ struct trim {
 static int read_options(const struct cli_args *args, int64_t *ret_time_ms)
 {
     *ret_time_ms = -1;
-    if (CLI_GIVEN(args, BEFORE_OFFSET) == CLI_GIVEN(args, BEFORE_TIME)) {
+    if (CLI_GIVEN(args, records.offset) == CLI_GIVEN(args, records.from_timestamp)) {
         cli_error("give either --before-offset or --before-time");
         return CLI_USAGE;
     }
-    const char *text = args->from_timestamp;
+    const char *text = args->records.from_timestamp;
     if (text == NULL || cli_parse_number(text, 0, INT64_MAX, ret_time_ms) ||
         (cli_parse_datetime(text, ret_time_ms) && *ret_time_ms >= 0))
         return CLI_OK;
@@ -67,10 +67,11 @@ static int64_t target_of(const struct trim *t, const struct cli_group_row *row, 
     const struct cli_args *args = t->client->args;
     if (t->time_ms >= 0)
         return cli_reset_target(CLI_RESET_DATETIME, 0, found, row);
-    if (args->last > 0)
-        return cli_reset_target(CLI_RESET_OFFSET, row->log_end - args->last, -1, row);
-    return args->offset == CLI_LATEST ? row->log_end
-                                      : cli_reset_target(CLI_RESET_OFFSET, args->offset, -1, row);
+    if (args->records.last > 0)
+        return cli_reset_target(CLI_RESET_OFFSET, row->log_end - args->records.last, -1, row);
+    return args->records.offset == CLI_LATEST
+               ? row->log_end
+               : cli_reset_target(CLI_RESET_OFFSET, args->records.offset, -1, row);
 }
 
 static int plan_item(struct trim *t, struct item *item, const struct cli_offset *found)
@@ -79,7 +80,7 @@ static int plan_item(struct trim *t, struct item *item, const struct cli_offset 
     if (found->result != 0 || row->log_start < 0 || row->log_end < 0)
         return fail_partition(row, found->result != 0 ? found->result : KW_LEADER_NOT_AVAILABLE);
     /* A mistyped offset must not empty the partition. */
-    if (t->client->args->offset > row->log_end) {
+    if (t->client->args->records.offset > row->log_end) {
         cli_error("%s %.*s-%d: it ends at offset %" PRId64
                   " (OFFSET_OUT_OF_RANGE). To delete all records, use --before-offset end",
                   FAILURE, CLI_STR(row->topic), row->partition, row->log_end);

@@ -169,8 +169,8 @@ static void fill_create(struct kb_arena *arena, const struct cli_args *args, int
         struct kw_create_topics_request_topic *t = &r->topics[r->topics_count++];
         kw_create_topics_request_topic_init(t);
         t->name = kw_str_of(args->operands[i]);
-        t->num_partitions = (int32_t)args->partitions;
-        t->replication_factor = (int16_t)args->replication;
+        t->num_partitions = (int32_t)args->topic.partitions;
+        t->replication_factor = (int16_t)args->topic.replication;
         t->configs = kb_arena_new_array(arena, struct kw_create_topics_request_config,
                                         args->configs_count);
         for (size_t k = 0; k < args->configs_count; k++) {
@@ -185,12 +185,12 @@ static void tell_create(struct cli_client *c, const struct kw_create_topics_resp
 {
     char what[320];
     (void)snprintf(what, sizeof(what), "cannot create \"%.*s\"", CLI_STR(t->name));
-    if (t->error_code == KW_INVALID_REPLICATION_FACTOR && c->args->replication > 0 &&
+    if (t->error_code == KW_INVALID_REPLICATION_FACTOR && c->args->topic.replication > 0 &&
         cli_client_refresh(c, NULL, 0) == 0 && c->metadata->brokers_count > 0 &&
-        c->args->replication > c->metadata->brokers_count)
+        c->args->topic.replication > c->metadata->brokers_count)
         cli_error("%s with replication factor %d: the cluster has %d node%s "
                   "(INVALID_REPLICATION_FACTOR). Use --replication-factor %d.",
-                  what, (int)c->args->replication, c->metadata->brokers_count,
+                  what, (int)c->args->topic.replication, c->metadata->brokers_count,
                   c->metadata->brokers_count == 1 ? "" : "s", c->metadata->brokers_count);
     else if (t->error_code == KW_INVALID_CONFIG)
         cli_config_fail(c, what, t->error_code, t->error_message);
@@ -218,7 +218,7 @@ static int create(struct cli_client *c, struct kb_arena *arena)
         if (t->error_code == KW_NONE || (exists && r.tries > 1)) {
             outcome_add(&o, t->name, "created", KW_NONE, NULL);
             cli_local_retention_check_created(t->name, args->configs, args->configs_count);
-        } else if (exists && args->if_not_exists) {
+        } else if (exists && args->topic.if_not_exists) {
             outcome_add(&o, t->name, "exists", KW_NONE, NULL);
         } else {
             tell_create(c, t);
@@ -249,7 +249,7 @@ static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const 
     kw_create_partitions_request_init(&request);
     kw_create_partitions_request_topic_init(&topic);
     topic.name = kw_str_of(name);
-    topic.count = (int32_t)c->args->partitions;
+    topic.count = (int32_t)c->args->topic.partitions;
     topic.assignments_count = -1;
     request.validate_only = validate_only;
     request.topics = &topic;
@@ -270,7 +270,7 @@ static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const 
 /* With --all, -p is a minimum. */
 static bool needs_partitions(const struct cli_args *args, int32_t has)
 {
-    return args->partitions > (args->all ? has : 0);
+    return args->topic.partitions > (args->all ? has : 0);
 }
 
 /* A new object from the name of each topic to change to its number of partitions. It outlives the
@@ -324,11 +324,11 @@ static void print_effects(const struct cli_args *args, json_t *topics, const jso
 {
     for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it)) {
         int64_t has = json_integer_value(json_object_iter_value(it));
-        if (args->partitions > has)
+        if (args->topic.partitions > has)
             (void)fprintf(stderr,
                           "%s grows from %" PRId64 " to %" PRId64
                           " partitions, which changes the partition of most keys.\n",
-                          json_object_iter_key(it), has, args->partitions);
+                          json_object_iter_key(it), has, args->topic.partitions);
     }
     if (json_array_size(deletions) > 0 || (args->dry_run && args->configs_count > 0))
         cli_deletions_print(deletions, stderr);
@@ -340,14 +340,14 @@ static int confirm_alter(const struct cli_args *args, json_t *topics, json_t *de
     char question[160];
     size_t count = json_object_size(topics);
     bool deletes = json_array_size(deletions) > 0;
-    bool asks = args->all || deletes || (deletions != NULL && args->partitions > 0);
+    bool asks = args->all || deletes || (deletions != NULL && args->topic.partitions > 0);
     if (args->dry_run || (args->all && count > 0 && !args->yes && !args->json))
         print_planned(args, topics, deletions);
     if (deletions != NULL && !(args->dry_run && args->json))
         print_effects(args, topics, deletions);
     (void)snprintf(question, sizeof(question), "This changes %zu topic%s.%s%s", count,
                    CLI_PLURAL(count),
-                   args->partitions > 0 ? " New partitions cannot be removed again." : "",
+                   args->topic.partitions > 0 ? " New partitions cannot be removed again." : "",
                    deletes ? " " CLI_DELETIONS_WARNING : "");
     return args->dry_run || count == 0 || !asks ? CLI_OK : cli_confirm(args, question);
 }
@@ -414,11 +414,11 @@ int cli_topic_alter(const struct cli_args *args)
     const char *problem = NULL;
     if (args->all == (args->operands_count > 0))
         problem = "give either topics or --all";
-    else if (args->replication > 0 || args->cancel)
+    else if (args->topic.replication > 0 || args->cancel)
         return cli_topic_set_factor(args);
-    else if (CLI_GIVEN(args, THROTTLE))
+    else if (CLI_GIVEN(args, throttle))
         problem = "--throttle needs --replication-factor";
-    else if (args->partitions < 0 && args->configs_count == 0)
+    else if (args->topic.partitions < 0 && args->configs_count == 0)
         problem =
             "nothing to change: give --partitions N, --replication-factor N or --config NAME=VALUE";
     if (problem == NULL)
@@ -436,7 +436,7 @@ static int check_names(const struct cli_client *c)
     int r = CLI_OK;
     for (size_t i = 0; i < c->args->operands_count; i++) {
         const char *name = c->args->operands[i];
-        if (c->args->if_exists && cli_client_topic(c, kw_str_of(name)) == NULL)
+        if (c->args->topic.if_exists && cli_client_topic(c, kw_str_of(name)) == NULL)
             continue;
         if (cli_need_topic(c, name) == NULL)
             r = CLI_NOT_FOUND;
@@ -493,7 +493,7 @@ static void tell_delete(struct outcome *o, const struct doomed *d, const struct 
     char what[320];
     if (error == KW_NONE || (gone && t != NULL && r->tries > 1)) {
         outcome_add(o, name, "deleted", KW_NONE, NULL);
-    } else if (gone && o->args->if_exists) {
+    } else if (gone && o->args->topic.if_exists) {
         outcome_add(o, name, "absent", KW_NONE, NULL);
     } else {
         (void)snprintf(what, sizeof(what), "cannot delete \"%s\"", operand);
@@ -589,7 +589,7 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK || c->args->dry_run)
         return r;
     cli_client_renew(c);
-    if (c->args->purge && cli_trash_is_supported(c, arena))
+    if (c->args->topic.purge && cli_trash_is_supported(c, arena))
         return purge_topics(c, arena, &d);
     return delete_topics(c, arena, &d);
 }

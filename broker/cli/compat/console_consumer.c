@@ -144,26 +144,27 @@ static bool translate_start(const struct compat_line *line, struct cli_args *arg
         return false;
     if (start == NULL)
         start = compat_text(line, "auto.offset.reset", beginning ? "earliest" : "latest");
-    args->offset = strcasecmp(start, "earliest") == 0 ? CLI_EARLIEST : CLI_LATEST;
-    if (beginning && args->offset != CLI_EARLIEST) {
+    args->records.offset = strcasecmp(start, "earliest") == 0 ? CLI_EARLIEST : CLI_LATEST;
+    if (beginning && args->records.offset != CLI_EARLIEST) {
         cli_error("--from-beginning cannot be used with auto.offset.reset=%s", start);
         return false;
     }
-    return args->offset == CLI_EARLIEST || strcasecmp(start, "latest") == 0 ||
-           compat_number(line, "offset", 0, INT64_MAX, &args->offset);
+    return args->records.offset == CLI_EARLIEST || strcasecmp(start, "latest") == 0 ||
+           compat_number(line, "offset", 0, INT64_MAX, &args->records.offset);
 }
 
 static bool translate(const struct compat_line *line, struct cli_args *args)
 {
     args->quiet = true;
-    args->read_committed = strcmp(compat_text(line, "isolation.level", ""), "read_committed") == 0;
-    args->group = compat_text(line, "group.id", NULL);
+    args->records.read_committed = strcmp(compat_text(line, "isolation.level", ""),
+                                          "read_committed") == 0;
+    args->records.group = compat_text(line, "group.id", NULL);
     if (compat_has(line, "topic"))
         args->operands[args->operands_count++] = compat_value(line, "topic");
     return (compat_has(line, "include") || compat_require(line, "topic")) &&
            compat_exclusive(line, "include", "topic") &&
            compat_exclusive(line, "include", "partition") &&
-           compat_number(line, "partition", 0, INT32_MAX, &args->partition) &&
+           compat_number(line, "partition", 0, INT32_MAX, &args->records.partition) &&
            compat_number(line, "max-messages", -1, INT32_MAX, &args->count) &&
            check_class(line, "formatter", "DefaultMessageFormatter") &&
            check_class(line, "key-deserializer", "StringDeserializer") &&

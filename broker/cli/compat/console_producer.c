@@ -133,20 +133,20 @@ static int run(const struct compat_line *line, struct cli_args *args)
         return CLI_USAGE;
     args->operands[args->operands_count++] = compat_value(line, "topic");
     args->timeout_ms = compat_millis(line, "max.block.ms", args->timeout_ms);
-    args->codec = compat_text(line, "compression.type", NULL);
+    args->records.codec = compat_text(line, "compression.type", NULL);
     if (codec != NULL)
-        args->codec = *codec != '\0' ? codec : "gzip";
-    if (!cli_parse_number(compat_text(line, "acks", "all"), -1, 1, &args->acks))
-        args->acks = -1;
+        args->records.codec = *codec != '\0' ? codec : "gzip";
+    if (!cli_parse_number(compat_text(line, "acks", "all"), -1, 1, &args->records.acks))
+        args->records.acks = -1;
     const struct cli_produce_style style = {
         .parse = read_line,
         .arg = &reader,
         .prompt = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) ? ">" : NULL,
-        .idempotent = compat_bool(line, "enable.idempotence", args->acks == -1),
+        .idempotent = compat_bool(line, "enable.idempotence", args->records.acks == -1),
         .linger_ms = (uint32_t)compat_millis(line, "linger.ms", CLI_LINGER_MS),
         .delivery_ms = (uint32_t)compat_millis(line, "delivery.timeout.ms", CLI_DELIVERY_MS),
     };
-    if (style.idempotent && args->acks != -1) {
+    if (style.idempotent && args->records.acks != -1) {
         cli_error("enable.idempotence=true needs acks=all");
         return CLI_USAGE;
     }

@@ -197,24 +197,20 @@ static bool check_states(const struct compat_line *line)
 
 static bool translate_reset(const struct compat_line *line, struct cli_args *args)
 {
-    static const struct {
-        const char *flag;
-        cli_options option;
-    } targets[] = {{"to-earliest", CLI_BIT(TO_EARLIEST)},
-                   {"to-latest", CLI_BIT(TO_LATEST)},
-                   {"to-offset", CLI_BIT(TO_OFFSET)},
-                   {"to-datetime", CLI_BIT(TO_DATETIME)},
-                   {"shift-by", CLI_BIT(SHIFT_BY)}};
-    for (size_t i = 0; i < sizeof(targets) / sizeof(targets[0]); i++)
-        args->given |= compat_has(line, targets[i].flag) ? targets[i].option : 0;
-    args->to_datetime = compat_value(line, "to-datetime");
+    args->reset.to_earliest = compat_has(line, "to-earliest");
+    args->reset.to_latest = compat_has(line, "to-latest");
+    if (compat_has(line, "to-offset"))
+        cli_args_mark(args, CLI_AT(reset.to_offset));
+    if (compat_has(line, "shift-by"))
+        cli_args_mark(args, CLI_AT(reset.shift_by));
+    args->reset.to_datetime = compat_value(line, "to-datetime");
     if (!args->yes && !compat_has(line, "dry-run"))
         cli_error("this is a dry run; add --execute to commit the new offsets");
     return exactly_one(line, "topic", "all-topics") &&
            compat_exclusive(line, "dry-run", "execute") &&
            compat_values(line, "topic", args->topics, CLI_OPERANDS_MAX, &args->topics_count) &&
-           compat_number(line, "to-offset", 0, INT64_MAX, &args->to_offset) &&
-           compat_number(line, "shift-by", INT64_MIN, INT64_MAX, &args->shift_by);
+           compat_number(line, "to-offset", 0, INT64_MAX, &args->reset.to_offset) &&
+           compat_number(line, "shift-by", INT64_MIN, INT64_MAX, &args->reset.shift_by);
 }
 
 static bool translate(const struct compat_line *line, struct cli_args *args)

@@ -45,7 +45,7 @@ static const struct compat_flag flags[] = {
 static void wait_for_replicas(struct cli_client *c)
 {
     uint64_t until_ms = cli_now_ms() + REGISTRATION_WAIT_MS;
-    while (c->metadata->brokers_count < c->args->replication && cli_now_ms() < until_ms) {
+    while (c->metadata->brokers_count < c->args->topic.replication && cli_now_ms() < until_ms) {
         if (!cli_client_pause(c) || cli_client_refresh(c, NULL, 0) < 0)
             return;
     }
@@ -56,7 +56,7 @@ static int create(const struct compat_line *line, struct cli_args *args)
     const char *name = compat_value(line, "topic");
     json_t *result = NULL;
     args->operands[args->operands_count++] = name;
-    args->if_not_exists = true;
+    args->topic.if_not_exists = true;
     int r = compat_call(cli_topic_create, args, &result);
     const json_t *topic = json_array_get(json_object_get(result, "topics"), 0);
     if (r == CLI_OK && strcmp(compat_json_text(topic, "status"), "created") == 0) {
@@ -122,7 +122,8 @@ static void print_summary(const json_t *topic, bool only_with_overrides)
 
 static bool is_filtered(const struct cli_args *args)
 {
-    return args->under_replicated || args->unavailable || args->under_min_isr || args->at_min_isr;
+    return args->topic.under_replicated || args->topic.unavailable || args->topic.under_min_isr ||
+           args->topic.at_min_isr;
 }
 
 static void print_topics(const struct compat_line *line, const struct cli_args *args,
@@ -180,7 +181,8 @@ static int select_topics(const struct compat_line *line, struct cli_client *c, j
     r = cli_refresh_for(c, "cannot list topics", &pattern, 1);
     if (r == CLI_OK)
         r = compat_match_topics(c, pattern, internal, names);
-    if (r != CLI_OK || json_array_size(names) > 0 || line->action == LIST || c->args->if_exists)
+    if (r != CLI_OK || json_array_size(names) > 0 || line->action == LIST ||
+        c->args->topic.if_exists)
         return r;
     (void)printf(ERROR_PREFIX "Topic '%s' does not exist as expected\n", pattern);
     return CLI_NOT_FOUND;
@@ -205,11 +207,11 @@ static int act(const struct compat_line *line, struct cli_args *args, const json
 static bool translate(const struct compat_line *line, struct cli_args *args)
 {
     args->yes = true;
-    args->if_exists = compat_has(line, "if-exists");
-    args->under_replicated = compat_has(line, "under-replicated-partitions");
-    args->unavailable = compat_has(line, "unavailable-partitions");
-    args->under_min_isr = compat_has(line, "under-min-isr-partitions");
-    args->at_min_isr = compat_has(line, "at-min-isr-partitions");
+    args->topic.if_exists = compat_has(line, "if-exists");
+    args->topic.under_replicated = compat_has(line, "under-replicated-partitions");
+    args->topic.unavailable = compat_has(line, "unavailable-partitions");
+    args->topic.under_min_isr = compat_has(line, "under-min-isr-partitions");
+    args->topic.at_min_isr = compat_has(line, "at-min-isr-partitions");
     if (is_filtered(args) && compat_has(line, "topics-with-overrides")) {
         cli_error("--topics-with-overrides cannot be used with a partition filter");
         return false;
@@ -223,8 +225,8 @@ static bool translate(const struct compat_line *line, struct cli_args *args)
         }
     }
     return ((line->action & (LIST | DESCRIBE)) != 0 || compat_require(line, "topic")) &&
-           compat_number(line, "partitions", 1, INT32_MAX, &args->partitions) &&
-           compat_number(line, "replication-factor", 1, INT16_MAX, &args->replication);
+           compat_number(line, "partitions", 1, INT32_MAX, &args->topic.partitions) &&
+           compat_number(line, "replication-factor", 1, INT16_MAX, &args->topic.replication);
 }
 
 static int run(const struct compat_line *line, struct cli_args *args)

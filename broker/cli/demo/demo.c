@@ -40,8 +40,8 @@ static int create_topic(const struct demo_nodes *n)
     const struct cli_args args = {.out = null,
                                   .bootstrap = n->bootstrap,
                                   .timeout_ms = DEMO_START_MS,
-                                  .partitions = DEMO_PARTITIONS,
-                                  .replication = DEMO_NODES,
+                                  .topic.partitions = DEMO_PARTITIONS,
+                                  .topic.replication = DEMO_NODES,
                                   .operands = {DEMO_TOPIC},
                                   .operands_count = 1};
     int r = null != NULL ? cli_topic_create(&args) : CLI_FAILED;
@@ -62,11 +62,11 @@ static void block_signals(void)
 
 static int check(const struct cli_args *args)
 {
-    if (args->script != NULL && strcmp(args->script, "kill-leader") != 0) {
-        cli_error("--script: \"%s\" is not kill-leader", args->script);
+    if (args->demo.script != NULL && strcmp(args->demo.script, "kill-leader") != 0) {
+        cli_error("--script: \"%s\" is not kill-leader", args->demo.script);
         return CLI_USAGE;
     }
-    if (args->script == NULL && (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO))) {
+    if (args->demo.script == NULL && (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO))) {
         cli_error("demo needs a terminal. Without one, run: kvorum demo --script kill-leader");
         return CLI_USAGE;
     }
@@ -83,7 +83,7 @@ int cli_demo(const struct cli_args *args)
     block_signals();
     if (!args->quiet)
         cli_error("starting three nodes");
-    r = demo_nodes_start(&nodes, args->keep);
+    r = demo_nodes_start(&nodes, args->demo.keep);
     if (r == CLI_OK)
         r = wait_up(&nodes);
     if (r == CLI_OK)
@@ -93,8 +93,8 @@ int cli_demo(const struct cli_args *args)
         r = load != NULL ? CLI_OK : CLI_FAILED;
     }
     if (r == CLI_OK)
-        r = args->script != NULL ? demo_script(args, &nodes, load)
-                                 : demo_screen(args, &nodes, load);
+        r = args->demo.script != NULL ? demo_script(args, &nodes, load)
+                                      : demo_screen(args, &nodes, load);
     (void)demo_load_free(load);
     demo_nodes_stop(&nodes);
     return r;

@@ -185,9 +185,9 @@ static int judge(const struct script *s)
                   duplicated);
         return CLI_FAILED;
     }
-    if (max_ms >= (uint64_t)s->args->max_failover_ms) {
+    if (max_ms >= (uint64_t)s->args->demo.max_failover_ms) {
         cli_error("a partition was unavailable for %" PRIu64 " ms, and the limit is %" PRId64 " ms",
-                  max_ms, s->args->max_failover_ms);
+                  max_ms, s->args->demo.max_failover_ms);
         return CLI_FAILED;
     }
     return CLI_OK;
@@ -195,7 +195,7 @@ static int judge(const struct script *s)
 
 int demo_script(const struct cli_args *args, struct demo_nodes *n, struct demo_load *l)
 {
-    size_t count = (size_t)args->rounds;
+    size_t count = (size_t)args->demo.rounds;
     struct script s = {.args = args,
                        .nodes = n,
                        .load = l,

@@ -65,7 +65,7 @@ void cli_dump_emit(struct cli_dump *d, json_t *line)
 {
     const char *type = json_string_value(json_object_get(line, "type"));
     struct cli_args one_line = *d->args;
-    bool wanted = !d->args->verify || strcmp(type, "problem") == 0 ||
+    bool wanted = !d->args->log.verify || strcmp(type, "problem") == 0 ||
                   (!d->terse && strcmp(type, "summary") == 0);
     one_line.json_lines = true;
     if (!wanted) {
@@ -304,7 +304,7 @@ static bool is_directory(const char *path)
 /* With --verify, a shell pattern may also match files that have no checks. */
 static bool skips_unknown_files(const struct cli_args *args)
 {
-    for (size_t i = 0; args->verify && i < args->paths_count; i++) {
+    for (size_t i = 0; args->log.verify && i < args->paths_count; i++) {
         if (cli_dump_knows(args->paths[i]) || is_directory(args->paths[i]))
             return true;
     }
@@ -320,7 +320,7 @@ int cli_log_dump(const struct cli_args *args)
     for (size_t i = 0; i < args->paths_count; i++) {
         struct cli_dump d = {.args = args, .path = args->paths[i]};
         int r = CLI_OK;
-        if (args->verify && is_directory(d.path)) {
+        if (args->log.verify && is_directory(d.path)) {
             r = cli_verify_directory(&verify, d.path);
         } else if (!skips || cli_dump_knows(d.path) || access(d.path, F_OK) != 0) {
             r = cli_dump_file(&d);

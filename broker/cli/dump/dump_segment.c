@@ -99,7 +99,7 @@ static void walk_records(struct segment *s, const struct kw_batch *b)
     while (r == 0 && (r = kw_records_next(it, &record)) > 0) {
         r = 0;
         count++;
-        if (d->args->deep)
+        if (d->args->log.deep)
             cli_dump_emit(d, record_json(d, b, &record));
     }
     if (r < 0)
@@ -285,7 +285,7 @@ static void take_batch(struct segment *s)
         return;
     }
     bool crc_ok = kw_batch_crc_ok(&b);
-    if (!d->args->verify)
+    if (!d->args->log.verify)
         cli_dump_emit(d, batch_json(s, &b, crc_ok));
     s->batches++;
     d->records += b.record_count > 0 ? (uint64_t)b.record_count : 0;
@@ -298,7 +298,7 @@ static void take_batch(struct segment *s)
         skip_range(s, &b, problem);
         return;
     }
-    if (d->args->deep || d->args->verify)
+    if (d->args->log.deep || d->args->log.verify)
         walk_records(s, &b);
     s->epoch = b.leader_epoch;
     s->next = kw_batch_last_offset(&b) + 1;

@@ -280,7 +280,7 @@ void cli_verify_finish(struct cli_verify *v)
     v->data = cli_data_dir_free(v->data);
     if (v->logs > 0) {
         struct cli_args all = *v->args;
-        all.verify = false;
+        all.log.verify = false;
         struct cli_dump d = {.args = &all};
         cli_dump_emit(&d, json_pack("{s:s, s:I, s:I, s:I, s:I}", "type", "total", "logs",
                                     (json_int_t)v->logs, "files", (json_int_t)v->files, "records",

@@ -163,7 +163,7 @@ static int wait_for_moves(struct scale *s, struct scale_state *now)
 int scale_move(struct scale *s)
 {
     struct scale_state now = {0};
-    int r = CLI_GIVEN(s->args, THROTTLE) ? scale_throttle(s, &s->state, s->args->throttle) : CLI_OK;
+    int r = CLI_GIVEN(s->args, throttle) ? scale_throttle(s, &s->state, s->args->throttle) : CLI_OK;
     int submitted = r;
     for (size_t next = 0; submitted == CLI_OK && next < s->state.partitions_count;)
         submitted = submit_batch(s, &next);

@@ -141,7 +141,7 @@ static int request_topic_factor(struct scale *s, size_t first, int32_t factor)
 
 static int request_factor(struct scale *s)
 {
-    int32_t factor = (int32_t)s->args->replication;
+    int32_t factor = (int32_t)s->args->topic.replication;
     int r = CLI_OK;
     if ((size_t)factor > s->state.brokers_count)
         return scale_fail(s, CLI_FAILED,
@@ -156,7 +156,7 @@ static int request_factor(struct scale *s)
 
 static int set_factor(struct scale *s)
 {
-    if (CLI_GIVEN(s->args, PARTITIONS) || CLI_GIVEN(s->args, CONFIG))
+    if (CLI_GIVEN(s->args, topic.partitions) || CLI_GIVEN(s->args, configs))
         return scale_fail(s, CLI_USAGE, "use a separate command for --partitions and --config");
     int r = select_topics(s);
     if (r == CLI_OK && !s->args->cancel)

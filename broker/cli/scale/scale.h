@@ -5,9 +5,6 @@
 
 /* The commands that grow and shrink a cluster. Each prints its errors and returns the exit code. */
 
-#define CLI_PLANNED (CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(QUIET))
-#define CLI_MOVES (CLI_PLANNED | CLI_BIT(THROTTLE) | CLI_BIT(CANCEL))
-
 int cli_rebalance(const struct cli_args *args);
 /* topic alter with -r or --cancel. */
 int cli_topic_set_factor(const struct cli_args *args);

@@ -13,7 +13,7 @@ int scale_run(const struct cli_args *args, const char *what, int (*run)(struct s
     struct scale s = {.args = args, .what = what, .steps = json_array()};
     int r = cli_client_init(&s.client, args);
     kb_arena_init(&s.arena, CLI_ARENA_BYTES);
-    if (r == CLI_OK && args->cancel && CLI_GIVEN(args, THROTTLE))
+    if (r == CLI_OK && args->cancel && CLI_GIVEN(args, throttle))
         r = scale_fail(&s, CLI_USAGE, "give either --cancel or --throttle");
     if (r == CLI_OK)
         r = run(&s);

@@ -1,12 +1,23 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/table/table.h"
+#include "proto/sasl/scram.h"
+
+static CLI_OPTION(opt_save_password, 0, "save-password", NULL, CLI_SWITCH, access.save_password,
+                  "store the password, read from the terminal or stdin");
+static CLI_OPTION(opt_none, 0, "none", NULL, CLI_SWITCH, access.none, "have no current profile");
+static CLI_OPTION(opt_client_host, 0, "host", "ADDRESS", CLI_TEXT, access.client_host,
+                  "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8");
+static CLI_OPTION(opt_iterations, 0, "iterations", "4096..16384", CLI_NUMBER, access.iterations,
+                  "rounds of password hashing (default 4096)", KS_ITERATIONS_MIN,
+                  KS_ITERATIONS_MAX);
 
 static const struct cli_command commands[] = {
     {.noun = "profile",
      .verb = "create",
      .run = cli_profile_create,
-     .options = CLI_BIT(BOOTSTRAP) | CLI_BIT(SAVE_PASSWORD) | CLI_BIT(FORCE),
+     .offline = true,
+     .options = {&cli_opt_bootstrap, &opt_save_password, &cli_opt_force},
      .operands = {"NAME", 1, 1},
      .summary = "save connection options under a name",
      .description =
@@ -15,19 +26,21 @@ static const struct cli_command commands[] = {
      .examples = {"kvorum profile create dev -b localhost:9092",
                   "kvorum profile create prod -b broker-1:9092 --tls-ca ca.pem --user alice "
                   "--save-password"},
-     .option_docs = {{CLI_OPT_BOOTSTRAP, "brokers to connect to (required)"},
-                     {CLI_OPT_FORCE, "replace a profile of this name"}}},
+     .option_docs = {{&cli_opt_bootstrap, "brokers to connect to (required)"},
+                     {&cli_opt_force, "replace a profile of this name"}}},
     {.noun = "profile",
      .verb = "ls",
      .alias = "list",
      .run = cli_profile_ls,
+     .offline = true,
      .summary = "list connection profiles",
      .description = "It shows each profile's options and which is current, but never a password.",
      .examples = {"kvorum profile ls"}},
     {.noun = "profile",
      .verb = "use",
      .run = cli_profile_use,
-     .options = CLI_BIT(NONE),
+     .offline = true,
+     .options = {&opt_none},
      .operands = {"[NAME]", 0, 1},
      .summary = "choose the current profile",
      .description =
@@ -38,6 +51,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_profile_rm,
+     .offline = true,
      .operands = {"NAME", 1, 1},
      .summary = "remove a connection profile",
      .description = "The files that it names stay.",
@@ -46,7 +60,6 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .run = cli_user_ls,
-     .options = CLI_ONLINE,
      .operands = {"[USER…]", 0, CLI_OPERANDS_MAX},
      .summary = "list SCRAM users",
      .description = "It shows each user's mechanisms and iterations.",
@@ -55,7 +68,7 @@ static const struct cli_command commands[] = {
      .verb = "set",
      .alias = "add",
      .run = cli_user_set,
-     .options = CLI_ONLINE | CLI_BIT(ITERATIONS),
+     .options = {&opt_iterations},
      .operands = {"USER", 1, 1},
      .summary = "create a SCRAM user or change its password, read from stdin",
      .description =
@@ -65,7 +78,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_user_rm,
-     .options = CLI_ONLINE | CLI_BIT(YES),
+     .options = {&cli_opt_yes},
      .operands = {"USER", 1, 1},
      .summary = "delete a SCRAM user",
      .description = "The user can no longer log in. Open connections last until "
@@ -75,7 +88,7 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .run = cli_acl_ls,
-     .options = CLI_ONLINE | CLI_BIT(CLIENT_HOST),
+     .options = {&opt_client_host},
      .operands = {"[PRINCIPAL] [OPERATIONS] [RESOURCE]", 0, 4},
      .summary = "list ACLs, or those that cover a resource",
      .description = "The operands narrow the list and may come in any order.",
@@ -83,7 +96,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "allow",
      .run = cli_acl_allow,
-     .options = CLI_ONLINE | CLI_BIT(CLIENT_HOST),
+     .options = {&opt_client_host},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that allow operations",
      .description =
@@ -95,7 +108,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "deny",
      .run = cli_acl_deny,
-     .options = CLI_ONLINE | CLI_BIT(CLIENT_HOST),
+     .options = {&opt_client_host},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that deny operations",
      .description = "A denial overrides every ACL that allows the operation. The operands are "
@@ -105,7 +118,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_acl_rm,
-     .options = CLI_ONLINE | CLI_BIT(CLIENT_HOST) | CLI_BIT(YES),
+     .options = {&cli_opt_yes, &opt_client_host},
      .operands = {"[allow|deny] [PRINCIPAL] [OPERATIONS] [RESOURCE]", 1, 4},
      .summary = "remove the ACLs that match",
      .description = "It shows the matches and asks.",
@@ -113,7 +126,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "check",
      .run = cli_acl_check,
-     .options = CLI_ONLINE | CLI_BIT(CLIENT_HOST),
+     .options = {&opt_client_host},
      .operands = {"PRINCIPAL OPERATION RESOURCE", 3, 3},
      .summary = "show which rule allows or denies an operation; exit with 1 if denied",
      .description =
@@ -123,7 +136,6 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .run = cli_quota_ls,
-     .options = CLI_ONLINE,
      .operands = {"[user:NAME] [client:ID] [ip:ADDRESS]", 0, 2},
      .summary = "list client quotas",
      .description = "The name * stands for the default of all users, client ids or addresses.",
@@ -131,7 +143,6 @@ static const struct cli_command commands[] = {
     {.noun = "quota",
      .verb = "set",
      .run = cli_quota_set,
-     .options = CLI_ONLINE,
      .operands = {"[user:NAME] [client:ID] [ip:ADDRESS] QUOTA=LIMIT…", 2, 6},
      .summary = "set quotas for a user, a client id or an address",
      .description = "Each broker applies them separately. The quotas are produce and fetch (bytes "
@@ -143,7 +154,6 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_quota_rm,
-     .options = CLI_ONLINE,
      .operands = {"[user:NAME] [client:ID] [ip:ADDRESS] [QUOTA…]", 1, 6},
      .summary = "remove quotas of a user, a client id or an address",
      .description = "Without the name of a quota, it removes all of them.",

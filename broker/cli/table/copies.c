@@ -2,27 +2,53 @@
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/cli/table/table.h"
 
+static CLI_OPTION(opt_source, 0, "source", "LIST", CLI_TEXT, mirror.source,
+                  "brokers of the cluster to copy from, as this cluster's brokers reach them");
+static CLI_OPTION(opt_topic_pattern, 0, "topics", "REGEX", CLI_TEXT, mirror.topic_pattern,
+                  "only the topics whose whole name matches");
+static CLI_OPTION(opt_group_pattern, 0, "groups", "REGEX", CLI_TEXT, mirror.group_pattern,
+                  "only the groups whose whole name matches");
+static CLI_OPTION(opt_acls, 0, "acls", NULL, CLI_SWITCH, mirror.acls, "also copy ACLs");
+static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
+                  "create it although the check finds errors");
+static CLI_OPTION(opt_latest, 0, "latest", NULL, CLI_SWITCH, backup.latest,
+                  "the newest backup, instead of an id");
+static CLI_OPTION(opt_full, 0, "full", NULL, CLI_SWITCH, backup.full,
+                  "reuse no object of the previous backup");
+static CLI_OPTION(opt_one_topic, 0, "topic", "TOPIC", CLI_TOPICS, topics,
+                  "only this topic, into a cluster that may be in use");
+static CLI_OPTION(opt_with_groups, 0, "groups", NULL, CLI_SWITCH, backup.with_groups,
+                  "with --topic: also the groups' offsets for it");
+static CLI_OPTION(opt_skip_existing, 0, "skip-existing", NULL, CLI_SWITCH, backup.skip_existing,
+                  "accept a cluster that has topics, and leave those as they are");
+static CLI_OPTION(opt_copy_history, 0, "copy-history", NULL, CLI_SWITCH, backup.copy_history,
+                  "copy tiered records instead of reading the old cluster's objects");
+static CLI_OPTION(opt_unlimited_retention, 0, "unlimited-retention", NULL, CLI_SWITCH,
+                  backup.unlimited_retention,
+                  "set retention.ms=-1, so that old records do not expire");
+static CLI_OPTION(opt_cancel_restore, 0, "cancel", NULL, CLI_SWITCH, cancel,
+                  "end the running restore and delete its unfinished topics");
+
 static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "create",
      .run = cli_mirror_create,
-     .options = CLI_ONLINE | CLI_BIT(SOURCE) | CLI_BIT(TOPIC_PATTERN) | CLI_BIT(GROUP_PATTERN) |
-                CLI_BIT(ACLS) | CLI_BIT(THROTTLE) | CLI_BIT(DESPITE_ERRORS) | CLI_BIT(DRY_RUN) |
-                CLI_BIT(YES),
+     .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern, &opt_acls,
+                 &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
      .operands = {"NAME", 1, 1},
      .summary = "check another cluster, then copy its topics and groups with the same offsets",
      .description = "This cluster's brokers do the copying. The copied topics are read-only until "
                     "kvorum mirror promote or kvorum mirror failover.",
      .examples = {"kvorum mirror create old --source kafka-1:9092 --acls --dry-run",
                   "kvorum mirror create old --source kafka-1:9092 --topics 'orders|payments.*'"},
-     .option_docs = {{CLI_OPT_THROTTLE,
+     .option_docs = {{&cli_opt_throttle,
                       "bytes per second that the whole mirror may copy; 0 is no limit"},
-                     {CLI_OPT_DRY_RUN, "only check the source"}}},
+                     {&cli_opt_dry_run, "only check the source"}}},
     {.noun = "mirror",
      .verb = "ls",
      .alias = "list",
      .run = cli_mirror_ls,
-     .options = CLI_ONLINE | CLI_BIT(WATCH),
+     .options = {&cli_opt_watch},
      .summary = "list mirrors with their state and lag",
      .description = "It queries every broker, so it also works without a quorum.",
      .examples = {"kvorum mirror ls -o json"}},
@@ -30,7 +56,7 @@ static const struct cli_command commands[] = {
      .verb = "status",
      .alias = "describe",
      .run = cli_mirror_status,
-     .options = CLI_ONLINE | CLI_BIT(WATCH),
+     .options = {&cli_opt_watch},
      .operands = {"[NAME]", 0, 1},
      .summary = "show progress and lag, and what is halted or skipped",
      .description = "LAG counts offsets. BEHIND is the time since the copy last had everything.",
@@ -38,18 +64,17 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "alter",
      .run = cli_mirror_alter,
-     .options = CLI_ONLINE | CLI_BIT(THROTTLE),
+     .options = {&cli_opt_throttle},
      .operands = {"NAME", 1, 1},
      .summary = "change a mirror's throttle",
      .description =
          "The rate must be above the source's produce rate, or the copy never catches up.",
      .examples = {"kvorum mirror alter old --throttle 50M"},
-     .option_docs = {{CLI_OPT_THROTTLE,
+     .option_docs = {{&cli_opt_throttle,
                       "bytes per second that the whole mirror may copy; 0 is no limit"}}},
     {.noun = "mirror",
      .verb = "pause",
      .run = cli_mirror_pause,
-     .options = CLI_ONLINE,
      .operands = {"NAME", 1, 1},
      .summary = "stop copying; the topics stay read-only",
      .description =
@@ -58,7 +83,6 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "resume",
      .run = cli_mirror_resume,
-     .options = CLI_ONLINE,
      .operands = {"NAME", 1, 1},
      .summary = "end a pause, retry halted partitions, and cancel a promotion that still waits",
      .description = "A partition halts again if the cause remains; kvorum mirror status names it.",
@@ -66,7 +90,7 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "verify",
      .run = cli_mirror_verify,
-     .options = CLI_ONLINE | CLI_BIT(TOPIC_PATTERN) | CLI_BIT(QUIET),
+     .options = {&cli_opt_quiet, &opt_topic_pattern},
      .operands = {"NAME", 1, 1},
      .summary =
          "compare the copy with the source by checksum; exit with 1 if they differ or a topic is "
@@ -77,8 +101,7 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "promote",
      .run = cli_mirror_promote,
-     .options = CLI_ONLINE | CLI_BIT(TOPIC_PATTERN) | CLI_BIT(QUIET) | CLI_BIT(DRY_RUN) |
-                CLI_BIT(YES),
+     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_topic_pattern, &cli_opt_dry_run},
      .operands = {"NAME", 1, 1},
      .summary = "wait until everything is copied, then make the topics writable",
      .description = "Stop the source's producers and consumers first. After a timeout or Ctrl-C "
@@ -87,8 +110,7 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "failover",
      .run = cli_mirror_failover,
-     .options = CLI_ONLINE | CLI_BIT(TOPIC_PATTERN) | CLI_BIT(QUIET) | CLI_BIT(DRY_RUN) |
-                CLI_BIT(YES),
+     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_topic_pattern, &cli_opt_dry_run},
      .operands = {"NAME", 1, 1},
      .summary = "make the topics writable at once, without the records that are not copied yet",
      .description = "Use it when the source is lost. While the source works, kvorum mirror promote "
@@ -97,7 +119,7 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "recopy",
      .run = cli_mirror_recopy,
-     .options = CLI_ONLINE | CLI_BIT(DRY_RUN) | CLI_BIT(YES),
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
      .operands = {"NAME TOPIC", 2, 2},
      .summary = "move a topic's copy to the trash and copy it again",
      .description = "Use it when a topic has halted because the source no longer matches the copy.",
@@ -106,7 +128,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_mirror_rm,
-     .options = CLI_ONLINE | CLI_BIT(YES),
+     .options = {&cli_opt_yes},
      .operands = {"NAME", 1, 1},
      .summary = "remove a mirror that has no mirrored topics left",
      .description = "Promote or fail over its topics first. They stay as ordinary topics.",
@@ -114,7 +136,7 @@ static const struct cli_command commands[] = {
     {.noun = "backup",
      .verb = "create",
      .run = cli_backup_create,
-     .options = CLI_ONLINE | CLI_BIT(FULL) | CLI_BIT(QUIET),
+     .options = {&cli_opt_quiet, &opt_full},
      .summary = "back up all topics, groups, users and ACLs to the bucket, and wait for it",
      .description = "Clients keep working meanwhile. Only what the previous backup lacks is "
                     "uploaded. The backup continues after a timeout or Ctrl-C.",
@@ -123,7 +145,6 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .run = cli_backup_ls,
-     .options = CLI_ONLINE,
      .operands = {"[ID]", 0, 1},
      .summary = "list the backups in the bucket, or the topics in one",
      .description =
@@ -132,14 +153,13 @@ static const struct cli_command commands[] = {
     {.noun = "backup",
      .verb = "status",
      .run = cli_backup_status,
-     .options = CLI_ONLINE,
      .summary = "show the schedule, and the progress of a backup or a restore",
      .description = "It also works while the bucket is down.",
      .examples = {"kvorum backup status -o json"}},
     {.noun = "backup",
      .verb = "verify",
      .run = cli_backup_verify,
-     .options = CLI_ONLINE | CLI_BIT(LATEST) | CLI_BIT(QUIET),
+     .options = {&cli_opt_quiet, &opt_latest},
      .operands = {"[ID]", 0, 1},
      .summary = "read a whole backup and check it; exit with 1 if something is corrupt or missing",
      .description = "The brokers download every object of the backup and check its checksums.",
@@ -147,10 +167,9 @@ static const struct cli_command commands[] = {
     {.noun = "backup",
      .verb = "restore",
      .run = cli_backup_restore,
-     .options = CLI_ONLINE | CLI_BIT(LATEST) | CLI_BIT(ONE_TOPIC) | CLI_BIT(AS) |
-                CLI_BIT(WITH_GROUPS) | CLI_BIT(SKIP_EXISTING) | CLI_BIT(COPY_HISTORY) |
-                CLI_BIT(UNLIMITED_RETENTION) | CLI_BIT(CANCEL_RESTORE) | CLI_BIT(QUIET) |
-                CLI_BIT(DRY_RUN) | CLI_BIT(YES),
+     .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_as, &opt_latest, &opt_one_topic,
+                 &opt_with_groups, &opt_skip_existing, &opt_copy_history, &opt_unlimited_retention,
+                 &opt_cancel_restore, &cli_opt_dry_run},
      .operands = {"[ID]", 0, 1},
      .summary = "fill an empty cluster from a backup, or bring one topic back",
      .description =
@@ -161,7 +180,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_backup_rm,
-     .options = CLI_ONLINE | CLI_BIT(QUIET) | CLI_BIT(DRY_RUN) | CLI_BIT(YES),
+     .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_dry_run},
      .operands = {"ID…", 1, CLI_OPERANDS_MAX},
      .summary = "remove backups of this cluster, or cancel a running one",
      .description = "Objects that another backup still uses stay in the bucket.",
@@ -169,7 +188,7 @@ static const struct cli_command commands[] = {
     {.noun = "backup",
      .verb = "new-folder",
      .run = cli_backup_new_folder,
-     .options = CLI_ONLINE | CLI_BIT(QUIET) | CLI_BIT(DRY_RUN) | CLI_BIT(YES),
+     .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_dry_run},
      .summary = "continue in a new folder of the bucket, when status advises it",
      .description = "Backups and tiered topics then write there. Nothing is deleted.",
      .examples = {"kvorum backup new-folder"}},

@@ -1,12 +1,24 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/table/table.h"
 
+static CLI_OPTION(opt_topic, 0, "topic", "T[:P,…]", CLI_TOPICS, topics,
+                  "only this topic, or these partitions of it; may be repeated");
+static CLI_OPTION(opt_to_earliest, 0, "to-earliest", NULL, CLI_SWITCH, reset.to_earliest,
+                  "reset to the first record");
+static CLI_OPTION(opt_to_latest, 0, "to-latest", NULL, CLI_SWITCH, reset.to_latest,
+                  "reset to the end");
+static CLI_OPTION(opt_to_offset, 0, "to-offset", "N", CLI_NUMBER, reset.to_offset,
+                  "reset to this offset", 0, INT64_MAX);
+static CLI_OPTION(opt_to_datetime, 0, "to-datetime", "TIME", CLI_TEXT, reset.to_datetime,
+                  "reset to a time: 2026-01-31T12:00:00[.123][Z|+01:00]");
+static CLI_OPTION(opt_shift_by, 0, "shift-by", "N", CLI_NUMBER, reset.shift_by,
+                  "move forward by N records, or back if negative", INT64_MIN, INT64_MAX);
+
 static const struct cli_command commands[] = {
     {.noun = "group",
      .verb = "ls",
      .alias = "list",
      .run = cli_group_ls,
-     .options = CLI_ONLINE,
      .summary = "list consumer, share and streams groups",
      .description = "It shows each group's state, type and coordinator.",
      .examples = {"kvorum group ls"}},
@@ -14,7 +26,7 @@ static const struct cli_command commands[] = {
      .verb = "describe",
      .alias = "info",
      .run = cli_group_describe,
-     .options = CLI_ONLINE | CLI_BIT(WATCH),
+     .options = {&cli_opt_watch},
      .operands = {"GROUP…", 1, CLI_OPERANDS_MAX},
      .summary = "show members, offsets and lag of groups",
      .description = "Lag is the distance from the committed offset to the end of the partition.",
@@ -22,8 +34,8 @@ static const struct cli_command commands[] = {
     {.noun = "group",
      .verb = "reset",
      .run = cli_group_reset,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(TOPIC) | CLI_BIT(TO_EARLIEST) |
-                CLI_BIT(TO_LATEST) | CLI_BIT(TO_OFFSET) | CLI_BIT(TO_DATETIME) | CLI_BIT(SHIFT_BY),
+     .options = {&cli_opt_yes, &opt_topic, &opt_to_earliest, &opt_to_latest, &opt_to_offset,
+                 &opt_to_datetime, &opt_shift_by},
      .operands = {"GROUP", 1, 1},
      .summary = "plan new offsets for a group without members; --yes commits them",
      .description =
@@ -31,12 +43,12 @@ static const struct cli_command commands[] = {
          "the group has an offset. With --topic, it creates a group that does not exist yet.",
      .examples = {"kvorum group reset billing --to-datetime 2026-01-31T12:00:00Z",
                   "kvorum group reset billing --topic orders:0,1 --to-earliest --yes"},
-     .option_docs = {{CLI_OPT_YES, "commit the new offsets"}}},
+     .option_docs = {{&cli_opt_yes, "commit the new offsets"}}},
     {.noun = "group",
      .verb = "rm",
      .alias = "delete",
      .run = cli_group_rm,
-     .options = CLI_ONLINE | CLI_BIT(YES),
+     .options = {&cli_opt_yes},
      .operands = {"GROUP…", 1, CLI_OPERANDS_MAX},
      .summary = "delete groups with their offsets",
      .description = "Stop the group's consumers first. If they return, they start where their "
@@ -46,7 +58,7 @@ static const struct cli_command commands[] = {
      .verb = "rm-offsets",
      .alias = "delete-offsets",
      .run = cli_group_rm_offsets,
-     .options = CLI_ONLINE | CLI_BIT(DRY_RUN) | CLI_BIT(YES),
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
      .operands = {"GROUP TOPIC[:P,…]…", 2, CLI_OPERANDS_MAX},
      .summary = "delete a group's offsets for some topics",
      .description = "Use it when a group no longer reads a topic but still shows lag for it. A "
@@ -56,7 +68,6 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .run = cli_txn_ls,
-     .options = CLI_ONLINE,
      .summary = "list transactional ids",
      .description =
          "It shows the ids that you may describe, with the state of each one's latest transaction.",
@@ -65,7 +76,7 @@ static const struct cli_command commands[] = {
      .verb = "describe",
      .alias = "info",
      .run = cli_txn_describe,
-     .options = CLI_ONLINE | CLI_BIT(TOPIC),
+     .options = {&opt_topic},
      .operands = {"[ID…]", 0, CLI_OPERANDS_MAX},
      .summary = "show transactions, or with --topic those that are open in partitions",
      .description =
@@ -74,7 +85,6 @@ static const struct cli_command commands[] = {
     {.noun = "txn",
      .verb = "find-hanging",
      .run = cli_txn_find_hanging,
-     .options = CLI_ONLINE,
      .summary = "list the hanging transactions of all topics",
      .description = "A transaction hangs if it is open in a partition although no coordinator has "
                     "it. No timeout ends it; kvorum txn abort --topic does.",
@@ -82,7 +92,7 @@ static const struct cli_command commands[] = {
     {.noun = "txn",
      .verb = "abort",
      .run = cli_txn_abort,
-     .options = CLI_ONLINE | CLI_BIT(TOPIC) | CLI_BIT(YES),
+     .options = {&cli_opt_yes, &opt_topic},
      .operands = {"[ID…]", 0, CLI_OPERANDS_MAX},
      .summary = "abort open transactions, or with --topic the hanging ones",
      .description = "With an id, it fences the producer, which must then restart. With --topic, it "

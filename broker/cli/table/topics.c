@@ -3,12 +3,79 @@
 #include "broker/cli/scale/scale.h"
 #include "broker/cli/table/table.h"
 
+static CLI_OPTION(opt_before_offset, 0, "before-offset", "end|N|-N", CLI_OFFSET, records.offset,
+                  "delete the records before this offset; -N keeps the last N");
+static CLI_OPTION(opt_before_time, 0, "before-time", "MS|TIME", CLI_TEXT, records.from_timestamp,
+                  "delete up to the first record at or after this time");
+static CLI_OPTION(opt_partitions, 'p', "partitions", "N", CLI_NUMBER, topic.partitions,
+                  "number of partitions", 1, INT32_MAX);
+static CLI_OPTION(opt_replication, 'r', "replication-factor", "N", CLI_NUMBER, topic.replication,
+                  "number of replicas", 1, INT16_MAX);
+static CLI_OPTION(opt_if_not_exists, 0, "if-not-exists", NULL, CLI_SWITCH, topic.if_not_exists,
+                  "succeed if the topic exists");
+static CLI_OPTION(opt_if_exists, 0, "if-exists", NULL, CLI_SWITCH, topic.if_exists,
+                  "succeed if the topic does not exist");
+static CLI_OPTION(opt_purge, 0, "purge", NULL, CLI_SWITCH, topic.purge,
+                  "erase the records at once instead of moving them to the trash");
+static CLI_OPTION(opt_internal, 'i', "internal", NULL, CLI_SWITCH, internal,
+                  "include internal topics");
+static CLI_OPTION(opt_under_replicated, 0, "under-replicated", NULL, CLI_SWITCH,
+                  topic.under_replicated, "only partitions with replicas out of the ISR");
+static CLI_OPTION(opt_unavailable, 0, "unavailable", NULL, CLI_SWITCH, topic.unavailable,
+                  "only partitions without a leader");
+static CLI_OPTION(opt_under_min_isr, 0, "under-min-isr", NULL, CLI_SWITCH, topic.under_min_isr,
+                  "only partitions below min.insync.replicas");
+static CLI_OPTION(opt_at_min_isr, 0, "at-min-isr", NULL, CLI_SWITCH, topic.at_min_isr,
+                  "only partitions at min.insync.replicas");
+static CLI_OPTION(opt_partition, 'P', "partition", "N", CLI_NUMBER, records.partition,
+                  "only this partition", 0, INT32_MAX);
+static CLI_OPTION(opt_offset, 'O', "offset", "beginning|end|N|-N", CLI_OFFSET, records.offset,
+                  "where to start; -N is N records before the end (default beginning)");
+static CLI_OPTION(opt_count, 'n', "count", "N", CLI_NUMBER, count, "exit after this many records",
+                  1, INT64_MAX);
+static CLI_OPTION(opt_exit, 'e', "exit", NULL, CLI_SWITCH, records.stop_at_end,
+                  "exit at the end of the partitions");
+static CLI_OPTION(opt_format, 'f', "format", "TEXT", CLI_TEXT, records.format,
+                  "%t topic, %p partition, %o offset, %k key, %v value, %d time, %h headers");
+static CLI_OPTION(opt_key, 0, "key", "TEXT", CLI_ANY_TEXT, records.key,
+                  "the key for --value or --tombstone; without them, the same as -K");
+static CLI_OPTION(opt_value, 0, "value", "TEXT", CLI_ANY_TEXT, records.value,
+                  "write one record with this value instead of reading stdin");
+static CLI_OPTION(opt_tombstone, 0, "tombstone", NULL, CLI_SWITCH, records.tombstone,
+                  "write one record with a null value instead of reading stdin");
+static CLI_OPTION(opt_key_separator, 'K', "key-separator", "TEXT", CLI_TEXT, records.key_separator,
+                  "split lines into key and value at this text; \\t, \\0 and \\xHH work");
+static CLI_OPTION(opt_raw, 0, "raw", NULL, CLI_SWITCH, records.raw,
+                  "keep a CR at the end of a line and a byte order mark");
+static CLI_OPTION(opt_acks, 'a', "acks", "all|1|0", CLI_ACKS, records.acks,
+                  "replicas that must acknowledge (default all; only all is idempotent)");
+static CLI_OPTION(opt_into, 'p', "partition", "N", CLI_NUMBER, records.partition,
+                  "write to this partition", 0, INT32_MAX);
+static CLI_OPTION(opt_codec, 0, "codec", "none|gzip|snappy|lz4|zstd", CLI_TEXT, records.codec,
+                  "compression (default none)");
+static CLI_OPTION(opt_header, 'H', "header", "NAME=VALUE", CLI_HEADERS, records.headers,
+                  "add this header to every record; may be repeated");
+static CLI_OPTION(opt_from_timestamp, 0, "from-timestamp", "MS|TIME", CLI_TEXT,
+                  records.from_timestamp, "start at the first record at or after this time");
+static CLI_OPTION(opt_group, 'G', "group", "NAME", CLI_TEXT, records.group,
+                  "join this consumer group and commit offsets");
+static CLI_OPTION(opt_isolation, 0, "isolation", "read_uncommitted|read_committed", CLI_ISOLATION,
+                  records.read_committed, "read_committed skips aborted and open transactions");
+static CLI_OPTION(opt_rate, 0, "rate", "0..100000000", CLI_NUMBER, perf.rate,
+                  "records per second; 0 is as fast as possible (default 1000)", 0, 100000000);
+static CLI_OPTION(opt_size, 0, "size", "0..16777216", CLI_NUMBER, perf.size_bytes,
+                  "bytes in each record's value (default 1024)", 0, 16777216);
+static CLI_OPTION(opt_duration, 0, "duration", "TIME", CLI_MILLIS, perf.duration_ms,
+                  "stop producing after this time, such as 30s or 5m");
+static CLI_OPTION(opt_consume, 0, "consume", NULL, CLI_SWITCH, perf.consume,
+                  "read the records back and measure end-to-end latency");
+
 static const struct cli_command commands[] = {
     {.noun = "topic",
      .verb = "ls",
      .alias = "list",
      .run = cli_topic_ls,
-     .options = CLI_ONLINE | CLI_BIT(INTERNAL),
+     .options = {&opt_internal},
      .summary = "list topics",
      .description = "It shows each topic's partitions, replication factor, problems and the size "
                     "of all its replicas.",
@@ -16,8 +83,7 @@ static const struct cli_command commands[] = {
     {.noun = "topic",
      .verb = "create",
      .run = cli_topic_create,
-     .options = CLI_ONLINE | CLI_BIT(PARTITIONS) | CLI_BIT(REPLICATION) | CLI_BIT(CONFIG) |
-                CLI_BIT(IF_NOT_EXISTS),
+     .options = {&opt_partitions, &opt_replication, &cli_opt_config, &opt_if_not_exists},
      .operands = {"TOPIC…", 1, CLI_OPERANDS_MAX},
      .summary = "create topics",
      .description =
@@ -28,8 +94,8 @@ static const struct cli_command commands[] = {
      .verb = "describe",
      .alias = "info",
      .run = cli_topic_describe,
-     .options = CLI_ONLINE | CLI_BIT(WATCH) | CLI_BIT(INTERNAL) | CLI_BIT(UNDER_REPLICATED) |
-                CLI_BIT(UNAVAILABLE) | CLI_BIT(UNDER_MIN_ISR) | CLI_BIT(AT_MIN_ISR),
+     .options = {&cli_opt_watch, &opt_internal, &opt_under_replicated, &opt_unavailable,
+                 &opt_under_min_isr, &opt_at_min_isr},
      .operands = {"[TOPIC…]", 0, CLI_OPERANDS_MAX},
      .summary = "show leaders, replicas, offsets and configs of topics",
      .description = "Without a name, it describes all topics. A table shows the configs that "
@@ -38,18 +104,18 @@ static const struct cli_command commands[] = {
     {.noun = "topic",
      .verb = "sizes",
      .run = cli_partition_sizes,
-     .options = CLI_ONLINE | CLI_BIT(INTERNAL) | CLI_BIT(NODE),
+     .options = {&opt_internal, &cli_opt_node},
      .operands = {"[TOPIC…]", 0, CLI_OPERANDS_MAX},
      .summary = "list the disk space of partitions, the largest first",
      .description = "SIZE is that of the largest replica, and TOTAL that of all replicas on "
                     "running brokers. Records in the bucket do not count.",
      .examples = {"kvorum topic sizes orders", "kvorum topic sizes --node 2 --internal | head"},
-     .option_docs = {{CLI_OPT_NODE, "only partitions with a replica on this node"}}},
+     .option_docs = {{&cli_opt_node, "only partitions with a replica on this node"}}},
     {.noun = "topic",
      .verb = "alter",
      .run = cli_topic_alter,
-     .options = CLI_MOVES | CLI_BIT(PARTITIONS) | CLI_BIT(REPLICATION) | CLI_BIT(CONFIG) |
-                CLI_BIT(ALL),
+     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_partitions, &opt_replication, &cli_opt_config,
+                 &cli_opt_all, &cli_opt_dry_run, &cli_opt_throttle, &cli_opt_cancel},
      .operands = {"[TOPIC…]", 0, CLI_OPERANDS_MAX},
      .summary = "add partitions, set configs or change the replication factor",
      .description = "More partitions change the partition of most keys, and cannot be removed "
@@ -59,13 +125,12 @@ static const struct cli_command commands[] = {
      .examples = {"kvorum topic alter orders -p 12",
                   "kvorum topic alter orders payments -c retention.ms=86400000",
                   "kvorum topic alter --all -r 3 --throttle 50M"},
-     .option_docs = {{CLI_OPT_PARTITIONS, "the new total number of partitions"},
-                     {CLI_OPT_ALL, "all topics; internal ones only get more replicas"}}},
+     .option_docs = {{&opt_partitions, "the new total number of partitions"},
+                     {&cli_opt_all, "all topics; internal ones only get more replicas"}}},
     {.noun = "topic",
      .verb = "trim",
      .run = cli_topic_trim,
-     .options = CLI_ONLINE | CLI_BIT(BEFORE_OFFSET) | CLI_BIT(BEFORE_TIME) | CLI_BIT(DRY_RUN) |
-                CLI_BIT(YES),
+     .options = {&opt_before_offset, &opt_before_time, &cli_opt_yes, &cli_opt_dry_run},
      .operands = {"TOPIC[:P,…]…", 1, CLI_OPERANDS_MAX},
      .summary = "delete the oldest records of partitions",
      .description = "It shows the new start offsets and asks. The records do not go to the trash, "
@@ -77,7 +142,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_topic_rm,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(IF_EXISTS) | CLI_BIT(PURGE),
+     .options = {&cli_opt_yes, &opt_if_exists, &opt_purge, &cli_opt_dry_run},
      .operands = {"TOPIC…", 1, CLI_OPERANDS_MAX},
      .summary = "delete topics with all their records",
      .description =
@@ -87,7 +152,7 @@ static const struct cli_command commands[] = {
     {.noun = "topic",
      .verb = "restore",
      .run = cli_topic_restore,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(AS) | CLI_BIT(ACCEPT_LOSS),
+     .options = {&cli_opt_yes, &cli_opt_as, &cli_opt_accept_loss, &cli_opt_dry_run},
      .operands = {"TOPIC|ID", 1, 1},
      .summary = "bring a deleted topic back from the trash",
      .description = "The topic returns with its records, configs and the offsets of its groups. If "
@@ -98,7 +163,6 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .run = cli_trash_ls,
-     .options = CLI_ONLINE,
      .operands = {"[TOPIC|ID…]", 0, CLI_OPERANDS_MAX},
      .summary = "list deleted topics that can be restored",
      .description = "It shows what is left of each topic and when it expires.",
@@ -107,17 +171,16 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_trash_rm,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN) | CLI_BIT(ALL),
+     .options = {&cli_opt_yes, &cli_opt_all, &cli_opt_dry_run},
      .operands = {"[TOPIC|ID…]", 0, CLI_OPERANDS_MAX},
      .summary = "erase deleted topics permanently",
      .description = "This frees their disk space at once, and cannot be undone.",
      .examples = {"kvorum trash rm orders", "kvorum trash rm --all --dry-run"},
-     .option_docs = {{CLI_OPT_ALL, "all topics in the trash"}}},
+     .option_docs = {{&cli_opt_all, "all topics in the trash"}}},
     {.noun = "config",
      .verb = "get",
      .alias = "describe",
      .run = cli_config_get,
-     .options = CLI_ONLINE,
      .operands = {"KIND NAME [KEY…]", 2, CLI_OPERANDS_MAX},
      .summary = "show the configs of: topic NAME, broker ID|all, logger ID or group NAME",
      .description = "It shows each value and where it comes from. Secrets are not shown.",
@@ -125,7 +188,7 @@ static const struct cli_command commands[] = {
     {.noun = "config",
      .verb = "set",
      .run = cli_config_set,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN),
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
      .operands = {"KIND NAME KEY=VALUE…", 3, CLI_OPERANDS_MAX},
      .summary = "change configs of: topic NAME, broker ID|all, logger ID or group NAME",
      .description = "The change needs no restart. A value for one broker overrides the value for "
@@ -137,7 +200,7 @@ static const struct cli_command commands[] = {
     {.noun = "config",
      .verb = "unset",
      .run = cli_config_unset,
-     .options = CLI_ONLINE | CLI_BIT(YES) | CLI_BIT(DRY_RUN),
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
      .operands = {"KIND NAME KEY…", 3, CLI_OPERANDS_MAX},
      .summary = "reset configs to their defaults",
      .description = "It removes values that kvorum config set has stored. A broker then uses the "
@@ -147,7 +210,6 @@ static const struct cli_command commands[] = {
     {.noun = "config",
      .verb = "explain",
      .run = cli_config_explain,
-     .options = CLI_ONLINE,
      .operands = {"KEY [KIND NAME]", 1, 3},
      .summary = "show the meaning, default and value of a config; works without a cluster",
      .description =
@@ -156,9 +218,8 @@ static const struct cli_command commands[] = {
                   "kvorum config explain max.connections broker 2"}},
     {.noun = "produce",
      .run = cli_produce,
-     .options = CLI_ONLINE | CLI_BIT(KEY) | CLI_BIT(VALUE) | CLI_BIT(TOMBSTONE) |
-                CLI_BIT(KEY_SEPARATOR) | CLI_BIT(RAW) | CLI_BIT(INTO) | CLI_BIT(ACKS) |
-                CLI_BIT(CODEC) | CLI_BIT(HEADER) | CLI_BIT(QUIET),
+     .options = {&cli_opt_quiet, &opt_key, &opt_value, &opt_tombstone, &opt_key_separator, &opt_raw,
+                 &opt_acks, &opt_into, &opt_codec, &opt_header},
      .operands = {"TOPIC", 1, 1},
      .summary = "write each line of stdin as a record",
      .description = "Keys map to the same partitions as in Kafka's Java client. A record is "
@@ -168,9 +229,8 @@ static const struct cli_command commands[] = {
                   "kvorum produce users --key id1 --tombstone"}},
     {.noun = "consume",
      .run = cli_consume,
-     .options = CLI_ONLINE | CLI_BIT(OFFSET) | CLI_BIT(FROM_TIMESTAMP) | CLI_BIT(COUNT) |
-                CLI_BIT(EXIT) | CLI_BIT(PARTITION) | CLI_BIT(GROUP) | CLI_BIT(ISOLATION) |
-                CLI_BIT(FORMAT) | CLI_BIT(QUIET),
+     .options = {&cli_opt_quiet, &opt_partition, &opt_offset, &opt_count, &opt_exit, &opt_format,
+                 &opt_from_timestamp, &opt_group, &opt_isolation},
      .operands = {"TOPIC…", 1, CLI_OPERANDS_MAX},
      .summary = "print records, alone or as a member of a group",
      .description = "It starts at the beginning, or at the group's offsets, and waits for new "
@@ -179,9 +239,9 @@ static const struct cli_command commands[] = {
                   "kvorum consume orders -G billing"}},
     {.noun = "perf",
      .run = cli_perf,
-     .options = CLI_ONLINE | CLI_BIT(RATE) | CLI_BIT(SIZE) | CLI_BIT(DURATION) | CLI_BIT(COUNT) |
-                CLI_BIT(CONSUME) | CLI_BIT(INTERVAL) | CLI_BIT(ACKS) | CLI_BIT(CODEC) |
-                CLI_BIT(PARTITIONS) | CLI_BIT(REPLICATION) | CLI_BIT(CONFIG) | CLI_BIT(QUIET),
+     .options = {&cli_opt_quiet, &opt_partitions, &opt_replication, &cli_opt_config, &opt_count,
+                 &opt_acks, &opt_codec, &opt_rate, &opt_size, &opt_duration, &opt_consume,
+                 &cli_opt_interval},
      .operands = {"TOPIC", 1, 1},
      .summary = "write generated records and measure throughput and latency",
      .description = "It writes random letters, so give it a topic of its own. With -p, -r or -c it "

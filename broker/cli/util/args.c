@@ -11,6 +11,7 @@
 #include "broker/cli/util/options.h"
 #include "broker/cli/util/units.h"
 #include "broker/cli/util/util.h"
+#include "proto/base/assert.h"
 
 enum { TIMEOUT_MS = 5000, LONGS_AT = 256, LOGIN_AT = 512 };
 
@@ -37,12 +38,12 @@ static bool take_output(struct cli_args *a, const char *text)
 
 static bool take_offset(struct cli_args *a, const char *text)
 {
-    a->offset = strcmp(text, "end") == 0 ? -1 : -2;
-    a->last = 0;
+    a->records.offset = strcmp(text, "end") == 0 ? -1 : -2;
+    a->records.last = 0;
     if (text[0] == '-')
-        return cli_parse_number(text + 1, 1, INT64_MAX, &a->last);
+        return cli_parse_number(text + 1, 1, INT64_MAX, &a->records.last);
     return strcmp(text, "end") == 0 || strcmp(text, "beginning") == 0 ||
-           cli_parse_number(text, 0, INT64_MAX, &a->offset);
+           cli_parse_number(text, 0, INT64_MAX, &a->records.offset);
 }
 
 static bool take_pair(const char **list, size_t *count, const char *text)
@@ -53,10 +54,10 @@ static bool take_pair(const char **list, size_t *count, const char *text)
     return true;
 }
 
-static bool take(struct cli_args *a, enum cli_option o, const char *text)
+static bool take(struct cli_args *a, const struct cli_option *o, const char *text)
 {
-    void *at = (char *)a + cli_option_rows[o].at;
-    switch (cli_option_rows[o].kind) {
+    void *at = (char *)a + o->at;
+    switch (o->kind) {
     case CLI_SWITCH:
         *(bool *)at = true;
         return true;
@@ -67,8 +68,7 @@ static bool take(struct cli_args *a, enum cli_option o, const char *text)
         *(const char **)at = text;
         return true;
     case CLI_NUMBER:
-        return cli_parse_number(text, cli_option_rows[o].min, cli_option_rows[o].max,
-                                (int64_t *)at);
+        return cli_parse_number(text, o->min, o->max, (int64_t *)at);
     case CLI_MILLIS:
         return cli_parse_millis(text, (int64_t *)at);
     case CLI_BYTES:
@@ -76,19 +76,19 @@ static bool take(struct cli_args *a, enum cli_option o, const char *text)
     case CLI_OUTPUT:
         return take_output(a, text);
     case CLI_ISOLATION:
-        a->read_committed = strcmp(text, "read_committed") == 0;
-        return a->read_committed || strcmp(text, "read_uncommitted") == 0;
+        a->records.read_committed = strcmp(text, "read_committed") == 0;
+        return a->records.read_committed || strcmp(text, "read_uncommitted") == 0;
     case CLI_OFFSET:
         return take_offset(a, text);
     case CLI_ACKS:
-        a->acks = -1;
-        return strcmp(text, "all") == 0 || cli_parse_number(text, -1, 1, &a->acks);
+        a->records.acks = -1;
+        return strcmp(text, "all") == 0 || cli_parse_number(text, -1, 1, &a->records.acks);
     case CLI_CONFIGS:
         return take_pair(a->configs, &a->configs_count, text);
     case CLI_HEADERS:
-        return take_pair(a->headers, &a->headers_count, text);
+        return take_pair(a->records.headers, &a->records.headers_count, text);
     case CLI_TXNS:
-        return take_pair(a->txns, &a->txns_count, text);
+        return take_pair(a->log.txns, &a->log.txns_count, text);
     case CLI_TOPICS:
         if (*text == '\0' || a->topics_count == CLI_OPERANDS_MAX)
             return false;
@@ -124,12 +124,9 @@ static int refuse_option(const struct cli_command *command, const char *word, bo
         cli_error("option %s needs a value", name);
         return usage(command);
     }
-    for (size_t i = 0; i < CLI_OPT_COUNT_ && strncmp(word, "--", 2) == 0; i++) {
-        if ((cli_options_of(command) >> i & 1) != 0)
-            cli_nearest_offer(&near, cli_option_rows[i].name);
-    }
-    for (size_t i = 0; i < cli_login_options_of(command) && strncmp(word, "--", 2) == 0; i++)
-        cli_nearest_offer(&near, cli_login_options[i].name);
+    struct cli_option_info o;
+    for (size_t cursor = 0; strncmp(word, "--", 2) == 0 && cli_option_next(command, &cursor, &o);)
+        cli_nearest_offer(&near, o.name);
     if (near.best != NULL)
         cli_error("unknown option %s. Did you mean --%s?", word, near.best);
     else
@@ -140,13 +137,12 @@ static int refuse_option(const struct cli_command *command, const char *word, bo
 static bool is_full(const struct cli_args *a, enum cli_option_kind kind)
 {
     return (kind == CLI_CONFIGS && a->configs_count == CLI_CONFIGS_MAX) ||
-           (kind == CLI_HEADERS && a->headers_count == CLI_CONFIGS_MAX) ||
-           (kind == CLI_TXNS && a->txns_count == CLI_CONFIGS_MAX) ||
+           (kind == CLI_HEADERS && a->records.headers_count == CLI_CONFIGS_MAX) ||
+           (kind == CLI_TXNS && a->log.txns_count == CLI_CONFIGS_MAX) ||
            (kind == CLI_TOPICS && a->topics_count == CLI_OPERANDS_MAX);
 }
 
-static void explain_value(const struct cli_args *a, const struct cli_option_row *o,
-                          const char *text)
+static void explain_value(const struct cli_args *a, const struct cli_option *o, const char *text)
 {
     if (is_full(a, o->kind))
         cli_error("--%s may be given at most %d times", o->name, CLI_CONFIGS_MAX);
@@ -170,8 +166,9 @@ static void explain_value(const struct cli_args *a, const struct cli_option_row 
 static int parse_options(const struct cli_command *command, int argc, char *const *argv,
                          struct cli_args *a)
 {
-    struct option longs[CLI_OPT_COUNT_ + CLI_LOGIN_OPTIONS + CLI_ABBREVIATIONS_MAX + 2] = {0};
-    char shorts[2 * CLI_OPT_COUNT_ + 2] = ":";
+    struct option longs[CLI_OPTIONS_MAX + CLI_LOGIN_OPTIONS + CLI_ABBREVIATIONS_MAX + 2] = {0};
+    char shorts[2 * CLI_OPTIONS_MAX + 2] = ":";
+    const struct cli_option *o = NULL;
     size_t at = 1;
     int got = 0;
     size_t k = 0;
@@ -182,21 +179,18 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
     if (k > 0)
         longs[k++] = (struct option){"password", optional_argument, NULL,
                                      LOGIN_AT + CLI_LOGIN_OPTIONS};
-    for (size_t i = 0; i < CLI_OPT_COUNT_; i++) {
-        if ((cli_options_of(command) >> i & 1) == 0)
+    for (size_t i = 0; (o = cli_option_at(command, i)) != NULL; i++) {
+        longs[k++] = (struct option){o->name, o->value != NULL, NULL, LONGS_AT + (int)i};
+        if (o->letter == 0)
             continue;
-        longs[k++] = (struct option){cli_option_rows[i].name, cli_option_rows[i].value != NULL,
-                                     NULL, LONGS_AT + (int)i};
-        if (cli_option_rows[i].letter == 0)
-            continue;
-        shorts[at++] = cli_option_rows[i].letter;
-        if (cli_option_rows[i].value != NULL)
+        shorts[at++] = o->letter;
+        if (o->value != NULL)
             shorts[at++] = ':';
     }
     cli_abbreviations_add(command, longs, k);
     optind = 0; /* start anew */
     while ((got = getopt_long(argc, argv, shorts, longs, NULL)) != -1) {
-        size_t o = got >= LONGS_AT ? (size_t)(got - LONGS_AT) : 0;
+        size_t index = got >= LONGS_AT ? (size_t)(got - LONGS_AT) : 0;
         char letter[3] = {'-', (char)optopt, '\0'};
         bool is_letter = optopt > 0 && optopt < LONGS_AT;
         if (got == '?' || got == ':')
@@ -210,12 +204,12 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
             a->login[got - LOGIN_AT] = optarg != NULL ? optarg : "true";
             continue;
         }
-        while (got < LONGS_AT &&
-               (cli_option_rows[o].letter != got || (cli_options_of(command) >> o & 1) == 0))
-            o++;
-        a->given |= (cli_options)1 << o;
-        if (!take(a, (enum cli_option)o, optarg)) {
-            explain_value(a, &cli_option_rows[o], optarg);
+        while (got < LONGS_AT && cli_option_at(command, index)->letter != got)
+            index++;
+        o = cli_option_at(command, index);
+        cli_args_mark(a, o->at);
+        if (!take(a, o, optarg)) {
+            explain_value(a, o, optarg);
             return usage(command);
         }
     }
@@ -224,27 +218,38 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
 
 static bool names_fit(const struct cli_args *a)
 {
-    bool fit = a->group == NULL || strlen(a->group) <= CLI_NAME_BYTES_MAX;
+    bool fit = a->records.group == NULL || strlen(a->records.group) <= CLI_NAME_BYTES_MAX;
     for (size_t i = 0; i < a->operands_count; i++)
         fit = fit && strlen(a->operands[i]) <= CLI_NAME_BYTES_MAX;
     return fit;
 }
 
+bool cli_args_has(const struct cli_args *args, size_t at)
+{
+    size_t i = 0;
+    while (i < args->given_count && args->given[i] != at)
+        i++;
+    return i < args->given_count;
+}
+
+void cli_args_mark(struct cli_args *args, size_t at)
+{
+    if (cli_args_has(args, at))
+        return;
+    KB_ASSERT(args->given_count < CLI_OPTIONS_MAX);
+    args->given[args->given_count++] = at;
+}
+
 void cli_args_init(struct cli_args *args)
 {
     *args = (struct cli_args){.out = stdout,
-                              .partitions = -1,
-                              .replication = -1,
-                              .partition = -1,
                               .node_id = -1,
-                              .offset = -2,
                               .count = -1,
-                              .acks = -1,
-                              .rounds = 3,
-                              .rate = 1000,
-                              .size_bytes = 1024,
                               .interval_ms = 1000,
-                              .max_failover_ms = 500,
+                              .topic = {.partitions = -1, .replication = -1},
+                              .records = {.partition = -1, .offset = -2, .acks = -1},
+                              .perf = {.rate = 1000, .size_bytes = 1024},
+                              .demo = {.rounds = 3, .max_failover_ms = 500},
                               .timeout_ms = TIMEOUT_MS,
                               .bootstrap = getenv("KVORUM_BOOTSTRAP")};
 }
@@ -290,7 +295,7 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
               term != NULL && strcmp(term, "dumb") != 0;
     *ret = a;
     /* The default list may begin with another broker than the local one. */
-    if (a.local && !CLI_GIVEN(&a, BOOTSTRAP) &&
+    if (a.local && !CLI_GIVEN(&a, bootstrap) &&
         cli_local_address(ret->local_address, sizeof(ret->local_address)))
         ret->bootstrap = ret->local_address;
     return CLI_OK;

@@ -9,219 +9,123 @@
 #include "broker/cli/util/exit.h"
 #include "broker/cli/util/login_options.h"
 
-/* The command line: one table of options for all commands (options.c); each command takes some of
- * them. A new option is a name here, a row in options.c and a member of cli_args. */
+/* The parsed command line. Options that several families of commands take are members of cli_args,
+ * and each family has a struct for its own. */
 
 enum {
     CLI_CONFIGS_MAX = 64,
     CLI_OPERANDS_MAX = 64,
+    CLI_COMMON_OPTIONS = 7,
+    CLI_OWN_OPTIONS_MAX = 24, /* of one command */
+    CLI_OPTIONS_MAX = CLI_COMMON_OPTIONS + CLI_OWN_OPTIONS_MAX,
     CLI_NAME_BYTES_MAX = INT16_MAX, /* the longest string in a request */
 };
 
-enum cli_option {
-    /* Taken by every command. */
-    CLI_OPT_OUTPUT,
-    CLI_OPT_NO_HEADERS,
-    CLI_OPT_NO_COLOR,
-    CLI_OPT_HELP,
-    /* Taken by the commands that talk to a cluster: CLI_ONLINE. */
-    CLI_OPT_BOOTSTRAP,
-    CLI_OPT_PROFILE,
-    CLI_OPT_TIMEOUT,
-    /* A command's help lists the others in this order. */
-    CLI_OPT_BEFORE_OFFSET,
-    CLI_OPT_BEFORE_TIME,
-    CLI_OPT_TO_NODE,
-    CLI_OPT_SAVE_PASSWORD,
-    CLI_OPT_NONE,
-    CLI_OPT_QUIET,
-    CLI_OPT_LOCAL,
-    CLI_OPT_IN_SYNC,
-    CLI_OPT_WATCH,
-    CLI_OPT_WAIT,
-    CLI_OPT_YES,
-    CLI_OPT_PARTITIONS,
-    CLI_OPT_REPLICATION,
-    CLI_OPT_CONFIG,
-    CLI_OPT_IF_NOT_EXISTS,
-    CLI_OPT_IF_EXISTS,
-    CLI_OPT_PURGE,
-    CLI_OPT_AS,
-    CLI_OPT_INTERNAL,
-    CLI_OPT_UNDER_REPLICATED,
-    CLI_OPT_UNAVAILABLE,
-    CLI_OPT_UNDER_MIN_ISR,
-    CLI_OPT_AT_MIN_ISR,
-    CLI_OPT_TOPIC,
-    CLI_OPT_TO_EARLIEST,
-    CLI_OPT_TO_LATEST,
-    CLI_OPT_TO_OFFSET,
-    CLI_OPT_TO_DATETIME,
-    CLI_OPT_SHIFT_BY,
-    CLI_OPT_UNCLEAN,
-    CLI_OPT_ALL,
-    CLI_OPT_NODE,
-    CLI_OPT_CONFIG_FILE,
-    CLI_OPT_SET,
-    CLI_OPT_UNDO,
-    CLI_OPT_FORCE,
-    CLI_OPT_CLIENT_HOST,
-    CLI_OPT_DEEP,
-    CLI_OPT_VERIFY,
-    CLI_OPT_ACCEPT_LOSS,
-    CLI_OPT_TXN,
-    CLI_OPT_FROM,
-    CLI_OPT_ITERATIONS,
-    /* produce, consume, demo */
-    CLI_OPT_PARTITION,
-    CLI_OPT_OFFSET,
-    CLI_OPT_COUNT,
-    CLI_OPT_EXIT,
-    CLI_OPT_FORMAT,
-    CLI_OPT_KEY,
-    CLI_OPT_VALUE,
-    CLI_OPT_TOMBSTONE,
-    CLI_OPT_KEY_SEPARATOR,
-    CLI_OPT_RAW,
-    CLI_OPT_ACKS,
-    CLI_OPT_INTO,
-    CLI_OPT_CODEC,
-    CLI_OPT_HEADER,
-    CLI_OPT_FROM_TIMESTAMP,
-    CLI_OPT_GROUP,
-    CLI_OPT_ISOLATION,
-    CLI_OPT_SCRIPT,
-    CLI_OPT_ROUNDS,
-    CLI_OPT_MAX_FAILOVER,
-    CLI_OPT_KEEP,
-    /* top, events, perf */
-    CLI_OPT_SAMPLES,
-    CLI_OPT_FOLLOW,
-    CLI_OPT_RATE,
-    CLI_OPT_SIZE,
-    CLI_OPT_DURATION,
-    CLI_OPT_CONSUME,
-    CLI_OPT_INTERVAL,
-    /* mirror */
-    CLI_OPT_SOURCE,
-    CLI_OPT_TOPIC_PATTERN,
-    CLI_OPT_GROUP_PATTERN,
-    CLI_OPT_ACLS,
-    CLI_OPT_DESPITE_ERRORS,
-    /* backup */
-    CLI_OPT_LATEST,
-    CLI_OPT_FULL,
-    CLI_OPT_ONE_TOPIC,
-    CLI_OPT_WITH_GROUPS,
-    CLI_OPT_SKIP_EXISTING,
-    CLI_OPT_COPY_HISTORY,
-    CLI_OPT_UNLIMITED_RETENTION,
-    CLI_OPT_CANCEL_RESTORE,
-    /* rebalance, node, quorum */
-    CLI_OPT_DRY_RUN,
-    CLI_OPT_THROTTLE,
-    CLI_OPT_CANCEL,
-    CLI_OPT_COUNT_,
-};
-/* A set of options, with one bit for each. */
-__extension__ typedef unsigned __int128 cli_options;
-_Static_assert(CLI_OPT_COUNT_ <= 128, "each option is a bit of cli_options");
-#define CLI_BIT(option) ((cli_options)1 << CLI_OPT_##option)
-#define CLI_ALWAYS (CLI_BIT(OUTPUT) | CLI_BIT(NO_HEADERS) | CLI_BIT(NO_COLOR) | CLI_BIT(HELP))
-#define CLI_ONLINE (CLI_BIT(BOOTSTRAP) | CLI_BIT(PROFILE) | CLI_BIT(TIMEOUT))
+struct cli_option;
 
-struct cli_args {
-    cli_options given; /* CLI_BIT of each option on the command line */
-    FILE *out;         /* data goes here: stdout, or a buffer while watching */
-    bool color;        /* out is a terminal that wants it */
-    bool json;         /* json or jsonl */
-    bool json_lines;   /* one object a line */
-    bool no_headers;
-    bool no_color;
-    bool help;
-    const char *bootstrap;
-    const char *profile;      /* --profile */
-    const char *plan_profile; /* the profile in use, if the command asks for confirmation */
-    bool save_password;
-    bool none;
-    const char *login[CLI_LOGIN_OPTIONS]; /* NULL: not given */
-    struct cli_security *security;        /* client/security.h; NULL: plaintext */
-    const char *client_id;                /* NULL: the default */
-    int64_t timeout_ms;                   /* of the whole command */
-    bool quiet;
-    bool in_sync;
-    bool local;
-    bool watch;
-    bool wait;
-    bool yes;
+struct cli_topic_options {
     int64_t partitions;  /* -1 = the broker's default */
     int64_t replication; /* -1 = the broker's default */
-    bool if_not_exists;
-    bool if_exists;
-    bool purge;
-    const char *as;
-    bool internal;
-    bool under_replicated;
-    bool unavailable;
-    bool under_min_isr;
-    bool at_min_isr;
-    bool to_earliest;
-    bool to_latest;
+    bool if_not_exists, if_exists, purge, under_replicated, unavailable, under_min_isr, at_min_isr;
+};
+
+struct cli_reset_options {
     int64_t to_offset;
     const char *to_datetime;
     int64_t shift_by;
-    bool unclean;
-    bool all;
-    int64_t node_id; /* -1 = not given */
-    const char *config_file;
-    bool undo;
-    bool force;
+    bool to_earliest, to_latest;
+};
+
+struct cli_access_options {
     const char *client_host;
-    bool deep;
-    bool verify;
-    bool accept_loss;
+    int64_t iterations;
+    bool save_password, none;
+};
+
+struct cli_cluster_options {
+    const char *config_file;
+    bool in_sync, follow, unclean, undo;
+};
+
+struct cli_log_options {
     const char *txns[CLI_CONFIGS_MAX]; /* PRODUCER=OUTCOME */
     size_t txns_count;
     int64_t from_node;
-    int64_t iterations;
+    bool deep, verify;
+};
+
+struct cli_records_options {
     int64_t partition; /* -1 = not given */
     int64_t offset;    /* -2 beginning, -1 end */
     int64_t last;      /* instead of an offset: that many records before the end; 0 = not given */
-    int64_t count;     /* -1 = no limit */
-    bool stop_at_end;
     const char *format;
     const char *key;
     const char *value;
-    bool tombstone;
     const char *key_separator;
-    bool raw;
     int64_t acks;
     const char *codec;
     const char *headers[CLI_CONFIGS_MAX]; /* NAME=VALUE */
     size_t headers_count;
     const char *from_timestamp;
     const char *group;
-    bool read_committed;
+    bool stop_at_end, tombstone, raw, read_committed;
+};
+
+struct cli_perf_options {
+    int64_t rate; /* records per second; 0 = no limit */
+    int64_t size_bytes;
+    int64_t duration_ms; /* 0 = no limit */
+    bool consume;
+};
+
+struct cli_demo_options {
     const char *script;
     int64_t rounds;
     int64_t max_failover_ms;
     const char *keep;
-    bool follow;
-    bool consume;
-    int64_t rate; /* records per second; 0 = no limit */
-    int64_t size_bytes;
-    int64_t duration_ms; /* 0 = no limit */
-    int64_t interval_ms;
+};
+
+struct cli_mirror_options {
     const char *source;
     const char *topic_pattern; /* NULL: all */
     const char *group_pattern; /* NULL: all */
     bool acls;
-    bool latest;
-    bool full;
-    bool with_groups;
-    bool skip_existing;
-    bool copy_history;
-    bool unlimited_retention;
+};
+
+struct cli_backup_options {
+    bool latest, full, with_groups, skip_existing, copy_history, unlimited_retention;
+};
+
+struct cli_args {
+    size_t given[CLI_OPTIONS_MAX]; /* CLI_AT of each member that an option has set */
+    size_t given_count;
+    FILE *out;       /* data goes here: stdout, or a buffer while watching */
+    bool color;      /* out is a terminal that wants it */
+    bool json;       /* json or jsonl */
+    bool json_lines; /* one object a line */
+    bool no_headers;
+    bool no_color;
+    bool help;
+    const char *bootstrap;
+    const char *profile;      /* --profile */
+    const char *plan_profile; /* the profile in use, if the command asks for confirmation */
+    const char *login[CLI_LOGIN_OPTIONS]; /* NULL: not given */
+    struct cli_security *security;        /* client/security.h; NULL: plaintext */
+    const char *client_id;                /* NULL: the default */
+    int64_t timeout_ms;                   /* of the whole command */
+    bool quiet;
+    bool local;
+    bool watch;
+    bool wait;
+    bool yes;
+    const char *as;
+    bool internal;
+    bool all;
+    int64_t node_id; /* -1 = not given */
+    bool force;
+    bool accept_loss;
+    int64_t count; /* -1 = no limit */
+    int64_t interval_ms;
     bool dry_run;
     bool cancel;
     int64_t throttle;                     /* bytes per second; 0 = no limit */
@@ -234,8 +138,22 @@ struct cli_args {
     const char *const *paths; /* instead of operands, if operands.max is SIZE_MAX; borrowed */
     size_t paths_count;
     char local_address[288]; /* where bootstrap points when the environment told the local broker */
+    struct cli_topic_options topic;
+    struct cli_reset_options reset;
+    struct cli_access_options access;
+    struct cli_cluster_options cluster;
+    struct cli_log_options log;
+    struct cli_records_options records;
+    struct cli_perf_options perf;
+    struct cli_demo_options demo;
+    struct cli_mirror_options mirror;
+    struct cli_backup_options backup;
 };
-#define CLI_GIVEN(args, option) (((args)->given & CLI_BIT(option)) != 0)
+#define CLI_AT(member) offsetof(struct cli_args, member)
+/* Whether an option has set this member, even if only to its default. */
+#define CLI_GIVEN(args, member) cli_args_has((args), CLI_AT(member))
+bool cli_args_has(const struct cli_args *args, size_t at);
+void cli_args_mark(struct cli_args *args, size_t at);
 
 enum { CLI_EXAMPLES_MAX = 3, CLI_OPTION_DOCS_MAX = 6 };
 
@@ -245,7 +163,8 @@ struct cli_command {
     const char *verb;  /* NULL: the noun is the command */
     const char *alias; /* of the verb; may be NULL */
     int (*run)(const struct cli_args *args);
-    cli_options options; /* besides CLI_ALWAYS */
+    bool offline; /* it connects to no cluster, and takes no connection options */
+    const struct cli_option *options[CLI_OWN_OPTIONS_MAX]; /* in the order of its help */
     struct {
         const char *text; /* for people; NULL: it takes none */
         size_t min;
@@ -256,15 +175,10 @@ struct cli_command {
     const char *examples[CLI_EXAMPLES_MAX]; /* shell lines; at least one */
     /* What an option means for this command, where the general text is too vague. */
     struct {
-        enum cli_option option;
+        const struct cli_option *option;
         const char *doc;
     } option_docs[CLI_OPTION_DOCS_MAX];
 };
-
-static inline bool cli_command_connects(const struct cli_command *command)
-{
-    return (command->options & CLI_ONLINE) == CLI_ONLINE;
-}
 
 /* "topic create" */
 struct cli_command_name {

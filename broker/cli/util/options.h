@@ -3,7 +3,7 @@
 
 #include "broker/cli/util/args.h"
 
-/* The table of all options, for the parser, the help pages and shell completion. */
+/* The descriptions of options, for the parser, the help pages and shell completion. */
 
 enum cli_option_kind {
     CLI_SWITCH,
@@ -22,20 +22,27 @@ enum cli_option_kind {
     CLI_TOPICS,  /* text, repeated */
 };
 
-struct cli_option_row {
+struct cli_option {
     char letter; /* 0: only the long name. The same letter may mean another thing elsewhere. */
     const char *name;
     const char *value; /* placeholder; NULL: a switch */
     enum cli_option_kind kind;
-    size_t at; /* in cli_args */
-    int64_t min;
-    int64_t max;
+    size_t at; /* CLI_AT of the member that it sets */
     const char *doc;
+    int64_t min, max;
 };
-extern const struct cli_option_row cli_option_rows[CLI_OPT_COUNT_];
+/* Defines an option. After the member come its doc and, for CLI_NUMBER, its min and max. */
+#define CLI_OPTION(id, letter, name, value, kind, member, ...)                                     \
+    const struct cli_option id = {(letter), (name), (value), (kind), CLI_AT(member), __VA_ARGS__}
 
-/* The options that the command takes, with CLI_ALWAYS. */
-cli_options cli_options_of(const struct cli_command *command);
+/* The options of several families. The others are defined beside their commands, in table/. */
+extern const struct cli_option cli_opt_bootstrap, cli_opt_quiet, cli_opt_local, cli_opt_watch,
+    cli_opt_yes, cli_opt_config, cli_opt_as, cli_opt_all, cli_opt_node, cli_opt_force,
+    cli_opt_accept_loss, cli_opt_interval, cli_opt_dry_run, cli_opt_throttle, cli_opt_cancel;
+
+/* The common options and then the command's own, without the login options. NULL after the last. */
+const struct cli_option *cli_option_at(const struct cli_command *command, size_t index);
+bool cli_command_takes(const struct cli_command *command, const struct cli_option *option);
 /* How many of cli_login_options it takes: all or none. */
 size_t cli_login_options_of(const struct cli_command *command);
 

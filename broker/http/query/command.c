@@ -21,7 +21,8 @@ static int run_as(const struct cli_args *query, int argc, char *const *argv)
     args.security = query->security;
     args.client_id = query->client_id;
     args.timeout_ms = query->timeout_ms;
-    args.given |= CLI_BIT(BOOTSTRAP) | CLI_BIT(TIMEOUT);
+    cli_args_mark(&args, CLI_AT(bootstrap));
+    cli_args_mark(&args, CLI_AT(timeout_ms));
     return c->run(&args);
 }
 

@@ -141,7 +141,7 @@ static void check_prefix(const struct cli_command *command, const char *name, si
 {
     struct cli_args whole = parse(command, name, strlen(name));
     struct cli_args cut = parse(command, name, size);
-    bool same = whole.given == cut.given;
+    bool same = memcmp(whole.given, cut.given, sizeof(cut.given)) == 0;
     for (size_t i = 0; i < CLI_LOGIN_OPTIONS; i++)
         same = same && (whole.login[i] != NULL) == (cut.login[i] != NULL);
     /* tests/cli/test_input.py checks that produce takes --key as the separator. */

@@ -144,11 +144,11 @@ START_TEST(parse__produce)
     const char *topic[] = {"produce", NULL};
     struct cli_args a;
     ck_assert_int_eq(parse(argv, &a), CLI_OK);
-    ck_assert_int_eq(a.partition, 3);
-    ck_assert_int_eq(a.acks, -1);
-    ck_assert_str_eq(a.key_separator, ":");
-    ck_assert_uint_eq(a.headers_count, 2);
-    ck_assert_str_eq(a.codec, "zstd");
+    ck_assert_int_eq(a.records.partition, 3);
+    ck_assert_int_eq(a.records.acks, -1);
+    ck_assert_str_eq(a.records.key_separator, ":");
+    ck_assert_uint_eq(a.records.headers_count, 2);
+    ck_assert_str_eq(a.records.codec, "zstd");
     ck_assert_int_eq(parse(acks, &a), CLI_USAGE);
     ck_assert_int_eq(parse(header, &a), CLI_USAGE);
     ck_assert_int_eq(parse(topic, &a), CLI_USAGE);
@@ -160,8 +160,8 @@ static void check_offset(const char *text, int64_t offset, int64_t last)
     const char *argv[] = {"consume", "-O", text, "orders", NULL};
     struct cli_args a;
     ck_assert_int_eq(parse(argv, &a), CLI_OK);
-    ck_assert_int_eq(a.offset, offset);
-    ck_assert_int_eq(a.last, last);
+    ck_assert_int_eq(a.records.offset, offset);
+    ck_assert_int_eq(a.records.last, last);
 }
 
 START_TEST(parse__consume)
@@ -193,8 +193,8 @@ START_TEST(parse__demo)
     const char *script[] = {"demo", "--script", "dance", NULL};
     struct cli_args a;
     ck_assert_int_eq(parse(argv, &a), CLI_OK);
-    ck_assert_int_eq(a.rounds, 7);
-    ck_assert_int_eq(a.max_failover_ms, 500);
+    ck_assert_int_eq(a.demo.rounds, 7);
+    ck_assert_int_eq(a.demo.max_failover_ms, 500);
     ck_assert_int_eq(parse(script, &a), CLI_OK);
     ck_assert_int_eq(cli_demo(&a), CLI_USAGE);
 }

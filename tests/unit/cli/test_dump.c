@@ -94,7 +94,7 @@ struct lines {
 static struct lines dump(const char *path, bool deep, bool verify)
 {
     struct cli_args args = {
-        .json = true, .deep = deep, .verify = verify, .paths = &path, .paths_count = 1};
+        .json = true, .log = {.deep = deep, .verify = verify}, .paths = &path, .paths_count = 1};
     struct lines r = {.list = json_array()};
     char *text = NULL;
     size_t size = 0;

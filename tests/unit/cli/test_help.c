@@ -61,7 +61,7 @@ START_TEST(table__every_command_is_described)
         ck_assert_msg(c->description[strlen(c->description) - 1] == '.', "%s", name.text);
         ck_assert_msg((c->operands.text != NULL) == (c->operands.max > 0), "%s", name.text);
         for (size_t k = 0; k < CLI_OPTION_DOCS_MAX && c->option_docs[k].doc != NULL; k++)
-            ck_assert_msg((c->options >> c->option_docs[k].option & 1) != 0, "%s", name.text);
+            ck_assert_msg(cli_command_takes(c, c->option_docs[k].option), "%s", name.text);
     }
 }
 END_TEST

@@ -139,10 +139,11 @@ START_TEST(words__text_is_never_an_option)
     for (size_t i = 0; i < 6; i++)
         argv[i] = kb_strdup(json_string_value(json_array_get(words, i)));
     ck_assert_int_eq(cli_args_parse(cli_command_find(6, argv, &named), 6, argv, &args), CLI_OK);
-    ck_assert(args.given == (CLI_BIT(KEY) | CLI_BIT(VALUE) | CLI_BIT(HEADER)));
+    ck_assert(args.given_count == 3 && CLI_GIVEN(&args, records.key) &&
+              CLI_GIVEN(&args, records.value) && CLI_GIVEN(&args, records.headers));
     ck_assert_str_eq(args.operands[0], "--help");
-    ck_assert_str_eq(args.key, "-bother:1");
-    ck_assert_str_eq(args.value, "");
+    ck_assert_str_eq(args.records.key, "-bother:1");
+    ck_assert_str_eq(args.records.value, "");
     for (size_t i = 0; i < 6; i++)
         (void)kb_free(argv[i]);
     json_decref(words);

@@ -113,7 +113,8 @@ static int check_complete(const struct cli_acl_words *w)
 
 int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_acl_words *ret)
 {
-    *ret = (struct cli_acl_words){.permission = KW_ACL_ANY, .host = kw_str_of(args->client_host)};
+    *ret = (struct cli_acl_words){.permission = KW_ACL_ANY,
+                                  .host = kw_str_of(args->access.client_host)};
     for (size_t i = 0; i < args->operands_count; i++) {
         if (take_word(args->operands[i], complete, ret))
             continue;

@@ -224,7 +224,7 @@ int cli_credentials_load(struct cli_args *args, json_t *properties)
     if (!take_properties(args->security, properties) && !named_file)
         add_environment(args->login);
     return finish(args, NULL,
-                  properties == NULL && !CLI_GIVEN(args, BOOTSTRAP) && !args->local &&
+                  properties == NULL && !CLI_GIVEN(args, bootstrap) && !args->local &&
                       (named_file || cli_variable("KVORUM_BOOTSTRAP") == NULL));
 }
 
@@ -237,7 +237,7 @@ int cli_credentials_load_profile(struct cli_args *args, const struct cli_profile
     if (lacks_user(args->login, saved_user))
         return CLI_USAGE;
     add_defaults(args->login, (const char *const *)profile->values, !same_user);
-    if (!CLI_GIVEN(args, BOOTSTRAP) && args->bootstrap != args->local_address)
+    if (!CLI_GIVEN(args, bootstrap) && args->bootstrap != args->local_address)
         args->bootstrap = profile->values[CLI_PROFILE_BOOTSTRAP];
     return finish(args, same_user ? profile->values[CLI_PROFILE_PASSWORD] : NULL, false);
 }

@@ -175,8 +175,8 @@ cli_user_credential(struct kb_arena *arena, const char *user, enum ks_mechanism 
 static int set_user(struct cli_client *c, struct kb_arena *arena)
 {
     const char *user = c->args->operands[0];
-    int32_t iterations = CLI_GIVEN(c->args, ITERATIONS) ? (int32_t)c->args->iterations
-                                                        : KS_ITERATIONS_MIN;
+    int32_t iterations = CLI_GIVEN(c->args, access.iterations) ? (int32_t)c->args->access.iterations
+                                                               : KS_ITERATIONS_MIN;
     char *password = new_password();
     if (password == NULL)
         return CLI_USAGE;

@@ -30,7 +30,7 @@ static int try_to_begin(struct cli_backup_run *run, struct kb_buf *ret_line)
     const Kvorum__BackupResponse *got = NULL;
     create.has_token = true;
     create.token = c->token;
-    create.has_full = create.full = run->args->full;
+    create.has_full = create.full = run->args->backup.full;
     request.action_case = KVORUM__BACKUP_REQUEST__ACTION_CREATE;
     request.create = &create;
     int r = cli_backup_ask(run, &request, &got);

@@ -41,7 +41,7 @@ int cli_backup_with(const struct cli_args *args, const char *what, cli_backup_fn
     struct cli_backup_run run = {.args = args, .what = what, .arg = arg};
     kb_arena_init(&run.arena, CLI_ARENA_BYTES);
     int r = cli_client_init(&run.client, args);
-    run.deadline_ms = CLI_GIVEN(args, TIMEOUT) ? run.client.deadline_ms : UINT64_MAX;
+    run.deadline_ms = CLI_GIVEN(args, timeout_ms) ? run.client.deadline_ms : UINT64_MAX;
     if (r == CLI_OK)
         r = check_cluster(&run);
     if (r == CLI_OK)
@@ -59,7 +59,7 @@ static const void *ask(struct cli_backup_run *run, ProtobufCMessage *request, in
 {
     struct cli_request r = {.message = request, .patient = true};
     const int64_t given_ms = run->args->timeout_ms;
-    const bool is_shorter = CLI_GIVEN(run->args, TIMEOUT) && given_ms < REQUEST_MS;
+    const bool is_shorter = CLI_GIVEN(run->args, timeout_ms) && given_ms < REQUEST_MS;
     run->client.deadline_ms = cli_now_ms() + (uint64_t)(is_shorter ? given_ms : REQUEST_MS);
     if (cli_client_ask(&run->client, &run->arena, &r) == 0)
         return r.response;

@@ -149,13 +149,13 @@ static int report(struct cli_backup_run *run)
 static Kvorum__RestoreOptions options_of(const struct cli_args *args)
 {
     Kvorum__RestoreOptions o = KVORUM__RESTORE_OPTIONS__INIT;
-    o.backup = kc_str(args->latest ? NULL : args->operands[0]);
+    o.backup = kc_str(args->backup.latest ? NULL : args->operands[0]);
     o.topic = kc_str(args->topics_count > 0 ? args->topics[0] : NULL);
     o.new_name = kc_str(args->as);
-    o.has_groups = o.groups = args->with_groups;
-    o.has_skip_existing = o.skip_existing = args->skip_existing;
-    o.has_copy_history = o.copy_history = args->copy_history;
-    o.has_unlimited_retention = o.unlimited_retention = args->unlimited_retention;
+    o.has_groups = o.groups = args->backup.with_groups;
+    o.has_skip_existing = o.skip_existing = args->backup.skip_existing;
+    o.has_copy_history = o.copy_history = args->backup.copy_history;
+    o.has_unlimited_retention = o.unlimited_retention = args->backup.unlimited_retention;
     return o;
 }
 
@@ -235,7 +235,7 @@ static int restore_backup(struct cli_backup_run *run)
     const Kvorum__RestorePlan *plan = NULL;
     int r = find_running(run, &running);
     /* The schedule may have made a later backup since the command that is being repeated. */
-    if (running != NULL && running->options != NULL && args->latest && !args->dry_run) {
+    if (running != NULL && running->options != NULL && args->backup.latest && !args->dry_run) {
         Kvorum__RestoreOptions repeat = options;
         repeat.backup = running->options->backup;
         options.backup = same_options(running->options, &repeat) ? repeat.backup : NULL;
@@ -296,20 +296,19 @@ static int cancel(struct cli_backup_run *run)
 /* NULL if the command line is valid. */
 static const char *misuse(const struct cli_args *args)
 {
-    const cli_options choices = CLI_BIT(LATEST) | CLI_BIT(ONE_TOPIC) | CLI_BIT(AS) |
-                                CLI_BIT(WITH_GROUPS) | CLI_BIT(SKIP_EXISTING) |
-                                CLI_BIT(COPY_HISTORY) | CLI_BIT(UNLIMITED_RETENTION);
+    const struct cli_backup_options *o = &args->backup;
+    const bool chooses = o->latest || args->topics_count > 0 || args->as != NULL ||
+                         o->with_groups || o->skip_existing || o->copy_history ||
+                         o->unlimited_retention;
     if (args->cancel)
-        return args->operands_count > 0 || (args->given & choices) != 0
-                   ? "--cancel takes no backup and no topic"
-                   : NULL;
-    if (args->latest == (args->operands_count > 0))
+        return args->operands_count > 0 || chooses ? "--cancel takes no backup and no topic" : NULL;
+    if (args->backup.latest == (args->operands_count > 0))
         return "give either a backup's id or --latest. List: kvorum backup ls";
     if (args->topics_count > 1)
         return "give --topic once, or leave it out to restore all topics";
-    if (args->topics_count == 0 && (args->as != NULL || args->with_groups))
+    if (args->topics_count == 0 && (args->as != NULL || args->backup.with_groups))
         return "--as and --groups need --topic";
-    if (args->topics_count > 0 && args->skip_existing)
+    if (args->topics_count > 0 && args->backup.skip_existing)
         return "--skip-existing is for a restore without --topic";
     return NULL;
 }

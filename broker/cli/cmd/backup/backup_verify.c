@@ -151,11 +151,11 @@ static int verify(struct cli_backup_run *run)
 int cli_backup_verify(const struct cli_args *args)
 {
     struct verification v = {.cursor = KVORUM__BACKUP_CURSOR__INIT};
-    if (args->latest == (args->operands_count > 0)) {
+    if (args->backup.latest == (args->operands_count > 0)) {
         cli_error("give either a backup's id or --latest. List: kvorum backup ls");
         return CLI_USAGE;
     }
-    v.id = args->latest ? NULL : kb_strdup(args->operands[0]);
+    v.id = args->backup.latest ? NULL : kb_strdup(args->operands[0]);
     v.problems = json_array();
     int r = cli_backup_with(args, "cannot verify", verify, &v);
     json_decref(v.problems);

@@ -55,12 +55,13 @@ struct reset {
 
 static int read_kind(const struct cli_args *args, struct reset *ret)
 {
-    const cli_options kinds[] = {CLI_BIT(TO_EARLIEST), CLI_BIT(TO_LATEST), CLI_BIT(TO_OFFSET),
-                                 CLI_BIT(TO_DATETIME), CLI_BIT(SHIFT_BY)};
+    const bool kinds[] = {args->reset.to_earliest, args->reset.to_latest,
+                          CLI_GIVEN(args, reset.to_offset), args->reset.to_datetime != NULL,
+                          CLI_GIVEN(args, reset.shift_by)};
     size_t count = 0;
     *ret = (struct reset){0};
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        if ((args->given & kinds[i]) != 0) {
+        if (kinds[i]) {
             ret->kind = (enum cli_reset_kind)i;
             count++;
         }
@@ -70,9 +71,10 @@ static int read_kind(const struct cli_args *args, struct reset *ret)
                   "TIME or --shift-by N");
         return CLI_USAGE;
     }
-    ret->argument = ret->kind == CLI_RESET_SHIFT ? args->shift_by : args->to_offset;
-    if (ret->kind == CLI_RESET_DATETIME && !cli_parse_datetime(args->to_datetime, &ret->time_ms)) {
-        cli_error("\"%s\" is not a time such as 2026-01-31T12:00:00Z", args->to_datetime);
+    ret->argument = ret->kind == CLI_RESET_SHIFT ? args->reset.shift_by : args->reset.to_offset;
+    if (ret->kind == CLI_RESET_DATETIME &&
+        !cli_parse_datetime(args->reset.to_datetime, &ret->time_ms)) {
+        cli_error("\"%s\" is not a time such as 2026-01-31T12:00:00Z", args->reset.to_datetime);
         return CLI_USAGE;
     }
     return CLI_OK;

@@ -32,7 +32,7 @@ static int alter(struct cli_mirror_run *run)
 
 int cli_mirror_alter(const struct cli_args *args)
 {
-    if (CLI_GIVEN(args, THROTTLE))
+    if (CLI_GIVEN(args, throttle))
         return cli_mirror_with(args, "cannot alter the mirror", true, alter, NULL);
     cli_error("give --throttle, such as 50M, or 0 for no limit");
     return CLI_USAGE;

@@ -12,10 +12,10 @@ static int check(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *
     Kvorum__MirrorCheckRequest asked = KVORUM__MIRROR_CHECK_REQUEST__INIT;
     struct cli_request r = {.node_id = CLI_ANY_NODE, .message = &request.base};
     asked.name = kc_str(run->name);
-    asked.source = kc_str(args->source);
-    asked.topics = kc_str(args->topic_pattern);
-    asked.groups = kc_str(args->group_pattern);
-    asked.has_acls = asked.acls = args->acls;
+    asked.source = kc_str(args->mirror.source);
+    asked.topics = kc_str(args->mirror.topic_pattern);
+    asked.groups = kc_str(args->mirror.group_pattern);
+    asked.has_acls = asked.acls = args->mirror.acls;
     request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK;
     request.check = &asked;
     run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, CHECK_MS);
@@ -138,7 +138,7 @@ static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorCheckResp
     size_text(found->has_free_bytes, found->free_bytes, free_space);
     cli_say(args, "to copy: %zu topic%s, %u group%s, %s", topics, topics == 1 ? "" : "s",
             found->groups, found->groups == 1 ? "" : "s",
-            args->acls
+            args->mirror.acls
                 ? kb_arena_printf(&run->arena, "%u ACL%s", found->acls, found->acls == 1 ? "" : "s")
                 : "no ACLs");
     cli_say(args, "disk space: %s needed with all replicas, %s free", needed, free_space);
@@ -156,11 +156,11 @@ static int request_creation(struct cli_mirror_run *run, const char *source_clust
     const struct cli_args *args = run->args;
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
     Kvorum__MirrorSettings settings = KVORUM__MIRROR_SETTINGS__INIT;
-    settings.source = kc_str(args->source);
+    settings.source = kc_str(args->mirror.source);
     settings.source_cluster_id = kc_str(source_cluster_id);
-    settings.topics = kc_str(args->topic_pattern);
-    settings.groups = kc_str(args->group_pattern);
-    settings.has_acls = settings.acls = args->acls;
+    settings.topics = kc_str(args->mirror.topic_pattern);
+    settings.groups = kc_str(args->mirror.group_pattern);
+    settings.has_acls = settings.acls = args->mirror.acls;
     settings.has_throttle_bytes = true;
     settings.throttle_bytes = (uint64_t)args->throttle;
     request.action_case = KVORUM__MIRROR_REQUEST__ACTION_CREATE;
@@ -219,7 +219,7 @@ static int create(struct cli_mirror_run *run)
 
 int cli_mirror_create(const struct cli_args *args)
 {
-    if (args->source != NULL)
+    if (args->mirror.source != NULL)
         return cli_mirror_with(args, "cannot create the mirror", false, create, NULL);
     cli_error("give the brokers to copy from, as in: --source kafka-1:9092,kafka-2:9092");
     return CLI_USAGE;

@@ -59,9 +59,9 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
     kb_arena_init(&run.arena, CLI_ARENA_BYTES);
     int r = cli_client_init(&run.client, args);
     if (r == CLI_OK)
-        r = compile("topics", args->topic_pattern, &run.topics);
+        r = compile("topics", args->mirror.topic_pattern, &run.topics);
     if (r == CLI_OK)
-        r = compile("groups", args->group_pattern, &groups);
+        r = compile("groups", args->mirror.group_pattern, &groups);
     if (r == CLI_OK)
         r = load(&run);
     if (r == CLI_OK)
@@ -85,7 +85,7 @@ bool cli_mirror_selects(const struct cli_mirror_run *run, const char *topic)
 
 int64_t cli_mirror_timeout_ms(const struct cli_mirror_run *run, int64_t default_ms)
 {
-    return CLI_GIVEN(run->args, TIMEOUT) ? run->args->timeout_ms : default_ms;
+    return CLI_GIVEN(run->args, timeout_ms) ? run->args->timeout_ms : default_ms;
 }
 
 int cli_mirror_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request)

@@ -63,10 +63,10 @@ static int parse_arguments(struct command *c)
         cli_error("\"%s\" is not TOPIC:PARTITION, as in orders:0", args->operands[0]);
         return CLI_USAGE;
     }
-    for (size_t i = 0; i < args->txns_count; i++) {
+    for (size_t i = 0; i < args->log.txns_count; i++) {
         c->decision_list[c->decision_count++] = &c->decisions[i];
-        if (!parse_decision(args->txns[i], &c->decisions[i])) {
-            cli_error("--txn \"%s\" is not PRODUCER=commit, =abort or =open", args->txns[i]);
+        if (!parse_decision(args->log.txns[i], &c->decisions[i])) {
+            cli_error("--txn \"%s\" is not PRODUCER=commit, =abort or =open", args->log.txns[i]);
             return CLI_USAGE;
         }
     }
@@ -80,7 +80,7 @@ static int parse_arguments(struct command *c)
 
 static uint64_t timeout_ms(const struct command *c, uint64_t default_ms)
 {
-    return CLI_GIVEN(c->r.args, TIMEOUT) ? (uint64_t)c->r.args->timeout_ms : default_ms;
+    return CLI_GIVEN(c->r.args, timeout_ms) ? (uint64_t)c->r.args->timeout_ms : default_ms;
 }
 
 static bool are_ranges(Kvorum__CorruptRange *const *ranges, size_t count)
@@ -143,7 +143,7 @@ static void act_on_replicas(struct command *c, Kvorum__LogRepairRequest__ActionC
     Kvorum__LogRepairRequest request = c->request;
     request.action_case = action;
     if (action == KVORUM__LOG_REPAIR_REQUEST__ACTION_SOURCE)
-        request.source = (int32_t)c->r.args->from_node;
+        request.source = (int32_t)c->r.args->log.from_node;
     else
         request.scrub = true; /* the other actions are flags in the same union */
     call_replicas(c, &request, timeout_ms(c, DISK_TIMEOUT_MS));
@@ -444,9 +444,9 @@ static int confirm_and_accept_tiered(struct command *c)
 static int check_source(const struct command *c)
 {
     for (size_t i = 0; i < c->r.count; i++)
-        if (c->r.replicas[i].node_id == c->r.args->from_node)
+        if (c->r.replicas[i].node_id == c->r.args->log.from_node)
             return CLI_OK;
-    cli_error("node %lld has no replica of %s-%d", (long long)c->r.args->from_node, c->r.topic,
+    cli_error("node %lld has no replica of %s-%d", (long long)c->r.args->log.from_node, c->r.topic,
               c->r.partition);
     return CLI_NOT_FOUND;
 }
@@ -455,7 +455,7 @@ static int confirm_and_force(struct command *c)
 {
     char *question = kb_asprintf("This copies the corrupt offsets from node %lld, even if the logs "
                                  "were compacted differently. Deleted keys may return.",
-                                 (long long)c->r.args->from_node);
+                                 (long long)c->r.args->log.from_node);
     int r = cli_confirm(c->r.args, question);
     (void)kb_free(question);
     if (r == CLI_OK) {
@@ -477,7 +477,7 @@ static int repair(struct command *c)
         add_span(&c->r.tiered_lost, span);
     cli_repair_print_plan(&c->r);
     bool may_change = r == CLI_OK && settled && !args->dry_run && cli_repair_has_ranges(&c->r);
-    if (may_change && CLI_GIVEN(args, FROM))
+    if (may_change && CLI_GIVEN(args, log.from_node))
         r = confirm_and_force(c);
     if (may_change && r == CLI_OK && args->accept_loss && c->r.lost.count != 0 &&
         cli_repair_all_responded(&c->r))
@@ -516,7 +516,7 @@ int cli_log_repair(const struct cli_args *args)
     }
     if (r == CLI_OK)
         r = find_replicas(&c);
-    if (r == CLI_OK && CLI_GIVEN(args, FROM))
+    if (r == CLI_OK && CLI_GIVEN(args, log.from_node))
         r = check_source(&c);
     if (r == CLI_OK)
         r = repair(&c);

@@ -122,12 +122,12 @@ static void print_result(const struct session *s, const json_t *report)
 
 static int run(const struct cli_args *args, const char *action)
 {
-    struct session s = {.args = args, .action = args->undo ? "undo" : action};
+    struct session s = {.args = args, .action = args->cluster.undo ? "undo" : action};
     const char *argv[2 * CLI_CONFIGS_MAX + 4] = {"server"};
     int argc = 1;
-    if (args->config_file != NULL) {
+    if (args->cluster.config_file != NULL) {
         argv[argc++] = "--config";
-        argv[argc++] = args->config_file;
+        argv[argc++] = args->cluster.config_file;
     }
     for (size_t i = 0; i < args->configs_count; i++) {
         argv[argc++] = "--set";

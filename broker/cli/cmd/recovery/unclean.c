@@ -68,8 +68,9 @@ static int send_request(struct election *e, Kvorum__ElectRequest *request,
                         const Kvorum__ElectResponse **ret)
 {
     const struct cli_args *args = e->client->args;
-    int64_t timeout_ms = CLI_GIVEN(args, TIMEOUT) && args->timeout_ms < INT32_MAX ? args->timeout_ms
-                                                                                  : TIMEOUT_MS;
+    int64_t timeout_ms = CLI_GIVEN(args, timeout_ms) && args->timeout_ms < INT32_MAX
+                             ? args->timeout_ms
+                             : TIMEOUT_MS;
     int r = 0;
     kc_request_set_timeout(&request->base, (int32_t)timeout_ms);
     *ret = cli_call_once(args, e->host, e->port, &request->base, timeout_ms + RESPONSE_MS, e->arena,
