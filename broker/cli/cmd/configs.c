@@ -402,26 +402,19 @@ static bool wanted(const struct cli_args *args, size_t at, struct kw_str name)
 static void print_configs(const struct cli_args *args, const struct cli_config_resource *resource,
                           const struct kw_describe_configs_response_result *all)
 {
-    static const char *const columns[] = {"KEY", "VALUE", "SOURCE", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
+    static const struct cli_column columns[] = {
+        {"KEY", "name"}, {"VALUE"}, {"SOURCE", "source"}, {NULL}};
     json_t *list = json_array();
     for (int32_t i = 0; i < all->configs_count; i++) {
         const struct kw_describe_configs_response_config *w = &all->configs[i];
         if (!wanted(args, 2, w->name))
             continue;
-        (void)json_array_append_new(list, cli_config_json(w));
-        struct kw_str value = shown(w);
-        cli_table_row(t, "%.*s\t%.*s\t%s", CLI_STR(w->name), CLI_STR(value),
-                      cli_config_source_name(w->config_source));
+        json_t *row = cli_row_add(list, "o", cli_config_json(w));
+        cli_row_cell(args, row, "VALUE", "%.*s", CLI_STR(shown(w)));
     }
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:s, s:s, s:O}", "resource_type", kind_of(resource),
-                                       "resource_name", resource->name, "configs", list));
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-    }
-    json_decref(list);
+    cli_report_print(args, "configs", columns,
+                     json_pack("{s:s, s:o, s:o}", "resource_type", kind_of(resource),
+                               "resource_name", cli_text_json(resource->name), "configs", list));
 }
 
 static int get(struct cli_client *c, struct kb_arena *arena)
@@ -565,10 +558,8 @@ static json_t *explain_json(const struct cli_config_resource *resource,
         o, "default", cli_config_builtin_default(json_string_value(json_object_get(o, "name"))));
     for (int32_t i = 0; i < w->synonyms_count; i++) {
         const struct kw_describe_configs_response_synonym *s = &w->synonyms[i];
-        (void)json_array_append_new(synonyms,
-                                    json_pack("{s:o, s:o, s:s}", "name", cli_str_json(s->name),
-                                              "value", cli_str_json(s->value), "source",
-                                              cli_config_source_name(s->source)));
+        cli_row_add(synonyms, "{s:o, s:o, s:s}", "name", cli_str_json(s->name), "value",
+                    cli_str_json(s->value), "source", cli_config_source_name(s->source));
         bool other_unit = i > 0 && s->name.size > 6 &&
                           memcmp(s->name.data + s->name.size - 6, ".hours", 6) == 0;
         if (s->source == SOURCE_DEFAULT && !other_unit)

@@ -335,9 +335,8 @@ json_t *cli_deletions_plan(struct cli_client *c, struct kb_arena *arena,
     if (change->target.type == CLI_CONFIG_BROKER)
         (void)cli_parse_number(change->target.name, 0, INT32_MAX, &s.broker_id);
     if (cli_client_refresh(c, NULL, -1) < 0 || !add_topics(&s, topics, plan))
-        (void)json_array_append_new(
-            plan, json_pack("{s:n, s:n, s:s}", "topic", "deleted_records", "text",
-                            "Topics that you cannot list may lose an unknown number of records."));
+        cli_row_add(plan, "{s:n, s:n, s:s}", "topic", "deleted_records", "text",
+                    "Topics that you cannot list may lose an unknown number of records.");
     cli_cluster_release(&s.cluster);
     (void)kb_free(s.led);
     (void)kb_free(s.topics);

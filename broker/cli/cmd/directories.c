@@ -33,61 +33,42 @@ static int gather(const struct cli_args *args, struct cli_cluster *c, const stru
 
 /* ---- ls ---- */
 
-static void add_row(const struct cli_args *args, struct libscols_table *t, const struct cli_node *n,
-                    const struct cli_directory *d)
+static void add_row(const struct cli_args *args, json_t *rows, const struct cli_node *n,
+                    json_t *directory)
 {
-    const Kvorum__StatusVolume *v = d->volume;
-    bool offline = cli_directory_is(d, "offline");
-    char sizes[3][16] = {"-", "-", "-"};
-    struct kb_buf path = {0};
-    if (v != NULL && v->has_log_bytes)
-        cli_bytes_text(v->log_bytes, sizes[0]);
-    if (v != NULL && v->has_total_bytes) {
-        cli_bytes_text(v->free_bytes, sizes[1]);
-        cli_bytes_text(v->total_bytes, sizes[2]);
-    }
-    cli_escape_controls(kw_str_of(d->path != NULL ? d->path : "?"), &path);
-    cli_table_row(t, "%d\t%.*s\t%s%s\t%u\t%u\t%s\t%s\t%s\t%s", n->id, (int)path.size,
-                  (const char *)path.data, cli_node_is_up(n) || offline ? d->state : "node down",
-                  d->cordoned ? ", cordoned" : "", d->replicas, d->leaders, sizes[0], sizes[1],
-                  sizes[2], v != NULL && v->metadata ? "yes" : "-");
+    const char *state = cli_json_text(directory, "state");
+    bool offline = strcmp(state, "offline") == 0;
+    json_t *row = cli_row_add(rows, "{s:i, s:b}", "node_id", n->id, "node_up", cli_node_is_up(n));
+    (void)json_object_update(row, directory);
+    cli_row_cell(args, row, "STATE", "%s%s", cli_node_is_up(n) || offline ? state : "node down",
+                 json_is_true(json_object_get(row, "cordoned")) ? ", cordoned" : "");
     if (offline || !cli_node_is_up(n))
-        cli_table_color(args, t, CLI_RED);
-    else if (!cli_directory_is(d, "online"))
-        cli_table_color(args, t, CLI_YELLOW);
-    kb_buf_release(&path);
+        cli_row_color(args, row, CLI_RED);
+    else if (strcmp(state, "online") != 0)
+        cli_row_color(args, row, CLI_YELLOW);
 }
 
-static void print_table(const struct cli_args *args, const struct cli_cluster *c,
-                        const struct cli_node *only)
-{
-    static const char *const columns[] = {">NODE", "PATH",  "STATE",   ">REPLICAS", ">LEADERS",
-                                          ">SIZE", ">FREE", ">VOLUME", "METADATA",  NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
-    for (const struct cli_node *n = c->nodes; n < c->nodes + c->nodes_count; n++) {
-        size_t count = 0;
-        struct cli_directory *all = cli_directories(c->best, n->id, n->status, &count);
-        for (size_t i = 0; i < count && (only == NULL || only == n); i++)
-            add_row(args, t, n, &all[i]);
-        (void)kb_free(all);
-    }
-    cli_table_print(t);
-}
-
-static void print_json(const struct cli_args *args, const struct cli_cluster *c,
+static void print_list(const struct cli_args *args, const struct cli_cluster *c,
                        const struct cli_node *only)
 {
+    static const struct cli_column columns[] = {{">NODE", "node_id"},
+                                                {"PATH", "path", cli_cell_escaped, .absent = "?"},
+                                                {"STATE"},
+                                                {">REPLICAS", "replicas"},
+                                                {">LEADERS", "leaders"},
+                                                {">SIZE", "log_bytes", cli_cell_bytes},
+                                                {">FREE", "free_bytes", cli_cell_bytes},
+                                                {">VOLUME", "total_bytes", cli_cell_bytes},
+                                                {"METADATA", "metadata"},
+                                                {NULL}};
     json_t *all = json_array();
     for (const struct cli_node *n = c->nodes; n < c->nodes + c->nodes_count; n++) {
         json_t *own = cli_directories_json(c, n);
-        for (size_t i = 0; i < json_array_size(own) && (only == NULL || only == n); i++) {
-            json_t *o = json_pack("{s:i, s:b}", "node_id", n->id, "node_up", cli_node_is_up(n));
-            (void)json_object_update(o, json_array_get(own, i));
-            (void)json_array_append_new(all, o);
-        }
+        for (size_t i = 0; i < json_array_size(own) && (only == NULL || only == n); i++)
+            add_row(args, all, n, json_array_get(own, i));
         json_decref(own);
     }
-    cli_json_print(args, json_pack("{s:o}", "directories", all));
+    cli_list_print(args, "directories", columns, all);
 }
 
 int cli_dir_ls(const struct cli_args *args)
@@ -96,7 +77,7 @@ int cli_dir_ls(const struct cli_args *args)
     const struct cli_node *only = NULL;
     int r = gather(args, &c, &only);
     if (r == CLI_OK)
-        (args->json ? print_json : print_table)(args, &c, only);
+        print_list(args, &c, only);
     cli_cluster_release(&c);
     return r;
 }
@@ -183,7 +164,7 @@ static void print_removal(const struct removal *r, const Kvorum__DirectoryResult
         cli_json_print(args,
                        json_pack("{s:s, s:i, s:o, s:I, s:I}", "status",
                                  args->dry_run ? "planned" : "done", "node_id", r->request.node_id,
-                                 "path", cli_str_json(kw_str_of(r->request.directory)), "replicas",
+                                 "path", cli_text_json(r->request.directory), "replicas",
                                  (json_int_t)plan->replicas, "last_copies",
                                  (json_int_t)plan->last_copies));
     else if (!args->dry_run)
@@ -260,8 +241,7 @@ int cli_dir_replace(const struct cli_args *args)
     int r = mark_as_replaced(dir, path);
     (void)closedir(dir);
     if (r == CLI_OK && args->json)
-        cli_json_print(
-            args, json_pack("{s:o, s:b}", "path", cli_str_json(kw_str_of(path)), "marked", true));
+        cli_json_print(args, json_pack("{s:o, s:b}", "path", cli_text_json(path), "marked", true));
     else if (r == CLI_OK)
         cli_say(
             args,

@@ -38,11 +38,9 @@ static void print_row(const struct cli_args *args, int32_t seen_by, const Kvorum
 {
     struct kb_buf raw = {0};
     struct kb_buf text = {0};
-    char at[40];
-    cli_time_text(e->wall_ms, at);
     describe(e, &raw);
     cli_escape_controls((struct kw_str){(const char *)raw.data, (int32_t)raw.size}, &text);
-    (void)fprintf(args->out, "%s  %7d  %.*s\n", at, seen_by, (int)text.size,
+    (void)fprintf(args->out, "%s  %7d  %.*s\n", CLI_TIME_TEXT(e->wall_ms), seen_by, (int)text.size,
                   (const char *)text.data);
     kb_buf_release(&raw);
     kb_buf_release(&text);

@@ -17,33 +17,34 @@ static int gather(const struct cli_args *args, struct cli_cluster *ret)
     return CLI_FAILED;
 }
 
-static void print_table(const struct cli_args *args, const struct cli_cluster *c)
+static void print_list(const struct cli_args *args, const struct cli_cluster *c)
 {
-    static const char *const columns[] = {"FEATURE", ">FINALIZED", "SUPPORTED", "STATUS", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
+    static const struct cli_column columns[] = {{"FEATURE", "name"},
+                                                {">FINALIZED", "finalized"},
+                                                {"SUPPORTED"},
+                                                {"STATUS", .absent = "up to date"},
+                                                {NULL}};
+    json_t *rows = cli_features_json(c);
     struct cli_feature f;
     for (size_t i = 0; cli_feature_at(c, i, &f); i++) {
-        char status[48] = "up to date";
+        json_t *row = json_array_get(rows, i);
+        cli_row_cell(args, row, "SUPPORTED", "%d-%d", f.level_min, f.level_max);
         if (f.blocker >= 0)
-            (void)snprintf(status, sizeof(status), "waiting for node %d", f.blocker);
+            cli_row_cell(args, row, "STATUS", "waiting for node %d", f.blocker);
         else if (f.finalized < f.level_max && !c->changes)
-            (void)snprintf(status, sizeof(status), "waiting for a controller");
+            cli_row_cell(args, row, "STATUS", "waiting for a controller");
         else if (f.finalized < f.level_max)
-            (void)snprintf(status, sizeof(status), "level %d can be finalized", f.level_max);
-        cli_table_row(t, "%s\t%d\t%d-%d\t%s", f.name, f.finalized, f.level_min, f.level_max,
-                      status);
+            cli_row_cell(args, row, "STATUS", "level %d can be finalized", f.level_max);
     }
-    cli_table_print(t);
+    cli_list_print(args, "features", columns, rows);
 }
 
 int cli_feature_ls(const struct cli_args *args)
 {
     struct cli_cluster c = {0};
     int r = gather(args, &c);
-    if (r == CLI_OK && args->json)
-        cli_json_print(args, json_pack("{s:o}", "features", cli_features_json(&c)));
-    else if (r == CLI_OK)
-        print_table(args, &c);
+    if (r == CLI_OK)
+        print_list(args, &c);
     cli_cluster_release(&c);
     return r;
 }
@@ -119,8 +120,8 @@ static void print_finalized(const struct cli_args *args,
     json_t *list = json_array();
     for (int32_t i = 0; i < rq->feature_updates_count; i++) {
         const struct kw_update_features_request_update *u = &rq->feature_updates[i];
-        (void)json_array_append_new(list, json_pack("{s:o, s:i}", "name", cli_str_json(u->feature),
-                                                    "finalized", u->max_version_level));
+        cli_row_add(list, "{s:o, s:i}", "name", cli_str_json(u->feature), "finalized",
+                    u->max_version_level);
         if (!args->json)
             (void)fprintf(args->out, "finalized %.*s=%d\n", CLI_STR(u->feature),
                           u->max_version_level);

@@ -132,9 +132,12 @@ static void tell_failure(struct kw_str topic, const struct kw_elect_leaders_resp
 
 static int print_results(struct cli_client *c, const struct kw_elect_leaders_response *got)
 {
-    static const char *const columns[] = {"TOPIC", ">PARTITION", ">LEADER", "STATUS", NULL};
+    static const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                                {">PARTITION", "partition"},
+                                                {">LEADER", "leader"},
+                                                {"STATUS", "status"},
+                                                {NULL}};
     const struct cli_args *args = c->args;
-    struct libscols_table *t = cli_table_new(args, columns);
     json_t *list = json_array();
     int r = CLI_OK;
     for (int32_t i = 0; i < got->replica_election_results_count; i++) {
@@ -153,23 +156,13 @@ static int print_results(struct cli_client *c, const struct kw_elect_leaders_res
                 r = CLI_FAILED;
             if (idle && args->operands_count == 0)
                 continue; /* nearly all of them */
-            cli_table_row(t, "%.*s\t%d\t%d\t%s", CLI_STR(topic->topic), p->partition_id, leader,
-                          status);
-            (void)json_array_append_new(
-                list, json_pack("{s:o, s:i, s:i, s:s}", "topic", cli_str_json(topic->topic),
-                                "partition", p->partition_id, "leader", leader, "status", status));
+            cli_row_add(list, "{s:o, s:i, s:i, s:s}", "topic", cli_str_json(topic->topic),
+                        "partition", p->partition_id, "leader", leader, "status", status);
         }
     }
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:O}", "partitions", list));
-        cli_table_free(t);
-    } else if (json_array_size(list) == 0) {
-        (void)fprintf(args->out, "no election is needed\n");
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-    }
-    json_decref(list);
+    if (!args->json && json_array_size(list) == 0)
+        cli_say(args, "no election is needed");
+    cli_list_print(args, "partitions", columns, list);
     return r;
 }
 

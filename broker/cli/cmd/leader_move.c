@@ -154,22 +154,20 @@ static int await_leader(struct cli_client *c, const struct move *m)
 
 static void print_move(const struct cli_args *args, const struct move *m, const char *status)
 {
-    static const char *const columns[] = {"TOPIC",    ">PARTITION", ">FROM", ">TO",
-                                          "REPLICAS", "STATUS",     NULL};
-    struct libscols_table *table = cli_table_new(args, columns);
-    struct kb_buf order = {0};
-    json_t *replicas = json_array();
-    for (int32_t i = 0; i < m->replicas_count; i++) {
-        kb_buf_printf(&order, "%s%d", i > 0 ? "," : "", m->replicas[i]);
-        (void)json_array_append_new(replicas, json_integer(m->replicas[i]));
-    }
-    cli_table_row(table, "%s\t%d\t%d\t%d\t%.*s\t%s", m->topic.data, m->partition, m->from, m->to,
-                  (int)order.size, (const char *)order.data, status);
-    cli_table_or_json(args, table,
-                      json_pack("{s:o, s:i, s:i, s:i, s:o, s:s}", "topic", cli_str_json(m->topic),
-                                "partition", m->partition, "from", m->from, "to", m->to, "replicas",
-                                replicas, "status", status));
-    kb_buf_release(&order);
+    static const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                                {">PARTITION", "partition"},
+                                                {">FROM", "from"},
+                                                {">TO", "to"},
+                                                {"REPLICAS", "replicas"},
+                                                {"STATUS", "status"},
+                                                {NULL}};
+    json_t *row = json_pack("{s:o, s:i, s:i, s:i, s:o, s:s}", "topic", cli_str_json(m->topic),
+                            "partition", m->partition, "from", m->from, "to", m->to, "replicas",
+                            cli_ids_json(m->replicas, m->replicas_count), "status", status);
+    if (args->json)
+        cli_json_print(args, row);
+    else
+        cli_rows_print(args, json_pack("[o]", row), columns);
 }
 
 static int move(struct cli_client *c, struct kb_arena *arena)

@@ -90,44 +90,35 @@ static void measure(struct rows *rows, const struct cli_broadcast *b)
     qsort(rows->at, rows->count, sizeof(rows->at[0]), largest_first);
 }
 
-/* Appends the size to the cells, and returns it as JSON. */
-static json_t *add_size(struct kb_buf *cells, int64_t bytes)
+static void replica_cell(const json_t *replica, struct kb_buf *ret)
 {
-    char text[16] = "-";
-    if (bytes >= 0)
-        cli_bytes_text((uint64_t)bytes, text);
-    kb_buf_append_str(cells, text);
-    return bytes >= 0 ? json_integer(bytes) : json_null();
+    const json_t *size = json_object_get(replica, "size_bytes");
+    kb_buf_printf(ret, "%lld: %s", cli_json_number(replica, "node_id"),
+                  json_is_null(size) ? "-" : CLI_BYTES_TEXT((uint64_t)json_integer_value(size)));
 }
 
-static json_t *add_row(struct libscols_table *table, const struct row *row)
+static void add_row(json_t *list, const struct row *row)
 {
     const struct kw_metadata_response_partition *p = row->partition;
-    struct kb_buf cells = {0};
     json_t *replicas = json_array();
-    kb_buf_printf(&cells, "%.*s\t%d\t", CLI_STR(row->topic), p->partition_index);
-    json_t *largest = add_size(&cells, row->largest);
-    kb_buf_append_str(&cells, "\t");
-    json_t *total = add_size(&cells, row->largest >= 0 ? row->total : -1);
-    for (int32_t i = 0; i < p->replica_nodes_count; i++) {
-        kb_buf_printf(&cells, "%s%d: ", i > 0 ? ", " : "\t", p->replica_nodes[i]);
-        (void)json_array_append_new(replicas,
-                                    json_pack("{s:i, s:o}", "node_id", p->replica_nodes[i],
-                                              "size_bytes", add_size(&cells, row->sizes[i])));
-    }
-    cli_table_row(table, "%.*s", (int)cells.size, (const char *)cells.data);
-    kb_buf_release(&cells);
-    return json_pack("{s:o, s:i, s:o, s:o, s:o}", "topic", cli_str_json(row->topic), "partition",
-                     p->partition_index, "size_bytes", largest, "total_bytes", total, "replicas",
-                     replicas);
+    for (int32_t i = 0; i < p->replica_nodes_count; i++)
+        cli_row_add(replicas, "{s:i, s:o}", "node_id", p->replica_nodes[i], "size_bytes",
+                    cli_known_json(row->sizes[i]));
+    cli_row_add(list, "{s:o, s:i, s:o, s:o, s:o}", "topic", cli_str_json(row->topic), "partition",
+                p->partition_index, "size_bytes", cli_known_json(row->largest), "total_bytes",
+                cli_number_json(row->largest >= 0, row->total), "replicas", replicas);
 }
 
 static void print_sizes(const struct cli_client *c, const struct cli_broadcast *b)
 {
-    static const char *const columns[] = {"TOPIC",  ">PARTITION", ">SIZE",
-                                          ">TOTAL", "REPLICAS",   NULL};
+    static const struct cli_column columns[] = {
+        {"TOPIC", "topic"},
+        {">PARTITION", "partition"},
+        {">SIZE", "size_bytes", cli_cell_bytes},
+        {">TOTAL", "total_bytes", cli_cell_bytes},
+        {"REPLICAS", "replicas", replica_cell, .separator = ", "},
+        {NULL}};
     const struct cli_args *args = c->args;
-    struct libscols_table *table = cli_table_new(args, columns);
     json_t *list = json_array();
     struct rows rows = {0};
     for (int32_t i = 0; i < c->metadata->topics_count; i++) {
@@ -138,10 +129,10 @@ static void print_sizes(const struct cli_client *c, const struct cli_broadcast *
     }
     measure(&rows, b);
     for (size_t i = 0; i < rows.count; i++) {
-        (void)json_array_append_new(list, add_row(table, &rows.at[i]));
+        add_row(list, &rows.at[i]);
         (void)kb_free(rows.at[i].sizes);
     }
-    cli_table_or_json(args, table, json_pack("{s:o}", "partitions", list));
+    cli_list_print(args, "partitions", columns, list);
     (void)kb_free(rows.at);
 }
 

@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "broker/cli/client/partitioner.h"
@@ -44,13 +43,6 @@ struct produce {
     bool explained;  /* a failure with a message from the broker was printed */
     int code;
 };
-
-static int64_t wall_ms(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_REALTIME, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 /* ---- outcomes ----------------------------------------------------------------------------------
  */
@@ -139,7 +131,7 @@ static int take_line(struct produce *p, const char *text, size_t size)
         partition = in.key.data != NULL
                         ? cli_key_partition(in.key.data, (size_t)in.key.size, t->partitions_count)
                         : cli_producer_pick(p->producer, p->topic, t->partitions_count);
-    int r = cli_producer_add(p->producer, p->topic, partition, wall_ms(), in.key, in.value,
+    int r = cli_producer_add(p->producer, p->topic, partition, cli_wall_ms(), in.key, in.value,
                              in.headers, in.headers_count, p->lines);
     if (r < 0)
         cli_error("line %" PRIu64

@@ -140,7 +140,8 @@ static void warn_if_overridden(const char *current)
                   overriding_variable());
 }
 
-static json_t *add_row(struct libscols_table *table, const struct cli_profile *p, bool current)
+static void add_row(const struct cli_args *args, json_t *list, const struct cli_profile *p,
+                    bool current)
 {
     struct kb_buf text = {0};
     json_t *options = json_object();
@@ -150,23 +151,24 @@ static json_t *add_row(struct libscols_table *table, const struct cli_profile *p
             continue;
         kb_buf_printf(&text, "%s%s=", text.size > 0 ? " " : "", cli_profile_key(i));
         cli_escape_controls(kw_str_of(p->values[i]), &text);
-        (void)json_object_set_new(options, cli_profile_key(i),
-                                  cli_str_json(kw_str_of(p->values[i])));
+        (void)json_object_set_new(options, cli_profile_key(i), cli_text_json(p->values[i]));
     }
     kb_buf_printf(&text, "%s", has_password ? " (saved password)" : text.size == 0 ? "-" : "");
-    cli_table_row(table, "%s\t%s\t%s\t%.*s", p->name, current ? "yes" : "-",
-                  p->values[CLI_PROFILE_BOOTSTRAP], (int)text.size, (const char *)text.data);
+    json_t *row = cli_row_add(list, "{s:s, s:b, s:o, s:o, s:b}", "name", p->name, "current",
+                              current, "bootstrap_server",
+                              cli_text_json(p->values[CLI_PROFILE_BOOTSTRAP]), "options", options,
+                              "saved_password", has_password);
+    cli_row_cell(args, row, "OPTIONS", "%.*s", (int)text.size, (const char *)text.data);
     kb_buf_release(&text);
-    return json_pack("{s:s, s:b, s:o, s:o, s:b}", "name", p->name, "current", current,
-                     "bootstrap_server", cli_str_json(kw_str_of(p->values[CLI_PROFILE_BOOTSTRAP])),
-                     "options", options, "saved_password", has_password);
 }
 
 int cli_profile_ls(const struct cli_args *args)
 {
-    static const char *const columns[] = {"PROFILE", "CURRENT", "BOOTSTRAP-SERVER", "OPTIONS",
-                                          NULL};
-    struct libscols_table *table = cli_table_new(args, columns);
+    static const struct cli_column columns[] = {{"PROFILE", "name"},
+                                                {"CURRENT", "current"},
+                                                {"BOOTSTRAP-SERVER", "bootstrap_server"},
+                                                {"OPTIONS"},
+                                                {NULL}};
     json_t *names = cli_profile_names();
     json_t *list = json_array();
     char *current = NULL;
@@ -174,13 +176,12 @@ int cli_profile_ls(const struct cli_args *args)
     for (size_t i = 0; i < json_array_size(names); i++) {
         struct cli_profile p = {0};
         if (cli_profile_read(json_string_value(json_array_get(names, i)), &p) == CLI_OK)
-            (void)json_array_append_new(
-                list, add_row(table, &p, current != NULL && strcmp(current, p.name) == 0));
+            add_row(args, list, &p, current != NULL && strcmp(current, p.name) == 0);
         else
             r = CLI_FAILED;
         cli_profile_release(&p);
     }
-    cli_table_or_json(args, table, json_pack("{s:o}", "profiles", list));
+    cli_list_print(args, "profiles", columns, list);
     warn_if_overridden(current);
     json_decref(names);
     (void)kb_free(current);

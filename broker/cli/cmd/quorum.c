@@ -1,6 +1,5 @@
 /* kvorum quorum status, quorum replication: consensus as each node sees it, and as the leader does.
  * The names in JSON are those of kafka-metadata-quorum, in snake_case. */
-#include <time.h>
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/report/client_text.h"
@@ -45,21 +44,14 @@ static int describe_quorum(struct cli_client *c, struct kb_arena *arena,
     return CLI_OK;
 }
 
-static int64_t wall_ms(void)
+static void age_cell(const json_t *time, struct kb_buf *ret)
 {
-    struct timespec t;
-    (void)clock_gettime(CLOCK_REALTIME, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-static void age_cell(int64_t at_ms, char text[32])
-{
-    int64_t age = wall_ms() - at_ms;
-    cli_age_text(at_ms < 0 ? -1 : age > 0 ? age : 0, text);
+    int64_t at_ms = json_integer_value(time);
+    int64_t now_ms = cli_wall_ms();
+    kb_buf_append_str(ret, CLI_AGE_TEXT(at_ms < 0 ? -1 : at_ms < now_ms ? now_ms - at_ms : 0));
 }
 
 struct replication {
-    struct libscols_table *table;
     json_t *list;
     int32_t leader;
     int64_t leader_end;
@@ -68,25 +60,15 @@ struct replication {
 static void add_replica(struct replication *to,
                         const struct kw_describe_quorum_response_replica_state *s, bool voter)
 {
-    char directory[KB_UUID_TEXT_SIZE];
-    char fetched[32];
-    char caught_up[32];
     const char *status = s->replica_id == to->leader ? "Leader" : voter ? "Follower" : "Observer";
     bool known = s->log_end_offset >= 0;
     int64_t lag = known && to->leader_end > s->log_end_offset ? to->leader_end - s->log_end_offset
                                                               : 0;
-    kb_uuid_format(&s->replica_directory_id, directory);
-    age_cell(s->last_fetch_timestamp, fetched);
-    age_cell(s->last_caught_up_timestamp, caught_up);
-    cli_table_row(to->table, "%d\t%s\t%" PRId64 "\t%" PRId64 "\t%s\t%s\t%s", s->replica_id,
-                  directory, s->log_end_offset, lag, fetched, caught_up, status);
-    (void)json_array_append_new(
-        to->list,
-        json_pack("{s:i, s:o, s:I, s:I, s:I, s:I, s:s}", "node_id", s->replica_id, "directory_id",
-                  cli_uuid_json(&s->replica_directory_id), "log_end_offset",
-                  (json_int_t)s->log_end_offset, "lag", (json_int_t)lag, "last_fetch_timestamp",
-                  (json_int_t)s->last_fetch_timestamp, "last_caught_up_timestamp",
-                  (json_int_t)s->last_caught_up_timestamp, "status", status));
+    cli_row_add(to->list, "{s:i, s:o, s:I, s:I, s:I, s:I, s:s}", "node_id", s->replica_id,
+                "directory_id", cli_uuid_json(&s->replica_directory_id), "log_end_offset",
+                (json_int_t)s->log_end_offset, "lag", (json_int_t)lag, "last_fetch_timestamp",
+                (json_int_t)s->last_fetch_timestamp, "last_caught_up_timestamp",
+                (json_int_t)s->last_caught_up_timestamp, "status", status);
 }
 
 static int64_t end_of(const struct kw_describe_quorum_response_partition *p, int32_t id)
@@ -100,30 +82,30 @@ static int64_t end_of(const struct kw_describe_quorum_response_partition *p, int
 
 static int replication(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {">NODE",      "DIRECTORY-ID",   ">LOG-END", ">LAG",
-                                          "LAST-FETCH", "LAST-CAUGHT-UP", "STATUS",   NULL};
+    static const struct cli_column columns[] = {
+        {">NODE", "node_id"},
+        {"DIRECTORY-ID", "directory_id", .absent = "AAAAAAAAAAAAAAAAAAAAAA"},
+        {">LOG-END", "log_end_offset"},
+        {">LAG", "lag"},
+        {"LAST-FETCH", "last_fetch_timestamp", age_cell},
+        {"LAST-CAUGHT-UP", "last_caught_up_timestamp", age_cell},
+        {"STATUS", "status"},
+        {NULL}};
     const struct kw_describe_quorum_response *whole = NULL;
     const struct kw_describe_quorum_response_partition *p = NULL;
     int r = describe_quorum(c, arena, &whole, &p);
     if (r != CLI_OK || p == NULL)
         return r;
-    struct replication to = {.table = cli_table_new(c->args, columns),
-                             .list = json_array(),
-                             .leader = p->leader_id,
-                             .leader_end = end_of(p, p->leader_id)};
+    struct replication to = {
+        .list = json_array(), .leader = p->leader_id, .leader_end = end_of(p, p->leader_id)};
     for (int32_t i = 0; i < p->current_voters_count; i++)
         add_replica(&to, &p->current_voters[i], true);
     for (int32_t i = 0; i < p->observers_count; i++)
         add_replica(&to, &p->observers[i], false);
-    if (c->args->json) {
-        cli_json_print(c->args, json_pack("{s:i, s:i, s:I, s:O}", "leader_id", p->leader_id,
-                                          "leader_epoch", p->leader_epoch, "high_watermark",
-                                          (json_int_t)p->high_watermark, "replicas", to.list));
-        cli_table_free(to.table);
-    } else {
-        cli_table_print(to.table);
-    }
-    json_decref(to.list);
+    cli_report_print(c->args, "replicas", columns,
+                     json_pack("{s:i, s:i, s:I, s:o}", "leader_id", p->leader_id, "leader_epoch",
+                               p->leader_epoch, "high_watermark", (json_int_t)p->high_watermark,
+                               "replicas", to.list));
     return CLI_OK;
 }
 
@@ -219,11 +201,6 @@ static uint64_t newest_index(const struct cli_cluster *c)
     return newest;
 }
 
-static json_t *known(int64_t v)
-{
-    return v < 0 ? json_null() : json_integer((json_int_t)v);
-}
-
 static void print_json(const struct cli_args *args, const struct cli_cluster *c)
 {
     struct summary s = summarize(c);
@@ -236,51 +213,50 @@ static void print_json(const struct cli_args *args, const struct cli_cluster *c)
             (void)json_array_append_new(n->voter ? voters : observers, member_json(n));
         (void)json_array_append_new(nodes, view_json(n, newest_index(c)));
     }
-    cli_json_print(
-        args, json_pack("{s:s?, s:i, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "cluster_id",
-                        c->best->cluster_id, "leader_id", s.leader_id, "leader_epoch",
-                        (json_int_t)s.leader_epoch, "high_watermark", (json_int_t)s.high_watermark,
-                        "max_follower_lag", known(s.follower_lag), "max_follower_lag_time_ms",
-                        known(s.follower_time_ms), "current_voters", voters, "current_observers",
-                        observers, "nodes", nodes, "problems", cli_words_problems(c)));
+    cli_json_print(args, json_pack("{s:s?, s:i, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o}",
+                                   "cluster_id", c->best->cluster_id, "leader_id", s.leader_id,
+                                   "leader_epoch", (json_int_t)s.leader_epoch, "high_watermark",
+                                   (json_int_t)s.high_watermark, "max_follower_lag",
+                                   cli_known_json(s.follower_lag), "max_follower_lag_time_ms",
+                                   cli_known_json(s.follower_time_ms), "current_voters", voters,
+                                   "current_observers", observers, "nodes", nodes, "problems",
+                                   cli_words_problems(c)));
 }
 
-static void print_view(const struct cli_args *args, const struct cli_cluster *c,
-                       struct libscols_table *t, const struct cli_node *n, uint64_t newest)
+static void add_view(const struct cli_args *args, const struct cli_cluster *c, json_t *rows,
+                     const struct cli_node *n)
 {
-    const Kvorum__StatusResponse *s = n->status;
-    char leader[16] = "none";
+    json_t *row = cli_row_add(rows, "o", view_json(n, newest_index(c)));
+    cli_row_cell(args, row, "KIND", n->voter ? "voter" : cli_node_is_up(n) ? "observer" : "-");
+    cli_row_cell(args, row, "ADDRESS", "%s:%u", n->host != NULL ? n->host : "?", n->port);
     if (n->indirect) {
-        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t", n->id,
-                      n->id == c->controller_id ? "leader" : cli_node_role(c, n),
-                      n->voter ? "voter" : "observer", n->host != NULL ? n->host : "?", n->port);
-        return;
+        cli_row_cell(args, row, "ROLE", "%s",
+                     n->id == c->controller_id ? "leader" : cli_node_role(c, n));
+    } else if (n->status == NULL) {
+        cli_row_cell(args, row, "ROLE", "%s", n->address_of >= 0 ? cli_node_state(n) : "DOWN");
+        cli_row_color(args, row, CLI_RED);
+    } else if (n->status->leader_id < 0) {
+        cli_row_cell(args, row, "LEADER", "none");
     }
-    if (s == NULL) {
-        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s", n->id,
-                      n->address_of >= 0 ? cli_node_state(n) : "DOWN", n->voter ? "voter" : "-",
-                      n->host != NULL ? n->host : "?", n->port, cli_node_down_reason(n));
-        cli_table_color(args, t, CLI_RED);
-        return;
-    }
-    if (s->leader_id >= 0)
-        (void)snprintf(leader, sizeof(leader), "%d", s->leader_id);
-    cli_table_row(t,
-                  "%d\t%s\t%s\t%" PRIu64 "\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64
-                  "\t%s\t%s:%u\t%s",
-                  n->id, s->role != NULL ? s->role : "-", n->voter ? "voter" : "observer", s->term,
-                  leader, s->last_index, s->commit_index, s->applied_index,
-                  newest > s->last_index ? newest - s->last_index : 0,
-                  s->directory_id != NULL ? s->directory_id : "-", n->host, n->port, "");
 }
 
 static void print_table(const struct cli_args *args, const struct cli_cluster *c)
 {
-    static const char *const columns[] = {
-        ">NODE",    "ROLE", "KIND",         ">TERM",   ">LEADER", ">LOG-END", ">COMMIT",
-        ">APPLIED", ">LAG", "DIRECTORY-ID", "ADDRESS", "ERROR",   NULL};
+    static const struct cli_column columns[] = {{">NODE", "node_id"},
+                                                {"ROLE", "role"},
+                                                {"KIND"},
+                                                {">TERM", "term"},
+                                                {">LEADER", "leader_id"},
+                                                {">LOG-END", "last_index"},
+                                                {">COMMIT", "commit_index"},
+                                                {">APPLIED", "applied_index"},
+                                                {">LAG", "lag"},
+                                                {"DIRECTORY-ID", "directory_id"},
+                                                {"ADDRESS"},
+                                                {"ERROR", "error", .absent = ""},
+                                                {NULL}};
     struct summary s = summarize(c);
-    struct libscols_table *t = cli_table_new(args, columns);
+    json_t *rows = json_array();
     (void)fprintf(args->out, "cluster %s  ",
                   c->best->cluster_id != NULL ? c->best->cluster_id : "(not formed yet)");
     if (s.leader_id >= 0 && s.follower_lag < 0)
@@ -294,8 +270,8 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     else
         (void)fprintf(args->out, "no leader (highest term %" PRIu64 ")\n", s.leader_epoch);
     for (size_t i = 0; i < c->nodes_count; i++)
-        print_view(args, c, t, &c->nodes[i], newest_index(c));
-    cli_table_print(t);
+        add_view(args, c, rows, &c->nodes[i]);
+    cli_rows_print(args, rows, columns);
     if (!c->changes) {
         struct kb_buf text = {0};
         cli_words_no_quorum(c, &text);

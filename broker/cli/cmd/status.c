@@ -46,27 +46,21 @@ static json_t *limits_json(const Kvorum__StatusResponse *s)
     json_t *list = json_array();
     for (size_t i = 0; i < s->n_limits; i++) {
         const Kvorum__StatusLimit *l = s->limits[i];
-        (void)json_array_append_new(
-            list, json_pack("{s:s, s:s?, s:I, s:I, s:I, s:s}", "name", l->name, "key", l->key,
-                            "value", (json_int_t)l->value, "hits", (json_int_t)l->hits, "age_ms",
-                            (json_int_t)l->age_ms, "effect", l->effect));
+        cli_row_add(list, "{s:s, s:s?, s:I, s:I, s:I, s:s}", "name", l->name, "key", l->key,
+                    "value", (json_int_t)l->value, "hits", (json_int_t)l->hits, "age_ms",
+                    (json_int_t)l->age_ms, "effect", l->effect);
     }
     return list;
 }
 
-static json_t *number_or_null(bool known, uint64_t value)
-{
-    return known ? json_integer((json_int_t)value) : json_null();
-}
-
 static json_t *storage_json(const Kvorum__StatusResponse *s)
 {
-    return json_pack("{s:o, s:b, s:o, s:o, s:o, s:o}", "log_dir",
-                     cli_str_json(kw_str_of(s->log_dir)), "full", s->disk_full, "volume_bytes",
-                     number_or_null(s->has_volume_bytes, s->volume_bytes), "free_bytes",
-                     number_or_null(s->has_volume_free_bytes, s->volume_free_bytes), "stray_logs",
-                     number_or_null(s->has_stray_logs, s->stray_logs), "stray_bytes",
-                     number_or_null(s->has_stray_bytes, s->stray_bytes));
+    return json_pack("{s:o, s:b, s:o, s:o, s:o, s:o}", "log_dir", cli_text_json(s->log_dir), "full",
+                     s->disk_full, "volume_bytes",
+                     cli_number_json(s->has_volume_bytes, s->volume_bytes), "free_bytes",
+                     cli_number_json(s->has_volume_free_bytes, s->volume_free_bytes), "stray_logs",
+                     cli_number_json(s->has_stray_logs, s->stray_logs), "stray_bytes",
+                     cli_number_json(s->has_stray_bytes, s->stray_bytes));
 }
 
 static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)

@@ -38,11 +38,6 @@ static double number(const json_t *o, const char *key)
     return json_number_value(json_object_get(o, key));
 }
 
-static const char *string(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
 /* ---- nodes ---- */
 
 static uint64_t counter(const Kvorum__StatusResponse *s, const char *name)
@@ -99,9 +94,8 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n,
                          const struct span *s)
 {
     json_t *o = json_pack("{s:i, s:o, s:o, s:I}", "node_id", n->id, "state",
-                          cli_str_json(kw_str_of(cli_node_state(n))), "role",
-                          cli_str_json(kw_str_of(cli_node_role(c, n))), "leaders",
-                          (json_int_t)n->leaders);
+                          cli_text_json(cli_node_state(n)), "role",
+                          cli_text_json(cli_node_role(c, n)), "leaders", (json_int_t)n->leaders);
     (void)json_object_set_new(o, "requests_per_s", rate_json(s, "requests"));
     (void)json_object_set_new(o, "produce_records_per_s", rate_json(s, "produce_records"));
     (void)json_object_set_new(o, "produce_bytes_per_s", rate_json(s, "produce_bytes"));
@@ -177,64 +171,43 @@ static json_t *rank_topics(json_t *topics)
 
 /* ---- output ---- */
 
-enum unit { COUNT, BYTES, MILLIS };
-
-static void add_cell(struct kb_buf *row, const json_t *o, const char *key, enum unit unit)
+static void millis_cell(const json_t *ms, struct kb_buf *ret)
 {
-    char bytes[16];
-    if (!json_is_number(json_object_get(o, key))) {
-        kb_buf_append_str(row, "\t-");
-    } else if (unit == BYTES) {
-        cli_bytes_text((uint64_t)number(o, key), bytes);
-        kb_buf_printf(row, "\t%s", bytes);
-    } else {
-        kb_buf_printf(row, unit == MILLIS ? "\t%g ms" : "\t%.0f", number(o, key));
-    }
+    kb_buf_printf(ret, "%g ms", json_number_value(ms));
 }
 
-static void add_traffic_cells(struct kb_buf *row, const json_t *o)
+static void print_nodes(const struct cli_args *args, json_t *nodes)
 {
-    add_cell(row, o, "produce_records_per_s", COUNT);
-    add_cell(row, o, "produce_bytes_per_s", BYTES);
-    add_cell(row, o, "fetch_bytes_per_s", BYTES);
-}
-
-static void print_nodes(const struct cli_args *args, const json_t *nodes)
-{
-    static const char *const columns[] = {"NODE",       "STATE", ">LEADERS", ">REQ/S",
-                                          ">RECORDS/S", ">IN/S", ">OUT/S",   ">PRODUCE-p99",
-                                          ">SYNC-p99",  NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
+    static const struct cli_column columns[] = {{"NODE", "node_id"},
+                                                {"STATE", "state"},
+                                                {">LEADERS", "leaders"},
+                                                {">REQ/S", "requests_per_s"},
+                                                {">RECORDS/S", "produce_records_per_s"},
+                                                {">IN/S", "produce_bytes_per_s", cli_cell_bytes},
+                                                {">OUT/S", "fetch_bytes_per_s", cli_cell_bytes},
+                                                {">PRODUCE-p99", "produce_p99_ms", millis_cell},
+                                                {">SYNC-p99", "sync_p99_ms", millis_cell},
+                                                {NULL}};
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *o = json_array_get(nodes, i);
-        struct kb_buf row = {0};
-        add_cell(&row, o, "leaders", COUNT);
-        add_cell(&row, o, "requests_per_s", COUNT);
-        add_traffic_cells(&row, o);
-        add_cell(&row, o, "produce_p99_ms", MILLIS);
-        add_cell(&row, o, "sync_p99_ms", MILLIS);
-        cli_table_row(t, "%.0f\t%s%.*s", number(o, "node_id"), string(o, "state"), (int)row.size,
-                      (const char *)row.data);
-        cli_table_color(args, t, strcmp(string(o, "state"), "running") == 0 ? CLI_PLAIN : CLI_RED);
-        kb_buf_release(&row);
+        if (strcmp(cli_json_text(json_array_get(nodes, i), "state"), "running") != 0)
+            cli_row_color(args, json_array_get(nodes, i), CLI_RED);
     }
-    cli_table_print(t);
+    cli_rows_print(args, json_incref(nodes), columns);
 }
 
 static void print_topics(const struct cli_args *args, const json_t *topics)
 {
-    static const char *const columns[] = {"TOPIC", ">RECORDS/S", ">IN/S", ">OUT/S", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
+    static const struct cli_column columns[] = {{"TOPIC", "name"},
+                                                {">RECORDS/S", "produce_records_per_s"},
+                                                {">IN/S", "produce_bytes_per_s", cli_cell_bytes},
+                                                {">OUT/S", "fetch_bytes_per_s", cli_cell_bytes},
+                                                {NULL}};
+    json_t *rows = json_array();
     size_t count = json_array_size(topics);
-    for (size_t i = 0; i < count && i < TOPIC_ROWS_MAX; i++) {
-        const json_t *o = json_array_get(topics, i);
-        struct kb_buf row = {0};
-        add_traffic_cells(&row, o);
-        cli_table_row(t, "%s%.*s", string(o, "name"), (int)row.size, (const char *)row.data);
-        kb_buf_release(&row);
-    }
+    for (size_t i = 0; i < count && i < TOPIC_ROWS_MAX; i++)
+        (void)json_array_append(rows, json_array_get(topics, i));
     (void)fputs(count > 0 ? "\n" : "\nNo topic has traffic.\n", args->out);
-    cli_table_print(t);
+    cli_rows_print(args, rows, columns);
     if (count > TOPIC_ROWS_MAX)
         (void)fprintf(args->out, "and %zu more; -o json lists all\n", count - TOPIC_ROWS_MAX);
 }

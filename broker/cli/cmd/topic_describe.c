@@ -5,7 +5,6 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/cmd/topic_tier.h"
 #include "broker/cli/report/causes.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/mirrors.h"
@@ -35,19 +34,10 @@ struct topic {
     size_t count;         /* that the filters let through */
 };
 
-static struct cli_node *find_node(struct cli_cluster *cluster, int32_t id)
-{
-    for (size_t i = 0; i < cluster->nodes_count; i++) {
-        if (cluster->nodes[i].id == id)
-            return &cluster->nodes[i];
-    }
-    return NULL;
-}
-
 static const Kvorum__StatusPartition *status_of(struct cli_cluster *cluster, int32_t node,
                                                 struct kw_str topic, int32_t index)
 {
-    const struct cli_node *n = find_node(cluster, node);
+    const struct cli_node *n = cli_cluster_node(cluster, node);
     for (size_t i = 0; n != NULL && n->status != NULL && i < n->status->n_partitions; i++) {
         /* The list of a single topic has the partition at its index. */
         const Kvorum__StatusPartition *p =
@@ -269,28 +259,15 @@ static void list_ids(struct kb_buf *out, const int32_t *ids, int32_t count)
         kb_buf_append_str(out, "-");
 }
 
-/* Columns that are there only when some row needs them. */
-struct columns {
-    bool move;
-    bool elr;
-    bool offline;
-    bool ends;
-    bool left;
-};
-
-static void log_ends_text(struct cli_cluster *cluster, const struct topic *t,
-                          const struct partition *p, struct kb_buf *out)
+static void log_end_cell(const json_t *replica, struct kb_buf *ret)
 {
-    for (int32_t i = 0; i < p->meta->replica_nodes_count; i++) {
-        struct replica r = replica_of(cluster, t, p, p->meta->replica_nodes[i]);
-        kb_buf_printf(out, "%s%d:", i > 0 ? " " : "", p->meta->replica_nodes[i]);
-        if (r.log_end < 0)
-            kb_buf_append_str(out, "?");
-        else
-            kb_buf_printf(out, "%" PRId64, r.log_end);
-        if (r.lag > 0)
-            kb_buf_printf(out, "(-%" PRId64 ")", r.lag);
-    }
+    kb_buf_printf(ret, "%lld:", cli_json_number(replica, "node_id"));
+    if (json_is_null(json_object_get(replica, "log_end")))
+        kb_buf_append_str(ret, "?");
+    else
+        kb_buf_printf(ret, "%lld", cli_json_number(replica, "log_end"));
+    if (cli_json_number(replica, "lag") > 0)
+        kb_buf_printf(ret, "(-%lld)", cli_json_number(replica, "lag"));
 }
 
 /* "3: fenced 0.9 s ago" for each replica that left. False: none did. */
@@ -302,89 +279,43 @@ static bool left_text(struct cli_cluster *cluster, const struct topic *t, const 
     bool any = false;
     for (size_t i = 0; leader != NULL && i < leader->n_peers; i++) {
         const Kvorum__StatusReplica *peer = leader->peers[i];
-        char age[32];
         if (peer->left_reason == NULL || peer->in_isr)
             continue;
-        cli_age_text(peer->has_left_age_ms ? (int64_t)peer->left_age_ms : -1, age);
         kb_buf_printf(out, "%s%d: %s %s", any ? ", " : "", peer->node_id,
-                      cli_left_reason_text(peer->left_reason), age);
+                      cli_left_reason_text(peer->left_reason),
+                      CLI_AGE_TEXT(peer->has_left_age_ms ? (int64_t)peer->left_age_ms : -1));
         any = true;
     }
     return any;
 }
 
-static struct columns needed(struct cli_cluster *cluster, const struct topic *t)
-{
-    struct columns n = {0};
-    for (size_t i = 0; i < t->count; i++) {
-        const struct partition *p = &t->partitions[i];
-        struct kb_buf left = {0};
-        n.elr |= p->elr != NULL && p->elr->eligible_leader_replicas_count > 0;
-        n.move |= p->move->replicas_count > 0;
-        n.offline |= p->meta->offline_replicas_count > 0;
-        n.ends |= p->status != NULL;
-        n.left |= left_text(cluster, t, p, &left);
-        kb_buf_release(&left);
-    }
-    return n;
-}
+/* Columns that are there only when some row needs them. */
+struct needed {
+    bool move, elr, offline, ends, left;
+};
 
-static void number_text(int64_t v, struct kb_buf *out)
+static void finish_row(const struct cli_args *args, struct cli_cluster *cluster,
+                       const struct topic *t, const struct partition *p, json_t *row,
+                       struct needed *with)
 {
-    if (v < 0)
-        kb_buf_append_str(out, "\t-");
-    else
-        kb_buf_printf(out, "\t%" PRId64, v);
-}
-
-static void print_partition(const struct cli_args *args, struct cli_cluster *cluster,
-                            const struct topic *t, const struct partition *p,
-                            const struct columns *with, struct libscols_table *table)
-{
-    struct kb_buf row = {0};
     const struct kw_metadata_response_partition *m = p->meta;
-    kb_buf_printf(&row, "%d\t", m->partition_index);
-    kb_buf_printf(&row, m->leader_id >= 0 ? "%d" : "none", m->leader_id);
-    kb_buf_printf(&row, "\t%d\t", m->leader_epoch);
-    list_ids(&row, m->replica_nodes, m->replica_nodes_count);
-    kb_buf_append_str(&row, "\t");
-    list_ids(&row, m->isr_nodes, m->isr_nodes_count);
-    if (with->move) {
-        kb_buf_append_str(&row, "\t");
-        list_ids(&row, p->move->adding_replicas, p->move->adding_replicas_count);
-        kb_buf_append_str(&row, "\t");
-        list_ids(&row, p->move->removing_replicas, p->move->removing_replicas_count);
-    }
-    if (with->elr)
-        kb_buf_append_str(&row, "\t");
-    if (with->elr && p->elr != NULL)
-        list_ids(&row, p->elr->eligible_leader_replicas, p->elr->eligible_leader_replicas_count);
-    if (with->offline) {
-        kb_buf_append_str(&row, "\t");
-        list_ids(&row, m->offline_replicas, m->offline_replicas_count);
-    }
-    number_text(p->log_start, &row);
-    number_text(p->last_stable, &row);
-    number_text(p->high_watermark, &row);
-    if (with->ends) {
-        char size[16] = "-";
-        if (p->status != NULL)
-            cli_bytes_text(p->status->size_bytes, size);
-        kb_buf_printf(&row, "\t%s\t", size);
-        log_ends_text(cluster, t, p, &row);
-    }
-    if (t->remote_bytes >= 0)
-        cli_tier_cells(p->status, &row);
-    if (with->left) {
-        kb_buf_append_str(&row, "\t");
-        (void)left_text(cluster, t, p, &row);
-    }
-    cli_table_row(table, "%.*s", (int)row.size, (const char *)row.data);
+    struct kb_buf left = {0};
+    with->move |= p->move->replicas_count > 0;
+    with->elr |= p->elr != NULL && p->elr->eligible_leader_replicas_count > 0;
+    with->offline |= m->offline_replicas_count > 0;
+    with->ends |= p->status != NULL;
+    with->left |= left_text(cluster, t, p, &left);
+    if (left.size > 0)
+        cli_row_cell(args, row, "LEFT-ISR", "%.*s", (int)left.size, (const char *)left.data);
+    if (m->leader_id < 0)
+        cli_row_cell(args, row, "LEADER", "none");
+    if (p->elr == NULL)
+        cli_row_cell(args, row, "ELR", "%s", "");
     if (m->leader_id < 0 || m->isr_nodes_count < p->min_isr)
-        cli_table_color(args, table, CLI_RED);
+        cli_row_color(args, row, CLI_RED);
     else if (m->isr_nodes_count < p->factor)
-        cli_table_color(args, table, CLI_YELLOW);
-    kb_buf_release(&row);
+        cli_row_color(args, row, CLI_YELLOW);
+    kb_buf_release(&left);
 }
 
 static void print_configs(const struct cli_args *args, const struct topic *t)
@@ -408,7 +339,6 @@ static void print_mirror(const struct cli_args *args, const json_t *mirror)
 
 static void print_heading(const struct cli_args *args, const struct topic *t)
 {
-    char size[16];
     char id[KB_UUID_TEXT_SIZE];
     kb_uuid_format(&t->meta->topic_id, id);
     (void)fprintf(args->out, "topic %.*s  %d partition%s", CLI_STR(t->meta->name),
@@ -419,69 +349,65 @@ static void print_heading(const struct cli_args *args, const struct topic *t)
     if (t->count > 0 && t->partitions[0].min_isr > 0)
         (void)fprintf(args->out, "  min ISR %d", t->partitions[0].min_isr);
     if (t->size_bytes >= 0) {
-        cli_bytes_text((uint64_t)t->size_bytes, size);
-        (void)fprintf(args->out, "  size %s", size);
+        (void)fprintf(args->out, "  size %s", CLI_BYTES_TEXT((uint64_t)t->size_bytes));
     }
     if (t->remote_bytes >= 0) {
-        cli_bytes_text((uint64_t)t->remote_bytes, size);
-        (void)fprintf(args->out, "  remote %s", size);
+        (void)fprintf(args->out, "  remote %s", CLI_BYTES_TEXT((uint64_t)t->remote_bytes));
     }
     (void)fprintf(args->out, "  id %s%s\n", id, t->meta->is_internal ? "  internal" : "");
 }
 
 static void print_topic(const struct cli_args *args, struct cli_cluster *cluster,
-                        const struct topic *t)
+                        const struct topic *t, json_t *rows)
 {
-    struct columns with = needed(cluster, t);
-    const char *names[16 + CLI_TIER_COLUMNS];
-    size_t n = 0;
+    const bool tiered = t->remote_bytes >= 0;
+    struct needed with = {0};
     print_heading(args, t);
     print_mirror(args, t->mirror);
     print_configs(args, t);
-    names[n++] = ">PARTITION";
-    names[n++] = ">LEADER";
-    names[n++] = ">EPOCH";
-    names[n++] = "REPLICAS";
-    names[n++] = "ISR";
-    if (with.move) {
-        names[n++] = "ADDING";
-        names[n++] = "REMOVING";
-    }
-    if (with.elr)
-        names[n++] = "ELR";
-    if (with.offline)
-        names[n++] = "OFFLINE";
-    names[n++] = ">LOG-START";
-    names[n++] = ">LAST-STABLE";
-    names[n++] = ">HIGH-WATERMARK";
-    if (with.ends) {
-        names[n++] = ">SIZE";
-        names[n++] = "LOG-END(LAG)";
-    }
-    for (size_t i = 0; t->remote_bytes >= 0 && i < CLI_TIER_COLUMNS; i++)
-        names[n++] = cli_tier_columns[i];
-    if (with.left)
-        names[n++] = "LEFT-ISR";
-    names[n] = NULL;
-    struct libscols_table *table = cli_table_new(args, names);
     for (size_t i = 0; i < t->count; i++)
-        print_partition(args, cluster, t, &t->partitions[i], &with, table);
-    cli_table_print(table);
-    for (size_t i = 0; i < t->count; i++)
-        cli_tier_print_error(args, t->partitions[i].status);
+        finish_row(args, cluster, t, &t->partitions[i], json_array_get(rows, i), &with);
+    const struct cli_column columns[] = {
+        {">PARTITION", "partition"},
+        {">LEADER", "leader"},
+        {">EPOCH", "leader_epoch"},
+        {"REPLICAS", "replicas"},
+        {"ISR", "isr"},
+        {"ADDING", "adding", .hidden = !with.move},
+        {"REMOVING", "removing", .hidden = !with.move},
+        {"ELR", "elr", .hidden = !with.elr},
+        {"OFFLINE", "offline", .hidden = !with.offline},
+        {">LOG-START", "log_start"},
+        {">LAST-STABLE", "last_stable_offset"},
+        {">HIGH-WATERMARK", "high_watermark"},
+        {">SIZE", "size_bytes", cli_cell_bytes, .hidden = !with.ends},
+        {"LOG-END(LAG)", "log_ends", log_end_cell, .separator = " ", .hidden = !with.ends},
+        {">LOCAL-START", "tier.local_start", .hidden = !tiered},
+        {">REMOTE-END", "tier.remote_end", .hidden = !tiered},
+        {">REMOTE-SIZE", "tier.remote_bytes", cli_cell_bytes, .hidden = !tiered},
+        {">UPLOAD-LAG", "tier.upload_lag_bytes", cli_cell_bytes, .hidden = !tiered},
+        {"LEFT-ISR", .absent = "", .hidden = !with.left},
+        {NULL}};
+    cli_rows_print(args, json_incref(rows), columns);
+    for (size_t i = 0; i < t->count; i++) {
+        const Kvorum__StatusPartition *p = t->partitions[i].status;
+        if (p != NULL && p->tier != NULL && p->tier->error != NULL)
+            cli_say(args, "  partition %d cannot upload: %s", p->index, p->tier->error);
+    }
 }
 
-static json_t *ids_json(const int32_t *ids, int32_t count)
+static json_t *tier_json(const Kvorum__StatusPartition *p)
 {
-    json_t *list = json_array();
-    for (int32_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, json_integer(ids[i]));
-    return list;
-}
-
-static json_t *known_json(int64_t v)
-{
-    return v < 0 ? json_null() : json_integer((json_int_t)v);
+    if (p == NULL || p->tier == NULL)
+        return json_null();
+    const Kvorum__StatusTier *t = p->tier;
+    return json_pack("{s:I, s:o, s:I, s:o, s:o, s:o, s:o}", "local_start",
+                     (json_int_t)t->local_start, "remote_end",
+                     cli_number_json(t->has_remote_end, t->remote_end), "remote_bytes",
+                     (json_int_t)t->remote_bytes, "pending_bytes",
+                     cli_number_json(t->has_pending_bytes, t->pending_bytes), "upload_lag_bytes",
+                     cli_number_json(t->has_lag_bytes, t->lag_bytes), "upload_lag_ms",
+                     cli_number_json(t->has_lag_ms, t->lag_ms), "error", cli_text_json(t->error));
 }
 
 static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t,
@@ -491,35 +417,35 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
     json_t *ends = json_array();
     for (int32_t i = 0; i < m->replica_nodes_count; i++) {
         struct replica r = replica_of(cluster, t, p, m->replica_nodes[i]);
-        (void)json_array_append_new(
-            ends, json_pack("{s:i, s:o, s:o, s:o, s:s?}", "node_id", m->replica_nodes[i], "log_end",
-                            known_json(r.log_end), "durable", known_json(r.durable), "lag",
-                            known_json(r.lag), "left_reason", r.left_reason));
+        cli_row_add(ends, "{s:i, s:o, s:o, s:o, s:s?}", "node_id", m->replica_nodes[i], "log_end",
+                    cli_known_json(r.log_end), "durable", cli_known_json(r.durable), "lag",
+                    cli_known_json(r.lag), "left_reason", r.left_reason);
     }
     json_t *o = json_pack("{s:i, s:i, s:i, s:o, s:o, s:o}", "partition", m->partition_index,
                           "leader", m->leader_id, "leader_epoch", m->leader_epoch, "replicas",
-                          ids_json(m->replica_nodes, m->replica_nodes_count), "isr",
-                          ids_json(m->isr_nodes, m->isr_nodes_count), "offline",
-                          ids_json(m->offline_replicas, m->offline_replicas_count));
-    (void)json_object_set_new(o, "adding",
-                              ids_json(p->move->adding_replicas, p->move->adding_replicas_count));
+                          cli_ids_json(m->replica_nodes, m->replica_nodes_count), "isr",
+                          cli_ids_json(m->isr_nodes, m->isr_nodes_count), "offline",
+                          cli_ids_json(m->offline_replicas, m->offline_replicas_count));
     (void)json_object_set_new(
-        o, "removing", ids_json(p->move->removing_replicas, p->move->removing_replicas_count));
+        o, "adding", cli_ids_json(p->move->adding_replicas, p->move->adding_replicas_count));
+    (void)json_object_set_new(
+        o, "removing", cli_ids_json(p->move->removing_replicas, p->move->removing_replicas_count));
     json_t *elr = json_null();
     if (p->elr != NULL)
-        elr = ids_json(p->elr->eligible_leader_replicas, p->elr->eligible_leader_replicas_count);
+        elr = cli_ids_json(p->elr->eligible_leader_replicas,
+                           p->elr->eligible_leader_replicas_count);
     (void)json_object_set_new(o, "elr", elr);
-    (void)json_object_set_new(o, "last_known_elr",
-                              p->elr != NULL
-                                  ? ids_json(p->elr->last_known_elr, p->elr->last_known_elr_count)
-                                  : json_null());
-    (void)json_object_set_new(o, "min_isr", known_json(p->min_isr));
-    (void)json_object_set_new(o, "log_start", known_json(p->log_start));
-    (void)json_object_set_new(o, "high_watermark", known_json(p->high_watermark));
-    (void)json_object_set_new(o, "last_stable_offset", known_json(p->last_stable));
-    (void)json_object_set_new(o, "size_bytes", known_json(size_of(p->status)));
+    (void)json_object_set_new(
+        o, "last_known_elr",
+        p->elr != NULL ? cli_ids_json(p->elr->last_known_elr, p->elr->last_known_elr_count)
+                       : json_null());
+    (void)json_object_set_new(o, "min_isr", cli_known_json(p->min_isr));
+    (void)json_object_set_new(o, "log_start", cli_known_json(p->log_start));
+    (void)json_object_set_new(o, "high_watermark", cli_known_json(p->high_watermark));
+    (void)json_object_set_new(o, "last_stable_offset", cli_known_json(p->last_stable));
+    (void)json_object_set_new(o, "size_bytes", cli_known_json(size_of(p->status)));
     (void)json_object_set_new(o, "log_ends", ends);
-    (void)json_object_set_new(o, "tier", cli_tier_json(p->status));
+    (void)json_object_set_new(o, "tier", tier_json(p->status));
     return o;
 }
 
@@ -533,8 +459,8 @@ static json_t *topic_json(struct cli_cluster *cluster, const struct topic *t)
         (void)json_array_append_new(configs, cli_config_json(&t->configs->configs[i]));
     return json_pack("{s:o, s:o, s:b, s:o, s:o, s:o, s:o, s:O?}", "name",
                      cli_str_json(t->meta->name), "topic_id", cli_uuid_json(&t->meta->topic_id),
-                     "internal", t->meta->is_internal, "size_bytes", known_json(t->size_bytes),
-                     "remote_bytes", known_json(t->remote_bytes), "partitions", partitions,
+                     "internal", t->meta->is_internal, "size_bytes", cli_known_json(t->size_bytes),
+                     "remote_bytes", cli_known_json(t->remote_bytes), "partitions", partitions,
                      "configs", configs, "mirror", t->mirror);
 }
 
@@ -574,11 +500,11 @@ static void describe(struct cli_client *c, struct kb_arena *arena, struct cli_cl
         t.mirror = json_object_getn(mirrored, t.meta->name.data, (size_t)t.meta->name.size);
         gather_topic(c, arena, cluster, &t);
         if (t.count > 0 || !filtered) {
-            (void)json_array_append_new(list, topic_json(cluster, &t));
+            json_t *report = cli_row_add(list, "o", topic_json(cluster, &t));
             if (!args->json && printed++ > 0)
                 (void)fputc('\n', args->out);
             if (!args->json)
-                print_topic(args, cluster, &t);
+                print_topic(args, cluster, &t, json_object_get(report, "partitions"));
         }
         key_of(&t, key);
         (void)kb_free(t.partitions);

@@ -74,13 +74,11 @@ static const char *outlook(const Kvorum__TrashTopic *t, size_t index, struct cli
 
 static void print_heading(const struct restore *r)
 {
-    char deleted[40];
     char size[16];
-    cli_time_text(r->topic->deleted_ms, deleted);
     cli_bytes_text(cli_trash_size(&r->trash, r->topic), size);
     (void)fprintf(r->c->args->out,
                   "\"%s\" was deleted at %s. It has %zu partition%s, and %s in the trash.\n",
-                  r->topic->name, deleted, r->topic->n_partitions,
+                  r->topic->name, CLI_TIME_TEXT(r->topic->deleted_ms), r->topic->n_partitions,
                   r->topic->n_partitions == 1 ? "" : "s", size);
 }
 
@@ -105,39 +103,39 @@ static void print_replicas(const struct restore *r)
 /* Prints it unless the output is JSON. */
 static json_t *show_plan(struct restore *r)
 {
-    static const char *const columns[] = {">PARTITION", ">COPIES", ">SIZE", "RECORDS", NULL};
+    static const struct cli_column columns[] = {{">PARTITION", "partition"},
+                                                {">COPIES"},
+                                                {">SIZE", "size_bytes", cli_cell_bytes},
+                                                {"RECORDS"},
+                                                {NULL}};
     const struct cli_args *args = r->c->args;
     const Kvorum__TrashTopic *t = r->topic;
-    struct libscols_table *table = cli_table_new(args, columns);
+    json_t *shown = json_array();
     struct kb_uuid id = cli_trash_id(t);
     json_t *rows = json_array();
     r->complete = kb_arena_new_array(r->arena, bool, t->n_partitions);
     for (size_t i = 0; i < t->n_partitions; i++) {
         struct cli_copies copies = cli_trash_copies(&r->trash, t, i);
-        char size[16];
         r->complete[i] = copies.complete > 0;
         r->incomplete += !r->complete[i];
-        cli_bytes_text(copies.size_bytes, size);
+        json_t *row = cli_row_add(
+            rows, "{s:I, s:I, s:I, s:I, s:b, s:I}", "partition", (json_int_t)i, "replicas",
+            (json_int_t)future_replicas(t->partitions[i]), "copies", (json_int_t)copies.count,
+            "replicas_down", (json_int_t)copies.silent, "complete",
+            r->complete[i] && !t->unfinished, "size_bytes", (json_int_t)copies.size_bytes);
+        cli_row_cell(args, row, "COPIES", "%zu of %zu", copies.count, t->partitions[i]->n_replicas);
+        cli_row_cell(args, row, "RECORDS", "%s", outlook(t, i, copies));
         if (t->n_partitions <= PLAN_ROWS_MAX || !r->complete[i])
-            cli_table_row(table, "%zu\t%zu of %zu\t%s\t%s", i, copies.count,
-                          t->partitions[i]->n_replicas, size, outlook(t, i, copies));
-        (void)json_array_append_new(
-            rows, json_pack("{s:I, s:I, s:I, s:I, s:b, s:I}", "partition", (json_int_t)i,
-                            "replicas", (json_int_t)future_replicas(t->partitions[i]), "copies",
-                            (json_int_t)copies.count, "replicas_down", (json_int_t)copies.silent,
-                            "complete", r->complete[i] && !t->unfinished, "size_bytes",
-                            (json_int_t)copies.size_bytes));
+            (void)json_array_append(shown, row);
     }
-    if (!args->json)
+    if (!args->json) {
         print_heading(r);
-    if (args->json || (t->n_partitions > PLAN_ROWS_MAX && r->incomplete == 0))
-        cli_table_free(table);
-    else
-        cli_table_print(table);
-    if (!args->json)
+        cli_rows_print(args, json_incref(shown), columns);
         print_replicas(r);
+    }
+    json_decref(shown);
     (void)fflush(args->out);
-    return json_pack("{s:o, s:o, s:I, s:o, s:o}", "deleted_topic", cli_str_json(kw_str_of(t->name)),
+    return json_pack("{s:o, s:o, s:I, s:o, s:o}", "deleted_topic", cli_text_json(t->name),
                      "topic_id", cli_uuid_json(&id), "deleted_ms", (json_int_t)t->deleted_ms,
                      "partitions", rows, "losses", losses_json(losses_of(r)));
 }
@@ -255,14 +253,13 @@ static int refuse_ambiguous(const struct restore *r, const char *operand)
               operand, r->matches);
     for (size_t i = 0; i < r->trash.listed->n_topics; i++) {
         const Kvorum__TrashTopic *t = r->trash.listed->topics[i];
-        char deleted[40];
         char size[16];
         if (!cli_trash_matches(t, operand))
             continue;
-        cli_time_text(t->deleted_ms, deleted);
         cli_bytes_text(cli_trash_size(&r->trash, t), size);
         (void)fprintf(stderr, "  %s   # deleted at %s, %zu partition%s, %s\n", command_for(r, t),
-                      deleted, t->n_partitions, t->n_partitions == 1 ? "" : "s", size);
+                      CLI_TIME_TEXT(t->deleted_ms), t->n_partitions,
+                      t->n_partitions == 1 ? "" : "s", size);
     }
     return CLI_FAILED;
 }
@@ -295,9 +292,8 @@ static int restore(struct cli_client *c, struct kb_arena *arena)
     json_t *plan = show_plan(&r);
     result = c->args->dry_run ? CLI_OK : check_losses(&r);
     if (result != CLI_OK && c->args->json)
-        cli_json_print(c->args,
-                       json_pack("{s:o, s:s, s:O}", "topic", cli_str_json(kw_str_of(r.name)),
-                                 "status", "refused", "plan", plan));
+        cli_json_print(c->args, json_pack("{s:o, s:s, s:O}", "topic", cli_text_json(r.name),
+                                          "status", "refused", "plan", plan));
     if (result == CLI_OK && !c->args->dry_run)
         result = confirm_and_request(&r);
     if (result == CLI_OK)

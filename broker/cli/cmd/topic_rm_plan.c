@@ -135,11 +135,9 @@ static json_t *describe_topic(struct cli_client *c, struct kb_arena *arena,
     int32_t partitions = t != NULL ? t->partitions_count : 0;
     uint64_t bytes = live != NULL ? cli_trash_size(trash, live) : 0;
     json_t *names = t != NULL ? groups_of(c, arena, groups, t) : json_array();
-    char size[16];
-    cli_bytes_text(bytes, size);
     kb_buf_printf(text, "\"%s\" (%d partition%s", name, partitions, CLI_PLURAL(partitions));
     if (live != NULL)
-        kb_buf_printf(text, "; %s on all replicas", size);
+        kb_buf_printf(text, "; %s on all replicas", CLI_BYTES_TEXT(bytes));
     describe_groups(names, text);
     kb_buf_append_str(text, ")");
     return json_pack("{s:i, s:o, s:o, s:s?}", "partitions", partitions, "size_bytes",

@@ -167,24 +167,23 @@ static const char *status_of(const struct trim *t, const struct item *item)
 
 static void print_items(const struct trim *t)
 {
-    static const char *const columns[] = {"TOPIC",    ">PARTITION", ">LOG-START", ">NEW-START",
-                                          ">LOG-END", ">DELETES",   "STATUS",     NULL};
-    struct libscols_table *table = cli_table_new(t->client->args, columns);
+    static const struct cli_column columns[] = {
+        {"TOPIC", "topic"},      {">PARTITION", "partition"},
+        {">LOG-START", "from"},  {">NEW-START", "to"},
+        {">LOG-END", "log_end"}, {">DELETES"},
+        {"STATUS", "status"},    {NULL}};
     json_t *list = json_array();
     for (size_t i = 0; i < t->partitions.count; i++) {
         const struct item *item = &t->items[i];
         const struct cli_group_row *row = item->row;
-        cli_table_row(table, "%.*s\t%d\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%s",
-                      CLI_STR(row->topic), row->partition, row->log_start, item->target,
-                      row->log_end, item->target - row->log_start, status_of(t, item));
-        (void)json_array_append_new(
-            list, json_pack("{s:o, s:i, s:I, s:I, s:I, s:s}", "topic", cli_str_json(row->topic),
-                            "partition", row->partition, "from", (json_int_t)row->log_start, "to",
-                            (json_int_t)item->target, "log_end", (json_int_t)row->log_end, "status",
-                            status_of(t, item)));
+        json_t *o = cli_row_add(list, "{s:o, s:i, s:I, s:I, s:I, s:s}", "topic",
+                                cli_str_json(row->topic), "partition", row->partition, "from",
+                                (json_int_t)row->log_start, "to", (json_int_t)item->target,
+                                "log_end", (json_int_t)row->log_end, "status", status_of(t, item));
+        cli_row_cell(t->client->args, o, "DELETES", "%" PRId64, item->target - row->log_start);
     }
-    cli_table_or_json(t->client->args, table,
-                      json_pack("{s:b, s:o}", "applied", t->applied, "partitions", list));
+    cli_report_print(t->client->args, "partitions", columns,
+                     json_pack("{s:b, s:o}", "applied", t->applied, "partitions", list));
 }
 
 /* ---- carrying it out ---- */

@@ -15,36 +15,30 @@ enum { CREATE_CAP = 6, DELETE_BY_ID = 6 };
 /* What a command did to several topics: a table of them, or JSON. */
 struct outcome {
     const struct cli_args *args;
-    struct libscols_table *table;
     json_t *list;
     int exit; /* the first failure's */
 };
 
-static void outcome_init(struct outcome *o, const struct cli_args *args)
-{
-    static const char *const columns[] = {"TOPIC", "STATUS", NULL};
-    *o = (struct outcome){.args = args, .list = json_array()};
-    o->table = cli_table_new(args, columns);
-}
+static const struct cli_column outcome_columns[] = {
+    {"TOPIC", "topic"}, {"STATUS", "status"}, {NULL}};
 
 static void outcome_add(struct outcome *o, struct kw_str topic, const char *status, int16_t error,
                         const char *message)
 {
-    json_t *j = json_pack("{s:s%, s:s, s:s?, s:s?}", "topic", topic.data, (size_t)topic.size,
-                          "status", status, "error", error != KW_NONE ? kw_error_name(error) : NULL,
-                          "message", message);
-    (void)json_array_append_new(o->list, j);
-    cli_table_row(o->table, "%.*s\t%s", CLI_STR(topic),
-                  error != KW_NONE ? kw_error_name(error) : status);
-    if (error != KW_NONE && o->exit == CLI_OK)
+    json_t *row = cli_row_add(
+        o->list, "{s:o, s:s, s:s?, s:o}", "topic", cli_str_json(topic), "status", status, "error",
+        error != KW_NONE ? kw_error_name(error) : NULL, "message", cli_text_json(message));
+    if (error == KW_NONE)
+        return;
+    if (o->exit == CLI_OK)
         o->exit = cli_kafka_exit(error);
-    if (error != KW_NONE)
-        cli_table_color(o->args, o->table, CLI_RED);
+    cli_row_cell(o->args, row, "STATUS", "%s", kw_error_name(error));
+    cli_row_color(o->args, row, CLI_RED);
 }
 
 static int outcome_print(struct outcome *o)
 {
-    cli_table_or_json(o->args, o->table, json_pack("{s:o}", "topics", o->list));
+    cli_list_print(o->args, "topics", outcome_columns, o->list);
     return o->exit;
 }
 
@@ -100,10 +94,15 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
     const struct cli_args *args = c->args;
     json_t *mirrored = NULL;
     json_t *sizes = cli_topic_sizes(args, &mirrored);
-    const char *last = json_object_size(mirrored) > 0 ? "MIRROR" : NULL;
-    const char *const columns[] = {"TOPIC",       ">PARTITIONS", ">REPLICAS", ">UNDER-REPL.",
-                                   ">LEADERLESS", ">SIZE",       last,        NULL};
-    struct libscols_table *table = cli_table_new(args, columns);
+    const struct cli_column columns[] = {
+        {"TOPIC", "name"},
+        {">PARTITIONS", "partitions"},
+        {">REPLICAS", "replication_factor"},
+        {">UNDER-REPL.", "under_replicated"},
+        {">LEADERLESS", "leaderless"},
+        {">SIZE", "size_bytes", cli_cell_bytes},
+        {"MIRROR", "mirror.name", .hidden = json_object_size(mirrored) == 0},
+        {NULL}};
     json_t *topics = json_array();
     size_t count = 0;
     const struct kw_metadata_response_topic **list = cli_topics_sorted(c, args->internal, &count);
@@ -112,33 +111,18 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
         struct topic_counts n = count_topic(moving, t);
         json_t *bytes = json_object_getn(sizes, t->name.data, (size_t)t->name.size);
         json_t *mirror = json_object_getn(mirrored, t->name.data, (size_t)t->name.size);
-        char size[16] = "-";
-        if (bytes != NULL)
-            cli_bytes_text((uint64_t)json_integer_value(bytes), size);
-        cli_table_row(table, "%.*s\t%d\t%d\t%d\t%d\t%s%s%s", CLI_STR(t->name), t->partitions_count,
-                      n.replicas, n.under_replicated, n.leaderless, size, last != NULL ? "\t" : "",
-                      mirror != NULL ? json_string_value(json_object_get(mirror, "name"))
-                      : last != NULL ? "-"
-                                     : "");
+        json_t *row = cli_row_add(topics, "{s:s%, s:o, s:b, s:i, s:i, s:i, s:i, s:O?, s:O?}",
+                                  "name", t->name.data, (size_t)t->name.size, "topic_id",
+                                  cli_uuid_json(&t->topic_id), "internal", t->is_internal,
+                                  "partitions", t->partitions_count, "replication_factor",
+                                  n.replicas, "under_replicated", n.under_replicated, "leaderless",
+                                  n.leaderless, "size_bytes", bytes, "mirror", mirror);
         if (n.under_replicated > 0)
-            cli_table_color(args, table, n.leaderless > 0 ? CLI_RED : CLI_YELLOW);
-        (void)json_array_append_new(
-            topics,
-            json_pack("{s:s%, s:o, s:b, s:i, s:i, s:i, s:i, s:O?, s:O?}", "name", t->name.data,
-                      (size_t)t->name.size, "topic_id", cli_uuid_json(&t->topic_id), "internal",
-                      t->is_internal, "partitions", t->partitions_count, "replication_factor",
-                      n.replicas, "under_replicated", n.under_replicated, "leaderless",
-                      n.leaderless, "size_bytes", bytes, "mirror", mirror));
+            cli_row_color(args, row, n.leaderless > 0 ? CLI_RED : CLI_YELLOW);
     }
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:O}", "topics", topics));
-        cli_table_free(table);
-    } else {
-        cli_table_print(table);
-    }
+    cli_list_print(args, "topics", columns, topics);
     json_decref(mirrored);
     json_decref(sizes);
-    json_decref(topics);
     (void)kb_free(list);
 }
 
@@ -203,14 +187,13 @@ static int create(struct cli_client *c, struct kb_arena *arena)
     struct kw_create_topics_request request;
     struct cli_request r = {
         .api_key = KW_API_CREATE_TOPICS, .version_cap = CREATE_CAP, .request = &request};
-    struct outcome o;
     const struct cli_args *args = c->args;
     fill_create(arena, args, cli_server_timeout_ms(c), &request);
     int result = cli_admin(c, arena, "cannot create topics", &r);
     if (result != CLI_OK)
         return result;
     const struct kw_create_topics_response *got = r.response;
-    outcome_init(&o, args);
+    struct outcome o = {args, json_array()};
     for (int32_t i = 0; i < got->topics_count; i++) {
         const struct kw_create_topics_response_topic *t = &got->topics[i];
         bool exists = t->error_code == KW_TOPIC_ALREADY_EXISTS;
@@ -310,12 +293,11 @@ static int alter_one(struct cli_client *c, struct kb_arena *arena, const char *n
 
 static void print_planned(const struct cli_args *args, json_t *topics, json_t *deletions)
 {
-    struct outcome o;
-    outcome_init(&o, args);
+    struct outcome o = {args, json_array()};
     for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it))
         outcome_add(&o, kw_str_of(json_object_iter_key(it)), "planned", KW_NONE, NULL);
-    cli_table_or_json(args, o.table,
-                      json_pack("{s:o, s:O*}", "topics", o.list, "deletions", deletions));
+    cli_report_print(args, "topics", outcome_columns,
+                     json_pack("{s:o, s:O*}", "topics", o.list, "deletions", deletions));
     (void)fflush(args->out);
 }
 
@@ -373,9 +355,8 @@ static int plan_alter(struct cli_client *c, struct kb_arena *arena, json_t *topi
 
 static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topics)
 {
-    struct outcome o;
     bool outage = false;
-    outcome_init(&o, c->args);
+    struct outcome o = {c->args, json_array()};
     for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it)) {
         const char *name = json_object_iter_key(it);
         int32_t partitions = (int32_t)json_integer_value(json_object_iter_value(it));
@@ -390,8 +371,7 @@ static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topi
     }
     if (o.exit == CLI_OK || c->args->operands_count != 1)
         return outcome_print(&o);
-    cli_table_free(o.table); /* for a single topic, the error has said it all */
-    json_decref(o.list);
+    json_decref(o.list); /* for a single topic, the error has said it all */
     return o.exit;
 }
 
@@ -509,7 +489,6 @@ static int delete_topics(struct cli_client *c, struct kb_arena *arena, struct do
                             .api_key = KW_API_DELETE_TOPICS,
                             .version_cap = d->have_ids ? DELETE_BY_ID : DELETE_BY_ID - 1,
                             .request = &request};
-    struct outcome o;
     kw_delete_topics_request_init(&request);
     cli_client_prepare(c, &r, 1);
     if (r.version >= DELETE_BY_ID) {
@@ -524,7 +503,7 @@ static int delete_topics(struct cli_client *c, struct kb_arena *arena, struct do
     int result = d->count > 0 ? cli_admin(c, arena, "cannot delete topics", &r) : CLI_OK;
     if (result != CLI_OK)
         return result;
-    outcome_init(&o, c->args);
+    struct outcome o = {c->args, json_array()};
     for (size_t i = 0; i < c->args->operands_count; i++)
         tell_delete(&o, d, &r, c->args->operands[i]);
     return outcome_print(&o);
@@ -535,7 +514,6 @@ static int purge_topics(struct cli_client *c, struct kb_arena *arena, struct doo
     ProtobufCBinaryData ids[CLI_OPERANDS_MAX];
     Kvorum__TrashPurge purge = KVORUM__TRASH_PURGE__INIT;
     Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
-    struct outcome o;
     for (size_t i = 0; i < d->count; i++)
         ids[i] = (ProtobufCBinaryData){sizeof(struct kb_uuid), d->topics[i].topic_id.bytes};
     purge.n_topic_ids = d->count;
@@ -546,7 +524,7 @@ static int purge_topics(struct cli_client *c, struct kb_arena *arena, struct doo
     int result = cli_trash_call(c, arena, "cannot delete topics", CLI_ANY_NODE, &request, NULL);
     if (result != CLI_OK)
         return result;
-    outcome_init(&o, c->args);
+    struct outcome o = {c->args, json_array()};
     for (size_t i = 0, k = 0; i < c->args->operands_count; i++) {
         bool existed = k < d->count && kw_str_is(d->names[k], c->args->operands[i]);
         outcome_add(&o, kw_str_of(c->args->operands[i]), existed ? "deleted" : "absent", KW_NONE,

@@ -45,63 +45,42 @@ static size_t complete_partitions(const struct cli_trash *trash, const Kvorum__T
     return count;
 }
 
-static void print_json(const struct cli_args *args, const struct selection *s, const char *status)
+static void print_list(const struct cli_args *args, const struct selection *s, const char *status)
 {
+    static const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                                {"ID", "topic_id"},
+                                                {">PARTITIONS", "partitions"},
+                                                {">COMPLETE", "complete_partitions"},
+                                                {">SIZE", "size_bytes", cli_cell_bytes},
+                                                {"DELETED", "deleted_ms", cli_cell_time},
+                                                {"EXPIRES", "expires_ms", cli_cell_time},
+                                                {NULL}};
     json_t *list = json_array();
     for (size_t i = 0; i < s->count; i++) {
         const Kvorum__TrashTopic *t = s->topics[i];
         struct kb_uuid id = cli_trash_id(t);
-        json_t *o = json_pack("{s:o, s:o, s:I, s:I, s:I, s:I, s:I}", "topic",
-                              cli_str_json(kw_str_of(t->name)), "topic_id", cli_uuid_json(&id),
-                              "partitions", (json_int_t)t->n_partitions, "complete_partitions",
-                              (json_int_t)complete_partitions(&s->trash, t), "size_bytes",
-                              (json_int_t)cli_trash_size(&s->trash, t), "deleted_ms",
-                              (json_int_t)t->deleted_ms, "expires_ms", (json_int_t)t->expires_ms);
+        size_t complete = complete_partitions(&s->trash, t);
+        json_t *o = cli_row_add(list, "{s:o, s:o, s:I, s:I, s:I, s:I, s:I}", "topic",
+                                cli_text_json(t->name), "topic_id", cli_uuid_json(&id),
+                                "partitions", (json_int_t)t->n_partitions, "complete_partitions",
+                                (json_int_t)complete, "size_bytes",
+                                (json_int_t)cli_trash_size(&s->trash, t), "deleted_ms",
+                                (json_int_t)t->deleted_ms, "expires_ms", (json_int_t)t->expires_ms);
         if (status != NULL)
             (void)json_object_set_new(o, "status", json_string(status));
-        (void)json_array_append_new(list, o);
+        cli_row_color(args, o, complete < t->n_partitions ? CLI_YELLOW : CLI_PLAIN);
     }
-    cli_json_print(args, json_pack("{s:o}", "topics", list));
-}
-
-static void print_table(const struct cli_args *args, const struct selection *s)
-{
-    static const char *const columns[] = {"TOPIC", "ID",      ">PARTITIONS", ">COMPLETE",
-                                          ">SIZE", "DELETED", "EXPIRES",     NULL};
-    if (s->count == 0) {
-        if (!args->no_headers)
-            (void)fprintf(args->out, "the trash is empty\n");
-        return;
-    }
-    struct libscols_table *table = cli_table_new(args, columns);
-    for (size_t i = 0; i < s->count; i++) {
-        const Kvorum__TrashTopic *t = s->topics[i];
-        struct kb_uuid id = cli_trash_id(t);
-        size_t complete = complete_partitions(&s->trash, t);
-        char id_text[KB_UUID_TEXT_SIZE];
-        char size[16];
-        char deleted[40];
-        char expires[40];
-        kb_uuid_format(&id, id_text);
-        cli_bytes_text(cli_trash_size(&s->trash, t), size);
-        cli_time_text(t->deleted_ms, deleted);
-        cli_time_text(t->expires_ms, expires);
-        cli_table_row(table, "%s\t%s\t%zu\t%zu\t%s\t%s\t%s", t->name, id_text, t->n_partitions,
-                      complete, size, deleted, t->expires_ms == INT64_MAX ? "never" : expires);
-        if (complete < t->n_partitions)
-            cli_table_color(args, table, CLI_YELLOW);
-    }
-    cli_table_print(table);
+    cli_list_print(args, "topics", columns, list);
+    if (s->count == 0 && !args->json && !args->no_headers)
+        cli_say(args, "the trash is empty");
 }
 
 static int ls(struct cli_client *c, struct kb_arena *arena)
 {
     struct selection s = {0};
     int r = select_topics(c, arena, &s);
-    if (r == CLI_OK && c->args->json)
-        print_json(c->args, &s, NULL);
-    else if (r == CLI_OK)
-        print_table(c->args, &s);
+    if (r == CLI_OK)
+        print_list(c->args, &s, NULL);
     return r;
 }
 
@@ -134,14 +113,14 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     struct selection s = {0};
     int r = select_topics(c, arena, &s);
     if (r == CLI_OK && !args->json) {
-        print_table(args, &s);
+        print_list(args, &s, NULL);
         (void)fflush(args->out);
     }
     bool erases = r == CLI_OK && !args->dry_run && s.count > 0;
     if (erases)
         r = purge(c, arena, &s);
     if (r == CLI_OK && args->json)
-        print_json(args, &s, erases ? "erased" : "planned");
+        print_list(args, &s, erases ? "erased" : "planned");
     else if (r == CLI_OK && erases)
         (void)fprintf(args->out, "erased %zu topic%s\n", s.count, s.count == 1 ? "" : "s");
     return r;

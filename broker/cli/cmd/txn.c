@@ -5,26 +5,26 @@
 
 static int ls(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID",
-                                          ">COORDINATOR", NULL};
+    static const struct cli_column columns[] = {
+        {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
+        {"STATE", "state"},
+        {">PRODUCER-ID", "producer_id"},
+        {">COORDINATOR", "coordinator_id"},
+        {NULL}};
     struct cli_listed_txn *txns = NULL;
     size_t count = 0;
     int r = cli_txns_list(c, arena, -1, &txns, &count);
     if (r != CLI_OK && count == 0)
         return r;
-    struct libscols_table *t = cli_table_new(c->args, columns);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
         const struct kw_list_transactions_response_transaction_state *a = txns[i].about;
-        cli_table_row(t, "%s\t%.*s\t%" PRId64 "\t%d", cli_txn_printable(arena, a->transactional_id),
-                      CLI_STR(a->transaction_state), a->producer_id, txns[i].coordinator);
-        (void)json_array_append_new(list, json_pack("{s:o, s:o, s:I, s:i}", "transactional_id",
-                                                    cli_str_json(a->transactional_id), "state",
-                                                    cli_str_json(a->transaction_state),
-                                                    "producer_id", (json_int_t)a->producer_id,
-                                                    "coordinator_id", txns[i].coordinator));
+        cli_row_add(list, "{s:o, s:o, s:I, s:i}", "transactional_id",
+                    cli_str_json(a->transactional_id), "state", cli_str_json(a->transaction_state),
+                    "producer_id", (json_int_t)a->producer_id, "coordinator_id",
+                    txns[i].coordinator);
     }
-    cli_txn_print(c->args, t, list);
+    cli_list_print(c->args, "transactions", columns, list);
     return r;
 }
 
@@ -33,67 +33,60 @@ int cli_txn_ls(const struct cli_args *args)
     return cli_with_client(args, ls);
 }
 
-static void add_description(struct kb_arena *arena, const struct cli_txn *txn,
-                            struct libscols_table *t, json_t *list)
+static void partition_cell(const json_t *p, struct kb_buf *ret)
+{
+    kb_buf_printf(ret, "%s-%lld", cli_json_text(p, "topic"), cli_json_number(p, "partition"));
+}
+
+static void add_description(const struct cli_txn *txn, json_t *list)
 {
     const struct kw_describe_transactions_response_transaction_state *a = txn->about;
     int64_t start_ms = a->transaction_start_time_ms;
     json_t *partitions = json_array();
-    struct kb_buf names = {0};
-    char started[40] = "-";
     for (int32_t i = 0; i < a->topics_count; i++) {
         const struct kw_describe_transactions_response_topic *topic = &a->topics[i];
         for (int32_t k = 0; k < topic->partitions_count; k++) {
-            kb_buf_printf(&names, "%s%.*s-%d", names.size > 0 ? "," : "", CLI_STR(topic->topic),
-                          topic->partitions[k]);
-            (void)json_array_append_new(partitions,
-                                        json_pack("{s:o, s:i}", "topic", cli_str_json(topic->topic),
-                                                  "partition", topic->partitions[k]));
+            cli_row_add(partitions, "{s:o, s:i}", "topic", cli_str_json(topic->topic), "partition",
+                        topic->partitions[k]);
         }
     }
-    if (names.size == 0)
-        kb_buf_append_str(&names, "-");
-    if (start_ms >= 0)
-        cli_time_text(start_ms, started);
-    cli_table_row(t, "%s\t%.*s\t%" PRId64 "\t%d\t%d\t%d\t%s\t%.*s",
-                  cli_txn_printable(arena, a->transactional_id), CLI_STR(a->transaction_state),
-                  a->producer_id, a->producer_epoch, txn->coordinator, a->transaction_timeout_ms,
-                  started, (int)names.size, (const char *)names.data);
-    (void)json_array_append_new(
-        list,
-        json_pack("{s:o, s:o, s:I, s:i, s:i, s:i, s:o, s:o}", "transactional_id",
-                  cli_str_json(a->transactional_id), "state", cli_str_json(a->transaction_state),
-                  "producer_id", (json_int_t)a->producer_id, "producer_epoch", a->producer_epoch,
-                  "coordinator_id", txn->coordinator, "timeout_ms", a->transaction_timeout_ms,
-                  "start_time_ms", start_ms >= 0 ? json_integer(start_ms) : json_null(),
-                  "partitions", partitions));
-    kb_buf_release(&names);
+    cli_row_add(list, "{s:o, s:o, s:I, s:i, s:i, s:i, s:o, s:o}", "transactional_id",
+                cli_str_json(a->transactional_id), "state", cli_str_json(a->transaction_state),
+                "producer_id", (json_int_t)a->producer_id, "producer_epoch", a->producer_epoch,
+                "coordinator_id", txn->coordinator, "timeout_ms", a->transaction_timeout_ms,
+                "start_time_ms", cli_known_json(start_ms), "partitions", partitions);
 }
 
 static int describe(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"TRANSACTIONAL-ID", "STATE",        ">PRODUCER-ID",
-                                          ">EPOCH",           ">COORDINATOR", ">TIMEOUT-MS",
-                                          "STARTED",          "PARTITIONS",   NULL};
-    struct libscols_table *t = cli_table_new(c->args, columns);
+    static const struct cli_column columns[] = {
+        {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
+        {"STATE", "state"},
+        {">PRODUCER-ID", "producer_id"},
+        {">EPOCH", "producer_epoch"},
+        {">COORDINATOR", "coordinator_id"},
+        {">TIMEOUT-MS", "timeout_ms"},
+        {"STARTED", "start_time_ms", cli_cell_time},
+        {"PARTITIONS", "partitions", partition_cell},
+        {NULL}};
     json_t *list = json_array();
     int first = CLI_OK;
     for (size_t i = 0; i < c->args->operands_count; i++) {
         struct cli_txn txn;
         int r = cli_txn_load(c, arena, c->args->operands[i], &txn);
         if (r == CLI_OK)
-            add_description(arena, &txn, t, list);
+            add_description(&txn, list);
         first = first == CLI_OK ? r : first;
     }
-    cli_txn_print(c->args, t, list);
+    cli_list_print(c->args, "transactions", columns, list);
     return first;
 }
 
 /* The status is "fenced" and not "aborted", because the producer may commit just before. */
 static int abort_by_id(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"TRANSACTIONAL-ID", "STATUS", NULL};
-    struct libscols_table *t = cli_table_new(c->args, columns);
+    static const struct cli_column columns[] = {
+        {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped}, {"STATUS", "status"}, {NULL}};
     json_t *list = json_array();
     int first = CLI_OK;
     for (size_t i = 0; i < c->args->operands_count; i++) {
@@ -104,12 +97,10 @@ static int abort_by_id(struct cli_client *c, struct kb_arena *arena)
         if (open)
             r = cli_txn_fence(c, arena, id, txn.about->transaction_timeout_ms);
         const char *status = r != CLI_OK ? "failed" : open ? "fenced" : "not open";
-        cli_table_row(t, "%s\t%s", cli_txn_printable(arena, kw_str_of(id)), status);
-        (void)json_array_append_new(list, json_pack("{s:o, s:s}", "transactional_id",
-                                                    cli_str_json(kw_str_of(id)), "status", status));
+        cli_row_add(list, "{s:o, s:s}", "transactional_id", cli_text_json(id), "status", status);
         first = first == CLI_OK ? r : first;
     }
-    cli_txn_print(c->args, t, list);
+    cli_list_print(c->args, "transactions", columns, list);
     return first;
 }
 

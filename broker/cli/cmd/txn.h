@@ -25,10 +25,6 @@ struct cli_txn {
 int cli_txn_load(struct cli_client *c, struct kb_arena *arena, const char *id, struct cli_txn *ret);
 /* Bumps the producer epoch, which aborts the open transaction, and waits for the abort. */
 int cli_txn_fence(struct cli_client *c, struct kb_arena *arena, const char *id, int32_t timeout_ms);
-/* The id with control characters escaped. */
-const char *cli_txn_printable(struct kb_arena *arena, struct kw_str id);
-/* Prints the table or the JSON array, and frees both. */
-void cli_txn_print(const struct cli_args *args, struct libscols_table *t, json_t *list);
 
 /* ---- txn_open.c: the open transactions of the partitions that --topic names ---- */
 

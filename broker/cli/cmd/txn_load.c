@@ -1,18 +1,8 @@
-/* Requests to transaction coordinators, and output that the txn commands share. */
+/* Requests to transaction coordinators. */
 #include <stdlib.h>
 
 #include "broker/cli/cmd/broadcast.h"
 #include "broker/cli/cmd/txn.h"
-
-const char *cli_txn_printable(struct kb_arena *arena, struct kw_str id)
-{
-    struct kb_buf text = {0};
-    cli_escape_controls(id, &text);
-    kb_buf_append(&text, "", 1);
-    const char *copy = kb_arena_memdup(arena, text.data, text.size);
-    kb_buf_release(&text);
-    return copy != NULL ? copy : "?";
-}
 
 static int16_t list_error(const void *response)
 {
@@ -124,15 +114,4 @@ int cli_txn_fence(struct cli_client *c, struct kb_arena *arena, const char *id, 
     rq.transactional_id = kw_str_of(id);
     rq.transaction_timeout_ms = timeout_ms;
     return call_coordinator(c, arena, "abort", id, &call, init_error);
-}
-
-void cli_txn_print(const struct cli_args *args, struct libscols_table *t, json_t *list)
-{
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:O}", "transactions", list));
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-    }
-    json_decref(list);
 }

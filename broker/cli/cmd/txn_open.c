@@ -11,7 +11,6 @@ struct scan {
     struct kb_arena *arena;
     bool aborts;
     bool hides_open; /* omit the transactions that a coordinator has */
-    struct libscols_table *table;
     json_t *list;
     json_t *mirrored; /* of cli_mirrored_topics_json; NULL until it is needed */
     int code;         /* of the first failure */
@@ -151,15 +150,10 @@ static int check_still_open(struct scan *s, const struct kw_describe_producers_r
 static void add_row(struct scan *s, const struct kw_describe_producers_response_producer *p,
                     struct kw_str id, const char *status)
 {
-    cli_table_row(s->table, "%.*s\t%d\t%" PRId64 "\t%" PRId64 "\t%d\t%s\t%s", CLI_STR(s->topic),
-                  s->partition, p->current_txn_start_offset, p->producer_id, p->producer_epoch,
-                  id.data != NULL ? cli_txn_printable(s->arena, id) : "-", status);
-    (void)json_array_append_new(
-        s->list, json_pack("{s:o, s:i, s:I, s:I, s:i, s:o, s:s}", "topic", cli_str_json(s->topic),
-                           "partition", s->partition, "first_offset",
-                           (json_int_t)p->current_txn_start_offset, "producer_id",
-                           (json_int_t)p->producer_id, "producer_epoch", p->producer_epoch,
-                           "transactional_id", cli_str_json(id), "status", status));
+    cli_row_add(s->list, "{s:o, s:i, s:I, s:I, s:i, s:o, s:s}", "topic", cli_str_json(s->topic),
+                "partition", s->partition, "first_offset", (json_int_t)p->current_txn_start_offset,
+                "producer_id", (json_int_t)p->producer_id, "producer_epoch", p->producer_epoch,
+                "transactional_id", cli_str_json(id), "status", status);
 }
 
 static bool is_mirrored(struct scan *s)
@@ -264,14 +258,15 @@ static void scan_selected(void *arg, struct kw_str topic, int32_t partition)
     }
 }
 
-static void start_output(struct scan *s)
-{
-    static const char *const columns[] = {"TOPIC",        ">PARTITION", ">FIRST-OFFSET",
-                                          ">PRODUCER-ID", ">EPOCH",     "TRANSACTIONAL-ID",
-                                          "STATUS",       NULL};
-    s->table = cli_table_new(s->client->args, columns);
-    s->list = json_array();
-}
+static const struct cli_column columns[] = {
+    {"TOPIC", "topic"},
+    {">PARTITION", "partition"},
+    {">FIRST-OFFSET", "first_offset"},
+    {">PRODUCER-ID", "producer_id"},
+    {">EPOCH", "producer_epoch"},
+    {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
+    {"STATUS", "status"},
+    {NULL}};
 
 static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
 {
@@ -286,10 +281,10 @@ static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
     }
     if (s.code != CLI_OK)
         return s.code;
-    start_output(&s);
+    s.list = json_array();
     for (size_t i = 0; i < args->topics_count; i++)
         (void)cli_parse_topic(args->topics[i], scan_selected, &s);
-    cli_txn_print(args, s.table, s.list);
+    cli_list_print(c->args, "transactions", columns, s.list);
     json_decref(s.mirrored);
     return s.code;
 }
@@ -359,9 +354,9 @@ int cli_txn_list_hanging(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK)
         return r;
     struct cli_offset *list = list_partitions(&s, &count);
-    start_output(&s);
+    s.list = json_array();
     scan_unstable(&s, list, count);
-    cli_txn_print(c->args, s.table, s.list);
+    cli_list_print(c->args, "transactions", columns, s.list);
     json_decref(s.mirrored);
     (void)kb_free(list);
     return s.code;

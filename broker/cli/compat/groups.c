@@ -137,12 +137,12 @@ static int reset(struct cli_args *args, const char *const *names)
         const json_t *partitions = json_object_get(result, "partitions");
         for (size_t i = 0; i < json_array_size(partitions); i++) {
             const json_t *p = json_array_get(partitions, i);
-            if (strcmp(compat_json_text(p, "status"), args->yes ? "done" : "planned") != 0)
+            if (strcmp(cli_json_text(p, "status"), args->yes ? "done" : "planned") != 0)
                 continue;
             compat_cell(cells, kw_str_of(*names));
-            compat_cell(cells, kw_str_of(compat_json_text(p, "topic")));
-            compat_cell_number(cells, compat_json_number(p, "partition"));
-            compat_cell_number(cells, compat_json_number(p, "to"));
+            compat_cell(cells, kw_str_of(cli_json_text(p, "topic")));
+            compat_cell_number(cells, cli_json_number(p, "partition"));
+            compat_cell_number(cells, cli_json_number(p, "to"));
         }
         json_decref(result);
     }

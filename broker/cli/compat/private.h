@@ -113,9 +113,6 @@ int compat_match_topics(const struct cli_client *c, const char *pattern, bool in
 int compat_connect(struct cli_client *c, const struct cli_args *args);
 /* Run an admin command and take its JSON result, which the caller owns; NULL if there is none. */
 int compat_call(int (*command)(const struct cli_args *), const struct cli_args *args, json_t **ret);
-/* Members of such a result; "" or 0 if missing. */
-const char *compat_json_text(const json_t *object, const char *key);
-int64_t compat_json_number(const json_t *object, const char *key);
 
 /* ---- columns.c: Kafka's tables ---- */
 

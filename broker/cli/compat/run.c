@@ -43,14 +43,3 @@ int compat_call(int (*command)(const struct cli_args *), const struct cli_args *
     free(text);
     return r;
 }
-
-const char *compat_json_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-int64_t compat_json_number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}

@@ -59,7 +59,7 @@ static int create(const struct compat_line *line, struct cli_args *args)
     args->topic.if_not_exists = true;
     int r = compat_call(cli_topic_create, args, &result);
     const json_t *topic = json_array_get(json_object_get(result, "topics"), 0);
-    if (r == CLI_OK && strcmp(compat_json_text(topic, "status"), "created") == 0) {
+    if (r == CLI_OK && strcmp(cli_json_text(topic, "status"), "created") == 0) {
         (void)printf("Created topic %s.\n", name);
     } else if (r == CLI_OK && !compat_has(line, "if-not-exists")) {
         (void)printf(ERROR_PREFIX "Topic '%s' already exists.\n", name);
@@ -82,8 +82,8 @@ static void print_partition(const char *topic, const json_t *p)
 {
     const json_t *adding = json_object_get(p, "adding");
     const json_t *removing = json_object_get(p, "removing");
-    int64_t leader = compat_json_number(p, "leader");
-    (void)printf("\tTopic: %s\tPartition: %" PRId64, topic, compat_json_number(p, "partition"));
+    int64_t leader = cli_json_number(p, "leader");
+    (void)printf("\tTopic: %s\tPartition: %lld", topic, cli_json_number(p, "partition"));
     (void)printf(leader >= 0 ? "\tLeader: %" PRId64 : "\tLeader: none", leader);
     print_ids("Replicas", json_object_get(p, "replicas"));
     print_ids("Isr", json_object_get(p, "isr"));
@@ -103,14 +103,14 @@ static void print_summary(const json_t *topic, bool only_with_overrides)
     struct kb_buf text = {0};
     for (size_t i = 0; i < json_array_size(configs); i++) {
         const json_t *c = json_array_get(configs, i);
-        if (strcmp(compat_json_text(c, "source"), "DEFAULT_CONFIG") != 0)
-            kb_buf_printf(&text, "%s%s=%s", text.size > 0 ? "," : "", compat_json_text(c, "name"),
-                          compat_json_text(c, "value"));
+        if (strcmp(cli_json_text(c, "source"), "DEFAULT_CONFIG") != 0)
+            kb_buf_printf(&text, "%s%s=%s", text.size > 0 ? "," : "", cli_json_text(c, "name"),
+                          cli_json_text(c, "value"));
     }
     if (text.size > 0 || !only_with_overrides) {
         (void)printf(
             "Topic: %s\tTopicId: %s\tPartitionCount: %zu\tReplicationFactor: %zu\tConfigs: ",
-            compat_json_text(topic, "name"), compat_json_text(topic, "topic_id"),
+            cli_json_text(topic, "name"), cli_json_text(topic, "topic_id"),
             json_array_size(partitions),
             json_array_size(json_object_get(json_array_get(partitions, 0), "replicas")) -
                 json_array_size(json_object_get(json_array_get(partitions, 0), "adding")));
@@ -136,7 +136,7 @@ static void print_topics(const struct compat_line *line, const struct cli_args *
         if (!is_filtered(args))
             print_summary(topic, overrides);
         for (size_t k = 0; !overrides && k < json_array_size(partitions); k++)
-            print_partition(compat_json_text(topic, "name"), json_array_get(partitions, k));
+            print_partition(cli_json_text(topic, "name"), json_array_get(partitions, k));
     }
 }
 

@@ -54,7 +54,7 @@ static json_t *restore_json(const Kvorum__StatusBackups__Restore *r)
 {
     if (r == NULL)
         return json_null();
-    return json_pack("{s:o, s:I, s:I, s:I, s:I, s:b}", "backup", cli_str_json(kw_str_of(r->backup)),
+    return json_pack("{s:o, s:I, s:I, s:I, s:I, s:b}", "backup", cli_text_json(r->backup),
                      "partitions", (json_int_t)r->partitions, "complete_partitions",
                      (json_int_t)r->complete_partitions, "total_bytes", (json_int_t)r->total_bytes,
                      "done_bytes", (json_int_t)r->done_bytes, "stuck", r->stuck);
@@ -77,7 +77,7 @@ json_t *cli_bucket_json(const struct cli_cluster *c)
     if (sum.name == NULL)
         return json_null();
     return json_pack("{s:o, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o, s:o}", "name",
-                     cli_str_json(kw_str_of(sum.name)), "state", sum.failing > 0 ? "failing" : "ok",
+                     cli_text_json(sum.name), "state", sum.failing > 0 ? "failing" : "ok",
                      "tiering", sum.tiering, "tiered_partitions", (json_int_t)sum.partitions,
                      "remote_bytes", (json_int_t)sum.remote_bytes, "upload_lag_bytes",
                      (json_int_t)sum.lag_bytes, "upload_lag_ms", (json_int_t)sum.lag_ms,
@@ -89,8 +89,6 @@ json_t *cli_bucket_json(const struct cli_cluster *c)
 
 static void describe_bucket(const struct totals *sum, struct kb_buf *ret)
 {
-    char size[16];
-    char time[32];
     kb_buf_append_str(ret, "bucket ");
     cli_escape_controls(kw_str_of(sum->name), ret);
     if (sum->failing > 0)
@@ -100,49 +98,40 @@ static void describe_bucket(const struct totals *sum, struct kb_buf *ret)
                       sum->backups->damaged_objects == 1 ? "" : "s");
     else
         kb_buf_append_str(ret, ": OK");
-    cli_duration_text((int64_t)sum->backups->scrub_age_ms, time);
     if (sum->backups->has_scrub_age_ms)
-        kb_buf_printf(ret, " · scrubbed %s ago", time);
+        kb_buf_printf(ret, " · scrubbed %s ago",
+                      CLI_DURATION_TEXT((int64_t)sum->backups->scrub_age_ms));
     if (sum->partitions == 0)
         return;
-    cli_bytes_text(sum->remote_bytes, size);
-    kb_buf_printf(ret, " · tiered partitions: %" PRIu64 " · remote: %s", sum->partitions, size);
-    cli_bytes_text(sum->lag_bytes, size);
-    cli_duration_text((int64_t)sum->lag_ms, time);
-    kb_buf_printf(ret, " · upload lag: %s", sum->lag_bytes > 0 ? size : "none");
+    kb_buf_printf(ret, " · tiered partitions: %" PRIu64 " · remote: %s", sum->partitions,
+                  CLI_BYTES_TEXT(sum->remote_bytes));
+    kb_buf_printf(ret, " · upload lag: %s",
+                  sum->lag_bytes > 0 ? CLI_BYTES_TEXT(sum->lag_bytes) : "none");
     if (sum->lag_bytes > 0)
-        kb_buf_printf(ret, " (%s)", time);
+        kb_buf_printf(ret, " (%s)", CLI_DURATION_TEXT((int64_t)sum->lag_ms));
 }
 
 static void describe_backups(const struct totals *sum, struct kb_buf *ret)
 {
     const Kvorum__StatusBackups *b = sum->backups;
-    char size[16];
-    char time[32];
-    cli_bytes_text(b->last_bytes, size);
-    cli_duration_text((int64_t)b->last_age_ms, time);
     if (b->has_last_sequence)
-        kb_buf_printf(ret, "last backup: %s ago (number %" PRIu64 ", %s)", time, b->last_sequence,
-                      size);
+        kb_buf_printf(ret, "last backup: %s ago (number %" PRIu64 ", %s)",
+                      CLI_DURATION_TEXT((int64_t)b->last_age_ms), b->last_sequence,
+                      CLI_BYTES_TEXT(b->last_bytes));
     else
         kb_buf_append_str(ret, "last backup: none");
-    cli_duration_text((int64_t)sum->interval_ms, time);
     if (sum->interval_ms > 0)
-        kb_buf_printf(ret, " · every %s", time);
+        kb_buf_printf(ret, " · every %s", CLI_DURATION_TEXT((int64_t)sum->interval_ms));
     if (b->has_running_sequence)
         kb_buf_printf(ret, " · number %" PRIu64 " is running", b->running_sequence);
 }
 
 static void describe_restore(const Kvorum__StatusBackups__Restore *r, struct kb_buf *ret)
 {
-    char done[16];
-    char total[16];
-    cli_bytes_text(r->done_bytes, done);
-    cli_bytes_text(r->total_bytes, total);
     kb_buf_append_str(ret, "\nrestoring backup ");
     cli_escape_controls(kw_str_of(r->backup), ret);
-    kb_buf_printf(ret, ": %s of %s · complete partitions: %u of %u", done, total,
-                  r->complete_partitions, r->partitions);
+    kb_buf_printf(ret, ": %s of %s · complete partitions: %u of %u", CLI_BYTES_TEXT(r->done_bytes),
+                  CLI_BYTES_TEXT(r->total_bytes), r->complete_partitions, r->partitions);
 }
 
 void cli_bucket_print(const struct cli_cluster *c, FILE *out)
@@ -164,20 +153,17 @@ static void warn_of_broker(const struct cli_node *n, json_t *list)
 {
     const Kvorum__StatusBucket *b = n->status->bucket;
     struct kb_buf text = {0};
-    char size[16];
-    char time[32];
     if (b == NULL) {
         kb_buf_printf(&text,
                       "node %d has no bucket, although other brokers have one. Backups and tiered "
                       "topics need it on every broker.",
                       n->id);
     } else if (b->lag_ms >= LATE_UPLOAD_MS && b->lag_topic != NULL) {
-        cli_bytes_text(b->lag_bytes, size);
-        cli_duration_text((int64_t)b->lag_ms, time);
         kb_buf_printf(&text,
                       "uploads of node %d are %s late, and %s wait on its disk. See: kvorum topic "
                       "describe %s",
-                      n->id, time, size, b->lag_topic);
+                      n->id, CLI_DURATION_TEXT((int64_t)b->lag_ms), CLI_BYTES_TEXT(b->lag_bytes),
+                      b->lag_topic);
     }
     cli_sentence_add(list, &text);
 }
@@ -186,8 +172,6 @@ static void warn_of_backups(const struct totals *sum, json_t *list)
 {
     const Kvorum__StatusBackups *b = sum->backups;
     struct kb_buf text = {0};
-    char time[32];
-    cli_duration_text((int64_t)b->last_age_ms, time);
     if (b->failure != NULL)
         kb_buf_printf(&text, "backup %" PRIu64 " has not succeeded (%s). See: kvorum backup ls",
                       b->failed_sequence, b->failure);
@@ -197,7 +181,7 @@ static void warn_of_backups(const struct totals *sum, json_t *list)
         kb_buf_printf(&text,
                       "the last complete backup is %s old, although backups are scheduled. See: "
                       "kvorum backup status",
-                      time);
+                      CLI_DURATION_TEXT((int64_t)b->last_age_ms));
     cli_sentence_add(list, &text);
     if (b->restore != NULL && b->restore->stuck)
         kb_buf_append_str(&text, "the restore cannot finish, because an object is missing or "

@@ -68,23 +68,18 @@ bool cli_directory_has_path(struct kw_str directory, const char *path)
     return size > 0 && size == (size_t)directory.size && memcmp(directory.data, path, size) == 0;
 }
 
-static json_t *bytes_json(bool known, uint64_t bytes)
-{
-    return known ? json_integer((json_int_t)bytes) : json_null();
-}
-
 static json_t *directory_json(const struct cli_directory *d)
 {
     static const Kvorum__StatusVolume none = KVORUM__STATUS_VOLUME__INIT;
     const Kvorum__StatusVolume *v = d->volume != NULL ? d->volume : &none;
-    return json_pack(
-        "{s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:o, s:o, s:o}", "path",
-        cli_str_json(kw_str_of(d->path)), "id", cli_str_json(kw_str_of(d->id)), "state",
-        cli_str_json(kw_str_of(d->state)), "reason", cli_str_json(kw_str_of(v->reason)), "cordoned",
-        d->cordoned, "metadata", v->metadata, "replicas", (json_int_t)d->replicas, "leaders",
-        (json_int_t)d->leaders, "log_bytes", bytes_json(v->has_log_bytes, v->log_bytes),
-        "total_bytes", bytes_json(v->has_total_bytes, v->total_bytes), "free_bytes",
-        bytes_json(v->has_free_bytes, v->free_bytes));
+    return json_pack("{s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:o, s:o, s:o}", "path",
+                     cli_text_json(d->path), "id", cli_text_json(d->id), "state",
+                     cli_text_json(d->state), "reason", cli_text_json(v->reason), "cordoned",
+                     d->cordoned, "metadata", v->metadata, "replicas", (json_int_t)d->replicas,
+                     "leaders", (json_int_t)d->leaders, "log_bytes",
+                     cli_number_json(v->has_log_bytes, v->log_bytes), "total_bytes",
+                     cli_number_json(v->has_total_bytes, v->total_bytes), "free_bytes",
+                     cli_number_json(v->has_free_bytes, v->free_bytes));
 }
 
 json_t *cli_directories_json(const struct cli_cluster *c, const struct cli_node *n)
@@ -154,15 +149,14 @@ static void tell_warning(const struct cli_node *n, const struct cli_directory *d
                          struct kb_buf *text)
 {
     const Kvorum__StatusVolume *v = d->volume;
-    char left[16];
     if (cli_directory_is(d, "offline")) {
         if (d->replicas == 0)
             tell_offline(n, d, name, text);
     } else if (v != NULL && !cli_directory_is(d, "full") &&
                cli_volume_is_almost_full(v->free_bytes, v->total_bytes)) {
-        cli_bytes_text(v->free_bytes, left);
         kb_buf_printf(text, "log directory %s of node %d is %.0f %% full, with %s free. ", name,
-                      n->id, 100 - (double)v->free_bytes * 100 / (double)v->total_bytes, left);
+                      n->id, 100 - (double)v->free_bytes * 100 / (double)v->total_bytes,
+                      CLI_BYTES_TEXT(v->free_bytes));
         cli_space_remedy(n->status, text);
     } else if (d->cordoned && !n->cordoned) {
         kb_buf_printf(text,

@@ -155,19 +155,14 @@ void cli_failover_print(const struct cli_args *args, const struct cli_cluster *c
     (void)kb_free(text);
 }
 
-static json_t *number_or_null(int64_t v)
-{
-    return v < 0 ? json_null() : json_integer((json_int_t)v);
-}
-
 json_t *cli_failover_json(const struct cli_failover *f)
 {
     return json_pack("{s:i, s:b, s:b, s:I, s:I, s:o, s:o, s:o, s:o, s:i}", "node_id", f->node_id,
                      "stopped", f->stopped, "silent", f->silent, "wall_ms", (json_int_t)f->wall_ms,
-                     "age_ms", (json_int_t)f->age_ms, "detected_ms", number_or_null(f->detected_ms),
-                     "controller_ms", number_or_null(f->controller_ms), "controller_id",
-                     number_or_null(f->controller_id), "leaders_moved_ms",
-                     number_or_null(f->leaders_ms), "leaders_moved", (int)f->leaders_moved);
+                     "age_ms", (json_int_t)f->age_ms, "detected_ms", cli_known_json(f->detected_ms),
+                     "controller_ms", cli_known_json(f->controller_ms), "controller_id",
+                     cli_known_json(f->controller_id), "leaders_moved_ms",
+                     cli_known_json(f->leaders_ms), "leaders_moved", (int)f->leaders_moved);
 }
 
 json_t *cli_last_failover_json(const struct cli_cluster *c)
@@ -267,9 +262,8 @@ json_t *cli_isr_leavers_json(const struct cli_cluster *c)
     size_t count = find_leavers(c, list);
     json_t *array = json_array();
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(array, json_pack("{s:i, s:s, s:I, s:I}", "node_id",
-                                                     list[i].node_id, "reason", list[i].reason,
-                                                     "partitions", (json_int_t)list[i].partitions,
-                                                     "left_age_ms", (json_int_t)list[i].age_ms));
+        cli_row_add(array, "{s:i, s:s, s:I, s:I}", "node_id", list[i].node_id, "reason",
+                    list[i].reason, "partitions", (json_int_t)list[i].partitions, "left_age_ms",
+                    (json_int_t)list[i].age_ms);
     return array;
 }

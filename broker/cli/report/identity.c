@@ -232,13 +232,11 @@ json_t *cli_identity_json(const struct cli_cluster *c)
         const struct cli_response *r = &c->responses[i];
         if (r->shown)
             continue;
-        (void)json_array_append_new(
-            list, json_pack("{s:s, s:i, s:o, s:i, s:o, s:o}", "kind",
-                            r->cluster == c->shown_cluster ? "duplicate_node_id" : "other_cluster",
-                            "node_id", r->status->node_id, "host", cli_str_json(kw_str_of(r->host)),
-                            "port", (int)r->port, "cluster_id",
-                            cli_str_json(kw_str_of(r->status->cluster_id)), "configured_cluster_id",
-                            cli_str_json(kw_str_of(r->status->configured_cluster_id))));
+        cli_row_add(list, "{s:s, s:i, s:o, s:i, s:o, s:o}", "kind",
+                    r->cluster == c->shown_cluster ? "duplicate_node_id" : "other_cluster",
+                    "node_id", r->status->node_id, "host", cli_text_json(r->host), "port",
+                    (int)r->port, "cluster_id", cli_text_json(r->status->cluster_id),
+                    "configured_cluster_id", cli_text_json(r->status->configured_cluster_id));
     }
     return list;
 }

@@ -49,12 +49,10 @@ json_t *cli_features_json(const struct cli_cluster *c)
     json_t *list = json_array();
     struct cli_feature f;
     for (size_t i = 0; cli_feature_at(c, i, &f); i++)
-        (void)json_array_append_new(
-            list,
-            json_pack("{s:s, s:i, s:i, s:i, s:b, s:o}", "name", f.name, "finalized", f.finalized,
-                      "supported_min", f.level_min, "supported_max", f.level_max, "can_finalize",
-                      c->changes && f.finalized < f.level_max && f.blocker < 0, "waiting_for_node",
-                      f.blocker >= 0 ? json_integer(f.blocker) : json_null()));
+        cli_row_add(list, "{s:s, s:i, s:i, s:i, s:b, s:o}", "name", f.name, "finalized",
+                    f.finalized, "supported_min", f.level_min, "supported_max", f.level_max,
+                    "can_finalize", c->changes && f.finalized < f.level_max && f.blocker < 0,
+                    "waiting_for_node", f.blocker >= 0 ? json_integer(f.blocker) : json_null());
     return list;
 }
 

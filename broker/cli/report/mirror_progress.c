@@ -153,7 +153,7 @@ json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)
 
 static json_t *pattern_json(const char *pattern)
 {
-    return pattern != NULL && *pattern != '\0' ? cli_str_json(kw_str_of(pattern)) : json_null();
+    return pattern != NULL && *pattern != '\0' ? cli_text_json(pattern) : json_null();
 }
 
 json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
@@ -162,14 +162,13 @@ json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
     const struct cli_copy_progress p = cli_mirror_progress(m);
     json_t *o = json_pack(
         "{s:o, s:s, s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "name",
-        cli_str_json(kw_str_of(m->name)), "state", cli_mirror_state(m), "source",
-        cli_str_json(kw_str_of(s->source)), "source_cluster_id",
-        cli_str_json(kw_str_of(s->source_cluster_id)), "topic_pattern", pattern_json(s->topics),
-        "group_pattern", pattern_json(s->groups), "copies_acls", s->acls, "throttle_bytes",
-        (json_int_t)s->throttle_bytes, "created_ms", (json_int_t)m->created_ms, "mirrored_topics",
-        (json_int_t)cli_mirror_read_only_topics(m), "halted_partitions", (json_int_t)p.halted,
-        "progress_percent", (json_int_t)cli_copy_percent(&p), "size_bytes",
+        cli_text_json(m->name), "state", cli_mirror_state(m), "source", cli_text_json(s->source),
+        "source_cluster_id", cli_text_json(s->source_cluster_id), "topic_pattern",
+        pattern_json(s->topics), "group_pattern", pattern_json(s->groups), "copies_acls", s->acls,
+        "throttle_bytes", (json_int_t)s->throttle_bytes, "created_ms", (json_int_t)m->created_ms,
+        "mirrored_topics", (json_int_t)cli_mirror_read_only_topics(m), "halted_partitions",
+        (json_int_t)p.halted, "progress_percent", (json_int_t)cli_copy_percent(&p), "size_bytes",
         (json_int_t)p.size_bytes, "copied_bytes", (json_int_t)m->copied_bytes, "error",
-        cli_str_json(kw_str_of(cli_mirror_error(m))));
+        cli_text_json(cli_mirror_error(m)));
     return cli_copy_lag_json(o, &p);
 }

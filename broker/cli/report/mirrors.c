@@ -164,8 +164,8 @@ json_t *cli_mirrored_topics_json(const struct cli_cluster *c)
             if (t->state == CLI_COPY_WRITABLE)
                 continue;
             const struct cli_copy_progress p = cli_topic_progress(t);
-            json_t *o = json_pack("{s:o, s:o, s:s}", "name", cli_str_json(kw_str_of(m->name)),
-                                  "source", cli_str_json(kw_str_of(m->settings->source)), "state",
+            json_t *o = json_pack("{s:o, s:o, s:s}", "name", cli_text_json(m->name), "source",
+                                  cli_text_json(m->settings->source), "state",
                                   cli_copy_state(m, t, &p));
             (void)json_object_set_new(topics, t->name, cli_copy_lag_json(o, &p));
         }

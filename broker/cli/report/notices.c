@@ -49,13 +49,11 @@ static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t
     for (size_t i = 0; i < s->n_limits; i++) {
         const Kvorum__StatusLimit *l = s->limits[i];
         struct kb_buf text = {0};
-        char age[32];
         if (is_problem(l) != problems || l->age_ms >= LIMIT_WARNING_MS)
             continue;
-        cli_age_text((int64_t)l->age_ms, age);
-        kb_buf_printf(&text,
-                      "node %d hit the limit %s of %" PRIu64 " (hits: %" PRIu64 ", last: %s): %s. ",
-                      s->node_id, l->name, l->value, l->hits, age, l->effect);
+        kb_buf_printf(
+            &text, "node %d hit the limit %s of %" PRIu64 " (hits: %" PRIu64 ", last: %s): %s. ",
+            s->node_id, l->name, l->value, l->hits, CLI_AGE_TEXT((int64_t)l->age_ms), l->effect);
         if (l->key != NULL)
             kb_buf_printf(&text, "It is set by %s.", l->key);
         else
@@ -141,12 +139,11 @@ bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s)
 static void warn_of_space(const Kvorum__StatusResponse *s, json_t *list)
 {
     struct kb_buf text = {0};
-    char left[16];
     if (s->disk_full || s->n_volumes > 1 || !cli_disk_is_almost_full(s))
         return;
-    cli_bytes_text(s->volume_free_bytes, left);
     kb_buf_printf(&text, "the disk of node %d is %.0f %% full, with %s free. ", s->node_id,
-                  100 - (double)s->volume_free_bytes * 100 / (double)s->volume_bytes, left);
+                  100 - (double)s->volume_free_bytes * 100 / (double)s->volume_bytes,
+                  CLI_BYTES_TEXT(s->volume_free_bytes));
     cli_space_remedy(s, &text);
     cli_sentence_add(list, &text);
 }
@@ -180,17 +177,15 @@ static void warn_of_trash(const struct cli_cluster *c, json_t *list)
     struct kb_buf text = {0};
     uint64_t logs = 0;
     uint64_t bytes = 0;
-    char size[16];
     for (size_t i = 0; i < c->nodes_count; i++) {
         logs += c->nodes[i].status != NULL ? c->nodes[i].status->trash_logs : 0;
         bytes += c->nodes[i].status != NULL ? c->nodes[i].status->trash_bytes : 0;
     }
-    cli_bytes_text(bytes, size);
     if (logs > 0)
         kb_buf_printf(&text,
                       "the trash holds deleted topics (%s on all brokers), which DISK does not "
                       "count. See: kvorum trash ls",
-                      size);
+                      CLI_BYTES_TEXT(bytes));
     cli_sentence_add(list, &text);
 }
 

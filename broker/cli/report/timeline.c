@@ -86,9 +86,8 @@ static json_t *entry_json(const struct cli_cluster *c, const struct entry *entry
             missing -= e->count;
             joined = e;
         } else if (returned == NULL && is_kind(e, "leaders_moved") && e->has_other_id) {
-            (void)json_array_append_new(
-                leaders, json_pack("{s:i, s:I, s:o}", "node_id", e->other_id, "count",
-                                   (json_int_t)e->count, "at_ms", delay_json(f, e)));
+            cli_row_add(leaders, "{s:i, s:I, s:o}", "node_id", e->other_id, "count",
+                        (json_int_t)e->count, "at_ms", delay_json(f, e));
         }
     }
     /* It never rejoins the ISRs of a topic that was deleted meanwhile. */

@@ -71,7 +71,6 @@ static int check_room(struct scale *s, const struct scale_directory *to)
 {
     int64_t bytes = 0;
     bool adds = false;
-    char size[16];
     for (size_t i = 0; i < s->directory_moves.count; i++) {
         const struct scale_directory_move *m = &s->directory_moves.items[i];
         if (kw_str_equal(m->from, m->to))
@@ -79,13 +78,12 @@ static int check_room(struct scale *s, const struct scale_directory *to)
         adds = true;
         bytes += m->size_bytes;
     }
-    cli_bytes_text((uint64_t)bytes, size);
     if (adds && (to->offline || to->cordoned))
         return scale_fail(s, CLI_FAILED, "%.*s is %s. Choose another directory", CLI_STR(to->path),
                           to->offline ? "offline" : "cordoned");
     if (to->free_bytes >= 0 && bytes > to->free_bytes / 100 * SCALE_USABLE_PERCENT)
         return scale_fail(s, CLI_FAILED, "%.*s has no room for %s. Move fewer replicas",
-                          CLI_STR(to->path), size);
+                          CLI_STR(to->path), CLI_BYTES_TEXT((uint64_t)bytes));
     return CLI_OK;
 }
 

@@ -3,23 +3,20 @@
 
 static void describe(const struct scale_progress *p, struct kb_buf *text)
 {
-    char total[16];
-    char rate[16];
     int64_t percent = p->bytes_total > 0 && p->done < p->total
                           ? p->bytes_done * 99 / p->bytes_total
                           : (int64_t)(p->done * 100 / p->total);
     cli_progress_bar(percent, text);
-    cli_bytes_text((uint64_t)p->bytes_total, total);
     if (p->bytes_total > 0)
-        kb_buf_printf(text, " of %s", total);
+        kb_buf_printf(text, " of %s", CLI_BYTES_TEXT((uint64_t)p->bytes_total));
     kb_buf_printf(text, ", %zu/%zu %s", p->done, p->total, p->things);
     if (p->waiting_for >= 0) {
         kb_buf_printf(text, ", node %d is down", p->waiting_for);
     } else if (p->bytes_per_s > 0 && p->done < p->total) {
         int64_t left_s = (p->bytes_total - p->bytes_done) / p->bytes_per_s + 1;
-        cli_bytes_text((uint64_t)p->bytes_per_s, rate);
-        kb_buf_printf(text, ", %s/s, ~%" PRId64 " %s left", rate,
-                      left_s < 120 ? left_s : left_s / 60, left_s < 120 ? "s" : "min");
+        kb_buf_printf(text, ", %s/s, ~%" PRId64 " %s left",
+                      CLI_BYTES_TEXT((uint64_t)p->bytes_per_s), left_s < 120 ? left_s : left_s / 60,
+                      left_s < 120 ? "s" : "min");
     }
 }
 

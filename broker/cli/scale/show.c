@@ -4,7 +4,7 @@
 
 #include "broker/cli/scale/private.h"
 
-enum { ROWS_MAX = 20, IDS_BYTES = 256 };
+enum { ROWS_MAX = 20 };
 
 void scale_note(struct scale *s, const char *format, ...)
 {
@@ -30,9 +30,8 @@ void scale_step(struct scale *s, enum scale_action action, int32_t id)
         [SCALE_REMOVE_VOTER] = {"remove_voter", "stops being a voter"},
         [SCALE_UNREGISTER] = {"unregister", "leaves the cluster once it is stopped"},
     };
-    (void)json_array_append_new(
-        s->steps, json_pack("{s:s, s:i, s:o}", "action", actions[action].name, "node_id", id,
-                            "text", json_sprintf("Node %d %s.", id, actions[action].text)));
+    cli_row_add(s->steps, "{s:s, s:i, s:o}", "action", actions[action].name, "node_id", id, "text",
+                json_sprintf("Node %d %s.", id, actions[action].text));
 }
 
 struct load {
@@ -64,12 +63,13 @@ static const char *state_of(const struct scale_broker *b)
 
 /* ---- JSON ---- */
 
-static json_t *ids_json(struct plan_list ids)
+static void add_move(const struct cli_args *args, json_t *rows, const struct scale_partition *p)
 {
-    json_t *list = json_array();
-    for (int32_t i = 0; i < ids.count; i++)
-        (void)json_array_append_new(list, json_integer(ids.at[i]));
-    return list;
+    const struct plan_list from = args->cancel ? p->all : p->from;
+    cli_row_add(rows, "{s:o, s:i, s:o, s:o, s:I, s:b}", "topic", cli_str_json(p->topic),
+                "partition", p->index, "from", cli_ids_json(from.at, from.count), "to",
+                cli_ids_json(p->target.at, p->target.count), "copy_bytes",
+                (json_int_t)scale_copy_bytes(p), "in_progress", p->moving);
 }
 
 static json_t *load_json(struct load l)
@@ -83,11 +83,9 @@ static json_t *directory_moves_json(const struct scale_directory_moves *all)
     json_t *list = json_array();
     for (size_t i = 0; i < all->count; i++) {
         const struct scale_directory_move *m = &all->items[i];
-        (void)json_array_append_new(
-            list,
-            json_pack("{s:i, s:o, s:i, s:o, s:o, s:I}", "node_id", m->node_id, "topic",
-                      cli_str_json(m->topic), "partition", m->index, "from", cli_str_json(m->from),
-                      "to", cli_str_json(m->to), "copy_bytes", (json_int_t)m->size_bytes));
+        cli_row_add(list, "{s:i, s:o, s:i, s:o, s:o, s:I}", "node_id", m->node_id, "topic",
+                    cli_str_json(m->topic), "partition", m->index, "from", cli_str_json(m->from),
+                    "to", cli_str_json(m->to), "copy_bytes", (json_int_t)m->size_bytes);
     }
     return list;
 }
@@ -99,20 +97,14 @@ static json_t *plan_json(const struct scale *s, int64_t bytes)
     for (size_t i = 0; i < s->state.partitions_count; i++) {
         const struct scale_partition *p = &s->state.partitions[i];
         if (scale_is_planned(p))
-            (void)json_array_append_new(
-                moves,
-                json_pack("{s:o, s:i, s:o, s:o, s:I, s:b}", "topic", cli_str_json(p->topic),
-                          "partition", p->index, "from",
-                          ids_json(s->args->cancel ? p->all : p->from), "to", ids_json(p->target),
-                          "copy_bytes", (json_int_t)scale_copy_bytes(p), "in_progress", p->moving));
+            add_move(s->args, moves, p);
     }
     for (size_t i = 0; i < s->state.brokers_count; i++) {
         const struct scale_broker *b = &s->state.brokers[i];
-        (void)json_array_append_new(nodes,
-                                    json_pack("{s:i, s:s, s:o, s:o, s:o}", "node_id", b->id,
-                                              "state", state_of(b), "rack", cli_str_json(b->rack),
-                                              "before", load_json(load_of(&s->state, b->id, false)),
-                                              "after", load_json(load_of(&s->state, b->id, true))));
+        cli_row_add(nodes, "{s:i, s:s, s:o, s:o, s:o}", "node_id", b->id, "state", state_of(b),
+                    "rack", cli_str_json(b->rack), "before",
+                    load_json(load_of(&s->state, b->id, false)), "after",
+                    load_json(load_of(&s->state, b->id, true)));
     }
     return json_pack("{s:s, s:I, s:o, s:o, s:O, s:o}", "status", "planned", "copy_bytes",
                      (json_int_t)bytes, "moves", moves, "nodes", nodes, "steps", s->steps,
@@ -121,40 +113,36 @@ static json_t *plan_json(const struct scale *s, int64_t bytes)
 
 /* ---- tables ---- */
 
-static const char *ids_text(struct plan_list ids, char text[IDS_BYTES])
+/* Takes the rows. */
+static void print_some(const struct cli_args *args, json_t *rows, bool with_node)
 {
-    size_t size = 0;
-    text[0] = '\0';
-    for (int32_t i = 0; i < ids.count && size < IDS_BYTES; i++)
-        size += (size_t)snprintf(text + size, IDS_BYTES - size, "%s%d", i > 0 ? "," : "",
-                                 ids.at[i]);
-    return text;
+    const struct cli_column columns[] = {{">NODE", "node_id", .hidden = !with_node},
+                                         {"TOPIC", "topic"},
+                                         {">PARTITION", "partition"},
+                                         {"FROM", "from"},
+                                         {"TO", "to"},
+                                         {">COPY", "copy_bytes", cli_cell_bytes},
+                                         {NULL}};
+    size_t more = 0;
+    for (; !args->dry_run && json_array_size(rows) > ROWS_MAX; more++)
+        (void)json_array_remove(rows, json_array_size(rows) - 1);
+    cli_rows_print(args, rows, columns);
+    if (more > 0)
+        (void)fprintf(args->out, "and %zu more; --dry-run lists all\n", more);
+    (void)fputc('\n', args->out);
 }
 
-static void print_moves(const struct cli_args *args, const struct scale_state *state, size_t count)
+static void print_moves(const struct cli_args *args, const struct scale_state *state)
 {
-    static const char *const columns[] = {"TOPIC", ">PARTITION", "FROM", "TO", ">COPY", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
-    size_t rows = 0;
+    json_t *rows = json_array();
     for (int internal = 0; internal < 2; internal++) {
-        for (size_t i = 0; i < state->partitions_count && (args->dry_run || rows < ROWS_MAX); i++) {
+        for (size_t i = 0; i < state->partitions_count; i++) {
             const struct scale_partition *p = &state->partitions[i];
-            char from[IDS_BYTES];
-            char to[IDS_BYTES];
-            char size[16];
-            if (!scale_is_planned(p) || p->internal != internal)
-                continue;
-            cli_bytes_text((uint64_t)scale_copy_bytes(p), size);
-            cli_table_row(t, "%.*s\t%d\t%s\t%s\t%s", CLI_STR(p->topic), p->index,
-                          ids_text(args->cancel ? p->all : p->from, from), ids_text(p->target, to),
-                          size);
-            rows++;
+            if (scale_is_planned(p) && p->internal == internal)
+                add_move(args, rows, p);
         }
     }
-    cli_table_print(t);
-    if (rows < count)
-        (void)fprintf(args->out, "and %zu more; --dry-run lists all\n", count - rows);
-    (void)fputc('\n', args->out);
+    print_some(args, rows, false);
 }
 
 static void print_brokers(const struct cli_args *args, const struct scale_state *state)
@@ -181,26 +169,12 @@ static void print_brokers(const struct cli_args *args, const struct scale_state 
 static void print_directory_moves(const struct cli_args *args,
                                   const struct scale_directory_moves *all)
 {
-    static const char *const columns[] = {">NODE", "TOPIC", ">PARTITION", "FROM",
-                                          "TO",    ">COPY", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
-    size_t rows = args->dry_run || all->count < ROWS_MAX ? all->count : ROWS_MAX;
     uint64_t bytes = 0;
-    char size[16];
-    for (size_t i = 0; i < all->count; i++) {
-        const struct scale_directory_move *m = &all->items[i];
-        bytes += (uint64_t)m->size_bytes;
-        cli_bytes_text((uint64_t)m->size_bytes, size);
-        if (i < rows)
-            cli_table_row(t, "%d\t%.*s\t%d\t%.*s\t%.*s\t%s", m->node_id, CLI_STR(m->topic),
-                          m->index, CLI_STR(m->from), CLI_STR(m->to), size);
-    }
-    cli_table_print(t);
-    if (rows < all->count)
-        (void)fprintf(args->out, "and %zu more; --dry-run lists all\n", all->count - rows);
-    cli_bytes_text(bytes, size);
-    (void)fprintf(args->out, "\nReplicas to move between log directories: %zu. To copy: %s.\n",
-                  all->count, size);
+    for (size_t i = 0; i < all->count; i++)
+        bytes += (uint64_t)all->items[i].size_bytes;
+    print_some(args, directory_moves_json(all), true);
+    cli_say(args, "Replicas to move between log directories: %zu. To copy: %s.", all->count,
+            CLI_BYTES_TEXT(bytes));
 }
 
 struct totals {
@@ -211,7 +185,6 @@ struct totals {
 
 static void print_summary(const struct cli_args *args, struct totals t)
 {
-    char text[16];
     if (args->cancel) {
         (void)fprintf(args->out, "Moves to cancel: %zu.\n", t.planned);
         return;
@@ -219,11 +192,10 @@ static void print_summary(const struct cli_args *args, struct totals t)
     (void)fprintf(args->out, "Partitions to change: %zu", t.planned);
     if (t.fresh < t.planned)
         (void)fprintf(args->out, " (%zu already moving)", t.planned - t.fresh);
-    cli_bytes_text((uint64_t)t.bytes, text);
-    (void)fprintf(args->out, ". To copy: %s", text);
-    cli_bytes_text((uint64_t)args->throttle, text);
+    (void)fprintf(args->out, ". To copy: %s", CLI_BYTES_TEXT((uint64_t)t.bytes));
     if (args->throttle > 0)
-        (void)fprintf(args->out, ", at most %s/s per broker", text);
+        (void)fprintf(args->out, ", at most %s/s per broker",
+                      CLI_BYTES_TEXT((uint64_t)args->throttle));
     (void)fputs(".\n", args->out);
 }
 
@@ -232,7 +204,7 @@ static void print_plan(const struct scale *s, struct totals t, FILE *out)
     struct cli_args args = *s->args;
     args.out = out;
     if (t.planned > 0) {
-        print_moves(&args, &s->state, t.planned);
+        print_moves(&args, &s->state);
         print_brokers(&args, &s->state);
         print_summary(&args, t);
     } else if (json_array_size(s->steps) + s->directory_moves.count == 0) {

@@ -55,8 +55,6 @@ static struct plan_partition partition_of(struct scale_state *state,
 
 static int refuse(struct scale *s, enum plan_result why, const struct scale_partition *p)
 {
-    char size[16];
-    cli_bytes_text((uint64_t)p->size_bytes, size);
     /* Without a quorum the metadata is frozen, so the planner's reason would mislead. */
     if (s->cluster.voters > 0 && s->cluster.voters_up <= s->cluster.voters / 2) {
         struct kb_buf text = {0};
@@ -75,7 +73,7 @@ static int refuse(struct scale *s, enum plan_result why, const struct scale_part
         return scale_fail(s, CLI_FAILED,
                           "too little disk space: no broker has space for %.*s-%d (%s) in addition "
                           "to the rest of the plan. Free some space or add a broker",
-                          CLI_STR(p->topic), p->index, size);
+                          CLI_STR(p->topic), p->index, CLI_BYTES_TEXT((uint64_t)p->size_bytes));
     return scale_fail(s, CLI_FAILED,
                       "the last in-sync replica of %.*s-%d is down, so its records cannot be "
                       "copied. Start that broker. If its disk is lost, see: kvorum status",

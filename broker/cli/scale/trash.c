@@ -22,10 +22,8 @@ static void add_topic(struct scale *s, const struct cli_trash *trash, const Kvor
         last += staying.complete == 0;
     }
     if (partitions > 0)
-        (void)json_array_append_new(
-            s->deleted_topics,
-            json_pack("{s:o, s:o, s:I, s:I}", "topic", cli_str_json(kw_str_of(t->name)), "topic_id",
-                      cli_uuid_json(&id), "partitions", partitions, "last_copies", last));
+        cli_row_add(s->deleted_topics, "{s:o, s:o, s:I, s:I}", "topic", cli_text_json(t->name),
+                    "topic_id", cli_uuid_json(&id), "partitions", partitions, "last_copies", last);
 }
 
 int scale_plan_trash(struct scale *s)

@@ -60,11 +60,6 @@ void cli_print_colored(const struct cli_args *args, enum cli_color color, const 
         (void)fputs(text, args->out);
 }
 
-void cli_table_free(struct libscols_table *t)
-{
-    scols_unref_table(t);
-}
-
 void cli_table_print(struct libscols_table *t)
 {
     (void)scols_print_table(t);
@@ -95,6 +90,40 @@ json_t *cli_uuid_json(const struct kb_uuid *u)
     return json_string(text);
 }
 
+json_t *cli_text_json(const char *text)
+{
+    return cli_str_json(kw_str_of(text));
+}
+
+json_t *cli_number_json(bool known, int64_t value)
+{
+    return known ? json_integer(value) : json_null();
+}
+
+json_t *cli_known_json(int64_t value)
+{
+    return cli_number_json(value >= 0, value);
+}
+
+json_t *cli_ids_json(const int32_t *ids, int32_t count)
+{
+    json_t *list = json_array();
+    for (int32_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, json_integer(ids[i]));
+    return list;
+}
+
+const char *cli_json_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+long long cli_json_number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
 void cli_json_print(const struct cli_args *args, json_t *object)
 {
     json_t *whole = json_object();
@@ -108,18 +137,7 @@ void cli_json_print(const struct cli_args *args, json_t *object)
     json_decref(object);
 }
 
-void cli_table_or_json(const struct cli_args *args, struct libscols_table *t, json_t *object)
-{
-    if (args->json) {
-        cli_json_print(args, object);
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-        json_decref(object);
-    }
-}
-
-void cli_time_text(int64_t wall_ms, char text[40])
+const char *cli_time_text(int64_t wall_ms, char text[40])
 {
     time_t seconds = (time_t)(wall_ms / 1000 - (wall_ms % 1000 < 0));
     struct tm tm;
@@ -127,9 +145,10 @@ void cli_time_text(int64_t wall_ms, char text[40])
     if (gmtime_r(&seconds, &tm) != NULL)
         (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
     (void)snprintf(text, 40, "%s.%03dZ", date, (int)((wall_ms % 1000 + 1000) % 1000));
+    return text;
 }
 
-void cli_bytes_text(uint64_t bytes, char text[16])
+const char *cli_bytes_text(uint64_t bytes, char text[16])
 {
     static const char units[] = "BKMGTP";
     double v = (double)bytes;
@@ -139,9 +158,10 @@ void cli_bytes_text(uint64_t bytes, char text[16])
         unit++;
     }
     (void)snprintf(text, 16, unit == 0 || v >= 100 ? "%.0f %c" : "%.1f %c", v, units[unit]);
+    return text;
 }
 
-void cli_duration_text(int64_t ms, char text[32])
+const char *cli_duration_text(int64_t ms, char text[32])
 {
     int64_t s = ms / 1000;
     if (s < 120)
@@ -150,9 +170,10 @@ void cli_duration_text(int64_t ms, char text[32])
         (void)snprintf(text, 32, "%" PRId64 " min", s / 60);
     else
         (void)snprintf(text, 32, "%" PRId64 " h", s / 3600);
+    return text;
 }
 
-void cli_age_text(int64_t age_ms, char text[32])
+const char *cli_age_text(int64_t age_ms, char text[32])
 {
     if (age_ms < 0)
         (void)snprintf(text, 32, "never");
@@ -160,4 +181,5 @@ void cli_age_text(int64_t age_ms, char text[32])
         (void)snprintf(text, 32, "%.1f s ago", (double)age_ms / 1000);
     else
         (void)snprintf(text, 32, "%lld min ago", (long long)(age_ms / 60000));
+    return text;
 }

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 
-#include "broker/cli/util/args.h"
+#include "broker/cli/util/list.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
@@ -64,31 +64,40 @@ void cli_help_row(FILE *out, bool markdown, const char *name, const char *doc);
  */
 
 struct libscols_table;
-/* Column names, ending with NULL; a name that begins with '>' is aligned to the right. */
+/* For a table whose rows differ from those in JSON; otherwise see list.h.
+ * Column names, ending with NULL; a name that begins with '>' is aligned to the right. */
 struct libscols_table *cli_table_new(const struct cli_args *args, const char *const *columns);
 /* printf text of each cell, separated by '\t'. */
 void cli_table_row(struct libscols_table *t, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void cli_table_print(struct libscols_table *t); /* and frees it */
-void cli_table_free(struct libscols_table *t);
 /* Null, or the text; bytes that are no UTF-8 as \xHH. */
 json_t *cli_str_json(struct kw_str s);
-json_t *cli_uuid_json(const struct kb_uuid *u); /* null for none */
+json_t *cli_uuid_json(const struct kb_uuid *u);     /* null for none */
+json_t *cli_text_json(const char *text);            /* null for NULL */
+json_t *cli_number_json(bool known, int64_t value); /* null unless known */
+json_t *cli_known_json(int64_t value);              /* null if negative */
+json_t *cli_ids_json(const int32_t *ids, int32_t count);
+/* A member of an object; "" or 0 if it is missing or has another type. */
+const char *cli_json_text(const json_t *object, const char *key);
+long long cli_json_number(const json_t *object, const char *key);
 /* Print and free; schema_version and any args->plan_profile are added. jsonl: on one line. */
 void cli_json_print(const struct cli_args *args, json_t *object);
-/* Print the one that args asks for, and free both. */
-void cli_table_or_json(const struct cli_args *args, struct libscols_table *t, json_t *object);
 /* "2026-01-31T12:00:00.123Z" */
-void cli_time_text(int64_t wall_ms, char text[40]);
+const char *cli_time_text(int64_t wall_ms, char text[40]);
 /* "1.2 G" */
-void cli_bytes_text(uint64_t bytes, char text[16]);
+const char *cli_bytes_text(uint64_t bytes, char text[16]);
 /* "now", "6.2 s ago", "–" for negative. */
-void cli_age_text(int64_t age_ms, char text[32]);
+const char *cli_age_text(int64_t age_ms, char text[32]);
 /* "35 s", "12 min" */
-void cli_duration_text(int64_t ms, char text[32]);
+const char *cli_duration_text(int64_t ms, char text[32]);
 
+/* The same as expressions. The text is valid until the enclosing block or branch ends. */
+#define CLI_TIME_TEXT(wall_ms) cli_time_text((wall_ms), (char[40]){0})
+#define CLI_BYTES_TEXT(bytes) cli_bytes_text((bytes), (char[16]){0})
+#define CLI_AGE_TEXT(age_ms) cli_age_text((age_ms), (char[32]){0})
+#define CLI_DURATION_TEXT(ms) cli_duration_text((ms), (char[32]){0})
 /* Text that is coloured when it goes to a terminal that wants it. Borrows text. */
-enum cli_color { CLI_PLAIN, CLI_GREEN, CLI_YELLOW, CLI_RED };
 void cli_print_colored(const struct cli_args *args, enum cli_color color, const char *text);
 /* Colour the last row that was added. */
 void cli_table_color(const struct cli_args *args, struct libscols_table *t, enum cli_color color);

@@ -29,8 +29,8 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
                                 .host = kw_str_of(resp->rule_host)};
     if (args->json) {
         cli_json_print(args, json_pack("{s:b, s:o, s:o, s:o}", "allowed", resp->allowed, "reason",
-                                       cli_str_json(kw_str_of(resp->reason)), "host",
-                                       cli_str_json(kw_str_of(resp->host)), "acl",
+                                       cli_text_json(resp->reason), "host",
+                                       cli_text_json(resp->host), "acl",
                                        rule.name.data != NULL ? cli_acl_json(&rule) : json_null()));
         return;
     }

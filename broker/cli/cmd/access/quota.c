@@ -163,44 +163,27 @@ static double limit_of(const struct kw_describe_client_quotas_response_entry *e,
     return 0;
 }
 
-/* The table has the columns of addresses only if some entry needs them, and JSON only in those
- * entries. */
-static void add_entry(const struct kw_describe_client_quotas_response_entry *e, bool addresses,
-                      struct libscols_table *table, json_t *list)
+/* Only the entries of addresses have their members. */
+static json_t *entry_json(const struct kw_describe_client_quotas_response_entry *e)
 {
     json_t *o = json_object();
-    struct kb_buf row = {0};
     bool is_address = part_of(e, IP).data != NULL;
-    for (size_t p = 0; p < (addresses ? PARTS : IP); p++) {
-        struct kw_str name = part_of(e, p);
-        if (p != IP || is_address)
-            (void)json_object_set_new(o, parts[p].member, cli_str_json(name));
-        cli_escape_controls(name.data != NULL ? name : KW_STR("-"), &row);
-        kb_buf_append_str(&row, "\t");
-    }
-    for (size_t k = 0; k < (addresses ? KEYS : CLIENT_KEYS); k++) {
+    for (size_t p = 0; p < (is_address ? PARTS : IP); p++)
+        (void)json_object_set_new(o, parts[p].member, cli_str_json(part_of(e, p)));
+    for (size_t k = 0; k < (is_address ? KEYS : CLIENT_KEYS); k++) {
         double limit = limit_of(e, k);
-        char text[16] = "-";
-        if (limit > 0 && k < BYTE_KEYS && limit <= (double)INT64_MAX)
-            cli_bytes_text((uint64_t)limit, text);
-        else if (limit > 0)
-            (void)snprintf(text, sizeof(text), "%g", limit);
-        if (k < CLIENT_KEYS || is_address)
-            (void)json_object_set_new(o, keys[k].name, limit > 0 ? json_real(limit) : json_null());
-        kb_buf_printf(&row, "%s\t", text);
+        (void)json_object_set_new(o, keys[k].name, limit > 0 ? json_real(limit) : json_null());
     }
-    cli_table_row(table, "%.*s", (int)row.size - 1, (const char *)row.data);
-    (void)json_array_append_new(list, o);
-    kb_buf_release(&row);
+    return o;
+}
+
+static void limit_cell(const json_t *limit, struct kb_buf *ret)
+{
+    kb_buf_printf(ret, "%g", json_real_value(limit));
 }
 
 static int list_quotas(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"USER",      "CLIENT",       ">PRODUCE/S", ">FETCH/S",
-                                          ">REQUEST%", ">MUTATIONS/S", NULL};
-    static const char *const all_columns[] = {"USER",         "CLIENT",         "IP",
-                                              ">PRODUCE/S",   ">FETCH/S",       ">REQUEST%",
-                                              ">MUTATIONS/S", ">CONNECTIONS/S", NULL};
     const struct kw_describe_client_quotas_response *got = NULL;
     struct operands o;
     if (!read_operands(c->args, false, &o))
@@ -213,19 +196,22 @@ static int list_quotas(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK)
         return r;
     bool addresses = false;
-    for (int32_t i = 0; i < got->entries_count; i++)
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < got->entries_count; i++) {
         addresses |= part_of(&got->entries[i], IP).data != NULL;
-    struct libscols_table *table = cli_table_new(c->args, addresses ? all_columns : columns);
-    json_t *list = json_array();
-    for (int32_t i = 0; i < got->entries_count; i++)
-        add_entry(&got->entries[i], addresses, table, list);
-    if (c->args->json) {
-        cli_json_print(c->args, json_pack("{s:O}", "quotas", list));
-        cli_table_free(table);
-    } else {
-        cli_table_print(table);
+        (void)json_array_append_new(rows, entry_json(&got->entries[i]));
     }
-    json_decref(list);
+    const struct cli_column columns[] = {
+        {"USER", "user", cli_cell_escaped},
+        {"CLIENT", "client_id", cli_cell_escaped},
+        {"IP", "ip", cli_cell_escaped, .hidden = !addresses},
+        {">PRODUCE/S", "producer_byte_rate", cli_cell_bytes},
+        {">FETCH/S", "consumer_byte_rate", cli_cell_bytes},
+        {">REQUEST%", "request_percentage", limit_cell},
+        {">MUTATIONS/S", "controller_mutation_rate", limit_cell},
+        {">CONNECTIONS/S", "connection_creation_rate", limit_cell, .hidden = !addresses},
+        {NULL}};
+    cli_list_print(c->args, "quotas", columns, rows);
     return CLI_OK;
 }
 
@@ -238,8 +224,7 @@ static void print_change(const struct cli_args *args, const struct operands *o, 
     struct kb_buf entity = {0};
     for (size_t p = 0; p < PARTS; p++) {
         if (p != IP || o->names[p] != NULL)
-            (void)json_object_set_new(report, parts[p].member,
-                                      cli_str_json(kw_str_of(o->names[p])));
+            (void)json_object_set_new(report, parts[p].member, cli_text_json(o->names[p]));
         if (o->names[p] != NULL) {
             kb_buf_printf(&entity, " %s", parts[p].prefix);
             cli_escape_controls(kw_str_of(o->names[p]), &entity);

@@ -46,39 +46,34 @@ static int describe(struct cli_client *c, struct kb_arena *arena,
 
 static int list_users(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"USER", "MECHANISM", ">ITERATIONS", NULL};
+    static const struct cli_column columns[] = {{"USER", "name", cli_cell_escaped},
+                                                {"MECHANISM", "credential.mechanism"},
+                                                {">ITERATIONS", "credential.iterations"},
+                                                {NULL}};
     const struct kw_describe_user_scram_credentials_response *got = NULL;
     int r = describe(c, arena, &got);
     if (r != CLI_OK)
         return r;
-    struct libscols_table *table = cli_table_new(c->args, columns);
     json_t *users = json_array();
     for (int32_t i = 0; i < got->results_count; i++) {
         const struct kw_describe_user_scram_credentials_response_result *u = &got->results[i];
         json_t *credentials = json_array();
-        struct kb_buf name = {0};
-        cli_escape_controls(u->user, &name);
-        kb_buf_append(&name, "", 1);
         for (int32_t k = 0; k < u->credential_infos_count; k++) {
             int8_t id = u->credential_infos[k].mechanism;
             int32_t iterations = u->credential_infos[k].iterations;
             const char *mechanism = ks_mechanism_name(ks_is_scram(id) ? (enum ks_mechanism)id
                                                                       : KS_MECHANISMS);
-            cli_table_row(table, "%s\t%s\t%d", (const char *)name.data, mechanism, iterations);
-            (void)json_array_append_new(credentials, json_pack("{s:s, s:i}", "mechanism", mechanism,
-                                                               "iterations", iterations));
+            json_t *one = cli_row_add(credentials, "{s:s, s:i}", "mechanism", mechanism,
+                                      "iterations", iterations);
+            if (!c->args->json) /* the table has a row for each credential */
+                cli_row_add(users, "{s:o, s:O}", "name", cli_str_json(u->user), "credential", one);
         }
-        (void)json_array_append_new(users, json_pack("{s:o, s:o}", "name", cli_str_json(u->user),
-                                                     "credentials", credentials));
-        kb_buf_release(&name);
+        if (c->args->json)
+            cli_row_add(users, "{s:o, s:O}", "name", cli_str_json(u->user), "credentials",
+                        credentials);
+        json_decref(credentials);
     }
-    if (c->args->json) {
-        cli_json_print(c->args, json_pack("{s:O}", "users", users));
-        cli_table_free(table);
-    } else {
-        cli_table_print(table);
-    }
-    json_decref(users);
+    cli_list_print(c->args, "users", columns, users);
     return CLI_OK;
 }
 
@@ -130,8 +125,7 @@ static int alter(struct cli_client *c, struct kb_arena *arena,
     if (r != CLI_OK)
         return r;
     if (c->args->json)
-        cli_json_print(c->args,
-                       json_pack("{s:o, s:b}", "name", cli_str_json(kw_str_of(user)), outcome, 1));
+        cli_json_print(c->args, json_pack("{s:o, s:b}", "name", cli_text_json(user), outcome, 1));
     else
         (void)fprintf(c->args->out, "%s user %s\n", outcome, user);
     return CLI_OK;

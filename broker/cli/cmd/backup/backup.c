@@ -76,13 +76,11 @@ static int look_at_backup(struct cli_backup_run *run, struct kb_buf *ret_line)
 static int report_backup(struct cli_backup_run *run, const Kvorum__BackupSummary *b)
 {
     const Kvorum__BackupResponse *got = NULL;
-    char size[16];
-    cli_bytes_text(b->uploaded_bytes, size);
     if (run->args->json)
         cli_json_print(run->args, json_pack("{s:o}", "backup", cli_backup_json(b)));
     else
         cli_say(run->args, "%s is %s. It uploaded %s.", cli_backup_text(run, b),
-                b->missing > 0 ? "INCOMPLETE" : "done", size);
+                b->missing > 0 ? "INCOMPLETE" : "done", CLI_BYTES_TEXT(b->uploaded_bytes));
     if (b->missing == 0)
         return CLI_OK;
     (void)fflush(run->args->out);

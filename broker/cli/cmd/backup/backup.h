@@ -100,9 +100,4 @@ static inline const char *cli_backup_str(const char *text)
     return text != NULL ? text : "?";
 }
 
-static inline const char *cli_plural(uint64_t count)
-{
-    return count == 1 ? "" : "s";
-}
-
 #endif

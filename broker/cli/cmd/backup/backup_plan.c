@@ -12,9 +12,7 @@ static void print_topics(const struct cli_args *args, const Kvorum__RestorePlan 
     struct libscols_table *table = cli_table_new(args, columns);
     for (size_t i = 0; i < shown; i++) {
         const Kvorum__RestorePlan__Topic *t = plan->topics[i];
-        char download[16];
         char inherited[16] = "-";
-        cli_bytes_text(t->download_bytes, download);
         if (t->inherited_bytes > 0)
             cli_bytes_text(t->inherited_bytes, inherited);
         if (t->skipped != NULL)
@@ -22,8 +20,8 @@ static void print_topics(const struct cli_args *args, const Kvorum__RestorePlan 
                           t->partitions, t->skipped);
         else
             cli_table_row(table, "%s\t%d\t%d\t%" PRIu64 "\t%s\t%s\t%s", cli_backup_str(t->name),
-                          t->partitions, t->replication_factor, t->records, download, inherited,
-                          t->tiered ? "tiered" : "");
+                          t->partitions, t->replication_factor, t->records,
+                          CLI_BYTES_TEXT(t->download_bytes), inherited, t->tiered ? "tiered" : "");
     }
     cli_table_print(table);
     if (shown < plan->n_topics)
@@ -38,27 +36,25 @@ static void print_totals(const struct cli_args *args, const Kvorum__RestorePlan 
     } parts[] = {{plan->groups, "group"}, {plan->share_groups, "share group"},
                  {plan->users, "user"},   {plan->acls, "ACL"},
                  {plan->quotas, "quota"}, {plan->configs, "dynamic config"}};
-    char needed[16];
     char left[16] = "unknown";
     (void)fprintf(args->out, "restore: %u topic%s with %u partition%s", plan->topics_count,
-                  cli_plural(plan->topics_count), plan->partitions, cli_plural(plan->partitions));
+                  CLI_PLURAL(plan->topics_count), plan->partitions, CLI_PLURAL(plan->partitions));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         if (parts[i].count > 0)
             (void)fprintf(args->out, ", %u %s%s", parts[i].count, parts[i].noun,
-                          cli_plural(parts[i].count));
+                          CLI_PLURAL(parts[i].count));
     }
-    cli_bytes_text(plan->needed_bytes, needed);
     if (plan->has_free_bytes)
         cli_bytes_text(plan->free_bytes, left);
-    (void)fprintf(args->out, "\ndisk space for all replicas: %s (free: %s)\n", needed, left);
+    (void)fprintf(args->out, "\ndisk space for all replicas: %s (free: %s)\n",
+                  CLI_BYTES_TEXT(plan->needed_bytes), left);
 }
 
 void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan)
 {
-    char time[40];
-    cli_time_text(plan->backup_ms, time);
-    cli_say(args, "backup %s of %s, made by %s cluster (%s)", cli_backup_str(plan->backup), time,
-            plan->own_backup ? "this" : "another", cli_backup_str(plan->cluster_id));
+    cli_say(args, "backup %s of %s, made by %s cluster (%s)", cli_backup_str(plan->backup),
+            CLI_TIME_TEXT(plan->backup_ms), plan->own_backup ? "this" : "another",
+            cli_backup_str(plan->cluster_id));
     print_topics(args, plan);
     print_totals(args, plan);
     for (size_t i = 0; i < plan->n_findings; i++)
@@ -69,13 +65,12 @@ void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePl
 
 static json_t *topic_json(const Kvorum__RestorePlan__Topic *t)
 {
-    return json_pack("{s:o, s:i, s:i, s:i, s:I, s:I, s:I, s:b, s:o}", "name",
-                     cli_str_json(kw_str_of(t->name)), "partitions", t->partitions,
-                     "replication_factor", t->replication_factor, "original_replication_factor",
-                     t->original_replication_factor, "records", (json_int_t)t->records,
-                     "download_bytes", (json_int_t)t->download_bytes, "inherited_bytes",
-                     (json_int_t)t->inherited_bytes, "tiered", t->tiered, "skipped",
-                     cli_str_json(kw_str_of(t->skipped)));
+    return json_pack(
+        "{s:o, s:i, s:i, s:i, s:I, s:I, s:I, s:b, s:o}", "name", cli_text_json(t->name),
+        "partitions", t->partitions, "replication_factor", t->replication_factor,
+        "original_replication_factor", t->original_replication_factor, "records",
+        (json_int_t)t->records, "download_bytes", (json_int_t)t->download_bytes, "inherited_bytes",
+        (json_int_t)t->inherited_bytes, "tiered", t->tiered, "skipped", cli_text_json(t->skipped));
 }
 
 json_t *cli_restore_plan_json(const Kvorum__RestorePlan *plan)
@@ -86,21 +81,18 @@ json_t *cli_restore_plan_json(const Kvorum__RestorePlan *plan)
         (void)json_array_append_new(topics, topic_json(plan->topics[i]));
     for (size_t i = 0; i < plan->n_findings; i++) {
         const Kvorum__RestorePlan__Finding *f = plan->findings[i];
-        (void)json_array_append_new(findings, json_pack("{s:s, s:o, s:o}", "severity",
-                                                        f->error ? "error" : "warning", "kind",
-                                                        cli_str_json(kw_str_of(f->kind)), "text",
-                                                        cli_str_json(kw_str_of(f->text))));
+        cli_row_add(findings, "{s:s, s:o, s:o}", "severity", f->error ? "error" : "warning", "kind",
+                    cli_text_json(f->kind), "text", cli_text_json(f->text));
     }
     return json_pack(
         "{s:o, s:I, s:o, s:b, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}",
-        "backup", cli_str_json(kw_str_of(plan->backup)), "backup_ms", (json_int_t)plan->backup_ms,
-        "cluster_id", cli_str_json(kw_str_of(plan->cluster_id)), "foreign", !plan->own_backup,
-        "topics", topics, "groups", (json_int_t)plan->groups, "share_groups",
-        (json_int_t)plan->share_groups, "users", (json_int_t)plan->users, "acls",
-        (json_int_t)plan->acls, "quotas", (json_int_t)plan->quotas, "configs",
-        (json_int_t)plan->configs, "download_bytes", (json_int_t)plan->download_bytes,
-        "inherited_bytes", (json_int_t)plan->inherited_bytes, "needed_bytes",
-        (json_int_t)plan->needed_bytes, "free_bytes",
+        "backup", cli_text_json(plan->backup), "backup_ms", (json_int_t)plan->backup_ms,
+        "cluster_id", cli_text_json(plan->cluster_id), "foreign", !plan->own_backup, "topics",
+        topics, "groups", (json_int_t)plan->groups, "share_groups", (json_int_t)plan->share_groups,
+        "users", (json_int_t)plan->users, "acls", (json_int_t)plan->acls, "quotas",
+        (json_int_t)plan->quotas, "configs", (json_int_t)plan->configs, "download_bytes",
+        (json_int_t)plan->download_bytes, "inherited_bytes", (json_int_t)plan->inherited_bytes,
+        "needed_bytes", (json_int_t)plan->needed_bytes, "free_bytes",
         plan->has_free_bytes ? json_integer((json_int_t)plan->free_bytes) : json_null(), "findings",
         findings);
 }

@@ -5,11 +5,6 @@
 
 enum { MISSING_SHOWN = 20 };
 
-static json_t *text_json(const char *text)
-{
-    return cli_str_json(kw_str_of(text));
-}
-
 static int64_t percent_of(uint64_t done, uint64_t total)
 {
     if (total == 0)
@@ -54,13 +49,10 @@ static const char *state_of(const Kvorum__BackupSummary *b)
 
 const char *cli_backup_text(struct cli_backup_run *run, const Kvorum__BackupSummary *b)
 {
-    char time[40];
-    char size[16];
-    cli_time_text(b->started_ms, time);
-    cli_bytes_text(b->data_bytes, size);
-    const char *text = kb_arena_printf(
-        &run->arena, "backup %s of %s (%u topic%s, %u group%s, %s)", cli_backup_str(b->id), time,
-        b->topics, cli_plural(b->topics), b->groups, cli_plural(b->groups), size);
+    const char *text = kb_arena_printf(&run->arena, "backup %s of %s (%u topic%s, %u group%s, %s)",
+                                       cli_backup_str(b->id), CLI_TIME_TEXT(b->started_ms),
+                                       b->topics, CLI_PLURAL(b->topics), b->groups,
+                                       CLI_PLURAL(b->groups), CLI_BYTES_TEXT(b->data_bytes));
     return cli_backup_str(text);
 }
 
@@ -68,14 +60,14 @@ json_t *cli_backup_json(const Kvorum__BackupSummary *b)
 {
     return json_pack(
         "{s:o, s:I, s:s, s:o, s:b, s:b, s:b, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I}",
-        "id", text_json(b->id), "sequence", (json_int_t)b->sequence, "state", state_of(b),
-        "cluster_id", text_json(b->cluster_id), "foreign", b->foreign, "before_recovery", b->former,
-        "scheduled", b->scheduled, "started_ms", (json_int_t)b->started_ms, "finished_ms",
-        b->finished_ms > 0 ? json_integer(b->finished_ms) : json_null(), "topics",
+        "id", cli_text_json(b->id), "sequence", (json_int_t)b->sequence, "state", state_of(b),
+        "cluster_id", cli_text_json(b->cluster_id), "foreign", b->foreign, "before_recovery",
+        b->former, "scheduled", b->scheduled, "started_ms", (json_int_t)b->started_ms,
+        "finished_ms", b->finished_ms > 0 ? json_integer(b->finished_ms) : json_null(), "topics",
         (json_int_t)b->topics, "partitions", (json_int_t)b->partitions, "groups",
         (json_int_t)b->groups, "missing_partitions", (json_int_t)b->missing, "data_bytes",
         (json_int_t)b->data_bytes, "uploaded_bytes", (json_int_t)b->uploaded_bytes, "error",
-        text_json(b->error), "damaged_objects", (json_int_t)b->damaged);
+        cli_text_json(b->error), "damaged_objects", (json_int_t)b->damaged);
 }
 
 static json_t *backups_json(const Kvorum__BackupResponse *all)
@@ -86,34 +78,30 @@ static json_t *backups_json(const Kvorum__BackupResponse *all)
     return list;
 }
 
-static void print_row(const struct cli_args *args, struct libscols_table *t,
-                      const Kvorum__BackupSummary *b)
-{
-    const char *origin = b->foreign ? "another cluster" : b->scheduled ? "schedule" : "command";
-    char time[40];
-    char size[16];
-    char uploaded[16];
-    cli_time_text(b->started_ms, time);
-    cli_bytes_text(b->data_bytes, size);
-    cli_bytes_text(b->uploaded_bytes, uploaded);
-    if (b->state == CLI_BACKUP_RUNNING || b->state == CLI_BACKUP_FAILED)
-        cli_table_row(t, "%s\t%s\t%s\t-\t-\t-\t-\t%s", cli_backup_str(b->id), time, state_of(b),
-                      origin);
-    else
-        cli_table_row(t, "%s\t%s\t%s\t%u\t%u\t%s\t%s\t%s", cli_backup_str(b->id), time, state_of(b),
-                      b->topics, b->groups, size, uploaded, origin);
-    if (b->state == CLI_BACKUP_FAILED || b->missing > 0 || b->damaged > 0)
-        cli_table_color(args, t, CLI_RED);
-}
-
 static void print_backups(const struct cli_args *args, const Kvorum__BackupResponse *all)
 {
-    static const char *const columns[] = {"ID",    "TIME",      "STATE",   ">TOPICS", ">GROUPS",
-                                          ">SIZE", ">UPLOADED", "MADE-BY", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
-    for (size_t i = 0; i < all->n_backups; i++)
-        print_row(args, t, all->backups[i]);
-    cli_table_print(t);
+    static const struct cli_column columns[] = {{"ID", "id"},
+                                                {"TIME", "started_ms", cli_cell_time},
+                                                {"STATE", "state"},
+                                                {">TOPICS", "topics"},
+                                                {">GROUPS", "groups"},
+                                                {">SIZE", "data_bytes", cli_cell_bytes},
+                                                {">UPLOADED", "uploaded_bytes", cli_cell_bytes},
+                                                {"MADE-BY"},
+                                                {NULL}};
+    json_t *rows = json_array();
+    for (size_t i = 0; i < all->n_backups; i++) {
+        const Kvorum__BackupSummary *b = all->backups[i];
+        const char *origin = b->scheduled ? "schedule" : "command";
+        json_t *row = cli_row_add(rows, "o", cli_backup_json(b));
+        if (b->state == CLI_BACKUP_RUNNING || b->state == CLI_BACKUP_FAILED)
+            (void)json_object_update_new(row, json_pack("{s:n, s:n, s:n, s:n}", "topics", "groups",
+                                                        "data_bytes", "uploaded_bytes"));
+        cli_row_cell(args, row, "MADE-BY", "%s", b->foreign ? "another cluster" : origin);
+        if (b->state == CLI_BACKUP_FAILED || b->missing > 0 || b->damaged > 0)
+            cli_row_color(args, row, CLI_RED);
+    }
+    cli_rows_print(args, rows, columns);
     (void)fflush(args->out);
     for (size_t i = 0; i < all->n_backups; i++) {
         if (all->backups[i]->error != NULL)
@@ -147,17 +135,15 @@ static json_t *contents_json(const Kvorum__BackupResponse *got)
     json_t *missing = json_array();
     for (size_t i = 0; i < got->n_topics; i++) {
         const Kvorum__BackupTopicSummary *t = got->topics[i];
-        (void)json_array_append_new(
-            topics, json_pack("{s:o, s:I, s:I, s:I}", "name", text_json(t->name), "partitions",
-                              (json_int_t)t->partitions, "missing_partitions",
-                              (json_int_t)t->missing, "data_bytes", (json_int_t)t->data_bytes));
+        cli_row_add(topics, "{s:o, s:I, s:I, s:I}", "name", cli_text_json(t->name), "partitions",
+                    (json_int_t)t->partitions, "missing_partitions", (json_int_t)t->missing,
+                    "data_bytes", (json_int_t)t->data_bytes);
     }
     for (size_t i = 0; i < got->n_missing; i++) {
         const Kvorum__BackupMissing *m = got->missing[i];
-        (void)json_array_append_new(
-            missing, json_pack("{s:o, s:o, s:o}", "topic", text_json(m->topic), "partition",
-                               m->has_partition ? json_integer(m->partition) : json_null(),
-                               "reason", text_json(m->reason)));
+        cli_row_add(missing, "{s:o, s:o, s:o}", "topic", cli_text_json(m->topic), "partition",
+                    m->has_partition ? json_integer(m->partition) : json_null(), "reason",
+                    cli_text_json(m->reason));
     }
     return json_pack("{s:o, s:o, s:o}", "backups", backups_json(got), "topics", topics, "missing",
                      missing);
@@ -165,29 +151,22 @@ static json_t *contents_json(const Kvorum__BackupResponse *got)
 
 static int list_contents(struct cli_backup_run *run)
 {
-    static const char *const columns[] = {"TOPIC", ">PARTITIONS", ">MISSING", ">SIZE", NULL};
+    static const struct cli_column columns[] = {{"TOPIC", "name"},
+                                                {">PARTITIONS", "partitions"},
+                                                {">MISSING", "missing_partitions"},
+                                                {">SIZE", "data_bytes", cli_cell_bytes},
+                                                {NULL}};
     const struct cli_args *args = run->args;
     const Kvorum__BackupResponse *got = NULL;
     int r = cli_backup_call(run, KVORUM__BACKUP_REQUEST__ACTION_DESCRIBE, args->operands[0], &got);
     if (r != CLI_OK)
         return r;
-    if (args->json) {
-        cli_json_print(args, contents_json(got));
-        return CLI_OK;
-    }
-    if (got->n_backups > 0 && !args->no_headers)
+    if (!args->json && got->n_backups > 0 && !args->no_headers)
         cli_say(args, "%s", cli_backup_text(run, got->backups[0]));
-    struct libscols_table *table = cli_table_new(args, columns);
-    for (size_t i = 0; i < got->n_topics; i++) {
-        const Kvorum__BackupTopicSummary *t = got->topics[i];
-        char size[16];
-        cli_bytes_text(t->data_bytes, size);
-        cli_table_row(table, "%s\t%u\t%u\t%s", cli_backup_str(t->name), t->partitions, t->missing,
-                      size);
-    }
-    cli_table_print(table);
+    cli_report_print(args, "topics", columns, contents_json(got));
     (void)fflush(args->out);
-    cli_backup_print_missing(got);
+    if (!args->json)
+        cli_backup_print_missing(got);
     return CLI_OK;
 }
 
@@ -217,19 +196,16 @@ int cli_backup_ls(const struct cli_args *args)
 
 void cli_backup_progress(const Kvorum__BackupProgress *p, struct kb_buf *ret)
 {
-    char size[16];
-    cli_bytes_text(p->uploaded_bytes, size);
     kb_buf_printf(ret, "backup %" PRIu64 ": ", p->sequence);
     if (p->partitions == 0) {
         kb_buf_append_str(ret, "reading the group offsets");
     } else {
         cli_progress_bar(percent_of(p->partitions_done, p->partitions), ret);
         kb_buf_printf(ret, " of %u partition%s, %s uploaded", p->partitions,
-                      cli_plural(p->partitions), size);
+                      CLI_PLURAL(p->partitions), CLI_BYTES_TEXT(p->uploaded_bytes));
     }
-    cli_bytes_text(p->pending_bytes, size);
     if (p->pending_bytes > 0)
-        kb_buf_printf(ret, ", at least %s to go", size);
+        kb_buf_printf(ret, ", at least %s to go", CLI_BYTES_TEXT(p->pending_bytes));
     if (p->obstacle != NULL) {
         kb_buf_append_str(ret, "; retrying: ");
         cli_escape_controls(kw_str_of(p->obstacle), ret);
@@ -240,14 +216,12 @@ void cli_backup_progress(const Kvorum__BackupProgress *p, struct kb_buf *ret)
 
 void cli_restore_progress(const Kvorum__RestoreStatus *s, struct kb_buf *ret)
 {
-    char size[16];
-    cli_bytes_text(s->total_bytes, size);
     kb_buf_append_str(ret, "restoring ");
     cli_escape_controls(kw_str_of(s->phase), ret);
     kb_buf_append_str(ret, ": ");
     cli_progress_bar(percent_of(s->done_bytes, s->total_bytes), ret);
-    kb_buf_printf(ret, " of %s, %u of %u partitions complete", size, s->complete_partitions,
-                  s->partitions);
+    kb_buf_printf(ret, " of %s, %u of %u partitions complete", CLI_BYTES_TEXT(s->total_bytes),
+                  s->complete_partitions, s->partitions);
     if (s->n_problems > 0) {
         kb_buf_append_str(ret, "; retrying: ");
         cli_escape_controls(kw_str_of(s->problems[0]->text), ret);
@@ -262,22 +236,22 @@ json_t *cli_restore_json(const Kvorum__RestoreStatus *s)
     json_t *omissions = json_array();
     for (size_t i = 0; i < s->n_problems; i++) {
         const Kvorum__RestoreStatus__Problem *p = s->problems[i];
-        (void)json_array_append_new(
-            problems, json_pack("{s:o, s:o, s:o, s:b}", "topic", text_json(p->topic), "partition",
-                                p->topic != NULL ? json_integer(p->partition) : json_null(), "text",
-                                text_json(p->text), "lasting", p->lasting));
+        cli_row_add(problems, "{s:o, s:o, s:o, s:b}", "topic", cli_text_json(p->topic), "partition",
+                    p->topic != NULL ? json_integer(p->partition) : json_null(), "text",
+                    cli_text_json(p->text), "lasting", p->lasting);
     }
     for (size_t i = 0; i < s->n_omissions; i++)
-        (void)json_array_append_new(omissions, text_json(s->omissions[i]));
-    return json_pack(
-        "{s:o, s:o, s:b, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:I}", "backup",
-        text_json(s->options != NULL ? s->options->backup : NULL), "phase", text_json(s->phase),
-        "running", s->running, "started_ms", (json_int_t)s->started_ms, "ended_ms",
-        s->running ? json_null() : json_integer(s->ended_ms), "topics", (json_int_t)s->topics,
-        "writable_topics", (json_int_t)s->writable_topics, "partitions", (json_int_t)s->partitions,
-        "complete_partitions", (json_int_t)s->complete_partitions, "total_bytes",
-        (json_int_t)s->total_bytes, "done_bytes", (json_int_t)s->done_bytes, "problems", problems,
-        "omissions", omissions, "omissions_count", (json_int_t)s->omissions_count);
+        (void)json_array_append_new(omissions, cli_text_json(s->omissions[i]));
+    return json_pack("{s:o, s:o, s:b, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:I}",
+                     "backup", cli_text_json(s->options != NULL ? s->options->backup : NULL),
+                     "phase", cli_text_json(s->phase), "running", s->running, "started_ms",
+                     (json_int_t)s->started_ms, "ended_ms",
+                     s->running ? json_null() : json_integer(s->ended_ms), "topics",
+                     (json_int_t)s->topics, "writable_topics", (json_int_t)s->writable_topics,
+                     "partitions", (json_int_t)s->partitions, "complete_partitions",
+                     (json_int_t)s->complete_partitions, "total_bytes", (json_int_t)s->total_bytes,
+                     "done_bytes", (json_int_t)s->done_bytes, "problems", problems, "omissions",
+                     omissions, "omissions_count", (json_int_t)s->omissions_count);
 }
 
 void cli_restore_print_findings(const struct cli_args *args, const Kvorum__RestoreStatus *s)
@@ -305,7 +279,7 @@ static json_t *progress_json(const Kvorum__BackupProgress *p)
                      "partitions", (json_int_t)p->partitions, "partitions_done",
                      (json_int_t)p->partitions_done, "uploaded_bytes",
                      (json_int_t)p->uploaded_bytes, "pending_bytes", (json_int_t)p->pending_bytes,
-                     "obstacle", text_json(p->obstacle));
+                     "obstacle", cli_text_json(p->obstacle));
 }
 
 static void print_line(const struct cli_args *args, struct kb_buf *line)

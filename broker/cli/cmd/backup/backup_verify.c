@@ -42,14 +42,11 @@ static void take_problem(struct cli_backup_run *run, const Kvorum__BackupVerifyS
 {
     struct verification *v = run->arg;
     bool has_range = p->topic != NULL && p->end_offset > 0;
-    (void)json_array_append_new(
-        v->problems,
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "topic", cli_str_json(kw_str_of(p->topic)),
-                  "partition", p->topic != NULL ? json_integer(p->partition) : json_null(),
-                  "object", cli_str_json(kw_str_of(p->object)), "reason",
-                  cli_str_json(kw_str_of(p->reason)), "start_offset",
-                  has_range ? json_integer(p->start_offset) : json_null(), "end_offset",
-                  has_range ? json_integer(p->end_offset) : json_null()));
+    cli_row_add(v->problems, "{s:o, s:o, s:o, s:o, s:o, s:o}", "topic", cli_text_json(p->topic),
+                "partition", p->topic != NULL ? json_integer(p->partition) : json_null(), "object",
+                cli_text_json(p->object), "reason", cli_text_json(p->reason), "start_offset",
+                has_range ? json_integer(p->start_offset) : json_null(), "end_offset",
+                has_range ? json_integer(p->end_offset) : json_null());
     if (run->args->json)
         return;
     cli_progress_end(&run->line);
@@ -69,11 +66,9 @@ static void describe(const struct verification *v, uint64_t total_bytes, struct 
 {
     const double share = total_bytes > v->data_bytes ? (double)v->data_bytes / (double)total_bytes
                                                      : 1;
-    char size[16];
-    cli_bytes_text(total_bytes, size);
     kb_buf_append_str(ret, "verifying: ");
     cli_progress_bar((int64_t)(share * 100), ret);
-    kb_buf_printf(ret, " of %s", size);
+    kb_buf_printf(ret, " of %s", CLI_BYTES_TEXT(total_bytes));
 }
 
 static int step(struct cli_backup_run *run, struct kb_buf *ret_line)
@@ -127,14 +122,14 @@ static int report(struct cli_backup_run *run)
         cli_say(args,
                 "%s has %zu problem%s. A new backup uploads again what the brokers still have: "
                 "kvorum backup create --full",
-                text, problems, cli_plural(problems));
+                text, problems, CLI_PLURAL(problems));
     else
         cli_say(args, "%s is intact: %" PRIu64 " object%s checked.", text, v->objects,
-                cli_plural(v->objects));
+                CLI_PLURAL(v->objects));
     (void)fflush(args->out);
     if (missing > 0)
         cli_error("the backup lacks %u partition%s. See: kvorum backup ls %s", missing,
-                  cli_plural(missing), v->id);
+                  CLI_PLURAL(missing), v->id);
     return problems > 0 || missing > 0 ? CLI_FAILED : CLI_OK;
 }
 

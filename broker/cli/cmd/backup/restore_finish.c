@@ -230,8 +230,8 @@ int cli_restore_finish(struct cli_client *c, struct kb_arena *arena, const char 
     if (r == CLI_OK)
         status = lossy ? "incomplete" : "restored";
     if (args->json) {
-        cli_json_print(args, json_pack("{s:o, s:s, s:o?}", "topic", cli_str_json(kw_str_of(name)),
-                                       "status", args->dry_run ? "planned" : status, "plan", plan));
+        cli_json_print(args, json_pack("{s:o, s:s, s:o?}", "topic", cli_text_json(name), "status",
+                                       args->dry_run ? "planned" : status, "plan", plan));
         return r;
     }
     if (r == CLI_OK && !args->dry_run)

@@ -39,24 +39,23 @@ static int choose_rows(struct removal *r, struct cli_group *loaded)
 
 static void print_rows(const struct removal *r)
 {
-    static const char *const columns[] = {"TOPIC", ">PARTITION", ">COMMITTED", "STATUS", NULL};
-    struct libscols_table *table = cli_table_new(r->client->args, columns);
+    static const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                                {">PARTITION", "partition"},
+                                                {">COMMITTED", "committed"},
+                                                {"STATUS", "status"},
+                                                {NULL}};
     json_t *list = json_array();
     for (size_t i = 0; i < r->group.count; i++) {
         const struct cli_group_row *row = &r->group.rows[i];
         const char *status = r->errors == NULL         ? "planned"
                              : r->errors[i] == KW_NONE ? "deleted"
                                                        : kw_error_name(r->errors[i]);
-        cli_table_row(table, "%.*s\t%d\t%" PRId64 "\t%s", CLI_STR(row->topic), row->partition,
-                      row->committed, status);
-        (void)json_array_append_new(list, json_pack("{s:o, s:i, s:I, s:s}", "topic",
-                                                    cli_str_json(row->topic), "partition",
-                                                    row->partition, "committed",
-                                                    (json_int_t)row->committed, "status", status));
+        cli_row_add(list, "{s:o, s:i, s:I, s:s}", "topic", cli_str_json(row->topic), "partition",
+                    row->partition, "committed", (json_int_t)row->committed, "status", status);
     }
-    cli_table_or_json(r->client->args, table,
-                      json_pack("{s:o, s:b, s:o}", "group", cli_str_json(kw_str_of(r->group.name)),
-                                "applied", r->errors != NULL, "partitions", list));
+    cli_report_print(r->client->args, "partitions", columns,
+                     json_pack("{s:o, s:b, s:o}", "group", cli_text_json(r->group.name), "applied",
+                               r->errors != NULL, "partitions", list));
 }
 
 /* ---- requests: each returns 0, a negative errno or the Kafka error of the whole group ---- */

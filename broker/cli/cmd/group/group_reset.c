@@ -157,8 +157,9 @@ static int make_plan(struct cli_client *c, struct kb_arena *arena, const struct 
 
 static void print_plan(const struct cli_args *args, const struct plan *p, bool applied)
 {
-    static const char *const columns[] = {"TOPIC", ">PARTITION", ">FROM", ">TO", "STATUS", NULL};
-    struct libscols_table *t = cli_table_new(args, columns);
+    static const struct cli_column columns[] = {{"TOPIC", "topic"},   {">PARTITION", "partition"},
+                                                {">FROM", "from"},    {">TO", "to"},
+                                                {"STATUS", "status"}, {NULL}};
     json_t *list = json_array();
     for (size_t i = 0; i < p->group.count; i++) {
         const struct cli_group_row *row = &p->group.rows[i];
@@ -166,31 +167,14 @@ static void print_plan(const struct cli_args *args, const struct plan *p, bool a
                              : !applied                ? "planned"
                              : p->errors[i] == KW_NONE ? "done"
                                                        : kw_error_name(p->errors[i]);
-        char from[24] = "-";
-        char to[24] = "-";
-        if (row->committed >= 0)
-            (void)snprintf(from, sizeof(from), "%" PRId64, row->committed);
-        if (p->targets[i] >= 0)
-            (void)snprintf(to, sizeof(to), "%" PRId64, p->targets[i]);
-        cli_table_row(t, "%.*s\t%d\t%s\t%s\t%s", CLI_STR(row->topic), row->partition, from, to,
-                      status);
-        json_t *o = json_pack("{s:o, s:i, s:I, s:I, s:s}", "topic", cli_str_json(row->topic),
-                              "partition", row->partition, "log_start", (json_int_t)row->log_start,
-                              "log_end", (json_int_t)row->log_end, "status", status);
-        (void)json_object_set_new(o, "from",
-                                  row->committed < 0 ? json_null() : json_integer(row->committed));
-        (void)json_object_set_new(o, "to",
-                                  p->targets[i] < 0 ? json_null() : json_integer(p->targets[i]));
-        (void)json_array_append_new(list, o);
+        cli_row_add(list, "{s:o, s:i, s:I, s:I, s:s, s:o, s:o}", "topic", cli_str_json(row->topic),
+                    "partition", row->partition, "log_start", (json_int_t)row->log_start, "log_end",
+                    (json_int_t)row->log_end, "status", status, "from",
+                    cli_known_json(row->committed), "to", cli_known_json(p->targets[i]));
     }
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:s, s:b, s:O}", "group", p->group.name, "applied",
-                                       applied, "partitions", list));
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-    }
-    json_decref(list);
+    cli_report_print(args, "partitions", columns,
+                     json_pack("{s:o, s:b, s:o}", "group", cli_text_json(p->group.name), "applied",
+                               applied, "partitions", list));
 }
 
 /* ---- carrying it out --------------------------------------------------------------------------

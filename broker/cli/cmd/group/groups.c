@@ -3,41 +3,35 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group/group.h"
-#include "broker/cli/cmd/group/group_tasks.h"
 
 /* ---- ls ---------------------------------------------------------------------------------------
  */
 
 static int ls(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"GROUP",        "STATE", "PROTOCOL",
-                                          ">COORDINATOR", "TYPE",  NULL};
+    static const struct cli_column columns[] = {{"GROUP"},
+                                                {"STATE", "state", .absent = ""},
+                                                {"PROTOCOL", "protocol_type"},
+                                                {">COORDINATOR", "coordinator_id"},
+                                                {"TYPE", "type"},
+                                                {NULL}};
     struct cli_listed_group *list = NULL;
     size_t count = 0;
     int r = cli_groups_list(c, arena, &list, &count);
     if (r != CLI_OK && count == 0)
         return r;
-    struct libscols_table *t = cli_table_new(c->args, columns);
     json_t *groups = json_array();
     for (size_t i = 0; i < count; i++) {
         const struct kw_list_groups_response_group *g = list[i].group;
         struct kw_str type = g->group_type.size > 0 ? g->group_type : KW_STR("classic");
-        cli_table_row(t, "%.*s\t%.*s\t%.*s\t%d\t%.*s", CLI_STR(g->group_id),
-                      CLI_STR(g->group_state), CLI_STR(g->protocol_type), list[i].node_id,
-                      CLI_STR(type));
-        (void)json_array_append_new(
-            groups,
-            json_pack("{s:o, s:o, s:o, s:i, s:o}", "group", cli_str_json(g->group_id), "state",
-                      cli_str_json(g->group_state), "protocol_type", cli_str_json(g->protocol_type),
-                      "coordinator_id", list[i].node_id, "type", cli_str_json(type)));
+        json_t *row = cli_row_add(groups, "{s:o, s:o, s:o, s:i, s:o}", "group",
+                                  cli_str_json(g->group_id), "state", cli_str_json(g->group_state),
+                                  "protocol_type", cli_str_json(g->protocol_type), "coordinator_id",
+                                  list[i].node_id, "type", cli_str_json(type));
+        cli_row_cell(c->args, row, "GROUP", "%.*s",
+                     CLI_STR(g->group_id)); /* it need not be UTF-8 */
     }
-    if (c->args->json) {
-        cli_json_print(c->args, json_pack("{s:O}", "groups", groups));
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-    }
-    json_decref(groups);
+    cli_list_print(c->args, "groups", columns, groups);
     return r;
 }
 
@@ -83,44 +77,41 @@ static bool is_total_lag_known(const struct cli_group *g)
     return any;
 }
 
-/* "120\t", or "-\t" for what is not known. */
-static void number_cell(struct kb_buf *row, int64_t v)
+/* The members that the table of partitions does not show, or all with their tasks. */
+static void print_members(const struct cli_args *args, const struct cli_group *g, json_t *members)
 {
-    if (v < 0)
-        kb_buf_append_str(row, "-\t");
-    else
-        kb_buf_printf(row, "%" PRId64 "\t", v);
-}
-
-static void print_members(const struct cli_args *args, const struct cli_group *g)
-{
-    static const char *const columns[] = {"MEMBER", "CLIENT-ID", "HOST", NULL};
-    struct libscols_table *t = NULL;
+    static const struct cli_column columns[] = {
+        {"MEMBER", "member_id"}, {"CLIENT-ID", "client_id"}, {"HOST", "host"}, {NULL}};
+    static const struct cli_column tasks[] = {
+        {"MEMBER", "member_id"},    {"PROCESS", "process_id"},    {"ENDPOINT", "endpoint"},
+        {"ACTIVE", "active_tasks"}, {"STANDBY", "standby_tasks"}, {NULL}};
+    const char *heading = g->type == CLI_GROUP_SHARE ? "members" : "members without partitions";
+    json_t *rows = json_array();
     for (int32_t i = 0; i < g->about->members_count; i++) {
-        const struct kw_describe_groups_response_member *m = &g->about->members[i];
         bool assigned = false;
         for (size_t k = 0; k < g->count; k++)
-            assigned = assigned || g->rows[k].member == m;
-        if (assigned)
-            continue; /* stands in the table of partitions */
-        if (t == NULL) {
-            (void)fputs(g->type == CLI_GROUP_SHARE ? "members:\n" : "members without partitions:\n",
-                        args->out);
-            t = cli_table_new(args, columns);
-        }
-        cli_table_row(t, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
-                      CLI_STR(cli_member_address(m)));
+            assigned = assigned || g->rows[k].member == &g->about->members[i];
+        if (!assigned || g->streams != NULL)
+            (void)json_array_append(rows, json_array_get(members, (size_t)i));
     }
-    if (t != NULL)
-        cli_table_print(t);
+    if (json_array_size(rows) > 0)
+        cli_say(args, "%s:", g->streams != NULL ? "tasks" : heading);
+    cli_rows_print(args, rows, g->streams != NULL ? tasks : columns);
 }
 
-static void print_group(const struct cli_client *c, const struct cli_group *g)
+static void print_group(const struct cli_client *c, const struct cli_group *g, json_t *report)
 {
-    static const char *const columns[] = {"TOPIC",  ">PARTITION", ">COMMITTED", ">LOG-END", ">LAG",
-                                          "MEMBER", "CLIENT-ID",  "HOST",       NULL};
-    static const char *const share_columns[] = {"TOPIC", ">PARTITION", ">START", ">LOG-END",
-                                                ">LAG",  ">MEMBERS",   NULL};
+    const bool shares = g->type == CLI_GROUP_SHARE;
+    const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                         {">PARTITION", "partition"},
+                                         {shares ? ">START" : ">COMMITTED", "committed"},
+                                         {">LOG-END", "log_end"},
+                                         {">LAG", "lag"},
+                                         {">MEMBERS", "members", .hidden = !shares},
+                                         {"MEMBER", "member_id", .hidden = shares},
+                                         {"CLIENT-ID", .hidden = shares},
+                                         {"HOST", .hidden = shares},
+                                         {NULL}};
     const struct cli_args *args = c->args;
     const struct kw_describe_groups_response_group *a = g->about;
     (void)fprintf(args->out, "group %s  ", g->name);
@@ -135,41 +126,54 @@ static void print_group(const struct cli_client *c, const struct cli_group *g)
                   lag);
     (void)fprintf(args->out, "type %s", cli_group_type_name(g));
     if (g->rebalance_reason.size > 0) {
-        char time[40];
-        cli_time_text(g->rebalance_wall_ms, time);
-        (void)fprintf(args->out, "  last rebalance %s: %.*s", time, CLI_STR(g->rebalance_reason));
+        (void)fprintf(args->out, "  last rebalance %s: %.*s", CLI_TIME_TEXT(g->rebalance_wall_ms),
+                      CLI_STR(g->rebalance_reason));
     }
     (void)fputc('\n', args->out);
-    struct libscols_table *t = cli_table_new(args,
-                                             g->type == CLI_GROUP_SHARE ? share_columns : columns);
+    json_t *rows = json_object_get(report, "partitions");
     for (size_t i = 0; i < g->count; i++) {
-        const struct cli_group_row *row = &g->rows[i];
-        const struct kw_describe_groups_response_member *m = row->member;
-        struct kb_buf text = {0};
-        kb_buf_printf(&text, "%.*s\t%d\t", CLI_STR(row->topic), row->partition);
-        number_cell(&text, row->committed);
-        number_cell(&text, row->log_end);
-        number_cell(&text, cli_group_lag(row));
-        if (g->type == CLI_GROUP_SHARE)
-            kb_buf_printf(&text, "%d", row->members);
-        else if (m != NULL)
-            kb_buf_printf(&text, "%.*s\t%.*s\t%.*s", CLI_STR(m->member_id), CLI_STR(m->client_id),
-                          CLI_STR(cli_member_address(m)));
-        else
-            kb_buf_append_str(&text, "-\t-\t-");
-        cli_table_row(t, "%.*s", (int)text.size, (const char *)text.data);
-        kb_buf_release(&text);
+        const struct kw_describe_groups_response_member *m = g->rows[i].member;
+        if (m == NULL)
+            continue;
+        cli_row_cell(args, json_array_get(rows, i), "CLIENT-ID", "%.*s", CLI_STR(m->client_id));
+        cli_row_cell(args, json_array_get(rows, i), "HOST", "%.*s", CLI_STR(cli_member_address(m)));
     }
-    cli_table_print(t);
-    if (g->streams != NULL)
-        cli_streams_print_members(args, g->streams);
-    else
-        print_members(args, g);
+    cli_rows_print(args, json_incref(rows), columns);
+    print_members(args, g, json_object_get(report, "members"));
 }
 
-static json_t *known(int64_t v)
+static json_t *joined_json(struct kw_str text, char separator, int32_t number)
 {
-    return v < 0 ? json_null() : json_integer((json_int_t)v);
+    char *joined = kb_asprintf("%.*s%c%d", CLI_STR(text), separator, number);
+    json_t *value = cli_text_json(joined);
+    (void)kb_free(joined);
+    return value;
+}
+
+/* A task is named as in Kafka Streams: SUBTOPOLOGY_PARTITION. */
+static json_t *tasks_json(const struct kw_streams_group_describe_response_tasks *lists,
+                          int32_t count)
+{
+    json_t *tasks = json_array();
+    for (int32_t i = 0; i < count; i++) {
+        for (int32_t k = 0; k < lists[i].partitions_count; k++)
+            (void)json_array_append_new(
+                tasks, joined_json(lists[i].subtopology_id, '_', lists[i].partitions[k]));
+    }
+    return tasks;
+}
+
+static void add_tasks(json_t *object, const struct kw_streams_group_describe_response_member *m)
+{
+    const struct kw_streams_group_describe_response_assignment *a = &m->assignment;
+    const struct kw_streams_group_describe_response_endpoint *e = m->user_endpoint;
+    (void)json_object_set_new(object, "process_id", cli_str_json(m->process_id));
+    (void)json_object_set_new(object, "endpoint",
+                              e != NULL ? joined_json(e->host, ':', e->port) : json_null());
+    (void)json_object_set_new(object, "active_tasks",
+                              tasks_json(a->active_tasks, a->active_tasks_count));
+    (void)json_object_set_new(object, "standby_tasks",
+                              tasks_json(a->standby_tasks, a->standby_tasks_count));
 }
 
 static json_t *members_json(const struct cli_group *g)
@@ -177,13 +181,11 @@ static json_t *members_json(const struct cli_group *g)
     json_t *list = json_array();
     for (int32_t i = 0; i < g->about->members_count; i++) {
         const struct kw_describe_groups_response_member *m = &g->about->members[i];
-        (void)json_array_append_new(list, json_pack("{s:o, s:o, s:o, s:o}", "member_id",
-                                                    cli_str_json(m->member_id), "instance_id",
-                                                    cli_str_json(m->group_instance_id), "client_id",
-                                                    cli_str_json(m->client_id), "host",
-                                                    cli_str_json(cli_member_address(m))));
+        cli_row_add(list, "{s:o, s:o, s:o, s:o}", "member_id", cli_str_json(m->member_id),
+                    "instance_id", cli_str_json(m->group_instance_id), "client_id",
+                    cli_str_json(m->client_id), "host", cli_str_json(cli_member_address(m)));
         if (g->streams != NULL)
-            cli_streams_member_json(json_array_get(list, (size_t)i), &g->streams->members[i]);
+            add_tasks(json_array_get(list, (size_t)i), &g->streams->members[i]);
     }
     return list;
 }
@@ -202,22 +204,21 @@ static json_t *group_json(const struct cli_group *g)
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
         const struct kw_describe_groups_response_member *m = row->member;
-        (void)json_array_append_new(
-            rows, json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "topic",
-                            cli_str_json(row->topic), "partition", row->partition, "committed",
-                            known(row->committed), "log_start", known(row->log_start), "log_end",
-                            known(row->log_end), "lag", known(cli_group_lag(row)), "metadata",
-                            cli_str_json(row->metadata), "member_id",
-                            m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
-                            row->members));
+        cli_row_add(rows, "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "topic",
+                    cli_str_json(row->topic), "partition", row->partition, "committed",
+                    cli_known_json(row->committed), "log_start", cli_known_json(row->log_start),
+                    "log_end", cli_known_json(row->log_end), "lag",
+                    cli_known_json(cli_group_lag(row)), "metadata", cli_str_json(row->metadata),
+                    "member_id", m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
+                    row->members);
     }
-    return json_pack("{s:s, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o}", "group", g->name,
-                     "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
-                     "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
-                     cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
-                     "total_lag_known", is_total_lag_known(g), "members", members_json(g),
-                     "partitions", rows, "type", cli_group_type_name(g), "last_rebalance",
-                     cli_group_rebalance_json(g));
+    return json_pack(
+        "{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o}", "group", cli_text_json(g->name),
+        "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
+        "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
+        cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
+        "total_lag_known", is_total_lag_known(g), "members", members_json(g), "partitions", rows,
+        "type", cli_group_type_name(g), "last_rebalance", cli_group_rebalance_json(g));
 }
 
 /* Lag is what a watcher waits for, so it belongs to the key. */
@@ -248,9 +249,9 @@ static int describe_one(struct cli_client *c, struct kb_arena *arena, const char
     if (g.count > 0)
         (void)cli_client_refresh(c, NULL, -1); /* leaders, for the ends of the logs */
     cli_group_ends(c, arena, &g, false);
-    (void)json_array_append_new(list, group_json(&g));
+    json_t *report = cli_row_add(list, "o", group_json(&g));
     if (!c->args->json)
-        print_group(c, &g);
+        print_group(c, &g, report);
     key_of(&g, key);
     cli_group_release(&g);
     return CLI_OK;
@@ -327,9 +328,8 @@ static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name
 
 static int rm(struct cli_client *c, struct kb_arena *arena)
 {
-    static const char *const columns[] = {"GROUP", "STATUS", NULL};
+    static const struct cli_column columns[] = {{"GROUP", "group"}, {"STATUS", "status"}, {NULL}};
     const struct cli_args *args = c->args;
-    struct libscols_table *t = cli_table_new(args, columns);
     json_t *list = json_array();
     int first = CLI_OK;
     cli_client_renew(c);
@@ -337,17 +337,10 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
         const char *status = NULL;
         int one = rm_one(c, arena, args->operands[i], &status);
         first = first == CLI_OK ? one : first;
-        cli_table_row(t, "%s\t%s", args->operands[i], status);
-        (void)json_array_append_new(
-            list, json_pack("{s:s, s:s}", "group", args->operands[i], "status", status));
+        cli_row_add(list, "{s:o, s:s}", "group", cli_text_json(args->operands[i]), "status",
+                    status);
     }
-    if (args->json) {
-        cli_json_print(args, json_pack("{s:O}", "groups", list));
-        cli_table_free(t);
-    } else {
-        cli_table_print(t);
-    }
-    json_decref(list);
+    cli_list_print(args, "groups", columns, list);
     return first;
 }
 

@@ -4,8 +4,8 @@
 static int report(const struct cli_mirror_run *run, const char *status, const char *sentence)
 {
     if (run->args->json)
-        cli_json_print(run->args, json_pack("{s:o, s:s}", "mirror",
-                                            cli_str_json(kw_str_of(run->name)), "status", status));
+        cli_json_print(run->args, json_pack("{s:o, s:s}", "mirror", cli_text_json(run->name),
+                                            "status", status));
     else
         cli_say(run->args, "mirror %s %s", run->name, sentence);
     return CLI_OK;
@@ -15,7 +15,6 @@ static int alter(struct cli_mirror_run *run)
 {
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
     Kvorum__MirrorRequest__Alter change = KVORUM__MIRROR_REQUEST__ALTER__INIT;
-    char rate[16];
     change.has_throttle_bytes = true;
     change.throttle_bytes = (uint64_t)run->args->throttle;
     request.action_case = KVORUM__MIRROR_REQUEST__ACTION_ALTER;
@@ -23,11 +22,11 @@ static int alter(struct cli_mirror_run *run)
     int r = cli_mirror_change(run, &request);
     if (r != CLI_OK)
         return r;
-    cli_bytes_text(change.throttle_bytes, rate);
     return report(run, "altered",
                   change.throttle_bytes == 0
                       ? "has no throttle"
-                      : kb_arena_printf(&run->arena, "copies at most %s/s", rate));
+                      : kb_arena_printf(&run->arena, "copies at most %s/s",
+                                        CLI_BYTES_TEXT(change.throttle_bytes)));
 }
 
 int cli_mirror_alter(const struct cli_args *args)

@@ -27,20 +27,14 @@ static int check(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *
     return *ret != NULL ? CLI_OK : cli_client_fail(&run->client, "cannot check the source", &r);
 }
 
-static json_t *number_or_null(bool known, int64_t value)
-{
-    return known ? json_integer(value) : json_null();
-}
-
 static json_t *topic_json(const Kvorum__MirrorCheckResponse__Topic *t)
 {
-    return json_pack("{s:o, s:i, s:i, s:i, s:o, s:o, s:b, s:o}", "name",
-                     cli_str_json(kw_str_of(t->name)), "partitions", t->partitions,
-                     "source_replication_factor", t->source_replication_factor,
-                     "replication_factor", t->replication_factor, "size_bytes",
-                     number_or_null(t->has_size_bytes, t->size_bytes), "records",
-                     number_or_null(t->has_records, t->records), "compacted", t->compacted,
-                     "skipped", cli_str_json(kw_str_of(t->skipped)));
+    return json_pack("{s:o, s:i, s:i, s:i, s:o, s:o, s:b, s:o}", "name", cli_text_json(t->name),
+                     "partitions", t->partitions, "source_replication_factor",
+                     t->source_replication_factor, "replication_factor", t->replication_factor,
+                     "size_bytes", cli_number_json(t->has_size_bytes, t->size_bytes), "records",
+                     cli_number_json(t->has_records, t->records), "compacted", t->compacted,
+                     "skipped", cli_text_json(t->skipped));
 }
 
 static void print_json(const struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found,
@@ -55,56 +49,46 @@ static void print_json(const struct cli_mirror_run *run, const Kvorum__MirrorChe
         (void)json_array_append_new(users, cli_str_json(cli_bytes_str(found->missing_users[i])));
     for (size_t i = 0; i < found->n_findings; i++) {
         const Kvorum__MirrorCheckResponse__Finding *f = found->findings[i];
-        (void)json_array_append_new(findings, json_pack("{s:s, s:o, s:o}", "severity",
-                                                        f->error ? "error" : "warning", "kind",
-                                                        cli_str_json(kw_str_of(f->kind)), "text",
-                                                        cli_str_json(kw_str_of(f->text))));
+        cli_row_add(findings, "{s:s, s:o, s:o}", "severity", f->error ? "error" : "warning", "kind",
+                    cli_text_json(f->kind), "text", cli_text_json(f->text));
     }
-    cli_json_print(run->args,
-                   json_pack("{s:o, s:s, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o}",
-                             "mirror", cli_str_json(kw_str_of(run->name)), "status", status,
-                             "source_cluster_id", cli_str_json(kw_str_of(found->cluster_id)),
-                             "source_version", cli_str_json(kw_str_of(found->version)),
-                             "source_brokers", (json_int_t)found->brokers, "topics", topics,
-                             "hidden_topics", (json_int_t)found->hidden_topics, "groups",
-                             (json_int_t)found->groups, "acls", (json_int_t)found->acls,
-                             "needed_bytes",
-                             number_or_null(found->has_needed_bytes, found->needed_bytes),
-                             "free_bytes", number_or_null(found->has_free_bytes, found->free_bytes),
-                             "missing_users", users, "findings", findings));
-}
-
-static void size_text(bool known, int64_t bytes, char text[16])
-{
-    if (known)
-        cli_bytes_text((uint64_t)bytes, text);
-    else
-        (void)snprintf(text, 16, "?");
+    cli_json_print(
+        run->args,
+        json_pack("{s:o, s:s, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "mirror",
+                  cli_text_json(run->name), "status", status, "source_cluster_id",
+                  cli_text_json(found->cluster_id), "source_version", cli_text_json(found->version),
+                  "source_brokers", (json_int_t)found->brokers, "topics", topics, "hidden_topics",
+                  (json_int_t)found->hidden_topics, "groups", (json_int_t)found->groups, "acls",
+                  (json_int_t)found->acls, "needed_bytes",
+                  cli_number_json(found->has_needed_bytes, found->needed_bytes), "free_bytes",
+                  cli_number_json(found->has_free_bytes, found->free_bytes), "missing_users", users,
+                  "findings", findings));
 }
 
 /* Returns how many would be copied. */
 static size_t print_topics(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
 {
-    static const char *const columns[] = {"TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS",
-                                          ">SIZE", "NOTE",        NULL};
-    struct libscols_table *table = cli_table_new(run->args, columns);
+    static const struct cli_column columns[] = {
+        {"TOPIC", "name", cli_cell_escaped},
+        {">PARTITIONS", "partitions"},
+        {">REPLICAS", "replication_factor"},
+        {">RECORDS", "records", .absent = "?"},
+        {">SIZE", "size_bytes", cli_cell_bytes, .absent = "?"},
+        {"NOTE", .absent = ""},
+        {NULL}};
+    json_t *rows = json_array();
     size_t copied = 0;
     for (size_t i = 0; i < found->n_topics; i++) {
         const Kvorum__MirrorCheckResponse__Topic *t = found->topics[i];
-        char size[16];
-        size_text(t->has_size_bytes, t->size_bytes, size);
+        json_t *row = cli_row_add(rows, "o", topic_json(t));
         copied += t->skipped == NULL;
-        cli_table_row(table, "%s\t%d\t%d\t%s\t%s\t%s%s", cli_mirror_text(run, kw_str_of(t->name)),
-                      t->partitions, t->replication_factor,
-                      t->has_records ? kb_arena_printf(&run->arena, "%" PRId64, t->records) : "?",
-                      size,
-                      t->skipped != NULL ? "skipped: "
-                      : t->compacted     ? "compacted"
-                                         : "",
-                      cli_mirror_text(run, kw_str_of(t->skipped)));
-        cli_table_color(run->args, table, t->skipped != NULL ? CLI_YELLOW : CLI_PLAIN);
+        if (t->skipped != NULL)
+            cli_row_cell(run->args, row, "NOTE", "skipped: %s", t->skipped);
+        else if (t->compacted)
+            cli_row_cell(run->args, row, "NOTE", "compacted");
+        cli_row_color(run->args, row, t->skipped != NULL ? CLI_YELLOW : CLI_PLAIN);
     }
-    cli_table_print(table);
+    cli_rows_print(run->args, rows, columns);
     return copied;
 }
 
@@ -126,22 +110,20 @@ static void print_users(struct cli_mirror_run *run, const Kvorum__MirrorCheckRes
 static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
 {
     const struct cli_args *args = run->args;
-    char needed[16];
-    char free_space[16];
     cli_say(args, "source: %.*s, cluster %.*s, %u broker%s", CLI_STR(kw_str_of(found->version)),
             CLI_STR(kw_str_of(found->cluster_id)), found->brokers, found->brokers == 1 ? "" : "s");
     size_t topics = print_topics(run, found);
     if (found->hidden_topics > 0)
         cli_say(args, "not shown: %u topic%s that you may not describe here", found->hidden_topics,
                 found->hidden_topics == 1 ? "" : "s");
-    size_text(found->has_needed_bytes, found->needed_bytes, needed);
-    size_text(found->has_free_bytes, found->free_bytes, free_space);
     cli_say(args, "to copy: %zu topic%s, %u group%s, %s", topics, topics == 1 ? "" : "s",
             found->groups, found->groups == 1 ? "" : "s",
             args->mirror.acls
                 ? kb_arena_printf(&run->arena, "%u ACL%s", found->acls, found->acls == 1 ? "" : "s")
                 : "no ACLs");
-    cli_say(args, "disk space: %s needed with all replicas, %s free", needed, free_space);
+    cli_say(args, "disk space: %s needed with all replicas, %s free",
+            found->has_needed_bytes ? CLI_BYTES_TEXT((uint64_t)found->needed_bytes) : "?",
+            found->has_free_bytes ? CLI_BYTES_TEXT((uint64_t)found->free_bytes) : "?");
     print_users(run, found);
     for (size_t i = 0; i < found->n_findings; i++) {
         const Kvorum__MirrorCheckResponse__Finding *f = found->findings[i];

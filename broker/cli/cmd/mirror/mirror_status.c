@@ -13,11 +13,6 @@ static const Kvorum__MirrorSyncStatus *sync_of(const Kvorum__MirrorStatus *m)
 
 /* ---- JSON ---- */
 
-static json_t *number_or_null(bool known, int64_t value)
-{
-    return known ? json_integer(value) : json_null();
-}
-
 static json_t *halt_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t,
                          const Kvorum__MirrorPartitionStatus *p)
 {
@@ -26,8 +21,8 @@ static json_t *halt_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopi
         return json_null();
     cli_words_remedy(m->name, t->name, p->halt_reason, &remedy);
     json_t *o =
-        json_pack("{s:o, s:o, s:o}", "reason", cli_str_json(kw_str_of(p->halt_reason)), "message",
-                  cli_str_json(kw_str_of(p->halt_message)), "remedy",
+        json_pack("{s:o, s:o, s:o}", "reason", cli_text_json(p->halt_reason), "message",
+                  cli_text_json(p->halt_message), "remedy",
                   cli_str_json((struct kw_str){(const char *)remedy.data, (int32_t)remedy.size}));
     kb_buf_release(&remedy);
     return o;
@@ -40,11 +35,11 @@ static json_t *partition_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
     cli_copy_add(&progress, p);
     json_t *o = json_pack("{s:i, s:i, s:s, s:o, s:o, s:o, s:o, s:o}", "partition", p->index,
                           "leader", p->leader, "state", cli_copy_state(m, t, &progress),
-                          "log_start", number_or_null(p->has_log_start, p->log_start),
+                          "log_start", cli_number_json(p->has_log_start, p->log_start),
                           "high_watermark",
-                          number_or_null(p->has_high_watermark, p->high_watermark), "source_end",
-                          number_or_null(p->has_source_end, p->source_end), "halt",
-                          halt_json(m, t, p), "error", cli_str_json(kw_str_of(progress.error)));
+                          cli_number_json(p->has_high_watermark, p->high_watermark), "source_end",
+                          cli_number_json(p->has_source_end, p->source_end), "halt",
+                          halt_json(m, t, p), "error", cli_text_json(progress.error));
     return cli_copy_lag_json(o, &progress);
 }
 
@@ -54,8 +49,8 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
     json_t *partitions = json_array();
     for (size_t i = 0; i < t->n_partitions; i++)
         (void)json_array_append_new(partitions, partition_json(m, t, t->partitions[i]));
-    json_t *o = json_pack("{s:o, s:s, s:I, s:I, s:I}", "name", cli_str_json(kw_str_of(t->name)),
-                          "state", cli_copy_state(m, t, &p), "progress_percent",
+    json_t *o = json_pack("{s:o, s:s, s:I, s:I, s:I}", "name", cli_text_json(t->name), "state",
+                          cli_copy_state(m, t, &p), "progress_percent",
                           (json_int_t)cli_copy_percent(&p), "size_bytes", (json_int_t)p.size_bytes,
                           "halted_partitions", (json_int_t)p.halted);
     (void)json_object_set_new(cli_copy_lag_json(o, &p), "partitions", partitions);
@@ -64,8 +59,7 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
 
 json_t *cli_mirror_reason_json(struct kw_str name, const char *reason)
 {
-    return json_pack("{s:o, s:o}", "name", cli_str_json(name), "reason",
-                     cli_str_json(kw_str_of(reason)));
+    return json_pack("{s:o, s:o}", "name", cli_str_json(name), "reason", cli_text_json(reason));
 }
 
 static json_t *reasons_json(Kvorum__MirrorSyncStatus__Topic *const *topics, size_t count)
@@ -81,7 +75,7 @@ static json_t *names_json(char *const *names, size_t count)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, cli_str_json(kw_str_of(names[i])));
+        (void)json_array_append_new(list, cli_text_json(names[i]));
     return list;
 }
 
@@ -139,9 +133,9 @@ static json_t *mirror_json(const Kvorum__MirrorStatus *m)
                                            s->skipped_groups[i]->reason));
     (void)json_object_update_new(
         o, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:I, s:o}", "poll_age_ms",
-                     number_or_null(s->has_age_ms, (int64_t)s->age_ms), "copied_groups",
-                     number_or_null(s->has_age_ms, s->copied_groups), "active_groups",
-                     number_or_null(s->has_age_ms, s->active_groups), "skipped_groups", groups,
+                     cli_number_json(s->has_age_ms, (int64_t)s->age_ms), "copied_groups",
+                     cli_number_json(s->has_age_ms, s->copied_groups), "active_groups",
+                     cli_number_json(s->has_age_ms, s->active_groups), "skipped_groups", groups,
                      "skipped_topics", reasons_json(s->skipped_topics, s->n_skipped_topics),
                      "deleted_topics", names_json(m->deleted_topics, m->n_deleted_topics),
                      "hidden_topics", (json_int_t)m->hidden_topics, "recopied_topics",
@@ -160,44 +154,43 @@ static enum cli_color color_of(const char *state)
     return strcmp(state, "retrying") == 0 || strcmp(state, "paused") == 0 ? CLI_YELLOW : CLI_PLAIN;
 }
 
-/* The cells PROGRESS, LAG, BEHIND and SIZE. */
-static void append_cells(const struct cli_copy_progress *p, bool is_copying, struct kb_buf *row)
+static void bar_cell(const json_t *percent, struct kb_buf *ret)
 {
-    char time[32];
-    char size[16];
-    cli_duration_text(p->lag_ms, time);
-    cli_bytes_text(p->size_bytes, size);
-    if (is_copying)
-        cli_progress_bar(cli_copy_percent(p), row);
-    else
-        kb_buf_append_str(row, "-");
-    if (p->unknown > 0)
-        kb_buf_append_str(row, "\t?\t?");
-    else
-        kb_buf_printf(row, "\t%" PRId64 "\t%s", p->lag_records, is_copying ? time : "-");
-    kb_buf_printf(row, "\t%s", size);
+    cli_progress_bar(json_integer_value(percent), ret);
+}
+
+/* Takes the object of a mirror or a topic. */
+static json_t *add_row(const struct cli_args *args, json_t *rows, json_t *row, bool is_copying)
+{
+    if (!is_copying)
+        cli_row_cell(args, row, "PROGRESS", "-");
+    if (!is_copying && json_is_integer(json_object_get(row, "lag_ms")))
+        cli_row_cell(args, row, "BEHIND", "-");
+    cli_row_color(args, row, color_of(cli_json_text(row, "state")));
+    return cli_row_add(rows, "o", row);
 }
 
 void cli_mirror_print_topics(struct cli_mirror_run *run, bool only_read_only)
 {
-    static const char *const columns[] = {"TOPIC", "STATE",   ">PARTITIONS", "PROGRESS",
-                                          ">LAG",  ">BEHIND", ">SIZE",       NULL};
+    static const struct cli_column columns[] = {{"TOPIC", "name"},
+                                                {"STATE", "state"},
+                                                {">PARTITIONS"},
+                                                {"PROGRESS", "progress_percent", bar_cell},
+                                                {">LAG", "lag_records", .absent = "?"},
+                                                {">BEHIND", "lag_ms", cli_cell_duration, "?"},
+                                                {">SIZE", "size_bytes", cli_cell_bytes},
+                                                {NULL}};
     const Kvorum__MirrorStatus *m = run->mirror;
-    struct libscols_table *table = cli_table_new(run->args, columns);
+    json_t *rows = json_array();
     for (size_t i = 0; i < m->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
         if (!cli_mirror_selects(run, t->name) || (only_read_only && t->state == CLI_COPY_WRITABLE))
             continue;
-        const struct cli_copy_progress p = cli_topic_progress(t);
-        const char *state = cli_copy_state(m, t, &p);
-        struct kb_buf cells = {0};
-        append_cells(&p, t->state < CLI_COPY_SEALING, &cells);
-        cli_table_row(table, "%s\t%s\t%zu\t%.*s", t->name, state, p.partitions, (int)cells.size,
-                      (const char *)cells.data);
-        cli_table_color(run->args, table, color_of(state));
-        kb_buf_release(&cells);
+        json_t *row = add_row(run->args, rows, cli_mirror_topic_json(m, t),
+                              t->state < CLI_COPY_SEALING);
+        cli_row_cell(run->args, row, "PARTITIONS", "%zu", t->n_partitions);
     }
-    cli_table_print(table);
+    cli_rows_print(run->args, rows, columns);
 }
 
 /* Partitions of a topic mostly halt for the same reason, so each reason is told once. */
@@ -301,13 +294,12 @@ static void print_poll(struct cli_mirror_run *run)
 {
     const Kvorum__MirrorStatus *m = run->mirror;
     const Kvorum__MirrorSyncStatus *s = sync_of(m);
-    char age[32];
     if (!s->has_age_ms)
         return;
-    cli_age_text((int64_t)s->age_ms, age);
     cli_say(run->args, "groups: %u copied, %u with members on the source%s · polled %s",
             s->copied_groups, s->active_groups,
-            m->settings->acls ? kb_arena_printf(&run->arena, " · ACLs: %u", m->acls) : "", age);
+            m->settings->acls ? kb_arena_printf(&run->arena, " · ACLs: %u", m->acls) : "",
+            CLI_AGE_TEXT((int64_t)s->age_ms));
 }
 
 static void print_mirror(struct cli_mirror_run *run)
@@ -337,26 +329,6 @@ static void print_mirror(struct cli_mirror_run *run)
         cli_say(args, "Nothing is copied any more. To remove it: kvorum mirror rm %s", m->name);
 }
 
-static void print_list(const struct cli_mirror_run *run)
-{
-    static const char *const columns[] = {"MIRROR",  "STATE", ">TOPICS", "PROGRESS", ">LAG",
-                                          ">BEHIND", ">SIZE", ">HALTED", "SOURCE",   NULL};
-    const Kvorum__MirrorResponse *all = run->cluster.mirrors;
-    struct libscols_table *table = cli_table_new(run->args, columns);
-    for (size_t i = 0; all != NULL && i < all->n_mirrors; i++) {
-        const Kvorum__MirrorStatus *m = all->mirrors[i];
-        const struct cli_copy_progress p = cli_mirror_progress(m);
-        struct kb_buf cells = {0};
-        append_cells(&p, m->phase != CLI_MIRROR_ENDED, &cells);
-        cli_table_row(table, "%s\t%s\t%zu\t%.*s\t%zu\t%s", m->name, cli_mirror_state(m),
-                      cli_mirror_read_only_topics(m), (int)cells.size, (const char *)cells.data,
-                      p.halted, m->settings->source);
-        cli_table_color(run->args, table, color_of(cli_mirror_state(m)));
-        kb_buf_release(&cells);
-    }
-    cli_table_print(table);
-}
-
 /* ---- the commands ---- */
 
 struct picture {
@@ -366,6 +338,16 @@ struct picture {
 
 static int show(struct cli_mirror_run *run)
 {
+    static const struct cli_column columns[] = {{"MIRROR", "name"},
+                                                {"STATE", "state"},
+                                                {">TOPICS", "mirrored_topics"},
+                                                {"PROGRESS", "progress_percent", bar_cell},
+                                                {">LAG", "lag_records", .absent = "?"},
+                                                {">BEHIND", "lag_ms", cli_cell_duration, "?"},
+                                                {">SIZE", "size_bytes", cli_cell_bytes},
+                                                {">HALTED", "halted_partitions"},
+                                                {"SOURCE", "source"},
+                                                {NULL}};
     const struct picture *picture = run->arg;
     const struct cli_args *args = run->args;
     const Kvorum__MirrorResponse *all = run->cluster.mirrors;
@@ -380,21 +362,18 @@ static int show(struct cli_mirror_run *run)
             (void)fprintf(picture->key, "%s %s %zu %zu %" PRId64 " %u\n", m->name,
                           cli_mirror_state(m), p.partitions, p.halted, p.lag_records,
                           sync_of(m)->skipped_topics_count);
-        if (args->json)
-            (void)json_array_append_new(list, picture->is_list ? cli_mirror_summary_json(m)
-                                                               : mirror_json(m));
-        if (!args->json && !picture->is_list && i > 0 && run->name == NULL)
-            (void)fputc('\n', args->out);
-        if (!args->json && !picture->is_list)
+        if (picture->is_list) {
+            add_row(args, list, cli_mirror_summary_json(m), m->phase != CLI_MIRROR_ENDED);
+        } else if (args->json) {
+            (void)json_array_append_new(list, mirror_json(m));
+        } else {
+            (void)fputs(i > 0 && run->name == NULL ? "\n" : "", args->out);
             print_mirror(run);
+        }
     }
-    if (args->json)
-        cli_json_print(args, json_pack("{s:O}", "mirrors", list));
-    else if (count == 0 && !args->no_headers)
+    cli_list_print(args, "mirrors", columns, list);
+    if (count == 0 && !args->json && !args->no_headers)
         cli_say(args, "there are no mirrors");
-    else if (picture->is_list)
-        print_list(run);
-    json_decref(list);
     return CLI_OK;
 }
 

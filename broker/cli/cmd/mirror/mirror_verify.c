@@ -219,7 +219,6 @@ static void draw(struct verification *v)
     double total = 0;
     size_t finished = 0;
     uint64_t bytes = 0;
-    char size[16];
     for (size_t i = 0; i < v->count; i++) {
         const struct partition *p = &v->partitions[i];
         double offsets = p->has_begun ? (double)p->last.end_offset - (double)p->from_offset
@@ -231,9 +230,9 @@ static void draw(struct verification *v)
         bytes += p->size_bytes;
     }
     double percent = total > 0 && done >= 0 && done <= total ? done * 99 / total : 0;
-    cli_bytes_text(bytes, size);
     cli_progress_bar(finished == v->count ? 100 : (int64_t)percent, &text);
-    kb_buf_printf(&text, ", %zu/%zu partitions, %s compared", finished, v->count, size);
+    kb_buf_printf(&text, ", %zu/%zu partitions, %s compared", finished, v->count,
+                  CLI_BYTES_TEXT(bytes));
     cli_progress_draw(&v->line, &text);
     kb_buf_release(&text);
 }
@@ -282,9 +281,9 @@ static int64_t lag_of(const struct partition *p)
 
 static json_t *partition_json(const struct partition *p)
 {
-    json_t *o = json_pack("{s:o, s:i, s:s, s:o}", "topic", cli_str_json(kw_str_of(p->topic)),
-                          "partition", p->index, "result", outcome_name(p->outcome), "message",
-                          cli_str_json(kw_str_of(text_of(p))));
+    json_t *o = json_pack("{s:o, s:i, s:s, s:o}", "topic", cli_text_json(p->topic), "partition",
+                          p->index, "result", outcome_name(p->outcome), "message",
+                          cli_text_json(text_of(p)));
     if (!p->has_begun)
         return o;
     (void)json_object_update_new(
@@ -315,16 +314,15 @@ static void print_topics(const struct verification *v)
     for (size_t first = 0, i = 0; first < v->count; first = i) {
         struct partition sum = {.outcome = EQUAL};
         uint64_t lag = 0;
-        char size[16];
         for (; i < v->count && v->partitions[i].topic == v->partitions[first].topic; i++) {
             sum.outcome = worse(sum.outcome, v->partitions[i].outcome);
             sum.records += v->partitions[i].records;
             sum.size_bytes += v->partitions[i].size_bytes;
             lag += (uint64_t)lag_of(&v->partitions[i]);
         }
-        cli_bytes_text(sum.size_bytes, size);
         cli_table_row(table, "%s\t%s\t%zu\t%" PRIu64 "\t%s\t%" PRIu64, v->partitions[first].topic,
-                      outcome_name(sum.outcome), i - first, sum.records, size, lag);
+                      outcome_name(sum.outcome), i - first, sum.records,
+                      CLI_BYTES_TEXT(sum.size_bytes), lag);
         cli_table_color(v->run->args, table, sum.outcome == EQUAL ? CLI_PLAIN : CLI_RED);
     }
     cli_table_print(table);

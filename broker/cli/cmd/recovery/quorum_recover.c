@@ -11,17 +11,6 @@ struct session {
     int code; /* of the question */
 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-static long long number_of(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static bool is(const char *a, const char *b)
 {
     return strcmp(a, b) == 0;
@@ -38,9 +27,9 @@ static void print_nodes(const struct cli_args *args, const json_t *plan)
         const json_t *n = json_array_get(nodes, i);
         char id[24] = "?";
         if (json_is_integer(json_object_get(n, "node_id")))
-            (void)snprintf(id, sizeof(id), "%lld", number_of(n, "node_id"));
-        cli_table_row(t, "%s\t%s:%lld\t%s", id, text_of(n, "host"), number_of(n, "port"),
-                      text_of(n, "state"));
+            (void)snprintf(id, sizeof(id), "%lld", cli_json_number(n, "node_id"));
+        cli_table_row(t, "%s\t%s:%lld\t%s", id, cli_json_text(n, "host"),
+                      cli_json_number(n, "port"), cli_json_text(n, "state"));
     }
     cli_table_print(t);
     (void)fputc('\n', args->out);
@@ -50,17 +39,16 @@ static void print_recovery(FILE *out, const json_t *plan)
 {
     const json_t *m = json_object_get(plan, "metadata");
     const json_t *voters = json_object_get(m, "voters");
-    char time[40];
     (void)fprintf(out, "Node %lld becomes the only voter of cluster %s, in place of",
-                  number_of(plan, "node_id"), text_of(plan, "cluster_id"));
+                  cli_json_number(plan, "node_id"), cli_json_text(plan, "cluster_id"));
     for (size_t i = 0; i < json_array_size(voters); i++)
         (void)fprintf(out, "%s %lld", i > 0 ? "," : "",
                       (long long)json_integer_value(json_array_get(voters, i)));
     (void)fprintf(out, ".\nTopics: %lld, partitions: %lld. The metadata ends at offset %lld",
-                  number_of(m, "topics"), number_of(m, "partitions"), number_of(m, "offset"));
-    cli_time_text(number_of(m, "timestamp"), time);
-    if (number_of(m, "timestamp") > 0)
-        (void)fprintf(out, " (%s)", time);
+                  cli_json_number(m, "topics"), cli_json_number(m, "partitions"),
+                  cli_json_number(m, "offset"));
+    if (cli_json_number(m, "timestamp") > 0)
+        (void)fprintf(out, " (%s)", CLI_TIME_TEXT(cli_json_number(m, "timestamp")));
     if (json_is_true(json_object_get(m, "truncated")))
         (void)fputs(".\nThe rest of its metadata log is unreadable, so prefer another survivor",
                     out);
@@ -80,10 +68,10 @@ static void print_plan(const struct session *s, const struct cli_args *args, con
         (void)fprintf(args->out,
                       "Node %lld keeps its partitions and takes the metadata of the recovered "
                       "cluster.\nIts own metadata log becomes a stray log.\n",
-                      number_of(plan, "node_id"));
+                      cli_json_number(plan, "node_id"));
     else
         (void)fprintf(args->out, "Node %lld returns to the metadata from before the recovery.\n",
-                      number_of(plan, "node_id"));
+                      cli_json_number(plan, "node_id"));
     (void)fflush(args->out);
 }
 
@@ -108,7 +96,7 @@ static void print_result(const struct session *s, const json_t *report)
         (void)fputs("Done. Start the node.\n", out);
         return;
     }
-    (void)fprintf(out, "\nDone. The old metadata log is in %s\n", text_of(report, "old_log"));
+    (void)fprintf(out, "\nDone. The old metadata log is in %s\n", cli_json_text(report, "old_log"));
     if (is(s->action, "rejoin"))
         (void)fputs("Start the node.\n", out);
     else
@@ -135,12 +123,12 @@ static int run(const struct cli_args *args, const char *action)
     }
     json_t *report = cli_local_recover(s.action, args->force, argc, (char *const *)(uintptr_t)argv,
                                        approve, &s);
-    const char *outcome = text_of(report, "outcome");
+    const char *outcome = cli_json_text(report, "outcome");
     if (is(outcome, "refused") || is(outcome, "failed") || is(outcome, "invalid")) {
-        cli_error("quorum %s: %s", action, text_of(report, "reason"));
+        cli_error("quorum %s: %s", action, cli_json_text(report, "reason"));
         s.code = is(outcome, "invalid") ? CLI_USAGE : CLI_FAILED;
     } else if (!args->json && is(outcome, "unchanged")) {
-        (void)fprintf(args->out, "Nothing to do: %s.\n", text_of(report, "reason"));
+        (void)fprintf(args->out, "Nothing to do: %s.\n", cli_json_text(report, "reason"));
     } else if (!args->json && is(outcome, "done")) {
         print_result(&s, report);
     }

@@ -200,7 +200,7 @@ static json_t *ranges_json(const Kvorum__LogRepairResponse *log)
     for (size_t i = 0; log != NULL && i < log->n_ranges; i++) {
         const Kvorum__CorruptRange *range = log->ranges[i];
         json_t *o = span_json((struct cli_span){range->from_offset, range->to_offset});
-        (void)json_object_set_new(o, "file", cli_str_json(kw_str_of(range->file)));
+        (void)json_object_set_new(o, "file", cli_text_json(range->file));
         (void)json_object_set_new(o, "size_bytes", json_integer((json_int_t)range->size_bytes));
         (void)json_array_append_new(list, o);
     }
@@ -215,16 +215,15 @@ static json_t *losses_json(const struct cli_repair_losses *losses)
         json_t *txns = json_array();
         for (size_t k = 0; k < response->n_transactions; k++) {
             const Kvorum__LostTransaction *t = response->transactions[k];
-            (void)json_array_append_new(txns, json_pack("{s:I, s:I, s:s}", "producer_id",
-                                                        (json_int_t)t->producer_id, "first_offset",
-                                                        (json_int_t)t->first_offset, "outcome",
-                                                        cli_repair_outcome_name(t->outcome)));
+            cli_row_add(txns, "{s:I, s:I, s:s}", "producer_id", (json_int_t)t->producer_id,
+                        "first_offset", (json_int_t)t->first_offset, "outcome",
+                        cli_repair_outcome_name(t->outcome));
         }
         json_t *o = span_json(losses->items[i].span);
-        (void)json_object_update_new(
-            o, json_pack("{s:i, s:b, s:o, s:o}", "node_id", losses->items[i].node_id, "restored",
-                         response->restored, "transactions", txns, "stray_log",
-                         cli_str_json(kw_str_of(response->stray_log))));
+        (void)json_object_update_new(o, json_pack("{s:i, s:b, s:o, s:o}", "node_id",
+                                                  losses->items[i].node_id, "restored",
+                                                  response->restored, "transactions", txns,
+                                                  "stray_log", cli_text_json(response->stray_log)));
         (void)json_array_append_new(list, o);
     }
     return list;
@@ -235,17 +234,16 @@ void cli_repair_print_json(const struct cli_repair *r)
     json_t *replicas = json_array();
     for (size_t i = 0; i < r->count; i++) {
         const struct cli_repair_replica *replica = &r->replicas[i];
-        (void)json_array_append_new(
-            replicas, json_pack("{s:i, s:o, s:o, s:o}", "node_id", replica->node_id, "found",
-                                ranges_json(replica->found), "remaining", ranges_json(replica->now),
-                                "error", cli_str_json(kw_str_of(replica->problem))));
+        cli_row_add(replicas, "{s:i, s:o, s:o, s:o}", "node_id", replica->node_id, "found",
+                    ranges_json(replica->found), "remaining", ranges_json(replica->now), "error",
+                    cli_text_json(replica->problem));
     }
     bool complete = cli_repair_all_responded(r);
     cli_json_print(r->args,
                    json_pack("{s:o, s:i, s:b, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:b}", "topic",
-                             cli_str_json(kw_str_of(r->topic)), "partition", r->partition,
-                             "dry_run", r->args->dry_run, "replicas", replicas, "complete",
-                             complete, "without_copy", spans_json(&r->lost), "planned",
+                             cli_text_json(r->topic), "partition", r->partition, "dry_run",
+                             r->args->dry_run, "replicas", replicas, "complete", complete,
+                             "without_copy", spans_json(&r->lost), "planned",
                              losses_json(&r->planned), "accepted", losses_json(&r->accepted),
                              "tiered_lost", spans_json(&r->tiered_lost), "tiered_given_up",
                              spans_json(&r->tiered_given_up), "intact", cli_repair_is_intact(r)));

@@ -165,43 +165,29 @@ static const char *directory_of(const struct stray *item)
     return item->log->log_dir != NULL ? item->log->log_dir : item->node->status->log_dir;
 }
 
-static void print_json(const struct strays *s, bool removing)
+static void print_list(const struct strays *s, bool removing)
 {
+    const struct cli_column columns[] = {{">NODE", "node_id"},
+                                         {">SIZE", "size_bytes", cli_cell_bytes},
+                                         {"NAME", "name"},
+                                         {"DIRECTORY", "log_dir", .hidden = removing},
+                                         {"RESULT", .hidden = !removing},
+                                         {NULL}};
     json_t *list = json_array();
     for (size_t i = 0; i < s->count; i++) {
         const struct stray *item = &s->items[i];
-        json_t *o = json_pack("{s:i, s:o, s:o, s:I}", "node_id", item->node->id, "log_dir",
-                              cli_str_json(kw_str_of(directory_of(item))), "name",
-                              cli_str_json(kw_str_of(item->log->name)), "size_bytes",
-                              (json_int_t)item->log->size_bytes);
+        json_t *o = cli_row_add(list, "{s:i, s:o, s:o, s:I}", "node_id", item->node->id, "log_dir",
+                                cli_text_json(directory_of(item)), "name",
+                                cli_text_json(item->log->name), "size_bytes",
+                                (json_int_t)item->log->size_bytes);
         if (removing)
             (void)json_object_set_new(o, "removed", json_boolean(item->removed));
-        (void)json_array_append_new(list, o);
+        cli_row_cell(s->args, o, "RESULT", item->removed ? "removed" : "failed");
     }
-    cli_json_print(s->args, json_pack("{s:o, s:b}", "stray_logs", list, "complete", !s->failed));
-}
-
-static void print_table(const struct strays *s, bool removing)
-{
-    const char *const columns[] = {">NODE", ">SIZE", "NAME", removing ? "RESULT" : "DIRECTORY",
-                                   NULL};
-    if (s->count == 0) {
-        if (!s->args->no_headers && !s->failed)
-            (void)fprintf(s->args->out, "no stray logs found\n");
-        return;
-    }
-    struct libscols_table *t = cli_table_new(s->args, columns);
-    for (size_t i = 0; i < s->count; i++) {
-        const struct stray *item = &s->items[i];
-        const char *last = directory_of(item);
-        char size[16];
-        if (removing)
-            last = item->removed ? "removed" : "failed";
-        cli_bytes_text(item->log->size_bytes, size);
-        cli_table_row(t, "%d\t%s\t%s\t%s", item->node->id, size, item->log->name,
-                      last != NULL ? last : "-");
-    }
-    cli_table_print(t);
+    if (s->count == 0 && !s->args->json && !s->args->no_headers && !s->failed)
+        cli_say(s->args, "no stray logs found");
+    cli_report_print(s->args, "stray_logs", columns,
+                     json_pack("{s:o, s:b}", "stray_logs", list, "complete", !s->failed));
 }
 
 static int run(const struct cli_args *args, bool removing)
@@ -214,7 +200,7 @@ static int run(const struct cli_args *args, bool removing)
     for (size_t i = 0; r == CLI_OK && removing && i < s.count;)
         i += remove_some(&s, i);
     if (r == CLI_OK)
-        (args->json ? print_json : print_table)(&s, removing);
+        print_list(&s, removing);
     (void)kb_free(s.items);
     kb_arena_release(&s.arena);
     cli_cluster_release(&s.cluster);

@@ -134,9 +134,8 @@ static json_t *corrupt_json(const Kvorum__TrashStray *s)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < s->n_corrupt; i++)
-        (void)json_array_append_new(
-            list, json_pack("{s:I, s:I}", "first_offset", (json_int_t)s->corrupt[i]->from_offset,
-                            "last_offset", (json_int_t)s->corrupt[i]->to_offset - 1));
+        cli_row_add(list, "{s:I, s:I}", "first_offset", (json_int_t)s->corrupt[i]->from_offset,
+                    "last_offset", (json_int_t)s->corrupt[i]->to_offset - 1);
     return list;
 }
 
@@ -158,22 +157,20 @@ static void print_corrupt(const struct restore *r, const Kvorum__TrashStray *s)
 /* Prints it unless the output is JSON. */
 static json_t *show_plan(const struct restore *r)
 {
-    static const char *const columns[] = {">PARTITION",  ">NODE", ">FIRST OFFSET",
-                                          ">END OFFSET", "NAME",  NULL};
+    static const struct cli_column columns[] = {
+        {">PARTITION", "partition"},   {">NODE", "node_id"}, {">FIRST OFFSET", "start_offset"},
+        {">END OFFSET", "end_offset"}, {"NAME", "name"},     {NULL}};
     const struct cli_args *args = r->c->args;
-    struct libscols_table *table = cli_table_new(args, columns);
     json_t *rows = json_array();
     for (size_t i = 0; i < r->count; i++) {
         const Kvorum__TrashStray *s = r->strays[i];
-        cli_table_row(table, "%d\t%d\t%" PRId64 "\t%" PRId64 "\t%s", s->partition, s->node_id,
-                      s->start_offset, s->end_offset, s->name);
-        (void)json_array_append_new(
-            rows, json_pack("{s:i, s:i, s:o, s:I, s:I, s:o}", "partition", s->partition, "node_id",
-                            s->node_id, "name", cli_str_json(kw_str_of(s->name)), "start_offset",
-                            (json_int_t)s->start_offset, "end_offset", (json_int_t)s->end_offset,
-                            "corrupt", corrupt_json(s)));
+        cli_row_add(rows, "{s:i, s:i, s:o, s:I, s:I, s:o}", "partition", s->partition, "node_id",
+                    s->node_id, "name", cli_text_json(s->name), "start_offset",
+                    (json_int_t)s->start_offset, "end_offset", (json_int_t)s->end_offset, "corrupt",
+                    corrupt_json(s));
     }
-    (args->json ? cli_table_free : cli_table_print)(table);
+    if (!args->json)
+        cli_rows_print(args, json_incref(rows), columns);
     for (size_t i = 0; !args->json && i < r->count; i++) {
         if (r->strays[i]->n_corrupt > 0)
             print_corrupt(r, r->strays[i]);

@@ -248,12 +248,8 @@ void unclean_print_plan(const struct cli_args *args, const struct unclean_plan *
         }
     }
     fill_table(args, plan, &layout, t);
-    if (candidates == 0) {
-        cli_table_free(t);
-        return;
-    }
     cli_table_print(t);
-    if (args->no_headers)
+    if (candidates == 0 || args->no_headers)
         return;
     (void)fprintf(args->out,
                   "\nLOSES counts the offsets that another replica truncates if this one "
@@ -343,14 +339,11 @@ json_t *unclean_json(const struct unclean_plan *plan)
         for (size_t k = 0; k < row->plan->n_replicas; k++)
             (void)json_array_append_new(candidates, candidate_json(row, row->plan->replicas[k]));
         for (; next < plan->groups_count && plan->groups[next].row == row; next++)
-            (void)json_array_append_new(
-                groups, json_pack("{s:o, s:I}", "group", cli_str_json(plan->groups[next].name),
-                                  "offset", (json_int_t)plan->groups[next].offset));
-        (void)json_array_append_new(list, json_pack("{s:o, s:i, s:i, s:s, s:o, s:o}", "topic",
-                                                    cli_str_json(kw_str_of(row->item.topic)),
-                                                    "partition", row->item.partition, "leader",
-                                                    leader, "status", status, "candidates",
-                                                    candidates, "groups_beyond_end", groups));
+            cli_row_add(groups, "{s:o, s:I}", "group", cli_str_json(plan->groups[next].name),
+                        "offset", (json_int_t)plan->groups[next].offset);
+        cli_row_add(list, "{s:o, s:i, s:i, s:s, s:o, s:o}", "topic", cli_text_json(row->item.topic),
+                    "partition", row->item.partition, "leader", leader, "status", status,
+                    "candidates", candidates, "groups_beyond_end", groups);
     }
     return list;
 }
