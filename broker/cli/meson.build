@@ -44,6 +44,7 @@ cli_lib = static_library('cli', files(
     'cmd/directories.c',
     'cmd/events.c',
     'cmd/feature.c',
+    'cmd/group/group_fetch.c',
     'cmd/group/group_load.c',
     'cmd/group/group_offsets.c',
     'cmd/group/group_reset.c',

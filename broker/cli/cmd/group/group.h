@@ -21,7 +21,10 @@ struct cli_group_row {
 };
 enum cli_group_type { CLI_GROUP_CLASSIC, CLI_GROUP_CONSUMER, CLI_GROUP_SHARE, CLI_GROUP_STREAMS };
 struct cli_group {
-    const char *name;
+    const char *name; /* the id, up to any NUL byte in it */
+    struct kw_str id;
+    int result;       /* of loading it: 0, a negative errno or a Kafka error */
+    int16_t last_api; /* of the request that gave the result */
     enum cli_group_type type;
     /* Of CLI_GROUP_CONSUMER, with the members in the same order as in about. */
     const struct kw_consumer_group_describe_response_group *consumer;
@@ -75,6 +78,19 @@ struct cli_listed_group {
 };
 int cli_groups_list(struct cli_client *c, struct kb_arena *arena, struct cli_listed_group **ret,
                     size_t *ret_count);
+
+/* ---- group_fetch.c ---- */
+
+/* Load groups whose id and coordinator are set, with a few requests to each coordinator, and set
+ * their results. With only_offsets they are not described, and share groups get no rows. Nothing is
+ * retried or printed. */
+void cli_groups_fetch(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
+                      size_t count, bool only_offsets);
+/* The same for listed groups. Returns a new array in their order, for cli_groups_free. */
+struct cli_group *cli_groups_load(struct cli_client *c, struct kb_arena *arena,
+                                  const struct cli_listed_group *listed, size_t count,
+                                  bool only_offsets);
+struct cli_group *cli_groups_free(struct cli_group *groups, size_t count);
 
 /* What a reset does to one partition. */
 enum cli_reset_kind {

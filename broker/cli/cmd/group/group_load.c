@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/broadcast.h"
-#include "broker/cli/cmd/group/group_types.h"
+#include "broker/cli/cmd/group/group.h"
 #include "proto/base/crc32c.h"
 
-enum { DESCRIBE_CAP = 6, OFFSETS_CAP = 7, LIST_CAP = 5 };
+enum { LIST_CAP = 5 };
 
 /* ---- rows -------------------------------------------------------------------------------------
  */
@@ -87,123 +87,27 @@ void cli_group_ends(struct cli_client *c, struct kb_arena *arena, struct cli_gro
 /* ---- one group --------------------------------------------------------------------------------
  */
 
-/* The consumer protocol's assignment; others' bytes are their own business. */
-static void take_assignment(struct cli_group *g, struct kb_arena *arena,
-                            const struct kw_describe_groups_response_member *m)
-{
-    struct kw_consumer_protocol_assignment a;
-    struct kw_reader rd;
-    kw_reader_init(&rd, m->member_assignment.data, (size_t)m->member_assignment.size);
-    int16_t version = kw_get_int16(&rd);
-    if (!kw_reader_ok(&rd) || version < 0)
-        return;
-    if (version > 3)
-        version = 3;
-    kw_consumer_protocol_assignment_init(&a);
-    if (kw_consumer_protocol_assignment_read(&rd, version, arena, &a) < 0)
-        return;
-    for (int32_t i = 0; i < a.assigned_partitions_count; i++)
-        cli_group_assign(g, m, a.assigned_partitions[i].topic, a.assigned_partitions[i].partitions,
-                         a.assigned_partitions[i].partitions_count);
-}
-
-int cli_classic_group_take(struct kb_arena *arena, struct cli_group *g,
-                           const struct kw_describe_groups_response_group *from)
-{
-    g->rebalance_reason = from->rebalance_reason;
-    g->rebalance_wall_ms = from->rebalance_time_ms;
-    if (from->error_code == KW_GROUP_ID_NOT_FOUND || kw_str_is(from->group_state, "Dead"))
-        return 0;
-    if (from->error_code != KW_NONE)
-        return from->error_code;
-    g->about = from;
-    for (int32_t i = 0; kw_str_is(from->protocol_type, "consumer") && i < from->members_count; i++)
-        take_assignment(g, arena, &from->members[i]);
-    return 0;
-}
-
-/* 0, a negative errno or a Kafka error. */
-static int describe(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
-                    struct cli_request *r)
-{
-    struct kw_describe_groups_request request;
-    struct kw_str name = kw_str_of(g->name);
-    kw_describe_groups_request_init(&request);
-    request.groups = &name;
-    request.groups_count = 1;
-    request.include_last_rebalance = true;
-    *r = (struct cli_request){.api_key = KW_API_DESCRIBE_GROUPS,
-                              .version_cap = DESCRIBE_CAP,
-                              .node_id = g->coordinator,
-                              .request = &request};
-    int result = cli_client_call(c, arena, r, 1);
-    if (result < 0)
-        return result;
-    const struct kw_describe_groups_response *got = r->response;
-    if (got->groups_count != 1)
-        return KW_UNKNOWN_SERVER_ERROR;
-    result = cli_classic_group_take(arena, g, got->groups);
-    if (result == 0 && g->about == NULL)
-        result = cli_consumer_group_describe(c, arena, g, r);
-    if (result == 0 && g->about == NULL)
-        result = cli_share_group_describe(c, arena, g, r);
-    return result == 0 && g->about == NULL ? cli_streams_group_describe(c, arena, g, r) : result;
-}
-
-static int fetch_offsets(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
-                         struct cli_request *r)
-{
-    struct kw_offset_fetch_request request;
-    kw_offset_fetch_request_init(&request);
-    request.group_id = kw_str_of(g->name);
-    request.topics_count = -1;
-    *r = (struct cli_request){.api_key = KW_API_OFFSET_FETCH,
-                              .version_cap = OFFSETS_CAP,
-                              .node_id = g->coordinator,
-                              .request = &request};
-    int result = cli_client_call(c, arena, r, 1);
-    if (result < 0)
-        return result;
-    const struct kw_offset_fetch_response *got = r->response;
-    if (got->error_code == KW_GROUP_ID_NOT_FOUND)
-        return 0;
-    if (got->error_code != KW_NONE)
-        return got->error_code;
-    for (int32_t i = 0; i < got->topics_count; i++) {
-        for (int32_t k = 0; k < got->topics[i].partitions_count; k++) {
-            const struct kw_offset_fetch_response_partition *p = &got->topics[i].partitions[k];
-            struct cli_group_row *row = cli_group_row(g, got->topics[i].name, p->partition_index);
-            row->committed = p->error_code == KW_NONE ? p->committed_offset : -1;
-            row->metadata = p->metadata;
-        }
-    }
-    return 0;
-}
-
 int cli_group_load(struct cli_client *c, struct kb_arena *arena, const char *name,
                    struct cli_group *ret)
 {
-    struct cli_request r = {.node_id = CLI_ANY_NODE, .api_key = KW_API_FIND_COORDINATOR};
+    struct cli_request r;
     char what[320];
     int result = 0;
     *ret = (struct cli_group){0};
     do {
         cli_group_release(ret);
-        *ret = (struct cli_group){.name = name, .coordinator = CLI_ANY_NODE};
+        *ret = (struct cli_group){.name = name, .id = kw_str_of(name)};
         r = (struct cli_request){.node_id = CLI_ANY_NODE, .api_key = KW_API_FIND_COORDINATOR};
         result = r.result = cli_client_coordinator(c, name, &ret->coordinator);
-        if (result == 0)
-            result = describe(c, arena, ret, &r);
-        if (result == 0)
-            result = ret->type == CLI_GROUP_SHARE ? cli_share_group_offsets(c, arena, ret, &r)
-                                                  : fetch_offsets(c, arena, ret, &r);
-    } while (result != 0 && cli_retriable(result) && r.node_id != CLI_ANY_NODE &&
-             cli_client_pause(c));
+        if (result != 0)
+            break;
+        cli_groups_fetch(c, arena, ret, 1, false);
+        r = (struct cli_request){.node_id = ret->coordinator, .api_key = ret->last_api};
+        result = r.result = ret->result;
+    } while (result != 0 && cli_retriable(result) && cli_client_pause(c));
     (void)snprintf(what, sizeof(what), "cannot describe group \"%s\"", name);
-    if (result == 0) {
-        cli_group_sort(ret);
+    if (result == 0)
         return CLI_OK;
-    }
     cli_group_release(ret);
     if (result > 0)
         return cli_kafka_fail(what, (int16_t)result, kw_str_null());

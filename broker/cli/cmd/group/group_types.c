@@ -2,28 +2,45 @@
 
 #include <errno.h>
 
-static int call(struct cli_client *c, struct kb_arena *arena, const struct cli_group *g,
-                int16_t api_key, const void *request, struct cli_request *r)
+/* The consumer protocol's assignment; others' bytes are their own business. */
+static void take_assignment(struct cli_group *g, struct kb_arena *arena,
+                            const struct kw_describe_groups_response_member *m)
 {
-    *r = (struct cli_request){.api_key = api_key, .node_id = g->coordinator, .request = request};
-    return cli_client_call(c, arena, r, 1);
+    struct kw_consumer_protocol_assignment a;
+    struct kw_reader rd;
+    kw_reader_init(&rd, m->member_assignment.data, (size_t)m->member_assignment.size);
+    int16_t version = kw_get_int16(&rd);
+    if (!kw_reader_ok(&rd) || version < 0)
+        return;
+    if (version > 3)
+        version = 3;
+    kw_consumer_protocol_assignment_init(&a);
+    if (kw_consumer_protocol_assignment_read(&rd, version, arena, &a) < 0)
+        return;
+    for (int32_t i = 0; i < a.assigned_partitions_count; i++)
+        cli_group_assign(g, m, a.assigned_partitions[i].topic, a.assigned_partitions[i].partitions,
+                         a.assigned_partitions[i].partitions_count);
 }
 
-/* An older cluster, or one with a lower feature level, has no group of the type. */
+int cli_classic_group_take(struct kb_arena *arena, struct cli_group *g,
+                           const struct kw_describe_groups_response_group *from)
+{
+    g->rebalance_reason = from->rebalance_reason;
+    g->rebalance_wall_ms = from->rebalance_time_ms;
+    if (from->error_code == KW_GROUP_ID_NOT_FOUND || kw_str_is(from->group_state, "Dead"))
+        return 0;
+    if (from->error_code != KW_NONE)
+        return from->error_code;
+    g->about = from;
+    for (int32_t i = 0; kw_str_is(from->protocol_type, "consumer") && i < from->members_count; i++)
+        take_assignment(g, arena, &from->members[i]);
+    return 0;
+}
+
+/* A cluster with a lower feature level has no group of the type. */
 static int unless_absent(int result)
 {
-    return result == -EPROTONOSUPPORT || result == KW_UNSUPPORTED_VERSION ||
-                   result == KW_GROUP_ID_NOT_FOUND
-               ? 0
-               : result;
-}
-
-/* For the error message. */
-static int note_errno(struct cli_request *r, int result)
-{
-    if (result < 0)
-        r->result = result;
-    return result;
+    return result == KW_UNSUPPORTED_VERSION || result == KW_GROUP_ID_NOT_FOUND ? 0 : result;
 }
 
 /* Returns the members to fill, or NULL if the arena is full. */
@@ -73,20 +90,6 @@ int cli_consumer_group_take(struct kb_arena *arena, struct cli_group *g,
     return 0;
 }
 
-int cli_consumer_group_describe(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
-                                struct cli_request *r)
-{
-    struct kw_str name = kw_str_of(g->name);
-    struct kw_consumer_group_describe_request request = {.group_ids = &name, .group_ids_count = 1};
-    int result = call(c, arena, g, KW_API_CONSUMER_GROUP_DESCRIBE, &request, r);
-    const struct kw_consumer_group_describe_response *got = r->response;
-    if (result != 0)
-        return unless_absent(result);
-    if (got->groups_count != 1)
-        return KW_UNKNOWN_SERVER_ERROR;
-    return note_errno(r, cli_consumer_group_take(arena, g, got->groups));
-}
-
 int cli_share_group_take(struct kb_arena *arena, struct cli_group *g,
                          const struct kw_share_group_describe_response_group *from)
 {
@@ -109,20 +112,6 @@ int cli_share_group_take(struct kb_arena *arena, struct cli_group *g,
         }
     }
     return 0;
-}
-
-int cli_share_group_describe(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
-                             struct cli_request *r)
-{
-    struct kw_str name = kw_str_of(g->name);
-    struct kw_share_group_describe_request request = {.group_ids = &name, .group_ids_count = 1};
-    int result = call(c, arena, g, KW_API_SHARE_GROUP_DESCRIBE, &request, r);
-    const struct kw_share_group_describe_response *got = r->response;
-    if (result != 0)
-        return unless_absent(result);
-    if (got->groups_count != 1)
-        return KW_UNKNOWN_SERVER_ERROR;
-    return note_errno(r, cli_share_group_take(arena, g, got->groups));
 }
 
 /* A task reads one partition of each input that has so many. */
@@ -190,20 +179,6 @@ int cli_streams_group_take(struct cli_client *c, struct kb_arena *arena, struct 
     return 0;
 }
 
-int cli_streams_group_describe(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
-                               struct cli_request *r)
-{
-    struct kw_str name = kw_str_of(g->name);
-    struct kw_streams_group_describe_request request = {.group_ids = &name, .group_ids_count = 1};
-    int result = call(c, arena, g, KW_API_STREAMS_GROUP_DESCRIBE, &request, r);
-    const struct kw_streams_group_describe_response *got = r->response;
-    if (result != 0)
-        return unless_absent(result);
-    if (got->groups_count != 1)
-        return KW_UNKNOWN_SERVER_ERROR;
-    return note_errno(r, cli_streams_group_take(c, arena, g, got->groups));
-}
-
 int cli_share_group_take_offsets(struct cli_group *g,
                                  const struct kw_describe_share_group_offsets_response_group *from)
 {
@@ -219,20 +194,6 @@ int cli_share_group_take_offsets(struct cli_group *g,
         }
     }
     return from->error_code;
-}
-
-int cli_share_group_offsets(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
-                            struct cli_request *r)
-{
-    struct kw_describe_share_group_offsets_request_group group = {.group_id = kw_str_of(g->name),
-                                                                  .topics_count = -1};
-    struct kw_describe_share_group_offsets_request request = {.groups = &group, .groups_count = 1};
-    int result = call(c, arena, g, KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, &request, r);
-    const struct kw_describe_share_group_offsets_response *got = r->response;
-    if (result != 0)
-        return result;
-    return got->groups_count == 1 ? cli_share_group_take_offsets(g, got->groups)
-                                  : KW_UNKNOWN_SERVER_ERROR;
 }
 
 static int take_reset(const struct cli_group *g,
@@ -280,7 +241,11 @@ int cli_share_group_reset(struct cli_client *c, struct kb_arena *arena, struct c
         partitions[i].start_offset = offsets[i];
         t->partitions_count++;
     }
-    int result = call(c, arena, g, KW_API_ALTER_SHARE_GROUP_OFFSETS, &request, r);
+    *r = (struct cli_request){.node_id = g->coordinator,
+                              .api_key = KW_API_ALTER_SHARE_GROUP_OFFSETS,
+                              .request = &request};
+    int result = cli_client_call(c, arena, r, 1);
+    r->request = NULL;
     (void)kb_free(request.topics);
     (void)kb_free(partitions);
     return result == 0 ? take_reset(g, r->response, ret_errors) : result;

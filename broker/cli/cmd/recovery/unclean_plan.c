@@ -6,10 +6,7 @@
 #include "broker/cli/report/cluster.h"
 #include "broker/cli/report/rejoin.h"
 
-enum {
-    OFFSET_FETCH_CAP = 7, /* later versions take a list of groups */
-    FOLD_MIN = 10,        /* partitions of one topic */
-};
+enum { FOLD_MIN = 10 }; /* partitions of one topic */
 
 int unclean_row_order(const void *a, const void *b)
 {
@@ -31,23 +28,19 @@ const Kvorum__ElectReplica *unclean_winner(const struct unclean_row *row)
 
 /* ---- groups ---- */
 
-static void take_offsets(struct unclean_plan *plan, struct kw_str group,
-                         const struct kw_offset_fetch_response_topic *topic)
+static void take_offset(struct unclean_plan *plan, struct kw_str group,
+                        const struct cli_group_row *p)
 {
-    char *name = kb_asprintf("%.*s", CLI_STR(topic->name));
-    for (int32_t i = 0; i < topic->partitions_count; i++) {
-        const struct kw_offset_fetch_response_partition *p = &topic->partitions[i];
-        struct unclean_row key = {.item = {.topic = name, .partition = p->partition_index}};
-        const struct unclean_row *row = bsearch(&key, plan->rows, plan->count, sizeof(key),
-                                                unclean_row_order);
-        const Kvorum__ElectReplica *winner = row != NULL ? unclean_winner(row) : NULL;
-        if (winner == NULL || p->error_code != KW_NONE || p->committed_offset <= winner->log_end)
-            continue;
-        kb_array_reserve(plan->groups, plan->groups_count, plan->groups_capacity);
-        plan->groups[plan->groups_count++] = (struct unclean_group){row, group,
-                                                                    p->committed_offset};
-    }
+    char *name = kb_asprintf("%.*s", CLI_STR(p->topic));
+    struct unclean_row key = {.item = {.topic = name, .partition = p->partition}};
+    const struct unclean_row *row = bsearch(&key, plan->rows, plan->count, sizeof(key),
+                                            unclean_row_order);
+    const Kvorum__ElectReplica *winner = row != NULL ? unclean_winner(row) : NULL;
     (void)kb_free(name);
+    if (winner == NULL || p->committed <= winner->log_end)
+        return;
+    kb_array_reserve(plan->groups, plan->groups_count, plan->groups_capacity);
+    plan->groups[plan->groups_count++] = (struct unclean_group){row, group, p->committed};
 }
 
 static int group_order(const void *a, const void *b)
@@ -78,30 +71,16 @@ void unclean_find_groups(struct cli_client *c, struct kb_arena *arena, struct un
     plan->groups_complete = cli_groups_list(c, arena, &list, &count) == CLI_OK;
     plan->coordinators_offline = !are_all_groups_online(c);
     plan->groups_complete &= !plan->coordinators_offline;
-    struct kw_offset_fetch_request *bodies = kb_new_array(struct kw_offset_fetch_request, count);
-    struct cli_request *calls = kb_new_array(struct cli_request, count);
-    for (size_t i = 0; i < count; i++) {
-        kw_offset_fetch_request_init(&bodies[i]);
-        bodies[i].group_id = list[i].group->group_id;
-        bodies[i].topics_count = -1;
-        calls[i] = (struct cli_request){.node_id = list[i].node_id,
-                                        .api_key = KW_API_OFFSET_FETCH,
-                                        .version_cap = OFFSET_FETCH_CAP,
-                                        .request = &bodies[i]};
-    }
     cli_client_renew(c);
-    (void)cli_client_call(c, arena, calls, count);
+    struct cli_group *groups = cli_groups_load(c, arena, list, count, true);
     for (size_t i = 0; i < count; i++) {
-        const struct kw_offset_fetch_response *got = calls[i].response;
-        if (got == NULL || (got->error_code != KW_NONE && got->error_code != KW_GROUP_ID_NOT_FOUND))
-            plan->groups_complete = false;
-        for (int32_t k = 0; got != NULL && k < got->topics_count; k++)
-            take_offsets(plan, list[i].group->group_id, &got->topics[k]);
+        plan->groups_complete &= groups[i].result == 0;
+        for (size_t k = 0; k < groups[i].count; k++)
+            take_offset(plan, groups[i].id, &groups[i].rows[k]);
     }
     if (plan->groups_count > 0)
         qsort(plan->groups, plan->groups_count, sizeof(plan->groups[0]), group_order);
-    (void)kb_free(calls);
-    (void)kb_free(bodies);
+    (void)cli_groups_free(groups, count);
 }
 
 /* ---- tables ---- */
