@@ -5,6 +5,7 @@
 #include "broker/node/request/quota.h"
 #include "coordinator/metadata/repeat.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/private_api.h"
 #include "proto/kafka/messages_table.h"
 
 /* A command's answer waits for the commit. On the heap, because it may outlive the request. */
@@ -114,11 +115,12 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
     }
 }
 
-/* NULL if the request was rejected, or has to wait for a controller. */
-static void *new_response(struct node_request *rq)
+void *api_admin_begin(struct node_request *rq)
 {
     const struct kw_message *type = kw_message_of(rq->header.api_key, KW_MESSAGE_RESPONSE);
-    void *resp = kb_arena_alloc(&rq->arena, type->size);
+    const struct kc_private_api *own = kc_private_api_find(rq->header.api_key);
+    void *resp = kb_arena_alloc(&rq->arena,
+                                own != NULL ? own->response->sizeof_message : type->size);
     if (resp == NULL) {
         node_request_reject_no_memory(rq);
         return NULL;
@@ -127,7 +129,10 @@ static void *new_response(struct node_request *rq)
         node_request_retry_later(rq);
         return NULL;
     }
-    type->init(resp);
+    if (own != NULL)
+        protobuf_c_message_init(own->response, resp);
+    else
+        type->init(resp);
     return resp;
 }
 
@@ -165,7 +170,7 @@ void api_create_topics(struct node_request *rq)
 {
     struct kw_create_topics_request *req = rq->message;
     struct meta_result result = {.mutations = node_quota_mutations(rq)};
-    struct kw_create_topics_response *resp = new_response(rq);
+    struct kw_create_topics_response *resp = api_admin_begin(rq);
     if (resp == NULL || out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq))
         return;
     int r = api_run_create_topics(rq, req, &result, resp);
@@ -178,7 +183,7 @@ void api_delete_topics(struct node_request *rq)
 {
     struct kw_delete_topics_request *req = rq->message;
     struct meta_result result = {.mutations = node_quota_mutations(rq)};
-    struct kw_delete_topics_response *resp = new_response(rq);
+    struct kw_delete_topics_response *resp = api_admin_begin(rq);
     if (resp == NULL || out_of_time(rq, req->timeout_ms))
         return;
     int r = api_run_delete_topics(rq, req, &result, resp);
@@ -189,7 +194,7 @@ void api_create_partitions(struct node_request *rq)
 {
     struct kw_create_partitions_request *req = rq->message;
     struct meta_result result = {.mutations = node_quota_mutations(rq)};
-    struct kw_create_partitions_response *resp = new_response(rq);
+    struct kw_create_partitions_response *resp = api_admin_begin(rq);
     if (resp == NULL || out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq))
         return;
     int r = api_run_create_partitions(rq, req, &result, resp);
@@ -200,7 +205,7 @@ void api_alter_configs(struct node_request *rq)
 {
     struct kw_alter_configs_request *req = rq->message;
     struct meta_result result = {.mutations = node_quota_mutations(rq)};
-    struct kw_alter_configs_response *resp = new_response(rq);
+    struct kw_alter_configs_response *resp = api_admin_begin(rq);
     if (resp == NULL)
         return;
     int r = api_run_alter_configs(rq, req, &result, resp);
@@ -211,7 +216,7 @@ void api_incremental_alter_configs(struct node_request *rq)
 {
     struct kw_incremental_alter_configs_request *req = rq->message;
     struct meta_result result = {.mutations = node_quota_mutations(rq)};
-    struct kw_incremental_alter_configs_response *resp = new_response(rq);
+    struct kw_incremental_alter_configs_response *resp = api_admin_begin(rq);
     if (resp == NULL)
         return;
     int r = api_run_incremental_alter_configs(rq, req, &result, resp);
@@ -222,7 +227,7 @@ void api_update_features(struct node_request *rq)
 {
     struct kw_update_features_request *req = rq->message;
     struct meta_result result = {.mutations = node_quota_mutations(rq)};
-    struct kw_update_features_response *resp = new_response(rq);
+    struct kw_update_features_response *resp = api_admin_begin(rq);
     if (resp == NULL || out_of_time(rq, req->timeout_ms) || waits_for_brokers(rq))
         return;
     int r = meta_controller_update_features(node_controller_get(rq->node), req, &rq->arena, &result,

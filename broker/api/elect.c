@@ -10,21 +10,14 @@ static void decide(struct node_request *rq, const struct meta_survey *survey)
     struct meta_controller *c = node_controller_get(rq->node);
     struct meta_result result = {0};
     uint64_t now_ms = node_now(rq->node);
-    const void *req = rq->message;
-    int r = -KB_ENOMEM;
-    if (rq->header.api_key == KW_API_ELECT_LEADERS) {
-        struct kw_elect_leaders_response *resp = kb_arena_new(&rq->arena,
-                                                              struct kw_elect_leaders_response);
-        if (resp != NULL)
-            r = meta_controller_elect_leaders(c, now_ms, rq->header.api_version, survey, req,
-                                              &rq->arena, &result, resp);
-        api_admin_submit(rq, r, &result, resp);
-    } else {
-        Kvorum__ElectResponse *resp = kb_arena_new(&rq->arena, Kvorum__ElectResponse);
-        if (resp != NULL)
-            r = meta_controller_elect(c, now_ms, survey, req, &rq->arena, &result, resp);
-        api_admin_submit(rq, r, &result, resp);
-    }
+    void *resp = api_admin_begin(rq);
+    if (resp == NULL)
+        return;
+    int r = rq->header.api_key == KW_API_ELECT_LEADERS
+                ? meta_controller_elect_leaders(c, now_ms, rq->header.api_version, survey,
+                                                rq->message, &rq->arena, &result, resp)
+                : meta_controller_elect(c, now_ms, survey, rq->message, &rq->arena, &result, resp);
+    api_admin_submit(rq, r, &result, resp);
 }
 
 static void on_surveyed(void *arg, int result, const struct meta_survey *survey)

@@ -53,6 +53,9 @@ int32_t api_update_features_timeout_ms(struct node_request *rq);
 /* Answers an admin command that found no controller in time. */
 void api_admin_fail(struct node_request *rq, int error, const char *text);
 void api_describe_quorum_fail(struct node_request *rq, int error, const char *text);
+/* The first step of a handler at the active controller: an empty response in the request's arena.
+ * NULL if the request was rejected, or has to wait for a controller. */
+void *api_admin_begin(struct node_request *rq);
 /* Take the request and the result of a controller command that returned `handled`. resp, in the
  * request's arena, is sent when the records are committed. */
 void api_admin_submit(struct node_request *rq, int handled, struct meta_result *result, void *resp);

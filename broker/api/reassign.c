@@ -45,13 +45,12 @@ void api_alter_reassignments_fail(struct node_request *rq, int error, const char
 void api_alter_reassignments(struct node_request *rq)
 {
     const struct kw_alter_partition_reassignments_request *req = rq->message;
-    struct kw_alter_partition_reassignments_response *resp = kb_arena_alloc(&rq->arena,
-                                                                            sizeof(*resp));
     struct meta_controller *c = node_controller_get(rq->node);
+    struct kw_alter_partition_reassignments_response *resp = api_admin_begin(rq);
     struct meta_result result = {0};
     if (resp == NULL)
-        node_request_reject_no_memory(rq);
-    else if (c == NULL || meta_controller_scanning(c)) /* ISRs may still hold dead brokers (7.4) */
+        return;
+    if (meta_controller_scanning(c)) /* ISRs may still hold dead brokers (7.4) */
         node_request_retry_later(rq);
     else
         api_admin_submit(
@@ -78,15 +77,10 @@ void api_list_reassignments_fail(struct node_request *rq, int error, const char 
 void api_list_reassignments(struct node_request *rq)
 {
     const struct kw_list_partition_reassignments_request *req = rq->message;
-    struct kw_list_partition_reassignments_response *resp = kb_arena_alloc(&rq->arena,
-                                                                           sizeof(*resp));
     struct meta_controller *c = node_controller_get(rq->node);
+    struct kw_list_partition_reassignments_response *resp = api_admin_begin(rq);
     struct meta_result result = {0};
-    if (resp == NULL)
-        node_request_reject_no_memory(rq);
-    else if (c == NULL)
-        node_request_retry_later(rq);
-    else
+    if (resp != NULL)
         api_admin_submit(rq,
                          meta_list_reassignments(meta_controller_image(c), req, &rq->arena, resp),
                          &result, resp);

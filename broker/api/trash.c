@@ -359,16 +359,13 @@ void api_trash(struct node_request *rq)
                         .c = node_controller_get(rq->node),
                         .result = {.mutations = node_quota_mutations(rq)}};
     const Kvorum__TrashRequest *req = rq->message;
-    Kvorum__TrashResponse *resp = kb_arena_new(&rq->arena, Kvorum__TrashResponse);
-    if (resp == NULL) {
-        node_request_reject_no_memory(rq);
+    Kvorum__TrashResponse *resp = api_admin_begin(rq);
+    if (resp == NULL)
         return;
-    }
-    if (k.c == NULL || meta_controller_scanning(k.c)) {
+    if (meta_controller_scanning(k.c)) {
         node_request_retry_later(rq);
         return;
     }
-    kvorum__trash_response__init(resp);
     resp->has_error = 1;
     if (req->kind_case == KVORUM__TRASH_REQUEST__KIND_PURGE)
         resp->error = purge(&k, req->purge);

@@ -7,6 +7,7 @@
 #include "broker/cli/cmd/access/credentials.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/help.h"
+#include "broker/cli/report/client_text.h"
 #include "broker/cli/util/units.h"
 
 enum { CONFIGS_BYTES_MAX = 1 << 20 };
@@ -108,6 +109,11 @@ int cli_help(int argc, char *const *argv)
     return CLI_OK;
 }
 
+int cli_command_run(const struct cli_command *c, const struct cli_args *args)
+{
+    return c->run != NULL ? c->run(args) : cli_with_client(args, c->with_client);
+}
+
 static int run_with_profile(const struct cli_command *c, struct cli_args *args,
                             const struct cli_profile *profile)
 {
@@ -119,7 +125,7 @@ static int run_with_profile(const struct cli_command *c, struct cli_args *args,
     }
     bool loaded = r == CLI_OK;
     if (loaded)
-        r = c->run(args);
+        r = cli_command_run(c, args);
     if (!loaded || ((r == CLI_NO_NODE || r == CLI_UNAUTHORIZED) && !args->quiet))
         cli_error("the connection options are those of profile \"%s\". See: kvorum profile ls",
                   profile->name);
@@ -133,7 +139,7 @@ static int run_online(const struct cli_command *c, struct cli_args *args)
     if (r == CLI_OK && profile.name != NULL)
         r = run_with_profile(c, args, &profile);
     else if (r == CLI_OK && (r = cli_credentials_load(args, NULL)) == CLI_OK)
-        r = c->run(args);
+        r = cli_command_run(c, args);
     (void)cli_security_free(args->security);
     cli_profile_release(&profile);
     return r;

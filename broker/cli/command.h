@@ -11,5 +11,7 @@ const struct cli_command *cli_command_at(size_t index);
 const struct cli_command *cli_command_find(int argc, char *const *argv, int *ret_words);
 /* The names of the commands that broker/main.c runs itself, followed by NULL. */
 extern const char *const cli_main_commands[];
+/* Runs it with parsed arguments and loaded credentials, and returns its exit code. */
+int cli_command_run(const struct cli_command *c, const struct cli_args *args);
 
 #endif

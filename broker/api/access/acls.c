@@ -52,16 +52,12 @@ void api_create_acls_fail(struct node_request *rq, int error, const char *text)
 void api_create_acls(struct node_request *rq)
 {
     const struct kw_create_acls_request *req = rq->message;
-    struct kw_create_acls_response *resp = kb_arena_new(&rq->arena, struct kw_create_acls_response);
+    struct kw_create_acls_response *resp = NULL;
     struct meta_controller *c = node_controller_get(rq->node);
     struct meta_result result = {0};
-    if (resp == NULL)
-        node_request_reject_no_memory(rq);
-    else if (!has_authorizer(rq))
+    if (!has_authorizer(rq))
         api_create_acls_fail(rq, KW_SECURITY_DISABLED, NO_AUTHORIZER);
-    else if (c == NULL)
-        node_request_retry_later(rq);
-    else
+    else if ((resp = api_admin_begin(rq)) != NULL)
         api_admin_submit(rq, meta_controller_create_acls(c, req, &rq->arena, &result, resp),
                          &result, resp);
 }
@@ -86,16 +82,12 @@ void api_delete_acls_fail(struct node_request *rq, int error, const char *text)
 void api_delete_acls(struct node_request *rq)
 {
     const struct kw_delete_acls_request *req = rq->message;
-    struct kw_delete_acls_response *resp = kb_arena_new(&rq->arena, struct kw_delete_acls_response);
+    struct kw_delete_acls_response *resp = NULL;
     struct meta_controller *c = node_controller_get(rq->node);
     struct meta_result result = {0};
-    if (resp == NULL)
-        node_request_reject_no_memory(rq);
-    else if (!has_authorizer(rq))
+    if (!has_authorizer(rq))
         api_delete_acls_fail(rq, KW_SECURITY_DISABLED, NO_AUTHORIZER);
-    else if (c == NULL)
-        node_request_retry_later(rq);
-    else
+    else if ((resp = api_admin_begin(rq)) != NULL)
         api_admin_submit(rq, meta_controller_delete_acls(c, req, &rq->arena, &result, resp),
                          &result, resp);
 }

@@ -37,15 +37,10 @@ void api_alter_scram_fail(struct node_request *rq, int error, const char *text)
 void api_alter_scram(struct node_request *rq)
 {
     const struct kw_alter_user_scram_credentials_request *req = rq->message;
-    struct kw_alter_user_scram_credentials_response *resp = kb_arena_alloc(&rq->arena,
-                                                                           sizeof(*resp));
     struct meta_controller *c = node_controller_get(rq->node);
+    struct kw_alter_user_scram_credentials_response *resp = api_admin_begin(rq);
     struct meta_result result = {0};
-    if (resp == NULL)
-        node_request_reject_no_memory(rq);
-    else if (c == NULL)
-        node_request_retry_later(rq);
-    else
+    if (resp != NULL)
         api_admin_submit(rq, meta_controller_alter_scram(c, req, &rq->arena, &result, resp),
                          &result, resp);
 }

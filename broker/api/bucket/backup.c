@@ -367,26 +367,17 @@ void api_backup(struct node_request *rq)
     struct meta_result result = {0};
     struct meta_backup_verdict verdict = {0};
     const Kvorum__BackupRequest *req = rq->message;
-    Kvorum__BackupResponse *resp = kb_arena_new(&rq->arena, Kvorum__BackupResponse);
-    Kvorum__BackupSummary **backups = kb_arena_calloc(&rq->arena, 1, sizeof(void *));
-    if (resp == NULL || backups == NULL) {
-        node_request_reject_no_memory(rq);
+    Kvorum__BackupResponse *resp = api_admin_begin(rq);
+    if (resp == NULL || !api_private_admit(rq, KW_ACL_ALTER, "The request") ||
+        !decide(rq, req, &result, &verdict))
         return;
-    }
-    if (c == NULL) {
-        node_request_retry_later(rq);
-        return;
-    }
-    if (!api_private_admit(rq, KW_ACL_ALTER, "The request") || !decide(rq, req, &result, &verdict))
-        return;
-    kvorum__backup_response__init(resp);
     resp->has_error = resp->has_coordinator = true;
     resp->error = verdict.error;
     resp->coordinator = meta_bucket_broker(meta_controller_image(c));
     if (verdict.error != KW_NONE)
         resp->message = kb_arena_printf(&rq->arena, "%s", verdict.message);
-    if (verdict.backup.sequence != 0) {
-        resp->backups = backups;
+    resp->backups = kb_arena_calloc(&rq->arena, 1, sizeof(void *));
+    if (resp->backups != NULL && verdict.backup.sequence != 0) {
         resp->backups[resp->n_backups++] = backup_summary_new(meta_controller_image(c),
                                                               &verdict.backup, &rq->arena);
     }

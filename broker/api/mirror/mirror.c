@@ -50,18 +50,9 @@ void api_mirror(struct node_request *rq)
     struct meta_result result = {0};
     struct kw_str why = kw_str_null();
     const Kvorum__MirrorRequest *req = rq->message;
-    Kvorum__MirrorResponse *resp = kb_arena_new(&rq->arena, Kvorum__MirrorResponse);
-    if (resp == NULL) {
-        node_request_reject_no_memory(rq);
+    Kvorum__MirrorResponse *resp = api_admin_begin(rq);
+    if (resp == NULL || !api_private_admit(rq, KW_ACL_ALTER, "Changing a mirror"))
         return;
-    }
-    if (c == NULL) {
-        node_request_retry_later(rq);
-        return;
-    }
-    if (!api_private_admit(rq, KW_ACL_ALTER, "Changing a mirror"))
-        return;
-    kvorum__mirror_response__init(resp);
     resp->has_error = 1;
     resp->error = meta_controller_mirror_request(
         c, req, api_trash_period(rq->node, meta_controller_image(c)), &rq->arena, &result, &why);

@@ -417,7 +417,7 @@ static void print_configs(const struct cli_args *args, const struct cli_config_r
                                "resource_name", cli_text_json(resource->name), "configs", list));
 }
 
-static int get(struct cli_client *c, struct kb_arena *arena)
+int cli_config_get(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_configs_response_result *all = NULL;
     struct cli_config_resource resource;
@@ -437,11 +437,6 @@ static int get(struct cli_client *c, struct kb_arena *arena)
     cli_configs_sort(all);
     print_configs(c->args, &resource, all);
     return CLI_OK;
-}
-
-int cli_config_get(const struct cli_args *args)
-{
-    return cli_with_client(args, get);
 }
 
 /* ---- set, unset -------------------------------------------------------------------------------
@@ -522,24 +517,14 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
     return r;
 }
 
-static int set(struct cli_client *c, struct kb_arena *arena)
+int cli_config_set(struct cli_client *c, struct kb_arena *arena)
 {
     return change(c, arena, OPERATION_SET);
 }
 
-static int unset(struct cli_client *c, struct kb_arena *arena)
+int cli_config_unset(struct cli_client *c, struct kb_arena *arena)
 {
     return change(c, arena, OPERATION_DELETE);
-}
-
-int cli_config_set(const struct cli_args *args)
-{
-    return cli_with_client(args, set);
-}
-
-int cli_config_unset(const struct cli_args *args)
-{
-    return cli_with_client(args, unset);
 }
 
 /* ---- explain ----------------------------------------------------------------------------------
@@ -655,15 +640,10 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
     return CLI_OK;
 }
 
-static int explain(struct cli_client *c, struct kb_arena *arena)
+int cli_config_explain(struct cli_client *c, struct kb_arena *arena)
 {
     char *key = cli_local_key_name(c->args->operands[0]);
     int r = explain_key(c, arena, key);
     (void)kb_free(key);
     return r;
-}
-
-int cli_config_explain(const struct cli_args *args)
-{
-    return cli_with_client(args, explain);
 }

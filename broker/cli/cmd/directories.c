@@ -150,7 +150,7 @@ static int confirm(const struct removal *r)
                       plan->last_copies);
     int code = CLI_OK;
     if (!r->args->dry_run)
-        code = cli_confirm(r->args, (const char *)text.data);
+        code = cli_confirm(r->args, "%s", (const char *)text.data);
     else if (!r->args->json)
         cli_say(r->args, "%s", (const char *)text.data);
     kb_buf_release(&text);

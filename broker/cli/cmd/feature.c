@@ -100,9 +100,7 @@ static int send_updates(struct cli_client *c, struct kb_arena *arena,
     if (r != CLI_OK)
         return r;
     const struct kw_update_features_response *got = call.response;
-    return got->error_code == KW_NONE
-               ? CLI_OK
-               : cli_kafka_fail(FAILURE, got->error_code, got->error_message);
+    return cli_kafka_check(FAILURE, got->error_code, got->error_message);
 }
 
 static int finalize(struct cli_client *c, struct kb_arena *arena,
@@ -133,7 +131,7 @@ static void print_finalized(const struct cli_args *args,
     json_decref(list);
 }
 
-static int upgrade(struct cli_client *c, struct kb_arena *arena)
+int cli_feature_upgrade(struct cli_client *c, struct kb_arena *arena)
 {
     struct kw_update_features_request_update updates[CLI_OPERANDS_MAX];
     struct kw_update_features_request rq = {.feature_updates = updates};
@@ -148,9 +146,4 @@ static int upgrade(struct cli_client *c, struct kb_arena *arena)
         print_finalized(c->args, &rq);
     cli_cluster_release(&cluster);
     return r;
-}
-
-int cli_feature_upgrade(const struct cli_args *args)
-{
-    return cli_with_client(args, upgrade);
 }

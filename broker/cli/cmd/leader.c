@@ -3,60 +3,30 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group/group.h"
 #include "broker/cli/cmd/recovery/unclean.h"
+#include "broker/cli/cmd/selection.h"
 
 enum { PREFERRED = 0, UNCLEAN = 1 };
 
 static const char FAILURE[] = "cannot elect leaders";
 
-struct chosen {
-    struct kb_arena *arena;
-    const struct cli_client *client;
-    struct kw_elect_leaders_request *request;
-    size_t capacity; /* of request->topic_partitions */
-    bool bad;        /* told on stderr */
-};
-
-static void add_partition(struct chosen *ch, struct kw_str topic, int32_t partition)
+static void add_partition(const struct cli_client *c, struct kb_arena *arena,
+                          struct kw_elect_leaders_request *r, struct kw_str topic,
+                          int32_t partition)
 {
-    struct kw_elect_leaders_request *r = ch->request;
     struct kw_elect_leaders_request_topic_partition *t = NULL;
     for (int32_t i = 0; i < r->topic_partitions_count && t == NULL; i++) {
         if (kw_str_equal(r->topic_partitions[i].topic, topic))
             t = &r->topic_partitions[i];
     }
     if (t == NULL) {
-        const struct kw_metadata_response_topic *m = cli_client_topic(ch->client, topic);
+        const struct kw_metadata_response_topic *m = cli_client_topic(c, topic);
         t = &r->topic_partitions[r->topic_partitions_count++];
         kw_elect_leaders_request_topic_partition_init(t);
         t->topic = topic;
-        t->partitions = kb_arena_new_array(ch->arena, int32_t, (size_t)m->partitions_count);
-    }
-    for (int32_t i = 0; i < t->partitions_count; i++) {
-        if (t->partitions[i] == partition)
-            return;
+        t->partitions = kb_arena_new_array(arena, int32_t, (size_t)m->partitions_count);
     }
     t->partitions[t->partitions_count++] = partition;
-}
-
-static void choose(void *arg, struct kw_str topic, int32_t partition)
-{
-    struct chosen *ch = arg;
-    char *name = kb_arena_strndup(ch->arena, topic.data, (size_t)topic.size);
-    if (ch->bad || name == NULL)
-        return;
-    const struct kw_metadata_response_topic *t = cli_need_topic(ch->client, name);
-    if (t == NULL || (partition >= 0 && cli_client_partition(t, partition) == NULL)) {
-        if (t != NULL)
-            (void)cli_partition_missing(name, partition, t->partitions_count);
-        ch->bad = true;
-        return;
-    }
-    for (int32_t i = 0; i < t->partitions_count; i++) {
-        if (partition < 0 || t->partitions[i].partition_index == partition)
-            add_partition(ch, kw_str_of(name), t->partitions[i].partition_index);
-    }
 }
 
 /* With --node, only the partitions that have a replica there. */
@@ -95,7 +65,8 @@ static int choose_all(struct cli_client *c, struct kb_arena *arena,
                       struct kw_elect_leaders_request *request)
 {
     const struct cli_args *args = c->args;
-    struct chosen ch = {.arena = arena, .client = c, .request = request};
+    struct cli_group named = {0};
+    int r = CLI_OK;
     if (args->all && args->cluster.unclean) {
         choose_leaderless(c, arena, request);
         return CLI_OK;
@@ -106,13 +77,15 @@ static int choose_all(struct cli_client *c, struct kb_arena *arena,
     }
     request->topic_partitions = kb_arena_new_array(
         arena, struct kw_elect_leaders_request_topic_partition, args->operands_count);
-    for (size_t i = 0; i < args->operands_count && !ch.bad; i++) {
-        if (!cli_parse_topic(args->operands[i], choose, &ch)) {
+    for (size_t i = 0; i < args->operands_count && r == CLI_OK; i++) {
+        r = cli_select_text(c, arena, args->operands[i], &named);
+        if (r == CLI_USAGE)
             cli_error("\"%s\" is not TOPIC[:P,…]", args->operands[i]);
-            return CLI_USAGE;
-        }
     }
-    return ch.bad ? CLI_NOT_FOUND : CLI_OK;
+    for (size_t i = 0; r == CLI_OK && i < named.count; i++)
+        add_partition(c, arena, request, named.rows[i].topic, named.rows[i].partition);
+    cli_group_release(&named);
+    return r;
 }
 
 static int32_t leader_now(const struct cli_client *c, struct kw_str topic, int32_t partition)

@@ -109,8 +109,7 @@ static int reorder(struct cli_client *c, struct kb_arena *arena, const struct mo
         return cli_kafka_fail(FAILURE, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
     const struct kw_alter_partition_reassignments_response_partition *p =
         got->responses[0].partitions;
-    return p->error_code == KW_NONE ? CLI_OK
-                                    : cli_kafka_fail(FAILURE, p->error_code, p->error_message);
+    return cli_kafka_check(FAILURE, p->error_code, p->error_message);
 }
 
 static int elect(struct cli_client *c, struct kb_arena *arena, const struct move *m)

@@ -141,7 +141,7 @@ static int16_t error_of(const void *response)
     return ((const struct kw_describe_log_dirs_response *)response)->error_code;
 }
 
-static int sizes(struct cli_client *c, struct kb_arena *arena)
+int cli_partition_sizes(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_log_dirs_request request = {.topics_count = -1};
     struct cli_broadcast b = {.things = "sizes",
@@ -154,9 +154,4 @@ static int sizes(struct cli_client *c, struct kb_arena *arena)
     if (b.count > 0 && r != CLI_UNAUTHORIZED)
         print_sizes(c, &b);
     return r;
-}
-
-int cli_partition_sizes(const struct cli_args *args)
-{
-    return cli_with_client(args, sizes);
 }

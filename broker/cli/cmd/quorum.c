@@ -80,7 +80,7 @@ static int64_t end_of(const struct kw_describe_quorum_response_partition *p, int
     return -1;
 }
 
-static int replication(struct cli_client *c, struct kb_arena *arena)
+int cli_quorum_replication(struct cli_client *c, struct kb_arena *arena)
 {
     static const struct cli_column columns[] = {
         {">NODE", "node_id"},
@@ -107,11 +107,6 @@ static int replication(struct cli_client *c, struct kb_arena *arena)
                                p->leader_epoch, "high_watermark", (json_int_t)p->high_watermark,
                                "replicas", to.list));
     return CLI_OK;
-}
-
-int cli_quorum_replication(const struct cli_args *args)
-{
-    return cli_with_client(args, replication);
 }
 
 /* ---- what each node believes ------------------------------------------------------------------

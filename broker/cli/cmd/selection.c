@@ -27,16 +27,22 @@ static void add_rows(void *arg, struct kw_str topic, int32_t partition)
         (void)cli_group_row(s->rows, kw_str_of(name), t->partitions[i].partition_index);
 }
 
+int cli_select_text(const struct cli_client *c, struct kb_arena *arena, const char *text,
+                    struct cli_group *ret)
+{
+    struct selection s = {c, arena, ret, CLI_OK};
+    return cli_parse_topic(text, add_rows, &s) ? s.code : CLI_USAGE;
+}
+
 int cli_select_partitions(const struct cli_client *c, struct kb_arena *arena,
                           const char *const *texts, size_t count, struct cli_group *ret)
 {
-    struct selection s = {.client = c, .arena = arena, .rows = ret};
-    for (size_t i = 0; i < count && s.code == CLI_OK; i++) {
-        if (!cli_parse_topic(texts[i], add_rows, &s)) {
+    int r = CLI_OK;
+    for (size_t i = 0; i < count && r == CLI_OK; i++) {
+        r = cli_select_text(c, arena, texts[i], ret);
+        if (r == CLI_USAGE)
             cli_error("\"%s\" is not TOPIC or TOPIC:PARTITIONS, as in orders:0,2,5-7", texts[i]);
-            return CLI_USAGE;
-        }
     }
     cli_group_sort(ret);
-    return s.code;
+    return r;
 }

@@ -8,5 +8,8 @@
  * after printing why. */
 int cli_select_partitions(const struct cli_client *c, struct kb_arena *arena,
                           const char *const *texts, size_t count, struct cli_group *ret);
+/* The same for one text, in its own order. CLI_USAGE, without a message, if it is malformed. */
+int cli_select_text(const struct cli_client *c, struct kb_arena *arena, const char *text,
+                    struct cli_group *ret);
 
 #endif

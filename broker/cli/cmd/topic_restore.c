@@ -187,10 +187,9 @@ static int confirm_and_request(struct restore *r)
     const char *lack = kb_arena_printf(r->arena, " %zu of its partitions may lack records.",
                                        r->incomplete);
     int result = cli_confirm(r->c->args,
-                             kb_arena_printf(r->arena,
-                                             "This restores it as \"%s\", with its configs and its "
-                                             "groups' offsets.%s",
-                                             r->name, r->incomplete > 0 ? lack : ""));
+                             "This restores it as \"%s\", with its configs and its "
+                             "groups' offsets.%s",
+                             r->name, r->incomplete > 0 ? lack : "");
     if (result == CLI_OK && !r->c->args->yes)
         result = check_again(r);
     restore.has_accept_loss = restore.accept_loss = r->c->args->accept_loss;
@@ -264,7 +263,7 @@ static int refuse_ambiguous(const struct restore *r, const char *operand)
     return CLI_FAILED;
 }
 
-static int restore(struct cli_client *c, struct kb_arena *arena)
+int cli_topic_restore(struct cli_client *c, struct kb_arena *arena)
 {
     struct restore r = {.c = c, .arena = arena};
     const char *operand = c->args->operands[0];
@@ -300,9 +299,4 @@ static int restore(struct cli_client *c, struct kb_arena *arena)
         return cli_restore_finish(c, arena, r.name, plan, r.complete, r.topic->n_partitions);
     json_decref(plan);
     return result;
-}
-
-int cli_topic_restore(const struct cli_args *args)
-{
-    return cli_with_client(args, restore);
 }

@@ -311,16 +311,16 @@ static int carry_out(struct trim *t)
 static int confirm_and_trim(struct trim *t)
 {
     const struct cli_args *args = t->client->args;
-    char question[160];
+    int r = CLI_OK;
     bool asks = !args->dry_run && t->affected > 0;
     bool shows_plan = asks && !args->yes && !args->json;
     if (shows_plan)
         print_items(t);
-    (void)snprintf(question, sizeof(question),
-                   "This permanently deletes up to %" PRId64
-                   " record%s from %zu partition%s. The trash does not keep them.",
-                   t->records, CLI_PLURAL(t->records), t->affected, CLI_PLURAL(t->affected));
-    int r = asks ? cli_confirm(args, question) : CLI_OK;
+    if (asks)
+        r = cli_confirm(args,
+                        "This permanently deletes up to %" PRId64
+                        " record%s from %zu partition%s. The trash does not keep them.",
+                        t->records, CLI_PLURAL(t->records), t->affected, CLI_PLURAL(t->affected));
     if (asks && r == CLI_OK)
         r = carry_out(t);
     if (t->applied || !shows_plan)
@@ -328,7 +328,7 @@ static int confirm_and_trim(struct trim *t)
     return r;
 }
 
-static int trim(struct cli_client *c, struct kb_arena *arena)
+int cli_topic_trim(struct cli_client *c, struct kb_arena *arena)
 {
     struct trim t = {.client = c, .arena = arena};
     int r = read_options(c->args, &t.time_ms);
@@ -346,9 +346,4 @@ static int trim(struct cli_client *c, struct kb_arena *arena)
     (void)kb_free(t.items);
     cli_group_release(&t.partitions);
     return r;
-}
-
-int cli_topic_trim(const struct cli_args *args)
-{
-    return cli_with_client(args, trim);
 }

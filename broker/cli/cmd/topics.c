@@ -126,17 +126,12 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
     (void)kb_free(list);
 }
 
-static int ls(struct cli_client *c, struct kb_arena *arena)
+int cli_topic_ls(struct cli_client *c, struct kb_arena *arena)
 {
     int r = cli_refresh_for(c, "cannot list topics", NULL, 0);
     if (r == CLI_OK)
         list_topics(c, cli_moving_load(c, arena));
     return r;
-}
-
-int cli_topic_ls(const struct cli_args *args)
-{
-    return cli_with_client(args, ls);
 }
 
 /* ---- create -----------------------------------------------------------------------------------
@@ -245,9 +240,7 @@ static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const 
     const struct kw_create_partitions_response *got = r.response;
     if (got->results_count != 1)
         return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    if (got->results[0].error_code != KW_NONE)
-        return cli_kafka_fail(what, got->results[0].error_code, got->results[0].error_message);
-    return CLI_OK;
+    return cli_kafka_check(what, got->results[0].error_code, got->results[0].error_message);
 }
 
 /* With --all, -p is a minimum. */
@@ -319,7 +312,6 @@ static void print_effects(const struct cli_args *args, json_t *topics, const jso
 /* deletions is NULL in a script, which needs --yes only with --all. */
 static int confirm_alter(const struct cli_args *args, json_t *topics, json_t *deletions)
 {
-    char question[160];
     size_t count = json_object_size(topics);
     bool deletes = json_array_size(deletions) > 0;
     bool asks = args->all || deletes || (deletions != NULL && args->topic.partitions > 0);
@@ -327,11 +319,11 @@ static int confirm_alter(const struct cli_args *args, json_t *topics, json_t *de
         print_planned(args, topics, deletions);
     if (deletions != NULL && !(args->dry_run && args->json))
         print_effects(args, topics, deletions);
-    (void)snprintf(question, sizeof(question), "This changes %zu topic%s.%s%s", count,
-                   CLI_PLURAL(count),
-                   args->topic.partitions > 0 ? " New partitions cannot be removed again." : "",
-                   deletes ? " " CLI_DELETIONS_WARNING : "");
-    return args->dry_run || count == 0 || !asks ? CLI_OK : cli_confirm(args, question);
+    if (args->dry_run || count == 0 || !asks)
+        return CLI_OK;
+    return cli_confirm(args, "This changes %zu topic%s.%s%s", count, CLI_PLURAL(count),
+                       args->topic.partitions > 0 ? " New partitions cannot be removed again." : "",
+                       deletes ? " " CLI_DELETIONS_WARNING : "");
 }
 
 static int plan_alter(struct cli_client *c, struct kb_arena *arena, json_t *topics)
@@ -544,7 +536,7 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena)
         return CLI_OK;
     char *text = cli_topic_rm_plan(c, arena, &plan);
     if (!args->dry_run)
-        r = cli_confirm(args, text);
+        r = cli_confirm(args, "%s", text);
     else if (args->json)
         cli_json_print(args, json_pack("{s:O}", "plan", plan));
     else

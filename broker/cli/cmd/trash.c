@@ -75,7 +75,7 @@ static void print_list(const struct cli_args *args, const struct selection *s, c
         cli_say(args, "the trash is empty");
 }
 
-static int ls(struct cli_client *c, struct kb_arena *arena)
+int cli_trash_ls(struct cli_client *c, struct kb_arena *arena)
 {
     struct selection s = {0};
     int r = select_topics(c, arena, &s);
@@ -84,19 +84,12 @@ static int ls(struct cli_client *c, struct kb_arena *arena)
     return r;
 }
 
-int cli_trash_ls(const struct cli_args *args)
-{
-    return cli_with_client(args, ls);
-}
-
 static int purge(struct cli_client *c, struct kb_arena *arena, const struct selection *s)
 {
     Kvorum__TrashPurge purge = KVORUM__TRASH_PURGE__INIT;
     Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
-    const char *question =
-        kb_arena_printf(arena, "This erases %zu deleted topic%s. %s cannot be restored.", s->count,
-                        s->count == 1 ? "" : "s", s->count == 1 ? "It" : "They");
-    int r = cli_confirm(c->args, question);
+    int r = cli_confirm(c->args, "This erases %zu deleted topic%s. %s cannot be restored.",
+                        s->count, s->count == 1 ? "" : "s", s->count == 1 ? "It" : "They");
     if (r != CLI_OK)
         return r;
     purge.topic_ids = kb_arena_new_array(arena, ProtobufCBinaryData, s->count);

@@ -6,10 +6,10 @@
 
 #include "broker/cli/report/trash.h"
 
-int cli_trash_ls(const struct cli_args *args);
+int cli_trash_ls(struct cli_client *c, struct kb_arena *arena);
 int cli_trash_rm(const struct cli_args *args);
-int cli_topic_restore(const struct cli_args *args);
-int cli_stray_restore(const struct cli_args *args);
+int cli_topic_restore(struct cli_client *c, struct kb_arena *arena);
+int cli_stray_restore(struct cli_client *c, struct kb_arena *arena);
 
 /* ---- restore_finish.c ---- */
 

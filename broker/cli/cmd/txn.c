@@ -3,7 +3,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 
-static int ls(struct cli_client *c, struct kb_arena *arena)
+int cli_txn_ls(struct cli_client *c, struct kb_arena *arena)
 {
     static const struct cli_column columns[] = {
         {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
@@ -26,11 +26,6 @@ static int ls(struct cli_client *c, struct kb_arena *arena)
     }
     cli_list_print(c->args, "transactions", columns, list);
     return r;
-}
-
-int cli_txn_ls(const struct cli_args *args)
-{
-    return cli_with_client(args, ls);
 }
 
 static void partition_cell(const json_t *p, struct kb_buf *ret)
@@ -117,11 +112,6 @@ int cli_txn_describe(const struct cli_args *args)
     if (!has_one_selection(args))
         return CLI_USAGE;
     return cli_with_client(args, args->topics_count > 0 ? cli_txn_describe_open : describe);
-}
-
-int cli_txn_find_hanging(const struct cli_args *args)
-{
-    return cli_with_client(args, cli_txn_list_hanging);
 }
 
 int cli_txn_abort(const struct cli_args *args)

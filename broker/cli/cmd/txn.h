@@ -29,8 +29,6 @@ int cli_txn_fence(struct cli_client *c, struct kb_arena *arena, const char *id, 
 /* ---- txn_open.c: the open transactions of the partitions that --topic names ---- */
 
 int cli_txn_describe_open(struct cli_client *c, struct kb_arena *arena);
-/* In all partitions. */
-int cli_txn_list_hanging(struct cli_client *c, struct kb_arena *arena);
 int cli_txn_abort_hanging(struct cli_client *c, struct kb_arena *arena);
 
 #endif

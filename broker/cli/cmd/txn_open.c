@@ -2,6 +2,7 @@
  * in a partition although no coordinator has it (KIP-664). Only such a one is aborted by a marker:
  * any other may still commit in its other partitions. */
 #include "broker/cli/cmd/access/acl_requests.h"
+#include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/cmd/txn.h"
 #include "broker/cli/report/mirrors.h"
@@ -346,7 +347,7 @@ static void scan_unstable(struct scan *s, struct cli_offset *list, size_t count)
     (void)kb_free(ends);
 }
 
-int cli_txn_list_hanging(struct cli_client *c, struct kb_arena *arena)
+int cli_txn_find_hanging(struct cli_client *c, struct kb_arena *arena)
 {
     struct scan s = {.client = c, .arena = arena, .hides_open = true};
     size_t count = 0;

@@ -1,5 +1,6 @@
 /* Why a request failed, in words, with the exit code that goes with it. */
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "broker/cli/report/client_text.h"
@@ -146,6 +147,11 @@ int cli_kafka_fail(const char *what, int16_t error, struct kw_str message)
     return cli_kafka_exit(error);
 }
 
+int cli_kafka_check(const char *what, int16_t error, struct kw_str message)
+{
+    return error == KW_NONE ? CLI_OK : cli_kafka_fail(what, error, message);
+}
+
 bool cli_tell_no_quorum(const struct cli_args *args)
 {
     struct cli_cluster c = {0};
@@ -240,7 +246,7 @@ int cli_private_call(struct cli_client *c, struct kb_arena *arena, const char *w
                           kw_str_of(kc_response_text(r->response)));
 }
 
-int cli_confirm(const struct cli_args *args, const char *question)
+static int confirm(const struct cli_args *args, const char *question)
 {
     char line[16] = "";
     if (args->yes)
@@ -261,6 +267,19 @@ int cli_confirm(const struct cli_args *args, const char *question)
         return CLI_OK;
     cli_error("nothing was changed");
     return CLI_FAILED;
+}
+
+int cli_confirm(const struct cli_args *args, const char *format, ...)
+{
+    char *question = NULL;
+    va_list list;
+    va_start(list, format);
+    if (vasprintf(&question, format, list) < 0)
+        abort();
+    va_end(list);
+    int r = confirm(args, question);
+    free(question);
+    return r;
 }
 
 int cli_refresh_for(struct cli_client *c, const char *what, const char *const *names, size_t count)

@@ -30,6 +30,8 @@ const char *cli_client_name(const struct cli_client *c, int32_t node_id);
 int cli_client_fail(struct cli_client *c, const char *what, const struct cli_request *request);
 /* Tell a Kafka error: "WHAT: message (NAME)", and give the exit code. message may be null. */
 int cli_kafka_fail(const char *what, int16_t error, struct kw_str message);
+/* The same, but CLI_OK for KW_NONE. */
+int cli_kafka_check(const char *what, int16_t error, struct kw_str message);
 int cli_kafka_exit(int16_t error);
 /* CLI_UNAUTHORIZED for an authorization error, otherwise CLI_FAILED. */
 int cli_denied_or_failed(int16_t error);
@@ -53,6 +55,7 @@ int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
 int cli_private_call(struct cli_client *c, struct kb_arena *arena, const char *what,
                      struct cli_request *r);
 /* --yes, or yes typed on a terminal. CLI_OK, CLI_FAILED (no), or CLI_USAGE without a terminal. */
-int cli_confirm(const struct cli_args *args, const char *question);
+int cli_confirm(const struct cli_args *args, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 #endif

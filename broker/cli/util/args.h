@@ -21,7 +21,9 @@ enum {
     CLI_NAME_BYTES_MAX = INT16_MAX, /* the longest string in a request */
 };
 
+struct cli_client;
 struct cli_option;
+struct kb_arena;
 
 struct cli_topic_options {
     int64_t partitions;  /* -1 = the broker's default */
@@ -163,6 +165,8 @@ struct cli_command {
     const char *verb;  /* NULL: the noun is the command */
     const char *alias; /* of the verb; may be NULL */
     int (*run)(const struct cli_args *args);
+    /* Instead of run, for a command that starts with a client and an arena. */
+    int (*with_client)(struct cli_client *c, struct kb_arena *arena);
     bool offline; /* it connects to no cluster, and takes no connection options */
     const struct cli_option *options[CLI_OWN_OPTIONS_MAX]; /* in the order of its help */
     struct {

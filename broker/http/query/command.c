@@ -23,7 +23,7 @@ static int run_as(const struct cli_args *query, int argc, char *const *argv)
     args.timeout_ms = query->timeout_ms;
     cli_args_mark(&args, CLI_AT(bootstrap));
     cli_args_mark(&args, CLI_AT(timeout_ms));
-    return c->run(&args);
+    return cli_command_run(c, &args);
 }
 
 static int run(const struct cli_args *args, const json_t *change, bool plan)

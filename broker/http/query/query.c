@@ -10,30 +10,28 @@
 #include <unistd.h>
 
 #include "broker/cli/client/security.h"
-#include "broker/cli/cmd/backup/backup.h"
-#include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/mirror/mirror.h"
+#include "broker/cli/command.h"
 #include "broker/http/query/private.h"
 
 enum { TIMEOUT_MS = 8000, NICENESS = 5, ERROR_BYTES = 2048 };
 
 static const struct query {
     const char *path;
-    int (*command)(const struct cli_args *args); /* an admin command, */
-    const char *operand;                         /* with this parameter as its operand; */
-    http_query_fn *run;                          /* or a query of our own */
-    bool of_nodes; /* it starts from the serving node's status, so it needs no broker */
+    const char *command[2]; /* an admin command, */
+    const char *operand;    /* with this parameter as its operand; */
+    http_query_fn *run;     /* or a query of our own */
+    bool of_nodes;          /* it starts from the serving node's status, so it needs no broker */
 } queries[] = {
-    {"/health", cli_health, .of_nodes = true},
+    {"/health", {"health"}, .of_nodes = true},
     {"/metrics", .run = http_query_metrics, .of_nodes = true},
     {"/api/v1/login", .run = http_query_login, .of_nodes = true},
-    {"/api/v1/status", cli_status, .of_nodes = true},
+    {"/api/v1/status", {"status"}, .of_nodes = true},
     {"/api/v1/overview", .run = http_query_overview, .of_nodes = true},
-    {"/api/v1/quorum", cli_quorum_status, .of_nodes = true},
+    {"/api/v1/quorum", {"quorum", "status"}, .of_nodes = true},
     {"/api/v1/broker", .run = http_query_broker, .of_nodes = true},
     {"/api/v1/configs", .run = http_query_configs},
-    {"/api/v1/topics", cli_topic_ls},
-    {"/api/v1/topic", cli_topic_describe, "name"},
+    {"/api/v1/topics", {"topic", "ls"}},
+    {"/api/v1/topic", {"topic", "describe"}, "name"},
     {"/api/v1/traffic", .run = http_query_traffic, .of_nodes = true},
     {"/api/v1/contents", .run = http_query_contents},
     {"/api/v1/records", .run = http_query_records},
@@ -41,17 +39,17 @@ static const struct query {
     {"/api/v1/payload", .run = http_query_payload},
     {"/api/v1/outcomes", .run = http_query_outcomes},
     {"/api/v1/open-transactions", .run = http_query_open_transactions},
-    {"/api/v1/groups", cli_group_ls},
-    {"/api/v1/group", cli_group_describe, "name"},
+    {"/api/v1/groups", {"group", "ls"}},
+    {"/api/v1/group", {"group", "describe"}, "name"},
     {"/api/v1/lag", .run = http_query_lag},
-    {"/api/v1/transactions", cli_txn_ls},
-    {"/api/v1/transaction", cli_txn_describe, "name"},
-    {"/api/v1/mirrors", cli_mirror_ls},
-    {"/api/v1/mirror", cli_mirror_status, "name"},
-    {"/api/v1/backups", cli_backup_status},
-    {"/api/v1/users", cli_user_ls},
-    {"/api/v1/acls", cli_acl_ls},
-    {"/api/v1/quotas", cli_quota_ls},
+    {"/api/v1/transactions", {"txn", "ls"}},
+    {"/api/v1/transaction", {"txn", "describe"}, "name"},
+    {"/api/v1/mirrors", {"mirror", "ls"}},
+    {"/api/v1/mirror", {"mirror", "status"}, "name"},
+    {"/api/v1/backups", {"backup", "status"}},
+    {"/api/v1/users", {"user", "ls"}},
+    {"/api/v1/acls", {"acl", "ls"}},
+    {"/api/v1/quotas", {"quota", "ls"}},
     {"/api/v1/plan", .run = http_query_plan},
 };
 
@@ -80,7 +78,8 @@ static int run_query(const struct query *q, struct cli_args *args, const json_t 
             return CLI_USAGE;
         }
     }
-    return q->command(args);
+    int words = 0;
+    return cli_command_run(cli_command_find(2, (char *const *)(uintptr_t)q->command, &words), args);
 }
 
 static enum http_status status_of(int exit_code, bool retriable)

@@ -70,7 +70,7 @@ static int find(struct cli_client *c, struct kb_arena *arena, bool covering,
     return r;
 }
 
-static int run_ls(struct cli_client *c, struct kb_arena *arena)
+int cli_acl_ls(struct cli_client *c, struct kb_arena *arena)
 {
     struct cli_acl_list list = {0};
     int r = find(c, arena, true, &list);
@@ -103,12 +103,12 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
     return r;
 }
 
-static int run_allow(struct cli_client *c, struct kb_arena *arena)
+int cli_acl_allow(struct cli_client *c, struct kb_arena *arena)
 {
     return run_add(c, arena, KW_ACL_ALLOW);
 }
 
-static int run_deny(struct cli_client *c, struct kb_arena *arena)
+int cli_acl_deny(struct cli_client *c, struct kb_arena *arena)
 {
     return run_add(c, arena, KW_ACL_DENY);
 }
@@ -116,19 +116,16 @@ static int run_deny(struct cli_client *c, struct kb_arena *arena)
 static int confirm(const struct cli_args *args, struct kb_arena *arena,
                    const struct cli_acl_list *list)
 {
-    char question[64];
     if (list->count == 0) {
         cli_error("no ACL matches. See: kvorum acl ls");
         return CLI_NOT_FOUND;
     }
     if (!args->json)
         print_table(args, arena, list);
-    (void)snprintf(question, sizeof(question), "This removes %zu ACL%s.", list->count,
-                   list->count == 1 ? "" : "s");
-    return cli_confirm(args, question);
+    return cli_confirm(args, "This removes %zu ACL%s.", list->count, list->count == 1 ? "" : "s");
 }
 
-static int run_rm(struct cli_client *c, struct kb_arena *arena)
+int cli_acl_rm(struct cli_client *c, struct kb_arena *arena)
 {
     struct cli_acl_list list = {0};
     int r = find(c, arena, false, &list);
@@ -143,24 +140,4 @@ static int run_rm(struct cli_client *c, struct kb_arena *arena)
         (void)fprintf(c->args->out, "removed %zu ACL%s\n", list.count, list.count == 1 ? "" : "s");
     (void)kb_free(list.items);
     return r;
-}
-
-int cli_acl_ls(const struct cli_args *args)
-{
-    return cli_with_client(args, run_ls);
-}
-
-int cli_acl_allow(const struct cli_args *args)
-{
-    return cli_with_client(args, run_allow);
-}
-
-int cli_acl_deny(const struct cli_args *args)
-{
-    return cli_with_client(args, run_deny);
-}
-
-int cli_acl_rm(const struct cli_args *args)
-{
-    return cli_with_client(args, run_rm);
 }

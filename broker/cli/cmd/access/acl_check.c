@@ -46,7 +46,7 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
                       cli_acl_resource_text(arena, &rule), cli_acl_escape(arena, rule.host));
 }
 
-static int run(struct cli_client *c, struct kb_arena *arena)
+int cli_acl_check(struct cli_client *c, struct kb_arena *arena)
 {
     Kvorum__AclCheckRequest req = KVORUM__ACL_CHECK_REQUEST__INIT;
     struct cli_acl_words w;
@@ -88,9 +88,4 @@ static int run(struct cli_client *c, struct kb_arena *arena)
     }
     print_decision(c->args, arena, w.resources[0].resource, resp);
     return resp->allowed ? CLI_OK : CLI_FAILED;
-}
-
-int cli_acl_check(const struct cli_args *args)
-{
-    return cli_with_client(args, run);
 }

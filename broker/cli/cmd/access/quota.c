@@ -53,9 +53,7 @@ int cli_quotas_alter(struct cli_client *c, struct kb_arena *arena,
     const struct kw_alter_client_quotas_response *got = call.response;
     if (got->entries_count != 1)
         return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    if (got->entries[0].error_code != KW_NONE)
-        return cli_kafka_fail(failure, got->entries[0].error_code, got->entries[0].error_message);
-    return CLI_OK;
+    return cli_kafka_check(failure, got->entries[0].error_code, got->entries[0].error_message);
 }
 
 /* ---- operands ---- */
@@ -182,7 +180,7 @@ static void limit_cell(const json_t *limit, struct kb_buf *ret)
     kb_buf_printf(ret, "%g", json_real_value(limit));
 }
 
-static int list_quotas(struct cli_client *c, struct kb_arena *arena)
+int cli_quota_ls(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_client_quotas_response *got = NULL;
     struct operands o;
@@ -276,13 +274,13 @@ static bool read_change(const struct cli_args *args, bool set, struct operands *
     return false;
 }
 
-static int set_quota(struct cli_client *c, struct kb_arena *arena)
+int cli_quota_set(struct cli_client *c, struct kb_arena *arena)
 {
     struct operands o;
     return read_change(c->args, true, &o) ? alter(c, arena, &o, "set") : CLI_USAGE;
 }
 
-static int remove_quota(struct cli_client *c, struct kb_arena *arena)
+int cli_quota_rm(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_client_quotas_response *got = NULL;
     struct operands o;
@@ -300,19 +298,4 @@ static int remove_quota(struct cli_client *c, struct kb_arena *arena)
             (void)read_op(keys[k].name, false, &o.ops[o.ops_count++]);
     }
     return alter(c, arena, &o, "removed");
-}
-
-int cli_quota_ls(const struct cli_args *args)
-{
-    return cli_with_client(args, list_quotas);
-}
-
-int cli_quota_set(const struct cli_args *args)
-{
-    return cli_with_client(args, set_quota);
-}
-
-int cli_quota_rm(const struct cli_args *args)
-{
-    return cli_with_client(args, remove_quota);
 }

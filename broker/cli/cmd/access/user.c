@@ -22,9 +22,7 @@ int cli_users_describe(struct cli_client *c, struct kb_arena *arena, const char 
     if (r != CLI_OK)
         return r;
     const struct kw_describe_user_scram_credentials_response *got = *ret = call.response;
-    if (got->error_code != KW_NONE)
-        return cli_kafka_fail(failure, got->error_code, got->error_message);
-    return CLI_OK;
+    return cli_kafka_check(failure, got->error_code, got->error_message);
 }
 
 /* The users that the operands name, or all. */
@@ -191,8 +189,7 @@ static int remove_user(struct cli_client *c, struct kb_arena *arena)
     const char *user = c->args->operands[0];
     int r = describe(c, arena, &got);
     if (r == CLI_OK)
-        r = cli_confirm(c->args,
-                        kb_arena_printf(arena, "User %s will no longer be able to log in.", user));
+        r = cli_confirm(c->args, "User %s will no longer be able to log in.", user);
     if (r != CLI_OK)
         return r;
     int32_t count = got->results_count > 0 ? got->results[0].credential_infos_count : 0;

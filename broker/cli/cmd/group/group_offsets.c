@@ -164,16 +164,14 @@ static int confirm_and_delete(struct removal *r)
         print_rows(r);
     if (args->dry_run)
         return CLI_OK;
-    char *question = kb_asprintf("This deletes the group's offset%s for %zu partition%s. Its "
-                                 "consumers then start there by auto.offset.reset.",
-                                 CLI_PLURAL(r->group.count), r->group.count,
-                                 CLI_PLURAL(r->group.count));
-    int code = cli_confirm(args, question);
-    (void)kb_free(question);
+    int code = cli_confirm(args,
+                           "This deletes the group's offset%s for %zu partition%s. Its "
+                           "consumers then start there by auto.offset.reset.",
+                           CLI_PLURAL(r->group.count), r->group.count, CLI_PLURAL(r->group.count));
     return code == CLI_OK ? carry_out(r) : code;
 }
 
-static int rm_offsets(struct cli_client *c, struct kb_arena *arena)
+int cli_group_rm_offsets(struct cli_client *c, struct kb_arena *arena)
 {
     const char *name = c->args->operands[0];
     struct removal r = {.client = c, .arena = arena, .group = {.name = name}};
@@ -191,9 +189,4 @@ static int rm_offsets(struct cli_client *c, struct kb_arena *arena)
     cli_group_release(&r.group);
     cli_group_release(&loaded);
     return code;
-}
-
-int cli_group_rm_offsets(const struct cli_args *args)
-{
-    return cli_with_client(args, rm_offsets);
 }

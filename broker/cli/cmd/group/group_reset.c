@@ -255,7 +255,7 @@ static int carry_out(struct cli_client *c, struct kb_arena *arena, struct plan *
                   kw_error_name((int16_t)result));
         return CLI_FAILED;
     }
-    return result == KW_NONE ? CLI_OK : cli_kafka_fail(what, (int16_t)result, kw_str_null());
+    return cli_kafka_check(what, (int16_t)result, kw_str_null());
 }
 
 /* A group with members owns its offsets: CLI_FAILED and why. */

@@ -7,7 +7,7 @@
 /* ---- ls ---------------------------------------------------------------------------------------
  */
 
-static int ls(struct cli_client *c, struct kb_arena *arena)
+int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
 {
     static const struct cli_column columns[] = {{"GROUP"},
                                                 {"STATE", "state", .absent = ""},
@@ -33,11 +33,6 @@ static int ls(struct cli_client *c, struct kb_arena *arena)
     }
     cli_list_print(c->args, "groups", columns, groups);
     return r;
-}
-
-int cli_group_ls(const struct cli_args *args)
-{
-    return cli_with_client(args, ls);
 }
 
 /* ---- describe ---------------------------------------------------------------------------------
@@ -352,7 +347,7 @@ int cli_group_rm(const struct cli_args *args)
         kb_buf_printf(&text, "%s \"%s\"", i > 0 ? "," : "", args->operands[i]);
     kb_buf_append_str(&text, " with all committed offsets.");
     kb_buf_append(&text, "", 1);
-    int r = cli_confirm(args, (const char *)text.data);
+    int r = cli_confirm(args, "%s", (const char *)text.data);
     kb_buf_release(&text);
     return r == CLI_OK ? cli_with_client(args, rm) : r;
 }

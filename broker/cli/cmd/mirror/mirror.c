@@ -37,16 +37,21 @@ int cli_mirror_alter(const struct cli_args *args)
     return CLI_USAGE;
 }
 
-static int pause_mirror(struct cli_mirror_run *run)
+/* These actions are flags that share their place in the request. */
+static int act(struct cli_mirror_run *run, Kvorum__MirrorRequest__ActionCase action,
+               const char *status, const char *sentence)
 {
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
-    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_PAUSE;
+    request.action_case = action;
     request.pause = true;
     int r = cli_mirror_change(run, &request);
-    if (r != CLI_OK)
-        return r;
-    return report(run, "paused",
-                  "is paused. Resume it before the source deletes records that are not copied.");
+    return r == CLI_OK ? report(run, status, sentence) : r;
+}
+
+static int pause_mirror(struct cli_mirror_run *run)
+{
+    return act(run, KVORUM__MIRROR_REQUEST__ACTION_PAUSE, "paused",
+               "is paused. Resume it before the source deletes records that are not copied.");
 }
 
 int cli_mirror_pause(const struct cli_args *args)
@@ -56,15 +61,8 @@ int cli_mirror_pause(const struct cli_args *args)
 
 static int resume(struct cli_mirror_run *run)
 {
-    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
-    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
-    request.resume = true;
-    int r = cli_mirror_change(run, &request);
-    if (r != CLI_OK)
-        return r;
-    return report(
-        run, "resumed",
-        kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
+    return act(run, KVORUM__MIRROR_REQUEST__ACTION_RESUME, "resumed",
+               kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
 }
 
 int cli_mirror_resume(const struct cli_args *args)
@@ -74,12 +72,8 @@ int cli_mirror_resume(const struct cli_args *args)
 
 static int remove_mirror(struct cli_mirror_run *run)
 {
-    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
-    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_REMOVE;
-    request.remove = true;
-    int r = cli_mirror_change(run, &request);
-    return r == CLI_OK ? report(run, "removed", "is removed. Its topics, groups and ACLs stay.")
-                       : r;
+    return act(run, KVORUM__MIRROR_REQUEST__ACTION_REMOVE, "removed",
+               "is removed. Its topics, groups and ACLs stay.");
 }
 
 int cli_mirror_rm(const struct cli_args *args)

@@ -374,11 +374,8 @@ static int confirm_and_accept(struct command *c)
             return CLI_FAILED;
         }
     }
-    char *question = kb_asprintf("This gives up at most %lld offsets of %s-%d permanently.",
-                                 (long long)cli_spans_offsets(&c->r.lost), c->r.topic,
-                                 c->r.partition);
-    int r = cli_confirm(c->r.args, question);
-    (void)kb_free(question);
+    int r = cli_confirm(c->r.args, "This gives up at most %lld offsets of %s-%d permanently.",
+                        (long long)cli_spans_offsets(&c->r.lost), c->r.topic, c->r.partition);
     return r == CLI_OK ? accept_losses(c) : r;
 }
 
@@ -428,10 +425,9 @@ static bool accept_tiered_loss(struct command *c, struct cli_span span)
 static int confirm_and_accept_tiered(struct command *c)
 {
     const struct cli_spans *plan = &c->r.tiered_lost;
-    char *question = kb_asprintf("This gives up at most %lld tiered offsets of %s-%d permanently.",
-                                 (long long)cli_spans_offsets(plan), c->r.topic, c->r.partition);
-    int r = cli_confirm(c->r.args, question);
-    (void)kb_free(question);
+    int r = cli_confirm(c->r.args,
+                        "This gives up at most %lld tiered offsets of %s-%d permanently.",
+                        (long long)cli_spans_offsets(plan), c->r.topic, c->r.partition);
     for (size_t i = 0; r == CLI_OK && i < plan->count; i++)
         if (!accept_tiered_loss(c, plan->items[i]))
             break;
@@ -453,11 +449,10 @@ static int check_source(const struct command *c)
 
 static int confirm_and_force(struct command *c)
 {
-    char *question = kb_asprintf("This copies the corrupt offsets from node %lld, even if the logs "
-                                 "were compacted differently. Deleted keys may return.",
-                                 (long long)c->r.args->log.from_node);
-    int r = cli_confirm(c->r.args, question);
-    (void)kb_free(question);
+    int r = cli_confirm(c->r.args,
+                        "This copies the corrupt offsets from node %lld, even if the logs "
+                        "were compacted differently. Deleted keys may return.",
+                        (long long)c->r.args->log.from_node);
     if (r == CLI_OK) {
         act_on_replicas(c, KVORUM__LOG_REPAIR_REQUEST__ACTION_SOURCE);
         (void)settle(c);

@@ -125,12 +125,10 @@ static int confirm(const struct strays *s)
     for (size_t i = 0; i < s->count; i++)
         bytes += s->items[i].log->size_bytes;
     cli_bytes_text(bytes, size);
-    char *question = kb_asprintf(
+    return cli_confirm(
+        s->args,
         "This deletes %zu stray log%s (%s). A stray log may hold the last copy of its records.",
         s->count, s->count == 1 ? "" : "s", size);
-    int r = cli_confirm(s->args, question);
-    (void)kb_free(question);
-    return r;
 }
 
 /* Remove items of one node, starting at first. Returns how many were tried. */

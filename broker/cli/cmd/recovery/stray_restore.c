@@ -189,11 +189,10 @@ static int confirm_and_request(struct restore *r, size_t partitions)
 {
     Kvorum__TrashRestoreStrays restore = KVORUM__TRASH_RESTORE_STRAYS__INIT;
     Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
-    int result = cli_confirm(
-        r->c->args, kb_arena_printf(r->arena,
-                                    "This creates \"%s\" with %zu partition%s and unlimited "
-                                    "retention, and moves these logs into it.",
-                                    r->name, partitions, partitions == 1 ? "" : "s"));
+    int result = cli_confirm(r->c->args,
+                             "This creates \"%s\" with %zu partition%s and unlimited "
+                             "retention, and moves these logs into it.",
+                             r->name, partitions, partitions == 1 ? "" : "s");
     restore.name = kc_str(r->name);
     restore.n_strays = r->count;
     restore.strays = r->strays;
@@ -262,7 +261,7 @@ static int run(struct restore *r)
     return result;
 }
 
-static int restore(struct cli_client *c, struct kb_arena *arena)
+int cli_stray_restore(struct cli_client *c, struct kb_arena *arena)
 {
     struct restore r = {.c = c, .arena = arena};
     r.name = c->args->as != NULL ? c->args->as : topic_of(arena, c->args->operands[0]);
@@ -271,9 +270,4 @@ static int restore(struct cli_client *c, struct kb_arena *arena)
         result = run(&r);
     (void)kb_free((void *)r.strays);
     return result;
-}
-
-int cli_stray_restore(const struct cli_args *args)
-{
-    return cli_with_client(args, restore);
 }

@@ -181,12 +181,10 @@ static void show_plan(const struct election *e, bool will_ask)
 
 static int confirm(const struct election *e, size_t winners)
 {
-    char *question = kb_asprintf("An unclean election may lose acknowledged records. This elects "
-                                 "leaders for %zu partition%s.",
-                                 winners, winners == 1 ? "" : "s");
-    int r = cli_confirm(e->client->args, question);
-    (void)kb_free(question);
-    return r;
+    return cli_confirm(e->client->args,
+                       "An unclean election may lose acknowledged records. This elects "
+                       "leaders for %zu partition%s.",
+                       winners, winners == 1 ? "" : "s");
 }
 
 static void print_outcome(const struct election *e, json_t **ret)
