@@ -57,6 +57,7 @@ START_TEST(table__every_command_is_described)
     const struct cli_command *c = NULL;
     for (size_t i = 0; (c = cli_command_at(i)) != NULL; i++) {
         struct cli_command_name name = cli_command_name(c);
+        ck_assert_msg((c->run != NULL) != (c->with_client != NULL), "%s", name.text);
         ck_assert_msg(c->summary != NULL && c->description != NULL, "%s", name.text);
         ck_assert_msg(c->description[strlen(c->description) - 1] == '.', "%s", name.text);
         ck_assert_msg((c->operands.text != NULL) == (c->operands.max > 0), "%s", name.text);

@@ -197,6 +197,40 @@ END_TEST
 /* ---- printing ---------------------------------------------------------------------------------
  */
 
+static void check_list(bool json, const char *expected)
+{
+    static const struct cli_column columns[] = {{"NAME", "name"},
+                                                {"NEVER", "name", .hidden = true},
+                                                {">SIZE", "disk.bytes", cli_cell_bytes, "?"},
+                                                {"ISR", "isr"},
+                                                {">NOTE"},
+                                                {NULL}};
+    char *text = NULL;
+    size_t size = 0;
+    struct cli_args a = to_text(&text, &size);
+    json_t *rows = json_array();
+    a.json = a.json_lines = json;
+    cli_row_add(rows, "{s:s, s:{s:i}, s:[i, i]}", "name", "a", "disk", "bytes", 2048, "isr", 1, 2);
+    json_t *row = cli_row_add(rows, "{s:s, s:n, s:[]}", "name", "b\t", "disk", "isr");
+    cli_row_cell(&a, row, "NOTE", "%d%%", 5);
+    cli_row_color(&a, row, CLI_RED);
+    cli_list_print(&a, "rows", columns, rows);
+    (void)fclose(a.out);
+    ck_assert_str_eq(text, expected);
+    free(text);
+}
+
+START_TEST(list__table_and_json_from_the_same_rows)
+{
+    check_list(false, "NAME   SIZE ISR NOTE\n"
+                      "a     2.0 K 1,2    -\n"
+                      "b\\x09     ? -     5%\n");
+    check_list(true, "{\"schema_version\":1,\"rows\":["
+                     "{\"name\":\"a\",\"disk\":{\"bytes\":2048},\"isr\":[1,2]},"
+                     "{\"name\":\"b\\t\",\"disk\":null,\"isr\":[]}]}\n");
+}
+END_TEST
+
 START_TEST(table__headers_and_alignment)
 {
     static const char *const columns[] = {"NAME", ">COUNT", NULL};
@@ -302,5 +336,6 @@ UNIT_MAIN("cli_text", parse_number__whole_and_in_bounds, parse_millis__units,
           config_without_unit__exact_or_unchanged, parse_datetime__forms,
           parse_topic__lists_and_ranges, nearest__similar_words_only, reset__stays_within_the_log,
           reset__what_cannot_be_told, group_rows__are_found_and_sorted,
-          table__headers_and_alignment, color__only_where_wanted, json__one_line_or_many,
-          text__ages_sizes_times, split_config__first_equal, exit_codes__of_kafka_errors)
+          list__table_and_json_from_the_same_rows, table__headers_and_alignment,
+          color__only_where_wanted, json__one_line_or_many, text__ages_sizes_times,
+          split_config__first_equal, exit_codes__of_kafka_errors)
