@@ -1,5 +1,6 @@
 # Optimising Check's macros takes longer than running the tests. The code under test is optimised.
-check_dep = declare_dependency(dependencies: dependency('check'), compile_args: '-O0')
+check_dep = declare_dependency(dependencies: dependency('check'), compile_args: '-O0',
+  link_with: static_library('mark_point', 'unit/mark_point.c'), link_args: '-Wl,--wrap=_mark_point')
 
 subdir('sim')
 subdir('unit')

@@ -56,17 +56,17 @@ foreach call : ['getaddrinfo_a', 'gai_error', 'getaddrinfo', 'freeaddrinfo', 'so
   answers_wrap += '-Wl,--wrap=' + call
 endforeach
 
-fuzz_lib = static_library('fuzz', 'input.c', 'mutate.c', include_directories: root_inc,
+fuzz_main = get_option('fuzz') ? [] : files('standalone_main.c')
+fuzz_lib = static_library('fuzz', 'input.c', 'mutate.c', fuzz_main, include_directories: root_inc,
   dependencies: [kw_dep, kc_dep])
 fuzz_args = get_option('fuzz') ? ['-fsanitize=fuzzer'] : []
-fuzz_main = get_option('fuzz') ? [] : files('standalone_main.c')
 foreach name, deps : fuzz_targets
   program = executable('fuzz_' + name, files('fuzz_' + name + '.c'), fuzz_parts.get(name, []),
-    fuzz_main, link_with: fuzz_lib,
+    link_with: fuzz_lib,
     link_args: fuzz_args + (name == 'answers' ? answers_wrap : []), include_directories: root_inc, dependencies: deps)
   corpus = meson.current_source_dir() / 'corpus' / name
   if get_option('fuzz')
-    test('fuzz_' + name, program, args: ['-runs=0', corpus], suite: 'fuzz', timeout: 120)
+    test('fuzz_' + name, program, args: ['-runs=0', corpus], suite: ['unit', 'fuzz'], timeout: 120)
   else
     test('fuzz_' + name, program, args: ['--mutate', fuzz_mutations.get(name, '20'), corpus], suite: ['unit', 'fuzz'],
       timeout: 120)

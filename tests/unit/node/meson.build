@@ -1,5 +1,6 @@
 # Whole brokers in the simulated world, led by hand through one story each.
-scenario_lib = static_library('scenario', 'scenario.c',
+scenario_lib = static_library('scenario', 'scenario.c', 'fleet.c', 'scripted_source.c', 'tiered_fleet.c',
+  'two_clusters.c', 'two_records.c',
   dependencies: [sim_cluster_dep, api_dep, check_dep])
 scenario_dep = declare_dependency(link_with: scenario_lib,
   dependencies: [sim_cluster_dep, api_dep, check_dep])
@@ -11,30 +12,28 @@ foreach name : ['task', 'metadata_hold', 'move', 'stop', 'groups', 'coordinators
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
 foreach name : ['bootstrap', 'features', 'share_groups', 'membership', 'topology', 'quorum_recovery']
-  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'fleet.c',
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
-test('node_tier', executable('test_node_tier', 'test_tier.c', 'fleet.c', 'tiered_fleet.c',
+test('node_tier', executable('test_node_tier', 'test_tier.c',
   dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
-test('node_folder', executable('test_node_folder', 'test_folder.c', 'fleet.c', 'tiered_fleet.c',
+test('node_folder', executable('test_node_folder', 'test_folder.c',
   dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
-test('node_tier_heal', executable('test_node_tier_heal', 'test_tier_heal.c', 'fleet.c', 'tiered_fleet.c',
+test('node_tier_heal', executable('test_node_tier_heal', 'test_tier_heal.c',
   dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 foreach name : ['mirror_client', 'mirror_fetch']
-  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'scripted_source.c',
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
 foreach name : ['mirror_sync', 'mirror_check']
-  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'fleet.c', 'two_clusters.c',
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
 foreach name : ['backup', 'backup_logs']
-  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'backup_kit.c', 'fleet.c', 'two_clusters.c',
-    'two_records.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'backup_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
 foreach name : ['restore', 'restore_logs', 'restore_recovered']
-  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'restore_kit.c', 'fleet.c', 'two_clusters.c',
-    'two_records.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'restore_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
 foreach name : ['mirror_compare', 'mirror_configs']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',

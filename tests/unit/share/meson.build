@@ -1,5 +1,5 @@
 test('share_state', executable('test_share_state', 'test_state.c',
   dependencies: [share_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('share_delivery', executable('test_share_delivery', 'test_delivery.c', 'queue.c',
-  '../transactions/producer.c', '../node/fleet.c', dependencies: [scenario_dep]),
+  '../transactions/producer.c', dependencies: [scenario_dep]),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
