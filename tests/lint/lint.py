@@ -3,21 +3,20 @@
 
     lint.py BUILD [RULE...]
 
-Without a RULE, all rules but "tidy" run. "tidy" runs clang-tidy on every C file added after the first release, and on up to 40 older
-files that changed since LINT_BASE (default: since the branch left main; on main, in the last commit). Its slow path analyzer runs on the
-changed files, and on a ninth of the others, by the day of the commit."""
+Without a RULE, all rules but "tidy" and "go" run."""
+import functools
 import json
 import os
 import re
 import subprocess
 import sys
 import tempfile
-import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import new_code
 import references
 import sublayers
+import tidy
 
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "replication/log", "replication/replica",
          "replication/tier",
@@ -29,8 +28,6 @@ APART = ("replication/", "coordinator/")
 PURE = ["coordinator/", "replication/replica", "replication/tier"]
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 900
-TIDY_FILES_MAX = 40
-ANALYZER_TURNS = 9
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|system|rand|srand|atoi|alloca|setjmp|longjmp)\s*\("
 WORLD = (r"\b(time|gettimeofday|clock_gettime|clock|localtime\w*|gmtime\w*|socket|bind|listen|connect|accept4?|send|sendto|"
          r"sendmsg|recv|recvfrom|recvmsg|setsockopt|getaddrinfo\w*|select|poll|epoll_\w+|open|openat|fopen|close|read|pread|"
@@ -60,11 +57,13 @@ def files(*endings):
     return [f for f in out if f.endswith(endings) and os.path.exists(f)]
 
 
+@functools.cache
 def code_of(path):
     with open(path, encoding="utf-8") as f:
         return COMMENT.sub(lambda m: "\n" * m.group(0).count("\n"), f.read())
 
 
+@functools.cache
 def room_of(path):
     for room in ROOMS:
         if path.startswith(room + "/"):
@@ -99,10 +98,12 @@ def layers():
 def banned():
     """Calls that are never right, and calls to the world outside the rooms that may."""
     for path in files(".c", ".cc", ".h"):
+        if path.startswith("tests/"):
+            continue
         code = code_of(path)
         for number, line in enumerate(code.split("\n"), 1):
             m = re.search(BANNED, line)
-            if m and not path.startswith("tests/"):
+            if m:
                 yield "%s:%d: %s" % (path, number, m.group(1))
             m = re.search(r"(?<![\w>.])" + WORLD[2:], line)
             if m and room_of(path) and not path.startswith(WORLDLY) and "->" not in line[:m.end()][-20:]:
@@ -157,8 +158,13 @@ def headers(build):
                                capture_output=True, text=True)
         return None if r.returncode == 0 else "%s: %s" % (path, r.stderr.split("\n")[0])
 
+    # The build shows it for a header with which a source file begins.
+    shown = set()
+    for path in files(".c"):
+        with open(path, encoding="utf-8") as f:
+            shown.update(re.findall(r'\A(?:/\*(?:[^*]|\*(?!/))*\*/)?\s*#include "([^"]+)"', f.read()))
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        yield from filter(None, pool.map(check, files(".h")))
+        yield from filter(None, pool.map(check, [path for path in files(".h") if path not in shown]))
 
 
 def system_headers(build):
@@ -190,57 +196,14 @@ def sizes():
 
 def formatted():
     """clang-format has nothing to say."""
-    def check(path):
-        r = subprocess.run(["clang-format", "--dry-run", "-Werror", path], capture_output=True, text=True)
-        return None if r.returncode == 0 else "%s: not as clang-format would have it" % path
+    def check(paths):
+        r = subprocess.run(["clang-format", "--dry-run", "-Werror", *paths], capture_output=True, text=True)
+        found = ["%s: not as clang-format would have it" % path for path in paths if path + ":" in r.stderr]
+        return (found or ["clang-format failed: " + r.stderr[-200:]]) if r.returncode != 0 else []
 
+    paths = files(".c", ".cc", ".h")
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        yield from filter(None, pool.map(check, files(".c", ".cc", ".h")))
-
-
-def tidy_base():
-    """The commit from which on files count as changed; None when there is none."""
-    def git(*words):
-        r = subprocess.run(["git", *words], capture_output=True, text=True)
-        return r.stdout.strip() if r.returncode == 0 else ""
-    head = git("rev-parse", "HEAD")
-    for base in (os.environ.get("LINT_BASE") or "", git("merge-base", "HEAD", "origin/main"), git("merge-base", "HEAD", "main")):
-        if base and git("rev-parse", base + "^{commit}") not in ("", head):
-            return base
-    return git("rev-parse", "HEAD~1") or None
-
-
-def tidy(build):
-    """The clang analyzer has nothing to say about new and changed files."""
-    base = tidy_base()
-    if base is None:
-        print("tidy: no older commit to compare with, nothing has changed")
-        return
-    changed = set(subprocess.run(["git", "diff", "--name-only", base], capture_output=True, text=True,
-                                 check=True).stdout.split("\n"))
-    new = [f for f in new_code.new_files() if f.endswith((".c", ".cc"))]
-    day = int(subprocess.check_output(["git", "log", "-1", "--format=%ct"])) // 86400
-    not_analyzed = {f for f in new if f not in changed and (zlib.crc32(f.encode()) + day) % ANALYZER_TURNS != 0}
-    changed -= set(new)
-    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
-        known = {os.path.relpath(os.path.join(c["directory"], c["file"])) for c in json.load(f)}
-    # What runs in a broker first.
-    chosen = sorted((f for f in changed & known if os.path.exists(f)), key=lambda f: (f.startswith("tests/"), f))
-    print("tidy: %d new files" % len(new))
-    print("tidy: %d older files changed since %s%s" % (len(chosen), base[:12], "" if len(chosen) <= TIDY_FILES_MAX else
-                                                 "; not looked at: " + " ".join(chosen[TIDY_FILES_MAX:])))
-
-    def check(path):
-        r = subprocess.run(["clang-tidy", "-p", build, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
-                            *(["--checks=-clang-analyzer-*"] if path in not_analyzed else []), path],
-                           capture_output=True, text=True)
-        found = [line.replace(os.getcwd() + "/", "") for line in r.stdout.split("\n")
-                 if re.search(r": (error|warning): ", line)]
-        # One that cannot run has not found the file good.
-        return found or ([] if r.returncode == 0 else ["%s: %s" % (path, (r.stderr or r.stdout).strip()[-200:])])
-
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for found in pool.map(check, new + chosen[:TIDY_FILES_MAX]):
+        for found in pool.map(check, [paths[i:i + 100] for i in range(0, len(paths), 100)]):
             yield from found
 
 
@@ -265,7 +228,7 @@ def main():
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
              ("citations", references.check_citations(files("")))]
     if len(sys.argv) > 2:
-        known = dict(rules, tidy=tidy(build), go=new_code.go())
+        known = dict(rules, tidy=tidy.check(build), go=new_code.go())
         rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]
     passed = failed = 0
     for name, findings in rules:
