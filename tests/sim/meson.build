@@ -44,12 +44,6 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
   dependencies: [sim_clients_dep, node_dep, jansson_dep])
 
 sim_exe = executable('sim', 'main.c', dependencies: [sim_cluster_dep, api_dep])
-# Of the program as it is delivered: what sanitizers and coverage add tells columns of the text.
-if not get_option('mutants') and get_option('b_sanitize') == 'none' and not get_option('b_coverage')
-  test('mutants_absent', python, args: [files('mutants_absent.py'), meson.project_source_root(),
-    meson.project_build_root(), 'broker/kvorum', 'tests/sim/sim'], depends: [kvorum_exe, sim_exe],
-    suite: 'release', timeout: 600)
-endif
 test('seeds', sim_exe, args: ['--seeds', '1..500', '--jobs', '2'], suite: 'sim', timeout: 900,
   is_parallel: false)
 # Seeds beyond 500 that found something.

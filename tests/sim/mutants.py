@@ -4,7 +4,7 @@
 usage: tests/sim/run --mutants [--seeds A..B] [--jobs N] [--json FILE] [--seeds-for-all] [--share COUNT,PLACE] [NAME]...
 
 The mutants are named by KB_MUTANT in the sources and told in mutants_list.py, with who has to notice each: a seed of the
-simulator, or a test of `meson test`. BUILD_MUTANTS names their build folder (default: build-mutants, made when missing). Prints
+simulator, or a test of `meson test`. The programs with mutants are made in the folder mutants of BUILD (default: build). Prints
 who noticed; exit status 1 when a mutant lives or, in a run of all, the checker of some promise never spoke;
 2 when list and sources differ or a test fails without any mutant.
 --seeds-for-all lets the simulator try those of the other tests, too; they need not die there.
@@ -12,7 +12,6 @@ who noticed; exit status 1 when a mutant lives or, in a run of all, the checker 
 import argparse
 import json
 import os
-import pathlib
 import re
 import resource
 import subprocess
@@ -21,9 +20,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import mutants_list
+from mutants_build import BUILD, ROOT, build, need_build, program
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(os.environ.get("BUILD_MUTANTS", ROOT / "build-mutants"))
 SIM = mutants_list.SIM
 SEEDS = "1..2000"
 SEEDS_SOUND = "1..20"
@@ -31,19 +29,9 @@ TEST_LIMIT_S = 600
 TEST_CPU_S = 120  # of any of its processes; none is left spinning when its test is given up
 
 
-def build(tests):
-    if not BUILD.exists():
-        subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true", "-Ddebug=false"], check=True, capture_output=True)
-    targets = ["tests/sim/sim"] + sorted({os.path.relpath(c[0], BUILD) for c in tests.values()})
-    built = subprocess.run(["ninja", "-C", BUILD, *targets], capture_output=True, text=True, check=False)
-    if built.returncode != 0:
-        sys.exit(built.stdout[-2000:])
-
-
 def known_tests():
     """Name of each unit and crash test -> its command."""
-    if not BUILD.exists():
-        subprocess.run(["meson", "setup", BUILD, ROOT, "-Dmutants=true", "-Ddebug=false"], check=True, capture_output=True)
+    need_build("build.ninja")
     told = subprocess.run(["meson", "introspect", "--tests", BUILD], capture_output=True, text=True, check=True)
     return {t["name"]: t["cmd"] for t in json.loads(told.stdout) if any(s.endswith(("unit", "crash")) for s in t["suite"])}
 
@@ -71,7 +59,7 @@ def by_seeds(name, seeds):
         only = ["--only-tiers"]
     if any(m["name"] == name and set(m["promises"]) & set(mutants_list.DISK_PROMISES) for m in mutants_list.MUTANTS):
         only = ["--only-disks"]
-    r = run([BUILD / "tests/sim/sim", "--seeds", seeds, "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
+    r = run([program("tests/sim/sim"), "--seeds", seeds, "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
     first, last = (int(n) for n in seeds.split(".."))
     failed = re.search(r"^FAILED seed (\d+): (.*)$", r.stdout, re.M)
     said = failed.group(2) if failed else None
@@ -99,7 +87,7 @@ def test_failure(r):
 
 def by_tests(name, names, tests):
     for test in names:
-        r = run(tests[test], name, TEST_LIMIT_S)
+        r = run([program(tests[test][0]), *tests[test][1:]], name, TEST_LIMIT_S)
         if r.returncode != 0:
             return f"{test}: {test_failure(r)}"
     return None
@@ -150,7 +138,7 @@ def chosen(args, tests):
     problems += [f"{m['name']}: no test is called {t}" for m in ours if m["killer"] != SIM
                  for t in m["killer"].split() if t not in tests]
     if problems:
-        print("\n".join(problems))
+        print("\n".join(problems), file=sys.stderr)
         sys.exit(2)
     mutants = [m for m in ours if not args.names or m["name"] in args.names]
     if args.share is not None:
@@ -199,12 +187,17 @@ def main():
     parser.add_argument("--json")
     parser.add_argument("--seeds-for-all", action="store_true")
     parser.add_argument("--share", help="COUNT,PLACE: COUNT of them, which ones depends on the number PLACE")
+    parser.add_argument("--list", action="store_true", help="only print their names")
     parser.add_argument("names", nargs="*", metavar="NAME")
     args = parser.parse_args()
     tests = known_tests()
     mutants = chosen(args, tests)
+    if args.list:
+        print("\n".join(m["name"] for m in mutants))
+        return 0
     started = time.monotonic()
-    build({t: tests[t] for m in mutants if m["killer"] != SIM for t in m["killer"].split()})
+    killers = {os.path.relpath(tests[t][0], BUILD) for m in mutants if m["killer"] != SIM for t in m["killer"].split()}
+    build([m["name"] for m in mutants], ["tests/sim/sim", *killers])
     bad = check_sound(mutants, tests, args)
     if bad:
         print("fails without a mutant:\n" + "\n".join(bad))

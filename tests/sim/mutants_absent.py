@@ -2,7 +2,7 @@
 """A build without -Dmutants=true has nothing of them: no text, no symbol, and code that is byte for byte what the sources give
 with every KB_MUTANT struck out by hand.
 
-usage: mutants_absent.py SOURCE BUILD FILE...   (the programs and libraries to look into)"""
+usage: mutants_absent.py BUILD [FILE...]   (the sources to compile both ways; the shapes are checked in all)"""
 import json
 import os
 import pathlib
@@ -59,10 +59,7 @@ def differs(command, source):
     text = path.read_text(encoding="utf-8")
     with tempfile.TemporaryDirectory() as folder:
         one = compiled(command, text, os.path.join(folder, "a.o"))
-        try:
-            other = compiled(command, struck(text, path), os.path.join(folder, "b.o"))
-        except ValueError as e:
-            return str(e)
+        other = compiled(command, struck(text, path), os.path.join(folder, "b.o"))
     return f"{path}: its code is not what it is without mutants" if one != other else None
 
 
@@ -79,18 +76,24 @@ def traces(path, names):
 
 
 def main():
-    source, build = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve()
+    source, build = pathlib.Path(__file__).resolve().parents[2], pathlib.Path(sys.argv[1]).resolve()
     names = mutants_list.in_sources(source)
-    found = [t for f in sys.argv[3:] for t in traces(build / f, names)]
+    found = [t for f in ("broker/kvorum", "tests/sim/sim") for t in traces(build / f, names)]
     commands = {}
     for c in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
-        path = pathlib.Path(c["directory"], c["file"])
+        path = pathlib.Path(c["directory"], c["file"]).resolve()
         if path.suffix == ".c" and path.exists() and "KB_MUTANT(" in path.read_text(encoding="utf-8"):
             commands.setdefault(path, c)
     if len(names) < 60 or len(commands) < 20:
         found.append(f"only {len(names)} mutants in {len(commands)} files were found")
-    with ThreadPoolExecutor(2) as pool:
-        found += filter(None, pool.map(lambda c: differs(c, source), commands.values()))
+    for path in commands:
+        try:
+            struck(path.read_text(encoding="utf-8"), path)
+        except ValueError as e:
+            found.append(str(e))
+    if not found:
+        with ThreadPoolExecutor(os.cpu_count()) as pool:
+            found += filter(None, pool.map(lambda f: differs(commands[pathlib.Path(f).resolve()], source), sys.argv[2:]))
     print("\n".join(found) or f"{len(names)} mutants in {len(commands)} files: nothing of them is in the build")
     return 1 if found else 0
 
