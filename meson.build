@@ -35,6 +35,18 @@ if get_option('fuzz')
     language: languages)
   add_project_link_arguments('-fsanitize=fuzzer-no-link', language: languages)
 endif
+if get_option('line_counts')
+  # A program writes its counts only if LLVM_PROFILE_FILE is set.
+  add_project_arguments('-fprofile-instr-generate=/dev/null', '-fcoverage-mapping',
+    '-fprofile-list=' + meson.project_source_root() / 'tests/not-counted.txt', language: languages)
+  add_project_link_arguments('-fprofile-instr-generate', language: languages)
+  if get_option('fuzz')
+    # This build also runs all unit tests, which these hooks would slow down.
+    add_project_arguments('-fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth', language: languages)
+  endif
+endif
+# Under sanitizers, optimising code that the tests spend little time in costs more than it saves.
+seldom_run = get_option('line_counts') ? ['optimization=0'] : []
 if get_option('mutants')
   add_project_arguments('-DKB_MUTANTS', language: 'c')
 endif
@@ -46,6 +58,10 @@ if hardened
     cc.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection',
       '-fcf-protection', '-mbranch-protection=standard'), language: languages)
   add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: languages)
+endif
+if cc.get_linker_id() == 'ld.mold'
+  # ninja already uses every processor. With --no-fork, the time of a link counts as the build's.
+  add_project_link_arguments('-Wl,--no-threads,--no-fork', language: languages)
 endif
 
 python = find_program('python3')

@@ -74,7 +74,7 @@ need_build() {
 need_asan_build() {
     need_packages clang libclang-rt-dev llvm
     CC=clang CXX=clang++ build_in "$BUILD-asan" \
-        "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Doptimization=1 -Ddebug=false -Dc_args=-g1" "$@"
+        "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Dline_counts=true -Doptimization=1 -Ddebug=false -Dc_args=-g1" "$@"
 }
 
 # $BUILD-tsan: ThreadSanitizer.
@@ -99,26 +99,6 @@ configure_and_build() {
         { [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" "${options[@]}"; } &&
             ninja -C "$dir" -j "$(nproc)" "$@"
     } >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
-}
-
-# For builds that only tests use: quick to compile, with line numbers for sanitizer reports.
-QUICK_BUILD=(-Doptimization=1 -Ddebug=false -Dc_args=-g1)
-
-# build DIRECTORY [meson options]: configure once, then build.
-build() {
-    local dir=$1
-    shift
-    need_packages mold # links some 200 test programs in a fraction of the time
-    [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" "$@" >"$dir.log" 2>&1 || { cat "$dir.log" >&2; return 1; }
-    ninja -C "$dir" >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
-}
-
-# build_with_clang TARGET…: in $BUILD-fuzz, with sanitizers and the coverage that fuzzers go by.
-build_with_clang() {
-    need_packages clang libclang-rt-dev
-    [ -f "$BUILD-fuzz/build.ninja" ] || CC=clang CXX=clang++ meson setup "$BUILD-fuzz" "$root" -Dfuzz=true -Db_lundef=false \
-        -Db_sanitize=address,undefined "${QUICK_BUILD[@]}" >/dev/null
-    ninja -C "$BUILD-fuzz" "$@" >"$BUILD-fuzz.log" 2>&1 || { tail -30 "$BUILD-fuzz.log" >&2; return 1; }
 }
 
 # need_venv DIRECTORY REQUIREMENTS: a virtual environment with these packages. It is made again when they change.
@@ -150,17 +130,39 @@ pytest_suite() {
     exec "$VENV/bin/pytest" -c "$root/tests/pytest.ini" --numprocesses "${JOBS:-4}" "$root/tests/$1" "${@:2}"
 }
 
-# meson_suite DIRECTORY SUITE: run it and print "N passed, N failed, N skipped" from meson's own summary.
+# meson_programs DIRECTORY SUITE: print the targets that a suite of meson runs.
+meson_programs() {
+    python3 - "$@" <<'END'
+import json, pathlib, sys
+build = pathlib.Path(sys.argv[1]).resolve()
+for test in json.loads((build / "meson-info/intro-tests.json").read_text()):
+    program = pathlib.Path(test["cmd"][0])
+    if "kvorum:" + sys.argv[2] in test["suite"] and program.is_relative_to(build):
+        print(program.relative_to(build))
+END
+}
+
+# meson_suite DIRECTORY SUITE [TEST…]: run it and print "N passed, N failed, N skipped" from meson's own summary.
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0
-    # Limits are there for what hangs: a slow machine gets four times as long.
-    out=$(CK_TIMEOUT_MULTIPLIER=4 meson test -C "$dir" --suite "$suite" --no-rebuild --print-errorlogs -t 4 2>&1) || status=$?
+    shift 2
+    # The time limits only catch hangs, also on a busy machine.
+    out=$(CK_TIMEOUT_MULTIPLIER=10 meson test -C "$dir" --suite "$suite" --logbase "$suite" --no-rebuild --print-errorlogs -t 10 "$@" 2>&1) ||
+        status=$?
     passed=$(sed -n 's/^Ok: *\([0-9]*\).*/\1/p' <<<"$out")
     failed=$(awk '/^(Fail|Timeout|Unexpected Pass): /{n += $NF} END {print n + 0}' <<<"$out")
     skipped=$(sed -n 's/^Skipped: *\([0-9]*\).*/\1/p' <<<"$out")
     if [ "$status" -ne 0 ]; then
-        grep -E 'FAIL|TIMEOUT|ERROR|:[FE]:' <<<"$out" >&2 || tail -20 <<<"$out" >&2
+        grep -E 'FAIL|TIMEOUT|ERROR|:[FE]:|runtime error|^ +#[0-5] ' <<<"$out" >&2 || tail -20 <<<"$out" >&2
         [ "${failed:-0}" -gt 0 ] || failed=1
     fi
     echo "${passed:-0} passed, ${failed:-0} failed, ${skipped:-0} skipped"
+    return "$status"
+}
+
+# Copy standard input, but replace its lines "N passed, N failed" by their sum. Fails if one of them counts a failure.
+sum_counts() {
+    awk '/^[0-9]+ passed, [0-9]+ failed/ { passed += $1; failed += $3; skipped += $5; next }
+        { print; fflush() }
+        END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit failed > 0 || passed == 0 }'
 }

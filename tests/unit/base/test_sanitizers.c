@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "proto/base/arena.h"
+#include "proto/base/mem.h"
 #include "tests/unit/unit.h"
 
 static bool survives(void (*fn)(int value), int value)
@@ -53,5 +54,19 @@ START_TEST(arena__a_step_out_of_an_allocation_ends_the_process)
 }
 END_TEST
 
-UNIT_MAIN("sanitizers", overflow__ends_the_process,
+static void exit_with_leaks(int count)
+{
+    for (int i = 0; i < count; i++)
+        (void)kb_alloc(100);
+    exit(0);
+}
+
+START_TEST(leak__fails_the_process)
+{
+    ck_assert(survives(exit_with_leaks, 0));
+    ck_assert(!survives(exit_with_leaks, 10));
+}
+END_TEST
+
+UNIT_MAIN("sanitizers", leak__fails_the_process, overflow__ends_the_process,
           arena__a_step_out_of_an_allocation_ends_the_process)
