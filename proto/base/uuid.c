@@ -1,8 +1,7 @@
 #include "proto/base/uuid.h"
 
+#include "proto/base/base64.h"
 #include "proto/base/err.h"
-
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 bool kb_uuid_is_zero(const struct kb_uuid *u)
 {
@@ -12,42 +11,22 @@ bool kb_uuid_is_zero(const struct kb_uuid *u)
 
 void kb_uuid_format(const struct kb_uuid *u, char text[KB_UUID_TEXT_SIZE])
 {
-    uint32_t bits = 0;
-    int n_bits = 0;
-    int out = 0;
-    for (int i = 0; i < 16; i++) {
-        bits = (bits << 8) | u->bytes[i];
-        n_bits += 8;
-        while (n_bits >= 6) {
-            n_bits -= 6;
-            text[out++] = alphabet[(bits >> n_bits) & 63];
-        }
-    }
-    text[out++] = alphabet[(bits << (6 - n_bits)) & 63];
-    text[out] = '\0';
+    (void)kb_base64_format(KB_BASE64_URL, kb_view_of(u->bytes, sizeof(u->bytes)), text);
 }
 
 int kb_uuid_parse(const char *text, struct kb_uuid *ret)
 {
-    struct kb_uuid u = {0};
-    uint32_t bits = 0;
-    int n_bits = 0;
-    int out = 0;
+    struct kb_buf bytes = {0};
     if (strlen(text) != KB_UUID_TEXT_SIZE - 1)
         return -KB_EINVAL;
-    for (int i = 0; i < KB_UUID_TEXT_SIZE - 1; i++) {
-        const char *at = strchr(alphabet, text[i]);
-        if (at == NULL)
-            return -KB_EINVAL;
-        bits = (bits << 6) | (uint32_t)(at - alphabet);
-        n_bits += 6;
-        if (n_bits >= 8 && out < 16) {
-            n_bits -= 8;
-            u.bytes[out++] = (uint8_t)(bits >> n_bits);
-        }
-    }
-    *ret = u;
-    return 0;
+    /* Kafka ignores the four spare bits of the last digit. Two more digits make them data. */
+    char *whole = kb_asprintf("%sAA", text);
+    bool valid = kb_base64_decode(KB_BASE64_URL, kb_view_str(whole), &bytes);
+    if (valid)
+        memcpy(ret->bytes, bytes.data, sizeof(ret->bytes));
+    kb_buf_release(&bytes);
+    (void)kb_free(whole);
+    return valid ? 0 : -KB_EINVAL;
 }
 
 void kb_uuid_from_random(struct kb_uuid *u, const uint8_t random[16])

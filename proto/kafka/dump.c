@@ -4,6 +4,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "proto/base/base64.h"
 #include "proto/kafka/messages_table.h"
 
 void kw_dump_comma(struct kb_buf *out)
@@ -68,22 +69,12 @@ void kw_dump_str(struct kb_buf *out, struct kw_str v, bool nullable)
 
 void kw_dump_bytes(struct kb_buf *out, struct kw_bytes v, bool nullable)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     if (v.data == NULL) {
         kb_buf_append_str(out, nullable ? "null" : "\"\"");
         return;
     }
     kb_buf_append_str(out, "\"");
-    for (int32_t i = 0; i < v.size; i += 3) {
-        int32_t left = v.size - i;
-        uint32_t word = (uint32_t)v.data[i] << 16;
-        word |= left > 1 ? (uint32_t)v.data[i + 1] << 8 : 0;
-        word |= left > 2 ? v.data[i + 2] : 0;
-        char text[4] = {digits[word >> 18], digits[word >> 12 & 63],
-                        left > 1 ? digits[word >> 6 & 63] : '=',
-                        left > 2 ? digits[word & 63] : '='};
-        kb_buf_append(out, text, sizeof(text));
-    }
+    kb_base64_encode(KB_BASE64, kw_bytes_view(v), out);
     kb_buf_append_str(out, "\"");
 }
 

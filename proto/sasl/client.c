@@ -52,7 +52,7 @@ static bool read_iterations(struct kb_view field, int32_t *ret)
 static bool read_salt(struct kb_view field, struct ks_credential *ret)
 {
     struct kb_buf salt = {0};
-    bool valid = ks_skip_prefix(&field, "s=") && ks_base64_decode(KS_BASE64, field, &salt) &&
+    bool valid = ks_skip_prefix(&field, "s=") && kb_base64_decode(KB_BASE64, field, &salt) &&
                  salt.size <= KS_SALT_BYTES_MAX;
     if (valid) {
         memcpy(ret->salt, salt.data, salt.size);
@@ -97,7 +97,7 @@ static enum ks_step scram_prove(struct ks_client *c, struct kb_view challenge, s
     ks_scram_server_final(&c->cache->credential, ks_view(t), &c->server_final_);
     kb_buf_append(to, t->data + final_at, t->size - final_at);
     kb_buf_append_str(to, ",p=");
-    ks_base64_encode(KS_BASE64, kb_view_of(proof, ks_scram_size(c->mechanism)), to);
+    kb_base64_encode(KB_BASE64, kb_view_of(proof, ks_scram_size(c->mechanism)), to);
     return KS_CONTINUE;
 }
 

@@ -81,7 +81,7 @@ static bool decode(const char *text, struct kb_buf *to)
         if (strchr(" \t\r\n", *text) == NULL)
             kb_buf_append(&plain, *text == '+' ? "-" : *text == '/' ? "_" : text, 1);
     }
-    bool valid = ks_base64_decode(KS_BASE64_URL, ks_view(&plain), to);
+    bool valid = kb_base64_decode(KB_BASE64_URL, ks_view(&plain), to);
     kb_buf_release(&plain);
     return valid;
 }
@@ -178,7 +178,7 @@ static void add_thumbprint(json_t *jwk, const char *name, const EVP_MD *digest)
     unsigned size = 0;
     if (*member(jwk, name) == '\0' && certificate != NULL && decode(certificate, &der) &&
         EVP_Digest(der.data, der.size, hash, &size, digest, NULL) == 1) {
-        ks_base64_encode(KS_BASE64_URL, kb_view_of(hash, size), &text);
+        kb_base64_encode(KB_BASE64_URL, kb_view_of(hash, size), &text);
         (void)json_object_set_new(jwk, name, json_stringn((const char *)text.data, text.size));
     }
     kb_buf_release(&der);

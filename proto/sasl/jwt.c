@@ -21,7 +21,7 @@ static json_t *decode(struct kb_view part)
 {
     struct kb_buf text = {0};
     json_t *value = NULL;
-    if (ks_base64_decode(KS_BASE64_URL, part, &text))
+    if (kb_base64_decode(KB_BASE64_URL, part, &text))
         value = json_loadb((const char *)text.data, text.size,
                            JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
     kb_buf_release(&text);
@@ -102,7 +102,7 @@ static enum ks_signature check_signature(const struct ks_jwt_policy *p, const js
         return KS_BAD_ALGORITHM;
     if (p->allow_unsigned && strcmp(algorithm, "none") == 0 && encoded.size == 0)
         return KS_SIGNATURE_VALID;
-    if (ks_base64_decode(KS_BASE64_URL, encoded, &signature))
+    if (kb_base64_decode(KB_BASE64_URL, encoded, &signature))
         result = ks_jwks_verify(p->keys, algorithm, &names, content, ks_view(&signature));
     kb_buf_release(&signature);
     return result;

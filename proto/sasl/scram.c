@@ -102,5 +102,5 @@ void ks_scram_server_final(const struct ks_credential *c, struct kb_view transcr
     uint8_t signature[KS_KEY_BYTES_MAX];
     hmac(c, c->server_key, transcript, signature);
     kb_buf_append_str(to, "v=");
-    ks_base64_encode(KS_BASE64, kb_view_of(signature, ks_scram_size(c->mechanism)), to);
+    kb_base64_encode(KB_BASE64, kb_view_of(signature, ks_scram_size(c->mechanism)), to);
 }

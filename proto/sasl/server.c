@@ -105,7 +105,7 @@ static void write_challenge(const struct ks_exchange *x, struct kb_buf *to)
     kb_buf_append_str(to, "r=");
     kb_buf_append(to, joint_nonce(x).data, joint_nonce(x).size);
     kb_buf_append_str(to, ",s=");
-    ks_base64_encode(KS_BASE64, kb_view_of(c->salt, c->salt_size), to);
+    kb_base64_encode(KB_BASE64, kb_view_of(c->salt, c->salt_size), to);
     kb_buf_printf(to, ",i=%d", c->iterations);
 }
 
@@ -133,7 +133,7 @@ static enum ks_step scram_first(struct ks_exchange *x, struct kb_view message, s
     x->find_credential(x->arg, &x->credential_);
 
     kb_buf_append_str(&x->binding_, "c=");
-    ks_base64_encode(KS_BASE64, kb_view_of(message.data, message.size - bare.size), &x->binding_);
+    kb_base64_encode(KB_BASE64, kb_view_of(message.data, message.size - bare.size), &x->binding_);
     x->client_nonce_size_ = nonce.size;
     kb_buf_append(&x->nonces_, nonce.data, nonce.size);
     kb_buf_append(&x->nonces_, nonce.data, nonce.size);
@@ -162,7 +162,7 @@ static enum ks_step scram_final(struct ks_exchange *x, struct kb_view message, s
         return refuse(x, "The SCRAM nonce does not belong to this exchange");
     kb_buf_append_str(&x->transcript_, ",");
     kb_buf_append(&x->transcript_, message.data, message.size - last.size - strlen(",p="));
-    bool matches = ks_base64_decode(KS_BASE64, last, &proof) &&
+    bool matches = kb_base64_decode(KB_BASE64, last, &proof) &&
                    ks_scram_proof_matches(&x->credential_, ks_view(&x->transcript_),
                                           ks_view(&proof));
     kb_buf_release(&proof);

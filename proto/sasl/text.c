@@ -1,12 +1,5 @@
 #include "proto/sasl/text.h"
 
-#define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-
-static const char *const alphabets[] = {
-    [KS_BASE64] = ALPHANUMERIC "+/",
-    [KS_BASE64_URL] = ALPHANUMERIC "-_",
-};
-
 bool ks_name_copy(struct kb_view name, char ret[KS_NAME_BYTES_MAX + 1])
 {
     if (name.size == 0 || name.size > KS_NAME_BYTES_MAX)
@@ -41,39 +34,4 @@ bool ks_skip_prefix(struct kb_view *text, const char *prefix)
         return false;
     *text = kb_view_of(text->data + size, text->size - size);
     return true;
-}
-
-void ks_base64_encode(enum ks_alphabet alphabet, struct kb_view bytes, struct kb_buf *to)
-{
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        size_t count = bytes.size - i < 3 ? bytes.size - i : 3;
-        uint8_t group[4] = {0};
-        char digits[] = "====";
-        memcpy(group + 1, bytes.data + i, count);
-        for (size_t k = 0; k <= count; k++)
-            digits[k] = alphabets[alphabet][kb_get_be32(group) >> (18 - 6 * k) & 63];
-        kb_buf_append(to, digits, alphabet == KS_BASE64 ? 4 : count + 1);
-    }
-}
-
-bool ks_base64_decode(enum ks_alphabet alphabet, struct kb_view text, struct kb_buf *to)
-{
-    uint32_t bits = 0;
-    unsigned count = 0;
-    for (int i = 0; i < 2 && text.size > 0 && text.data[text.size - 1] == '='; i++)
-        text.size--;
-    kb_buf_reserve(to, text.size + 1);
-    for (size_t i = 0; i < text.size; i++) {
-        const char *digit = memchr(alphabets[alphabet], text.data[i], 64);
-        if (digit == NULL)
-            return false;
-        bits = bits << 6 | (uint32_t)(digit - alphabets[alphabet]);
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            to->data[to->size++] = (uint8_t)(bits >> count);
-            bits &= (1U << count) - 1;
-        }
-    }
-    return count < 6 && bits == 0;
 }

@@ -3,7 +3,7 @@
 
 /* The pieces that SASL messages are made of. */
 
-#include "proto/base/bytes.h"
+#include "proto/base/base64.h"
 
 enum { KS_NAME_BYTES_MAX = 255 };
 #define KS_NAME_RULE "a user name must have 1 to 255 bytes and no control characters"
@@ -19,10 +19,5 @@ static inline struct kb_view ks_view(const struct kb_buf *b)
 struct kb_view ks_next_field(struct kb_view *rest, char separator);
 /* Remove the prefix if the text starts with it. */
 bool ks_skip_prefix(struct kb_view *text, const char *prefix);
-
-enum ks_alphabet { KS_BASE64, KS_BASE64_URL /* written without padding */ };
-/* Both append to `to`. Padding is optional when decoding; false if the text is malformed. */
-void ks_base64_encode(enum ks_alphabet alphabet, struct kb_view bytes, struct kb_buf *to);
-bool ks_base64_decode(enum ks_alphabet alphabet, struct kb_view text, struct kb_buf *to);
 
 #endif

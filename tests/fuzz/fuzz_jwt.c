@@ -28,9 +28,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool accepted = accepts(&policy, second);
     KB_ASSERT(!accepted || policy.keys != NULL);
 
-    ks_base64_encode(KS_BASE64_URL, first, &token);
+    kb_base64_encode(KB_BASE64_URL, first, &token);
     kb_buf_append_str(&token, ".");
-    ks_base64_encode(KS_BASE64_URL, second, &token);
+    kb_base64_encode(KB_BASE64_URL, second, &token);
     kb_buf_append_str(&token, ".");
     accepted = accepts(&policy, ks_view(&token));
     KB_ASSERT(!accepted);

@@ -50,7 +50,7 @@ static void write_authorization(const struct cli_security *s, const char *id, co
         kb_buf_printf(&pair, "%s:%s", id, secret);
     }
     kb_buf_append_str(to, "Basic ");
-    ks_base64_encode(KS_BASE64, ks_view(&pair), to);
+    kb_base64_encode(KB_BASE64, ks_view(&pair), to);
     kb_buf_append(to, "", 1);
     kb_buf_release(&pair);
 }

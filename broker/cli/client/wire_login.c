@@ -101,7 +101,7 @@ static void start_exchange(struct wire_peer *p)
         (void)kb_free(cli_security_renew_token(s));
     int done = RAND_bytes(random, sizeof(random));
     KB_ASSERT(done == 1);
-    ks_base64_encode(KS_BASE64_URL, kb_view_of(random, sizeof(random)), &l->nonce);
+    kb_base64_encode(KB_BASE64_URL, kb_view_of(random, sizeof(random)), &l->nonce);
     kb_buf_append(&l->nonce, "", 1);
     l->client.nonce = (const char *)l->nonce.data;
     l->client.cache = &s->keys;

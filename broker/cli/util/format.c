@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "proto/base/base64.h"
+
 enum { VERBS_MAX = 256, HEADERS_MAX = 10000 };
 
 /* Text, then a verb (0 at the end). */
@@ -157,19 +159,6 @@ void cli_format_print(const struct cli_format *f, const char *topic, int32_t par
 /* ---- JSON --------------------------------------------------------------------------------------
  */
 
-static void base64(const uint8_t *data, size_t size, struct kb_buf *ret)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < size; i += 3) {
-        size_t left = size - i;
-        uint32_t v = (uint32_t)data[i] << 16 | (left > 1 ? (uint32_t)data[i + 1] << 8 : 0) |
-                     (left > 2 ? data[i + 2] : 0);
-        char four[4] = {digits[v >> 18], digits[v >> 12 & 63], left > 1 ? digits[v >> 6 & 63] : '=',
-                        left > 2 ? digits[v & 63] : '='};
-        kb_buf_append(ret, four, sizeof(four));
-    }
-}
-
 /* o[name] = text, or o[name_base64] for bytes that are no UTF-8. */
 static void set_bytes(json_t *o, const char *name, struct kw_bytes b)
 {
@@ -184,7 +173,7 @@ static void set_bytes(json_t *o, const char *name, struct kw_bytes b)
     }
     struct kb_buf coded = {0};
     char *other = kb_asprintf("%s_base64", name);
-    base64(b.data, (size_t)b.size, &coded);
+    kb_base64_encode(KB_BASE64, kw_bytes_view(b), &coded);
     (void)json_object_set_new(o, other, json_stringn((const char *)coded.data, coded.size));
     (void)kb_free(other);
     kb_buf_release(&coded);

@@ -119,7 +119,7 @@ char *http_login_user(const json_t *login, const char *subject_claim)
     struct kb_buf payload = {0};
     json_t *claims = NULL;
     (void)ks_next_field(&rest, '.');
-    if (rest.size > 0 && ks_base64_decode(KS_BASE64_URL, ks_next_field(&rest, '.'), &payload))
+    if (rest.size > 0 && kb_base64_decode(KB_BASE64_URL, ks_next_field(&rest, '.'), &payload))
         claims = json_loadb((const char *)payload.data, payload.size, JSON_DECODE_INT_AS_REAL,
                             NULL);
     if (user == NULL)

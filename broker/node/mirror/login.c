@@ -102,7 +102,7 @@ void mirror_login_start(struct mirror_connection *c)
     KB_ASSERT(c->login == NULL);
     c->login = l;
     kb_env_random(c->source->node->env, random, sizeof(random));
-    ks_base64_encode(KS_BASE64_URL, kb_view_of(random, sizeof(random)), &l->nonce);
+    kb_base64_encode(KB_BASE64_URL, kb_view_of(random, sizeof(random)), &l->nonce);
     kb_buf_append(&l->nonce, "", 1);
     l->client = (struct ks_client){.mechanism = s->mechanism,
                                    .user = s->user,

@@ -36,7 +36,7 @@ static struct node_peer_login *login_new(struct node_link *l, enum node_realm_id
     x->realm_id = realm;
     x->realm = &node_peer_security_of(&l->node->config)->realms[realm];
     kb_env_random(l->node->env, random, sizeof(random));
-    ks_base64_encode(KS_BASE64_URL, kb_view_of(random, sizeof(random)), &x->nonce);
+    kb_base64_encode(KB_BASE64_URL, kb_view_of(random, sizeof(random)), &x->nonce);
     kb_buf_append(&x->nonce, "", 1);
     return x;
 }

@@ -54,7 +54,7 @@ static void begin_login(struct node_request *rq, enum ks_mechanism mechanism)
     struct node_login *l = node_session_begin_login(rq->client, mechanism);
     uint8_t random[KS_RANDOM_BYTES];
     kb_env_random(rq->node->env, random, sizeof(random));
-    ks_base64_encode(KS_BASE64_URL, kb_view_of(random, sizeof(random)), &l->nonce);
+    kb_base64_encode(KB_BASE64_URL, kb_view_of(random, sizeof(random)), &l->nonce);
     kb_buf_append(&l->nonce, "", 1);
     l->bare = rq->header.api_version == 0;
     l->exchange.nonce = (const char *)l->nonce.data;

@@ -11,6 +11,7 @@
 #include "broker/tls/curl.h"
 #include "broker/tls/fetch.h"
 #include "proto/base/assert.h"
+#include "proto/base/base64.h"
 
 #define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
@@ -412,7 +413,7 @@ static bool digest(struct srv_transfer *t, char ret[MD5_TEXT_BYTES])
     }
     if (going) {
         (void)EVP_DigestFinal_ex(context, md5, &size);
-        (void)EVP_EncodeBlock((uint8_t *)ret, md5, (int)size);
+        (void)kb_base64_format(KB_BASE64, kb_view_of(md5, size), ret);
     }
     EVP_MD_CTX_free(context);
     (void)kb_free(buffer);

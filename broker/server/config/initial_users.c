@@ -44,7 +44,7 @@ static const char *split_fields(char *list, const char *ret[FIELDS])
 static size_t decode(const char *text, uint8_t *ret, size_t size_max)
 {
     struct kb_buf bytes = {0};
-    bool fits = text != NULL && ks_base64_decode(KS_BASE64, kb_view_str(text), &bytes) &&
+    bool fits = text != NULL && kb_base64_decode(KB_BASE64, kb_view_str(text), &bytes) &&
                 bytes.size <= size_max;
     size_t size = fits ? bytes.size : 0;
     if (size > 0)
@@ -124,7 +124,7 @@ const char *srv_credential_parse(const char *text, struct ks_credential *ret)
 static void append_bytes(enum field f, const uint8_t *bytes, size_t size, struct kb_buf *to)
 {
     kb_buf_printf(to, ",%s=", field_names[f]);
-    ks_base64_encode(KS_BASE64, kb_view_of(bytes, size), to);
+    kb_base64_encode(KB_BASE64, kb_view_of(bytes, size), to);
 }
 
 void srv_credential_format(const struct ks_credential *c, struct kb_buf *to)

@@ -45,7 +45,7 @@ static void find_credential(void *arg, struct ks_credential *c)
         ks_scram_make_decoy(c, 7);
         return;
     }
-    ck_assert(ks_base64_decode(KS_BASE64, BYTES(SALT), &salt));
+    ck_assert(kb_base64_decode(KB_BASE64, BYTES(SALT), &salt));
     memcpy(c->salt, salt.data, c->salt_size = salt.size);
     ks_scram_salt_password(c, "pencil", salted);
     ks_scram_set_keys(c, salted);
@@ -137,7 +137,7 @@ static void write_token(const char *header, const char *claims, struct kb_buf *t
         char *json = kb_strdup(parts[i]);
         for (char *at = json; (at = strchr(at, '\'')) != NULL;)
             *at = '"';
-        ks_base64_encode(KS_BASE64_URL, kb_view_str(json), to);
+        kb_base64_encode(KB_BASE64_URL, kb_view_str(json), to);
         kb_buf_append_str(to, ".");
         (void)kb_free(json);
     }
