@@ -7,6 +7,7 @@
 
 #include "broker/cli/util/units.h"
 #include "broker/cli/util/util.h"
+#include "proto/base/address.h"
 
 enum { DEFAULT_PORT = 9092 };
 
@@ -40,39 +41,10 @@ bool cli_parse_millis(const char *text, int64_t *ret)
     return true;
 }
 
-static int parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
-{
-    size_t host_at = 0;
-    size_t host_end = size;
-    const char *colon = memrchr(text, ':', size);
-    const char *bracket = memrchr(text, ']', size);
-    unsigned long port = DEFAULT_PORT;
-    if (colon != NULL && (bracket == NULL || colon > bracket)) {
-        char digits[6] = {0};
-        char *end = NULL;
-        size_t n = size - (size_t)(colon - text) - 1;
-        if (n == 0 || n >= sizeof(digits))
-            return -KB_EINVAL;
-        memcpy(digits, colon + 1, n);
-        port = strtoul(digits, &end, 10);
-        if (*end != '\0' || digits[0] < '0' || digits[0] > '9' || port == 0 || port > UINT16_MAX)
-            return -KB_EINVAL;
-        host_end = (size_t)(colon - text);
-    }
-    if (host_end > 1 && text[0] == '[' && text[host_end - 1] == ']') {
-        host_at = 1;
-        host_end--;
-    }
-    if (host_end == host_at)
-        return -KB_EINVAL;
-    *ret_host = kb_strndup(text + host_at, host_end - host_at);
-    *ret_port = (uint16_t)port;
-    return 0;
-}
-
 int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
 {
     struct kw_bytes scheme;
+    struct kb_address a;
     for (; size > 0 && isspace((unsigned char)*text); size--)
         text++;
     while (size > 0 && isspace((unsigned char)text[size - 1]))
@@ -82,7 +54,11 @@ int cli_address_parse(const char *text, size_t size, char **ret_host, uint16_t *
         ((scheme.size == 3 && strncasecmp(text, "SSL", 3) == 0) ||
          (scheme.size > 5 && strncasecmp(text, "SASL_", 5) == 0)))
         return -EPROTONOSUPPORT;
-    return parse_host_port((const char *)rest.data, (size_t)rest.size, ret_host, ret_port);
+    if (!kb_address_parse(kw_bytes_view(rest), &a) || a.host.size == 0 || a.port == 0)
+        return -KB_EINVAL;
+    *ret_host = kb_strndup((const char *)a.host.data, a.host.size);
+    *ret_port = (uint16_t)(a.port != KB_NO_PORT ? a.port : DEFAULT_PORT);
+    return 0;
 }
 
 int cli_address_next(const char **list, char **ret_host, uint16_t *ret_port)

@@ -16,8 +16,8 @@ static json_t *client_properties(const struct srv_config *c)
     const char *bound = srv_is_wildcard(l->host) ? "127.0.0.1" : l->host;
     /* A certificate is issued for the advertised name. */
     char *address = node_protocol_has_tls(l->protocol)
-                        ? srv_format_host_port(l->advertised_host, l->advertised_port)
-                        : srv_format_host_port(bound, l->port);
+                        ? kb_address_format(l->advertised_host, l->advertised_port)
+                        : kb_address_format(bound, l->port);
     const char *const pairs[][2] = {
         {"bootstrap.servers", address},
         {"security.protocol", node_protocol_name(l->protocol)},

@@ -53,14 +53,13 @@ void mirror_connection_fail(struct mirror_connection *c, enum mirror_result resu
     va_list args;
     bool was_ready = c->state == MIRROR_READY ||
                      (c->state == MIRROR_RENEWING && result == MIRROR_UNREACHABLE);
-    bool ipv6 = strchr(c->address.host, ':') != NULL;
+    char *address = kb_address_format(c->address.host, c->address.port);
     uint64_t backoff_max_ms = result == MIRROR_REFUSED ? REFUSED_BACKOFF_MAX_MS : BACKOFF_MAX_MS;
     va_start(args, format);
     (void)vsnprintf(why, sizeof(why), format, args);
     va_end(args);
-    struct mirror_response *failure = mirror_failure(result, "%s%s%s:%u: %s", ipv6 ? "[" : "",
-                                                     c->address.host, ipv6 ? "]" : "",
-                                                     c->address.port, why);
+    struct mirror_response *failure = mirror_failure(result, "%s: %s", address, why);
+    (void)kb_free(address);
     mirror_connection_close(c);
     c->backoff_ms = c->backoff_ms == 0 ? BACKOFF_MIN_MS : 2 * c->backoff_ms;
     if (c->backoff_ms > backoff_max_ms)

@@ -1,8 +1,6 @@
 /* Parsing a bootstrap list and a mirror's properties file. */
 #include "broker/node/mirror/settings.h"
 
-#include <ctype.h>
-
 #include "proto/base/properties.h"
 #include "proto/sasl/jaas.h"
 #include "proto/sasl/text.h"
@@ -17,21 +15,14 @@ struct mirror_property {
 
 /* ---- addresses ---- */
 
-bool mirror_address_set(struct mirror_address *a, struct kw_str host, int64_t port)
+bool mirror_address_set(struct mirror_address *a, struct kb_view host, int32_t port)
 {
-    if (host.size >= 2 && host.data[0] == '[' && host.data[host.size - 1] == ']')
-        host = (struct kw_str){host.data + 1, host.size - 2};
-    if (host.size <= 0 || host.size > MIRROR_HOST_BYTES_MAX || port <= 0 || port > UINT16_MAX)
+    host = kb_host_without_brackets(host);
+    if (host.size == 0 || !kb_host_is_plain(host) || port <= 0 || port > UINT16_MAX)
         return false;
-    for (int32_t i = 0; i < host.size; i++) {
-        char c = host.data[i];
-        if (!isalnum((unsigned char)c) && (c == '\0' || strchr("-._%:", c) == NULL))
-            return false;
-    }
-    memcpy(a->host, host.data, (size_t)host.size);
-    a->host[host.size] = '\0';
-    a->port = (uint16_t)port;
-    return true;
+    *a = (struct mirror_address){.port = (uint16_t)port};
+    memcpy(a->host, host.data, host.size);
+    return strpbrk(a->host, "[]") == NULL;
 }
 
 bool mirror_address_equal(const struct mirror_address *a, const struct mirror_address *b)
@@ -42,19 +33,11 @@ bool mirror_address_equal(const struct mirror_address *a, const struct mirror_ad
 /* Kafka's clients ignore a prefix such as SASL_SSL://. */
 static bool parse_address(const char *text, size_t size, struct mirror_address *ret)
 {
-    const char *end = text + size;
     const char *scheme = memmem(text, size, "://", 3);
-    const char *host = scheme != NULL ? scheme + 3 : text;
-    const char *colon = memrchr(host, ':', (size_t)(end - host));
-    int64_t port = 0;
-    if (colon == NULL)
-        return false;
-    for (const char *at = colon + 1; at < end && port <= UINT16_MAX; at++) {
-        if (!isdigit((unsigned char)*at))
-            return false;
-        port = port * 10 + (*at - '0');
-    }
-    return mirror_address_set(ret, (struct kw_str){host, (int32_t)(colon - host)}, port);
+    size_t start = scheme != NULL ? (size_t)(scheme + 3 - text) : 0;
+    struct kb_address a;
+    return kb_address_parse(kb_view_of(text + start, size - start), &a) &&
+           mirror_address_set(ret, a.host, a.port);
 }
 
 struct mirror_address *mirror_addresses_parse(const char *list, size_t *ret_count)

@@ -4,16 +4,17 @@
 /* How to connect to a mirror's source: its bootstrap list, and its client properties file. */
 
 #include "broker/node/base/state.h"
+#include "proto/base/address.h"
 #include "proto/sasl/client.h"
 
-enum { MIRROR_HOST_BYTES_MAX = 255, MIRROR_BOOTSTRAP_MAX = 256 };
+enum { MIRROR_BOOTSTRAP_MAX = 256 };
 
 struct mirror_address {
-    char host[MIRROR_HOST_BYTES_MAX + 1];
+    char host[KB_HOST_BYTES_MAX + 1];
     uint16_t port;
 };
 /* False if the host or the port cannot be one. */
-bool mirror_address_set(struct mirror_address *a, struct kw_str host, int64_t port);
+bool mirror_address_set(struct mirror_address *a, struct kb_view host, int32_t port);
 bool mirror_address_equal(const struct mirror_address *a, const struct mirror_address *b);
 /* "HOST:PORT,[IPV6]:PORT,…" as a new array. NULL if it is empty or malformed. */
 struct mirror_address *mirror_addresses_parse(const char *list, size_t *ret_count);

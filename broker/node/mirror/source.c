@@ -220,7 +220,7 @@ static void on_coordinator(struct mirror_connection *c, struct mirror_response *
     struct mirror_address a;
     if (j == NULL)
         return;
-    if (m->error_code == KW_NONE && mirror_address_set(&a, m->host, m->port)) {
+    if (m->error_code == KW_NONE && mirror_address_set(&a, kw_str_view(m->host), m->port)) {
         j->to_any = j->sent = false;
         j->broker_id = m->node_id;
         j->connection = connection_to(c->source, &a, j->call->channel);

@@ -91,7 +91,7 @@ static void take_brokers(struct mirror_source *s, const struct kw_metadata_respo
     for (int32_t i = 0; i < count; i++) {
         const struct kw_metadata_response_broker *b = &m->brokers[i];
         struct mirror_address a;
-        if (b->node_id >= 0 && mirror_address_set(&a, b->host, b->port))
+        if (b->node_id >= 0 && mirror_address_set(&a, kw_str_view(b->host), b->port))
             s->brokers[s->brokers_count++] =
                 (struct mirror_source_broker){b->node_id, kb_strdup(a.host), a.port};
     }

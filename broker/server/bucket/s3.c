@@ -463,7 +463,7 @@ static void *session_open(const struct srv_bucket_setting *setting)
 {
     struct session *s = kb_new(struct session);
     const struct srv_url *e = &setting->endpoint;
-    char *address = srv_format_host_port(e->host, e->port);
+    char *address = kb_address_format(e->host, e->port);
     if (e->port == (e->tls ? 443 : 80))
         *strrchr(address, ':') = '\0';
     s->setting = setting;

@@ -253,7 +253,7 @@ static void apply_old_keys(struct srv_config *c, const char *host_key, const cha
                            char **host, uint16_t *port)
 {
     const char *name = srv_config_has(c, host_key) ? srv_config_text(c, host_key) : *host;
-    char *address = srv_format_host_port(
+    char *address = kb_address_format(
         name, srv_config_has(c, port_key) ? (uint16_t)srv_config_int(c, port_key) : *port);
     char *parsed = NULL;
     bool has_port = strchr(name, ':') != NULL && strchr(name, ':') == strrchr(name, ':');

@@ -10,8 +10,6 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define HOST_SIZE_MAX 255
-
 char *srv_trimmed(const char *text, size_t size)
 {
     for (; size > 0 && isspace((unsigned char)*text); size--)
@@ -67,50 +65,19 @@ bool srv_next_item(const char **at, const char **ret, size_t *ret_size)
     }
 }
 
-static int parse_port(const char *text, size_t size, uint16_t *ret)
-{
-    unsigned long v = 0;
-    if (size == 0 || size > 5)
-        return -KB_EINVAL;
-    for (size_t i = 0; i < size; i++) {
-        if (!isdigit((unsigned char)text[i]))
-            return -KB_EINVAL;
-        v = v * 10 + (unsigned long)(text[i] - '0');
-    }
-    if (v > 65535)
-        return -KB_EINVAL;
-    *ret = (uint16_t)v;
-    return 0;
-}
-
 int srv_parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port)
 {
-    const char *colon = NULL;
-    for (size_t i = 0; i < size; i++) {
-        if (text[i] == ':')
-            colon = text + i;
-        if (!isalnum((unsigned char)text[i]) && strchr("-._%:[]", text[i]) == NULL)
-            return -KB_EINVAL;
-    }
-    if (colon == NULL || parse_port(colon + 1, size - (size_t)(colon + 1 - text), ret_port) < 0)
+    struct kb_address a;
+    if (!kb_address_parse(kb_view_of(text, size), &a) || a.port == KB_NO_PORT ||
+        !kb_host_is_plain(a.host))
         return -KB_EINVAL;
-    size_t host_size = (size_t)(colon - text);
-    if (host_size > HOST_SIZE_MAX)
-        return -KB_EINVAL;
-    if (host_size >= 2 && text[0] == '[' && text[host_size - 1] == ']') {
-        *ret_host = kb_strndup(text + 1, host_size - 2);
-        return 0;
-    }
-    if (memchr(text, ':', host_size) != NULL || memchr(text, '[', host_size) != NULL)
+    const char *host = (const char *)a.host.data;
+    if (host == text &&
+        (memchr(host, ':', a.host.size) != NULL || memchr(host, '[', a.host.size) != NULL))
         return -KB_EINVAL; /* a bare IPv6 address: where would its port begin? */
-    *ret_host = kb_strndup(text, host_size);
+    *ret_host = kb_strndup(host, a.host.size);
+    *ret_port = (uint16_t)a.port;
     return 0;
-}
-
-char *srv_format_host_port(const char *host, uint16_t port)
-{
-    bool bare_v6 = host[0] != '[' && strchr(host, ':') != NULL;
-    return bare_v6 ? kb_asprintf("[%s]:%u", host, port) : kb_asprintf("%s:%u", host, port);
 }
 
 const char *srv_template_hint(const char *text)

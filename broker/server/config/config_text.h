@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/base/address.h"
+
 /* Parsers for the parts of configuration values. */
 
 /* A new string without leading and trailing white space. */
@@ -19,8 +21,6 @@ bool srv_path_is_within(const char *path, const char *directory);
 bool srv_parse_int(const char *text, int64_t *ret);
 /* "host:port", "[v6]:port", ":port"; host in a new string. 0 or -KB_EINVAL. */
 int srv_parse_host_port(const char *text, size_t size, char **ret_host, uint16_t *ret_port);
-/* The inverse, in a new string. */
-char *srv_format_host_port(const char *host, uint16_t port);
 /* A sentence to append to an error if text looks like an unexpanded template, else "". */
 const char *srv_template_hint(const char *text);
 bool srv_is_wildcard(const char *host);

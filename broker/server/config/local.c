@@ -80,7 +80,7 @@ static char *client_address(const struct srv_config *c)
         /* A controller-only node may have no other listener. Its health socket is named after it.
          */
         if ((!l->controller || c->listeners_count == 1) && l->port != 0)
-            return srv_format_host_port(srv_is_wildcard(l->host) ? "127.0.0.1" : l->host, l->port);
+            return kb_address_format(srv_is_wildcard(l->host) ? "127.0.0.1" : l->host, l->port);
     }
     return NULL;
 }

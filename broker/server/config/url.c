@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/server/config/config_text.h"
+#include "proto/base/address.h"
 #include "proto/base/mem.h"
 
 static bool skip(const char **text, size_t *size, const char *prefix)
@@ -19,23 +19,19 @@ static bool skip(const char **text, size_t *size, const char *prefix)
 bool srv_url_parse(const char *text, size_t size, struct srv_url *ret)
 {
     struct srv_url url = {.tls = skip(&text, &size, "https://")};
-    char *host = NULL;
+    struct kb_address a;
     if (!url.tls)
         (void)skip(&text, &size, "http://");
     if (size > 0 && text[size - 1] == '/')
         size--;
-    if (size == 0)
+    if (size == 0 || !kb_address_parse(kb_view_of(text, size), &a) || !kb_host_is_plain(a.host))
         return false;
-    bool has_port = text[size - 1] != ']' && memchr(text, ':', size) != NULL;
-    char *address = kb_asprintf("%.*s%s", (int)size, text,
-                                has_port  ? ""
-                                : url.tls ? ":443"
-                                          : ":80");
-    bool valid = srv_parse_host_port(address, strlen(address), &host, &url.port) == 0 &&
-                 url.port != 0 && strpbrk(host, "[]") == NULL &&
-                 snprintf(url.host, sizeof(url.host), "%s", host) < (int)sizeof(url.host);
-    (void)kb_free(address);
-    (void)kb_free(host);
+    bool bracketed = text[0] == '[';
+    int32_t default_port = url.tls ? 443 : 80;
+    url.port = (uint16_t)(a.port != KB_NO_PORT ? a.port : default_port);
+    bool valid = snprintf(url.host, sizeof(url.host), "%.*s", (int)a.host.size,
+                          (const char *)a.host.data) < (int)sizeof(url.host) &&
+                 url.port != 0 && strpbrk(url.host, bracketed ? "[]" : "[]:") == NULL;
     if (valid)
         *ret = url;
     return valid;
@@ -43,7 +39,7 @@ bool srv_url_parse(const char *text, size_t size, struct srv_url *ret)
 
 char *srv_url_format(const struct srv_url *url)
 {
-    char *address = srv_format_host_port(url->host, url->port);
+    char *address = kb_address_format(url->host, url->port);
     char *text = kb_asprintf("%s://%s", url->tls ? "https" : "http", address);
     (void)kb_free(address);
     return text;
