@@ -245,7 +245,7 @@ static int replay(struct group_shard *s, int64_t producer_id, struct kb_view key
     else if (version == KEY_METADATA && producer_id < 0)
         r = replay_metadata(s, &rd, value, &arena);
     else if (type != NULL && producer_id < 0)
-        r = type->replay(s, key, value);
+        r = group_type_replay(s, key, value);
     kb_arena_release(&arena);
     group_charge(s);
     return r;

@@ -26,14 +26,25 @@ struct group_offset_rules {
     struct group_committer *(*committer)(const struct group *g, struct kw_str member_id);
 };
 
+/* The key of a record of such a group. Its strings are borrowed. */
+struct group_key {
+    int16_t type;
+    struct kw_str group_id;
+    struct kw_str name; /* a member id or pattern; null if the record is about the whole group */
+};
+
 struct group_type {
     const char *name; /* group type and protocol type in ListGroups */
     /* NULL: OffsetCommit and OffsetDelete return GROUP_ID_NOT_FOUND. */
     const struct group_offset_rules *offsets;
-    /* record_type is the int16 that begins a key. */
-    bool (*has_record)(int16_t record_type);
-    /* As group_shard_replay, for such a record. */
-    int (*replay)(struct group_shard *s, struct kb_view key, struct kb_view value);
+    /* Bit n: it has records of key type n, without and with a name. */
+    uint32_t group_records, named_records;
+    /* Each step of a command reads the result of the last, so a record is applied when written. */
+    bool applies_at_once;
+    /* value is positioned behind its version, or is NULL for a tombstone. 0, or negative if it is
+     * corrupt, and then nothing has changed. */
+    int (*apply)(struct group_shard *s, const struct group_key *key, struct kw_reader *value,
+                 struct kb_arena *scratch);
     const char *(*state_name)(const struct group *g);
     /* The log is loaded: start the sessions with group_heap_want. */
     void (*start)(struct group *g, struct coord_now now, struct coord_effects *fx);
@@ -50,6 +61,26 @@ struct group_type {
 
 /* NULL for the records of classic groups and offsets, and for unknown ones. */
 const struct group_type *group_type_of_record(int16_t record_type);
+/* As group_shard_replay, for a record that has a type. */
+int group_type_replay(struct group_shard *s, struct kb_view key, struct kb_view value);
+
+/* A record that is being written. Between begin and finish, write version 0 of its value to w. */
+struct group_draft {
+    struct kw_writer w;
+    struct kb_arena arena; /* for the value's arrays; it has no limit */
+    /* Private. */
+    struct group_shard *shard_;
+    const struct group_type *type_;
+    struct kb_chain chain_;
+    size_t key_size_;
+};
+void group_draft_begin(struct group_draft *d, const struct group *g, int16_t type,
+                       struct kw_str name);
+/* Adds the record to fx, and releases the draft. */
+void group_draft_finish(struct group_draft *d, struct coord_effects *fx);
+void group_write_tombstone(const struct group *g, int16_t type, struct kw_str name,
+                           struct coord_effects *fx);
+
 /* NULL if g is NULL, classic, or of a type without offsets. */
 const struct group_offset_rules *group_offset_rules(const struct group *g);
 /* For replay. Releases the state of the previous type. NULL makes the group classic. */

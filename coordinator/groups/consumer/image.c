@@ -291,72 +291,38 @@ static void apply(struct group_shard *s, const struct record *r)
 
 /* ---- decoding ---- */
 
-bool consumer_is_key_type(int16_t type)
+static int read_value(struct kw_reader *rd, struct kb_arena *arena, struct record *r)
 {
-    return type == CONSUMER_KEY_EPOCH || type == CONSUMER_KEY_PATTERN ||
-           (type >= CONSUMER_KEY_MEMBER && type <= CONSUMER_KEY_CURRENT);
-}
-
-static bool read_key(struct kb_view key, struct record *r)
-{
-    struct kw_reader rd;
-    memset(r, 0, sizeof(*r));
-    kw_reader_init(&rd, key.data, key.size);
-    r->type = (enum consumer_key)kw_get_int16(&rd);
-    r->group_id = kw_get_str(&rd, false, false);
-    if (r->type != CONSUMER_KEY_EPOCH && r->type != CONSUMER_KEY_TARGET_EPOCH)
-        r->name = kw_get_str(&rd, false, false);
-    return kw_reader_ok(&rd);
-}
-
-static int read_value(struct kb_view value, struct kb_arena *arena, struct record *r)
-{
-    struct kw_reader rd;
-    kw_reader_init(&rd, value.data, value.size);
-    if (kw_get_int16(&rd) != 0)
-        return GROUP_REPLAY_IGNORED;
     switch (r->type) {
     case CONSUMER_KEY_EPOCH:
-        return kw_consumer_group_metadata_value_read(&rd, 0, arena, &r->epoch);
+        return kw_consumer_group_metadata_value_read(rd, 0, arena, &r->epoch);
     case CONSUMER_KEY_MEMBER:
-        return kw_consumer_group_member_metadata_value_read(&rd, 0, arena, &r->member);
+        return kw_consumer_group_member_metadata_value_read(rd, 0, arena, &r->member);
     case CONSUMER_KEY_TARGET_EPOCH:
-        return kw_consumer_group_target_assignment_metadata_value_read(&rd, 0, arena,
+        return kw_consumer_group_target_assignment_metadata_value_read(rd, 0, arena,
                                                                        &r->target_epoch);
     case CONSUMER_KEY_TARGET:
-        return kw_consumer_group_target_assignment_member_value_read(&rd, 0, arena, &r->target);
+        return kw_consumer_group_target_assignment_member_value_read(rd, 0, arena, &r->target);
     case CONSUMER_KEY_CURRENT:
-        return kw_consumer_group_current_member_assignment_value_read(&rd, 0, arena, &r->current);
+        return kw_consumer_group_current_member_assignment_value_read(rd, 0, arena, &r->current);
     case CONSUMER_KEY_PATTERN:
-        return kw_consumer_group_regular_expression_value_read(&rd, 0, arena, &r->pattern);
+        return kw_consumer_group_regular_expression_value_read(rd, 0, arena, &r->pattern);
     }
-    return GROUP_REPLAY_IGNORED;
+    return -KB_ECORRUPT;
 }
 
-int consumer_apply(struct group_shard *s, struct kb_view key, struct kb_view value)
+int consumer_apply(struct group_shard *s, const struct group_key *key, struct kw_reader *value,
+                   struct kb_arena *scratch)
 {
     struct record record;
-    struct kb_arena arena;
-    if (!read_key(key, &record))
-        return -KB_ECORRUPT;
-    kb_arena_init(&arena, SIZE_MAX / 2);
-    record.tombstone = value.data == NULL;
-    int r = record.tombstone ? 0 : read_value(value, &arena, &record);
+    memset(&record, 0,
+           sizeof(record)); /* an initializer would clear only one member of the union */
+    record.type = (enum consumer_key)key->type;
+    record.group_id = key->group_id;
+    record.name = key->name;
+    record.tombstone = value == NULL;
+    int r = record.tombstone ? 0 : read_value(value, scratch, &record);
     if (r == 0)
         apply(s, &record);
-    kb_arena_release(&arena);
-    return r < 0 ? -KB_ECORRUPT : r;
-}
-
-int consumer_replay(struct group_shard *s, struct kb_view key, struct kb_view value)
-{
-    struct record record;
-    if (!read_key(key, &record))
-        return -KB_ECORRUPT;
-    /* A running shard applied the record when it wrote it, but could not free the group then. */
-    int r = s->loaded ? GROUP_REPLAY_DONE : consumer_apply(s, key, value);
-    struct group *g = group_find(s, record.group_id);
-    if (g != NULL)
-        group_drop_if_nothing(g);
     return r;
 }

@@ -113,9 +113,8 @@ static inline bool consumer_is_empty(const struct group *g)
 
 /* ---- image.c ---- */
 
-bool consumer_is_key_type(int16_t type);
-int consumer_replay(struct group_shard *s, struct kb_view key, struct kb_view value);
-int consumer_apply(struct group_shard *s, struct kb_view key, struct kb_view value);
+int consumer_apply(struct group_shard *s, const struct group_key *key, struct kw_reader *value,
+                   struct kb_arena *scratch);
 void consumer_release(struct group *g);
 struct consumer_member *consumer_member_find(const struct consumer_group *c, struct kw_str id);
 struct consumer_member *consumer_member_find_static(const struct consumer_group *c,

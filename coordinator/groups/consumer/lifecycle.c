@@ -65,8 +65,11 @@ static enum kw_error remove_group(struct group *g, struct coord_effects *fx)
 const struct group_type consumer_group_type = {
     .name = "consumer",
     .offsets = &consumer_offset_rules,
-    .has_record = consumer_is_key_type,
-    .replay = consumer_replay,
+    .group_records = 1U << CONSUMER_KEY_EPOCH | 1U << CONSUMER_KEY_TARGET_EPOCH,
+    .named_records = 1U << CONSUMER_KEY_MEMBER | 1U << CONSUMER_KEY_TARGET |
+                     1U << CONSUMER_KEY_CURRENT | 1U << CONSUMER_KEY_PATTERN,
+    .applies_at_once = true,
+    .apply = consumer_apply,
     .state_name = consumer_state_name,
     .start = start,
     .timers = timers,

@@ -2,75 +2,35 @@
  * and each step reads the result of the last. So a record is replayed as soon as it is written. */
 #include "coordinator/groups/consumer/internal.h"
 
-struct draft {
-    struct group_shard *shard;
-    struct kb_chain chain;
-    struct kw_writer w;
-    size_t key_size;
-    struct kb_arena arena;
-};
-
-static void begin_key(struct draft *d, const struct group *g, enum consumer_key type,
-                      struct kw_str name)
-{
-    *d = (struct draft){.shard = g->shard};
-    kb_arena_init(&d->arena, SIZE_MAX / 2);
-    kw_writer_init(&d->w, &d->chain);
-    kw_put_int16(&d->w, (int16_t)type);
-    kw_put_str(&d->w, false, false, g->id);
-    if (name.data != NULL)
-        kw_put_str(&d->w, false, false, name);
-    d->key_size = (size_t)d->w.size;
-}
-
-static void begin(struct draft *d, const struct group *g, enum consumer_key type,
-                  struct kw_str name)
-{
-    begin_key(d, g, type, name);
-    kw_put_int16(&d->w, 0);
-}
-
-static void finish(struct draft *d, struct coord_effects *fx)
-{
-    struct kb_view key;
-    struct kb_view value;
-    KB_ASSERT(!d->arena.failed);
-    group_record_add(d->shard, &d->w, &d->chain, d->key_size, d->w.size == d->key_size, fx);
-    kb_arena_release(&d->arena);
-    coord_effects_record(fx, fx->records_count - 1, &key, &value);
-    int r = consumer_apply(d->shard, key, value);
-    KB_ASSERT(r == GROUP_REPLAY_DONE);
-}
-
 void consumer_write_epoch(struct group *g, int32_t epoch, int64_t topics_hash,
                           struct coord_effects *fx)
 {
     const struct kw_consumer_group_metadata_value v = {.epoch = epoch,
                                                        .metadata_hash = topics_hash};
-    struct draft d;
-    begin(&d, g, CONSUMER_KEY_EPOCH, kw_str_null());
+    struct group_draft d;
+    group_draft_begin(&d, g, CONSUMER_KEY_EPOCH, kw_str_null());
     kw_consumer_group_metadata_value_write(&d.w, 0, &v);
-    finish(&d, fx);
+    group_draft_finish(&d, fx);
 }
 
 void consumer_write_target_epoch(const struct consumer_command *cmd, int32_t epoch)
 {
     const struct kw_consumer_group_target_assignment_metadata_value v = {
         .assignment_epoch = epoch, .assignment_timestamp = cmd->now.wall_ms};
-    struct draft d;
-    begin(&d, cmd->c->group, CONSUMER_KEY_TARGET_EPOCH, kw_str_null());
+    struct group_draft d;
+    group_draft_begin(&d, cmd->c->group, CONSUMER_KEY_TARGET_EPOCH, kw_str_null());
     kw_consumer_group_target_assignment_metadata_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 struct consumer_member *
 consumer_write_member(const struct consumer_command *cmd, struct kw_str id,
                       const struct kw_consumer_group_member_metadata_value *info)
 {
-    struct draft d;
-    begin(&d, cmd->c->group, CONSUMER_KEY_MEMBER, id);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->c->group, CONSUMER_KEY_MEMBER, id);
     kw_consumer_group_member_metadata_value_write(&d.w, 0, info);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
     return consumer_member_find(cmd->c, id);
 }
 
@@ -78,8 +38,8 @@ void consumer_write_target(const struct consumer_command *cmd, const struct cons
                            const struct consumer_set *target)
 {
     struct kw_consumer_group_target_assignment_member_value v = {0};
-    struct draft d;
-    begin(&d, cmd->c->group, CONSUMER_KEY_TARGET, m->id);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->c->group, CONSUMER_KEY_TARGET, m->id);
     v.topic_partitions = kb_arena_calloc(&d.arena, consumer_set_topics(target),
                                          sizeof(*v.topic_partitions));
     for (struct consumer_run run = {0}; consumer_set_next(target, &d.arena, &run);)
@@ -87,7 +47,7 @@ void consumer_write_target(const struct consumer_command *cmd, const struct cons
             (struct kw_consumer_group_target_assignment_member_value_topic){run.topic_id,
                                                                             run.indexes, run.count};
     kw_consumer_group_target_assignment_member_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 static struct kw_consumer_group_current_member_assignment_value_topic *
@@ -112,14 +72,14 @@ void consumer_write_current(const struct consumer_command *cmd, const struct con
         .member_epoch = current->epoch,
         .previous_member_epoch = current->previous_epoch,
         .state = (int8_t)current->state};
-    struct draft d;
-    begin(&d, cmd->c->group, CONSUMER_KEY_CURRENT, m->id);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->c->group, CONSUMER_KEY_CURRENT, m->id);
     v.assigned_partitions = owned_topics(&current->assigned, &d.arena,
                                          &v.assigned_partitions_count);
     v.partitions_pending_revocation = owned_topics(&current->revoking, &d.arena,
                                                    &v.partitions_pending_revocation_count);
     kw_consumer_group_current_member_assignment_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 void consumer_write_pattern(const struct consumer_command *cmd, const struct consumer_pattern *p,
@@ -127,28 +87,20 @@ void consumer_write_pattern(const struct consumer_command *cmd, const struct con
 {
     const struct kw_consumer_group_regular_expression_value v = {
         .topics = topics->items, .topics_count = topics->count, .timestamp = cmd->now.wall_ms};
-    struct draft d;
-    begin(&d, cmd->c->group, CONSUMER_KEY_PATTERN, p->text);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->c->group, CONSUMER_KEY_PATTERN, p->text);
     kw_consumer_group_regular_expression_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 /* ---- tombstones ---- */
 
-static void delete_key(const struct group *g, enum consumer_key type, struct kw_str name,
-                       struct coord_effects *fx)
-{
-    struct draft d;
-    begin_key(&d, g, type, name);
-    finish(&d, fx);
-}
-
 void consumer_delete_member(const struct consumer_command *cmd, struct consumer_member *m)
 {
     struct kw_str id = group_str_dup(m->id);
-    delete_key(cmd->c->group, CONSUMER_KEY_CURRENT, id, cmd->fx);
-    delete_key(cmd->c->group, CONSUMER_KEY_TARGET, id, cmd->fx);
-    delete_key(cmd->c->group, CONSUMER_KEY_MEMBER, id, cmd->fx);
+    group_write_tombstone(cmd->c->group, CONSUMER_KEY_CURRENT, id, cmd->fx);
+    group_write_tombstone(cmd->c->group, CONSUMER_KEY_TARGET, id, cmd->fx);
+    group_write_tombstone(cmd->c->group, CONSUMER_KEY_MEMBER, id, cmd->fx);
     group_str_free(&id);
 }
 
@@ -158,7 +110,7 @@ void consumer_delete_unused_patterns(const struct consumer_command *cmd)
     for (struct consumer_pattern *p = cmd->c->patterns; p != NULL; p = next) {
         next = p->hh.next;
         if (p->users == 0)
-            delete_key(cmd->c->group, CONSUMER_KEY_PATTERN, p->text, cmd->fx);
+            group_write_tombstone(cmd->c->group, CONSUMER_KEY_PATTERN, p->text, cmd->fx);
     }
 }
 
@@ -168,8 +120,8 @@ void consumer_delete(struct group *g, struct coord_effects *fx)
     while (cmd.c->members != NULL)
         consumer_delete_member(&cmd, cmd.c->members);
     consumer_delete_unused_patterns(&cmd);
-    delete_key(g, CONSUMER_KEY_TARGET_EPOCH, kw_str_null(), fx);
-    delete_key(g, CONSUMER_KEY_EPOCH, kw_str_null(), fx);
+    group_write_tombstone(g, CONSUMER_KEY_TARGET_EPOCH, kw_str_null(), fx);
+    group_write_tombstone(g, CONSUMER_KEY_EPOCH, kw_str_null(), fx);
     KB_ASSERT(g->type == NULL);
     group_heap_set(g, UINT64_MAX);
 }

@@ -178,8 +178,9 @@ static void dump(const struct group *g, struct kb_buf *out)
 
 const struct group_type group_share_type = {
     .name = "share",
-    .has_record = group_share_is_record,
-    .replay = group_share_replay,
+    .group_records = 1U << GROUP_SHARE_KEY_GROUP,
+    .named_records = 1U << GROUP_SHARE_KEY_MEMBER | 1U << GROUP_SHARE_KEY_CURRENT,
+    .apply = group_share_apply,
     .state_name = state_name,
     .start = group_share_timers,
     .timers = group_share_timers,

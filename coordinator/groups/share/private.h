@@ -42,8 +42,10 @@ void group_share_release(struct group *g);
 
 /* ---- records.c ---- */
 
-bool group_share_is_record(int16_t type);
-int group_share_replay(struct group_shard *s, struct kb_view key, struct kb_view value);
+enum { GROUP_SHARE_KEY_MEMBER = 10, GROUP_SHARE_KEY_GROUP = 11, GROUP_SHARE_KEY_CURRENT = 14 };
+
+int group_share_apply(struct group_shard *s, const struct group_key *key, struct kw_reader *value,
+                      struct kb_arena *scratch);
 void group_share_record_epoch(struct group *g, int32_t epoch, struct coord_effects *fx);
 void group_share_record_deletion(struct group *g, struct coord_effects *fx);
 /* v is NULL for a tombstone. */

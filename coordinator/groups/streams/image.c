@@ -343,78 +343,40 @@ static void apply(struct group_shard *s, const struct record *r)
 
 /* ---- decoding ---- */
 
-bool streams_has_record(int16_t record_type)
+static int read_value(struct kw_reader *rd, struct kb_arena *arena, struct record *r)
 {
-    return record_type == STREAMS_KEY_EPOCH ||
-           (record_type >= STREAMS_KEY_MEMBER && record_type <= STREAMS_KEY_TOPOLOGY);
-}
-
-static bool read_key(struct kb_view key, struct record *r)
-{
-    struct kw_reader rd;
-    memset(r, 0, sizeof(*r));
-    kw_reader_init(&rd, key.data, key.size);
-    r->type = (enum streams_key)kw_get_int16(&rd);
-    r->group_id = kw_get_str(&rd, false, false);
-    if (r->type == STREAMS_KEY_MEMBER || r->type == STREAMS_KEY_TARGET ||
-        r->type == STREAMS_KEY_CURRENT)
-        r->member_id = kw_get_str(&rd, false, false);
-    return kw_reader_ok(&rd);
-}
-
-static int read_value(struct kb_view value, struct kb_arena *arena, struct record *r)
-{
-    struct kw_reader rd;
     const char *why = NULL;
-    kw_reader_init(&rd, value.data, value.size);
-    int16_t version = kw_get_int16(&rd);
-    if (!kw_reader_ok(&rd))
-        return -KB_ECORRUPT;
-    if (version != 0)
-        return GROUP_REPLAY_IGNORED;
     switch (r->type) {
     case STREAMS_KEY_EPOCH:
-        return kw_streams_group_metadata_value_read(&rd, 0, arena, &r->epoch);
+        return kw_streams_group_metadata_value_read(rd, 0, arena, &r->epoch);
     case STREAMS_KEY_MEMBER:
-        return kw_streams_group_member_metadata_value_read(&rd, 0, arena, &r->member);
+        return kw_streams_group_member_metadata_value_read(rd, 0, arena, &r->member);
     case STREAMS_KEY_TARGET_EPOCH:
-        return kw_streams_group_target_assignment_metadata_value_read(&rd, 0, arena,
+        return kw_streams_group_target_assignment_metadata_value_read(rd, 0, arena,
                                                                       &r->target_epoch);
     case STREAMS_KEY_TARGET:
-        return kw_streams_group_target_assignment_member_value_read(&rd, 0, arena, &r->target);
+        return kw_streams_group_target_assignment_member_value_read(rd, 0, arena, &r->target);
     case STREAMS_KEY_CURRENT:
-        return kw_streams_group_current_member_assignment_value_read(&rd, 0, arena, &r->current);
+        return kw_streams_group_current_member_assignment_value_read(rd, 0, arena, &r->current);
     case STREAMS_KEY_TOPOLOGY:
-        r->topology = streams_topology_new(kb_view_of(rd.next, kw_reader_left(&rd)), &why);
+        r->topology = streams_topology_new(kb_view_of(rd->next, kw_reader_left(rd)), &why);
         return r->topology != NULL ? 0 : -KB_ECORRUPT;
     }
-    return GROUP_REPLAY_IGNORED;
+    return -KB_ECORRUPT;
 }
 
-int streams_apply(struct group_shard *s, struct kb_view key, struct kb_view value)
+int streams_apply(struct group_shard *s, const struct group_key *key, struct kw_reader *value,
+                  struct kb_arena *scratch)
 {
     struct record record;
-    struct kb_arena arena;
-    if (!read_key(key, &record))
-        return -KB_ECORRUPT;
-    kb_arena_init(&arena, SIZE_MAX / 2);
-    record.tombstone = value.data == NULL;
-    int r = record.tombstone ? 0 : read_value(value, &arena, &record);
+    memset(&record, 0,
+           sizeof(record)); /* an initializer would clear only one member of the union */
+    record.type = (enum streams_key)key->type;
+    record.group_id = key->group_id;
+    record.member_id = key->name;
+    record.tombstone = value == NULL;
+    int r = record.tombstone ? 0 : read_value(value, scratch, &record);
     if (r == 0)
         apply(s, &record);
-    kb_arena_release(&arena);
-    return r < 0 ? -KB_ECORRUPT : r;
-}
-
-int streams_replay(struct group_shard *s, struct kb_view key, struct kb_view value)
-{
-    struct record record;
-    if (!read_key(key, &record))
-        return -KB_ECORRUPT;
-    /* A running shard applied the record when it wrote it, but could not free the group then. */
-    int r = s->loaded ? GROUP_REPLAY_DONE : streams_apply(s, key, value);
-    struct group *g = group_find(s, record.group_id);
-    if (g != NULL)
-        group_drop_if_nothing(g);
     return r;
 }

@@ -106,9 +106,8 @@ static inline bool streams_is_reconciled(const struct streams_group *sg,
 
 /* ---- image.c ---- */
 
-bool streams_has_record(int16_t record_type);
-int streams_apply(struct group_shard *s, struct kb_view key, struct kb_view value);
-int streams_replay(struct group_shard *s, struct kb_view key, struct kb_view value);
+int streams_apply(struct group_shard *s, const struct group_key *key, struct kw_reader *value,
+                  struct kb_arena *scratch);
 void streams_release(struct group *g);
 struct streams_member *streams_member_find(const struct streams_group *sg, struct kw_str id);
 struct streams_member *streams_member_find_static(const struct streams_group *sg,

@@ -158,8 +158,12 @@ static const struct group_offset_rules offset_rules = {
 const struct group_type streams_group_type = {
     .name = "streams",
     .offsets = &offset_rules,
-    .has_record = streams_has_record,
-    .replay = streams_replay,
+    .group_records = 1U << STREAMS_KEY_EPOCH | 1U << STREAMS_KEY_TARGET_EPOCH |
+                     1U << STREAMS_KEY_TOPOLOGY,
+    .named_records = 1U << STREAMS_KEY_MEMBER | 1U << STREAMS_KEY_TARGET |
+                     1U << STREAMS_KEY_CURRENT,
+    .applies_at_once = true,
+    .apply = streams_apply,
     .state_name = streams_state_name,
     .start = start,
     .timers = timers,

@@ -2,86 +2,46 @@
  * replayed as soon as it is written. */
 #include "coordinator/groups/streams/internal.h"
 
-struct draft {
-    struct group_shard *shard;
-    struct kb_chain chain;
-    struct kw_writer w;
-    size_t key_size;
-    struct kb_arena arena;
-};
-
-static void begin_key(struct draft *d, const struct group *g, enum streams_key type,
-                      struct kw_str member_id)
-{
-    *d = (struct draft){.shard = g->shard};
-    kb_arena_init(&d->arena, SIZE_MAX / 2);
-    kw_writer_init(&d->w, &d->chain);
-    kw_put_int16(&d->w, (int16_t)type);
-    kw_put_str(&d->w, false, false, g->id);
-    if (member_id.data != NULL)
-        kw_put_str(&d->w, false, false, member_id);
-    d->key_size = (size_t)d->w.size;
-}
-
-static void begin(struct draft *d, const struct group *g, enum streams_key type,
-                  struct kw_str member_id)
-{
-    begin_key(d, g, type, member_id);
-    kw_put_int16(&d->w, 0);
-}
-
-static void finish(struct draft *d, struct coord_effects *fx)
-{
-    struct kb_view key;
-    struct kb_view value;
-    KB_ASSERT(!d->arena.failed);
-    group_record_add(d->shard, &d->w, &d->chain, d->key_size, d->w.size == d->key_size, fx);
-    kb_arena_release(&d->arena);
-    coord_effects_record(fx, fx->records_count - 1, &key, &value);
-    int r = streams_apply(d->shard, key, value);
-    KB_ASSERT(r == GROUP_REPLAY_DONE);
-}
-
 void streams_write_topology(struct group *g, struct kb_view encoded, struct coord_effects *fx)
 {
-    struct draft d;
-    begin(&d, g, STREAMS_KEY_TOPOLOGY, kw_str_null());
+    struct group_draft d;
+    group_draft_begin(&d, g, STREAMS_KEY_TOPOLOGY, kw_str_null());
     kw_put_raw(&d.w, encoded.data, encoded.size);
-    finish(&d, fx);
+    group_draft_finish(&d, fx);
 }
 
 void streams_write_epoch(const struct streams_command *cmd, int32_t epoch, int64_t layout_hash,
                          int32_t validated_epoch)
 {
     struct kw_streams_group_metadata_value v;
-    struct draft d;
+    struct group_draft d;
     kw_streams_group_metadata_value_init(&v);
     v.epoch = epoch;
     v.metadata_hash = layout_hash;
     v.validated_topology_epoch = validated_epoch;
-    begin(&d, cmd->sg->group, STREAMS_KEY_EPOCH, kw_str_null());
+    group_draft_begin(&d, cmd->sg->group, STREAMS_KEY_EPOCH, kw_str_null());
     kw_streams_group_metadata_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 void streams_write_target_epoch(const struct streams_command *cmd, int32_t epoch)
 {
     const struct kw_streams_group_target_assignment_metadata_value v = {
         .assignment_epoch = epoch, .assignment_timestamp = cmd->now.wall_ms};
-    struct draft d;
-    begin(&d, cmd->sg->group, STREAMS_KEY_TARGET_EPOCH, kw_str_null());
+    struct group_draft d;
+    group_draft_begin(&d, cmd->sg->group, STREAMS_KEY_TARGET_EPOCH, kw_str_null());
     kw_streams_group_target_assignment_metadata_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 struct streams_member *
 streams_write_member(const struct streams_command *cmd, struct kw_str id,
                      const struct kw_streams_group_member_metadata_value *info)
 {
-    struct draft d;
-    begin(&d, cmd->sg->group, STREAMS_KEY_MEMBER, id);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->sg->group, STREAMS_KEY_MEMBER, id);
     kw_streams_group_member_metadata_value_write(&d.w, 0, info);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
     return streams_member_find(cmd->sg, id);
 }
 
@@ -90,14 +50,14 @@ void streams_write_target(const struct streams_command *cmd, const struct stream
 {
     const struct streams_topology *t = cmd->sg->topology;
     struct kw_streams_group_target_assignment_member_value v = {0};
-    struct draft d;
-    begin(&d, cmd->sg->group, STREAMS_KEY_TARGET, m->id);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->sg->group, STREAMS_KEY_TARGET, m->id);
     STREAMS_FILL_TASKS(v.active_tasks, streams_runs_of(t, target, STREAMS_ACTIVE, &d.arena),
                        &d.arena);
     STREAMS_FILL_TASKS(v.standby_tasks, streams_runs_of(t, target, STREAMS_STANDBY, &d.arena),
                        &d.arena);
     kw_streams_group_target_assignment_member_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 static struct kw_streams_group_current_member_assignment_value_tasks *
@@ -132,8 +92,8 @@ void streams_write_current(const struct streams_command *cmd, const struct strea
         .member_epoch = current->epoch,
         .previous_member_epoch = current->previous_epoch,
         .state = (int8_t)((int)current->state + STREAMS_STATE_BASE)};
-    struct draft d;
-    begin(&d, cmd->sg->group, STREAMS_KEY_CURRENT, m->id);
+    struct group_draft d;
+    group_draft_begin(&d, cmd->sg->group, STREAMS_KEY_CURRENT, m->id);
     v.active_tasks = held_tasks(t, &current->assigned, STREAMS_ACTIVE, &d.arena,
                                 &v.active_tasks_count);
     v.standby_tasks = held_tasks(t, &current->assigned, STREAMS_STANDBY, &d.arena,
@@ -144,26 +104,18 @@ void streams_write_current(const struct streams_command *cmd, const struct strea
                                                     &d.arena,
                                                     &v.standby_tasks_pending_revocation_count);
     kw_streams_group_current_member_assignment_value_write(&d.w, 0, &v);
-    finish(&d, cmd->fx);
+    group_draft_finish(&d, cmd->fx);
 }
 
 /* ---- tombstones ---- */
-
-static void delete_key(const struct group *g, enum streams_key type, struct kw_str member_id,
-                       struct coord_effects *fx)
-{
-    struct draft d;
-    begin_key(&d, g, type, member_id);
-    finish(&d, fx);
-}
 
 void streams_delete_member(const struct streams_command *cmd, struct streams_member *m)
 {
     const struct group *g = cmd->sg->group;
     struct kw_str id = group_str_dup(m->id);
-    delete_key(g, STREAMS_KEY_CURRENT, id, cmd->fx);
-    delete_key(g, STREAMS_KEY_TARGET, id, cmd->fx);
-    delete_key(g, STREAMS_KEY_MEMBER, id, cmd->fx);
+    group_write_tombstone(g, STREAMS_KEY_CURRENT, id, cmd->fx);
+    group_write_tombstone(g, STREAMS_KEY_TARGET, id, cmd->fx);
+    group_write_tombstone(g, STREAMS_KEY_MEMBER, id, cmd->fx);
     group_str_free(&id);
 }
 
@@ -172,9 +124,9 @@ void streams_delete(struct group *g, struct coord_effects *fx)
     const struct streams_command cmd = {.sg = g->typed, .fx = fx};
     while (g->type != NULL && cmd.sg->members != NULL)
         streams_delete_member(&cmd, cmd.sg->members);
-    delete_key(g, STREAMS_KEY_TARGET_EPOCH, kw_str_null(), fx);
-    delete_key(g, STREAMS_KEY_EPOCH, kw_str_null(), fx);
-    delete_key(g, STREAMS_KEY_TOPOLOGY, kw_str_null(), fx);
+    group_write_tombstone(g, STREAMS_KEY_TARGET_EPOCH, kw_str_null(), fx);
+    group_write_tombstone(g, STREAMS_KEY_EPOCH, kw_str_null(), fx);
+    group_write_tombstone(g, STREAMS_KEY_TOPOLOGY, kw_str_null(), fx);
     KB_ASSERT(g->type == NULL);
     group_heap_set(g, UINT64_MAX);
 }
