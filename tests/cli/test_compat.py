@@ -103,7 +103,7 @@ def topics(sh):
     sh.expect(f"{TOPICS} --describe --unavailable-partitions")
     sh.expect(f"{TOPICS} --delete --topic t", f"{TOPIC_ERROR}Topic 't' does not exist as expected\n", 1)
     sh.expect(f"{TOPICS} --delete --topic t --if-exists")
-    for pattern in ("(?!t1).*", "t1x+?", r"\D1", "*", "[t"):
+    for pattern in ("(?P<name>t1)", "(?U)t1", "*", "[t"):
         sh.expect(f"{TOPICS} --delete --topic '{pattern}'", code=1, err="not a supported regular expression")
     # More topics than one admin command takes.
     for prefix in "xy":
@@ -111,7 +111,9 @@ def topics(sh):
     for broker in sh.cluster.brokers:
         sh.out(f"kvorum topic describe y-32 -b {broker.host}:{broker.port}")
     sh.expect(rf"{TOPICS} --list --topic 't1, x[\-_]3\d'", "t1\nx-30\nx-31\nx-32\n")
-    sh.expect(f"{TOPICS} --delete --topic '[xy]-.*'")
+    sh.expect(rf"{TOPICS} --list --topic '\D1+?'", "t1\n")
+    sh.expect(f"{TOPICS} --delete --topic '(.*|.*|.*){{40}}[!?]'", code=1, err="too many steps")
+    sh.expect(f"{TOPICS} --delete --topic '(?!t1).*'")
     eventually(sh, f"{TOPICS} --list", "t1\n")
 
 

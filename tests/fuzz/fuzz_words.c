@@ -15,6 +15,7 @@
 #include "broker/cli/util/args.h"
 #include "broker/cli/util/format.h"
 #include "broker/cli/util/units.h"
+#include "broker/tls/pattern.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"
 #include "tests/fuzz/input.h"
@@ -86,9 +87,7 @@ static void check_text(const char *word)
     cli_escape_controls(kw_str_of(word), &b);
     for (size_t i = 0; i < b.size; i++)
         KB_ASSERT(b.data[i] >= ' ');
-    b.size = 0;
-    if (compat_pattern_translate(word, &b))
-        KB_ASSERT(strlen((const char *)b.data) + 1 == b.size);
+    (void)tls_pattern_free(compat_pattern_compile(word));
     kb_buf_release(&b);
 }
 

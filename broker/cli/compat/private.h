@@ -99,8 +99,8 @@ int64_t compat_millis(const struct compat_line *line, const char *key, int64_t f
 
 /* ---- pattern.c ---- */
 
-/* Append the POSIX form of a Java topic pattern, with a NUL. False if it has none. */
-bool compat_pattern_translate(const char *pattern, struct kb_buf *ret);
+/* NULL if the topic pattern is invalid. The caller frees the result (tls/pattern.h). */
+struct tls_pattern *compat_pattern_compile(const char *pattern);
 /* Append to the array `names` the sorted topics of the client's metadata that match. Without
  * `internal`, an internal topic matches only its exact name. */
 int compat_match_topics(const struct cli_client *c, const char *pattern, bool internal,
