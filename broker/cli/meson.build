@@ -21,7 +21,7 @@ cli_lib = static_library('cli', files(
     'client/tunnel.c',
     'client/wire.c',
     'client/wire_codec.c',
-    'client/wire_login.c',
+    'client/wire_handshake.c',
     'client/wire_metadata.c',
     'cmd/access/acl.c',
     'cmd/access/acl_check.c',
@@ -185,7 +185,7 @@ cli_lib = static_library('cli', files(
     'util/watch.c',
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
-  include_directories: root_inc, dependencies: [log_dep, kw_dep, kc_dep, ks_dep, tls_dep, kerb_dep, jansson_dep, smartcols_dep],
+  include_directories: root_inc, dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, jansson_dep, smartcols_dep],
   implicit_include_directories: false, override_options: seldom_run)
 cli_dep = declare_dependency(link_with: cli_lib, include_directories: root_inc,
-  dependencies: [log_dep, kw_dep, kc_dep, ks_dep, tls_dep, kerb_dep, jansson_dep, smartcols_dep])
+  dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, jansson_dep, smartcols_dep])

@@ -328,6 +328,15 @@ SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char 
     return context;
 }
 
+SSL_CTX *tls_client_context_new(const char *(*lookup)(const void *arg, const char *key),
+                                const void *arg, bool *ret_verifies_host, char **ret_why)
+{
+    const struct tls_settings s = tls_settings_of(lookup, arg);
+    const char *host_check = lookup(arg, "ssl.endpoint.identification.algorithm");
+    *ret_verifies_host = host_check == NULL || host_check[0] != '\0';
+    return tls_context_new(&s, TLS_CLIENT, ret_why);
+}
+
 static int64_t earliest_expiry_ms(int64_t earliest_ms, const X509 *certificate)
 {
     int64_t expiry_ms = tls_certificate_expiry_ms(certificate);

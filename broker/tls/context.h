@@ -43,6 +43,9 @@ SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char 
 /* The same, and appends a space and a sentence for each thing that the operator should change. */
 SSL_CTX *tls_context_load(const struct tls_settings *s, enum tls_role role, struct kb_buf *warnings,
                           char **ret_why);
+/* tls_context_new for the properties of a Kafka client. */
+SSL_CTX *tls_client_context_new(const char *(*lookup)(const void *arg, const char *key),
+                                const void *arg, bool *ret_verifies_host, char **ret_why);
 /* Applies the settings to a new context that another library made. NULL, or a new error. */
 char *tls_context_configure(SSL_CTX *context, const struct tls_settings *s, enum tls_role role,
                             struct kb_buf *warnings);

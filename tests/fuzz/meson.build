@@ -11,6 +11,7 @@ fuzz_targets = {
   'dump': [cli_dep],
   'frame': [node_dep],
   'groups': [group_dep],
+  'handshake': [kcl_dep],
   'jaas': [ks_dep],
   'http': [http_dep],
   'journal': [log_dep],

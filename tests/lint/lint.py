@@ -18,7 +18,7 @@ import references
 import sublayers
 import tidy
 
-ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "replication/log", "replication/replica",
+ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "proto/client", "replication/log", "replication/replica",
          "replication/tier",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
          "coordinator/transactions", "coordinator/share", "broker/node", "broker/api",

@@ -122,9 +122,7 @@ static int choose_version(struct cli_request *r)
     r->version = 0;
     if (api == NULL)
         return 0; /* a private API, which ApiVersions does not list */
-    bool capped = r->version_cap != 0 && r->version_cap < api->version_max;
-    r->version = wire_peer_version(r->peer_, r->api_key, api->version_min,
-                                   capped ? r->version_cap : api->version_max);
+    r->version = kcl_handshake_version(&r->peer_->handshake, r->api_key, 0, r->version_cap);
     return r->version < 0 ? -EPROTONOSUPPORT : 0;
 }
 

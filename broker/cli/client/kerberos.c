@@ -30,7 +30,7 @@ bool cli_security_take_kerberos(struct cli_security *s, const struct ks_jaas_ent
 
 bool cli_security_suggests_kerberos(const struct cli_security *s)
 {
-    return cli_security_option(s, "sasl.username", "username") == NULL &&
+    return kcl_settings_user(&s->settings) == NULL &&
            (cli_security_get(s, HAS_ENTRY) != NULL || cli_security_get(s, SERVICE) != NULL);
 }
 
@@ -40,7 +40,7 @@ char *cli_security_check_kerberos(const struct cli_security *s)
     const char *in_entry = cli_security_get(s, OPTION "serviceName");
     const char *keytab = cli_security_get(s, OPTION "keyTab");
     /* Otherwise the command would run as whoever holds the ticket cache. */
-    if (cli_security_option(s, "sasl.username", "username") != NULL)
+    if (kcl_settings_user(&s->settings) != NULL)
         return kb_strdup(
             "GSSAPI (Kerberos) takes no user name or password. Run kinit, name a keytab "
             "in sasl.jaas.config, or choose another mechanism");

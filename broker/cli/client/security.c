@@ -4,15 +4,13 @@
 #include "broker/cli/client/conn.h"
 #include "broker/cli/client/security_private.h"
 
-#define PROTOCOL "security.protocol"
-#define HOST_CHECK "ssl.endpoint.identification.algorithm"
 #define OAUTH_PACKAGE "org.apache.kafka.common.security.oauthbearer."
 
 enum { SECURED_NODE_TIMEOUT_MS = 4000 };
 
 static const char *const known_keys[] = {
-    PROTOCOL,
-    HOST_CHECK,
+    "security.protocol",
+    "ssl.endpoint.identification.algorithm",
     "ssl.keystore.location",
     "ssl.keystore.password",
     "ssl.keystore.key",
@@ -28,8 +26,8 @@ static const char *const known_keys[] = {
     "sasl.jaas.config",
     "sasl.username",
     "sasl.password",
-    CLI_TOKEN_KEY,
-    CLI_TOKEN_URL_KEY,
+    KCL_TOKEN_KEY,
+    KCL_TOKEN_URL_KEY,
     "sasl.oauthbearer.client.credentials.client.id",
     "sasl.oauthbearer.client.credentials.client.secret",
     "sasl.oauthbearer.scope",
@@ -59,8 +57,7 @@ static const char *const known_classes[] = {
 struct cli_security *cli_security_new(void)
 {
     struct cli_security *s = kb_new(struct cli_security);
-    s->settings = json_object();
-    s->mechanism = KS_MECHANISMS;
+    kcl_settings_init(&s->settings);
     return s;
 }
 
@@ -68,9 +65,8 @@ struct cli_security *cli_security_free(struct cli_security *s)
 {
     if (s == NULL)
         return NULL;
-    json_decref(s->settings);
+    kcl_settings_release(&s->settings);
     kb_buf_release(&s->introduction);
-    ks_jaas_release(&s->jaas);
     SSL_CTX_free(s->tls);
     return kb_free(s);
 }
@@ -84,10 +80,7 @@ bool cli_security_owns(const char *key)
 
 void cli_security_set(struct cli_security *s, const char *key, const char *value)
 {
-    if (value != NULL)
-        (void)json_object_set_new_nocheck(s->settings, key, json_string_nocheck(value));
-    else
-        (void)json_object_del(s->settings, key);
+    kcl_settings_set(&s->settings, key, value);
 }
 
 void cli_security_set_introduction(struct cli_security *s, struct kb_view request)
@@ -98,36 +91,23 @@ void cli_security_set_introduction(struct cli_security *s, struct kb_view reques
 
 const char *cli_security_get(const struct cli_security *s, const char *key)
 {
-    const char *value = json_string_value(json_object_get(s->settings, key));
-    return value != NULL && *value != '\0' ? value : NULL;
-}
-
-const char *cli_security_option(const struct cli_security *s, const char *key, const char *option)
-{
-    const char *value = cli_security_get(s, key);
-    return value == NULL && s->jaas.entries != NULL ? ks_jaas_option(s->jaas.entries, option)
-                                                    : value;
-}
-
-static bool protocol_is(const struct cli_security *s, const char *name)
-{
-    const char *protocol = s != NULL ? cli_security_get(s, PROTOCOL) : NULL;
-    return strcasecmp(protocol != NULL ? protocol : "PLAINTEXT", name) == 0;
+    return kcl_settings_get(&s->settings, key);
 }
 
 bool cli_security_has_tls(const struct cli_security *s)
 {
-    return protocol_is(s, "SSL") || protocol_is(s, "SASL_SSL");
+    return s != NULL && kcl_settings_have_tls(&s->settings);
 }
 
 bool cli_security_has_sasl(const struct cli_security *s)
 {
-    return protocol_is(s, "SASL_PLAINTEXT") || protocol_is(s, "SASL_SSL");
+    return s != NULL && kcl_settings_have_sasl(&s->settings);
 }
 
 uint64_t cli_security_node_timeout_ms(const struct cli_security *s)
 {
-    return protocol_is(s, "PLAINTEXT") ? CLI_NODE_TIMEOUT_MS : SECURED_NODE_TIMEOUT_MS;
+    bool secured = cli_security_has_tls(s) || cli_security_has_sasl(s);
+    return secured ? SECURED_NODE_TIMEOUT_MS : CLI_NODE_TIMEOUT_MS;
 }
 
 static char *check_key(const char *key, const char *value)
@@ -150,50 +130,20 @@ static char *check_key(const char *key, const char *value)
 
 static char *check_keys(const struct cli_security *s)
 {
-    bool secured = cli_security_has_tls(s) || cli_security_has_sasl(s);
-    bool needs_protocol = false;
-    for (void *it = json_object_iter(s->settings); it != NULL;
-         it = json_object_iter_next(s->settings, it)) {
-        const char *key = json_object_iter_key(it);
-        if (!cli_security_owns(key) || cli_security_get(s, key) == NULL)
-            continue;
-        char *why = check_key(key, cli_security_get(s, key));
-        if (why != NULL)
-            return why;
-        needs_protocol = cli_security_get(s, PROTOCOL) == NULL;
-    }
-    /* A guess could send a password without the encryption that was meant. */
-    if (needs_protocol || (!secured && !protocol_is(s, "PLAINTEXT")))
-        return kb_strdup("set " PROTOCOL " to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
-    return NULL;
-}
-
-static const char *lookup(const void *arg, const char *key)
-{
-    return cli_security_get(arg, key);
-}
-
-static char *finish_tls(struct cli_security *s)
-{
-    struct tls_settings settings = tls_settings_of(lookup, s);
+    json_t *all = s->settings.properties;
     char *why = NULL;
-    settings.client_auth = NULL;
-    s->verify_host = json_object_get(s->settings, HOST_CHECK) == NULL ||
-                     cli_security_get(s, HOST_CHECK) != NULL;
-    s->tls = tls_context_new(&settings, TLS_CLIENT, &why);
-    return why;
+    for (void *it = json_object_iter(all); it != NULL && why == NULL;
+         it = json_object_iter_next(all, it)) {
+        const char *key = json_object_iter_key(it);
+        if (cli_security_owns(key) && cli_security_get(s, key) != NULL)
+            why = check_key(key, cli_security_get(s, key));
+    }
+    return why != NULL ? why : kcl_settings_check_protocol(&s->settings);
 }
 
-static char *read_jaas(struct cli_security *s, const char *text)
+static char *take_login_module(struct cli_security *s, const struct ks_jaas_entry *e)
 {
-    if (!ks_jaas_parse(KS_JAAS_INLINE, kb_view_str(text), &s->jaas))
-        return kb_asprintf("sasl.jaas.config: %s", s->jaas.error);
-    const struct ks_jaas_entry *e = s->jaas.entries;
-    if (e->next != NULL)
-        return kb_strdup("sasl.jaas.config must have exactly one login module");
-    if (ks_jaas_is_true(e, "tokenauth"))
-        return kb_strdup("sasl.jaas.config: delegation tokens are not supported. Use a SCRAM user");
-    if (cli_security_take_kerberos(s, e))
+    if (e == NULL || cli_security_take_kerberos(s, e))
         return NULL;
     for (enum ks_mechanism m = 0; m < KS_MECHANISMS; m++) {
         if (strcmp(e->module, ks_mechanism_login_module(m)) == 0)
@@ -207,28 +157,26 @@ static char *read_jaas(struct cli_security *s, const char *text)
 static char *finish_sasl(struct cli_security *s)
 {
     const char *name = cli_security_get(s, "sasl.mechanism");
-    const char *jaas = cli_security_get(s, "sasl.jaas.config");
-    bool token = cli_security_get(s, CLI_TOKEN_KEY) != NULL ||
-                 cli_security_get(s, CLI_TOKEN_URL_KEY) != NULL;
-    if (name != NULL || token)
-        s->mechanism = name != NULL ? ks_mechanism_find(kb_view_str(name)) : KS_OAUTHBEARER;
-    if (name != NULL && s->mechanism == KS_MECHANISMS)
+    bool token = cli_security_get(s, KCL_TOKEN_KEY) != NULL ||
+                 cli_security_get(s, KCL_TOKEN_URL_KEY) != NULL;
+    if (name != NULL && ks_mechanism_find(kb_view_str(name)) == KS_MECHANISMS)
         return kb_asprintf("the SASL mechanism \"%.40s\" is not supported. Use " KS_MECHANISM_NAMES,
                            name);
-    char *why = jaas != NULL ? read_jaas(s, jaas) : NULL;
+    char *why = kcl_settings_read_sasl(&s->settings);
+    if (why == NULL)
+        why = take_login_module(s, s->settings.jaas.entries);
     if (why != NULL)
         return why;
-    if (s->mechanism == KS_MECHANISMS && cli_security_suggests_kerberos(s))
-        s->mechanism = KS_GSSAPI;
-    if (s->mechanism == KS_GSSAPI)
+    if (s->settings.mechanism == KS_MECHANISMS && cli_security_suggests_kerberos(s))
+        s->settings.mechanism = KS_GSSAPI;
+    if (s->settings.mechanism == KS_GSSAPI)
         return cli_security_check_kerberos(s);
-    if (s->mechanism == KS_OAUTHBEARER)
+    if (s->settings.mechanism == KS_OAUTHBEARER)
         return token
                    ? cli_security_renew_token(s)
                    : kb_strdup(
-                         "OAUTHBEARER needs a token. Use --token-file, or set " CLI_TOKEN_URL_KEY);
-    if (cli_security_option(s, "sasl.username", "username") == NULL ||
-        cli_security_option(s, "sasl.password", "password") == NULL)
+                         "OAUTHBEARER needs a token. Use --token-file, or set " KCL_TOKEN_URL_KEY);
+    if (kcl_settings_user(&s->settings) == NULL || kcl_settings_secret(&s->settings) == NULL)
         return kb_strdup("SASL needs a user name and a password. Use --user and --password-file, "
                          "or set username and password in sasl.jaas.config. For Kerberos, set the "
                          "mechanism to GSSAPI");
@@ -239,7 +187,7 @@ char *cli_security_finish(struct cli_security *s)
 {
     char *why = check_keys(s);
     if (why == NULL && cli_security_has_tls(s))
-        why = finish_tls(s);
+        s->tls = tls_client_context_new(kcl_settings_lookup, &s->settings, &s->verify_host, &why);
     if (why == NULL && cli_security_has_sasl(s))
         why = finish_sasl(s);
     return why;

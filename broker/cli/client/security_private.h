@@ -5,26 +5,17 @@
 #include "broker/cli/util/util.h"
 #include "broker/kerberos/initiator.h"
 #include "broker/tls/context.h"
-#include "proto/sasl/client.h"
-#include "proto/sasl/jaas.h"
-
-#define CLI_TOKEN_KEY "sasl.oauthbearer.token"
-#define CLI_TOKEN_URL_KEY "sasl.oauthbearer.token.endpoint.url"
+#include "proto/client/settings.h"
 
 struct cli_security {
-    json_t *settings;
-    struct ks_jaas jaas;
+    struct kcl_settings settings;
     SSL_CTX *tls;
     bool verify_host;
-    enum ks_mechanism mechanism; /* KS_MECHANISMS until a broker has listed its own */
-    struct ks_key_cache keys;
     struct kb_buf introduction; /* empty: none */
     uint64_t token_renew_ms;
 };
 
-/* The setting, else the option of sasl.jaas.config, else NULL. */
-const char *cli_security_option(const struct cli_security *s, const char *key, const char *option);
-/* Renew CLI_TOKEN_KEY from its file or provider if that is due, which blocks. Returns NULL, or the
+/* Renew KCL_TOKEN_KEY from its file or provider if that is due, which blocks. Returns NULL, or the
  * problem in a new string. */
 char *cli_security_renew_token(struct cli_security *s);
 

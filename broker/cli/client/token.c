@@ -6,28 +6,12 @@
 
 enum { TOKEN_BYTES_MAX = 1 << 20, TIMEOUT_S = 20, LIFETIME_S_MAX = 86400 };
 
-static char *set_token(struct cli_security *s, struct kb_view text)
-{
-    (void)ks_skip_prefix(&text, "\xef\xbb\xbf");
-    while (text.size > 0 && text.data[text.size - 1] <= ' ')
-        text.size--;
-    size_t printable = 0;
-    while (printable < text.size && text.data[printable] > ' ' && text.data[printable] <= '~')
-        printable++;
-    if (text.size == 0 || printable < text.size)
-        return kb_strdup("expected a token as one line of ASCII text");
-    char *token = kb_strndup((const char *)text.data, text.size);
-    cli_security_set(s, CLI_TOKEN_KEY, token);
-    (void)kb_free(token);
-    return NULL;
-}
-
 static char *take_grant(struct cli_security *s, const struct kb_buf *body)
 {
     json_t *grant = json_loadb((const char *)body->data, body->size, 0, NULL);
     const char *token = json_string_value(json_object_get(grant, "access_token"));
     json_int_t lifetime_s = json_integer_value(json_object_get(grant, "expires_in"));
-    char *why = token != NULL ? set_token(s, kb_view_str(token))
+    char *why = token != NULL ? kcl_settings_set_token(&s->settings, kb_view_str(token))
                               : kb_strdup("the response has no access_token");
     if (why == NULL && lifetime_s > 0)
         s->token_renew_ms = cli_now_ms() +
@@ -63,9 +47,9 @@ static const char *jaas_option(const void *entry, const char *name)
 static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
                            struct kb_buf *body)
 {
-    const char *id = cli_security_option(s, CLIENT_KEY "id", "clientId");
-    const char *secret = cli_security_option(s, CLIENT_KEY "secret", "clientSecret");
-    const char *scope = cli_security_option(s, "sasl.oauthbearer.scope", "scope");
+    const char *id = kcl_settings_option(&s->settings, CLIENT_KEY "id", "clientId");
+    const char *secret = kcl_settings_option(&s->settings, CLIENT_KEY "secret", "clientSecret");
+    const char *scope = kcl_settings_option(&s->settings, "sasl.oauthbearer.scope", "scope");
     struct kb_buf form = {0};
     struct kb_buf authorization = {0};
     if (id == NULL || secret == NULL)
@@ -74,7 +58,8 @@ static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
     kb_buf_printf(&form, "grant_type=client_credentials%s", scope != NULL ? "&scope=" : "");
     if (scope != NULL)
         tls_fetch_encode(scope, &form);
-    fetch.tls = tls_settings_of(jaas_option, s->jaas.entries); /* where Kafka's client looks */
+    fetch.tls = tls_settings_of(jaas_option,
+                                s->settings.jaas.entries); /* where Kafka's client looks */
     fetch.form = (const char *)form.data;
     fetch.authorization = (const char *)authorization.data;
     char *why = tls_fetch(&fetch, body);
@@ -85,7 +70,7 @@ static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
 
 char *cli_security_renew_token(struct cli_security *s)
 {
-    const struct tls_fetch fetch = {.url = cli_security_get(s, CLI_TOKEN_URL_KEY),
+    const struct tls_fetch fetch = {.url = cli_security_get(s, KCL_TOKEN_URL_KEY),
                                     .bytes_max = TOKEN_BYTES_MAX,
                                     .timeout_s = TIMEOUT_S};
     struct kb_buf body = {0};
@@ -94,9 +79,9 @@ char *cli_security_renew_token(struct cli_security *s)
     bool file = strncmp(fetch.url, "file:", strlen("file:")) == 0;
     char *cause = file ? tls_fetch(&fetch, &body) : request_grant(s, fetch, &body);
     if (cause == NULL)
-        cause = file ? set_token(s, ks_view(&body)) : take_grant(s, &body);
+        cause = file ? kcl_settings_set_token(&s->settings, ks_view(&body)) : take_grant(s, &body);
     char *why = cause != NULL ? kb_asprintf("cannot get a token from %s: %s",
-                                            file ? fetch.url : CLI_TOKEN_URL_KEY, cause)
+                                            file ? fetch.url : KCL_TOKEN_URL_KEY, cause)
                               : NULL;
     (void)kb_free(cause);
     kb_buf_release(&body);

@@ -11,7 +11,6 @@
 enum {
     RETRY_MS_FIRST = 20,
     RETRY_MS_MAX = 250,
-    VERSIONS_TIMEOUT_MS = 2000,
     ANSWER_ARENA_BYTES = 256 << 20,
     INTRODUCTION_TIMEOUT_MS = 10000,
     CHECK_MS = 50,
@@ -22,9 +21,9 @@ enum {
 static const struct {
     int16_t key, min, max;
 } version_limits[] = {
-    {KW_API_API_VERSIONS, 0, 0},  {KW_API_PRODUCE, 0, 12},     {KW_API_FETCH, 0, 12},
-    {KW_API_METADATA, 4, 12},     {KW_API_LIST_OFFSETS, 0, 9}, {KW_API_FIND_COORDINATOR, 0, 3},
-    {KW_API_OFFSET_COMMIT, 0, 9}, {KW_API_OFFSET_FETCH, 0, 7}, {KW_API_JOIN_GROUP, 0, 9},
+    {KW_API_PRODUCE, 0, 12},     {KW_API_FETCH, 0, 12},           {KW_API_METADATA, 4, 12},
+    {KW_API_LIST_OFFSETS, 0, 9}, {KW_API_FIND_COORDINATOR, 0, 3}, {KW_API_OFFSET_COMMIT, 0, 9},
+    {KW_API_OFFSET_FETCH, 0, 7}, {KW_API_JOIN_GROUP, 0, 9},
 };
 
 struct wire_peer *wire_peer_find(const struct cli_wire *w, int32_t id)
@@ -52,8 +51,8 @@ static void forget_session(struct wire_peer *p)
 {
     TAILQ_CONCAT(&p->calls, &p->held, entries);
     kb_chain_release(&p->held_frames);
-    p->login = wire_login_free(p->login);
-    p->renew_ms = 0;
+    kcl_handshake_stop(&p->handshake);
+    p->kerberos = kerb_initiator_free(p->kerberos);
 }
 
 /* The connection is gone first, so that whoever is told may send elsewhere at once. */
@@ -165,10 +164,9 @@ static void on_frame(void *arg, const uint8_t *data, size_t size)
 int wire_send(struct wire_peer *p, const struct wire_call *call, const void *request)
 {
     struct kb_chain chain = {0};
-    if (p->renew_ms != 0 && cli_now_ms() >= p->renew_ms)
-        wire_login_start(p);
-    bool held = p->login != NULL && call->api_key != KW_API_SASL_HANDSHAKE &&
-                call->api_key != KW_API_SASL_AUTHENTICATE;
+    if (p->handshake.renew_ms != 0 && cli_now_ms() >= p->handshake.renew_ms)
+        wire_handshake_start(p);
+    bool held = p->handshake.running && call->api_key != p->handshake.api_key;
     struct wire_call *pending = kb_new(struct wire_call);
     *pending = *call;
     pending->correlation_id = p->correlation;
@@ -251,21 +249,6 @@ static void on_check(void *arg)
 /* ---- connections -------------------------------------------------------------------------------
  */
 
-/* What produce and consume ask without asking first whether it is there; every Kafka has them. */
-static const int16_t apis_needed[] = {
-    KW_API_PRODUCE,       KW_API_FETCH,        KW_API_LIST_OFFSETS,     KW_API_METADATA,
-    KW_API_OFFSET_COMMIT, KW_API_OFFSET_FETCH, KW_API_FIND_COORDINATOR, KW_API_JOIN_GROUP,
-    KW_API_HEARTBEAT,     KW_API_LEAVE_GROUP,  KW_API_SYNC_GROUP};
-
-static bool speaks_enough(const struct wire_peer *p)
-{
-    for (size_t i = 0; i < sizeof(apis_needed) / sizeof(apis_needed[0]); i++) {
-        if (cli_wire_version(p->wire, p->id, apis_needed[i]) < 0)
-            return false;
-    }
-    return true;
-}
-
 static void on_introduced(void *arg, int result, const void *response)
 {
 }
@@ -273,7 +256,6 @@ static void on_introduced(void *arg, int result, const void *response)
 void wire_peer_ready(struct wire_peer *p)
 {
     const struct cli_security *s = p->wire->options.security;
-    p->login = wire_login_free(p->login);
     /* Nothing waits for the response: a broker that refuses it closes the connection. */
     if (!p->ready && s != NULL && s->introduction.size > 0) {
         struct kb_view body = kb_view_of(s->introduction.data, s->introduction.size);
@@ -287,62 +269,9 @@ void wire_peer_ready(struct wire_peer *p)
     cli_wire_poke(p->wire);
 }
 
-/* Every connection of the admin command passes here before its first request. */
-static void handshake_done(struct wire_peer *p)
-{
-    /* A listener that needs a login just closes the connection at the first other request. */
-    bool suspect = p->result == -ECONNRESET && !p->served &&
-                   wire_peer_version(p, KW_API_SASL_HANDSHAKE, 1, 1) == 1;
-    if (suspect || cli_security_has_sasl(p->wire->options.security))
-        wire_login_start(p);
-    else
-        wire_peer_ready(p);
-}
-
-static bool lists(const struct kw_api_versions_response *r, int16_t api_key)
-{
-    for (int32_t i = 0; i < r->api_keys_count; i++) {
-        if (r->api_keys[i].api_key == api_key)
-            return true;
-    }
-    return false;
-}
-
-static void on_versions(void *arg, int result, const void *response)
-{
-    struct wire_peer *p = arg;
-    const struct kw_api_versions_response *r = response;
-    if (result < 0)
-        return;
-    p->versions_count = 0;
-    for (int32_t i = 0; i < r->api_keys_count && p->versions_count < WIRE_APIS_MAX; i++)
-        p->versions[p->versions_count++] = (struct wire_version){
-            r->api_keys[i].api_key, r->api_keys[i].min_version, r->api_keys[i].max_version};
-    if (lists(r, KW_API_DESCRIBE_QUORUM) && !lists(r, KW_API_METADATA)) {
-        wire_peer_refuse(
-            p,
-            kb_strdup(
-                "this is a controller listener. Give the address of a broker's client listener"));
-        return;
-    }
-    if (r->error_code != KW_NONE ||
-        (p->wire->options.use == CLI_WIRE_RECORDS && !speaks_enough(p))) {
-        wire_peer_close(p, -EPROTO);
-        return;
-    }
-    handshake_done(p);
-}
-
 static void on_open(void *arg)
 {
-    struct wire_peer *p = arg;
-    struct kw_api_versions_request rq;
-    if (p->wire->options.use == CLI_WIRE_PRIVATE) {
-        handshake_done(p);
-        return;
-    }
-    kw_api_versions_request_init(&rq);
-    send_call(p, KW_API_API_VERSIONS, 0, &rq, VERSIONS_TIMEOUT_MS, on_versions, p);
+    wire_handshake_start(arg);
 }
 
 static const struct cli_conn_handler conn_handler = {
@@ -407,29 +336,14 @@ int32_t cli_wire_any(struct cli_wire *w)
 int16_t cli_wire_version(const struct cli_wire *w, int32_t broker, int16_t api_key)
 {
     const struct wire_peer *p = wire_peer_find(w, broker);
-    const struct kw_api *api = kw_api_find(api_key);
-    KB_ASSERT(api != NULL);
-    int16_t min = api->version_min;
-    int16_t max = api->version_max;
+    if (p == NULL)
+        return -1;
     for (size_t i = 0; i < sizeof(version_limits) / sizeof(version_limits[0]); i++) {
-        if (version_limits[i].key != api_key)
-            continue;
-        min = version_limits[i].min > min ? version_limits[i].min : min;
-        max = version_limits[i].max < max ? version_limits[i].max : max;
+        if (version_limits[i].key == api_key)
+            return kcl_handshake_version(&p->handshake, api_key, version_limits[i].min,
+                                         version_limits[i].max);
     }
-    return p != NULL ? wire_peer_version(p, api_key, min, max) : -1;
-}
-
-int16_t wire_peer_version(const struct wire_peer *p, int16_t api_key, int16_t min, int16_t max)
-{
-    for (size_t i = 0; i < p->versions_count; i++) {
-        const struct wire_version *v = &p->versions[i];
-        if (v->key != api_key)
-            continue;
-        max = v->max < max ? v->max : max;
-        return max >= v->min && max >= min ? max : -1;
-    }
-    return -1;
+    return kcl_handshake_version(&p->handshake, api_key, 0, 0);
 }
 
 struct wire_peer *wire_peer_add(struct cli_wire *w, int32_t id, const char *host, uint16_t port)

@@ -2,10 +2,11 @@
 #define CLI_WIRE_PRIVATE_H
 
 #include "broker/cli/client/wire.h"
+#include "proto/client/handshake.h"
 
 /* What the files of the wire and its blocking wrappers share. */
 
-enum { WIRE_APIS_MAX = 128, WIRE_PEERS_MAX = 4096, WIRE_BOOTSTRAP_ID = -2 /* and below */ };
+enum { WIRE_PEERS_MAX = 4096, WIRE_BOOTSTRAP_ID = -2 /* and below */ };
 
 struct wire_call {
     TAILQ_ENTRY(wire_call) entries;
@@ -18,10 +19,6 @@ struct wire_call {
     void *arg;
 };
 TAILQ_HEAD(wire_calls, wire_call);
-
-struct wire_version {
-    int16_t key, min, max;
-};
 
 /* A broker, or an address of the bootstrap list. */
 struct wire_peer {
@@ -39,15 +36,14 @@ struct wire_peer {
     uint64_t retry_at_ms;
     uint64_t retry_ms;
     uint64_t asked; /* number of the last metadata request it was sent */
-    struct wire_version versions[WIRE_APIS_MAX];
-    size_t versions_count;
     struct wire_calls calls;
     bool refused;
-    char *tls_failure;        /* why it was refused, if TLS failed; else NULL */
-    bool served;              /* it has responded to a request after a handshake */
-    struct wire_login *login; /* NULL: none is in progress */
-    uint64_t renew_ms;        /* of the SASL session; 0 = never */
-    struct wire_calls held;   /* made during the renewal, and sent after it */
+    char *tls_failure; /* why it was refused, if TLS failed; else NULL */
+    bool served;       /* it has responded to a request after a handshake */
+    struct kcl_handshake handshake;
+    uint64_t handshake_deadline_ms;
+    struct kerb_initiator *kerberos; /* of the last login with GSSAPI */
+    struct wire_calls held;          /* made during the renewal, and sent after it */
     struct kb_chain held_frames;
 };
 TAILQ_HEAD(wire_peers, wire_peer);
@@ -79,8 +75,6 @@ void wire_peer_close(struct wire_peer *p, int result);
 void wire_peer_refuse(struct wire_peer *p, char *why);
 /* The handshake, a login or its renewal is complete. */
 void wire_peer_ready(struct wire_peer *p);
-/* The newest version from min to max that the peer supports, or -1. */
-int16_t wire_peer_version(const struct wire_peer *p, int16_t api_key, int16_t min, int16_t max);
 /* Send a request on an open connection. `call` is copied and gets a correlation id. 0, or the
  * error of wire_encode, and then call->fn never runs. */
 int wire_send(struct wire_peer *p, const struct wire_call *call, const void *request);
@@ -93,10 +87,9 @@ int wire_encode(const struct wire_call *call, const char *client_id, const void 
 int wire_decode(const struct wire_call *call, struct kb_view frame, struct kb_arena *arena,
                 void **ret_response);
 
-/* Ends in wire_peer_ready or closes the connection. Without credentials, it only finds out whether
- * the listener needs any. */
-void wire_login_start(struct wire_peer *p);
-struct wire_login *wire_login_free(struct wire_login *l);
+/* Of a new connection, or to renew the login of a ready one. Ends in wire_peer_ready or closes the
+ * connection. */
+void wire_handshake_start(struct wire_peer *p);
 
 void wire_metadata_pump(struct cli_wire *w);
 void wire_metadata_free(struct cli_wire *w);

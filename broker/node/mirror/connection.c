@@ -1,4 +1,5 @@
 /* One connection to a source broker: opening it, one request at a time, and why it failed. */
+#include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -12,6 +13,8 @@ enum {
     BACKOFF_MIN_MS = 50,
     BACKOFF_MAX_MS = 1000,
     REFUSED_BACKOFF_MAX_MS = 5000, /* each failed login is a line in the source's log */
+    RENEW_MIN_MS = 1100,           /* Kafka allows one re-authentication per second */
+    MECHANISMS_SHOWN_MAX = 8,
     OPENING_FRAME_BYTES_MAX = 1 << 20,
     ARENA_BYTES_MIN = 4 << 20,
     ARENA_MEMORY_PARTS = 8,
@@ -41,8 +44,7 @@ void mirror_connection_close(struct mirror_connection *c)
     c->conn = NULL;
     c->state = MIRROR_CLOSED;
     c->step = NULL;
-    c->renew_ms = 0;
-    c->login = mirror_login_free(c->login);
+    kcl_handshake_stop(&c->handshake);
     c->settings = mirror_settings_unref(c->settings);
 }
 
@@ -67,22 +69,6 @@ void mirror_connection_fail(struct mirror_connection *c, enum mirror_result resu
     c->retry_ms = node_now(c->source->node) + c->backoff_ms;
     mirror_source_lost(c, was_ready, failure);
     (void)mirror_response_unref(failure);
-}
-
-int16_t mirror_connection_version(const struct mirror_connection *c, int16_t api_key, int16_t min,
-                                  int16_t max)
-{
-    const struct kw_api *api = kw_api_find(api_key);
-    KB_ASSERT(api != NULL);
-    KB_ASSERT(api_key < MIRROR_API_KEYS);
-    int version = c->versions[api_key].end - 1;
-    if (version > api->version_max)
-        version = api->version_max;
-    if (max > 0 && version > max)
-        version = max;
-    bool common = version >= min && version >= api->version_min &&
-                  version >= c->versions[api_key].min;
-    return (int16_t)(common ? version : -1);
 }
 
 int mirror_connection_send(struct mirror_connection *c, int16_t api_key, int16_t version,
@@ -122,52 +108,93 @@ static void on_identity(struct mirror_connection *c, struct mirror_response *res
 }
 
 /* Another cluster may have taken the address, so each connection asks before its first call. */
-void mirror_connection_logged_in(struct mirror_connection *c)
+static bool ask_identity(struct mirror_connection *c)
 {
     const struct kw_metadata_request no_topics = {0};
-    c->login = mirror_login_free(c->login);
-    if (c->state == MIRROR_RENEWING) {
-        c->state = MIRROR_READY;
-        return;
+    int16_t version = kcl_handshake_version(&c->handshake, KW_API_METADATA, METADATA_VERSION_MIN,
+                                            0);
+    return version >= 0 &&
+           mirror_connection_send(c, KW_API_METADATA, version, &no_topics, on_identity) == 0;
+}
+
+static void fail_login(struct mirror_connection *c, enum kcl_step step)
+{
+    const struct kcl_handshake *h = &c->handshake;
+    const char *mechanism = ks_mechanism_name(h->client.mechanism);
+    const char *remedy = c->source->remedy;
+    if (step == KCL_NO_SASL) {
+        mirror_connection_fail(c, MIRROR_REFUSED,
+                               "this listener has no SASL (%s). Use another port, or change "
+                               "security.protocol in %s",
+                               kw_error_name(h->error), remedy);
+    } else if (step == KCL_REFUSED) {
+        /* The source's own message is left out, because it may repeat what was sent. */
+        mirror_connection_fail(c, MIRROR_REFUSED,
+                               "it refused the %s login (%s). Check the credentials in %s",
+                               mechanism, kw_error_name(h->error), remedy);
+    } else if (step == KCL_FAILED) {
+        mirror_connection_fail(c, MIRROR_REFUSED,
+                               "the %s login failed: %s. Check the credentials in %s", mechanism,
+                               h->client.why, remedy);
+    } else {
+        struct kb_buf list = {0};
+        KB_ASSERT(step == KCL_WRONG_MECHANISM); /* the settings name one, and not GSSAPI */
+        kb_buf_printf(&list, "%s", h->offered->mechanisms_count > 0 ? "" : "none");
+        for (int32_t i = 0; i < h->offered->mechanisms_count && i < MECHANISMS_SHOWN_MAX; i++)
+            kb_buf_printf(&list, "%s%.*s", i > 0 ? ", " : "",
+                          MIRROR_TEXT(h->offered->mechanisms[i]));
+        mirror_connection_fail(
+            c, MIRROR_REFUSED,
+            "it does not accept %s. Set sasl.mechanism in %s to one of its own: %s", mechanism,
+            remedy, (const char *)list.data);
+        kb_buf_release(&list);
     }
-    int16_t version = mirror_connection_version(c, KW_API_METADATA, METADATA_VERSION_MIN, 0);
-    if (version < 0 ||
-        mirror_connection_send(c, KW_API_METADATA, version, &no_topics, on_identity) < 0)
+}
+
+static void on_handshake(struct mirror_connection *c, struct mirror_response *response);
+
+static void act(struct mirror_connection *c, enum kcl_step step)
+{
+    const struct kcl_handshake *h = &c->handshake;
+    if (step == KCL_SEND) {
+        int r = mirror_connection_send(c, h->api_key, h->version, &h->request, on_handshake);
+        KB_ASSERT(r == 0);
+    } else if (step == KCL_READY && c->state == MIRROR_RENEWING) {
+        c->state = MIRROR_READY;
+    } else if (step == KCL_NO_VERSIONS) {
+        mirror_connection_fail(c, MIRROR_UNSUPPORTED, "ApiVersions failed with %s",
+                               kw_error_name(h->error));
+    } else if (step != KCL_READY && step != KCL_CONTROLLER) {
+        fail_login(c, step);
+    } else if (step == KCL_CONTROLLER || !ask_identity(c)) {
         mirror_connection_fail(c, MIRROR_UNSUPPORTED,
                                "it is not a broker of Kafka 2.8 or later. Name a broker's client "
                                "listener, not a controller's");
+    }
 }
 
-static void on_versions(struct mirror_connection *c, struct mirror_response *response)
+static void on_handshake(struct mirror_connection *c, struct mirror_response *response)
 {
-    const struct kw_api_versions_response *m = response->message;
-    if (m->error_code != KW_NONE) {
-        mirror_connection_fail(c, MIRROR_UNSUPPORTED, "ApiVersions failed with %s",
-                               kw_error_name(m->error_code));
-        return;
-    }
-    memset(c->versions, 0, sizeof(c->versions));
-    for (int32_t i = 0; i < m->api_keys_count; i++) {
-        const struct kw_api_versions_response_api_key *k = &m->api_keys[i];
-        if (k->api_key < 0 || k->api_key >= MIRROR_API_KEYS || k->max_version < 0 ||
-            k->max_version == INT16_MAX)
-            continue;
-        c->versions[k->api_key].min = k->min_version;
-        c->versions[k->api_key].end = (int16_t)(k->max_version + 1);
-    }
-    if (c->settings->wants_sasl)
-        mirror_login_start(c);
-    else
-        mirror_connection_logged_in(c);
+    act(c, kcl_handshake_take(&c->handshake, response->message, node_now(c->source->node)));
+}
+
+static void start_handshake(struct mirror_connection *c)
+{
+    struct node *n = c->source->node;
+    struct kcl_options o = {.settings = &c->settings->client,
+                            .skips_versions = c->state == MIRROR_RENEWING,
+                            .renew_ms_min = RENEW_MIN_MS};
+    if (kcl_settings_have_sasl(o.settings))
+        kb_env_random(n->env, o.random, sizeof(o.random));
+    c->deadline_ms = node_now(n) + OPEN_TIMEOUT_MS;
+    act(c, kcl_handshake_start(&c->handshake, &o));
 }
 
 void mirror_connection_renew(struct mirror_connection *c)
 {
     KB_ASSERT(c->state == MIRROR_READY);
     c->state = MIRROR_RENEWING;
-    c->renew_ms = 0;
-    c->deadline_ms = node_now(c->source->node) + OPEN_TIMEOUT_MS;
-    mirror_login_start(c);
+    start_handshake(c);
 }
 
 /* ---- events ---- */
@@ -216,7 +243,7 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 /* Follows the source's remedy in a message. */
 static const char *file_note(const struct mirror_connection *c)
 {
-    return c->source->path != NULL && c->settings->properties == NULL
+    return c->source->path != NULL && json_object_size(c->settings->client.properties) == 0
                ? ". That file is missing or empty"
                : "";
 }
@@ -243,17 +270,18 @@ static void fail_closed(struct mirror_connection *c)
 {
     if (c->state != MIRROR_OPENING)
         mirror_connection_fail(c, MIRROR_UNREACHABLE, "it closed the connection");
-    else if (c->header.api_key == KW_API_METADATA && !c->settings->wants_sasl)
+    else if (c->header.api_key == KW_API_METADATA && !kcl_settings_have_sasl(&c->settings->client))
         mirror_connection_fail(c, MIRROR_UNREACHABLE,
                                "it closed the connection. If it requires a SASL login, set "
                                "security.protocol, sasl.mechanism and sasl.jaas.config in %s%s",
                                c->source->remedy, file_note(c));
     else
-        mirror_connection_fail(
-            c, MIRROR_UNREACHABLE, "it closed the connection. If it requires %s in %s%s",
-            c->settings->wants_tls ? "a client certificate, check ssl.keystore.location"
+        mirror_connection_fail(c, MIRROR_UNREACHABLE,
+                               "it closed the connection. If it requires %s in %s%s",
+                               kcl_settings_have_tls(&c->settings->client)
+                                   ? "a client certificate, check ssl.keystore.location"
                                    : "TLS, set security.protocol",
-            c->source->remedy, file_note(c));
+                               c->source->remedy, file_note(c));
 }
 
 static bool is_bootstrap(const struct mirror_connection *c)
@@ -298,17 +326,13 @@ void mirror_connection_open(struct mirror_connection *c)
     const struct kb_conn_options options = {.frame_bytes_max = OPENING_FRAME_BYTES_MAX,
                                             .send_high_bytes = UINT32_MAX,
                                             .tls = c->source->settings->tls};
-    struct kw_api_versions_request request;
     KB_ASSERT(c->state == MIRROR_CLOSED);
     KB_ASSERT(c->source->settings->error == NULL);
-    KB_ASSERT(c->source->settings->wants_tls == (options.tls != NULL));
+    KB_ASSERT(kcl_settings_have_tls(&c->source->settings->client) == (options.tls != NULL));
     c->state = MIRROR_OPENING;
     c->settings = mirror_settings_ref(c->source->settings);
     c->used_ms = node_now(n);
-    c->deadline_ms = c->used_ms + OPEN_TIMEOUT_MS;
     c->conn = kb_env_connect(n->env, c->address.host, c->address.port, CONNECT_TIMEOUT_MS, &options,
                              &handler, c);
-    kw_api_versions_request_init(&request);
-    int r = mirror_connection_send(c, KW_API_API_VERSIONS, 0, &request, on_versions);
-    KB_ASSERT(r == 0);
+    start_handshake(c);
 }

@@ -9,7 +9,6 @@ node_mirror_sources = files(
   'fetch_pace.c',
   'fetch_route.c',
   'fetch_session.c',
-  'login.c',
   'mirror.c',
   'report.c',
   'settings.c',

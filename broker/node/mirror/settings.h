@@ -5,7 +5,7 @@
 
 #include "broker/node/base/state.h"
 #include "proto/base/address.h"
-#include "proto/sasl/client.h"
+#include "proto/client/settings.h"
 
 enum { MIRROR_BOOTSTRAP_MAX = 256 };
 
@@ -19,24 +19,16 @@ bool mirror_address_equal(const struct mirror_address *a, const struct mirror_ad
 /* "HOST:PORT,[IPV6]:PORT,…" as a new array. NULL if it is empty or malformed. */
 struct mirror_address *mirror_addresses_parse(const char *list, size_t *ret_count);
 
-/* Counted, and constant but for `keys` once it is loaded. */
+/* Counted, and constant but for the cache of SCRAM keys once it is loaded. */
 struct mirror_settings {
     uint32_t refs;
     char *error; /* why they cannot be used, without secrets; NULL = they can */
-    bool wants_tls;
-    bool wants_sasl;
+    struct kcl_settings client;
     struct kb_tls *tls;
-    enum ks_mechanism mechanism;
-    char *user;       /* NULL without SASL, and with OAUTHBEARER */
-    char *secret;     /* the password or the token */
-    char *token_path; /* OAUTHBEARER */
-    struct ks_key_cache keys;
-    struct mirror_property *properties; /* the last line first */
+    const char *token_path; /* with OAUTHBEARER; borrowed from client */
 };
 /* From the text of a file, which may be empty. Reads no other file. Never NULL; see error. */
 struct mirror_settings *mirror_settings_parse(struct kb_view text, const char *bootstrap);
-/* NULL if the file lacks the key. arg is a struct mirror_settings. */
-const char *mirror_settings_get(const void *arg, const char *key);
 struct mirror_settings *mirror_settings_ref(struct mirror_settings *s);
 /* NULL accepted; returns NULL. */
 struct mirror_settings *mirror_settings_unref(struct mirror_settings *s);

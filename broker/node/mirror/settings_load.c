@@ -1,6 +1,4 @@
 /* Reading a mirror's properties file and its stores, off the loop. */
-#include <ctype.h>
-
 #include "broker/node/mirror/settings.h"
 #include "proto/base/properties.h"
 #include "proto/base/siphash.h"
@@ -47,15 +45,11 @@ static void read_token(struct kb_fs *fs, struct mirror_settings *s)
 {
     struct kb_buf file = {0};
     int r = kb_fs_read_all(fs, s->token_path, TOKEN_BYTES_MAX, &file);
-    struct kb_view token = ks_view(&file);
-    (void)ks_skip_prefix(&token, "\xef\xbb\xbf");
-    while (token.size > 0 && isspace(token.data[token.size - 1]))
-        token.size--;
-    if (r == 0 && token.size > 0)
-        s->secret = kb_strndup((const char *)token.data, token.size);
-    else
-        s->error = kb_asprintf("cannot read the token in %s: %s", s->token_path,
-                               r < 0 ? kb_err_text(r) : "the file is empty");
+    char *why = r < 0 ? kb_strdup(kb_err_text(r))
+                      : kcl_settings_set_token(&s->client, ks_view(&file));
+    if (why != NULL)
+        s->error = kb_asprintf("cannot read the token in %s: %s", s->token_path, why);
+    (void)kb_free(why);
     kb_buf_release(&file);
 }
 
@@ -66,23 +60,23 @@ static int load_run(struct kb_job *job, struct kb_fs *fs)
     int r = kb_fs_read_all(fs, l->path, KB_PROPERTIES_BYTES_MAX, &file);
     struct kb_view text = r == 0 ? ks_view(&file) : (struct kb_view){0};
     struct mirror_settings *s = mirror_settings_parse(text, l->bootstrap);
-    const struct kb_tls_settings tls = {mirror_settings_get, s};
+    const struct kb_tls_settings tls = {kcl_settings_lookup, &s->client};
     uint64_t fingerprint = mix(0, text);
     kb_buf_release(&file);
     if (r < 0 && r != -KB_ENOENT)
         s->error = kb_asprintf("the broker cannot read it: %s", kb_err_text(r));
     if (s->error == NULL && s->token_path != NULL)
         read_token(fs, s);
-    if (s->secret != NULL)
-        fingerprint = mix(fingerprint, kb_view_str(s->secret));
+    if (kcl_settings_secret(&s->client) != NULL)
+        fingerprint = mix(fingerprint, kb_view_str(kcl_settings_secret(&s->client)));
     if (s->error != NULL)
         fingerprint = mix(fingerprint, kb_view_str(s->error));
-    else if (s->wants_tls)
+    else if (kcl_settings_have_tls(&s->client))
         fingerprint += kb_tls_fingerprint(l->env, &tls);
     fingerprint |= 1;
     if (fingerprint == l->fingerprint)
         s = mirror_settings_unref(s);
-    else if (s->error == NULL && s->wants_tls)
+    else if (s->error == NULL && kcl_settings_have_tls(&s->client))
         s->tls = kb_tls_new(l->env, &tls, &s->error);
     l->settings = s;
     l->fingerprint = fingerprint;

@@ -238,8 +238,8 @@ static void on_coordinator(struct mirror_connection *c, struct mirror_response *
 static int send_find_coordinator(struct mirror_job *j)
 {
     const struct kw_find_coordinator_request request = {.key = kw_str_of(j->call->group)};
-    int16_t version = mirror_connection_version(j->connection, KW_API_FIND_COORDINATOR, 0,
-                                                FIND_COORDINATOR_VERSION_MAX);
+    int16_t version = kcl_handshake_version(&j->connection->handshake, KW_API_FIND_COORDINATOR, 0,
+                                            FIND_COORDINATOR_VERSION_MAX);
     return version < 0 ? -KB_EUNSUPPORTED
                        : mirror_connection_send(j->connection, KW_API_FIND_COORDINATOR, version,
                                                 &request, on_coordinator);
@@ -248,8 +248,8 @@ static int send_find_coordinator(struct mirror_job *j)
 static int send_request(struct mirror_job *j)
 {
     struct mirror_call *call = j->call;
-    int16_t version = mirror_connection_version(j->connection, call->api_key, call->version_min,
-                                                call->version_max);
+    int16_t version = kcl_handshake_version(&j->connection->handshake, call->api_key,
+                                            call->version_min, call->version_max);
     if (version < 0)
         return -KB_EUNSUPPORTED;
     const void *request = call->prepare != NULL ? call->prepare(call, version) : call->request;
@@ -292,7 +292,7 @@ static uint64_t advance(struct mirror_job *j, uint64_t now_ms)
         return c->retry_ms < j->deadline_ms ? c->retry_ms : j->deadline_ms;
     if (c->state == MIRROR_CLOSED)
         mirror_connection_open(c);
-    else if (c->step == NULL && c->renew_ms != 0 && now_ms >= c->renew_ms)
+    else if (c->step == NULL && c->handshake.renew_ms != 0 && now_ms >= c->handshake.renew_ms)
         mirror_connection_renew(c);
     else if (c->step == NULL)
         send_job(j);
@@ -338,7 +338,9 @@ static struct mirror_response *settings_failure(const struct mirror_source *s)
 
 const char *mirror_source_user(const struct mirror_source *s)
 {
-    return s->settings != NULL ? s->settings->user : NULL;
+    return s->settings != NULL && s->settings->error == NULL
+               ? kcl_settings_user(&s->settings->client)
+               : NULL;
 }
 
 /* ---- the timer ---- */

@@ -6,11 +6,10 @@
 
 #include "broker/node/mirror/settings.h"
 #include "broker/node/mirror/source.h"
+#include "proto/client/handshake.h"
 
 /* For "%.*s" of the source's text. */
 #define MIRROR_TEXT(s) ((s).size < 200 ? (int)(s).size : 200), ((s).data != NULL ? (s).data : "")
-
-enum { MIRROR_API_KEYS = 128 };
 
 enum mirror_connection_state {
     MIRROR_CLOSED,
@@ -31,17 +30,13 @@ struct mirror_connection {
     enum mirror_connection_state state;
     struct kb_conn *conn;             /* NULL while closed */
     struct mirror_settings *settings; /* that it was opened with; NULL while closed */
-    struct {
-        int16_t min, end; /* end is the newest version plus 1, or 0 without the API */
-    } versions[MIRROR_API_KEYS];
+    struct kcl_handshake handshake;
     struct kw_request_header header; /* of the last request */
     mirror_step_fn *step;            /* takes the response; NULL = none is awaited */
     uint64_t deadline_ms;            /* of that response */
     uint64_t used_ms;
-    uint64_t renew_ms; /* 0 = never */
     uint64_t backoff_ms;
     uint64_t retry_ms; /* it stays closed until then */
-    struct mirror_login *login;
 };
 
 /* A call in progress. */
@@ -106,21 +101,11 @@ void mirror_connection_close(struct mirror_connection *c);
 /* Close it, back off, and tell the source why. The message gets the address as a prefix. */
 void mirror_connection_fail(struct mirror_connection *c, enum mirror_result result,
                             const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* The newest version that both sides have, or -1. max 0 = the schema's. */
-int16_t mirror_connection_version(const struct mirror_connection *c, int16_t api_key, int16_t min,
-                                  int16_t max);
 /* 0, or negative if this version cannot express the request. The caller sets deadline_ms. */
 int mirror_connection_send(struct mirror_connection *c, int16_t api_key, int16_t version,
                            const void *request, mirror_step_fn *step);
 /* Of a ready connection without a request in flight. */
 void mirror_connection_renew(struct mirror_connection *c);
-void mirror_connection_logged_in(struct mirror_connection *c);
-
-/* ---- login.c ---- */
-
-/* Ends in mirror_connection_logged_in, or fails the connection. */
-void mirror_login_start(struct mirror_connection *c);
-struct mirror_login *mirror_login_free(struct mirror_login *l);
 
 /* ---- source_metadata.c ---- */
 

@@ -31,16 +31,15 @@ static void client_unref(const struct srv_transport *transport)
 struct kb_tls *srv_tls_client_new(struct kb_env *env, const struct kb_tls_settings *s,
                                   char **ret_why)
 {
-    const struct tls_settings settings = tls_settings_of(s->get, s->arg);
-    const char *host_check = s->get(s->arg, "ssl.endpoint.identification.algorithm");
-    SSL_CTX *context = tls_context_new(&settings, TLS_CLIENT, ret_why);
+    bool verifies_host = true;
+    SSL_CTX *context = tls_client_context_new(s->get, s->arg, &verifies_host, ret_why);
     if (context == NULL)
         return NULL;
     struct tls_client *c = kb_new(struct tls_client);
     c->base.env = env;
     c->refs = 1;
     c->tls.context = context;
-    c->tls.verifies_host = host_check == NULL || host_check[0] != '\0';
+    c->tls.verifies_host = verifies_host;
     srv_tls_init(&c->tls, "mirror");
     c->tls.transport.ref = client_ref;
     c->tls.transport.unref = client_unref;

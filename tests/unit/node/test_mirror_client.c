@@ -204,9 +204,9 @@ START_TEST(settings__read_a_file_as_people_save_it)
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         struct mirror_settings *m = mirror_settings_parse(kb_view_str(files[i]), "a:1");
         ck_assert_pstr_eq(m->error, NULL);
-        ck_assert(m->wants_sasl && !m->wants_tls);
-        ck_assert_str_eq(m->user, "mirror");
-        ck_assert_str_eq(m->secret, "a b");
+        ck_assert(kcl_settings_have_sasl(&m->client) && !kcl_settings_have_tls(&m->client));
+        ck_assert_str_eq(kcl_settings_user(&m->client), "mirror");
+        ck_assert_str_eq(kcl_settings_secret(&m->client), "a b");
         (void)mirror_settings_unref(m);
     }
 }

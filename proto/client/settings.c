@@ -1,0 +1,146 @@
+#include "proto/client/settings.h"
+
+#include <jansson.h>
+
+#include "proto/base/properties.h"
+
+#define PROTOCOL "security.protocol"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+void kcl_settings_init(struct kcl_settings *s)
+{
+    *s = (struct kcl_settings){.properties = json_object(), .mechanism = KS_MECHANISMS};
+}
+
+void kcl_settings_release(struct kcl_settings *s)
+{
+    json_decref(s->properties);
+    ks_jaas_release(&s->jaas);
+}
+
+void kcl_settings_set(struct kcl_settings *s, const char *key, const char *value)
+{
+    if (value != NULL)
+        (void)json_object_set_new_nocheck(s->properties, key, json_string_nocheck(value));
+    else
+        (void)json_object_del(s->properties, key);
+}
+
+static int on_property(void *arg, const char *key, const char *value, unsigned line)
+{
+    kcl_settings_set(arg, key, value);
+    return 0;
+}
+
+char *kcl_settings_parse(struct kcl_settings *s, struct kb_view text)
+{
+    unsigned line = 0;
+    if (text.size > 0 && memchr(text.data, '\0', text.size) != NULL)
+        return kb_strdup("it is UTF-16 or binary. Save it as UTF-8 text");
+    (void)ks_skip_prefix(&text, BYTE_ORDER_MARK);
+    if (kb_properties_parse((const char *)text.data, text.size, on_property, s, &line) != 0)
+        return kb_asprintf("line %u has a malformed \\u escape. Write a backslash as \\\\", line);
+    return NULL;
+}
+
+char *kcl_settings_set_token(struct kcl_settings *s, struct kb_view text)
+{
+    size_t end = 0;
+    (void)ks_skip_prefix(&text, BYTE_ORDER_MARK);
+    while (text.size > 0 && text.data[0] == ' ')
+        text = kb_view_of(text.data + 1, text.size - 1);
+    while (text.size > 0 && text.data[text.size - 1] <= ' ')
+        text.size--;
+    while (end < text.size && text.data[end] > ' ' && text.data[end] <= '~')
+        end++;
+    if (text.size == 0 || end < text.size)
+        return kb_strdup("expected a token as one line of ASCII text");
+    (void)json_object_set_new(s->properties, KCL_TOKEN_KEY,
+                              json_stringn((const char *)text.data, text.size));
+    return NULL;
+}
+
+const char *kcl_settings_lookup(const void *settings, const char *key)
+{
+    const struct kcl_settings *s = settings;
+    return json_string_value(json_object_get(s->properties, key));
+}
+
+const char *kcl_settings_get(const struct kcl_settings *s, const char *key)
+{
+    const char *value = kcl_settings_lookup(s, key);
+    return value != NULL && *value != '\0' ? value : NULL;
+}
+
+const char *kcl_settings_option(const struct kcl_settings *s, const char *key, const char *option)
+{
+    const char *value = kcl_settings_get(s, key);
+    return value == NULL && s->jaas.entries != NULL ? ks_jaas_option(s->jaas.entries, option)
+                                                    : value;
+}
+
+const char *kcl_settings_user(const struct kcl_settings *s)
+{
+    bool has_user = kcl_settings_have_sasl(s) && s->mechanism != KS_OAUTHBEARER;
+    return has_user ? kcl_settings_option(s, "sasl.username", "username") : NULL;
+}
+
+const char *kcl_settings_secret(const struct kcl_settings *s)
+{
+    return s->mechanism == KS_OAUTHBEARER ? kcl_settings_get(s, KCL_TOKEN_KEY)
+                                          : kcl_settings_option(s, "sasl.password", "password");
+}
+
+static bool protocol_is(const struct kcl_settings *s, const char *name)
+{
+    const char *protocol = s != NULL ? kcl_settings_get(s, PROTOCOL) : NULL;
+    return protocol != NULL && strcasecmp(protocol, name) == 0;
+}
+
+bool kcl_settings_have_tls(const struct kcl_settings *s)
+{
+    return protocol_is(s, "SSL") || protocol_is(s, "SASL_SSL");
+}
+
+bool kcl_settings_have_sasl(const struct kcl_settings *s)
+{
+    return protocol_is(s, "SASL_PLAINTEXT") || protocol_is(s, "SASL_SSL");
+}
+
+/* A guess could send a password without the encryption that was meant. */
+char *kcl_settings_check_protocol(const struct kcl_settings *s)
+{
+    if (kcl_settings_have_tls(s) || kcl_settings_have_sasl(s) || protocol_is(s, "PLAINTEXT"))
+        return NULL;
+    for (void *it = json_object_iter(s->properties); it != NULL;
+         it = json_object_iter_next(s->properties, it)) {
+        const char *key = json_object_iter_key(it);
+        if (kcl_settings_get(s, key) != NULL &&
+            (strcmp(key, PROTOCOL) == 0 || strncmp(key, "ssl.", 4) == 0 ||
+             strncmp(key, "sasl.", 5) == 0))
+            return kb_strdup("set " PROTOCOL " to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
+    }
+    return NULL;
+}
+
+char *kcl_settings_read_sasl(struct kcl_settings *s)
+{
+    const char *name = kcl_settings_get(s, "sasl.mechanism");
+    const char *jaas = kcl_settings_get(s, "sasl.jaas.config");
+    if (name == NULL)
+        name = kcl_settings_get(s, "sasl.mechanisms"); /* librdkafka's spelling */
+    if (name != NULL)
+        s->mechanism = ks_mechanism_find(kb_view_str(name));
+    else if (kcl_settings_get(s, KCL_TOKEN_KEY) != NULL ||
+             kcl_settings_get(s, KCL_TOKEN_URL_KEY) != NULL)
+        s->mechanism = KS_OAUTHBEARER;
+    if (jaas == NULL)
+        return NULL;
+    if (!ks_jaas_parse(KS_JAAS_INLINE, kb_view_str(jaas), &s->jaas))
+        return kb_asprintf("sasl.jaas.config: %s", s->jaas.error);
+    if (s->jaas.entries->next != NULL)
+        return kb_strdup("sasl.jaas.config must have exactly one login module");
+    if (ks_jaas_is_true(s->jaas.entries, "tokenauth"))
+        return kb_strdup("sasl.jaas.config: delegation tokens are not supported. Use a SCRAM user");
+    return NULL;
+}
