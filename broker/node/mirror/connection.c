@@ -10,16 +10,17 @@
 enum {
     CONNECT_TIMEOUT_MS = 5000,
     OPEN_TIMEOUT_MS = 10000,
-    BACKOFF_MIN_MS = 50,
-    BACKOFF_MAX_MS = 1000,
-    REFUSED_BACKOFF_MAX_MS = 5000, /* each failed login is a line in the source's log */
-    RENEW_MIN_MS = 1100,           /* Kafka allows one re-authentication per second */
+    RENEW_MIN_MS = 1100, /* Kafka allows one re-authentication per second */
     MECHANISMS_SHOWN_MAX = 8,
     OPENING_FRAME_BYTES_MAX = 1 << 20,
     ARENA_BYTES_MIN = 4 << 20,
     ARENA_MEMORY_PARTS = 8,
     METADATA_VERSION_MIN = 4, /* the first that need not create topics */
 };
+
+static const struct node_retry_policy after_failure = {.pause_ms = 50, .pause_ms_max = 1000};
+/* Each failed login is a line in the source's log. */
+static const struct node_retry_policy after_refusal = {.pause_ms = 50, .pause_ms_max = 5000};
 
 static void ignore_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 {
@@ -56,17 +57,14 @@ void mirror_connection_fail(struct mirror_connection *c, enum mirror_result resu
     bool was_ready = c->state == MIRROR_READY ||
                      (c->state == MIRROR_RENEWING && result == MIRROR_UNREACHABLE);
     char *address = kb_address_format(c->address.host, c->address.port);
-    uint64_t backoff_max_ms = result == MIRROR_REFUSED ? REFUSED_BACKOFF_MAX_MS : BACKOFF_MAX_MS;
     va_start(args, format);
     (void)vsnprintf(why, sizeof(why), format, args);
     va_end(args);
     struct mirror_response *failure = mirror_failure(result, "%s: %s", address, why);
     (void)kb_free(address);
     mirror_connection_close(c);
-    c->backoff_ms = c->backoff_ms == 0 ? BACKOFF_MIN_MS : 2 * c->backoff_ms;
-    if (c->backoff_ms > backoff_max_ms)
-        c->backoff_ms = backoff_max_ms;
-    c->retry_ms = node_now(c->source->node) + c->backoff_ms;
+    (void)node_retry_pause(c->source->node, &c->retry,
+                           result == MIRROR_REFUSED ? &after_refusal : &after_failure);
     mirror_source_lost(c, was_ready, failure);
     (void)mirror_response_unref(failure);
 }

@@ -208,7 +208,7 @@ static void on_response(struct mirror_connection *c, struct mirror_response *res
         mirror_metadata_forget_topics(c->source);
     if (c->header.api_key == KW_API_METADATA && !mirror_metadata_take(c, response->message))
         return;
-    c->backoff_ms = 0;
+    node_retry_reset(c->source->node, &c->retry);
     if (j != NULL)
         finish(j, mirror_response_ref(response), 0);
 }
@@ -288,8 +288,8 @@ static uint64_t advance(struct mirror_job *j, uint64_t now_ms)
     if (c == NULL)
         return j->deadline_ms;
     c->used_ms = now_ms;
-    if (c->state == MIRROR_CLOSED && now_ms < c->retry_ms)
-        return c->retry_ms < j->deadline_ms ? c->retry_ms : j->deadline_ms;
+    if (c->state == MIRROR_CLOSED && now_ms < c->retry.due_ms)
+        return c->retry.due_ms < j->deadline_ms ? c->retry.due_ms : j->deadline_ms;
     if (c->state == MIRROR_CLOSED)
         mirror_connection_open(c);
     else if (c->step == NULL && c->handshake.renew_ms != 0 && now_ms >= c->handshake.renew_ms)

@@ -6,6 +6,7 @@
 
 #include "broker/node/mirror/settings.h"
 #include "broker/node/mirror/source.h"
+#include "broker/node/task/retry.h"
 #include "proto/client/handshake.h"
 
 /* For "%.*s" of the source's text. */
@@ -35,8 +36,7 @@ struct mirror_connection {
     mirror_step_fn *step;            /* takes the response; NULL = none is awaited */
     uint64_t deadline_ms;            /* of that response */
     uint64_t used_ms;
-    uint64_t backoff_ms;
-    uint64_t retry_ms; /* it stays closed until then */
+    struct node_retry retry; /* it stays closed until that is due */
 };
 
 /* A call in progress. */
