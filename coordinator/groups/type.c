@@ -29,6 +29,18 @@ const struct group_offset_rules *group_offset_rules(const struct group *g)
     return g != NULL && g->type != NULL ? g->type->offsets : NULL;
 }
 
+const char *group_heartbeat_error_text(enum kw_error error, const struct coord_effects *fx)
+{
+    if (error == KW_UNKNOWN_MEMBER_ID)
+        return "The group does not have this member. Join again with epoch 0.";
+    if (error == KW_FENCED_INSTANCE_ID)
+        return "Another member has taken over this group.instance.id.";
+    return fx->limit != GROUP_LIMIT_NONE
+               ? "The coordinator has reached its memory limit for groups. Delete unused groups, "
+                 "or raise kvorum.memory.max.bytes."
+               : NULL;
+}
+
 /* ---- replay ---- */
 
 /* NULL if the key is corrupt. */

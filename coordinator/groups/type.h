@@ -88,6 +88,8 @@ void group_set_type(struct group *g, const struct group_type *type, void *typed)
 /* Add the record in chain, which w has written: key_size bytes of key, then the value. */
 void group_record_add(struct group_shard *s, struct kw_writer *w, struct kb_chain *chain,
                       size_t key_size, bool tombstone, struct coord_effects *fx);
+/* For the errors that consumer and streams groups have in common. Static; NULL for any other. */
+const char *group_heartbeat_error_text(enum kw_error error, const struct coord_effects *fx);
 /* Remember why the group rebalances. reason is a string literal. */
 void group_note_rebalance(struct group *g, struct coord_now now, const char *reason);
 /* A numeric config of this group, or fallback if the group does not set it. */

@@ -108,19 +108,12 @@ static const char *explain(const struct heartbeat *h, enum kw_error error)
     unsigned long long limit = h->cmd.fx->limit_value;
     if (h->why != NULL)
         return h->why;
-    if (error == KW_UNKNOWN_MEMBER_ID)
-        return "The group does not have this member. Join again with epoch 0.";
-    if (error == KW_FENCED_INSTANCE_ID)
-        return "Another member has taken over this group.instance.id.";
     if (h->cmd.fx->limit == GROUP_LIMIT_CONSUMERS)
         return kb_arena_printf(h->arena, "The group is full: group.consumer.max.size is %llu.",
                                limit);
     if (h->cmd.fx->limit == GROUP_LIMIT_METADATA)
         return kb_arena_printf(h->arena, "The subscribed topic names exceed %llu bytes.", limit);
-    return h->cmd.fx->limit != GROUP_LIMIT_NONE
-               ? "The coordinator has reached its memory limit for groups. Delete unused groups, "
-                 "or raise kvorum.memory.max.bytes."
-               : NULL;
+    return group_heartbeat_error_text(error, h->cmd.fx);
 }
 
 /* ---- the response ---- */

@@ -91,20 +91,13 @@ static const char *explain(const struct streams_heartbeat *h, enum kw_error erro
     unsigned long long limit = h->cmd.fx->limit_value;
     if (h->why != NULL)
         return h->why;
-    if (error == KW_UNKNOWN_MEMBER_ID)
-        return "The group does not have this member. Join again with epoch 0.";
-    if (error == KW_FENCED_INSTANCE_ID)
-        return "Another member has taken over this group.instance.id.";
     if (h->cmd.fx->limit == GROUP_LIMIT_STREAMS_MEMBERS)
         return kb_arena_printf(h->arena, "The group is full: group.streams.max.size is %llu.",
                                limit);
     if (h->cmd.fx->limit == GROUP_LIMIT_METADATA)
         return kb_arena_printf(h->arena, "The topology or the client tags exceed %llu bytes.",
                                limit);
-    return h->cmd.fx->limit != GROUP_LIMIT_NONE
-               ? "The coordinator has reached its memory limit for groups. Delete unused groups, "
-                 "or raise kvorum.memory.max.bytes."
-               : NULL;
+    return group_heartbeat_error_text(error, h->cmd.fx);
 }
 
 /* ---- what joining and staying have in common ---- */
