@@ -3,6 +3,8 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "broker/tls/certificate.h"
 #include "broker/tls/chain.h"
@@ -83,14 +85,19 @@ static char *add_text(struct tls_store *store, const char *key, const char *text
 static char *add_file(struct tls_store *store, const char *key, const char *path)
 {
     struct kb_buf file = {0};
+    char directory[PATH_MAX];
     if (value_of(path) == NULL)
         return NULL;
     if (strstr(path, "-----BEGIN") != NULL) /* a private key must not reach the message below */
         return kb_asprintf("%s must be the path of a file, not PEM text", key);
     const char *why = tls_read_file(path, &file);
+    bool relative = why != NULL && path[0] != '/' && getcwd(directory, sizeof(directory)) != NULL;
     if (why == NULL)
         why = tls_store_add(store, kb_view_of(file.data, file.size));
     tls_wipe(&file);
+    if (relative)
+        return kb_asprintf("%s: cannot load %s: %s. A relative path starts in %s", key, path, why,
+                           directory);
     return why != NULL ? kb_asprintf("%s: cannot load %s: %s", key, path, why) : NULL;
 }
 
@@ -331,10 +338,25 @@ SSL_CTX *tls_context_new(const struct tls_settings *s, enum tls_role role, char 
 SSL_CTX *tls_client_context_new(const char *(*lookup)(const void *arg, const char *key),
                                 const void *arg, bool *ret_verifies_host, char **ret_why)
 {
-    const struct tls_settings s = tls_settings_of(lookup, arg);
+    struct tls_settings s = tls_settings_of(lookup, arg);
+    struct stat st;
     const char *host_check = lookup(arg, "ssl.endpoint.identification.algorithm");
-    *ret_verifies_host = host_check == NULL || host_check[0] != '\0';
-    return tls_context_new(&s, TLS_CLIENT, ret_why);
+    *ret_verifies_host = host_check == NULL ||
+                         (host_check[0] != '\0' && strcasecmp(host_check, "none") != 0);
+    /* librdkafka's name for the trust store also takes a directory, or "probe" for the system's. */
+    const char *ca = value_of(lookup(arg, "ssl.ca.location"));
+    bool uses_ca = ca != NULL && s.truststore_location != NULL &&
+                   strcmp(ca, s.truststore_location) == 0;
+    bool directory = uses_ca && stat(ca, &st) == 0 && S_ISDIR(st.st_mode);
+    if (directory || (uses_ca && strcmp(ca, "probe") == 0))
+        s.truststore_location = NULL;
+    SSL_CTX *context = tls_context_new(&s, TLS_CLIENT, ret_why);
+    if (context != NULL && directory) {
+        if (!tls_settings_have_trust(&s))
+            SSL_CTX_set_cert_store(context, X509_STORE_new()); /* drops the system's CAs */
+        (void)SSL_CTX_load_verify_dir(context, ca);
+    }
+    return context;
 }
 
 static int64_t earliest_expiry_ms(int64_t earliest_ms, const X509 *certificate)

@@ -3,9 +3,12 @@
 #include <jansson.h>
 
 #include "proto/base/properties.h"
+#include "proto/client/keys.h"
 
 #define PROTOCOL "security.protocol"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+enum { IGNORED_SHOWN_MAX = 3 };
 
 void kcl_settings_init(struct kcl_settings *s)
 {
@@ -60,9 +63,23 @@ char *kcl_settings_set_token(struct kcl_settings *s, struct kb_view text)
     return NULL;
 }
 
+static bool is_set(const struct kcl_settings *s, const char *key)
+{
+    return key != NULL && json_string_length(json_object_get(s->properties, key)) > 0;
+}
+
+static bool applies(const struct kcl_settings *s, const struct kcl_alias *a)
+{
+    return is_set(s, a->name) && !is_set(s, a->key) && !is_set(s, a->rival);
+}
+
 const char *kcl_settings_lookup(const void *settings, const char *key)
 {
     const struct kcl_settings *s = settings;
+    for (const struct kcl_alias *a = kcl_aliases; a->name != NULL; a++) {
+        if (strcmp(a->key, key) == 0 && applies(s, a))
+            key = a->name;
+    }
     return json_string_value(json_object_get(s->properties, key));
 }
 
@@ -127,8 +144,6 @@ char *kcl_settings_read_sasl(struct kcl_settings *s)
 {
     const char *name = kcl_settings_get(s, "sasl.mechanism");
     const char *jaas = kcl_settings_get(s, "sasl.jaas.config");
-    if (name == NULL)
-        name = kcl_settings_get(s, "sasl.mechanisms"); /* librdkafka's spelling */
     if (name != NULL)
         s->mechanism = ks_mechanism_find(kb_view_str(name));
     else if (kcl_settings_get(s, KCL_TOKEN_KEY) != NULL ||
@@ -143,4 +158,45 @@ char *kcl_settings_read_sasl(struct kcl_settings *s)
     if (ks_jaas_is_true(s->jaas.entries, "tokenauth"))
         return kb_strdup("sasl.jaas.config: delegation tokens are not supported. Use a SCRAM user");
     return NULL;
+}
+
+char *kcl_settings_respell(const struct kcl_settings *s, char *why)
+{
+    for (const struct kcl_alias *a = kcl_aliases; why != NULL && a->name != NULL; a++) {
+        const char *at = strstr(why, a->key);
+        if (at == NULL || !applies(s, a))
+            continue;
+        char *text = kb_asprintf("%.*s%s%s", (int)(at - why), why, a->name, at + strlen(a->key));
+        (void)kb_free(why);
+        why = text;
+    }
+    return why;
+}
+
+char *kcl_settings_add_ignored(const struct kcl_settings *s, char *why)
+{
+    struct kb_buf text = {0};
+    const char *prefixed = "";
+    int shown = 0;
+    if (why == NULL)
+        return NULL;
+    kb_buf_printf(&text, "%s", why);
+    (void)kb_free(why);
+    for (void *it = json_object_iter(s->properties); it != NULL && shown < IGNORED_SHOWN_MAX;
+         it = json_object_iter_next(s->properties, it)) {
+        const char *key = json_object_iter_key(it);
+        const char *value = json_string_value(json_object_iter_value(it));
+        const char *rest = kcl_key_without_prefix(key);
+        if (rest == NULL || *value == '\0' || kcl_key_is_known(key, value))
+            continue;
+        if (kcl_key_is_known(rest, value)) {
+            if (strncmp(key, prefixed, (size_t)(rest - key)) == 0)
+                continue; /* one key stands for its prefix */
+            prefixed = key;
+        }
+        kb_buf_printf(&text, "%s%.80s", shown++ > 0 ? ", " : ". These keys are ignored: ", key);
+    }
+    if (*prefixed != '\0')
+        kb_buf_printf(&text, ". Remove the prefix from all keys that should apply");
+    return (char *)text.data;
 }

@@ -28,7 +28,7 @@ char *kcl_settings_parse(struct kcl_settings *s, struct kb_view text);
 /* Sets KCL_TOKEN_KEY from the contents of a file. */
 char *kcl_settings_set_token(struct kcl_settings *s, struct kb_view text);
 
-/* NULL if the key is not set. settings is a struct kcl_settings. */
+/* NULL if the key is not set under any of its names. settings is a struct kcl_settings. */
 const char *kcl_settings_lookup(const void *settings, const char *key);
 /* NULL if the key is not set or empty. */
 const char *kcl_settings_get(const struct kcl_settings *s, const char *key);
@@ -45,5 +45,11 @@ bool kcl_settings_have_sasl(const struct kcl_settings *s);
 char *kcl_settings_check_protocol(const struct kcl_settings *s);
 /* Call it once. It sets the mechanism even if sasl.jaas.config has a problem. */
 char *kcl_settings_read_sasl(struct kcl_settings *s);
+
+/* Both take a message, or NULL, and return its replacement. The first uses the names that the user
+ * gave to the keys. The second names a few keys that look like security settings, but are unused.
+ */
+char *kcl_settings_respell(const struct kcl_settings *s, char *why);
+char *kcl_settings_add_ignored(const struct kcl_settings *s, char *why);
 
 #endif

@@ -16,7 +16,7 @@ static bool load(struct kcl_settings *s, struct kb_view text)
     if (why == NULL)
         why = kcl_settings_read_sasl(s);
     bool valid = why == NULL;
-    (void)kb_free(why);
+    (void)kb_free(kcl_settings_add_ignored(s, kcl_settings_respell(s, why)));
     (void)kb_free(kcl_settings_set_token(s, text));
     if (!kcl_settings_have_sasl(s) || s->mechanism == KS_GSSAPI)
         return valid;

@@ -1,13 +1,15 @@
 """How brokers connect to a source: TLS, SASL, the properties file, and many partitions over one connection."""
+import shutil
 import socketserver
 import subprocess
 import threading
 import time
 from pathlib import Path
 
+import pytest
 from brokers import Cluster
 from load import wait_until
-from mirrors import Mirror, admin_of
+from mirrors import Mirror, admin_of, secrets_dir
 
 PLACED = r"%p %o %k %v\n"
 SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule"
@@ -51,6 +53,47 @@ def test_mutual_tls_names_each_mistake_and_then_copies(new_cluster, target):
     assert records(target) == records(source)
 
 
+def with_file(mirror: Mirror, properties: dict[str, str], works: bool) -> list[str]:
+    """What the mirror's check and the admin command say when they connect to the source with this file."""
+    mirror.write_secrets(properties)
+    check = mirror.admin.run("mirror", "create", mirror.name, "--source", mirror.source, "--dry-run", code=None, timeout="90s")
+    file = secrets_dir(mirror.target) / f"{mirror.name}.properties"
+    command = subprocess.run([check.args[0], "topic", "ls", "-b", mirror.source, "--command-config", file, "--timeout", "60s"],
+                             capture_output=True, text=True, check=False)
+    texts = [" ".join((done.stdout + done.stderr).split()) for done in (check, command)]
+    assert [check.returncode == 0, command.returncode == 0] == [works, works], texts
+    return texts
+
+
+def test_the_tls_keys_of_librdkafka_work(new_cluster, target, tmp_path):
+    source = new_cluster(layout="combined-mtls")
+    admin_of(source)("topic", "create", "orders", "-p", "1")
+    fill(source, 0, 10)
+    mirror = Mirror(target, source.bootstrap())
+    files = source.credentials.librdkafka("admin")
+    inline = {f"ssl.{name}.pem": Path(files[f"ssl.{name}.location"]).read_text().replace("\n", r"\n") for name in ("ca", "certificate", "key")}
+    shutil.copy(files["ssl.ca.location"], tmp_path)
+    subprocess.run(["openssl", "rehash", tmp_path], check=True)
+    for properties in files, inline | {"security.protocol": "ssl"}, files | {"ssl.ca.location": str(tmp_path)}:
+        with_file(mirror, properties, works=True)
+    mirror.create()
+    mirror.wait_copied({"orders": 10})
+
+
+@pytest.mark.parametrize("prefix, change, expected", [
+    pytest.param("source.", {}, "ignored: source.security.protocol. Remove the prefix", id="mirrormaker"),
+    pytest.param("", {"ssl.ca.location": "/no/ca"}, "ssl.ca.location: cannot load /no/ca", id="missing"),
+    pytest.param("", {"ssl.keystore.location": "client.p12"}, "A relative path starts in /", id="relative"),
+    pytest.param("", {"ssl.ca.location": "probe", "enable.ssl.certificate.verification": "false"},
+                 "ignored: enable.ssl.certificate.verification", id="unverified"),
+])
+def test_a_client_file_that_fails_has_its_key_named(new_cluster, target, prefix, change, expected):
+    source = new_cluster(layout="combined-mtls")
+    properties = {prefix + key: value for key, value in (source.credentials.librdkafka("admin") | change).items()}
+    for text in with_file(Mirror(target, source.bootstrap()), properties, works=False):
+        assert expected in text, text
+
+
 def test_a_tls_alert_names_tls_and_the_missing_file(target):
     class Alert(socketserver.BaseRequestHandler):
         def handle(self):
@@ -64,7 +107,8 @@ def test_a_tls_alert_names_tls_and_the_missing_file(target):
     assert "it requires TLS" in text and ".properties on node" in text and "That file is missing" in text, text
 
 
-def test_the_certificate_must_name_the_host_unless_that_check_is_off(new_cluster, target):
+@pytest.mark.parametrize("off", ["", "none"], ids=["java", "librdkafka"])
+def test_the_certificate_must_name_the_host_unless_that_check_is_off(new_cluster, target, off):
     source = new_cluster(layout="combined-mtls")
     admin_of(source)("topic", "create", "orders", "-p", "1")
     fill(source, 0, 10)
@@ -78,7 +122,7 @@ def test_the_certificate_must_name_the_host_unless_that_check_is_off(new_cluster
     mirror = Mirror(target, source.bootstrap())
     mirror.write_secrets(good)
     wait_until("the mirror rejects the name", lambda: "address mismatch" in refusal(mirror), pause=0.2)
-    mirror.write_secrets(good | {"ssl.endpoint.identification.algorithm": ""})
+    mirror.write_secrets(good | {"ssl.endpoint.identification.algorithm": off})
     wait_until("the mirror is created", lambda: mirror("create", "--source", mirror.source, "--yes", code=None) and mirror.status())
     mirror.wait_copied({"orders": 10})
 

@@ -138,7 +138,7 @@ def test_wrong_protocol(cluster, alice):
 
 @pytest.mark.parametrize("line, message", [
     ("sasl.mechanism=DIGEST-MD5", "is not supported"),
-    ("sasl.mechanisms=PLAIN", 'Did you mean "sasl.mechanism"'),
+    ("sasl.mechanizm=PLAIN", 'Did you mean "sasl.mechanism"'),
     ("security.protocol=", "set security.protocol"),
     ("sasl.client.callback.handler.class=a.B", "names a Java class"),
     ("ssl.truststore.location=/missing", "ssl.truststore.location"),

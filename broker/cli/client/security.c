@@ -3,56 +3,9 @@
 
 #include "broker/cli/client/conn.h"
 #include "broker/cli/client/security_private.h"
-
-#define OAUTH_PACKAGE "org.apache.kafka.common.security.oauthbearer."
+#include "proto/client/keys.h"
 
 enum { SECURED_NODE_TIMEOUT_MS = 4000 };
-
-static const char *const known_keys[] = {
-    "security.protocol",
-    "ssl.endpoint.identification.algorithm",
-    "ssl.keystore.location",
-    "ssl.keystore.password",
-    "ssl.keystore.key",
-    "ssl.keystore.certificate.chain",
-    "ssl.key.location",
-    "ssl.key.password",
-    "ssl.truststore.location",
-    "ssl.truststore.password",
-    "ssl.truststore.certificates",
-    "ssl.enabled.protocols",
-    "ssl.cipher.suites",
-    "sasl.mechanism",
-    "sasl.jaas.config",
-    "sasl.username",
-    "sasl.password",
-    KCL_TOKEN_KEY,
-    KCL_TOKEN_URL_KEY,
-    "sasl.oauthbearer.client.credentials.client.id",
-    "sasl.oauthbearer.client.credentials.client.secret",
-    "sasl.oauthbearer.scope",
-    "sasl.oauthbearer.header.urlencode",
-    "sasl.kerberos.service.name",
-    /* Without effect. */
-    "ssl.*store.type",
-    "ssl.protocol",
-    "ssl.client.auth",
-    "ssl.*manager.algorithm",
-    "ssl.secure.random.implementation",
-    "sasl.kerberos.*",
-    "sasl.login.refresh.*",
-    "sasl.login.*.ms",
-    "sasl.oauthbearer.*.claim.name",
-};
-
-/* What these do is built in. */
-static const char *const known_classes[] = {
-    OAUTH_PACKAGE "OAuthBearerLoginCallbackHandler",
-    OAUTH_PACKAGE "secured.OAuthBearerLoginCallbackHandler",
-    OAUTH_PACKAGE "DefaultJwtRetriever",
-    OAUTH_PACKAGE "ClientCredentialsJwtRetriever",
-    OAUTH_PACKAGE "FileJwtRetriever",
-};
 
 struct cli_security *cli_security_new(void)
 {
@@ -73,9 +26,7 @@ struct cli_security *cli_security_free(struct cli_security *s)
 
 bool cli_security_owns(const char *key)
 {
-    struct kb_view name = kb_view_str(key);
-    return ks_skip_prefix(&name, "security.") || ks_skip_prefix(&name, "ssl.") ||
-           ks_skip_prefix(&name, "sasl.");
+    return kcl_key_without_prefix(key) == key;
 }
 
 void cli_security_set(struct cli_security *s, const char *key, const char *value)
@@ -113,18 +64,12 @@ uint64_t cli_security_node_timeout_ms(const struct cli_security *s)
 static char *check_key(const char *key, const char *value)
 {
     struct cli_nearest near = {.word = key};
-    if (fnmatch("*.class", key, 0) == 0) {
-        for (size_t i = 0; i < sizeof(known_classes) / sizeof(known_classes[0]); i++) {
-            if (strcmp(value, known_classes[i]) == 0)
-                return NULL;
-        }
+    if (kcl_key_is_known(key, value))
+        return NULL;
+    if (fnmatch("*.class", key, 0) == 0)
         return kb_asprintf("%s names a Java class, which cannot be loaded. Remove it", key);
-    }
-    for (size_t i = 0; i < sizeof(known_keys) / sizeof(known_keys[0]); i++) {
-        if (fnmatch(known_keys[i], key, 0) == 0)
-            return NULL;
-        cli_nearest_offer(&near, known_keys[i]);
-    }
+    for (const char *const *known = kcl_keys; *known != NULL; known++)
+        cli_nearest_offer(&near, *known);
     return kb_asprintf("property \"%s\" is not supported.%s", key, cli_nearest_text(&near));
 }
 
@@ -138,7 +83,7 @@ static char *check_keys(const struct cli_security *s)
         if (cli_security_owns(key) && cli_security_get(s, key) != NULL)
             why = check_key(key, cli_security_get(s, key));
     }
-    return why != NULL ? why : kcl_settings_check_protocol(&s->settings);
+    return why;
 }
 
 static char *take_login_module(struct cli_security *s, const struct ks_jaas_entry *e)
@@ -186,9 +131,25 @@ static char *finish_sasl(struct cli_security *s)
 char *cli_security_finish(struct cli_security *s)
 {
     char *why = check_keys(s);
+    if (why != NULL)
+        return why;
+    why = kcl_settings_check_protocol(&s->settings);
     if (why == NULL && cli_security_has_tls(s))
         s->tls = tls_client_context_new(kcl_settings_lookup, &s->settings, &s->verify_host, &why);
     if (why == NULL && cli_security_has_sasl(s))
         why = finish_sasl(s);
-    return why;
+    return kcl_settings_add_ignored(&s->settings, kcl_settings_respell(&s->settings, why));
+}
+
+const char *cli_security_prefixed_protocol(const struct cli_security *s)
+{
+    json_t *all = cli_security_get(s, "security.protocol") == NULL ? s->settings.properties : NULL;
+    for (void *it = json_object_iter(all); it != NULL; it = json_object_iter_next(all, it)) {
+        const char *key = json_object_iter_key(it);
+        const char *value = cli_security_get(s, key);
+        if (fnmatch("*.security.protocol", key, 0) == 0 && value != NULL &&
+            strcasecmp(value, "PLAINTEXT") != 0)
+            return key;
+    }
+    return NULL;
 }

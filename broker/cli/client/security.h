@@ -17,9 +17,8 @@ struct cli_security *cli_security_free(struct cli_security *s);
 
 /* Whether a client property is about security: security.*, ssl.* or sasl.*. */
 bool cli_security_owns(const char *key);
-/* Kafka's client keys, and sasl.username, sasl.password, sasl.oauthbearer.token and
- * ssl.key.location. The value is copied, and NULL removes it. Without sasl.mechanism, a password
- * is used with the best mechanism that the broker offers. */
+/* The keys are those of proto/client/keys.h. The value is copied, and NULL removes it. Without
+ * sasl.mechanism, a password is used with the best mechanism that the broker offers. */
 void cli_security_set(struct cli_security *s, const char *key, const char *value);
 /* NULL if the key is not set or empty. */
 const char *cli_security_get(const struct cli_security *s, const char *key);
@@ -31,6 +30,8 @@ void cli_security_set_introduction(struct cli_security *s, struct kb_view reques
 /* Check the settings, and load stores and tokens. Call it once, before the first use. Returns NULL,
  * or the problem in a new string that contains no secret. */
 char *cli_security_finish(struct cli_security *s);
+/* If only a key such as source.security.protocol asks for TLS or SASL, that key; else NULL. */
+const char *cli_security_prefixed_protocol(const struct cli_security *s);
 
 /* The rest accept NULL, which stands for plaintext. */
 bool cli_security_has_tls(const struct cli_security *s);

@@ -79,6 +79,8 @@ void wire_peer_close(struct wire_peer *p, int result)
 
 void wire_peer_refuse(struct wire_peer *p, char *why)
 {
+    if (p->wire->options.security != NULL)
+        why = kcl_settings_add_ignored(&p->wire->options.security->settings, why);
     if (p->wire->refusal == NULL)
         p->wire->refusal = kb_asprintf("%s:%u: %s", p->host, p->port, why);
     (void)kb_free(why);

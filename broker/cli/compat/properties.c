@@ -4,6 +4,7 @@
 
 #include "broker/cli/compat/private.h"
 #include "broker/cli/util/files.h"
+#include "proto/client/keys.h"
 
 #define TUNING "tunes the Java client; no effect"
 
@@ -126,10 +127,10 @@ static int set(struct compat_line *line, const struct compat_property *p, const 
 {
     struct cli_nearest near = {.word = key};
     bool client = p == compat_client_properties;
-    if (client && cli_security_owns(key)) { /* checked together, later */
+    if (client && kcl_key_without_prefix(key) != NULL)
         (void)json_object_set_new_nocheck(line->properties, key, json_string_nocheck(value));
-        return CLI_OK;
-    }
+    if (client && cli_security_owns(key))
+        return CLI_OK; /* checked together, later */
     for (; p->key != NULL && strcmp(p->key, key) != 0; p++)
         cli_nearest_offer(&near, p->key);
     if (client && p->key == NULL)

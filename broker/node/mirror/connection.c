@@ -60,7 +60,11 @@ void mirror_connection_fail(struct mirror_connection *c, enum mirror_result resu
     va_start(args, format);
     (void)vsnprintf(why, sizeof(why), format, args);
     va_end(args);
-    struct mirror_response *failure = mirror_failure(result, "%s: %s", address, why);
+    char *text = kb_asprintf("%s: %s", address, why);
+    if (strstr(why, c->source->remedy) != NULL) /* the message sends the operator to the file */
+        text = kcl_settings_add_ignored(&c->source->settings->client, text);
+    struct mirror_response *failure = mirror_failure(result, "%s", text);
+    (void)kb_free(text);
     (void)kb_free(address);
     mirror_connection_close(c);
     (void)node_retry_pause(c->source->node, &c->retry,

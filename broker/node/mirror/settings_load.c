@@ -53,6 +53,13 @@ static void read_token(struct kb_fs *fs, struct mirror_settings *s)
     kb_buf_release(&file);
 }
 
+static void finish(struct kb_env *env, struct mirror_settings *s, const struct kb_tls_settings *tls)
+{
+    if (s->error == NULL && kcl_settings_have_tls(&s->client))
+        s->tls = kb_tls_new(env, tls, &s->error);
+    s->error = kcl_settings_add_ignored(&s->client, kcl_settings_respell(&s->client, s->error));
+}
+
 static int load_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct mirror_load *l = (struct mirror_load *)job;
@@ -76,8 +83,8 @@ static int load_run(struct kb_job *job, struct kb_fs *fs)
     fingerprint |= 1;
     if (fingerprint == l->fingerprint)
         s = mirror_settings_unref(s);
-    else if (s->error == NULL && kcl_settings_have_tls(&s->client))
-        s->tls = kb_tls_new(l->env, &tls, &s->error);
+    else
+        finish(l->env, s, &tls);
     l->settings = s;
     l->fingerprint = fingerprint;
     return 0;

@@ -89,6 +89,44 @@ START_TEST(address_parse__splits_at_the_last_colon_outside_brackets)
 }
 END_TEST
 
-UNIT_MAIN("client_settings", credentials__come_from_their_keys_before_jaas,
-          problems__quote_no_value, set_token__trims_it_and_keeps_the_last_valid_one,
+START_TEST(alias__yields_to_the_keys_of_java)
+{
+    ck_assert_pstr_eq(load("security.protocol=SSL\nssl.ca.location=ca\nssl.truststore.location="),
+                      NULL);
+    ck_assert_pstr_eq(kcl_settings_get(&s, "ssl.truststore.location"), "ca");
+    expect_problem(kcl_settings_respell(&s, kb_strdup("bad ssl.truststore.location: x")),
+                   "bad ssl.ca.location: x");
+    kcl_settings_set(&s, "ssl.truststore.certificates", "text");
+    ck_assert_pstr_eq(kcl_settings_get(&s, "ssl.truststore.location"), NULL);
+    kcl_settings_set(&s, "ssl.truststore.location", "store");
+    ck_assert_pstr_eq(kcl_settings_get(&s, "ssl.truststore.location"), "store");
+    kcl_settings_release(&s);
+}
+END_TEST
+
+START_TEST(add_ignored__names_unknown_keys_and_one_of_each_prefix)
+{
+    static const char *const cases[][2] = {
+        {"group.id=g\nssl.keystore.type=PEM\nssl.ca.pem=x\nssl.other=\nopenssl.path=x", "no"},
+        {"sasl.login.class=a.B\nenable.ssl.certificate.verification=false",
+         ("no. These keys are ignored: sasl.login.class, enable.ssl.certificate.verification")},
+        {"A.security.protocol=SSL\nA.ssl.key.password=x\nB.consumer.sasl.mechanism=PLAIN",
+         ("no. These keys are ignored: A.security.protocol, B.consumer.sasl.mechanism. Remove the "
+          "prefix from all keys that should apply")},
+        {"ssl.a=1\nssl.b=1\nssl.c=1\nssl.d=1", "no. These keys are ignored: ssl.a, ssl.b, ssl.c"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        (void)kb_free(load(cases[i][0]));
+        char *why = kcl_settings_add_ignored(&s, kb_strdup("no"));
+        ck_assert_str_eq(why, cases[i][1]);
+        (void)kb_free(why);
+        kcl_settings_release(&s);
+    }
+}
+END_TEST
+
+UNIT_MAIN("client_settings", alias__yields_to_the_keys_of_java,
+          add_ignored__names_unknown_keys_and_one_of_each_prefix,
+          credentials__come_from_their_keys_before_jaas, problems__quote_no_value,
+          set_token__trims_it_and_keeps_the_last_valid_one,
           address_parse__splits_at_the_last_colon_outside_brackets)

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "broker/cli/util/files.h"
+#include "proto/client/keys.h"
 #include "proto/sasl/jaas.h"
 
 #define SERVERS "bootstrap.servers"
@@ -50,8 +51,10 @@ static void add_environment(const char *options[CLI_LOGIN_OPTIONS])
 /* Other keys tune Java clients, and one file often serves many programs. */
 static int on_property(void *arg, const char *key, const char *value, unsigned line)
 {
-    if (cli_security_owns(key) || strcmp(key, SERVERS) == 0)
+    if (kcl_key_without_prefix(key) != NULL || strcmp(key, SERVERS) == 0)
         cli_security_set(arg, key, value);
+    else if (strcmp(key, "metadata.broker.list") == 0 && cli_security_get(arg, SERVERS) == NULL)
+        cli_security_set(arg, SERVERS, value); /* librdkafka's other name */
     return 0;
 }
 
@@ -180,11 +183,10 @@ static bool take_properties(struct cli_security *s, json_t *properties)
     bool any = false;
     for (void *it = json_object_iter(properties); it != NULL;
          it = json_object_iter_next(properties, it)) {
-        if (cli_security_owns(json_object_iter_key(it))) {
-            cli_security_set(s, json_object_iter_key(it),
-                             json_string_value(json_object_iter_value(it)));
-            any = true;
-        }
+        const char *key = json_object_iter_key(it);
+        if (kcl_key_without_prefix(key) != NULL)
+            cli_security_set(s, key, json_string_value(json_object_iter_value(it)));
+        any |= cli_security_owns(key);
     }
     return any;
 }
@@ -202,6 +204,11 @@ static int finish(struct cli_args *args, const char *saved_password, bool use_se
         (void)kb_free(why);
         return CLI_USAGE;
     }
+    /* A TLS listener gives no reason when it closes, so no later error could name the key. */
+    if (cli_security_prefixed_protocol(s) != NULL)
+        cli_error("warning: connecting in plaintext, because this key is ignored: %s. Remove the "
+                  "prefix from all keys that should apply",
+                  cli_security_prefixed_protocol(s));
     settle_bootstrap(args, use_servers_of_file);
     return CLI_OK;
 }
