@@ -52,10 +52,7 @@ static uint64_t now_us(struct kb_env *ke)
 
 static int64_t wall_ms(struct kb_env *ke)
 {
-    struct timespec ts;
-    (void)ke;
-    (void)clock_gettime(CLOCK_REALTIME, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+    return srv_wall_ms();
 }
 
 static void random_bytes(struct kb_env *ke, void *ret, size_t size)

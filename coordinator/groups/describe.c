@@ -4,14 +4,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-static int keep(struct kb_arena *arena, struct kw_str *s)
-{
-    if (s->data == NULL || s->size == 0)
-        return 0;
-    s->data = kb_arena_strndup(arena, s->data, (size_t)s->size);
-    return s->data != NULL ? 0 : -KB_ENOMEM;
-}
-
 static int keep_bytes(struct kb_arena *arena, struct kw_bytes *b)
 {
     if (b->size == 0) {
@@ -50,8 +42,8 @@ static int describe_member(const struct group_member *m, bool stable, struct kb_
     ret->client_host = m->client_host;
     ret->member_metadata = im != NULL ? im->subscription : kw_bytes_of("", 0);
     ret->member_assignment = im != NULL ? im->assignment : kw_bytes_of("", 0);
-    return keep(arena, &ret->member_id) | keep(arena, &ret->group_instance_id) |
-           keep(arena, &ret->client_id) | keep(arena, &ret->client_host) |
+    return group_str_keep(arena, &ret->member_id) | group_str_keep(arena, &ret->group_instance_id) |
+           group_str_keep(arena, &ret->client_id) | group_str_keep(arena, &ret->client_host) |
            keep_bytes(arena, &ret->member_metadata) | keep_bytes(arena, &ret->member_assignment);
 }
 
@@ -70,8 +62,8 @@ int group_shard_describe(struct group_shard *s, int16_t version, struct kw_str g
     ret->protocol_data = stable ? g->image->protocol : KW_STR("");
     ret->members = kb_arena_new_array(arena, struct kw_describe_groups_response_member,
                                       group_members_count(g));
-    if (ret->members == NULL || keep(arena, &ret->protocol_type) < 0 ||
-        keep(arena, &ret->protocol_data) < 0)
+    if (ret->members == NULL || group_str_keep(arena, &ret->protocol_type) < 0 ||
+        group_str_keep(arena, &ret->protocol_data) < 0)
         return -KB_ENOMEM;
     for (const struct group_member *m = g->members; m != NULL; m = m->hh.next) {
         if (describe_member(m, stable, arena, &ret->members[ret->members_count++]) < 0)
@@ -133,7 +125,8 @@ int group_shard_list(struct group_shard *s, const struct kw_list_groups_request 
         to->group_type = kw_str_of(type);
         if (g->type != NULL)
             to->protocol_type = to->group_type;
-        if (keep(arena, &to->group_id) < 0 || keep(arena, &to->protocol_type) < 0)
+        if (group_str_keep(arena, &to->group_id) < 0 ||
+            group_str_keep(arena, &to->protocol_type) < 0)
             return -KB_ENOMEM;
         ++*count;
     }
@@ -207,14 +200,14 @@ static int compare_topics(const void *a, const void *b)
 {
     const struct group_topic *const *x = a;
     const struct group_topic *const *y = b;
-    return group_str_compare((*x)->name, (*y)->name);
+    return kw_str_compare((*x)->name, (*y)->name);
 }
 
 static int compare_groups(const void *a, const void *b)
 {
     const struct group *const *x = a;
     const struct group *const *y = b;
-    return group_str_compare((*x)->id, (*y)->id);
+    return kw_str_compare((*x)->id, (*y)->id);
 }
 
 static void dump_offsets(const struct group *g, struct kb_buf *b)

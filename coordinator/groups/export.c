@@ -36,8 +36,8 @@ static struct group_mirrored export_group(const struct group *g, struct kb_arena
 
 static int id_order(const void *a, const void *b)
 {
-    return group_str_compare((*(const struct group *const *)a)->id,
-                             (*(const struct group *const *)b)->id);
+    return kw_str_compare((*(const struct group *const *)a)->id,
+                          (*(const struct group *const *)b)->id);
 }
 
 bool group_shard_export(struct group_shard *s, struct kw_str after, struct kb_arena *arena,
@@ -48,7 +48,7 @@ bool group_shard_export(struct group_shard *s, struct kw_str after, struct kb_ar
     size_t next = 0;
     KB_ASSERT(s->options.topic != NULL);
     for (const struct group *g = s->groups; g != NULL; g = g->hh.next) {
-        if (after.data == NULL || group_str_compare(g->id, after) > 0)
+        if (after.data == NULL || kw_str_compare(g->id, after) > 0)
             groups[count++] = g;
     }
     qsort(groups, count, sizeof(void *), id_order);

@@ -305,14 +305,6 @@ static void fill_offset(const struct group_offset *o,
     ret->metadata = o->metadata;
 }
 
-static int copy_text(struct kb_arena *arena, struct kw_str *s)
-{
-    if (s->data == NULL || s->size == 0)
-        return 0;
-    s->data = kb_arena_strndup(arena, s->data, (size_t)s->size);
-    return s->data != NULL ? 0 : -KB_ENOMEM;
-}
-
 static int new_partitions(struct kb_arena *arena, size_t count,
                           struct kw_offset_fetch_response_group_topic *t)
 {
@@ -342,7 +334,7 @@ static int fetch_topic(const struct group_shard *s, const struct group *g,
         fill_offset(found ? &o : NULL, p);
         if (!known && by_id)
             p->error_code = KW_UNKNOWN_TOPIC_ID;
-        if (copy_text(arena, &p->metadata) < 0)
+        if (group_str_keep(arena, &p->metadata) < 0)
             return -KB_ENOMEM;
     }
     ret->partitions_count = q->partition_indexes_count;
@@ -381,7 +373,7 @@ static int fill_all_of_topic(const struct group_shard *s, const struct group_top
         kw_offset_fetch_response_group_topic_partition_init(p);
         p->partition_index = o.partition;
         fill_offset(&o, p);
-        if (copy_text(arena, &p->metadata) < 0)
+        if (group_str_keep(arena, &p->metadata) < 0)
             return -KB_ENOMEM;
         ret->partitions_count++;
     }
@@ -407,7 +399,7 @@ static int fetch_all(const struct group_shard *s, const struct group *g, bool by
             continue;
         t->name = from->name;
         if (fill_all_of_topic(s, from, &t->topic_id, arena, t) < 0 ||
-            copy_text(arena, &t->name) < 0)
+            group_str_keep(arena, &t->name) < 0)
             return -KB_ENOMEM;
         if (t->partitions_count > 0)
             ret->topics_count++;

@@ -2,16 +2,9 @@
 
 enum { MESSAGE_ID_BYTES_MAX = 1000 }; /* the longest id would not fit into a message */
 
-int group_str_compare(struct kw_str a, struct kw_str b)
-{
-    int32_t size = a.size < b.size ? a.size : b.size;
-    int order = size > 0 ? memcmp(a.data, b.data, (size_t)size) : 0;
-    return order != 0 ? order : a.size - b.size;
-}
-
 int group_str_order(const void *a, const void *b)
 {
-    return group_str_compare(*(const struct kw_str *)a, *(const struct kw_str *)b);
+    return kw_str_compare(*(const struct kw_str *)a, *(const struct kw_str *)b);
 }
 
 bool group_str_is_blank(struct kw_str s)
@@ -37,4 +30,12 @@ const char *group_why_not_found(struct kw_str id, const char *type, bool exists,
     if (exists)
         return kb_arena_printf(arena, "Group %.*s is not a %s group.", size, id.data, type);
     return kb_arena_printf(arena, "Group %.*s not found.", size, id.data);
+}
+
+int group_str_keep(struct kb_arena *arena, struct kw_str *s)
+{
+    if (s->data == NULL || s->size == 0)
+        return 0;
+    s->data = kb_arena_strndup(arena, s->data, (size_t)s->size);
+    return s->data != NULL ? 0 : -KB_ENOMEM;
 }

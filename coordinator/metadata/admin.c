@@ -34,13 +34,6 @@ struct meta_verdict meta_unknown_topic(struct kb_arena *arena, struct kw_str nam
                        name.data != NULL ? name.data : "");
 }
 
-static int name_order(struct kw_str a, struct kw_str b)
-{
-    size_t shared = (size_t)(a.size < b.size ? a.size : b.size);
-    int order = shared > 0 ? memcmp(a.data, b.data, shared) : 0;
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 struct meta_name {
     UT_hash_handle hh;
 };
@@ -77,7 +70,7 @@ static int mentioned_order(const void *a, const void *b)
 {
     const struct mentioned *x = a;
     const struct mentioned *y = b;
-    int order = name_order(x->name, y->name);
+    int order = kw_str_compare(x->name, y->name);
     return order != 0 ? order : (x->index > y->index) - (x->index < y->index);
 }
 
@@ -95,7 +88,7 @@ enum meta_mention *meta_mentions(struct kb_arena *arena, const struct kw_str *na
     }
     qsort(sorted, n, sizeof(sorted[0]), mentioned_order);
     for (size_t i = 1; i < n; i++) {
-        if (name_order(sorted[i - 1].name, sorted[i].name) != 0)
+        if (kw_str_compare(sorted[i - 1].name, sorted[i].name) != 0)
             continue;
         ret[sorted[i].index] = META_MENTION_AGAIN;
         if (ret[sorted[i - 1].index] == META_MENTION_ONCE)

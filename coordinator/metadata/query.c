@@ -256,13 +256,6 @@ static int describe_unknown(struct describe *d, struct kw_str name)
     return 0;
 }
 
-static int name_order(struct kw_str a, struct kw_str b)
-{
-    size_t shared = (size_t)(a.size < b.size ? a.size : b.size);
-    int order = shared > 0 ? memcmp(a.data, b.data, shared) : 0;
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 static void sort_names(struct kw_str *names, size_t count)
 {
     /* Heap sort: bounded whatever the client sends. */
@@ -277,9 +270,9 @@ static void sort_names(struct kw_str *names, size_t count)
         }
         for (size_t root = start; root * 2 + 1 < end;) {
             size_t child = root * 2 + 1;
-            if (child + 1 < end && name_order(names[child], names[child + 1]) < 0)
+            if (child + 1 < end && kw_str_compare(names[child], names[child + 1]) < 0)
                 child++;
-            if (name_order(names[root], names[child]) >= 0)
+            if (kw_str_compare(names[root], names[child]) >= 0)
                 break;
             struct kw_str t = names[root];
             names[root] = names[child];
@@ -314,9 +307,9 @@ static int describe_named(struct describe *d,
     sort_names(names, count);
     int r = 0;
     for (size_t i = 0; i < count && r == 0; i++) {
-        if (i > 0 && name_order(names[i], names[i - 1]) == 0)
+        if (i > 0 && kw_str_compare(names[i], names[i - 1]) == 0)
             continue;
-        int order = req->cursor != NULL ? name_order(names[i], req->cursor->topic_name) : 1;
+        int order = req->cursor != NULL ? kw_str_compare(names[i], req->cursor->topic_name) : 1;
         if (order < 0)
             continue;
         int32_t first = order == 0 ? req->cursor->partition_index : 0;
@@ -340,8 +333,9 @@ static int describe_all(struct describe *d, const struct kw_describe_topic_parti
     int r = 0;
     for (size_t i = 0; i < count && r == 0; i++) {
         const struct meta_topic *t = meta_image_topic_at(d->q->image, i);
-        int order = req->cursor != NULL ? name_order(kw_str_of(t->name), req->cursor->topic_name)
-                                        : 1;
+        int order = req->cursor != NULL
+                        ? kw_str_compare(kw_str_of(t->name), req->cursor->topic_name)
+                        : 1;
         if (order < 0 || !authorize(d, kw_str_of(t->name), false))
             continue;
         int32_t first = order == 0 ? req->cursor->partition_index : 0;

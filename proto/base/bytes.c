@@ -57,6 +57,14 @@ void kb_buf_release(struct kb_buf *b)
     *b = (struct kb_buf){0};
 }
 
+int kb_hex_digit(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c = (char)(c | 0x20);
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
 /* ---- kb_block and kb_pool ---- */
 
 #define POOL_CLASS_MIN_BITS 9  /* 512 B */

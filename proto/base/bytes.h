@@ -130,4 +130,7 @@ static inline void kb_put_be64(void *p, uint64_t v)
     kb_put_be32((uint8_t *)p + 4, (uint32_t)v);
 }
 
+/* 0 to 15, or -1 if c is not a hexadecimal digit. */
+int kb_hex_digit(char c);
+
 #endif

@@ -62,17 +62,6 @@ static void append_utf8(struct kb_buf *b, unsigned c)
     kb_buf_append(b, out, n);
 }
 
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
-
 /* The four digits behind \u. A surrogate half is kept as three bytes, as CESU-8 does. */
 static int read_unicode(struct reader *r, struct kb_buf *to)
 {
@@ -80,7 +69,7 @@ static int read_unicode(struct reader *r, struct kb_buf *to)
     if (r->size - r->position < 4)
         return -KB_EINVAL;
     for (int i = 0; i < 4; i++) {
-        int digit = hex_digit(r->text[r->position++]);
+        int digit = kb_hex_digit(r->text[r->position++]);
         if (digit < 0)
             return -KB_EINVAL;
         c = c << 4 | (unsigned)digit;

@@ -57,6 +57,13 @@ static inline bool kw_str_equal(struct kw_str a, struct kw_str b)
         return a.size == b.size && a.data == b.data;
     return a.size == b.size && memcmp(a.data, b.data, (size_t)a.size) == 0;
 }
+/* Orders by bytes. Null equals empty. */
+static inline int kw_str_compare(struct kw_str a, struct kw_str b)
+{
+    size_t shared = (size_t)(a.size < b.size ? a.size : b.size);
+    int order = shared > 0 ? memcmp(a.data, b.data, shared) : 0;
+    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
+}
 /* Same text as s; null equals nothing. */
 static inline bool kw_str_is(struct kw_str a, const char *s)
 {

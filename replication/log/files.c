@@ -39,7 +39,7 @@ int log_bases_list(struct kb_fs *fs, const char *dir, const char *suffix, struct
     return kb_fs_list(fs, dir, bases_entry, &l);
 }
 
-static int unlink_if_there(struct kb_fs *fs, const char *dir, int64_t base, const char *suffix)
+int log_segment_unlink_file(struct kb_fs *fs, const char *dir, int64_t base, const char *suffix)
 {
     char *path = log_segment_path(dir, base, suffix);
     int r = kb_fs_unlink(fs, path);
@@ -54,7 +54,7 @@ static int unlink_all(struct kb_fs *fs, const char *dir, int64_t offset, const c
     int r = log_bases_list(fs, dir, listed, &bases);
     for (size_t i = bases.count; r == 0 && i > 0 && bases.bases[i - 1] > offset; i--) {
         for (size_t k = 0; r == 0 && k < suffix_count; k++)
-            r = unlink_if_there(fs, dir, bases.bases[i - 1], suffixes[k]);
+            r = log_segment_unlink_file(fs, dir, bases.bases[i - 1], suffixes[k]);
         if (r == 0)
             r = kb_fs_sync_dir(fs, dir);
     }
@@ -195,7 +195,7 @@ static int snapshots_unlink_all(struct kb_fs *fs, const char *dir)
     struct log_bases found = {0};
     int r = log_bases_list(fs, dir, ".snapshot", &found);
     for (size_t i = 0; r == 0 && i < found.count; i++)
-        r = unlink_if_there(fs, dir, found.bases[i], ".snapshot");
+        r = log_segment_unlink_file(fs, dir, found.bases[i], ".snapshot");
     if (r == 0 && found.count != 0)
         r = kb_fs_sync_dir(fs, dir);
     log_bases_release(&found);
@@ -216,7 +216,7 @@ static int reset_begin(struct kb_fs *fs, const char *dir, int64_t start_offset,
     }
     /* Not earlier: after a try that met a full disk it may be their only copy. */
     if (r == 0)
-        r = unlink_if_there(fs, dir, start_offset, ".snapshot");
+        r = log_segment_unlink_file(fs, dir, start_offset, ".snapshot");
     if (r == 0)
         r = kb_fs_sync_dir(fs, dir);
     if (r == 0)
@@ -277,7 +277,7 @@ static int first_segment_create(struct kb_fs *fs, const char *dir, int64_t base_
         r = kb_fs_sync_dir(fs, dir);
     if (r != -KB_ENOSPC)
         return r;
-    int undone = unlink_if_there(fs, dir, base_offset, ".log");
+    int undone = log_segment_unlink_file(fs, dir, base_offset, ".log");
     return undone < 0 ? undone : r;
 }
 

@@ -246,6 +246,8 @@ struct log_step *log_step_new(void (*start)(struct log *, struct log_step *), bo
 void log_step_queue(struct log *log, struct log_step *step);
 /* The step under way ended: its fn is called, the next may start. */
 void log_step_done(struct log *log, int result);
+/* Ends a replacement or a trim. Each is one step, so truncations and the close wait for it. */
+void log_replace_end(struct log *log, int result);
 void log_steps_run(struct log *log);
 
 /* ---- cut.c ---- */

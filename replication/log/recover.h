@@ -88,6 +88,8 @@ int log_bases_list(struct kb_fs *fs, const char *dir, const char *suffix, struct
 /* Remove segments with base > offset (-1: all), newest first, with their indexes and snapshots;
  * each removal durable before the next, so that a crash leaves a log without a hole. */
 int log_segments_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset);
+/* A missing file is not an error. */
+int log_segment_unlink_file(struct kb_fs *fs, const char *dir, int64_t base, const char *suffix);
 /* A new empty segment file, synced; the directory is not. */
 int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
                        uint64_t allocate_bytes);

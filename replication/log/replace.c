@@ -59,7 +59,7 @@ static void replace_go_on(struct log *log, struct replace *what,
     log_job_lane(log, &j->j, replace_run, finish, replace_release);
 }
 
-static void replace_end(struct log *log, int result)
+void log_replace_end(struct log *log, int result)
 {
     log->replacing = false;
     if (result < 0)
@@ -135,7 +135,7 @@ static void abandon_finish(struct log *log, struct log_job *j, int result)
 
 static void install_finish(struct log *log, struct log_job *j, int result)
 {
-    replace_end(log, result < 0 ? result : LOG_REPLACE_OK);
+    log_replace_end(log, result < 0 ? result : LOG_REPLACE_OK);
 }
 
 /* How many of the old segments a cut under way has left in the list, and where they begin. */
@@ -176,7 +176,7 @@ static void finish_finish(struct log *log, struct log_job *job, int result)
 {
     struct replace_job *j = (struct replace_job *)job;
     if (result < 0) {
-        replace_end(log, result);
+        log_replace_end(log, result);
         return;
     }
     swap_listed(log, &j->what);
@@ -193,7 +193,7 @@ static void commit_finish(struct log *log, struct log_job *job, int result)
         return;
     }
     if (result < 0) {
-        replace_end(log, result);
+        log_replace_end(log, result);
         return;
     }
     for (size_t i = 0; i < j->what.count; i++) {

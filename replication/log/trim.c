@@ -9,6 +9,7 @@
 #include "replication/log/format/text.h"
 #include "replication/log/impl.h"
 #include "replication/log/ranges.h"
+#include "replication/log/recover.h"
 
 enum {
     GAIN_DIVISOR = 4, /* a trim frees at least this part, or each pass would copy for little */
@@ -76,14 +77,6 @@ static bool is_surplus(const struct log_config *c, uint64_t bytes_after)
 {
     return c->cleanup_delete && c->retention_bytes >= 0 &&
            bytes_after >= (uint64_t)c->retention_bytes;
-}
-
-static int unlink_file(struct kb_fs *fs, const char *dir, int64_t base, const char *suffix)
-{
-    char *path = log_segment_path(dir, base, suffix);
-    int r = kb_fs_unlink(fs, path);
-    free(path);
-    return r == -KB_ENOENT ? 0 : r;
 }
 
 /* ---- finding and copying the tail ---- */
@@ -261,7 +254,7 @@ static int remove_segment(struct kb_fs *fs, const char *dir, int64_t base)
                                            ".log"};
     int r = 0;
     for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]) && r == 0; i++)
-        r = unlink_file(fs, dir, base, suffixes[i]);
+        r = log_segment_unlink_file(fs, dir, base, suffixes[i]);
     return r < 0 ? r : kb_fs_sync_dir(fs, dir);
 }
 
@@ -290,7 +283,7 @@ static int resolve_marker(struct kb_fs *fs, const char *dir, int64_t base)
         r = remove_segment(fs, dir, segments.bases[i]);
     log_bases_release(&segments);
     if (r == 0)
-        r = unlink_file(fs, dir, base, TRIM_MARKER);
+        r = log_segment_unlink_file(fs, dir, base, TRIM_MARKER);
     /* A marker that came back could meet a later segment with this base offset. */
     return r < 0 ? r : kb_fs_sync_dir(fs, dir);
 }
@@ -309,21 +302,11 @@ int log_trim_recover(struct kb_fs *fs, const char *dir)
 static int finish_run(struct kb_job *job, struct kb_fs *fs)
 {
     const struct trim *t = trim_of(job);
-    int r = unlink_file(fs, t->dir, t->facts.base_offset, TRIM_COPY);
+    int r = log_segment_unlink_file(fs, t->dir, t->facts.base_offset, TRIM_COPY);
     return r < 0 ? r : log_trim_recover(fs, t->dir);
 }
 
 /* ---- the steps on the loop ---- */
-
-/* The whole trim is one step of the log, so truncations and the close wait for it. */
-static void end(struct log *log, int result)
-{
-    log->replacing = false;
-    if (result < 0)
-        log_fail(log, result);
-    (void)log_clean_below_start(log); /* what had to wait */
-    log_step_done(log, result);
-}
 
 static void go_on(struct log *log, struct log_job *j, int (*run)(struct kb_job *, struct kb_fs *),
                   void (*finish)(struct log *, struct log_job *, int))
@@ -342,12 +325,12 @@ static void installed(struct log *log, struct log_job *j, int result)
         kb_log_info("retention", "event=segment_trimmed dir=%s start=%lld freed_bytes=%llu",
                     log->dir, (long long)t->facts.base_offset,
                     (unsigned long long)(t->old_bytes - t->facts.size_bytes));
-    end(log, result == -KB_ENOSPC ? -KB_EIO : result);
+    log_replace_end(log, result == -KB_ENOSPC ? -KB_EIO : result);
 }
 
 static void abandoned(struct log *log, struct log_job *j, int result)
 {
-    end(log, result == 0 ? LOG_TRIM_SKIPPED : -KB_EIO);
+    log_replace_end(log, result == 0 ? LOG_TRIM_SKIPPED : -KB_EIO);
 }
 
 static void committed(struct log *log, struct log_job *j, int result)
@@ -358,7 +341,7 @@ static void committed(struct log *log, struct log_job *j, int result)
         return;
     }
     if (result < 0) {
-        end(log, result);
+        log_replace_end(log, result);
         return;
     }
     if (log->segments[0]->serial == t->serial) { /* otherwise a reset follows */
@@ -383,7 +366,7 @@ static void copied(struct log *log, struct log_job *j, int result)
         t->request.on_expired(log, t->request.user, t->facts.base_offset);
     }
     if (result != LOG_TRIM_DONE)
-        end(log, result == TRIM_WHOLE ? LOG_TRIM_DONE : result);
+        log_replace_end(log, result == TRIM_WHOLE ? LOG_TRIM_DONE : result);
     else if (fresh && log->generation == t->generation && log->start >= t->facts.base_offset)
         go_on(log, j, commit_run, committed);
     else

@@ -382,7 +382,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct kw_describe_configs_response_config *x = a;
     const struct kw_describe_configs_response_config *y = b;
-    return cli_str_compare(x->name, y->name);
+    return kw_str_compare(x->name, y->name);
 }
 
 void cli_configs_sort(const struct kw_describe_configs_response_result *all)

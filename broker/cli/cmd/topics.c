@@ -70,7 +70,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct kw_metadata_response_topic *x = *(void *const *)a;
     const struct kw_metadata_response_topic *y = *(void *const *)b;
-    return cli_str_compare(x->name, y->name);
+    return kw_str_compare(x->name, y->name);
 }
 
 const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_client *c,

@@ -9,7 +9,7 @@
 static int compare_resources(const struct kw_acl *a, const struct kw_acl *b)
 {
     int r = a->resource != b->resource ? a->resource - b->resource
-                                       : cli_str_compare(a->name, b->name);
+                                       : kw_str_compare(a->name, b->name);
     return r != 0 ? r : a->pattern - b->pattern;
 }
 
@@ -18,8 +18,8 @@ static int compare(const void *x, const void *y)
     const struct kw_acl *a = x;
     const struct kw_acl *b = y;
     int r = compare_resources(a, b);
-    r = r != 0 ? r : cli_str_compare(a->principal, b->principal);
-    r = r != 0 ? r : cli_str_compare(a->host, b->host);
+    r = r != 0 ? r : kw_str_compare(a->principal, b->principal);
+    r = r != 0 ? r : kw_str_compare(a->host, b->host);
     r = r != 0 ? r : a->operation - b->operation;
     return r != 0 ? r : a->permission - b->permission;
 }

@@ -19,14 +19,6 @@ struct cli_format {
     size_t count;
 };
 
-static int hex_of(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* The escape at text, behind its backslash: the byte, and how many characters it took; -1: none. */
 static int escape_of(const char *text, size_t *ret_size)
 {
@@ -36,10 +28,10 @@ static int escape_of(const char *text, size_t *ret_size)
     *ret_size = 1;
     if (at != NULL)
         return bytes[at - letters];
-    if (text[0] != 'x' || hex_of(text[1]) < 0 || hex_of(text[2]) < 0)
+    if (text[0] != 'x' || kb_hex_digit(text[1]) < 0 || kb_hex_digit(text[2]) < 0)
         return -1;
     *ret_size = 3;
-    return hex_of(text[1]) * 16 + hex_of(text[2]);
+    return kb_hex_digit(text[1]) * 16 + kb_hex_digit(text[2]);
 }
 
 void cli_unescape(const char *text, struct kb_buf *ret)

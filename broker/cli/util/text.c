@@ -6,17 +6,10 @@
 
 enum { NAME_WIDTH = 34 };
 
-int cli_str_compare(struct kw_str a, struct kw_str b)
-{
-    int32_t size = a.size < b.size ? a.size : b.size;
-    int r = size > 0 ? memcmp(a.data, b.data, (size_t)size) : 0;
-    return r != 0 ? r : (a.size > b.size) - (a.size < b.size);
-}
-
 int cli_partition_compare(struct kw_str topic_a, int32_t index_a, struct kw_str topic_b,
                           int32_t index_b)
 {
-    int r = cli_str_compare(topic_a, topic_b);
+    int r = kw_str_compare(topic_a, topic_b);
     return r != 0 ? r : (index_a > index_b) - (index_a < index_b);
 }
 

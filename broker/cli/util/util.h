@@ -46,8 +46,6 @@ bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_b
 /* The ending of a regular noun that follows this count. */
 #define CLI_PLURAL(count) ((count) == 1 ? "" : "s")
 
-/* Orders by bytes, like strcmp. */
-int cli_str_compare(struct kw_str a, struct kw_str b);
 /* Orders by topic name, then by index. */
 int cli_partition_compare(struct kw_str topic_a, int32_t index_a, struct kw_str topic_b,
                           int32_t index_b);

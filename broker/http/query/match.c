@@ -50,20 +50,13 @@ static int choose(const char *word, const char *const *words, int count)
     return i;
 }
 
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
 /* Pairs of digits, with or without blanks between them, as the console prints them. */
 static bool read_hex(struct http_match *m, const char *at)
 {
     for (at += strspn(at, " "); *at != '\0'; at += 2 + strspn(at + 2, " ")) {
-        if (hex_digit(at[0]) < 0 || hex_digit(at[1]) < 0)
+        if (kb_hex_digit(at[0]) < 0 || kb_hex_digit(at[1]) < 0)
             return false;
-        m->text[m->size++] = (uint8_t)(hex_digit(at[0]) * 16 + hex_digit(at[1]));
+        m->text[m->size++] = (uint8_t)(kb_hex_digit(at[0]) * 16 + kb_hex_digit(at[1]));
     }
     return m->size > 0;
 }

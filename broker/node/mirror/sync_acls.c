@@ -70,10 +70,10 @@ static int acl_order(const void *left, const void *right)
     const struct kw_acl *a = left;
     const struct kw_acl *b = right;
     const int orders[] = {
-        a->resource - b->resource,           a->pattern - b->pattern,
-        a->operation - b->operation,         a->permission - b->permission,
-        group_str_compare(a->name, b->name), group_str_compare(a->principal, b->principal),
-        group_str_compare(a->host, b->host)};
+        a->resource - b->resource,        a->pattern - b->pattern,
+        a->operation - b->operation,      a->permission - b->permission,
+        kw_str_compare(a->name, b->name), kw_str_compare(a->principal, b->principal),
+        kw_str_compare(a->host, b->host)};
     for (size_t i = 0; i < sizeof(orders) / sizeof(orders[0]); i++) {
         if (orders[i] != 0)
             return orders[i];

@@ -270,7 +270,7 @@ static int batch_order(const void *left, const void *right)
         return a->shard - b->shard;
     if (a->broker_id != b->broker_id)
         return a->broker_id < b->broker_id ? -1 : 1;
-    return a->share != b->share ? a->share - b->share : group_str_compare(a->id, b->id);
+    return a->share != b->share ? a->share - b->share : kw_str_compare(a->id, b->id);
 }
 
 /* Returns how many groups from p->next on it has dealt with. */
@@ -366,7 +366,7 @@ static int id_order(const void *a, const void *b)
 {
     const struct sync_group *x = a;
     const struct sync_group *y = b;
-    int order = group_str_compare(x->id, y->id);
+    int order = kw_str_compare(x->id, y->id);
     return order != 0 ? order : batch_order(a, b);
 }
 

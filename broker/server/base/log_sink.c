@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "broker/server/base/thread.h"
+#include "broker/server/base/timer.h"
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -165,13 +166,6 @@ void srv_log_format(struct kb_buf *to, bool json, int64_t wall_ms, enum kb_log_l
 
 /* ---- ring and thread ---- */
 
-static int64_t wall_ms(void)
-{
-    struct timespec ts;
-    (void)clock_gettime(CLOCK_REALTIME, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 static void write_out(int fd, const uint8_t *data, size_t size)
 {
     while (size > 0) {
@@ -221,7 +215,7 @@ static void *sink_main(void *arg)
 static void on_line(void *arg, enum kb_log_level level, const char *component, const char *text)
 {
     struct kb_buf line = {0};
-    int64_t now_ms = wall_ms();
+    int64_t now_ms = srv_wall_ms();
     (void)arg;
     srv_log_format(&line, sink.options.json, now_ms, level, component, sink.options.node_id, text);
     (void)pthread_mutex_lock(&sink.lock);

@@ -23,6 +23,13 @@ struct srv_timer {
     TAILQ_ENTRY(srv_timer) soon_link;
 };
 
+int64_t srv_wall_ms(void)
+{
+    struct timespec ts;
+    (void)clock_gettime(CLOCK_REALTIME, &ts);
+    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+}
+
 uint64_t srv_now_us(void)
 {
     struct timespec ts;

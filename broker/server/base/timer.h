@@ -49,6 +49,8 @@ void srv_timer_cancel(struct kb_timer *kt);
 bool srv_timer_armed(const struct kb_timer *kt);
 void srv_timer_free(struct kb_timer *kt);
 
+/* CLOCK_REALTIME. Any thread. */
+int64_t srv_wall_ms(void);
 /* CLOCK_BOOTTIME in microseconds, never 0. Any thread. */
 uint64_t srv_now_us(void);
 

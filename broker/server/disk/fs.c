@@ -315,10 +315,7 @@ static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *re
 
 static int64_t fs_wall_ms(struct kb_fs *fs)
 {
-    struct timespec ts;
-    (void)fs;
-    (void)clock_gettime(CLOCK_REALTIME, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+    return srv_wall_ms();
 }
 
 static uint64_t fs_now_ms(struct kb_fs *fs)

@@ -21,7 +21,7 @@ static size_t lower_bound(const struct group_options *o, struct kw_str name)
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         struct kw_str at = topic_at(o, middle);
-        if (at.data != NULL && group_str_compare(at, name) < 0)
+        if (at.data != NULL && kw_str_compare(at, name) < 0)
             low = middle + 1;
         else
             high = middle;

@@ -136,8 +136,8 @@ static int compare_members(const void *a, const void *b)
     const struct consumer_member *y = *(struct consumer_member *const *)b;
     int c = (x->info.instance_id.data == NULL) - (y->info.instance_id.data == NULL);
     if (c == 0)
-        c = group_str_compare(x->info.instance_id, y->info.instance_id);
-    return c != 0 ? c : group_str_compare(x->id, y->id);
+        c = kw_str_compare(x->info.instance_id, y->info.instance_id);
+    return c != 0 ? c : kw_str_compare(x->id, y->id);
 }
 
 struct consumer_member **consumer_sorted_members(const struct consumer_group *c)

@@ -9,7 +9,7 @@ static int compare_endpoints(const void *a, const void *b)
         (*(const struct streams_member *const *)a)->info.user_endpoint;
     const struct kw_streams_group_member_metadata_value_endpoint *y =
         (*(const struct streams_member *const *)b)->info.user_endpoint;
-    int c = group_str_compare(x->host, y->host);
+    int c = kw_str_compare(x->host, y->host);
     return c != 0 ? c : x->port - y->port;
 }
 

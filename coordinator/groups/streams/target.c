@@ -37,8 +37,8 @@ static int compare_members(const void *a, const void *b)
 {
     const struct streams_member *x = *(struct streams_member *const *)a;
     const struct streams_member *y = *(struct streams_member *const *)b;
-    int c = group_str_compare(x->info.process_id, y->info.process_id);
-    return c != 0 ? c : group_str_compare(x->id, y->id);
+    int c = kw_str_compare(x->info.process_id, y->info.process_id);
+    return c != 0 ? c : kw_str_compare(x->id, y->id);
 }
 
 struct streams_member **streams_sorted_members(const struct streams_group *sg)
@@ -57,8 +57,8 @@ static void number_processes(struct plan *plan, uint32_t standbys)
     uint32_t process = 0;
     p->process_of = kb_new_array(uint32_t, p->members_count);
     for (uint32_t i = 1; i < p->members_count; i++) {
-        process += group_str_compare(plan->members[i - 1]->info.process_id,
-                                     plan->members[i]->info.process_id) != 0;
+        process += kw_str_compare(plan->members[i - 1]->info.process_id,
+                                  plan->members[i]->info.process_id) != 0;
         p->process_of[i] = process;
     }
     p->standbys = standbys < process ? standbys : process;

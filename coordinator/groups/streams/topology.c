@@ -12,8 +12,8 @@ static int compare_configs(const void *a, const void *b)
 {
     const struct kw_streams_group_topology_value_pair *x = a;
     const struct kw_streams_group_topology_value_pair *y = b;
-    int c = group_str_compare(x->key, y->key);
-    return c != 0 ? c : group_str_compare(x->value, y->value);
+    int c = kw_str_compare(x->key, y->key);
+    return c != 0 ? c : kw_str_compare(x->value, y->value);
 }
 
 /* Kafka Streams numbers its subtopologies from the sources on, so "9" comes before "10". */
@@ -23,7 +23,7 @@ static int compare_ids(const void *a, const void *b)
         ((const struct kw_streams_group_topology_value_subtopology *)a)->subtopology_id;
     struct kw_str y =
         ((const struct kw_streams_group_topology_value_subtopology *)b)->subtopology_id;
-    return x.size != y.size ? x.size - y.size : group_str_compare(x, y);
+    return x.size != y.size ? x.size - y.size : kw_str_compare(x, y);
 }
 
 /* The arenas of this file have no limit. */
@@ -197,8 +197,8 @@ const struct streams_subtopology *streams_subtopology_find(const struct streams_
 
 static int compare_names(const void *a, const void *b)
 {
-    return group_str_compare(((const struct streams_topic *)a)->name,
-                             ((const struct streams_topic *)b)->name);
+    return kw_str_compare(((const struct streams_topic *)a)->name,
+                          ((const struct streams_topic *)b)->name);
 }
 
 struct streams_topic *streams_topic_find(const struct streams_topology *t, struct kw_str name)

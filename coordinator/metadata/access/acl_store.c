@@ -3,29 +3,22 @@
 #include "proto/base/mem.h"
 #include "proto/cluster/unpack.h"
 
-static int text_compare(struct kw_str a, struct kw_str b)
-{
-    int32_t shared = a.size < b.size ? a.size : b.size;
-    int order = shared > 0 ? memcmp(a.data, b.data, (size_t)shared) : 0;
-    return order != 0 ? order : a.size - b.size;
-}
-
 int meta_acl_compare(const struct kw_acl *a, const struct kw_acl *b, enum meta_acl_key last)
 {
     int order = a->resource - b->resource;
     if (order == 0 && last >= META_ACL_BY_PATTERN)
         order = a->pattern - b->pattern;
     if (order == 0 && last >= META_ACL_BY_NAME)
-        order = text_compare(a->name, b->name);
+        order = kw_str_compare(a->name, b->name);
     if (order == 0 && last >= META_ACL_BY_PRINCIPAL)
-        order = text_compare(a->principal, b->principal);
+        order = kw_str_compare(a->principal, b->principal);
     if (order != 0 || last < META_ACL_BY_ALL)
         return order;
     if (a->permission != b->permission)
         return a->permission - b->permission;
     if (a->operation != b->operation)
         return a->operation - b->operation;
-    return text_compare(a->host, b->host);
+    return kw_str_compare(a->host, b->host);
 }
 
 static size_t search(const struct meta_acls *acls, const struct kw_acl *key, enum meta_acl_key last,

@@ -363,11 +363,6 @@ char *dir_trash_name(const char *topic, int32_t partition, const struct kb_uuid 
                        (unsigned long long)kb_get_be64(topic_id->bytes + 8));
 }
 
-static int hex_digit(char c)
-{
-    return c <= '9' ? c - '0' : c - 'a' + 10;
-}
-
 bool dir_trash_name_parse(const char *name, struct kb_uuid *ret_topic_id, int32_t *ret_partition)
 {
     size_t topic_size = 0;
@@ -378,7 +373,7 @@ bool dir_trash_name_parse(const char *name, struct kb_uuid *ret_topic_id, int32_
     bool valid = dir_log_name_parse(log, &topic_size, ret_partition);
     (void)kb_free(log);
     for (size_t i = 0; valid && i < sizeof(ret_topic_id->bytes); i++)
-        ret_topic_id->bytes[i] = (uint8_t)(hex_digit(dot[1 + 2 * i]) << 4 |
-                                           hex_digit(dot[2 + 2 * i]));
+        ret_topic_id->bytes[i] = (uint8_t)(kb_hex_digit(dot[1 + 2 * i]) << 4 |
+                                           kb_hex_digit(dot[2 + 2 * i]));
     return valid;
 }

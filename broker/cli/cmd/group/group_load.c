@@ -47,7 +47,7 @@ static int by_partition(const void *a, const void *b)
 {
     const struct cli_group_row *x = a;
     const struct cli_group_row *y = b;
-    int r = cli_str_compare(x->topic, y->topic);
+    int r = kw_str_compare(x->topic, y->topic);
     return r != 0 ? r : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
@@ -121,7 +121,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct cli_listed_group *x = a;
     const struct cli_listed_group *y = b;
-    return cli_str_compare(x->group->group_id, y->group->group_id);
+    return kw_str_compare(x->group->group_id, y->group->group_id);
 }
 
 static int16_t list_error(const void *response)

@@ -49,7 +49,7 @@ static int group_order(const void *a, const void *b)
     const struct unclean_group *y = b;
     if (x->row != y->row)
         return x->row < y->row ? -1 : 1;
-    return cli_str_compare(x->name, y->name);
+    return kw_str_compare(x->name, y->name);
 }
 
 /* No broker lists the groups of a partition without a leader. */
