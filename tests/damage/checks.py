@@ -105,8 +105,8 @@ def compaction(stage):
         raise RetryError("prices still has a tombstone")
 
 
-def command(stage, *words):
-    done = stage.admin.run(*words, code=None, timeout="20s")
+def command(stage, *words, timeout="20s"):
+    done = stage.admin.run(*words, code=None, timeout=timeout)
     if done.returncode != 0:
         raise RetryError(f"kvorum {' '.join(words)}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -121,7 +121,8 @@ def trash(stage):
 
 
 def back_up(stage):
-    made = json.loads(command(stage, "backup", "create", "-o", "json"))["backup"]
+    # A backup outlasts a command that gives up, and the next attempt would have to wait for two.
+    made = json.loads(command(stage, "backup", "create", "-o", "json", timeout="100s"))["backup"]
     stage.model.backups[made["id"]] = copy.deepcopy(stage.model.topics)
 
 

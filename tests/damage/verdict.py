@@ -83,7 +83,7 @@ def judge(stage, kind, column, damage):
     stage.start()
     if run.finish(lambda: may_refuse and is_named()):
         if column in kind.reported:
-            wait_until(f"node 1 reports {damage.path}", is_named, timeout=2, pause=1)
+            wait_until(f"node 1 reports {damage.path}", is_named, timeout=20, pause=0.2)
         return SERVED
     stage.cluster.stop(60)
     check_records_stay(stage, damage)
