@@ -8,21 +8,10 @@ SECOND_RELEASE=81be8ad2bfec7cd2a2483f22b54e352bc32d05a8
 # shellcheck disable=SC2034
 THIRD_RELEASE=23c877940ff48434196c5c7e43fb3e9222f031d6
 
-# build_targets SOURCE DIRECTORY OPTIONS TARGET…: OPTIONS are for meson, separated by spaces.
-build_targets() {
-    local source=$1 dir=$2 options
-    read -r -a options <<<"$3"
-    shift 3
-    { [ -f "$dir/build.ninja" ] || meson setup "$dir" "$source" "${options[@]}"; } >"$dir.log" 2>&1 &&
-        ninja -C "$dir" -j "$(nproc)" "$@" >"$dir.log" 2>&1 && return
-    tail -40 "$dir.log" >&2
-    return 1
-}
-
+# build_release COMMIT BUILDTYPE DIRECTORY
 build_release() {
     local release=$1 type=$2 cache=$3
     [ ! -x "$cache/$type/broker/kvorum" ] || return 0
-    need_build_packages
     need_packages git
     if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
         echo "commit $release is not in this clone: run git fetch --unshallow, or name a binary (tests/upgrade/README.md)" >&2
@@ -30,7 +19,7 @@ build_release() {
     fi
     git -C "$root" archive "$release" | tar -x -C "$cache" --exclude=tests
     echo "building the release in $cache" >&2
-    build_targets "$cache" "$cache/$type" "-Dtests=false -Dwerror=false -Dbuildtype=$type" broker/kvorum
+    root=$cache build_in "$cache/$type" "-Dtests=false -Dwerror=false -Dbuildtype=$type" broker/kvorum
 }
 
 # release_binary COMMIT BUILDTYPE [READY]: print the path of that commit's broker. It is READY, or is built in $BUILD-release.
