@@ -145,7 +145,6 @@ def test_busy(bench, long, note):
     note(stage.end("3 x %d connections, %d answers, 99 %% within %.0f ms, the slowest after %.0f ms" % (count, answers, p99, slowest)))
 
 
-@pytest.mark.smoke
 def test_slow(bench, long, note):
     """Readers that read slowly or never, and never stop asking."""
     limit = 128
@@ -271,6 +270,7 @@ def test_topics(bench, long, note):
 
 
 @pytest.mark.layouts(PLAINTEXT)
+@pytest.mark.smoke
 def test_descriptors(bench, long, note):
     """More clients than descriptors."""
     stage = Stage(bench, wrap=lambda broker: ["prlimit", "--nofile=512:512"])
