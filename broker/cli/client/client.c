@@ -239,7 +239,7 @@ static bool waits_for_silent_node(const struct cli_client *c)
 
 static bool is_worth_repeating(const struct cli_client *c, const struct cli_request *r)
 {
-    if (r->message != NULL && r->result == -EPROTO && r->peer_->ready)
+    if (r->message != NULL && r->result == -EPROTO && r->peer_ != NULL && r->peer_->ready)
         return false; /* the frame was intact, so the broker would send the same message again */
     if (r->result == -ENOTCONN)
         return waits_for_silent_node(c);
