@@ -45,8 +45,8 @@ if get_option('line_counts')
     add_project_arguments('-fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth', language: languages)
   endif
 endif
-# Under sanitizers, optimising code that the tests spend little time in costs more than it saves.
-seldom_run = get_option('line_counts') ? ['optimization=0'] : []
+# Under sanitizers, optimising pays only for the libraries in which the tests spend their time.
+often_run = get_option('line_counts') ? ['optimization=1'] : []
 if get_option('mutants')
   add_project_arguments('-DKB_MUTANTS', language: 'c')
 endif

@@ -74,7 +74,7 @@ need_build() {
 need_asan_build() {
     need_packages clang libclang-rt-dev llvm
     CC=clang CXX=clang++ build_in "$BUILD-asan" \
-        "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Dline_counts=true -Doptimization=1 -Ddebug=false -Dc_args=-g1" "$@"
+        "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Dline_counts=true -Doptimization=0 -Ddebug=false -Dc_args=-g1" "$@"
 }
 
 # $BUILD-tsan: ThreadSanitizer.

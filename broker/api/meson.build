@@ -68,6 +68,6 @@ api_lib = static_library('api', files(
     'util.c',
   ),
   include_directories: root_inc, dependencies: [node_dep],
-  implicit_include_directories: false, override_options: seldom_run)
+  implicit_include_directories: false)
 api_dep = declare_dependency(link_with: api_lib, include_directories: root_inc,
   dependencies: [node_dep])

@@ -76,6 +76,6 @@ http_lib = static_library('http', http_assets, files(
   ),
   c_args: '-DHTTP_SANITIZED=' + (get_option('b_sanitize') == 'none' ? 'false' : 'true'),
   include_directories: root_inc, dependencies: http_deps,
-  implicit_include_directories: false, override_options: seldom_run)
+  implicit_include_directories: false)
 http_dep = declare_dependency(link_with: http_lib, include_directories: root_inc,
   dependencies: http_deps)

@@ -94,6 +94,6 @@ srv_lib = static_library('srv',
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
   include_directories: root_inc,
   dependencies: [api_dep, libevent_dep, tls_dep, kerb_dep, jansson_dep, curl_headers_dep, expat_headers_dep],
-  implicit_include_directories: false, override_options: seldom_run)
+  implicit_include_directories: false)
 srv_dep = declare_dependency(link_with: srv_lib, include_directories: root_inc,
   dependencies: [api_dep, libevent_dep, tls_dep, kerb_dep, jansson_dep])

@@ -4,7 +4,7 @@ kb_lib = static_library('kb', kb_mutants,
   'map.c', 'mem.c', 'prng.c', 'properties.c', 'quote.c', 'siphash.c', 'uuid.c',
   c_args: get_option('b_sanitize').contains('address') ? ['-DKB_ADDRESS_SANITIZER'] : [],
   include_directories: root_inc, dependencies: threads_dep,
-  implicit_include_directories: false)
+  implicit_include_directories: false, override_options: often_run)
 # A library of its own, because RE2's compiler flags are not valid for C.
 kb_regex_lib = static_library('kb_regex', 'regex.cc', include_directories: root_inc,
   dependencies: dependency('re2'),

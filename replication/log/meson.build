@@ -77,6 +77,6 @@ log_lib = static_library('log', files(
     'view.c',
   ),
   include_directories: root_inc, dependencies: [kw_dep, kc_dep],
-  implicit_include_directories: false)
+  implicit_include_directories: false, override_options: often_run)
 log_dep = declare_dependency(link_with: log_lib, include_directories: root_inc,
   dependencies: [kw_dep, kc_dep])

@@ -2,7 +2,7 @@
 sim_lib = static_library('sim',
   files('sim_bucket.c', 'sim_conn.c', 'sim_disk.c', 'sim_disk_cut.c', 'sim_disk_rot.c', 'sim_env.c', 'sim_fs.c', 'sim_image.c',
     'sim_journal.c', 'sim_lane.c', 'sim_lookup.c', 'disks/sim_mounts.c', 'sim_net.c', 'sim_world.c'),
-  include_directories: root_inc, dependencies: [kb_dep, log_dep])
+  include_directories: root_inc, dependencies: [kb_dep, log_dep], override_options: often_run)
 sim_dep = declare_dependency(link_with: sim_lib, include_directories: root_inc,
   dependencies: kb_dep)
 
@@ -16,7 +16,7 @@ sim_clients_lib = static_library('sim_clients',
     'txn/sim_txn_check.c', 'txn/sim_txn_history.c', 'txn/sim_txn_producer.c', 'txn/sim_txn_read_check.c', 'txn/sim_txn_wire.c',
     'groups/sim_share_check.c', 'sim_voters_check.c', 'sim_wire_check.c', 'groups/sim_owner_check.c', 'sim_ledger.c', 'mirror/sim_mirror_check.c',
     'tier/sim_tier_check.c'),
-  include_directories: root_inc, dependencies: [sim_dep, kw_dep, kc_dep, tier_dep])
+  include_directories: root_inc, dependencies: [sim_dep, kw_dep, kc_dep, tier_dep], override_options: often_run)
 sim_clients_dep = declare_dependency(link_with: sim_clients_lib, include_directories: root_inc,
   dependencies: [sim_dep, kw_dep, kc_dep, tier_dep])
 

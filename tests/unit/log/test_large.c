@@ -3,6 +3,7 @@
 
 #include "proto/base/err.h"
 #include "replication/log/format/head.h"
+#include "tests/unit/slowdown.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 
@@ -43,7 +44,7 @@ START_TEST(append__gaps_cost_no_walk_through_all_batches)
         at += r == LOG_APPEND_OK ? a.size_taken : 0;
         lw_run(&f, 5);
     }
-    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), 250);
+    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), SLOWDOWN(250));
     ck_assert_int_eq(log_end_offset(f.log), end);
     ck_assert_int_ge(log_gaps_below(f.log), end);
     (void)kb_block_unref(block);

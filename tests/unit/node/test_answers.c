@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "broker/node/base/state.h"
+#include "tests/unit/slowdown.h"
 #include "tests/unit/node/scenario.h"
 
 struct answer {
@@ -585,7 +586,7 @@ START_TEST(list_offsets__many_partitions)
     rq.topics_count = 1;
     clock_t start = clock();
     struct answer a = call_at(&s, leader, KW_API_LIST_OFFSETS, 7, &rq, read_many);
-    ck_assert_int_lt((clock() - start) / CLOCKS_PER_SEC, 2);
+    ck_assert_int_lt((clock() - start) / CLOCKS_PER_SEC, SLOWDOWN(2));
     ck_assert_int_eq(a.first, KW_NONE);
     ck_assert_int_eq(a.second, KW_INVALID_REQUEST);
     ck_assert_int_eq(a.third, COUNT);

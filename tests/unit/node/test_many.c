@@ -2,6 +2,7 @@
  * a few does not cost what all would. */
 #include <time.h>
 
+#include "tests/unit/slowdown.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/base/hold.h"
@@ -117,7 +118,7 @@ START_TEST(applied__topics_cost_no_look_at_all_partitions)
     }
     delta.topics_count = REMOVED;
     node_quorum_wiring.applied(n, &delta);
-    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), 1000);
+    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), SLOWDOWN(1000));
     scenario_end(&s);
     (void)kb_free(topics);
 }
@@ -317,7 +318,7 @@ START_TEST(holds__those_that_are_due_cost_no_look_at_the_others)
     }
     clock_t start = clock();
     node_holds_tick(n, node_now(n));
-    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), 500);
+    ck_assert_int_lt((clock() - start) / (CLOCKS_PER_SEC / 1000), SLOWDOWN(500));
     for (size_t i = 0; i < HOLDS; i++) {
         ck_assert_uint_eq(holds[i].count, i % 2 == 0);
         node_hold_remove(&holds[i].hold);
