@@ -62,18 +62,16 @@ def check_calls(build):
     """Reads the object files, so that a prototype in the wrong header hides nothing."""
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
         commands = json.load(f)
+    sources = {c["output"]: os.path.relpath(os.path.join(c["directory"], c["file"])) for c in commands}
+    objects = [output for output, source in sources.items() if layer_of(source) is not None and not output.startswith("tests/")]
     defined, used = {}, []
-    for command in commands:
-        source = os.path.relpath(os.path.join(command["directory"], command["file"]))
-        if layer_of(source) is None or command["output"].startswith("tests/"):
-            continue
-        table = subprocess.check_output(["nm", "-gP", command["output"]], cwd=command["directory"], text=True)
-        for line in table.splitlines():
-            symbol, kind = line.split()[:2]
-            if kind == "U":
-                used.append((source, symbol))
-            else:
-                defined[symbol] = source
+    for line in subprocess.check_output(["nm", "-gPA", *objects], cwd=build, text=True).splitlines():
+        output, symbol, kind = line.split()[:3]
+        source = sources[output.removesuffix(":")]
+        if kind == "U":
+            used.append((source, symbol))
+        else:
+            defined[symbol] = source
     for module in ORDER.keys() - {layer_of(source)[0] for source in defined.values()}:
         yield f"{module}: no object file found in {build}"
     for source, symbol in used:
