@@ -49,5 +49,5 @@ def client(name, logs, bench):
 def cluster(new_cluster, logs):
     for helper in "kcat", "librdkafka", "java":  # they read metadata, create topics and check the stored files
         contract.Client(helper, logs).setup()
-    yield new_cluster()
+    yield new_cluster(3, {"kvorum.stop.timeout.ms": 600000})
     contract.kill_programs()

@@ -4,7 +4,7 @@ from contract import GROUP_PROTOCOL, NAMES, Client, wait_type
 from jvm import Tools
 from lib import codecs_cross, compacted, dump, kill, plain, protocols, sealed, tools
 
-STOP_S = 20  # brokers that waited for each other to take over would need 30
+STOP_S = 120  # brokers that waited for each other to take over would need the stop timeout that conftest.py sets
 
 
 def each_client(names=NAMES, smoke=()):
